@@ -86,6 +86,7 @@ func maySkip() map[string]string {
 	const (
 		module = "github.com/docker/libnetwork/"
 		conda  = "its program is no package of Debian 12: scripts/install-conda installs it, with micromamba"
+		engine = "it needs a Docker Engine with this library inside: make engine builds one, and runs the test"
 	)
 	return map[string]string{
 		module + "test/rules TestPages":                              "its pages are compared only where the programs that print them have the version of the pages",
@@ -100,6 +101,13 @@ func maySkip() map[string]string {
 		module + "test/cni TestPodman5":                              conda,
 		module + "test/cni TestPodman5OnOtherHost":                   conda,
 		module + "internal/discovery TestConsul":                     conda,
+		module + "test/engine TestBuiltIn":                           engine,
+		module + "test/engine TestBuiltInKilled":                     engine,
+		module + "test/engine TestBuiltInSettings":                   engine,
+		module + "test/engine TestBuiltInStore":                      engine,
+		module + "test/engine TestSwarm":                             engine,
+		module + "test/engine TestSwitch":                            engine,
+		module + "test/engine TestSuite":                             "the engine's own tests take half an hour: make engine-suite runs them",
 	}
 }
 
