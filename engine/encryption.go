@@ -151,6 +151,12 @@ func (e *Engine) greet(ctx context.Context) (map[netip.Addr]bool, error) {
 	if peers == nil || keys == nil {
 		return reached, nil
 	}
+	// A host sends by its new key as soon as a link here answers it, so the packet filter must admit that key first.
+	if slices.ContainsFunc(slices.Collect(maps.Values(peers)), func(p cluster.Peer) bool { return p.Greet }) {
+		if known, err := e.overlay.Admit(ctx); !known {
+			return reached, err
+		}
+	}
 	var all []cluster.Peer
 	for _, address := range slices.SortedFunc(maps.Keys(peers), netip.Addr.Compare) {
 		p := peers[address]

@@ -75,11 +75,11 @@ func (t *Table) Peers() map[netip.Addr]cluster.Peer {
 	return out
 }
 
-// Sources returns the addresses by which a host may send that takes frames at this one.
+// Sources returns the addresses by which a host may send that takes frames at this one; nil before the hosts are known.
 func (t *Table) Sources(host netip.Addr) []netip.Addr {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if all := t.sources[host]; all != nil {
+	if all := t.sources[host]; all != nil || t.others == nil {
 		return all
 	}
 	return []netip.Addr{host}

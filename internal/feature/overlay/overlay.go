@@ -38,7 +38,7 @@ type Options struct {
 	Places func(networkID string) map[string]*cluster.Place
 	// Permits returns by which policies of the network the containers at these places may reach those of this host.
 	Permits func(n *cnm.Network, places map[string]*cluster.Place) []netstate.Intent
-	// Sources returns the addresses by which a host may send that takes frames at this one.
+	// Sources returns the addresses by which a host may send that takes frames at this one; nil before they are known.
 	Sources func(host netip.Addr) []netip.Addr
 	// Applying returns a function to call when there are entries for all endpoints that Places returns now.
 	Applying func(networkID string) (applied func())
@@ -55,6 +55,8 @@ type Options struct {
 type Feature struct {
 	Options
 	changed chan struct{} // has room for one
+
+	refreshing sync.Mutex // held from when entries are computed until they are applied
 
 	mu sync.Mutex // guards what follows
 	// due are the ids of networks whose endpoints on other hosts have changed.
@@ -176,7 +178,11 @@ func (f *Feature) compute(n *cnm.Network) (part entries, known bool) {
 	}
 	sources := make(map[netip.Addr]bool)
 	for host := range hosts {
-		for _, source := range f.Sources(host) {
+		all := f.Sources(host)
+		if all == nil { // to admit only one key of a host that has two would drop its frames
+			return entries{}, false
+		}
+		for _, source := range all {
 			sources[source] = true
 		}
 	}
@@ -371,8 +377,26 @@ func (f *Feature) connect(ctx context.Context, id string) error {
 	return nil
 }
 
+// Admit brings the entries of all encrypted networks up to date, so that they take frames from all keys that other hosts have
+// now. It returns false as long as their endpoints are not known; Run calls Connect when they are.
+func (f *Feature) Admit(ctx context.Context) (known bool, err error) {
+	for _, n := range f.Core.View().Networks() {
+		if plan, err := f.Plan(n); err != nil || !plan.Encrypted {
+			continue
+		}
+		if err := f.refresh(ctx, n.ID); errors.Is(err, errUnknown) {
+			return false, nil
+		} else if err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
 // refresh replaces the entries of a network by those that follow from what other hosts have now.
 func (f *Feature) refresh(ctx context.Context, id string) error {
+	f.refreshing.Lock()
+	defer f.refreshing.Unlock()
 	n := f.Core.View().Network(id)
 	if n == nil || n.TunnelID == 0 {
 		return nil
