@@ -15,7 +15,7 @@ func published(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case marked(err):
+	case marked(err), cnm.IsSubject(err): // engines look for these types, and not for their causes
 		return err
 	}
 	switch cnm.KindOf(err) {
