@@ -145,13 +145,19 @@ func TestServiceDrain(t *testing.T) {
 }
 
 // TestServiceRolling replaces all members of a service twice while a client asks all the time. REQUESTS is how many requests
-// there are to be at least.
+// there are to be at least, and CONNECTIONS how many are open at a time.
 func TestServiceRolling(t *testing.T) {
 	beside(t, 1)
 	wanted, err := strconv.Atoi(os.Getenv("REQUESTS"))
 	if err != nil {
 		wanted = 10000
 	}
+	connections, err := strconv.Atoi(os.Getenv("CONNECTIONS"))
+	if err != nil {
+		connections = 8
+	}
+	// Clients pause between requests, so that connections are open for most of the time. To dial takes a thread.
+	pause, dialing := time.Duration(connections)*100*time.Microsecond, make(chan struct{}, 8)
 	m := newMachine(t, kerneltest.NewLan(t).Host)
 	m.arguments = []string{"--no-default-network"}
 	m.start()
@@ -176,12 +182,15 @@ func TestServiceRolling(t *testing.T) {
 	var group sync.WaitGroup
 	stop := func() { end.Store(true); group.Wait() }
 	t.Cleanup(stop)
-	for range 8 {
+	for range connections {
 		group.Go(func() {
 			for !end.Load() {
+				dialing <- struct{}{}
 				c, err := dialEcho(client, "10.9.1.1:80")
+				<-dialing
 				for range 3 {
 					if err == nil {
+						time.Sleep(pause)
 						err = c.ask()
 					}
 				}
