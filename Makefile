@@ -76,7 +76,11 @@ long: ## make demo and make test on a Debian 12 that has nothing else, in a fold
 engine: ## build Docker Engine 20.10 with this library inside, and test it: some minutes (as root)
 	@./scripts/install-deps
 	./scripts/build-engine bin/engine
-	LIBNETWORK_ENGINE='$(CURDIR)/bin/engine' $(GO) test -count=1 -run 'BuiltIn|Switch' ./test/engine
+	$(GO) build -o bin/guest ./test/guest
+	export LIBNETWORK_ENGINE='$(CURDIR)/bin/engine'; \
+	{ $(GO) test -json -count=1 -timeout 30m -run 'BuiltIn|Switch|Swarm' ./test/engine || echo '{"Action":"failed"}'; } | bin/guest follow bin/engine.json && \
+	bin/guest skipped bin/engine.json
+	cd test/gossip && $(GO) test -count=1 . && $(GO) test -count=1 -tags docker28 .
 
 engine-suite: ## run the engine's own tests of networks, with this library and with the engine that is installed: half an hour (as root)
 	@./scripts/install-deps

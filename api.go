@@ -127,7 +127,7 @@ type NetworkInfo interface {
 	Created() time.Time
 	// Peers returns the nodes of the cluster that have the network; none without a cluster.
 	Peers() []networkdb.PeerInfo
-	// Services returns the services on the network; none without a cluster.
+	// Services returns the services on the network, by name, with their members on all hosts.
 	Services() map[string]ServiceInfo
 }
 

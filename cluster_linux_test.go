@@ -222,4 +222,8 @@ func TestClusterOverlay(t *testing.T) {
 	if _, err := n.controllers[0].NetworkByName("web"); err == nil {
 		t.Error("the network outlived its controller")
 	}
+	// Its subnet is free for the manager to make it again.
+	ok(t, n.controllers[0].SetKeys(clusterKeys(1, 2)))
+	n.controllers[0].SetClusterProvider(n.managers[0])
+	must[libnetwork.Network](t)(n.controllers[0].NewNetwork("overlay", "web", "web1", clusterOverlay(nil)...))
 }

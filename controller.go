@@ -76,6 +76,9 @@ func (c *controller) NewNetworkContext(ctx context.Context, networkType, name, i
 	if err := joinErrors("create "+quote("network", name), spec.errs); err != nil {
 		return nil, published(err)
 	}
+	if spec.swarm && !spec.record.Dynamic && c.Cluster().Manages() {
+		return nil, ManagerRedirectError(name)
+	}
 	if spec.record.ConfigOnly {
 		spec.record.Driver = "null"
 	}

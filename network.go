@@ -3,6 +3,7 @@ package libnetwork
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"net"
 	"net/netip"
@@ -11,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/datastore"
 	"github.com/docker/libnetwork/driverapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/feature/swarm"
 	"github.com/docker/libnetwork/ipamapi"
 	"github.com/docker/libnetwork/networkdb"
 )
@@ -137,7 +139,7 @@ func (n *network) DriverOptions() map[string]string {
 
 func (n *network) Scope() string {
 	rec := n.record()
-	if rec.Dynamic && rec.Scope == cnm.Global {
+	if rec.Dynamic {
 		return datastore.SwarmScope
 	}
 	return string(rec.Scope)
@@ -159,7 +161,33 @@ func (n *network) Created() time.Time { return n.record().Created }
 
 func (n *network) Peers() []networkdb.PeerInfo { return n.c.Cluster().Peers(n.ID()) }
 
-func (n *network) Services() map[string]ServiceInfo { return nil }
+func (n *network) Services() (out map[string]ServiceInfo) {
+	places := n.c.Places(n.ID())
+	for _, service := range n.c.Services(context.Background(), n.ID()) {
+		var info ServiceInfo
+		if len(service.Addresses) > 0 {
+			info.VIP = service.Addresses[0].String()
+		}
+		for _, p := range n.c.IngressPorts(n.ID(), service.Names[0]) {
+			info.Ports = append(info.Ports, fmt.Sprintf("Target: %d, Publish: %d", p.Port, p.HostPort))
+		}
+		for _, member := range service.Members {
+			task := Task{Name: member.Names[0], EndpointID: member.ID}
+			if len(member.Addresses) > 0 {
+				task.EndpointIP = member.Addresses[0].String()
+			}
+			if p := places[member.ID]; p != nil && p.Host.IsValid() {
+				task.Info = map[string]string{"Host IP": p.Host.String()}
+			}
+			info.Tasks = append(info.Tasks, task)
+		}
+		if out == nil {
+			out = make(map[string]ServiceInfo)
+		}
+		out[service.Names[0]] = info
+	}
+	return out
+}
 
 func (n *network) Delete(options ...NetworkDeleteOption) error {
 	return n.DeleteContext(context.Background(), options...)
@@ -172,6 +200,9 @@ func (n *network) DeleteContext(ctx context.Context, options ...NetworkDeleteOpt
 			option(&params)
 		}
 	}
+	if n.Ingress() && !params.removeLB { // an engine tries to delete the networks of each task that ends
+		return published(&cnm.ActiveEndpointsError{Name: n.Name(), ID: n.ID(), Endpoints: []string{swarm.BalancerEndpoint}})
+	}
 	return published(n.c.DeleteNetwork(ctx, n.last))
 }
 
@@ -180,7 +211,7 @@ func (n *network) CreateEndpoint(name string, options ...EndpointOption) (Endpoi
 }
 
 func (n *network) CreateEndpointContext(ctx context.Context, name string, options ...EndpointOption) (Endpoint, error) {
-	spec := endpointSpec{record: cnm.Endpoint{Name: name, NetworkID: n.ID(), MACFromIP: inEngine}, managed: n.Dynamic()}
+	spec := endpointSpec{record: cnm.Endpoint{Name: name, NetworkID: n.ID(), MACFromIP: inEngine}, managed: n.Dynamic(), ingress: n.Ingress()}
 	op := "create " + quote("endpoint", name) + " on " + quote("network", n.Name())
 	if err := spec.apply(options); err != nil {
 		return nil, operationError(op, err)

@@ -24,9 +24,9 @@ type endpointSpec struct {
 	priority int // of a join
 	// recordWithJoin is CreateOptionRecordWithJoin.
 	recordWithJoin bool
-	// managed says that the network is one of a cluster's manager.
-	managed bool
-	errs    []error
+	// managed says that the network is one of a cluster's manager, and ingress that it carries the published ports.
+	managed, ingress bool
+	errs             []error
 }
 
 func (ep *endpointSpec) fail(err error) { ep.errs = append(ep.errs, err) }
@@ -187,36 +187,45 @@ func CreateOptionMyAlias(alias string) EndpointOption {
 // published for the service on all hosts of a cluster. The aliases are further names of the endpoint.
 //
 // In a network that the manager of a cluster has made (NetworkOptionDynamic) the service is the manager's: it says the id, the
-// address, and the aliases of the service, and publishes ports by its ingress network.
+// address, and the aliases of the service, and publishes ports by its ingress network. The endpoint gets connections
+// there after Sandbox.EnableService, which an engine calls when the task is healthy.
 func CreateOptionService(name, id string, vip net.IP, ingressPorts []*PortConfig, aliases []string) EndpointOption {
 	return func(ep *endpointSpec) {
-		if ep.managed {
+		ports, err := taskPorts(name, ingressPorts)
+		switch {
+		case err != nil:
+			ep.fail(err)
+		case ep.managed:
 			ep.record.Task = &cnm.Task{Service: name, ServiceID: id, VirtualIP: ep.address(vip), Aliases: slices.Clone(aliases)}
+			if ep.ingress {
+				ep.record.Task.Ports = ports
+			}
 			ep.record.MyAliases = append(append(ep.record.MyAliases, name), aliases...)
-			return
-		}
-		if vip != nil {
+			ep.record.Disabled = true
+		case vip != nil:
 			ep.fail(unsupported(fmt.Sprintf("service %q: the library chooses its address", name)))
-			return
-		}
-		for _, p := range ingressPorts {
-			ports := [2]uint32{p.TargetPort, p.PublishedPort}
-			if ports[0] == 0 || max(ports[0], ports[1]) > math.MaxUint16 {
-				ep.fail(invalid("service %q: port %d published as %d: want 1 to 65535", name, p.TargetPort, p.PublishedPort))
-				return
+		default:
+			for _, p := range ports {
+				ep.record.IngressPorts = append(ep.record.IngressPorts, cnm.PortBinding{Protocol: p.Protocol, Port: p.Target, HostPort: p.Published})
 			}
-			transport, known := map[PortConfig_Protocol]netstate.Protocol{ProtocolTCP: netstate.TCP, ProtocolUDP: netstate.UDP, ProtocolSCTP: netstate.SCTP}[p.Protocol]
-			if !known {
-				ep.fail(invalid("service %q: port %d has the unknown protocol %d", name, p.TargetPort, p.Protocol))
-				return
-			}
-			ep.record.IngressPorts = append(ep.record.IngressPorts, cnm.PortBinding{
-				Protocol: uint8(transport), Port: uint16(ports[0]), HostPort: uint16(ports[1]),
-			})
+			ep.record.Service = name
+			ep.record.MyAliases = append(ep.record.MyAliases, aliases...)
 		}
-		ep.record.Service = name
-		ep.record.MyAliases = append(ep.record.MyAliases, aliases...)
 	}
+}
+
+func taskPorts(service string, ports []*PortConfig) (out []cnm.TaskPort, _ error) {
+	for _, p := range ports {
+		if p.TargetPort == 0 || max(p.TargetPort, p.PublishedPort) > math.MaxUint16 {
+			return nil, invalid("service %q: port %d published as %d: want 1 to 65535", service, p.TargetPort, p.PublishedPort)
+		}
+		transport, known := map[PortConfig_Protocol]netstate.Protocol{ProtocolTCP: netstate.TCP, ProtocolUDP: netstate.UDP, ProtocolSCTP: netstate.SCTP}[p.Protocol]
+		if !known {
+			return nil, invalid("service %q: port %d has the unknown protocol %d", service, p.TargetPort, p.Protocol)
+		}
+		out = append(out, cnm.TaskPort{Name: p.Name, Protocol: uint8(transport), Target: uint16(p.TargetPort), Published: uint16(p.PublishedPort)})
+	}
+	return out, nil
 }
 
 // CreateOptionLoadBalancer makes the endpoint one that balances the load of a network's services. In this library services

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"net"
+	"net/netip"
 
 	"github.com/docker/libnetwork/datastore"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -15,6 +16,8 @@ type NetworkOption func(n *networkSpec)
 
 // networkSpec gathers options: the record that they describe, and their errors.
 type networkSpec struct {
+	// swarm says that the scope is that of a cluster with a manager.
+	swarm  bool
 	record cnm.Network
 	errs   []error
 }
@@ -45,10 +48,11 @@ func (n *networkSpec) options(given any) {
 // share a store ("global"), or of a cluster ("swarm"); without it the driver decides. Networks of some drivers can be
 // either: containers of several hosts are on one segment by the parents of their links.
 func NetworkOptionScope(scope string) NetworkOption {
-	if scope == datastore.SwarmScope {
+	swarm := scope == datastore.SwarmScope
+	if swarm {
 		scope = datastore.GlobalScope
 	}
-	return func(n *networkSpec) { n.record.Scope = cnm.Scope(scope) }
+	return func(n *networkSpec) { n.record.Scope, n.swarm = cnm.Scope(scope), swarm }
 }
 
 // NetworkOptionDriverOpts gives the driver's own options as text.
@@ -121,8 +125,8 @@ func NetworkOptionAttachable(attachable bool) NetworkOption {
 	return func(n *networkSpec) { n.record.Attachable = attachable }
 }
 
-// NetworkOptionIngress marks the network as the cluster's ingress network, which
-// this version does not have.
+// NetworkOptionIngress marks the network as the one that carries connections to the published ports of a swarm's services.
+// It needs NetworkOptionDynamic and NetworkOptionLBEndpoint.
 func NetworkOptionIngress(ingress bool) NetworkOption {
 	return func(n *networkSpec) { n.record.Ingress = ingress }
 }
@@ -158,8 +162,11 @@ func NetworkOptionConfigFrom(name string) NetworkOption {
 }
 
 // NetworkOptionLBEndpoint names the address that a cluster's manager keeps free for what balances the load of the network's
-// services on this host. In this library nothing needs one: the address stays unused.
-func NetworkOptionLBEndpoint(net.IP) NetworkOption { return func(*networkSpec) {} }
+// services on this host. Only the ingress network uses it: containers balance their own connections.
+func NetworkOptionLBEndpoint(ip net.IP) NetworkOption {
+	address, _ := netip.AddrFromSlice(ip) // an ingress network is refused without one
+	return func(n *networkSpec) { n.record.BalancerIP = address.Unmap() }
+}
 
 // NetworkDeleteOption changes how a network is deleted.
 type NetworkDeleteOption func(p *networkDeleteParams)
@@ -169,8 +176,8 @@ type networkDeleteParams struct {
 	removeLB bool
 }
 
-// NetworkDeleteOptionRemoveLB deletes the endpoint that balances the load of the network's services on this host, too. Since
-// no network has one, there is nothing more to delete.
+// NetworkDeleteOptionRemoveLB deletes the endpoint that balances the load of the network's services on this host, too. Only
+// the ingress network has one, and is not deleted without this option.
 func NetworkDeleteOptionRemoveLB(p *networkDeleteParams) { p.removeLB = true }
 
 func unsupported(what string) error { return cnm.E("", cnm.Unsupported, errors.New(what)) }

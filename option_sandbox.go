@@ -152,10 +152,12 @@ func OptionRecordWithJoin() SandboxOption {
 	return func(sb *sandboxSpec) { sb.recordWithJoin = true }
 }
 
-// OptionIngress makes the sandbox the one of the cluster's ingress network, which
-// this version does not have.
+// OptionIngress makes the sandbox the one of the cluster's ingress network. It is unsupported: the library makes that
+// sandbox itself, see NetworkOptionIngress.
 func OptionIngress() SandboxOption {
-	return func(sb *sandboxSpec) { sb.record.Ingress = true }
+	return func(sb *sandboxSpec) {
+		sb.fail(unsupported("ingress sandbox: the library makes it with the ingress network"))
+	}
 }
 
 // OptionLoadBalancer makes the sandbox the one that balances the load of a network's services on this host. In this library

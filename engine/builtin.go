@@ -121,6 +121,7 @@ func (e opening) setFeatures() {
 		e.publish,
 		e.naming,
 		e.service,
+		e.swarm,
 		e.ingress,
 		announce.New(e.host.Container(), announce.Settings{
 			Count: e.config.AnnounceCount, Interval: e.config.AnnounceInterval, AtOnce: e.config.Transient,

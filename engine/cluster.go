@@ -34,6 +34,9 @@ func (e Cluster) SetProvider(provider cluster.Provider) {
 	}
 }
 
+// Manages reports whether the provider says that this host is one of the cluster's managers.
+func (e Cluster) Manages() bool { return e.member != nil && e.member.Manages() }
+
 // Wait waits until this host takes part in the cluster of its provider; without one it returns
 // at once.
 func (e Cluster) Wait() {

@@ -38,6 +38,7 @@ import (
 	"github.com/docker/libnetwork/internal/feature/plugin"
 	"github.com/docker/libnetwork/internal/feature/publish"
 	"github.com/docker/libnetwork/internal/feature/service"
+	"github.com/docker/libnetwork/internal/feature/swarm"
 	"github.com/docker/libnetwork/internal/ipams/shared"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/opstats"
@@ -116,6 +117,7 @@ type Engine struct {
 	channels   channels
 	reach      underlay
 	ingress    *ingress.Feature
+	swarm      *swarm.Feature
 	// left says that networks of other hosts are not wanted here any more; following guards it.
 	following sync.Mutex
 	left      bool

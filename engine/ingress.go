@@ -13,6 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 	overlaydriver "github.com/docker/libnetwork/internal/drivers/overlay"
 	"github.com/docker/libnetwork/internal/feature/ingress"
+	"github.com/docker/libnetwork/internal/feature/swarm"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -23,13 +24,23 @@ const (
 	defaultServiceMask = 0xff000000
 )
 
-// setIngress makes the feature that publishes ports of services on all hosts.
+// setIngress makes the features that publish ports of services on all hosts.
 func (e opening) setIngress() {
+	places := func(networkID string) map[string]*cluster.Place { return e.hosts.Places(networkID) }
+	e.swarm = swarm.New(swarm.Options{
+		Core: e.core, Plan: e.Plan, Places: places, Container: e.host.Container(), Log: e.log,
+		PortsChanged: func(networkID string) { e.ingress.Changed(networkID) },
+		Attach: func(ctx context.Context, sb cnm.Sandbox, ep cnm.Endpoint) error {
+			_, _, err := e.Inside().Attach(ctx, sb, ep)
+			return err
+		},
+	})
 	e.ingress = ingress.New(ingress.Options{
 		Core: e.core, Ports: e.ports, Sockets: e.host.Ports(), Log: e.log, Mask: cmp.Or(e.config.ServiceMask, defaultServiceMask),
 		Known:     e.naming.Known,
 		Reached:   e.reached,
-		Places:    func(networkID string) map[string]*cluster.Place { return e.hosts.Places(networkID) },
+		Places:    places,
+		Swarm:     e.swarm.Published,
 		Encrypted: func(n *cnm.Network) bool { return e.Plan(n).Encrypted },
 		Others: func() []cluster.Host {
 			if e.shared == nil {

@@ -28,6 +28,17 @@ type Managed struct {
 	Keys []cluster.Key
 	// NetworkKeys are all those by which they encrypt networks.
 	NetworkKeys []cluster.Key
+	// Ingress is nil if the cluster has no network for published ports.
+	Ingress *ManagedIngress
+}
+
+// ManagedIngress is the network that carries connections to the ports which all hosts of the cluster publish.
+type ManagedIngress struct {
+	ID, Name string
+	// Address is that of this host's load balancer, with the length of the subnet.
+	Address netip.Prefix
+	// Options are those of the driver for overlay networks.
+	Options map[string]string
 }
 
 // Ports that a manager can choose for overlay networks.
@@ -43,6 +54,8 @@ func (m *Managed) check() error {
 		return invalid("managers: are none; want the address of one at least")
 	case m.Port != 0 && (m.Port < leastClusterPort || m.Port > lastClusterPort):
 		return invalid("port %d: want one from %d to %d, or 0 for the usual one", m.Port, leastClusterPort, lastClusterPort)
+	case m.Ingress != nil && (CheckID(m.Ingress.ID) != nil || checkName(m.Ingress.Name) != nil || !m.Ingress.Address.Addr().Is4()):
+		return invalid("ingress network: want its id, its name, and this host's IPv4 address there, as in 10.0.0.3/24")
 	case len(m.Keys) == 0:
 		return invalid("keys: are none; want those of the cluster")
 	}
@@ -80,7 +93,7 @@ func (e Cluster) Managed() bool { return e.managed.Load() != nil }
 
 // SetManaged makes this host part of a cluster of which another program tells, and may be called again at any time: what is as before
 // stays as it is. Containers go on when that program ends.
-func (e Cluster) SetManaged(m Managed) (err error) {
+func (e Cluster) SetManaged(ctx context.Context, m Managed) (err error) {
 	defer func() { err = cnm.Wrap("take part in the cluster of a manager", err) }()
 	if err := m.check(); err != nil {
 		return err
@@ -92,7 +105,7 @@ func (e Cluster) SetManaged(m Managed) (err error) {
 	defer e.managing.Unlock()
 	was := e.managed.Load()
 	if was != nil && was.equal(&m) {
-		return nil
+		return e.matchIngress(ctx, m.Ingress)
 	}
 	if was == nil || !sameKeys(was.Keys, m.Keys) {
 		if err := e.SetKeys(m.Keys); err != nil {
@@ -113,7 +126,26 @@ func (e Cluster) SetManaged(m Managed) (err error) {
 		e.SetProvider(managedProvider{&m})
 	}
 	e.managed.Store(&m)
-	return nil
+	return e.matchIngress(ctx, m.Ingress)
+}
+
+// matchIngress makes this host's copy of the ingress network, and deletes one that the cluster does not have any more.
+func (e Cluster) matchIngress(ctx context.Context, want *ManagedIngress) error {
+	for _, n := range e.View().Networks() {
+		if n.Ingress && (want == nil || n.ID != want.ID || n.BalancerIP != want.Address.Addr()) {
+			if err := e.DeleteNetwork(ctx, n); err != nil {
+				return err
+			}
+		}
+	}
+	if want == nil || e.View().Network(want.ID) != nil {
+		return nil
+	}
+	_, err := e.Inside().CreateNetwork(ctx, Network{
+		ID: want.ID, Name: want.Name, Driver: "overlay", Dynamic: true, EnableIPv4: true, Options: want.Options,
+		Ingress: true, BalancerIP: want.Address.Addr(), IPAM: IPAMConfig{IPv4: []PoolConfig{{Pool: want.Address.Masked()}}},
+	})
+	return cnm.Wrap("containers can use its networks, but this host does not publish the ports of its services", err)
 }
 
 // EndManaged takes this host out of that cluster, and deletes its copies of the cluster's networks. It is refused while containers are
@@ -125,7 +157,7 @@ func (e Cluster) EndManaged(ctx context.Context, force bool) (err error) {
 	v := e.View()
 	var networks []*Network
 	for _, n := range v.Networks() {
-		if !n.Dynamic {
+		if !n.Dynamic || n.Ingress {
 			continue
 		}
 		networks = append(networks, n)
@@ -142,6 +174,9 @@ func (e Cluster) EndManaged(ctx context.Context, force bool) (err error) {
 		if err := e.DeleteNetwork(ctx, n); err != nil && !errors.Is(err, cnm.NotFound) {
 			return err
 		}
+	}
+	if err := e.matchIngress(ctx, nil); err != nil {
+		return err
 	}
 	e.managed.Store(nil)
 	e.SetProvider(nil)

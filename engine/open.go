@@ -180,7 +180,9 @@ func (e opening) dropTemporary(ctx context.Context) {
 		for _, ep := range endpoints {
 			err = errors.Join(err, e.core.DeleteEndpoint(ctx, ep, false))
 		}
-		if err = errors.Join(err, e.core.DeleteNetwork(ctx, n.ID, true)); err != nil {
+		// Other hosts keep a network of the common store, with its subnets. Those of any other are free now.
+		shared := n.Scope == cnm.Global && e.shared != nil
+		if err = errors.Join(err, e.core.DeleteNetwork(ctx, n.ID, shared)); err != nil {
 			e.log.Error("restore: a network that was for the engine before stays", "network", n.Name, "error", err)
 		}
 	}
@@ -211,6 +213,7 @@ func (e opening) connectHosts(f *cluster.Feature) {
 		e.naming.Changed(networkID)
 		e.overlay.Changed(networkID)
 		e.service.Changed(networkID)
+		e.swarm.Changed(networkID)
 		e.ingress.Changed(networkID)
 	}}
 	var claims cluster.Claims
@@ -232,6 +235,7 @@ func (e opening) connectHosts(f *cluster.Feature) {
 func (e opening) followHosts() {
 	if e.member != nil {
 		e.background.run(e.member.Run)
+		e.background.run(e.swarm.Run)
 	}
 	if e.member != nil || e.shared != nil {
 		e.background.run(e.overlay.Run)

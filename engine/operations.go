@@ -124,7 +124,7 @@ func (e *Engine) setScope(ctx context.Context, n *Network) error {
 		}
 	}
 	switch {
-	case n.Scope == "" || n.Scope == scope:
+	case n.Scope == "" || n.Scope == scope, n.Dynamic && !spans: // a manager has each host make a bridge of its own
 		n.Scope = scope
 	case n.Scope == cnm.Local:
 		return invalid("scope %q: networks of driver %q are of scope %q", n.Scope, n.Driver, scope)
@@ -172,7 +172,11 @@ func (e *Engine) awaitCluster(ctx context.Context, n *Network) error {
 // DeleteNetwork deletes a network, from all hosts that have it. One with endpoints is refused.
 func (e *Engine) DeleteNetwork(ctx context.Context, n *Network) (err error) {
 	defer e.begin("delete network")(&err)
-	err = e.core.DeleteNetwork(ctx, n.ID, false)
+	if n.Ingress {
+		err = e.swarm.DeleteIngress(ctx, n)
+	} else {
+		err = e.core.DeleteNetwork(ctx, n.ID, false)
+	}
 	if errors.Is(err, cnm.ErrNoSuchNetwork(n.ID)) {
 		err = &cnm.UnknownNetworkError{Name: n.Name, ID: n.ID}
 	}

@@ -73,6 +73,18 @@ type ClusterManager struct {
 	Keys []ClusterKey `json:"keys"`
 	// NetworkKeys are all those by which they encrypt networks.
 	NetworkKeys []ClusterKey `json:"network_keys,omitempty"`
+	// Ingress is missing if the cluster has no network for published ports.
+	Ingress *ClusterIngress `json:"ingress,omitempty"`
+}
+
+// ClusterIngress is the network that carries connections to the ports which all hosts of a manager's cluster publish.
+type ClusterIngress struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	// Address is that of this host's load balancer, with the length of the subnet.
+	Address netip.Prefix `json:"address"`
+	// Options are those of the driver for overlay networks.
+	Options map[string]string `json:"options,omitempty"`
 }
 
 // ClusterKey is a key of a cluster with a manager.

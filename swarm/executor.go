@@ -3,10 +3,13 @@ package main
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 
 	"github.com/moby/swarmkit/v2/agent/exec"
 	"github.com/moby/swarmkit/v2/api"
+
+	"github.com/docker/libnetwork/httpapi"
 )
 
 // This file is what the agent of swarmkit asks for: what this host is, and what becomes of the tasks that managers give it.
@@ -35,9 +38,22 @@ func (h *host) Describe(context.Context) (*api.NodeDescription, error) {
 // Configure implements exec.Executor.
 func (h *host) Configure(_ context.Context, node *api.Node) error {
 	h.mu.Lock()
-	h.port = uint16(node.VXLANUDPPort) //nolint:gosec // the manager has checked it
+	h.node = node.Copy()
 	h.mu.Unlock()
 	h.wake()
+	return nil
+}
+
+// ingressOf returns the network for published ports in which the manager has given the host an address; nil if there is none.
+func ingressOf(node *api.Node) *httpapi.ClusterIngress {
+	for _, a := range node.Attachments {
+		if a == nil || a.Network == nil || !a.Network.Spec.Ingress || len(a.Addresses) == 0 {
+			continue
+		}
+		if address, err := netip.ParsePrefix(a.Addresses[0]); err == nil {
+			return &httpapi.ClusterIngress{ID: a.Network.ID, Name: a.Network.Spec.Annotations.Name, Address: address, Options: overlayOptions(a.Network)}
+		}
+	}
 	return nil
 }
 

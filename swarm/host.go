@@ -54,7 +54,8 @@ type host struct {
 
 	mu   sync.Mutex // guards what follows
 	keys []*api.EncryptionKey
-	port uint16
+	// node is the manager's record of this host; nil before it has come.
+	node *api.Node
 }
 
 // joining is what a host needs that is in no swarm yet.
@@ -212,7 +213,7 @@ func (h *host) follow(ctx context.Context) {
 // tell says to the daemon where the swarm is, and by which keys it encrypts.
 func (h *host) tell(ctx context.Context) error {
 	h.mu.Lock()
-	body := httpapi.ClusterManager{Plugin: plugin, Address: h.address, Port: h.port}
+	body, node := httpapi.ClusterManager{Plugin: plugin, Address: h.address}, h.node
 	for _, key := range h.keys {
 		one := httpapi.ClusterKey{Time: key.LamportTime, Secret: key.Key}
 		switch key.Subsystem {
@@ -232,9 +233,10 @@ func (h *host) tell(ctx context.Context) error {
 			body.Managers = append(body.Managers, at.Addr().Unmap())
 		}
 	}
-	if len(body.Keys) == 0 || len(body.Managers) == 0 {
+	if node == nil || len(body.Keys) == 0 || len(body.Managers) == 0 {
 		return nil // the manager has not said them yet
 	}
+	body.Port, body.Ingress = uint16(node.VXLANUDPPort), ingressOf(node) //nolint:gosec // the manager has checked the port
 	slices.SortFunc(body.Managers, netip.Addr.Compare)
 	body.Managers = slices.Compact(body.Managers)
 	if !body.Address.IsValid() {

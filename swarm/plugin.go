@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/moby/swarmkit/v2/api"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -89,17 +90,12 @@ func (h *host) findNetwork(ctx context.Context, in protocol.FindNetworkRequest) 
 	}
 	h.attachments.edit(func(a *attachment) bool { return a.task == given.task }, func(a *attachment) { a.spare = true })
 	n := given.network
-	out := protocol.FindNetworkReply{ID: n.ID, Name: n.Spec.Annotations.Name, Internal: n.Spec.Internal, Options: make(map[string]string)}
+	out := protocol.FindNetworkReply{ID: n.ID, Name: n.Spec.Annotations.Name, Internal: n.Spec.Internal, Options: overlayOptions(n)}
 	if n.DriverState == nil || n.DriverState.Name != "overlay" {
 		return protocol.FindNetworkReply{Reason: "the network is none of the driver overlay"}, nil
 	}
 	if n.IPAM != nil && len(n.IPAM.Configs) > 1 {
 		return protocol.FindNetworkReply{Reason: "the network has several subnets, and this host can be in networks with one only"}, nil
-	}
-	for _, option := range []string{"com.docker.network.driver.overlay.vxlanid_list", "com.docker.network.driver.mtu", "encrypted"} {
-		if value, there := n.DriverState.Options[option]; there {
-			out.Options[option] = value
-		}
 	}
 	if n.IPAM != nil {
 		for _, config := range n.IPAM.Configs {
@@ -107,6 +103,20 @@ func (h *host) findNetwork(ctx context.Context, in protocol.FindNetworkRequest) 
 		}
 	}
 	return out, nil
+}
+
+// overlayOptions returns those of a network's options that matter to the daemon's driver.
+func overlayOptions(n *api.Network) map[string]string {
+	out := make(map[string]string)
+	if n.DriverState == nil {
+		return out
+	}
+	for _, option := range []string{"com.docker.network.driver.overlay.vxlanid_list", "com.docker.network.driver.mtu", "encrypted", "dsr"} {
+		if value, there := n.DriverState.Options[option]; there {
+			out[option] = value
+		}
+	}
+	return out
 }
 
 // requestPool grants the subnet that a network of the swarm has.

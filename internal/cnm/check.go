@@ -22,8 +22,8 @@ func (n *Network) Check() error {
 	if n.Scope != "" && n.Scope != Local && n.Scope != Global {
 		return invalid("scope %q: want %q or %q", n.Scope, Local, Global)
 	}
-	if n.Ingress {
-		return E("", Unsupported, errors.New("ingress networks belong to clusters, which this version does not have"))
+	if n.Ingress && (!n.Dynamic || !n.BalancerIP.Is4()) {
+		return E("", Unsupported, errors.New("an ingress network comes from the manager of a swarm, with an IPv4 address for this host's load balancer; other services publish ports without one"))
 	}
 	if n.ConfigOnly && (n.ConfigFrom != "" || n.Internal || n.Attachable || n.Scope != "") {
 		return invalid("a network of settings for others cannot take over settings, be internal or attachable, or have a scope; say that of the others")
@@ -78,9 +78,6 @@ const HostGateway = "host-gateway"
 
 // Check returns an error if no sandbox can be made of the draft, and merges published ports into ranges.
 func (s *Sandbox) Check() (err error) {
-	if s.Ingress {
-		return E("", Unsupported, errors.New("ingress sandboxes belong to clusters, which this version does not have"))
-	}
 	if s.Namespace.Kind == Given && !strings.HasPrefix(s.Namespace.Path, "/") {
 		return invalid("namespace %q: want the absolute path of a network namespace, as /run/netns/web", s.Namespace.Path)
 	}

@@ -50,7 +50,10 @@ type Network struct {
 	// DNS are the name servers that containers ask which were given none of their own.
 	DNS        []string `json:"dns,omitempty"`
 	Attachable bool     `json:"attachable,omitempty"`
-	Ingress    bool     `json:"ingress,omitempty"`
+	// Ingress says that the network carries connections to the published ports of a manager's cluster. BalancerIP is the
+	// address that the manager keeps for this host's load balancer; only an Ingress network uses it.
+	Ingress    bool       `json:"ingress,omitempty"`
+	BalancerIP netip.Addr `json:"balancerIP,omitzero"`
 	// Dynamic networks are those that the manager of a cluster has made. It also chooses the addresses there.
 	Dynamic bool `json:"dynamic,omitempty"`
 	// Temporary networks are deleted when the next engine opens the records, unless containers are there.
@@ -136,6 +139,8 @@ type Plan struct {
 	Segment Segment
 	// Multicast sends what is for all containers, or for a group of them, to each host of the network.
 	Multicast bool
+	// DirectReturn says that load balancers of other hosts send packets to tasks with the service's address as it is.
+	DirectReturn bool
 }
 
 // Endpoint is the record of an endpoint: a place in a network that one sandbox at
@@ -287,7 +292,8 @@ type Sandbox struct {
 	ContainerID string    `json:"containerID"`
 	Created     time.Time `json:"created"`
 	Namespace   Namespace `json:"namespace,omitzero"`
-	Ingress     bool      `json:"ingress,omitempty"`
+	// Ingress says that the sandbox is the host's load balancer in an Ingress network.
+	Ingress bool `json:"ingress,omitempty"`
 
 	Hostname   string `json:"hostname,omitempty"`
 	Domainname string `json:"domainname,omitempty"`

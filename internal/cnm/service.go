@@ -54,6 +54,23 @@ type Task struct {
 	VirtualIP netip.Addr `json:"virtualIP,omitzero"`
 	// Aliases are further names of the service in the network.
 	Aliases []string `json:"aliases,omitempty"`
+	// Ports are those that all hosts publish for the service, in the ingress network only. Docker Engines take the same ports
+	// in another order for another service.
+	Ports []TaskPort `json:"ports,omitempty"`
+}
+
+// Serves reports whether a name is one of the task's service. The task may be nil.
+func (t *Task) Serves(name string) bool {
+	return t != nil && (name == t.Service || slices.Contains(t.Aliases, name))
+}
+
+// TaskPort is a port that all hosts of a manager's cluster publish.
+type TaskPort struct {
+	Name     string `json:"name,omitempty"`
+	Protocol uint8  `json:"protocol"` // IANA protocol number
+	// Target is the port of the task, and Published that of the hosts.
+	Target    uint16 `json:"target"`
+	Published uint16 `json:"published"`
 }
 
 // checkService refuses what an endpoint cannot have of a service, or as one.

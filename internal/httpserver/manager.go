@@ -16,7 +16,8 @@ import (
 func (s *Server) setManager(r *request) (any, error) {
 	in := r.body.(*httpapi.ClusterManager)
 	managed := engine.Managed{Plugin: in.Plugin, Address: in.Address, Managers: in.Managers, Port: in.Port, Keys: clusterKeys(in.Keys), NetworkKeys: clusterKeys(in.NetworkKeys)}
-	return nil, s.engine.Cluster().SetManaged(managed)
+	managed.Ingress = (*engine.ManagedIngress)(in.Ingress)
+	return nil, s.engine.Cluster().SetManaged(r.Context(), managed)
 }
 
 func clusterKeys(keys []httpapi.ClusterKey) (out []cluster.Key) {

@@ -170,6 +170,9 @@ type Container interface {
 	Balance(ctx context.Context, namespace string, services Services) error
 	// Balanced returns the services of the namespace that lead to one address only, with that. Without services there are none.
 	Balanced(ctx context.Context, namespace string) (map[netip.Addr]netip.Addr, error)
+	// Mesh replaces what the namespace translates for a swarm's load balancers, and forgets its connections to the addresses
+	// that are gone.
+	Mesh(ctx context.Context, namespace string, want netstate.Mesh, gone []netip.Addr) error
 	// Connections counts the open connections that others have begun to the addresses of the namespace: those of TCP and SCTP that
 	// neither side has closed, and what goes both ways by UDP for more than a moment.
 	Connections(ctx context.Context, namespace string, addresses []netip.Addr) (int, error)

@@ -18,8 +18,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// balanceTable is the name of the table with services in containers' namespaces.
-const balanceTable = "libnetwork-services"
+// Names of tables in containers' namespaces: for the services that they ask, and for those of a swarm that they serve.
+const (
+	balanceTable = "libnetwork-services"
+	meshTable    = "libnetwork-swarm"
+)
 
 // within calls do on a thread that is in the namespace.
 func (c container) within(op, namespace string, do func() error) error {
@@ -39,17 +42,36 @@ func (c container) Balance(ctx context.Context, namespace string, services Servi
 			return cnm.E("", cnm.Conflict, err)
 		}
 		c.closeLater(closeSocket)
-		gone := append(fresh, services.Gone...)
-		if err != nil || len(gone) == 0 {
-			return err
-		}
-		connections, err := conntrack.Dial()
 		if err != nil {
 			return err
 		}
-		_, err = connections.Released(ctx, gone)
-		return errors.Join(err, connections.Close())
+		return forgetFlows(ctx, append(fresh, services.Gone...))
 	})
+}
+
+// Mesh implements Container.
+func (c container) Mesh(ctx context.Context, namespace string, want netstate.Mesh, gone []netip.Addr) error {
+	return c.within("serve a swarm's load balancers", namespace, func() error {
+		closeSocket, err := nft.Mesh(meshTable, want)
+		if err != nil {
+			return err
+		}
+		c.closeLater(closeSocket)
+		return forgetFlows(ctx, gone)
+	})
+}
+
+// forgetFlows deletes the connections to addresses in the calling thread's namespace.
+func forgetFlows(ctx context.Context, gone []netip.Addr) error {
+	if len(gone) == 0 {
+		return nil
+	}
+	connections, err := conntrack.Dial()
+	if err != nil {
+		return err
+	}
+	_, err = connections.Released(ctx, gone)
+	return errors.Join(err, connections.Close())
 }
 
 // Balanced implements Container.

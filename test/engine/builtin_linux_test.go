@@ -14,15 +14,22 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-// newBuiltHost returns a host for an engine that has this library inside, which is not started yet.
-func newBuiltHost(t *testing.T) *site {
+// builtEngine returns the program of an engine that has this library inside.
+func builtEngine(t *testing.T) string {
 	t.Helper()
 	folder := os.Getenv("LIBNETWORK_ENGINE")
 	if folder == "" {
 		t.Skip("no engine with this library inside: scripts/build-engine FOLDER makes one, and LIBNETWORK_ENGINE=FOLDER names it")
 	}
+	return filepath.Join(folder, "dockerd")
+}
+
+// newBuiltHost returns a host for that engine, which is not started yet.
+func newBuiltHost(t *testing.T) *site {
+	t.Helper()
+	daemon := builtEngine(t)
 	s := newHost(t)
-	s.daemon = filepath.Join(folder, "dockerd")
+	s.daemon = daemon
 	return s
 }
 

@@ -114,7 +114,8 @@ func (s *side) entries(host string) (out []string) {
 		return err
 	})
 	for _, entry := range forwarding.FindAllStringSubmatch(string(text), -1) {
-		if entry[2] == host && !slices.Contains(out, entry[1]) && entry[1] != "00:00:00:00:00:00" {
+		// MAC addresses of the network begin with its subnet; the ingress network has others.
+		if entry[2] == host && !slices.Contains(out, entry[1]) && strings.HasPrefix(entry[1], "02:42:0a:5b:") {
 			out = append(out, entry[1])
 		}
 	}

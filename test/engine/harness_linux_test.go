@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -26,10 +27,14 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/plugin/manage"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
+	"github.com/docker/libnetwork/test/guest/job"
 )
 
 // program builds dnet, once, and returns its path.
 var program = sync.OnceValues(func() (string, error) {
+	if folder := os.Getenv(job.Programs); folder != "" {
+		return filepath.Join(folder, "dnet"), nil
+	}
 	folder, err := os.MkdirTemp("/run", "program")
 	if err != nil {
 		return "", err
@@ -139,10 +144,13 @@ func (s *site) start(name, program string, arguments ...string) *exec.Cmd {
 func (s *site) await(what string, try func() error) {
 	s.t.Helper()
 	var err error
-	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); {
+		begin := time.Now()
 		if err = try(); err == nil {
 			return
 		}
+		// In an emulator, asking would take the one processor from what is waited for.
+		time.Sleep(20*time.Millisecond + min(time.Since(begin), time.Second))
 	}
 	s.t.Fatalf("waited for %s: %v\n%s", what, err, s.allLogs())
 }
@@ -150,7 +158,8 @@ func (s *site) await(what string, try func() error) {
 func (s *site) allLogs() string {
 	var out strings.Builder
 	for name, l := range s.logs {
-		text := l.String()
+		// Engines and containerd say much that would crowd out what went wrong.
+		text := regexp.MustCompile(`(?m)^.* level=info .*\n`).ReplaceAllString(l.String(), "")
 		fmt.Fprintf(&out, "--- %s\n%s\n", name, text[max(0, len(text)-4000):])
 	}
 	return out.String()

@@ -15,10 +15,14 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/guest/job"
 )
 
 // swarmProgram builds dnet-swarm, once, and returns its path.
 var swarmProgram = sync.OnceValues(func() (string, error) {
+	if folder := os.Getenv(job.Programs); folder != "" {
+		return filepath.Join(folder, "dnet-swarm"), nil
+	}
 	folder, err := os.MkdirTemp("/run", "program")
 	if err != nil {
 		return "", err
@@ -152,6 +156,14 @@ func TestWorker(t *testing.T) {
 	m.services(manager)
 	m.changes(manager, number("CHANGES", 12)/2)
 
+	t.Log("the host publishes the port of a service")
+	const port = kerneltest.NeighborIPv4 + ":8080"
+	manager.service("published", "--replicas", "2", "--publish", "8080:80", notOnMembers)
+	manager.awaitPort(port, 2)
+	if out, err := m.try("run", "--network", "ingress", "--", "true"); err == nil || !strings.Contains(out, "for its tasks only") {
+		t.Errorf("a container in the ingress network: %v: %s", err, out)
+	}
+
 	t.Log("the host is promoted, and stays a worker")
 	manager.dockerDo("node", "promote", m.node(manager))
 	m.await("the advice to users", func() error {
@@ -173,6 +185,9 @@ func TestWorker(t *testing.T) {
 	m.startDaemon()
 	m.startSwarm("run")
 	m.reachEachOther(manager)
+	manager.dockerDo("service", "scale", "--detach", "published=3")
+	manager.awaitPort(port, 3)
+	manager.dockerDo("service", "rm", "published")
 	m.serve("second", "--network", "app")
 	manager.await("a container that came after the restart", func() error {
 		_, err := manager.tryDocker("exec", "theirs", "ping", "-c", "1", "-W", "1", "second")
@@ -199,8 +214,8 @@ func TestWorker(t *testing.T) {
 	}
 	ok(t, m.swarm.Wait())
 	m.swarm = nil
-	if out, err := m.try("network", "inspect", "app"); err == nil {
-		t.Errorf("the network is still there: %s", out)
+	if out, err := m.try("network", "ls"); err != nil || strings.Contains(out, "overlay") {
+		t.Errorf("networks of the swarm are still there: %v: %s", err, out)
 	}
 	// Addresses of containers that have gone would be in its way.
 	manager.dockerDo("rm", "--force", "theirs")
@@ -254,8 +269,7 @@ func (m *member) reachEachOther(manager *site) {
 func (m *member) services(manager *site) {
 	m.t.Helper()
 	for name, mode := range map[string]string{"balanced": "vip", "listed": "dnsrr"} {
-		manager.dockerDo("service", "create", "--quiet", "--detach", "--name", name, "--replicas", "2", "--stop-grace-period", "0s", "--network", "name=app,alias="+name+"-alias", "--endpoint-mode", mode,
-			"--constraint", "node.platform.arch!=none", image, "sh", "-c", "echo $HOSTNAME >/index.html; exec httpd -f -p 80 -h /")
+		manager.service(name, "--replicas", "2", "--network", "name=app,alias="+name+"-alias", "--endpoint-mode", mode, notOnMembers)
 	}
 	manager.dockerDo("service", "create", "--quiet", "--detach", "--name", "refused", "--mode", "global", image, "sleep", "1000")
 	for _, service := range []string{"balanced", "listed"} {

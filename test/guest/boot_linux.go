@@ -84,7 +84,7 @@ func boot(ctx context.Context, programs []job.Program, report func(job.Event)) e
 // while it runs, as kernels do.
 func arguments(k *guestKernel, initrd, console, events string) []string {
 	return []string{
-		"-M", "q35", "-accel", "tcg,thread=single,tb-size=512", "-cpu", "max", "-smp", "1", "-m", "1024",
+		"-M", "q35", "-accel", "tcg,thread=single,tb-size=512", "-cpu", "max", "-smp", "1", "-m", "2048",
 		"-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
 		"-kernel", filepath.Join(k.folder, "vmlinuz"), "-initrd", initrd,
 		"-append", "console=ttyS0 quiet panic=-1 oops=panic nokaslr mitigations=off tsc=reliable no_timer_check audit=0 random.trust_cpu=on",

@@ -20,7 +20,7 @@ import (
 )
 
 // limit is how long the guest may take for all of its programs.
-const limit = 8 * time.Minute
+const limit = 20 * time.Minute
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -106,6 +106,8 @@ func maySkip() map[string]string {
 		module + "test/engine TestBuiltInSettings":                   engine,
 		module + "test/engine TestBuiltInStore":                      engine,
 		module + "test/engine TestSwarm":                             engine,
+		module + "test/engine TestSwarmManager":                      engine,
+		module + "test/engine TestSwarmMesh":                         engine,
 		module + "test/engine TestSwitch":                            engine,
 		module + "test/engine TestSuite":                             "the engine's own tests take half an hour: make engine-suite runs them",
 	}
@@ -141,10 +143,32 @@ func buildAll(ctx context.Context, folder string, packages []string, of map[stri
 		if err != nil {
 			return nil, fmt.Errorf("find %s: %w", pkg, err)
 		}
+		var env []string
+		if strings.HasSuffix(pkg, "/test/engine") {
+			if err := buildPrograms(ctx, folder); err != nil {
+				return nil, err
+			}
+			env = []string{job.Programs + "=" + folder, "LIBNETWORK_ENGINE=" + os.Getenv("LIBNETWORK_ENGINE")}
+		}
 		programs = append(programs, job.Program{
-			Path: path, Folder: strings.TrimSpace(string(where)),
+			Path: path, Env: env, Folder: strings.TrimSpace(string(where)),
 			Args: []string{"-test.v", "-test.run", "^(" + strings.Join(topLevel(of[pkg]), "|") + ")$"},
 		})
 	}
 	return programs, nil
+}
+
+// buildPrograms builds what tests with an engine start. The working folder is the top of the tree.
+func buildPrograms(ctx context.Context, folder string) error {
+	for _, arguments := range [][]string{
+		{"build", "-o", folder, "./cmd/dnet", "./cmd/dnetd"},
+		{"build", "-C", "swarm", "-o", filepath.Join(folder, "dnet-swarm"), "."},
+	} {
+		cmd := exec.CommandContext(ctx, "go", arguments...)
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("build the programs for the guest: %w: %s", err, out)
+		}
+	}
+	return nil
 }

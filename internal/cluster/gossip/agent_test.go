@@ -44,6 +44,21 @@ func TestRecordOnTheWire(t *testing.T) {
 	}
 }
 
+// Published ports are field 6, with 1 name, 2 protocol, 3 the task's port and 4 that of the hosts. Their order stays.
+func TestPortsOnTheWire(t *testing.T) {
+	const good = "3209" + "0a0164" + "1001" + "1835" + "2036" + "3205" + "1850" + "20903f"
+	const odd = "3206" + "1003" + "1801" + "2001" + "3206" + "1801" + "20808004" + "3201" + "18" // protocol 3, port 65536, cut short
+	want := []cnm.TaskPort{{Name: "d", Protocol: 17, Target: 53, Published: 54}, {Protocol: 6, Target: 80, Published: 8080}}
+	if got := hex.EncodeToString(gossip.Endpoint{Ports: want}.Marshal()); got != good {
+		t.Errorf("got  %s\nwant %s", got, good)
+	}
+	wire, _ := hex.DecodeString(odd + good)
+	got, err := gossip.Unmarshal(wire)
+	if diff := cmp.Diff(want, got.Ports); diff != "" || err != nil {
+		t.Errorf("%v, %s", err, diff)
+	}
+}
+
 // A value that an endpoint cannot have is left out, and the rest of the record counts.
 func TestRecordWithOddValues(t *testing.T) {
 	// As Docker Engines write it for a container without a service: name "web", no virtual address, endpoint address.

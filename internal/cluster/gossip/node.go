@@ -44,6 +44,8 @@ type Node struct {
 	// attached are the networks that others know this node to have, and own the endpoints there that it has announced.
 	attached map[string]bool
 	own      map[string]map[string]Endpoint
+	// withdrawn has the time until which a task is not announced, by its id. Only Run uses it.
+	withdrawn map[string]time.Time
 }
 
 // NewNode returns a node that takes no part yet.
@@ -51,6 +53,7 @@ func NewNode(options cluster.Options, sockets cluster.Sockets, log *slog.Logger)
 	n := &Node{
 		Options: options, sockets: sockets, log: log, wake: make(chan struct{}, 1), listening: func() {},
 		started: make(chan struct{}), stopped: make(chan struct{}), attached: make(map[string]bool), own: make(map[string]map[string]Endpoint),
+		withdrawn: make(map[string]time.Time),
 	}
 	close(n.stopped)
 	return n

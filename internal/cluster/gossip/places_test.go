@@ -71,12 +71,13 @@ func TestServicesFollowFromTasks(t *testing.T) {
 
 	services := make(map[string]*cluster.Place)
 	want.addService("n", services)
+	Endpoint{ServiceName: "removed", ServiceID: "s3", Unmanaged: true}.addService("n", services)
 	Endpoint{Name: "plain"}.addService("n", services)
 	Endpoint{ServiceName: "listed", ServiceID: "s2"}.addService("n", services)
-	listed := &cluster.Place{NetworkID: "n", Name: "listed", Names: []string{"listed"}, Service: true}
+	listed := &cluster.Place{NetworkID: "n", Name: "listed", Names: []string{"listed"}, Service: true, Task: &cnm.Task{Service: "listed", ServiceID: "s2"}}
 	listed.RoundRobin = true
 	same(t, "services", services, map[string]*cluster.Place{
-		"service-s1": {NetworkID: "n", Name: "web", Names: []string{"web", "www"}, Service: true, Addresses: []netip.Addr{virtual}}, "service-s2": listed,
+		"service-s1": {NetworkID: "n", Name: "web", Names: []string{"web", "www"}, Service: true, Addresses: []netip.Addr{virtual}, Task: place.Task}, "service-s2": listed,
 	})
 
 	place.Names, place.Withheld = []string{"web.1.x", "0123456789ab"}, map[string]string{"web": "disabled", "www": "disabled"}

@@ -26,6 +26,10 @@ type Endpoint struct {
 	Aliases, TaskAliases []string
 	// Disabled says that it takes no part in its service.
 	Disabled bool
+	// Ports are those that all hosts publish for the service.
+	Ports []cnm.TaskPort
+	// Unmanaged says that the cluster's manager does not know the endpoint as a task: it is no sign that the service exists.
+	Unmanaged bool
 }
 
 // Numbers of the record's fields.
@@ -35,9 +39,12 @@ const (
 	fieldServiceID   = 3
 	fieldVirtualIP   = 4
 	fieldIP          = 5
+	fieldPorts       = 6
 	fieldAliases     = 7
 	fieldTaskAliases = 8
 	fieldDisabled    = 9
+	// Docker Engines do not know this field, and pass it over.
+	fieldUnmanaged = 1000
 )
 
 // Bounds of what another node may say.
@@ -53,6 +60,9 @@ func (e Endpoint) Marshal() []byte {
 	out = appendText(out, fieldServiceID, e.ServiceID)
 	out = appendText(out, fieldVirtualIP, addressText(e.VirtualIP))
 	out = appendText(out, fieldIP, addressText(e.IP))
+	for _, p := range e.Ports {
+		out = appendText(out, fieldPorts, string(marshalPort(p)))
+	}
 	for _, alias := range e.Aliases {
 		out = appendText(out, fieldAliases, alias)
 	}
@@ -60,10 +70,20 @@ func (e Endpoint) Marshal() []byte {
 		out = appendText(out, fieldTaskAliases, alias)
 	}
 	if e.Disabled {
-		out = protowire.AppendTag(out, fieldDisabled, protowire.VarintType)
-		out = protowire.AppendVarint(out, 1)
+		out = appendNumber(out, fieldDisabled, 1)
+	}
+	if e.Unmanaged {
+		out = appendNumber(out, fieldUnmanaged, 1)
 	}
 	return out
+}
+
+// appendNumber appends a field, unless it is zero.
+func appendNumber(out []byte, number protowire.Number, value uint64) []byte {
+	if value == 0 {
+		return out
+	}
+	return protowire.AppendVarint(protowire.AppendTag(out, number, protowire.VarintType), value)
 }
 
 // appendText appends a field, unless it is empty.
@@ -97,6 +117,10 @@ func Unmarshal(wire []byte) (Endpoint, error) {
 			e.VirtualIP = addressFrom(text)
 		case fieldIP:
 			e.IP = addressFrom(text)
+		case fieldPorts:
+			e.Ports = appendPort(e.Ports, []byte(text))
+		case fieldUnmanaged:
+			e.Unmanaged = count != 0
 		case fieldAliases:
 			e.Aliases = appendName(e.Aliases, text)
 		case fieldTaskAliases:

@@ -30,6 +30,8 @@ const (
 	// Docker gives it without a value.
 	optEncrypted = "encrypted"
 	optMulticast = "multicast"
+	// Docker Engines use direct server return whatever its value is.
+	optDirect = "dsr"
 	// What a tunnel adds to a frame, in bytes: the headers of Ethernet, VXLAN, UDP and IP.
 	overhead4, overhead6 = 50, 70
 	// What encryption adds besides: the headers of WireGuard, UDP and IP, and a check value.
@@ -87,15 +89,18 @@ type options struct {
 	tunnelID int
 	// encrypted is by links, and channeled by IPsec as in Docker's networks.
 	encrypted, channeled bool
-	multicast            bool
+	multicast, direct    bool
 }
 
 func (c Config) parse(n *cnm.Network) (o options, _ error) {
-	decoder := label.NewDecoder(n.Options, []string{optMTU, "MTU"}, []string{optTunnelID}, []string{optEncrypted}, []string{optMulticast})
+	decoder := label.NewDecoder(n.Options, []string{optMTU, "MTU"}, []string{optTunnelID}, []string{optEncrypted}, []string{optMulticast}, []string{optDirect})
 	o.encrypted = decoder.Has(optEncrypted) && (decoder.String(optEncrypted) == "" || decoder.Bool(optEncrypted, true))
 	if n.Dynamic {
 		// Docker Engines encrypt whatever the option's value is.
 		o.encrypted, o.channeled = false, decoder.Has(optEncrypted)
+	}
+	if o.direct = decoder.Has(optDirect); o.direct && !n.Dynamic {
+		decoder.Refuse(optDirect, "none outside of a swarm: members of services see the client's address without it")
 	}
 	if o.mtu = linkoption.MTU(decoder, optMTU, n.EnableIPv6); n.Dynamic {
 		o.mtu = clusterMTU(o.mtu, o.channeled)
@@ -139,7 +144,10 @@ func (c Config) encryptedMTU() int {
 // Plan implements cnm.Driver.
 func (d *Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 	o, err := d.config().parse(n)
-	return cnm.Plan{NoGateway4: true, NoGateway6: true, Tunnel: true, TunnelID: o.tunnelID, Encrypted: o.encrypted, Channeled: o.channeled, Multicast: o.multicast}, err
+	return cnm.Plan{
+		NoGateway4: true, NoGateway6: true, Tunnel: true, TunnelID: o.tunnelID, Encrypted: o.encrypted, Channeled: o.channeled,
+		Multicast: o.multicast, DirectReturn: o.direct,
+	}, err
 }
 
 // bridgeName is that of a network's bridge on each host.
@@ -264,6 +272,9 @@ func (d *Driver) Attach(n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) 
 	port := firewall.Port{Link: hostLink, MAC: ep.MAC}
 	for _, address := range linkoption.Addresses(ep) {
 		port.Addresses = append(port.Addresses, address.Prefix.Addr())
+	}
+	if o.direct && ep.Task != nil && ep.Task.VirtualIP.Is4() { // the task answers from the service's address
+		port.Addresses = append(port.Addresses, ep.Task.VirtualIP)
 	}
 	ipv6 := linkoption.UsesIPv6(ep)
 	if ipv6 {

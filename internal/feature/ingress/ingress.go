@@ -32,6 +32,9 @@ type Options struct {
 	Reached func(v *cnm.View, sandboxID string) (four, six netip.Addr)
 	// Places returns the endpoints that other hosts have in a network, by id; nil before they are known.
 	Places func(networkID string) map[string]*cluster.Place
+	// Swarm returns the ports that a swarm publishes by its ingress network, by the names of services, and the sandbox that
+	// balances them on this host; false as long as they are not known.
+	Swarm func(networkID string) (sandboxID string, ports map[string][]cnm.TaskPort, known bool)
 	// Encrypted reports whether a network is.
 	Encrypted func(*cnm.Network) bool
 	// Others returns the other hosts; nil as long as they are not known, or if this host has no part in a cluster.
@@ -71,6 +74,8 @@ type Feature struct {
 	held map[portKey]*portmap.Reservation
 	// applied is what the packet filter does.
 	applied *netstate.Ingress
+	// cleaned is done when the rules of an earlier process are removed.
+	cleaned sync.Once
 }
 
 // New returns the feature. Run does what there is to do.
@@ -217,10 +222,20 @@ func (f *Feature) Run(ctx context.Context) {
 
 // refresh makes true what follows from the services and hosts that there are now.
 func (f *Feature) refresh(ctx context.Context) error {
-	all := f.look()
+	all, complete := f.look()
 	others := f.Others()
-	if len(all) == 0 && f.applied == nil && len(f.Handovers()) == 0 {
-		return nil // as on most hosts
+	if len(all) == 0 && f.applied == nil {
+		if !complete {
+			return nil // what an earlier process has published goes on until the services of other hosts are known
+		}
+		f.cleaned.Do(func() {
+			if err := f.Apply(ctx, nil); err != nil { // as in a kernel without nftables
+				f.Log.Debug("close the ports of services that ended while no process ran", "error", err)
+			}
+		})
+		if len(f.Handovers()) == 0 {
+			return nil // as on most hosts
+		}
 	}
 	tunnels, err := f.tunnels(all, others)
 	if err == nil && !reflect.DeepEqual(tunnels, f.Handovers()) {
@@ -245,7 +260,8 @@ func (f *Feature) refresh(ctx context.Context) error {
 }
 
 // look reads the services of those networks that have changed, and returns all, in an order that is the same on all hosts.
-func (f *Feature) look() []service {
+// They are not complete while the endpoints of a network are unknown.
+func (f *Feature) look() (all []service, complete bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	v := f.Core.View()
@@ -261,10 +277,9 @@ func (f *Feature) look() []service {
 			delete(f.due, id)
 		}
 	}
-	var all []service
 	for _, services := range f.services {
 		all = append(all, services...)
 	}
 	slices.SortFunc(all, service.compare)
-	return all
+	return all, len(f.due) == 0
 }

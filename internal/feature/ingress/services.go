@@ -41,6 +41,9 @@ const four, six = 0, 1
 
 // read returns a network's services with published ports, unless endpoints of other hosts are not known yet.
 func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) {
+	if n.Ingress {
+		return f.readSwarm(v, n)
+	}
 	places := f.Places(n.ID)
 	if n.Scope == cnm.Global && places == nil {
 		return nil, false
@@ -93,6 +96,22 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 	return out, true
 }
 
+// readSwarm returns the services of a swarm's ingress network. Their one member is this host's load balancer.
+func (f *Feature) readSwarm(v *cnm.View, n *cnm.Network) (out []service, known bool) {
+	sandboxID, published, known := f.Swarm(n.ID)
+	balancer := member{id: sandboxID}
+	balancer.targets[four], _ = f.Reached(v, sandboxID)
+	balancer.reached[four] = balancer.targets[four].IsValid()
+	for name, ports := range published {
+		s := service{network: n, name: name, members: []member{balancer}}
+		for _, p := range ports {
+			s.ports = append(s.ports, cnm.PortBinding{Protocol: p.Protocol, Port: p.Target, HostPort: p.Published})
+		}
+		out = append(out, s)
+	}
+	return out, known
+}
+
 // member returns who is a member, on this host or at a place of another one.
 func (f *Feature) member(v *cnm.View, one naming.Named, elsewhere *cluster.Place) member {
 	m := member{id: one.ID, host: one.Host}
@@ -117,6 +136,9 @@ func published(all []service) (out map[portKey]publication, doubled error) {
 	for i := range all {
 		for _, p := range all[i].ports {
 			key := portKey{p.Protocol, p.HostPort}
+			if all[i].network.Ingress { // tasks of a swarm translate the port themselves
+				p.Port = p.HostPort
+			}
 			there, taken := out[key]
 			if !taken {
 				out[key] = publication{service: &all[i], port: p.Port}

@@ -246,7 +246,12 @@ func (b *box) look() *resolver.View {
 // see makes the sandbox see the networks that its endpoints are in.
 func (b *box) see(v *cnm.View) {
 	s := new(surroundings)
-	for i, ep := range core.Ranked(v, v.Members(b.id)) {
+	// Tasks of unrelated services meet in an ingress network, and reach only published ports there.
+	named := slices.DeleteFunc(core.Ranked(v, v.Members(b.id)), func(ep *cnm.Endpoint) bool {
+		n := v.Network(ep.NetworkID)
+		return n != nil && n.Ingress
+	})
+	for i, ep := range named {
 		s.networks = append(s.networks, b.f.network(ep.NetworkID))
 		for own, name := range ep.Aliases {
 			s.aliases = append(s.aliases, alias{own, name, i})

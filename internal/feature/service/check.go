@@ -42,7 +42,7 @@ func (f *Feature) Withheld(ep *cnm.Endpoint, name string) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	check, is := f.served[key{ep.NetworkID, name}]
-	if ep.Disabled && (is || ep.Service == name) {
+	if ep.Disabled && (is || ep.Service == name || ep.Task.Serves(name)) {
 		return stateOf(ep)
 	}
 	if h := f.members[member{ep.ID, name}]; check != "" && h != nil && !h.ready {

@@ -183,6 +183,8 @@ func (fakeContainer) Balanced(context.Context, string) (map[netip.Addr]netip.Add
 	return nil, nil
 }
 
+func (fakeContainer) Mesh(context.Context, string, netstate.Mesh, []netip.Addr) error { return nil }
+
 func (fakeContainer) Connections(context.Context, string, []netip.Addr) (int, error) { return 0, nil }
 
 func (fakeContainer) Reset(context.Context, string, []netip.Addr) error { return nil }

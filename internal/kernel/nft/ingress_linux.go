@@ -61,10 +61,14 @@ func (i *Ingress) Apply(want *netstate.Ingress, check bool) (made bool, closeSoc
 func (i *Ingress) apply(opened socket, f family, state *madeIngress, want *netstate.Ingress, check bool) (made bool, err error) {
 	conn := opened.conn
 	if want == nil {
+		*state = madeIngress{}
+		// Most hosts have no table, and a deletion holds up other changes for some 15 ms.
+		if there, err := hasChain(f.protocol, i.Table, chainBack); !there {
+			return false, err
+		}
 		table := newIngressLayout(f, i.Table, &netstate.Ingress{}).table
 		conn.AddTable(table) // so that there is one to delete
 		conn.DelTable(table)
-		*state = madeIngress{}
 		return false, conn.Flush()
 	}
 	l := newIngressLayout(f, i.Table, want)

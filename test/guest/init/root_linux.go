@@ -76,7 +76,8 @@ func prepare(j job.Job) error {
 		return err
 	}
 	// The kernel starts modprobe where its first process has its root.
-	if err := unix.Chroot(both); err != nil {
+	// Runtimes of containers need a root that is also that of the mount namespace.
+	if err := errors.Join(os.Chdir(both), unix.Mount(".", "/", "", unix.MS_MOVE, ""), unix.Chroot(".")); err != nil {
 		return fmt.Errorf("change the root: %w", err)
 	}
 	if err := os.Chdir("/"); err != nil {

@@ -78,7 +78,7 @@ func start(p job.Program, output *os.File) int {
 	}
 	process, err := os.StartProcess(p.Path, append([]string{p.Path}, p.Args...), &os.ProcAttr{
 		Dir:   folder,
-		Env:   []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "TERM=dumb", "PWD=" + folder},
+		Env:   append([]string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "TERM=dumb", "PWD=" + folder}, p.Env...),
 		Files: []*os.File{input, output, output},
 		Sys:   &syscall.SysProcAttr{Setsid: true},
 	})

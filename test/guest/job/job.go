@@ -40,7 +40,13 @@ type Program struct {
 	Path   string
 	Args   []string // without the name
 	Folder string   // it starts in; empty is the root
+	// Env is added to its environment, as NAME=VALUE.
+	Env []string
 }
+
+// Programs is the variable of the environment that names a folder with dnet, dnetd and dnet-swarm: the guest is too slow to
+// compile them.
+const Programs = "LIBNETWORK_PROGRAMS"
 
 // Kind is the kind of an event.
 type Kind string

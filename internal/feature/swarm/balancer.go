@@ -1,0 +1,192 @@
+package swarm
+
+import (
+	"context"
+	"net/netip"
+	"reflect"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// This file is the host's load balancer for published ports: a sandbox in the ingress network, to which the host leads these
+// ports. Tasks on Docker's hosts answer by that network only to its addresses, so connections get the sandbox's.
+
+// Names of its sandbox and endpoint, as `docker network inspect ingress` shows them.
+const (
+	balancerContainer = "ingress-sbox"
+	BalancerEndpoint  = "ingress-endpoint"
+)
+
+// balancer is what the load balancer of an ingress network is made of.
+type balancer struct {
+	// sandboxID is empty until the swarm publishes its first port.
+	sandboxID string
+	// tasks are those of all hosts, sorted by address.
+	tasks []task
+}
+
+type task struct {
+	*cnm.Task
+	address  netip.Addr
+	disabled bool
+}
+
+// Published returns the sandbox to which the host is to lead the published ports of an ingress network, and these by the
+// names of their services; false as long as they are not known.
+func (f *Feature) Published(networkID string) (sandboxID string, ports map[string][]cnm.TaskPort, known bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	b, known := f.balancers[networkID]
+	ports = make(map[string][]cnm.TaskPort)
+	seen := make(map[cnm.Port]bool)
+	for _, t := range b.tasks {
+		for _, p := range t.Ports {
+			if key := (cnm.Port{Protocol: p.Protocol, Port: p.Published}); !seen[key] {
+				seen[key], ports[t.Service] = true, append(ports[t.Service], p)
+			}
+		}
+	}
+	return b.sandboxID, ports, known
+}
+
+// DeleteIngress deletes an ingress network with its load balancer. A network with tasks is refused, and keeps it.
+func (f *Feature) DeleteIngress(ctx context.Context, n *cnm.Network) error {
+	f.balancing.Lock()
+	defer f.balancing.Unlock()
+	defer f.forget(n.ID)
+	v := f.Core.View()
+	if sb, _ := balancerOf(v, n); sb != nil && len(v.EndpointsOf(n.ID)) == 1 {
+		if err := f.Core.DeleteSandbox(ctx, sb.ID); err != nil {
+			return err
+		}
+	}
+	return f.Core.DeleteNetwork(ctx, n.ID, false)
+}
+
+// forget has a network's load balancer written anew, if there is such a network.
+func (f *Feature) forget(networkID string) {
+	f.mu.Lock()
+	delete(f.balancers, networkID)
+	f.mu.Unlock()
+	f.Changed(networkID)
+}
+
+// balancerOf returns the records of a network's load balancer; nil if it has none.
+func balancerOf(v *cnm.View, n *cnm.Network) (*cnm.Sandbox, *cnm.Endpoint) {
+	for _, ep := range v.EndpointsOf(n.ID) {
+		if sb := v.Sandbox(ep.SandboxID); sb != nil && sb.Ingress {
+			return sb, ep
+		}
+	}
+	return nil, nil
+}
+
+// balance makes the load balancer of an ingress network lead to the tasks that there are now.
+func (f *Feature) balance(ctx context.Context, n *cnm.Network, places map[string]*cluster.Place) error {
+	f.balancing.Lock()
+	defer f.balancing.Unlock()
+	v := f.Core.View()
+	if v.Network(n.ID) == nil {
+		return nil
+	}
+	is := balancer{tasks: tasksOf(v, n, places)}
+	sb, ep := balancerOf(v, n)
+	if sb == nil && len(is.tasks) > 0 {
+		return f.create(ctx, v, n) // its endpoint makes the network due again
+	}
+	if sb != nil {
+		is.sandboxID = sb.ID
+	}
+	f.mu.Lock()
+	was, known := f.balancers[n.ID]
+	f.mu.Unlock()
+	if known && reflect.DeepEqual(was, is) {
+		return nil
+	}
+	if sb != nil {
+		want := netstate.Mesh{Link: ep.Interface, Balancer: true, Ports: is.ports()}
+		if err := f.Container.Mesh(ctx, sb.Namespace.Path, want, is.lost(was)); err != nil {
+			return err
+		}
+	}
+	f.mu.Lock()
+	f.balancers[n.ID] = is
+	f.mu.Unlock()
+	f.PortsChanged(n.ID)
+	return nil
+}
+
+// create makes the load balancer's sandbox, in place of what is left of one that a user has disconnected.
+func (f *Feature) create(ctx context.Context, v *cnm.View, n *cnm.Network) error {
+	for _, sb := range v.Sandboxes() {
+		if sb.Ingress && len(v.Members(sb.ID)) == 0 {
+			if err := f.Core.DeleteSandbox(ctx, sb.ID); err != nil {
+				return err
+			}
+		}
+	}
+	for _, ep := range v.EndpointsOf(n.ID) {
+		if ep.Name == BalancerEndpoint {
+			if err := f.Core.DeleteEndpoint(ctx, ep, false); err != nil {
+				return err
+			}
+		}
+	}
+	ep := cnm.Endpoint{Name: BalancerEndpoint, NetworkID: n.ID, Anonymous: true, DisableResolution: true}
+	ep.SetAddresses(n.BalancerIP, netip.Addr{}, nil)
+	return f.Attach(ctx, cnm.Sandbox{ContainerID: balancerContainer, Ingress: true}, ep)
+}
+
+// tasksOf returns the tasks of all hosts that have published ports.
+func tasksOf(v *cnm.View, n *cnm.Network, places map[string]*cluster.Place) (out []task) {
+	for _, ep := range v.EndpointsOf(n.ID) {
+		if ep.SandboxID != "" {
+			out = append(out, task{ep.Task, ep.IPv4.Addr(), ep.Disabled})
+		}
+	}
+	for _, p := range places {
+		// A task's record may come before the one that leads frames to it.
+		if !p.Service && len(p.Addresses) > 0 {
+			out = append(out, task{p.Task, p.Addresses[0], len(p.Withheld) > 0 || !p.Host.IsValid()})
+		}
+	}
+	out = slices.DeleteFunc(out, func(t task) bool {
+		inside := slices.ContainsFunc(n.Subnets4, func(s cnm.Subnet) bool { return s.Pool.Prefix.Contains(t.address) })
+		return t.Task == nil || len(t.Ports) == 0 || !inside
+	})
+	slices.SortFunc(out, func(a, b task) int { return a.address.Compare(b.address) })
+	return out
+}
+
+// ports returns the tasks that take new connections, by port. Each task translates the published port itself.
+func (b balancer) ports() (out []netstate.MeshPort) {
+	index := make(map[cnm.Port]int)
+	for _, t := range b.tasks {
+		if t.disabled {
+			continue
+		}
+		for _, p := range t.Ports {
+			key := cnm.Port{Protocol: p.Protocol, Port: p.Published}
+			i, there := index[key]
+			if !there {
+				i, index[key] = len(out), len(out)
+				out = append(out, netstate.MeshPort{Protocol: netstate.Protocol(p.Protocol), Port: p.Published})
+			}
+			out[i].Targets = append(out[i].Targets, netip.AddrPortFrom(t.address, p.Published))
+		}
+	}
+	return out
+}
+
+// lost returns the addresses of tasks that have gone since an earlier state.
+func (b balancer) lost(was balancer) (out []netip.Addr) {
+	for _, old := range was.tasks {
+		if !slices.ContainsFunc(b.tasks, func(t task) bool { return t.address == old.address && t.ServiceID == old.ServiceID }) {
+			out = append(out, old.address)
+		}
+	}
+	return out
+}

@@ -1,0 +1,241 @@
+// Package swarm is the feature that lets a host serve the services of a Docker Swarm as Docker Engines expect it. Tasks take
+// the connections that the load balancers of other hosts send, the host has a load balancer of its own for published ports,
+// and containers that name a service of the swarm become its tasks.
+package swarm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"reflect"
+	"sync"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/undo"
+)
+
+// Options are what the feature works with.
+type Options struct {
+	Core *core.Core
+	// Plan is that of a network's driver.
+	Plan func(*cnm.Network) cnm.Plan
+	// Places returns the endpoints that other hosts have in a network, by id; nil before they are known.
+	Places func(networkID string) map[string]*cluster.Place
+	// Attach makes a sandbox with an endpoint, of drafts.
+	Attach func(context.Context, cnm.Sandbox, cnm.Endpoint) error
+	// PortsChanged is called when Published may return something else for a network. It must not block.
+	PortsChanged func(networkID string)
+	Container    kernel.Container
+	Log          *slog.Logger
+}
+
+// Feature implements cnm.Feature.
+type Feature struct {
+	Options
+	changed chan struct{} // has room for one
+
+	balancing sync.Mutex // held while a load balancer is made, changed or deleted
+
+	mu sync.Mutex // guards what follows
+	// due are the ids of networks whose tasks have changed, and busy those that a goroutine works on.
+	due, busy map[string]bool
+	// balancers are as they were applied last, by the ids of ingress networks.
+	balancers map[string]balancer
+}
+
+// New returns the feature. Run follows the tasks of all hosts.
+func New(options Options) *Feature {
+	return &Feature{
+		Options: options, changed: make(chan struct{}, 1),
+		due: make(map[string]bool), busy: make(map[string]bool), balancers: make(map[string]balancer),
+	}
+}
+
+// Reserve implements cnm.Feature. The rules of a task are part of its join: without them all its ports would be open to the
+// tasks of other services.
+func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
+	after := v.With(c)
+	for _, p := range c.Endpoints {
+		if p.Was != nil || p.Is.Task != nil {
+			continue
+		}
+		if n, sb := after.Network(p.Is.NetworkID), after.Sandbox(p.Is.SandboxID); n != nil && n.Ingress && (sb == nil || !sb.Ingress) {
+			return cnm.E("", cnm.Forbidden, fmt.Errorf("network %q carries the published ports of a swarm, and is for its tasks only; choose another", n.Name))
+		}
+	}
+	for _, id := range c.SandboxIDs() {
+		sb := after.Sandbox(id)
+		if sb == nil || !sb.Namespace.Entered() {
+			continue
+		}
+		was, is := f.ofTask(v, id), f.ofTask(after, id)
+		if was.IsZero() && is.IsZero() || !c.Repair && reflect.DeepEqual(was, is) {
+			continue
+		}
+		c.Then(func(ctx context.Context) error {
+			if err := f.Container.Mesh(ctx, sb.Namespace.Path, is, nil); err != nil {
+				return err
+			}
+			u.Push("restore the rules of a task", func(ctx context.Context) error { return f.Container.Mesh(ctx, sb.Namespace.Path, was, nil) })
+			return nil
+		})
+	}
+	return nil
+}
+
+// ofTask returns what a sandbox translates as a task of services.
+func (f *Feature) ofTask(v *cnm.View, sandboxID string) (out netstate.Mesh) {
+	if sb := v.Sandbox(sandboxID); sb == nil || !sb.Namespace.Entered() {
+		return out
+	}
+	for _, ep := range v.Members(sandboxID) {
+		n := v.Network(ep.NetworkID)
+		if ep.Task == nil || n == nil || !ep.IPv4.IsValid() {
+			continue
+		}
+		if n.Ingress {
+			out.Link = ep.Interface
+			for _, p := range ep.Task.Ports {
+				out.Ports = append(out.Ports, netstate.MeshPort{
+					Protocol: netstate.Protocol(p.Protocol), Port: p.Published, Targets: []netip.AddrPort{netip.AddrPortFrom(ep.IPv4.Addr(), p.Target)},
+				})
+			}
+		} else if f.Plan(n).DirectReturn && ep.Task.VirtualIP.Is4() {
+			if out.Direct == nil {
+				out.Direct = make(map[netip.Addr]netip.Addr)
+			}
+			out.Direct[ep.Task.VirtualIP] = ep.IPv4.Addr()
+		}
+	}
+	return out
+}
+
+// Parts implements cnm.Feature: a load balancer forwards packets.
+func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ error) {
+	for _, id := range c.SandboxIDs() {
+		if sb := v.Sandbox(id); sb != nil && sb.Ingress {
+			out = append(out, netstate.Part{Owner: sb.Owner(), Namespace: sb.Namespace.Path, Sysctls: []netstate.Sysctl{{Key: "net/ipv4/ip_forward", Value: "1"}}})
+		}
+	}
+	return out, nil
+}
+
+// Follow implements cnm.Feature.
+func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
+	for _, p := range c.Endpoints {
+		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
+			if ep != nil {
+				f.Changed(ep.NetworkID)
+			}
+		}
+	}
+	for _, p := range c.Sandboxes {
+		if c.Repair && p.Is != nil && p.Is.Ingress { // its namespace may be a new one
+			for _, ep := range v.Members(p.Is.ID) {
+				f.forget(ep.NetworkID)
+			}
+		}
+	}
+}
+
+// Changed has the feature look at the tasks of a network again. It does not wait.
+func (f *Feature) Changed(networkID string) {
+	if n := f.Core.View().Network(networkID); n == nil || !n.Dynamic {
+		return
+	}
+	f.mu.Lock()
+	f.due[networkID] = true
+	f.mu.Unlock()
+	select {
+	case f.changed <- struct{}{}:
+	default: // a run is due already
+	}
+}
+
+// retryAfter is when a network is tried again that has failed.
+const retryAfter = 2 * time.Second
+
+// Run follows the tasks of all hosts until ctx is done. Connections go on after it. Networks do not wait for each other: a
+// container can make changes of its own packet filter take long.
+func (f *Feature) Run(ctx context.Context) {
+	var group sync.WaitGroup
+	defer group.Wait()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-f.changed:
+		}
+		f.mu.Lock()
+		for id := range f.due {
+			if !f.busy[id] {
+				f.busy[id] = true
+				group.Go(func() { f.work(ctx, id) })
+			}
+		}
+		f.mu.Unlock()
+	}
+}
+
+// work reconciles a network as long as it is due.
+func (f *Feature) work(ctx context.Context, networkID string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for f.due[networkID] && ctx.Err() == nil {
+		delete(f.due, networkID)
+		f.mu.Unlock()
+		err := f.reconcile(ctx, networkID)
+		if err != nil && ctx.Err() == nil {
+			f.Log.Error("this host does not serve the swarm's services as it should; it is tried again", "network", networkID, "error", err)
+			select {
+			case <-ctx.Done():
+			case <-time.After(retryAfter):
+				f.Changed(networkID)
+			}
+		}
+		f.mu.Lock()
+	}
+	delete(f.busy, networkID)
+}
+
+func (f *Feature) reconcile(ctx context.Context, networkID string) error {
+	n, places := f.Core.View().Network(networkID), f.Places(networkID)
+	switch {
+	case n == nil || places == nil:
+		return nil
+	case n.Ingress:
+		return f.balance(ctx, n, places)
+	}
+	return f.enlist(ctx, n, places)
+}
+
+// enlist makes tasks of this host's members of services that the swarm has, and plain members again when the swarm's own
+// tasks are gone: the managers may give the service's address away then.
+func (f *Feature) enlist(ctx context.Context, n *cnm.Network, places map[string]*cluster.Place) error {
+	services := make(map[string]*cnm.Task)
+	for _, p := range places {
+		if p.Service && p.Task != nil {
+			services[p.Name] = p.Task
+		}
+	}
+	var errs []error
+	for _, ep := range f.Core.View().EndpointsOf(n.ID) {
+		var err error
+		if task := services[ep.Service]; ep.Service != "" && !reflect.DeepEqual(ep.Task, task) {
+			err = f.Core.EditEndpoint(ctx, ep.ID, func(draft *cnm.Endpoint) error { draft.Task = task; return nil })
+		} else if ep.Implied && services[ep.Name] != nil { // the swarm's service takes its place
+			err = f.Core.DeleteEndpoint(ctx, ep, false)
+		}
+		if !errors.Is(err, cnm.NotFound) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}

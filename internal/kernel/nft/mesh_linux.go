@@ -1,0 +1,93 @@
+package nft
+
+import (
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/errno"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// setTargets maps a published port and a turn to a target.
+const setTargets = "targets"
+
+// Mesh replaces a table of family ip in the namespace of the calling thread; the zero Mesh removes it. Open connections keep
+// their targets. The function closeSocket may take 10 ms, so callers run it in the background; it is nil if there is an error.
+func Mesh(table string, want netstate.Mesh) (closeSocket func() error, err error) {
+	opened, err := dial(Options{})
+	if err != nil {
+		return nil, err
+	}
+	conn := opened.conn
+	l, targets := meshLayout(table, want)
+	if want.IsZero() {
+		conn.AddTable(l.table) // so that there is one to delete
+		conn.DelTable(l.table)
+	} else {
+		set := l.shapes[0].set(l.table, 1)
+		l.make(conn, map[string]*nftables.Set{setTargets: set})
+		err = replace(conn, set, nil, targets)
+	}
+	if err == nil {
+		err = conn.Flush()
+	}
+	if err != nil {
+		_ = conn.CloseLasting() // the error that matters is the other one
+		return nil, errno.Wrap("nftables: ports of a swarm", err)
+	}
+	return conn.CloseLasting, nil
+}
+
+// meshLayout returns the table, and the elements of its map. Chains that translate see the first packet of a connection
+// only, so their drops leave answers alone.
+func meshLayout(table string, want netstate.Mesh) (layout, elements) {
+	v4 := families()[0]
+	l := layout{table: &nftables.Table{Name: table, Family: nftables.TableFamilyIPv4}, shapes: []setShape{{
+		name: setTargets,
+		key:  types(nftables.TypeInetProto, nftables.TypeInetService, nftables.TypeMark),
+		data: types(nftables.TypeIPAddr, nftables.TypeInetService),
+	}}}
+	var first []rule
+	for virtual, own := range want.Direct {
+		first = append(first, static("the address of a service is this task's", v4.address(v4.destination, register1), equals(virtual.AsSlice()...),
+			match{immediate(own.AsSlice()), &expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: register1}}))
+	}
+	by := func(link expr.MetaKey) match { return all(meta(link, register1), equals(linkName(want.Link)...)) }
+	published, targets := meshPorts(want.Ports)
+	l.chains = []chain{published}
+	if want.Balancer {
+		first = append(first,
+			static("tasks only answer", by(expr.MetaKeyIIFNAME), drop()),
+			static("what the host sends on", goTo(published.name)))
+		l.chains = append(l.chains,
+			base("forward", nftables.ChainHookForward, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
+				static("what would pass untranslated", invalid(), drop())),
+			base("postrouting", nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource, nftables.ChainTypeNAT,
+				static("tasks answer to this host", by(expr.MetaKeyOIFNAME), masquerade())))
+	} else if want.Link != "" {
+		first = append(first, static("what load balancers send", by(expr.MetaKeyIIFNAME), goTo(published.name)))
+	}
+	l.chains = append(l.chains, base("prerouting", nftables.ChainHookPrerouting, nftables.ChainPriorityNATDest, nftables.ChainTypeNAT, first...))
+	return l, targets
+}
+
+// meshPorts returns the chain that leads published ports to their targets, and the elements that it looks up.
+func meshPorts(ports []netstate.MeshPort) (chain, elements) {
+	out, targets := chain{name: chainPublish}, make(elements)
+	for _, p := range ports {
+		if len(p.Targets) == 0 {
+			continue
+		}
+		for turn, to := range p.Targets {
+			targets.put(join(to.Addr().AsSlice(), port(to.Port())), []byte{byte(p.Protocol)}, port(p.Port), native(uint32(turn)))
+		}
+		out.rules = append(out.rules, static("to the next target of the port",
+			transport(), equals(byte(p.Protocol)), destinationPort(register1), equals(port(p.Port)...),
+			transport(), destinationPort(behindOne),
+			match{&expr.Numgen{Register: behindTwo, Type: unix.NFT_NG_INCREMENTAL, Modulus: uint32(len(p.Targets))}}, inMap(setTargets),
+			match{&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: register1, RegProtoMin: behindOne}}))
+	}
+	out.rules = append(out.rules, static("what is not published", drop()))
+	return out, targets
+}
