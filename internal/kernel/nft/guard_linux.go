@@ -157,12 +157,13 @@ const relayedHops = 31
 // relayed judges what goes back to the port of a bridge that it came from.
 func relayed() chain {
 	back := all(links(), inSet(setRelay))
-	// The time to live is a byte, and checksums are of two.
+	// The time to live is a byte, and the checksum of IPv4 is of two. Newer kernels let no rule write the byte before the
+	// hop limit of IPv6.
 	v4 := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 8, Len: 2, CsumType: expr.CsumTypeInet, CsumOffset: 10}
-	v6 := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 6, Len: 2}
+	v6 := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 7, Len: 1}
 	return base("forward", nftables.ChainHookForward, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
-		static("IPv4 that another host takes now", back, toOne(), etherType(unix.ETH_P_IP), cutShort(v4, 0), accept()),
-		static("IPv6 that another host takes now", back, toOne(), etherType(unix.ETH_P_IPV6), cutShort(v6, 1), accept()),
+		static("IPv4 that another host takes now", back, toOne(), etherType(unix.ETH_P_IP), cutShort(v4), accept()),
+		static("IPv6 that another host takes now", back, toOne(), etherType(unix.ETH_P_IPV6), cutShort(v6), accept()),
 		static("what went that way before, and all else", back, drop()))
 }
 
@@ -175,18 +176,19 @@ func toOne() match {
 	}, equals(0)...)
 }
 
-// cutShort matches packets whose time to live is longer than relayedHops, and makes it that. Which byte it is, of the
-// two, is said by index.
-func cutShort(two expr.Payload, index int) match {
-	hops, load, mask, short := two, two, []byte{0xff, 0xff}, make([]byte, 2)
-	hops.CsumType, hops.CsumOffset, hops.Offset, hops.Len, hops.DestRegister = 0, 0, two.Offset+uint32(index), 1, register1
-	load.CsumType, load.CsumOffset, load.DestRegister = 0, 0, register1
-	mask[index], short[index] = 0, relayedHops
-	two.OperationType, two.SourceRegister = expr.PayloadWrite, register1
-	return match{
-		&hops, &expr.Cmp{Op: expr.CmpOpGt, Register: register1, Data: []byte{relayedHops}},
-		&load, &expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 2, Mask: mask, Xor: short}, &two,
+// cutShort matches packets whose time to live is longer than relayedHops, and makes it that. It is the first byte of a field
+// of one or two.
+func cutShort(field expr.Payload) match {
+	load := func(bytes uint32) expr.Any {
+		return &expr.Payload{Base: field.Base, Offset: field.Offset, Len: bytes, DestRegister: register1}
 	}
+	out := match{load(1), &expr.Cmp{Op: expr.CmpOpGt, Register: register1, Data: []byte{relayedHops}}}
+	field.OperationType, field.SourceRegister = expr.PayloadWrite, register1
+	if field.Len == 1 {
+		return append(out, immediate([]byte{relayedHops}), &field)
+	}
+	return append(out, load(2),
+		&expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 2, Mask: []byte{0, 0xff}, Xor: []byte{relayedHops, 0}}, &field)
 }
 
 // bridgeFirst is the priority of the first hook of a bridge (NF_BR_PRI_NAT_DST_BRIDGED in
