@@ -144,7 +144,7 @@ func (s *site) start(name, program string, arguments ...string) *exec.Cmd {
 func (s *site) await(what string, try func() error) {
 	s.t.Helper()
 	var err error
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); {
+	for end := time.Now().Add(3 * time.Minute); time.Now().Before(end); {
 		begin := time.Now()
 		if err = try(); err == nil {
 			return

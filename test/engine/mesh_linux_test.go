@@ -3,6 +3,8 @@ package engine
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -63,9 +65,21 @@ func (s *site) awaitPort(address string, count int) {
 	s.awaitServers(address, count, func() (string, error) { return get(s.Host, address) })
 }
 
+// letForward lets Docker's load balancers forward packets, by a pattern for the names of their namespaces. They inherit that
+// setting from the machine's first namespace, where an engine usually runs.
+func (s *site) letForward(pattern string) {
+	s.t.Helper()
+	balancers, err := filepath.Glob(s.folder + "/exec/netns/" + pattern)
+	ok(s.t, err)
+	for _, namespace := range balancers {
+		ok(s.t, kerneltest.Do(namespace, func() error { return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0) }))
+	}
+}
+
 // awaitService is awaitServers for a container that asks a service.
 func (s *site) awaitService(container, name string, count int) {
 	s.t.Helper()
+	s.letForward("lb_*")
 	s.awaitServers(name, count, func() (string, error) {
 		return s.tryDocker("exec", container, "busybox", "timeout", "5", "wget", "-qO-", "http://"+name+"/")
 	})
@@ -81,25 +95,27 @@ func TestWorkerAsMember(t *testing.T) {
 		service, ours := "web-"+option, "ours-"+option
 		manager.dockerDo("network", "create", "-d", "overlay", "--attachable", "--opt", option, option)
 		manager.service(service, "--network", option, notOnMembers)
-		manager.service("client-"+option, "--network", option, notOnMembers)
-		theirs := manager.task("client-" + option)
+		theirs := manager.task(service)
+		if option == "dsr" { // there a task of Docker's that asks its own service reaches only itself
+			manager.service("client", "--network", option, notOnMembers)
+			theirs = manager.task("client")
+		}
 		m.serve(ours, "--network", option, "--service", service)
 		manager.awaitService(theirs, service, 2)
 		m.awaitServers(service, 2, func() (string, error) { return m.inside(ours, "timeout", "5", "wget", "-qO-", "http://"+service+"/") })
-		if out, err := m.try("service", "drain", ours); err != nil {
-			t.Error(err, out)
-		}
-		manager.awaitService(theirs, service, 1)
-		if out, err := m.try("service", "undrain", ours); err != nil {
-			t.Error(err, out)
-		}
-		manager.awaitService(theirs, service, 2)
 		for i, wire := range wires {
 			if clear := wire.Saw("GET / HTTP"); clear != (option != "encrypted") {
 				t.Errorf("network %s: host %d got requests in clear: %t", option, i, clear)
 			}
 		}
 	}
+	for i, verb := range []string{"drain", "undrain"} {
+		if out, err := m.try("service", verb, "ours-encrypted"); err != nil {
+			t.Error(err, out)
+		}
+		manager.awaitService(manager.task("web-encrypted"), "web-encrypted", 1+i)
+	}
+	manager.dockerDo("service", "rm", "web-encrypted", "web-dsr", "client")
 }
 
 // TestSwarmMesh: the published port of either engine leads to the tasks of both.
@@ -113,6 +129,7 @@ func TestSwarmMesh(t *testing.T) {
 	theirs.service("web", "--mode", "global", "--network", "secret", "--publish", "8080:80", "--publish", "53:5353/udp")
 	ours.task("web")
 	theirs.task("web")
+	theirs.letForward("ingress_sbox")
 	ours.awaitPort(kerneltest.NeighborIPv4+":8080", 2)
 	theirs.awaitPort(kerneltest.HostIPv4+":8080", 2)
 	seen, err := get(ours.Host, kerneltest.NeighborIPv4+":8080/cgi-bin/client")

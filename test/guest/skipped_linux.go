@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/test/guest/job"
 )
 
-// runSkipped runs, in one guest, all tests that the results say were skipped for a feature
+// runSkipped runs, in guests, all tests that the results say were skipped for a feature
 // of the kernel.
 func runSkipped(ctx context.Context, results string) error {
 	file, err := os.Open(results)
@@ -32,6 +32,28 @@ func runSkipped(ctx context.Context, results string) error {
 		fmt.Println("this kernel has all that the tests need")
 		return nil
 	}
+	if _, err := getKernel(ctx); err != nil { // downloads it once for both
+		return err
+	}
+	// A guest has one processor, and the tests with a Docker Engine take as long as all others.
+	groups := make(map[bool][]skippedTest)
+	for _, t := range tests {
+		groups[t.Package == enginePackage] = append(groups[t.Package == enginePackage], t)
+	}
+	ended := make(chan error)
+	for _, group := range groups {
+		go func() { ended <- runInGuest(ctx, group) }()
+	}
+	for range groups {
+		err = errors.Join(err, <-ended)
+	}
+	return err
+}
+
+const enginePackage = "github.com/docker/libnetwork/test/engine"
+
+// runInGuest runs tests in one guest.
+func runInGuest(ctx context.Context, tests []skippedTest) error {
 	folder, err := os.MkdirTemp("", "guest")
 	if err != nil {
 		return err
@@ -144,7 +166,7 @@ func buildAll(ctx context.Context, folder string, packages []string, of map[stri
 			return nil, fmt.Errorf("find %s: %w", pkg, err)
 		}
 		var env []string
-		if strings.HasSuffix(pkg, "/test/engine") {
+		if pkg == enginePackage {
 			if err := buildPrograms(ctx, folder); err != nil {
 				return nil, err
 			}
