@@ -158,6 +158,7 @@ echo "$CONF" >$LAB/net.d/10-blue.conflist
 ln -s /usr/lib/cni/loopback $PLUGINS/loopback
 cat >$LAB/containerd.toml <<FILE
 version = 2
+disabled_plugins = ["io.containerd.internal.v1.opt"] # it would make a folder in the machine's /opt
 [plugins."io.containerd.grpc.v1.cri"]
 sandbox_image = "localhost/busybox:1"
 restrict_oom_score_adj = true

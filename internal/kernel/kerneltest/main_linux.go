@@ -86,7 +86,11 @@ func furnish() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)
 	}
-	for _, folder := range []string{"/run", "/var/lib"} {
+	folders := []string{"/run", "/var/lib"}
+	if _, err := os.Stat("/etc/docker"); err == nil { // an engine writes its key there, and reads the machine's settings
+		folders = append(folders, "/etc/docker")
+	}
+	for _, folder := range folders {
 		if err := unix.Mount("kerneltest", folder, "tmpfs", 0, ""); err != nil {
 			return fmt.Errorf("mount over %s: %w", folder, err)
 		}
