@@ -2,7 +2,13 @@ package dnet
 
 import (
 	"bufio"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"os"
 	"os/exec"
+	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -82,5 +88,44 @@ func TestWeb(t *testing.T) {
 	b.until("the daemon", `document.getElementById("state").innerText == "Live"`)
 	if title := b.value("document.title"); title != "dnet" || len(b.problems) > 0 {
 		t.Errorf("the title is %q; problems: %q", title, b.problems)
+	}
+}
+
+// BenchmarkWeb loads the page of 1,000 containers in 10 networks, and reports when the frame after the first one with networks
+// begins. SCREENSHOT names a file for a picture of it.
+func BenchmarkWeb(b *testing.B) {
+	m := newMachine(b, kerneltest.NewNamespace(b))
+	m.start()
+	for i := range 1000 {
+		network := fmt.Sprint("net", i/100)
+		if i%100 == 0 {
+			m.dnet("network", "create", network)
+		}
+		m.connect(network, fmt.Sprint("c", i))
+	}
+	page := browse(b, m.web())
+	page.call("Page.enable", nil)
+	page.call("Page.addScriptToEvaluateOnNewDocument", map[string]any{"source": `(function look() {
+		requestAnimationFrame(document.querySelector("[data-network]") ? () => requestAnimationFrame(() => { window.painted = performance.now() }) : look)
+	})()`})
+	var took []int
+	for b.Loop() {
+		page.value(`window.painted = 0`)
+		page.call("Page.reload", map[string]any{"ignoreCache": true})
+		page.until("the picture", `window.painted > 0`)
+		ms, err := strconv.Atoi(page.value(`String(Math.round(window.painted))`))
+		if err != nil {
+			b.Fatal(err)
+		}
+		took = append(took, ms)
+	}
+	slices.Sort(took)
+	b.ReportMetric(float64(took[len(took)/2]), "paint-median-ms")
+	b.ReportMetric(float64(took[len(took)-1]), "paint-max-ms")
+	if path := os.Getenv("SCREENSHOT"); path != "" {
+		picture, err := base64.StdEncoding.DecodeString(fmt.Sprint(page.call("Page.captureScreenshot", nil)["data"]))
+		if err = errors.Join(err, os.WriteFile(path, picture, 0o600)); err != nil {
+			b.Fatal(err)
+		}
 	}
 }

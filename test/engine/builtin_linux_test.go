@@ -15,7 +15,7 @@ import (
 )
 
 // builtEngine returns the program of an engine that has this library inside.
-func builtEngine(t *testing.T) string {
+func builtEngine(t testing.TB) string {
 	t.Helper()
 	folder := os.Getenv("LIBNETWORK_ENGINE")
 	if folder == "" {
