@@ -61,6 +61,14 @@ type Place struct {
 	Ended bool `json:"ended,omitempty"`
 }
 
+// ShortNode returns the Node of a place as it is shown: the beginning of an id, or all of an address, by which gossip names hosts.
+func ShortNode(node string) string {
+	if _, err := netip.ParseAddr(node); err == nil {
+		return node
+	}
+	return node[:min(12, len(node))]
+}
+
 // Equal reports whether two places look the same to other hosts.
 func (p *Place) Equal(o *Place) bool {
 	return p.Node == o.Node && p.Name == o.Name && p.Service == o.Service && p.MAC == o.MAC && p.Host == o.Host && p.Container == o.Container &&

@@ -89,7 +89,7 @@ func called(hosts []httpapi.ReachHost, id string) string {
 	if i := slices.IndexFunc(hosts, func(h httpapi.ReachHost) bool { return h.ID == id && h.Name != "" }); i >= 0 {
 		return hosts[i].Name
 	}
-	return engine.ShortID(id)
+	return cluster.ShortNode(id)
 }
 
 // follow follows a packet to another host: it asks the container there by pings, and the host's daemon.
@@ -174,6 +174,9 @@ func disconnected(r httpapi.ClusterReach) bool {
 // askReceiver returns what is wrong between this host and the receiver's, and what that says of the packet; nil if it
 // says nothing.
 func (o Options) askReceiver(ctx context.Context, p packet) (httpapi.ClusterReach, *arrival, error) {
+	if o.Engine.Inside().Shared == nil { // hosts of a swarm take no questions
+		return httpapi.ClusterReach{}, nil, nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	all, err := o.Engine.Cluster().Hosts(ctx)

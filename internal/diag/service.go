@@ -64,6 +64,9 @@ func (w *walk) toPublishedService(a engine.PublishedService) {
 	}
 	what := fmt.Sprintf("port %d is published on all hosts for service %q of network %q", w.port, a.Service, a.Network.Name)
 	switch {
+	case a.Network.Ingress:
+		w.unknown, w.next = true, "see on a manager that its tasks run: docker service ps "+a.Service
+		w.step(placeHost, what+": this host's load balancer sends each connection to one of the swarm's tasks, which are not asked here", "", translate)
 	case total == 0:
 		w.drop(placeHost, what+", which has no member that gets new connections", "",
 			"connect a container as a member: dnet run --network "+a.Network.Name+" --service "+a.Service+" -- PROGRAM")

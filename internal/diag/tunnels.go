@@ -59,7 +59,7 @@ func crossings(e *engine.Engine) []crossing {
 	var out []crossing
 	for _, n := range v.Networks() {
 		members := slices.DeleteFunc(v.EndpointsOf(n.ID), func(ep *cnm.Endpoint) bool { return !inSandbox(v, ep) })
-		if n.TunnelID == 0 || len(members) == 0 {
+		if n.TunnelID == 0 || len(members) == 0 || n.Ingress { // tasks answer no pings by the ingress network
 			continue
 		}
 		own := core.Addresses(members[0])
@@ -69,7 +69,7 @@ func crossings(e *engine.Engine) []crossing {
 		}
 		places := e.Inside().Elsewhere(n.ID)
 		slices.SortFunc(places, func(a, b *cluster.Place) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Name, b.Name)) })
-		last := ""
+		first := len(out)
 		for _, p := range places {
 			j := slices.IndexFunc(p.Addresses, func(a netip.Addr) bool {
 				return slices.ContainsFunc(own, func(own netip.Addr) bool { return own.Is4() == a.Is4() })
@@ -77,8 +77,7 @@ func crossings(e *engine.Engine) []crossing {
 			if j < 0 || !p.Host.IsValid() {
 				continue
 			}
-			if last != p.Node {
-				last = p.Node
+			if len(out) == first || out[len(out)-1].node != p.Node {
 				c := way
 				c.node, c.host = p.Node, p.Host
 				if peer, encrypted := peers[c.host]; encrypted { // by which port packets really pass

@@ -124,7 +124,7 @@ func (s *Server) hostName(node string) string {
 			}
 		}
 	}
-	return engine.ShortID(printable(node))
+	return cluster.ShortNode(printable(node))
 }
 
 // printable returns text of another host without what would steer a terminal.

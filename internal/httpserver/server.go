@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"runtime/debug"
 	"sync"
 	"time"
 
@@ -127,6 +128,15 @@ func (s *Server) Close() error {
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	defer func() {
+		// The log of net/http is for debugging, as clients can fill it.
+		if cause := recover(); cause != nil {
+			if cause != http.ErrAbortHandler { //nolint:errorlint // net/http compares it so
+				s.Log.Error("a request ended by a defect; please report it", "path", req.URL.Path, "panic", cause, "stack", string(debug.Stack()))
+			}
+			panic(http.ErrAbortHandler)
+		}
+	}()
 	// A connection keeps the deadline of the request before.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Time{}) // some writers have none
 	w = &pieces{ResponseWriter: w, limit: s.writeTime}

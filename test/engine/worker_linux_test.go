@@ -164,6 +164,8 @@ func TestWorker(t *testing.T) {
 		t.Errorf("a container in the ingress network: %v: %s", err, out)
 	}
 
+	m.explains()
+
 	t.Log("the host is promoted, and stays a worker")
 	manager.dockerDo("node", "promote", m.node(manager))
 	m.await("the advice to users", func() error {
@@ -220,6 +222,18 @@ func TestWorker(t *testing.T) {
 	// Addresses of containers that have gone would be in its way.
 	manager.dockerDo("rm", "--force", "theirs")
 	m.await("the network to go", func() error { _, err := manager.tryDocker("network", "rm", "app"); return err })
+}
+
+// explains asks what is wrong, where hosts share no store.
+func (m *member) explains() {
+	m.t.Helper()
+	for command, want := range map[string]string{
+		"doctor": `network "app" is neither encrypted`, "why ours theirs:80": "pings are answered", "why outside host:8080": "docker service ps published",
+	} {
+		if out, _ := m.try(strings.Fields(command)...); !strings.Contains(out, want) || strings.Contains(out, "no container of the host") {
+			m.t.Errorf("dnet %s says:\n%s\nwant %q", command, out, want)
+		}
+	}
 }
 
 // refusals are networks that containers here cannot be in.

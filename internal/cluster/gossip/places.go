@@ -33,6 +33,7 @@ func (n *Node) Places(networkID string) map[string]*cluster.Place {
 			out[id] = &cluster.Place{NetworkID: networkID, Addresses: []netip.Addr{p.IP.Addr().Unmap()}}
 		}
 		out[id].MAC, out[id].Host = p.MAC, p.Host
+		out[id].Node = p.Host.String() // names of nodes change with each start
 	}
 	for _, tasks := range []map[string]Endpoint{others, own} {
 		for _, id := range slices.Sorted(maps.Keys(tasks)) { // so that the same tasks give the same service
