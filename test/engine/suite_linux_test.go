@@ -9,7 +9,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
@@ -35,16 +37,15 @@ var differences = func() map[string]string {
 		"it looks for rules of the other library in iptables": "TestHostIPv4BridgeLabel DaemonSuite/TestDaemonIptablesClean DaemonSuite/TestDaemonIptablesCreate " +
 			"DaemonSuite/TestDaemonLinksIpTablesRulesWhenLinkAndUnlink Suite/TestRunDeallocatePortOnMissingIptablesRule",
 		"the engine beside it puts back its link docker0, which the test deletes": "TestDaemonDefaultNetworkPools DaemonSuite/TestDaemonBridgeIP " +
-			"DaemonSuite/TestDaemonBridgeNone DaemonSuite/TestDaemonIPv6HostMode",
-		"resolv.conf has comments":            "Suite/TestRunDNSDefaultOptions Suite/TestRunDNSOptions Suite/TestRunDNSRepeatOptions",
-		"an error has other words":            "DaemonSuite/TestDaemonBridgeFixedCidr DaemonSuite/TestDaemonRestartRestoreBridgeNetwork Suite/TestDockerNetworkInternalMode",
-		"two networks cannot have one name":   "Suite/TestAPINetworkCreateCheckDuplicate",
-		"a bridge that is not there is made":  "DaemonSuite/TestDaemonBridgeExternal",
-		"a subnet of another link is refused": "DaemonSuite/TestDaemonBridgeFixedCidr2",
-		"no program relays ports":             "DaemonSuite/TestDaemonWithUserlandProxyPath",
-		"namespaces are in another folder":    "DaemonSuite/TestDaemonRestartCleanupNetns",
-		"a plugin is started anew elsewhere, or has a link left": "NetworkSuite/TestDockerNetworkDriverUngracefulRestart NetworkSuite/TestDockerNetworkMacInspect " +
-			"NetworkSuite/TestDockerNetworkOverlayPortMapping",
+			"DaemonSuite/TestDaemonBridgeNone DaemonSuite/TestDaemonIPv6HostMode DaemonSuite/TestDaemonIPv6FixedCIDR DaemonSuite/TestDaemonIPv6FixedCIDRAndMac",
+		"resolv.conf has comments":                  "Suite/TestRunDNSDefaultOptions Suite/TestRunDNSOptions Suite/TestRunDNSRepeatOptions",
+		"an error has other words":                  "DaemonSuite/TestDaemonBridgeFixedCidr DaemonSuite/TestDaemonRestartRestoreBridgeNetwork Suite/TestDockerNetworkInternalMode",
+		"two networks cannot have one name":         "Suite/TestAPINetworkCreateCheckDuplicate",
+		"a bridge that is not there is made":        "DaemonSuite/TestDaemonBridgeExternal",
+		"a subnet of another link is refused":       "DaemonSuite/TestDaemonBridgeFixedCidr2 NetworkSuite/TestDockerNetworkValidateIP",
+		"no program relays ports":                   "DaemonSuite/TestDaemonWithUserlandProxyPath",
+		"namespaces are in another folder":          "DaemonSuite/TestDaemonRestartCleanupNetns",
+		"a plugin is started anew elsewhere":        "NetworkSuite/TestDockerNetworkDriverUngracefulRestart",
 		"a port that the host chose stays as it is": "NetworkSuite/TestDockerNetworkConnectDisconnectWithPortMapping",
 	} {
 		for name := range strings.FieldsSeq(names) {
@@ -74,6 +75,7 @@ func TestSuite(t *testing.T) {
 			s.startEngine("--experimental")
 			s.importSuite()
 			results[engine] = s.runSuites(folder)
+			s.killContainers()
 		})
 	}
 	var failed []string
@@ -86,6 +88,21 @@ func TestSuite(t *testing.T) {
 	}
 	if slices.Sort(failed); len(failed) > 0 {
 		t.Errorf("these tests pass with the engine that is installed, and fail with this library:\n%s", strings.Join(failed, "\n"))
+	}
+}
+
+// killContainers ends the processes in the site's control groups: tests of live restore that fail leave containers running.
+func (s *site) killContainers() {
+	for _, root := range []string{"/sys/fs/cgroup/", "/sys/fs/cgroup/pids/"} {
+		lists, _ := filepath.Glob(root + s.cgroup + "/*/cgroup.procs")
+		for _, list := range lists {
+			text, _ := os.ReadFile(list) // the container may have ended
+			for field := range strings.FieldsSeq(string(text)) {
+				if pid, _ := strconv.Atoi(field); pid > 0 {
+					_ = syscall.Kill(pid, syscall.SIGKILL)
+				}
+			}
+		}
 	}
 }
 
