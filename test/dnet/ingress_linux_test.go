@@ -237,7 +237,9 @@ func converser(t testing.TB, namespace string, port uint16, greeting string) {
 			}
 			go func() {
 				_, _ = io.WriteString(conn, greeting)
-				_, _ = io.Copy(conn, conn)
+				// io.Copy would take two more descriptors for each connection, to splice.
+				plain := struct{ io.ReadWriter }{conn}
+				_, _ = io.CopyBuffer(plain, plain, make([]byte, 512))
 				_ = conn.Close()
 			}()
 		}
