@@ -177,6 +177,8 @@ func TestServiceRolling(t *testing.T) {
 	}
 	m.connect("net", "client")
 	client := m.dnet("sandbox", "key", "client")
+	// A client keeps each port for a minute after it has hung up, and would run out of them.
+	run(t, client, "sysctl", "net.ipv4.ip_local_port_range=1024 65535", "net.ipv4.tcp_tw_reuse=1")
 	var asked, failed atomic.Int64
 	var end atomic.Bool
 	var group sync.WaitGroup
