@@ -16,7 +16,7 @@
 // they describe, and makes them known. A step that fails takes back all before it.
 //
 // A controller that dies on the way leaves records that a restart completes, or links with its mark
-// that a restart deletes. docs/design.md has more.
+// that a restart deletes. docs/internals/design.md has more.
 //
 // # Concurrency
 //

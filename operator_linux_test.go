@@ -26,10 +26,10 @@ func snippets(t *testing.T, page, language string) []string {
 	return out
 }
 
-// Rules that docs/firewall.md recommends to operators keep the neighbour from a
+// Rules that docs/guides/firewall.md recommends to operators keep the neighbour from a
 // published port, which others still reach.
 func TestOperatorRules(t *testing.T) {
-	const page = "docs/firewall.md"
+	const page = "docs/guides/firewall.md"
 	for _, backend := range []string{config.FirewallNFTables, config.FirewallIPTablesNFT, config.FirewallIPTablesLegacy} {
 		t.Run(backend, func(t *testing.T) {
 			l := newLan(t)

@@ -1,5 +1,5 @@
 // Package api serves the HTTP interface for a controller of a program's own, as programs of 2017 to 2021 do that are
-// daemons themselves. It has the routes of docs/rest-api.md, but for those about the daemon dnetd.
+// daemons themselves. It has the routes of docs/reference/rest-api.md, but for those about the daemon dnetd.
 package api
 
 import (

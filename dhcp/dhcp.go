@@ -3,7 +3,7 @@
 //
 //	import _ "github.com/docker/libnetwork/dhcp"
 //
-// The address manager is called "dhcp"; docs/dhcp.md has its use.
+// The address manager is called "dhcp"; docs/guides/dhcp.md has its use.
 package dhcp
 
 import (

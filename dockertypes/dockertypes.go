@@ -1,5 +1,5 @@
 // Package dockertypes has those types of Docker Engine that its interface to the library is made of, and its way to start
-// itself again as another program. Only builds with the tag dockerengine import it: see docs/engine.md.
+// itself again as another program. Only builds with the tag dockerengine import it: see docs/library/docker-engine.md.
 package dockertypes
 
 import (

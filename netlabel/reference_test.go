@@ -81,10 +81,10 @@ func page(t *testing.T) string {
 	return b.String()
 }
 
-// TestReference keeps docs/reference.md equal to the documentation. Write it anew with
+// TestReference keeps docs/reference/options.md equal to the documentation. Write it anew with
 // UPDATE=1.
 func TestReference(t *testing.T) {
-	const path = "../docs/reference.md"
+	const path = "../docs/reference/options.md"
 	want := page(t)
 	if os.Getenv("UPDATE") != "" {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {

@@ -9,7 +9,7 @@ import (
 
 // TestPages: the lists that are documented, and the one that is shipped, are read.
 func TestPages(t *testing.T) {
-	page, err := os.ReadFile("../../docs/cni.md")
+	page, err := os.ReadFile("../../docs/runtimes/cni.md")
 	if err != nil {
 		t.Fatal(err)
 	}

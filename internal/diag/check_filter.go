@@ -84,7 +84,7 @@ func (x *examination) checkForeignChains() []complaint {
 		first := strings.HasPrefix(x.backend, "iptables") && strings.HasPrefix(c.Table, "filter")
 		switch {
 		case c.Hook == "forward" && !first:
-			out = append(out, warn(`accept there what comes from and goes to the links "br-*"; see docs/firewall.md`,
+			out = append(out, warn(`accept there what comes from and goes to the links "br-*"; see docs/guides/firewall.md`,
 				"chain %q of table \"%s %s\" drops what is forwarded, packets to and from containers too: %s", c.Name, c.Family, c.Table, c.Why))
 		case c.Hook == "input":
 			out = append(out, inform("accept there what comes from the links \"br-*\", if containers are to reach the host",

@@ -106,7 +106,7 @@ func (x *examination) checkManagers() []complaint {
 	}
 	var out []complaint
 	for _, program := range slices.Sorted(maps.Keys(links)) {
-		out = append(out, warn("install the file for it that comes with dnet (docs/configuration.md), or exclude these links there",
+		out = append(out, warn("install the file for it that comes with dnet (docs/reference/configuration.md), or exclude these links there",
 			"%s looks after links of networks, and may change them: %s", program, strings.Join(links[program], " ")))
 	}
 	return out

@@ -17,7 +17,7 @@ import (
 )
 
 // NewCollector returns the figures of a controller. It asks for them when it is asked; its
-// metrics are in docs/metrics.md.
+// metrics are in docs/operations/monitoring.md.
 func NewCollector(o Options) prometheus.Collector {
 	c := &collector{options: o, metrics: make(map[string]metric), descriptions: make(map[string]*prometheus.Desc), total: newTotals()}
 	for _, m := range metrics(o.PerContainer) {

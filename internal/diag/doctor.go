@@ -40,7 +40,7 @@ type complaint struct {
 
 // examine is one thing to look at.
 type examine struct {
-	// name is that in findings, and in docs/doctor.md.
+	// name is that in findings, and in docs/operations/doctor.md.
 	name string
 	// fine is the message if there is nothing to say.
 	fine string

@@ -2,7 +2,7 @@ package diag
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// metric is one that the collector has. The table of them is also docs/metrics.md.
+// metric is one that the collector has. The table of them is also docs/operations/monitoring.md.
 type metric struct {
 	name   string
 	kind   prometheus.ValueType

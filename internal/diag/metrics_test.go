@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-var update = flag.Bool("update", false, "write the tables of docs/metrics.md and docs/doctor.md anew")
+var update = flag.Bool("update", false, "write the tables of docs/operations/monitoring.md and docs/operations/doctor.md anew")
 
 // written compares what follows begin in a page with a table, or writes it.
 func written(t *testing.T, page, begin, table string) {
@@ -45,7 +45,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 		}
 		fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", m.name, kinds[m.kind], labels, m.help)
 	}
-	written(t, "../../docs/metrics.md", "<!-- What follows is written by TestMetricsAreDocumented with -update. -->\n", table.String())
+	written(t, "../../docs/operations/monitoring.md", "<!-- What follows is written by TestMetricsAreDocumented with -update. -->\n", table.String())
 }
 
 func TestChecksAreDocumented(t *testing.T) {
@@ -54,7 +54,7 @@ func TestChecksAreDocumented(t *testing.T) {
 	for _, c := range checks() {
 		fmt.Fprintf(&table, "| `%s` | %s |\n", c.name, c.fine)
 	}
-	written(t, "../../docs/doctor.md", "<!-- What follows is written by TestChecksAreDocumented with -update. -->\n", table.String())
+	written(t, "../../docs/operations/doctor.md", "<!-- What follows is written by TestChecksAreDocumented with -update. -->\n", table.String())
 }
 
 func TestTotalsNeverFall(t *testing.T) {

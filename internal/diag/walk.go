@@ -16,7 +16,7 @@ import (
 const placeContainer = "container"
 
 // walk follows the first packet of a conversation, from station to station. The intents
-// decide as the back ends of the packet filter do; docs/firewall.md has it in words.
+// decide as the back ends of the packet filter do; docs/guides/firewall.md has it in words.
 type walk struct {
 	*scene
 	resolve func(sandboxID, name string) (engine.Resolution, error)

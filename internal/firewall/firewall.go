@@ -6,7 +6,7 @@
 // isolated from each other. Everything else that would be forwarded to it is dropped:
 // packets routed straight to its address, packets from other networks, and what was sent
 // to a port that is published on the loopback only but arrives from outside. See
-// docs/firewall.md.
+// docs/guides/firewall.md.
 package firewall
 
 import (

@@ -146,7 +146,7 @@ func FuzzRequest(f *testing.F) {
 
 // TestPageNamesTheAnnotations: all, and no others.
 func TestPageNamesTheAnnotations(t *testing.T) {
-	page, err := os.ReadFile("../../docs/oci-hook.md")
+	page, err := os.ReadFile("../../docs/runtimes/oci-hook.md")
 	if err != nil {
 		t.Fatal(err)
 	}

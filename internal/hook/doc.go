@@ -17,6 +17,6 @@
 //     library: it gives a sandbox that another program has made with
 //     OptionUseExternalKey its namespace. See libnetwork.SetExternalKey.
 //
-// docs/oci-hook.md is the page for users. [Run] is the program: a Go program that uses
+// docs/runtimes/oci-hook.md is the page for users. [Run] is the program: a Go program that uses
 // the library can be its own hook by calling it.
 package hook

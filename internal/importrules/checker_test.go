@@ -205,12 +205,12 @@ func unexplained(modules []string, page string) []string {
 	}
 	for _, name := range modules {
 		if !slices.Contains(rows, name) {
-			out = append(out, fmt.Sprintf("docs/dependencies.md: has no row for %s, which go.mod requires", name))
+			out = append(out, fmt.Sprintf("docs/internals/dependencies.md: has no row for %s, which go.mod requires", name))
 		}
 	}
 	for _, name := range rows {
 		if !slices.Contains(modules, name) {
-			out = append(out, fmt.Sprintf("docs/dependencies.md: has a row for %s, which go.mod does not require", name))
+			out = append(out, fmt.Sprintf("docs/internals/dependencies.md: has a row for %s, which go.mod does not require", name))
 		}
 	}
 	return out
@@ -236,7 +236,7 @@ func misplaced(page string, places ...place) []string {
 			is = places[i].name
 		}
 		if says != is {
-			out = append(out, fmt.Sprintf("docs/dependencies.md: %s is linked into %q, and not %q", name, is, says))
+			out = append(out, fmt.Sprintf("docs/internals/dependencies.md: %s is linked into %q, and not %q", name, is, says))
 		}
 	}
 	return out
@@ -304,7 +304,7 @@ func requirements(t *testing.T) []string {
 
 func readPage(t *testing.T, name string) string {
 	t.Helper()
-	content, err := os.ReadFile(filepath.Join("..", "..", "docs", name))
+	content, err := os.ReadFile(filepath.Join("..", "..", "docs", "internals", name))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,5 +1,5 @@
 // Package oldapi checks that programs which were written for the library of 2017 to 2021 find what they use: each
-// exported identifier of then is here with its signature, or docs/old-api.md says why not. It has tests only.
+// exported identifier of then is here with its signature, or docs/library/legacy-api.md says why not. It has tests only.
 //
 // testdata/api.txt is the list. A line without a tab in front is a package, one with a tab an identifier of it, its
 // signature, and the year if only one of both versions had it. @ stands for the module, _ for what programs cannot
@@ -17,10 +17,10 @@ import (
 
 const (
 	module = "github.com/docker/libnetwork"
-	page   = "../../docs/old-api.md"
+	page   = "../../docs/library/legacy-api.md"
 )
 
-var update = flag.Bool("update", false, "delete from docs/old-api.md what is explained and as it was")
+var update = flag.Bool("update", false, "delete from docs/library/legacy-api.md what is explained and as it was")
 
 // identifier is one of the old library.
 type identifier struct {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestProgramBuildsWithOneMoreLine builds a module of another's with a replace line, as docs/old-api.md says, and
+// TestProgramBuildsWithOneMoreLine builds a module of another's with a replace line, as docs/library/legacy-api.md says, and
 // runs it.
 func TestProgramBuildsWithOneMoreLine(t *testing.T) {
 	here, err := filepath.Abs("../..")

@@ -12,10 +12,10 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-var update = flag.Bool("update", false, "write the table of docs/security.md anew")
+var update = flag.Bool("update", false, "write the table of docs/operations/security.md anew")
 
 const (
-	page       = "../../docs/security.md"
+	page       = "../../docs/operations/security.md"
 	tableBegin = "<!-- What follows is written by TestAttacks with -update. -->\n"
 )
 
@@ -26,7 +26,7 @@ const (
 )
 
 // TestAttacks has each attacker try everything, and wants of each back end of the packet
-// filter what docs/security.md says.
+// filter what docs/operations/security.md says.
 func TestAttacks(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	text, err := os.ReadFile(page)

@@ -87,7 +87,7 @@ ctr images import $LAB/image.tar
 // each container to each other one arrives, by name and by IPv4 and IPv6, and nobody on the wire reads what they send.
 func TestRuntimes(t *testing.T) {
 	kerneltest.RequireRoot(t)
-	page := sections(t, "../../docs/runtimes.md")
+	page := sections(t, "../../docs/runtimes/README.md")
 	segment := kerneltest.NewNamespace(t)
 	run(t, segment, "ip", "link", "add", "segment", "type", "bridge")
 	run(t, segment, "ip", "link", "set", "segment", "up")

@@ -22,7 +22,7 @@ func TestSwarm(t *testing.T) {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	page := sections(t, "../../docs/swarm.md")
+	page := sections(t, "../../docs/runtimes/swarm.md")
 	segment := kerneltest.NewNamespace(t)
 	run(t, segment, "ip", "link", "add", "segment", "type", "bridge")
 	run(t, segment, "ip", "link", "set", "segment", "up")

@@ -65,7 +65,7 @@ func TestGettingStarted(t *testing.T) {
 }
 
 func TestApplyPage(t *testing.T) {
-	const page = "../../docs/apply.md"
+	const page = "../../docs/guides/apply.md"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
@@ -85,7 +85,7 @@ func TestReadme(t *testing.T) {
 
 // TestLinksOfPages: what the pages for users refer to is there.
 func TestLinksOfPages(t *testing.T) {
-	pages, err := filepath.Glob("../../docs/*.md")
+	pages, err := filepath.Glob("../../docs/*/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -38,7 +38,7 @@ func TestRootless(t *testing.T) {
 	}
 	l := kerneltest.NewLan(t)
 	l.Route(t, "", "0.0.0.0/0", kerneltest.NeighborIPv4, kerneltest.LanLink)
-	page, err := os.ReadFile("../../docs/rootless.md")
+	page, err := os.ReadFile("../../docs/guides/rootless.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,10 +20,10 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-var update = flag.Bool("update", false, "write the second table of docs/security.md anew")
+var update = flag.Bool("update", false, "write the second table of docs/operations/security.md anew")
 
 const (
-	securityPage       = "../../docs/security.md"
+	securityPage       = "../../docs/operations/security.md"
 	securityTableBegin = "<!-- What follows is written by TestSecurityOfTheDaemon with -update. -->\n"
 	securityTableEnd   = "<!-- The table ends here. -->\n"
 )
@@ -54,7 +54,7 @@ func served(err error) string {
 }
 
 // TestSecurityOfTheDaemon has users of the machine try to become root, and clients and containers to take
-// all that the daemon has. It wants what docs/security.md says.
+// all that the daemon has. It wants what docs/operations/security.md says.
 func TestSecurityOfTheDaemon(t *testing.T) {
 	lan := kerneltest.NewLan(t)
 	s := &securityScene{machine: newMachine(t, lan.Host), lan: lan, tcp: "127.0.0.1:2391"}

@@ -18,13 +18,13 @@ import (
 // endless commands go on until they are interrupted.
 var endless = regexp.MustCompile(`^(docker|dnet) (events|stats$)`)
 
-// TestWhatDockerUsersType types the commands of docs/docker-commands.md, in their order. Those for dnet must work. What is
+// TestWhatDockerUsersType types the commands of docs/guides/docker-commands.md, in their order. Those for dnet must work. What is
 // for docker is typed first with dnet in the place of docker: it works, or the error says what to type instead.
 func TestWhatDockerUsersType(t *testing.T) {
 	beside(t, 1)
 	m := newMachine(t, kerneltest.NewNamespace(t))
 	m.start()
-	page, err := os.ReadFile("../../docs/docker-commands.md")
+	page, err := os.ReadFile("../../docs/guides/docker-commands.md")
 	if err != nil {
 		t.Fatal(err)
 	}

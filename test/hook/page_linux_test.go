@@ -17,7 +17,7 @@ import (
 // fragments are the pieces of bundles on the page for users, in its order.
 func fragments(t *testing.T) []*specs.Spec {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/oci-hook.md")
+	page, err := os.ReadFile("../../docs/runtimes/oci-hook.md")
 	ok(t, err)
 	var out []*specs.Spec
 	for _, block := range regexp.MustCompile("(?s)```json\n(.*?)```").FindAllSubmatch(page, -1) {

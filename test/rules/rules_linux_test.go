@@ -16,11 +16,11 @@ import (
 
 func TestMain(m *testing.M) { kerneltest.Main(m) }
 
-var update = flag.Bool("update", false, "write the pages of docs/rules anew")
+var update = flag.Bool("update", false, "write the pages of test/rules/testdata anew")
 
 // Where the pages are, and the one that lists them.
 const (
-	folder    = "../../docs/rules"
+	folder    = "testdata"
 	indexName = "README.md"
 )
 

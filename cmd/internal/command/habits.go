@@ -8,7 +8,7 @@ import (
 )
 
 // This file is for fingers that know docker and podman: what they type is taken where it can be, and otherwise answered by
-// what to type. docs/docker-commands.md has both.
+// what to type. docs/guides/docker-commands.md has both.
 
 // names of flags elsewhere, and here.
 var otherNames = map[string]string{

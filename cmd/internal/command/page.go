@@ -11,7 +11,7 @@ import (
 
 func (a *app) pageCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "page", Short: "Print docs/cli.md", Hidden: true,
+		Use: "page", Short: "Print docs/reference/cli.md", Hidden: true,
 		Args: exactly(),
 		RunE: func(*cobra.Command, []string) error {
 			// The flags of what runs in the foreground are in its help, and belong to
@@ -25,7 +25,7 @@ func (a *app) pageCommand() *cobra.Command {
 // intro begins the page.
 const intro = `# The command line
 
-Written by ` + "`dnet page > docs/cli.md`" + `; a test keeps it true. ` + "`dnet COMMAND --help`" + ` says the same.
+Written by ` + "`dnet page > docs/reference/cli.md`" + `; a test keeps it true. ` + "`dnet COMMAND --help`" + ` says the same.
 
 Commands ask the daemon at ` + "`--host`" + `, else ` + "`$DNET_HOST`" + `, else unix:///run/libnetwork/dnet.sock. Long
 flags may have one dash, as in 2017, and ` + "`dnet -d`" + ` is ` + "`dnet daemon`" + `, which becomes the

@@ -123,17 +123,17 @@ func scratch(ts *testscript.TestScript) *os.File {
 	return file
 }
 
-// TestPage keeps docs/cli.md true.
+// TestPage keeps docs/reference/cli.md true.
 func TestPage(t *testing.T) {
 	var out strings.Builder
 	a := newApp(Options{Getenv: os.Getenv})
 	root := a.root()
 	writePage(&out, root)
-	got, err := os.ReadFile("../../../docs/cli.md")
+	got, err := os.ReadFile("../../../docs/reference/cli.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if string(got) != out.String() {
-		t.Error("docs/cli.md is not what the commands say; write it with: go run ./cmd/dnet page > docs/cli.md")
+		t.Error("docs/reference/cli.md is not what the commands say; write it with: go run ./cmd/dnet page > docs/reference/cli.md")
 	}
 }

@@ -3,7 +3,7 @@
 // sandbox.
 //
 // The driver has no state: what it returns is a function of the records. Its options
-// are listed in docs/drivers/bridge.md. What may pass is decided by package firewall.
+// are listed in docs/reference/drivers/bridge.md. What may pass is decided by package firewall.
 package bridge
 
 import (

@@ -2,7 +2,7 @@
 // link of the host, the parent, and have IP addresses of their own there.
 //
 // The driver has no state: what it returns is a function of the records. Its options are
-// listed in docs/drivers/ipvlan.md.
+// listed in docs/reference/drivers/ipvlan.md.
 package ipvlan
 
 import (

@@ -2,7 +2,7 @@
 // Ethernet segment of a link of the host, the parent: each has a MAC address there.
 //
 // The driver has no state: what it returns is a function of the records. Its options are
-// listed in docs/drivers/macvlan.md.
+// listed in docs/reference/drivers/macvlan.md.
 package macvlan
 
 import (

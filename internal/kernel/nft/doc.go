@@ -12,7 +12,7 @@
 //
 // Operators put their own rules into a table of their own, with a chain of a priority
 // before ours: a verdict drop there is final, and an accept there does not open what is
-// closed here. docs/firewall.md shows it.
+// closed here. docs/guides/firewall.md shows it.
 package nft
 
 // Tables says which of our tables a Filter has.
