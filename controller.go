@@ -26,7 +26,7 @@ type controller struct {
 // New returns a controller. On a data dir that has been used before it finds what an earlier
 // controller made there, repairs what differs, and removes what is dead.
 func New(cfgOptions ...config.Option) (NetworkController, error) {
-	c, err := open(context.Background(), config.ParseConfigOptions(cfgOptions...), engine.Config{})
+	c, err := open(context.Background(), config.ParseConfigOptions(cfgOptions...))
 	if err != nil {
 		return nil, published(cnm.Wrap("new controller", err))
 	}

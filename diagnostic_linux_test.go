@@ -8,26 +8,27 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 func TestDiagnosticServer(t *testing.T) {
-	s := newScratch(t)
-	c := s.open(t)
-	must[libnetwork.Network](t)(c.NewNetwork("bridge", "web", ""))
-	free := must[net.Listener](t)(net.Listen("tcp", "127.0.0.1:0"))
+	s := fixture.NewScratch(t)
+	c := s.Open(t)
+	fixture.Must[libnetwork.Network](t)(c.NewNetwork("bridge", "web", ""))
+	free := fixture.Must[net.Listener](t)(net.Listen("tcp", "127.0.0.1:0"))
 	port := free.Addr().(*net.TCPAddr).Port //nolint:errcheck // it listens by TCP
-	ok(t, free.Close())
+	fixture.OK(t, free.Close())
 	address := free.Addr().String()
 	get := func(path, host string) (string, int) {
 		t.Helper()
-		request := must[*http.Request](t)(http.NewRequest(http.MethodGet, "http://"+address+path, nil))
+		request := fixture.Must[*http.Request](t)(http.NewRequest(http.MethodGet, "http://"+address+path, nil))
 		if host != "" {
 			request.Host = host
 		}
 		answer, err := http.DefaultClient.Do(request)
-		ok(t, err)
+		fixture.OK(t, err)
 		defer answer.Body.Close() //nolint:errcheck // it is read
-		return string(must[[]byte](t)(io.ReadAll(answer.Body))), answer.StatusCode
+		return string(fixture.Must[[]byte](t)(io.ReadAll(answer.Body))), answer.StatusCode
 	}
 	for range 2 { // the second time it runs already, and then after it was stopped
 		c.StartDiagnostic(port)

@@ -13,13 +13,14 @@ import (
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/bolt"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // formerRecords are what a library of 2021 writes: records by their keys, with only those fields that differ from network to
 // network.
 func formerRecords(t *testing.T) map[string]string {
 	t.Helper()
-	quote := func(value any) string { return string(must[[]byte](t)(json.Marshal(value))) }
+	quote := func(value any) string { return string(fixture.Must[[]byte](t)(json.Marshal(value))) }
 	subnet := func(pool, gateway string) string {
 		return quote([]map[string]string{{"IPAMData": quote(map[string]string{"AddressSpace": "LocalDefault", "Pool": pool, "Gateway": gateway}), "PoolID": "LocalDefault/" + pool}})
 	}
@@ -62,9 +63,9 @@ func formerRecords(t *testing.T) map[string]string {
 
 // TestFormerNetworks are taken over from the records and the links of a library of 2021, once.
 func TestFormerNetworks(t *testing.T) {
-	s := newScratch(t)
-	path := filepath.Join(s.data, "network/files/local-kv.db")
-	store := must[*bolt.Store](t)(bolt.Open(path, bolt.Options{}))
+	s := fixture.NewScratch(t)
+	path := filepath.Join(s.Data, "network/files/local-kv.db")
+	store := fixture.Must[*bolt.Store](t)(bolt.Open(path, bolt.Options{}))
 	if err := store.Update(context.Background(), func(tx cnm.Tx) error {
 		for key, value := range formerRecords(t) {
 			if err := tx.Put(key, []byte("\x07\x00\x00\x00\x00\x00\x00\x00"+value)); err != nil {
@@ -79,9 +80,9 @@ func TestFormerNetworks(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, link := range []string{"web0", "br-bbbbbbbbbbbb", "own0"} {
-		run(t, s.host, "ip", "link", "add", link, "type", "bridge")
+		fixture.Run(t, s.Host, "ip", "link", "add", link, "type", "bridge")
 	}
-	c := s.open(t)
+	c := s.Open(t)
 	describe := func(c libnetwork.NetworkController) string {
 		var all []string
 		for _, n := range c.Networks() {
@@ -108,11 +109,11 @@ web a bridge false true true map[a:b] map[com.docker.network.bridge.name:web0] 1
 			t.Error(err)
 		}
 	}
-	if links := run(t, s.host, "ip", "-brief", "link", "show", "type", "bridge"); strings.Count(links, "\n") != 1 || !strings.HasPrefix(links, "own0") {
+	if links := fixture.Run(t, s.Host, "ip", "-brief", "link", "show", "type", "bridge"); strings.Count(links, "\n") != 1 || !strings.HasPrefix(links, "own0") {
 		t.Errorf("the host has the bridges\n%s", links)
 	}
 	c.Stop()
-	if got := describe(s.open(t)); got != "" {
+	if got := describe(s.Open(t)); got != "" {
 		t.Errorf("networks that were deleted are back:\n%s", got)
 	}
 }

@@ -11,26 +11,27 @@ import (
 
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // inspected is a controller with the containers web and db, and a network each of its own
 // beside their common one.
-func inspected(t *testing.T) (scratch, libnetwork.NetworkController, libnetwork.Network, libnetwork.Sandbox) {
+func inspected(t *testing.T) (fixture.Scratch, libnetwork.NetworkController, libnetwork.Network, libnetwork.Sandbox) {
 	t.Helper()
-	s := newScratch(t)
-	c := s.open(t)
-	n := must[libnetwork.Network](t)(c.NewNetwork("bridge", "shared", "", subnet("192.0.2.0/29", "192.0.2.1")))
-	web := must[libnetwork.Sandbox](t)(attach(n, c, "web"))
-	must[libnetwork.Sandbox](t)(attach(n, c, "db"))
+	s := fixture.NewScratch(t)
+	c := s.Open(t)
+	n := fixture.Must[libnetwork.Network](t)(c.NewNetwork("bridge", "shared", "", fixture.Subnet("192.0.2.0/29", "192.0.2.1")))
+	web := fixture.Must[libnetwork.Sandbox](t)(fixture.Attach(n, c, "web"))
+	fixture.Must[libnetwork.Sandbox](t)(fixture.Attach(n, c, "db"))
 	return s, c, n, web
 }
 
 func TestEvents(t *testing.T) {
 	_, c, n, web := inspected(t)
 	first := c.(libnetwork.Inspector).Records().Networks[0]
-	ok(t, web.Delete())
-	ok(t, c.SandboxDestroy("db"))
-	ok(t, n.Delete())
+	fixture.OK(t, web.Delete())
+	fixture.OK(t, c.SandboxDestroy("db"))
+	fixture.OK(t, n.Delete())
 	c.Stop()
 	var got []string
 	last := uint64(0)
@@ -59,16 +60,16 @@ func TestEvents(t *testing.T) {
 
 func TestRepairReports(t *testing.T) {
 	s, c, n, web := inspected(t)
-	defer empty(t, c)
+	defer fixture.Empty(t, c)
 	inspector := c.(libnetwork.Inspector)
-	if found := must[[]libnetwork.Difference](t)(inspector.RepairWith(t.Context(), libnetwork.RepairOptions{DryRun: true})); len(found) != 0 {
+	if found := fixture.Must[[]libnetwork.Difference](t)(inspector.RepairWith(t.Context(), libnetwork.RepairOptions{DryRun: true})); len(found) != 0 {
 		t.Fatalf("nothing is wrong, and this was found: %+v", found)
 	}
 	// The controller would restore a deleted link before the test sees it missing.
-	run(t, s.host, "ip", "link", "set", "br-"+n.ID()[:12], "address", "02:00:00:00:00:01")
-	before := s.picture(t, web.Key())
+	fixture.Run(t, s.Host, "ip", "link", "set", "br-"+n.ID()[:12], "address", "02:00:00:00:00:01")
+	before := s.Picture(t, web.Key())
 	steps, subjects := 0, make(map[string]bool)
-	dry := must[[]libnetwork.Difference](t)(inspector.RepairWith(t.Context(), libnetwork.RepairOptions{
+	dry := fixture.Must[[]libnetwork.Difference](t)(inspector.RepairWith(t.Context(), libnetwork.RepairOptions{
 		DryRun: true,
 		Progress: func(done, total int, subject string) {
 			if steps++; done != steps || total != 3 {
@@ -83,14 +84,14 @@ func TestRepairReports(t *testing.T) {
 	if len(dry) == 0 || dry[0].Subject != `network "shared"` || len(dry[0].Changes) == 0 {
 		t.Errorf("the bridge has another address, and this was found: %+v", dry)
 	}
-	if after := s.picture(t, web.Key()); after != before {
+	if after := s.Picture(t, web.Key()); after != before {
 		t.Errorf("the dry run changed something:\n%s", cmp.Diff(before, after))
 	}
-	wet := must[[]libnetwork.Difference](t)(inspector.RepairWith(t.Context(), libnetwork.RepairOptions{}))
+	wet := fixture.Must[[]libnetwork.Difference](t)(inspector.RepairWith(t.Context(), libnetwork.RepairOptions{}))
 	if diff := cmp.Diff(dry, wet); diff != "" {
 		t.Errorf("the dry run found -, the repair +:\n%s", diff)
 	}
-	if again := must[[]libnetwork.Difference](t)(inspector.RepairWith(t.Context(), libnetwork.RepairOptions{DryRun: true})); len(again) != 0 {
+	if again := fixture.Must[[]libnetwork.Difference](t)(inspector.RepairWith(t.Context(), libnetwork.RepairOptions{DryRun: true})); len(again) != 0 {
 		t.Errorf("after the repair there is still: %+v", again)
 	}
 	if got := inspector.Statistics().Repaired; got != 1 {
@@ -100,17 +101,17 @@ func TestRepairReports(t *testing.T) {
 
 func TestResolveSaysWhatAnswers(t *testing.T) {
 	_, c, n, web := inspected(t)
-	defer empty(t, c)
+	defer fixture.Empty(t, c)
 	inspector := c.(libnetwork.Inspector)
-	ep := must[libnetwork.Endpoint](t)(n.EndpointByName("db"))
-	got := must[libnetwork.Resolution](t)(inspector.Resolve(web.ID(), "DB"))
-	if !got.Known || !got.Serving || len(got.Addresses) != 1 || got.Addresses[0] != address(ep) || cmp.Diff([]string{"shared"}, got.Networks) != "" {
+	ep := fixture.Must[libnetwork.Endpoint](t)(n.EndpointByName("db"))
+	got := fixture.Must[libnetwork.Resolution](t)(inspector.Resolve(web.ID(), "DB"))
+	if !got.Known || !got.Serving || len(got.Addresses) != 1 || got.Addresses[0] != fixture.Address(ep) || cmp.Diff([]string{"shared"}, got.Networks) != "" {
 		t.Errorf("db: got %+v", got)
 	}
-	if got := must[libnetwork.Resolution](t)(inspector.Resolve(web.ID(), address(ep).String())); got.Name != "db.shared" || !got.Known {
-		t.Errorf("%s: got %+v", address(ep), got)
+	if got := fixture.Must[libnetwork.Resolution](t)(inspector.Resolve(web.ID(), fixture.Address(ep).String())); got.Name != "db.shared" || !got.Known {
+		t.Errorf("%s: got %+v", fixture.Address(ep), got)
 	}
-	if got := must[libnetwork.Resolution](t)(inspector.Resolve(web.ID(), "example.com")); got.Known {
+	if got := fixture.Must[libnetwork.Resolution](t)(inspector.Resolve(web.ID(), "example.com")); got.Known {
 		t.Errorf("example.com: got %+v", got)
 	}
 	if _, err := inspector.Resolve("absent", "db"); !errors.Is(err, cnm.NotFound) {
@@ -120,8 +121,8 @@ func TestResolveSaysWhatAnswers(t *testing.T) {
 
 func TestAddressUse(t *testing.T) {
 	_, c, n, _ := inspected(t)
-	defer empty(t, c)
-	got := must[[]libnetwork.SubnetUse](t)(c.(libnetwork.Inspector).AddressUse(n.ID()))
+	defer fixture.Empty(t, c)
+	got := fixture.Must[[]libnetwork.SubnetUse](t)(c.(libnetwork.Inspector).AddressUse(n.ID()))
 	ids := make(map[string]string)
 	for _, ep := range n.Endpoints() {
 		ids[ep.Name()] = ep.ID()
@@ -141,7 +142,7 @@ func TestAddressUse(t *testing.T) {
 
 func TestStatisticsCountOperations(t *testing.T) {
 	_, c, _, _ := inspected(t)
-	defer empty(t, c)
+	defer fixture.Empty(t, c)
 	if _, err := c.NewNetwork("bridge", "shared", ""); err == nil {
 		t.Fatal("a name in use was taken")
 	}

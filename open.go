@@ -17,11 +17,12 @@ import (
 	"github.com/docker/libnetwork/internal/discovery"
 	"github.com/docker/libnetwork/internal/label"
 	"github.com/docker/libnetwork/internal/plugin"
+	"github.com/docker/libnetwork/internal/substitute"
 	"github.com/docker/libnetwork/types"
 )
 
-// open makes a controller as the configuration of 2017 says. What is in given already stays.
-func open(ctx context.Context, cfg *config.Config, given engine.Config) (*controller, error) {
+// open makes a controller as the configuration of 2017 says.
+func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -32,7 +33,8 @@ func open(ctx context.Context, cfg *config.Config, given engine.Config) (*contro
 	// The configuration is valid, and so are its mark and its pools.
 	mark, mask, _ := config.ParseMark(cfg.Daemon.AcceptMark)
 	pools, never, _ := cfg.Daemon.Pools()
-	d, to := &cfg.Daemon, given
+	given, _ := cfg.Daemon.DriverCfg[substitute.Key].(substitute.Machine)
+	d, to := &cfg.Daemon, engine.Config{Machine: given.Host, Store: given.Store, ID: given.ID}
 	to.DataDir, to.ExecRoot, to.HostNamespace = d.DataDir, d.ExecRoot, d.HostNamespace
 	to.DefaultDriver, to.Bridge, to.Firewall, to.AcceptMark, to.AcceptMask = d.DefaultDriver, bridge, firewall(ctx, d.FirewallBackend, bridge), mark, mask
 	to.AnnounceCount, to.AnnounceInterval, to.NeverUse = d.Announce.Count, d.Announce.Interval, never

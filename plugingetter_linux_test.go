@@ -14,10 +14,11 @@ import (
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/config"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // getter is an engine that has found a plugin by itself, and talks to it in its own way.
-type getter struct{ m *maker }
+type getter struct{ m *fixture.Maker }
 
 func (g getter) Get(name, capability string, _ int) (config.Plugin, error) {
 	if name != "engines" || capability != "NetworkDriver" {
@@ -59,22 +60,22 @@ func (g getter) Call(method string, args, ret any) error {
 
 // An engine that embeds the library may find plugins itself.
 func TestPluginGetter(t *testing.T) {
-	s := newScratch(t)
-	m := newMaker(t, s)
-	m.joinAnswer = `{"InterfaceName":{"SrcName":%q,"DstPrefix":"eth"},"DisableGatewayService":true}`
-	c := s.open(t, config.OptionPluginGetter(getter{m}))
+	s := fixture.NewScratch(t)
+	m := fixture.NewMaker(t, s)
+	m.JoinAnswer = `{"InterfaceName":{"SrcName":%q,"DstPrefix":"eth"},"DisableGatewayService":true}`
+	c := s.Open(t, config.OptionPluginGetter(getter{m}))
 	if _, err := c.NewNetwork("maker", "web", ""); !errors.Is(err, cnm.NotFound) {
 		t.Errorf("a plugin that the engine does not have: %v", err)
 	}
-	n := must[libnetwork.Network](t)(c.NewNetwork("engines", "web", ""))
-	one, two := must[libnetwork.Sandbox](t)(c.NewSandbox("one")), must[libnetwork.Sandbox](t)(c.NewSandbox("two"))
-	epOne, epTwo := must[libnetwork.Endpoint](t)(n.CreateEndpoint("one")), must[libnetwork.Endpoint](t)(n.CreateEndpoint("two"))
-	ok(t, epOne.Join(one))
-	ok(t, epTwo.Join(two))
-	ping(t, one, address(epTwo))
-	ok(t, one.Delete())
-	ok(t, two.Delete())
-	ok(t, n.Delete())
-	m.want("CreateNetwork", "CreateEndpoint", "CreateEndpoint", "Join", "Join", "Leave", "DeleteEndpoint", "Leave", "DeleteEndpoint", "DeleteNetwork")
-	s.wantEmpty(t)
+	n := fixture.Must[libnetwork.Network](t)(c.NewNetwork("engines", "web", ""))
+	one, two := fixture.Must[libnetwork.Sandbox](t)(c.NewSandbox("one")), fixture.Must[libnetwork.Sandbox](t)(c.NewSandbox("two"))
+	epOne, epTwo := fixture.Must[libnetwork.Endpoint](t)(n.CreateEndpoint("one")), fixture.Must[libnetwork.Endpoint](t)(n.CreateEndpoint("two"))
+	fixture.OK(t, epOne.Join(one))
+	fixture.OK(t, epTwo.Join(two))
+	fixture.Ping(t, one, fixture.Address(epTwo))
+	fixture.OK(t, one.Delete())
+	fixture.OK(t, two.Delete())
+	fixture.OK(t, n.Delete())
+	m.Want("CreateNetwork", "CreateEndpoint", "CreateEndpoint", "Join", "Join", "Leave", "DeleteEndpoint", "Leave", "DeleteEndpoint", "DeleteNetwork")
+	s.WantEmpty(t)
 }

@@ -15,25 +15,26 @@ import (
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/config"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
 )
 
 // TestReadmePublishes builds the program of the README that publishes a port, as it
 // stands, runs it, and fetches a page of its container with curl from another machine.
 func TestReadmePublishes(t *testing.T) {
-	l := newLan(t)
+	l := fixture.NewLAN(t)
 	source := ""
-	for _, code := range snippets(t, "README.md", "go") {
+	for _, code := range fixture.Snippets(t, "README.md", "go") {
 		if strings.Contains(code, "OptionPortMapping") {
 			source = code
 		}
 	}
 	program := filepath.Join(t.TempDir(), "main")
-	ok(t, os.WriteFile(program+".go", []byte(source), 0o600))
+	fixture.OK(t, os.WriteFile(program+".go", []byte(source), 0o600))
 	if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", program, program+".go").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	var out, complaints bytes.Buffer
-	ok(t, kerneltest.Do(l.Host, func() error {
+	fixture.OK(t, kerneltest.Do(l.Host, func() error {
 		command := exec.Command(program)
 		command.Stdout, command.Stderr = &out, &complaints
 		return command.Run()
@@ -50,11 +51,11 @@ func TestReadmePublishes(t *testing.T) {
 	go func() { _ = server.Serve(listener) }()
 	defer server.Shutdown(context.Background()) //nolint:errcheck // nothing is left to be served
 	for _, from := range []string{l.Neighbor, l.Remote, l.Host} {
-		if got := run(t, from, "curl", "--silent", "--show-error", "--max-time", "5", "http://"+kerneltest.HostIPv4+":8080/"); got != page {
+		if got := fixture.Run(t, from, "curl", "--silent", "--show-error", "--max-time", "5", "http://"+kerneltest.HostIPv4+":8080/"); got != page {
 			t.Errorf("page %q, want %q", got, page)
 		}
 	}
-	c := must[libnetwork.NetworkController](t)(libnetwork.New(config.OptionHostNamespace(l.Host)))
+	c := fixture.Must[libnetwork.NetworkController](t)(libnetwork.New(config.OptionHostNamespace(l.Host)))
 	defer c.Stop()
-	empty(t, c)
+	fixture.Empty(t, c)
 }

@@ -1,0 +1,2 @@
+// Package bench has the benchmarks of the whole library.
+package bench

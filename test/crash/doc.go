@@ -1,0 +1,2 @@
+// Package crash tests recovery from failed steps, killed processes and handovers.
+package crash

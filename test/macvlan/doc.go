@@ -1,0 +1,2 @@
+// Package macvlan tests macvlan and ipvlan networks with packets.
+package macvlan

@@ -1,0 +1,2 @@
+// Package overlay tests overlay networks, their encryption and the gossip cluster across hosts.
+package overlay

@@ -1,0 +1,68 @@
+package remote_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork"
+	"github.com/docker/libnetwork/config"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/test/fixture"
+)
+
+// A container can be removed while its plugin is away. The plugin is called when it is
+// back, by the controller that runs then.
+func TestPluginIsCalledLater(t *testing.T) {
+	s := fixture.NewScratch(t)
+	m := fixture.NewMaker(t, s)
+	m.JoinAnswer = `{"InterfaceName":{"SrcName":%q,"DstPrefix":"eth"},"DisableGatewayService":true}`
+	c := s.Open(t, m.Option())
+	n := fixture.Must[libnetwork.Network](t)(c.NewNetwork("maker", "web", ""))
+	sb := fixture.Must[libnetwork.Sandbox](t)(c.NewSandbox("one"))
+	fixture.OK(t, fixture.Must[libnetwork.Endpoint](t)(n.CreateEndpoint("one")).Join(sb))
+	m.Stop()
+	fixture.OK(t, sb.Delete())
+	if err := n.Delete(); !errors.Is(err, cnm.Unavailable) {
+		t.Errorf("deleting a network of a plugin that is away: %v", err)
+	}
+	m.Called()
+	c.Stop()
+	c = s.Open(t, m.Option())
+	m.Start()
+	fixture.Eventually(t, "calls for the endpoint's end", func() bool { return len(fixture.Messages(c)) == 0 })
+	m.Want("Leave", "DeleteEndpoint")
+	fixture.OK(t, fixture.Must[libnetwork.Network](t)(c.NetworkByName("web")).Delete())
+	m.Want("DeleteNetwork")
+	s.WantEmpty(t)
+}
+
+// Containers of a plugin have ended while no controller ran, and the plugin is gone: the next controller does not wait for it.
+func TestStartWithoutPlugin(t *testing.T) {
+	s := fixture.NewScratch(t)
+	m := fixture.NewMaker(t, s)
+	m.Answer("IpamDriver.GetCapabilities", `{}`)
+	m.GivesAddresses()
+	c := s.Open(t, m.Option())
+	n := fixture.Must[libnetwork.Network](t)(c.NewNetwork("maker", "web", "", libnetwork.NetworkOptionIpam("maker", "", nil, nil, nil)))
+	for _, name := range []string{"one", "two", "three"} {
+		sb := fixture.Must[libnetwork.Sandbox](t)(c.NewSandbox(name))
+		fixture.OK(t, fixture.Must[libnetwork.Endpoint](t)(n.CreateEndpoint(name)).Join(sb))
+	}
+	c.Stop()
+	m.Stop()
+	began := time.Now()
+	c = s.Open(t, config.OptionActiveSandboxes(map[string]any{"": nil}),
+		config.OptionPlugins(config.PluginsCfg{SocketFolders: []string{m.Folder}, SpecFolders: []string{m.Folder}, RetryFor: time.Minute}))
+	if took := time.Since(began); took > 5*time.Second || len(c.Sandboxes()) > 0 {
+		t.Errorf("the start took %v, and left %d sandboxes", took, len(c.Sandboxes()))
+	}
+	m.Called()
+	m.Start()
+	fixture.Eventually(t, "calls for the ends of endpoints", func() bool { return len(fixture.Messages(c)) == 0 })
+	if calls := strings.Join(m.Called(), " "); strings.Count(calls, ".Leave") != 3 || strings.Count(calls, ".DeleteEndpoint") != 3 {
+		t.Errorf("the calls are %s", calls)
+	}
+	fixture.OK(t, fixture.Must[libnetwork.Network](t)(c.NetworkByName("web")).Delete())
+}
