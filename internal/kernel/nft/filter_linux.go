@@ -34,6 +34,7 @@ type Filter struct {
 	optional map[*nftables.Table]bool
 	socket
 
+	upgraded  sync.Once
 	observing sync.Mutex // held while the tables are read beside changes
 	mu        sync.Mutex // guards what follows, and is held while a batch is under way
 	// present holds the intents that are in the tables, with their owners; nil while it

@@ -281,10 +281,9 @@ func TestOtherOptionsMakeAnotherTable(t *testing.T) {
 	s := newScratch(t, nft.Options{})
 	s.apply(changes(netstate.Add, "network/1", all(t)...))
 	s.filter = s.open(nft.Options{Table: "libnetwork-test", LoopbackProxied: true})
-	if got := s.observed(); len(got) != 0 {
-		t.Fatalf("the old table passes for the new one: %q", got)
+	if got := s.observed(); len(got) != len(all(t)) {
+		t.Fatalf("the new table lacks intents of the old one: %q", got)
 	}
-	s.apply(changes(netstate.Add, "network/1", all(t)...))
 	if got := len(s.observed()); got != len(all(t)) {
 		t.Errorf("%d intents, want %d", got, len(all(t)))
 	}

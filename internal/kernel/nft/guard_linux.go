@@ -161,7 +161,7 @@ func relayed() chain {
 	// hop limit of IPv6.
 	v4 := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 8, Len: 2, CsumType: expr.CsumTypeInet, CsumOffset: 10}
 	v6 := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 7, Len: 1}
-	return base("forward", nftables.ChainHookForward, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
+	return base("forward", nftables.ChainHookForward, bridgeFilter(), nftables.ChainTypeFilter,
 		static("IPv4 that another host takes now", back, toOne(), etherType(unix.ETH_P_IP), cutShort(v4), accept()),
 		static("IPv6 that another host takes now", back, toOne(), etherType(unix.ETH_P_IPV6), cutShort(v6), accept()),
 		static("what went that way before, and all else", back, drop()))
@@ -190,10 +190,6 @@ func cutShort(field expr.Payload) match {
 	return append(out, load(2),
 		&expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 2, Mask: []byte{0, 0xff}, Xor: []byte{relayedHops, 0}}, &field)
 }
-
-// bridgeFirst is the priority of the first hook of a bridge (NF_BR_PRI_NAT_DST_BRIDGED in
-// include/uapi/linux/netfilter_bridge.h).
-func bridgeFirst() *nftables.ChainPriority { return nftables.ChainPriorityRef(-300) }
 
 // bound drops what it does not know. A frame of another protocol than IP and ARP is of no
 // use to a container's neighbours, and would fill the bridge's table of MAC addresses.

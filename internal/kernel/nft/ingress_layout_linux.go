@@ -24,11 +24,6 @@ type ingressLayout struct {
 	mark  markFields
 }
 
-// Priorities beside those of others: behind the tracking of connections, and around the translation of destinations.
-func beside(priority *nftables.ChainPriority, by int32) *nftables.ChainPriority {
-	return nftables.ChainPriorityRef(*priority + nftables.ChainPriority(by))
-}
-
 const (
 	chainCame   = "came"
 	chainDecide = "decide"

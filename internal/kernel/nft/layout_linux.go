@@ -17,6 +17,9 @@ import (
 // guardSuffix is what the names of the guard tables end with.
 const guardSuffix = "-guard"
 
+// markPrefix starts the name of the chain that identifies a layout.
+const markPrefix = "layout-"
+
 // layout is the static part of a table: its sets, and chains with their rules.
 type layout struct {
 	table  *nftables.Table
@@ -55,7 +58,7 @@ func (l layout) mark() string {
 			}
 		}
 	}
-	return fmt.Sprintf("layout-%x", hash.Sum(nil)[:6])
+	return fmt.Sprintf("%s%x", markPrefix, hash.Sum(nil)[:6])
 }
 
 // describe writes all that an expression says.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/kernel/errno"
@@ -14,7 +15,7 @@ import (
 )
 
 // Observe returns the intents that are in force, one part for each owner. If a table lacks
-// chains or rules, or is another version's, it returns nothing, so that all are made anew.
+// chains or rules, it returns nothing, so that all are re-created.
 func (f *Filter) Observe(ctx context.Context) ([]netstate.Part, error) {
 	if parts, ok := f.observeBeside(); ok {
 		return parts, nil
@@ -74,6 +75,8 @@ func (f *Filter) noteChanges() bool {
 
 // load reads the tables.
 func (f *Filter) load() (err error) {
+	// If this fails the tables read as empty, and a repair fills them.
+	f.upgraded.Do(func() { _ = f.upgrade() })
 	f.present, err = f.readAll(f.socket)
 	f.restricting = restricting(slices.Collect(maps.Keys(f.present)))
 	f.remnant = f.restricting == 0
@@ -114,16 +117,8 @@ func (f *Filter) read(s socket, present map[entry]bool) error {
 		if set.Dynamic || !restricts && f.optional[set.Table] {
 			continue // rules fill it, or there is none
 		}
-		elements, err := s.conn.GetSetElements(set)
-		if err != nil {
+		if err := s.count(set, found); err != nil {
 			return err
-		}
-		for _, e := range elements {
-			owner, text, _ := strings.Cut(e.Comment, ": ")
-			// What has no comment of ours ends an interval, or is somebody's.
-			if intent, err := netstate.ParseIntent(text); err == nil {
-				found[entry{owner, intent}]++
-			}
 		}
 	}
 	for e, n := range found {
@@ -133,4 +128,17 @@ func (f *Filter) read(s socket, present map[entry]bool) error {
 		}
 	}
 	return nil
+}
+
+// count adds how many elements each intent has in a set.
+func (s socket) count(set *nftables.Set, found map[entry]int) error {
+	elements, err := s.conn.GetSetElements(set)
+	for _, e := range elements {
+		owner, text, _ := strings.Cut(e.Comment, ": ")
+		// An element without a comment of ours ends an interval, or is another program's.
+		if intent, err := netstate.ParseIntent(text); err == nil {
+			found[entry{owner, intent}]++
+		}
+	}
+	return err
 }

@@ -93,11 +93,11 @@ func (o Options) restrictions() layout {
 	}
 	l.chains = []chain{
 		asksPorts(), asks(), answersToPort(), permitted(), forwarded(), arrives(chainArrives, chainForwarded), arrives(chainRouted, chainPermitted),
-		base("prerouting", nftables.ChainHookPrerouting, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
+		base("prerouting", nftables.ChainHookPrerouting, beside(bridgeFilter(), 1), nftables.ChainTypeFilter,
 			static("whom do containers with policies send to? Answers by TCP say what they are", noTCP(), restricted(expr.MetaKeyIIFNAME), jump(chainAsks))),
-		base("forward", nftables.ChainHookForward, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
+		base("forward", nftables.ChainHookForward, bridgeFilter(), nftables.ChainTypeFilter,
 			static("from the same network to a container with policies", restricted(expr.MetaKeyOIFNAME), goTo(chainArrives))),
-		base("output", nftables.ChainHookOutput, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
+		base("output", nftables.ChainHookOutput, bridgeFilter(), nftables.ChainTypeFilter,
 			static("by the host to a container with policies", restricted(expr.MetaKeyOIFNAME), goTo(chainRouted))),
 	}
 	return l

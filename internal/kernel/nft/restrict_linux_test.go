@@ -27,8 +27,10 @@ type bridged struct {
 	containers []string
 }
 
-func newBridged(t testing.TB, count int) *bridged {
-	b := &bridged{scratch: newScratch(t, nft.Options{})}
+func newBridged(t testing.TB, count int) *bridged { return newScratch(t, nft.Options{}).bridge(count) }
+
+func (s *scratch) bridge(count int) *bridged {
+	b, t := &bridged{scratch: s}, s.t
 	b.run("ip", "link", "add", "br-1", "type", "bridge")
 	b.run("ip", "link", "set", "br-1", "up")
 	b.run("ip", "addr", "add", "10.0.0.254/24", "dev", "br-1")

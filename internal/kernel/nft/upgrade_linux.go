@@ -1,0 +1,51 @@
+package nft
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/google/nftables"
+)
+
+// upgrade rebuilds tables that another version, or other options, created. It carries their intents over in the same batch:
+// a repair adds them owner by owner, and containers would be unfiltered until it reached them.
+func (f *Filter) upgrade() error {
+	tables, outdated, err := f.existing()
+	if err != nil || !outdated {
+		return err
+	}
+	found := make(map[entry]int)
+	for _, table := range tables {
+		sets, err := f.conn.GetSets(table)
+		if err != nil {
+			return err
+		}
+		for _, set := range sets {
+			if ours := f.sets[set.Name]; ours == nil || ours.Table != table || ours.Dynamic {
+				continue
+			}
+			if err := f.count(f.sets[set.Name], found); err != nil {
+				return err
+			}
+		}
+	}
+	if len(found) == 0 {
+		return nil
+	}
+	f.present, f.restricting, f.remnant = nil, 0, true
+	return f.send(false, nil, slices.Collect(maps.Keys(found)))
+}
+
+// existing returns those of our tables that the kernel has, and whether one of them has another layout.
+func (f *Filter) existing() (tables []*nftables.Table, outdated bool, err error) {
+	chains, err := f.conn.ListChains()
+	for _, l := range f.layouts {
+		for _, c := range chains {
+			if c.Table.Name == l.table.Name && c.Table.Family == l.table.Family && strings.HasPrefix(c.Name, markPrefix) {
+				tables, outdated = append(tables, l.table), outdated || c.Name != l.mark()
+			}
+		}
+	}
+	return tables, outdated, err
+}
