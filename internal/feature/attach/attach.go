@@ -38,6 +38,9 @@ func New(host kernel.Host, claims *identity.Claims, driver func(networkType stri
 
 // Reserve implements cnm.Feature.
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
+	if err := f.holdParents(ctx, u, c); err != nil {
+		return err
+	}
 	for _, p := range c.Networks {
 		if err := f.network(ctx, u, v, c, p); err != nil {
 			return c.About(cmp.Or(p.Is, p.Was).ID, err)
@@ -78,13 +81,6 @@ func (f *Feature) findGone(ctx context.Context, v *cnm.View, c *cnm.Change) erro
 
 // network claims the host's links of a new network, and checks that it can be there.
 func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[cnm.Network]) error {
-	if p.Is == nil {
-		parts, err := f.driver(p.Was.Driver).Network(p.Was)
-		if err != nil || !hangs(p.Was, parts) {
-			return nil //nolint:nilerr // a network that the driver cannot describe any more is deleted all the same
-		}
-		return f.holdParents(ctx, u, c)
-	}
 	if p.Was != nil {
 		return nil
 	}
@@ -103,11 +99,8 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	if !hangs(p.Is, parts) {
 		return nil
 	}
-	if err := f.holdParents(ctx, u, c); err != nil {
-		return err
-	}
 	c.Keep = append(c.Keep, f.ofOthers(v, c, shared(p.Is, parts))...)
-	return f.checkParents(v, p.Is, parts)
+	return f.checkParents(v.With(c), p.Is, parts)
 }
 
 func ofLink(name string) string { return "link/" + name }

@@ -1,6 +1,7 @@
 package attach
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -17,9 +18,20 @@ import (
 // Networks may hang on the same link of the host, their parent. One part of such a network is
 // then the parent, which other networks have too: it goes with the last.
 
-// holdParents locks the parents of a network, so that no other network comes to them or leaves
-// them until the change is committed or rolled back.
+// holdParents takes the lock of all parents if the change creates or deletes a network that has one, and keeps it until the
+// change is committed or rolled back. It is taken once, however many such networks there are.
 func (f *Feature) holdParents(ctx context.Context, u *undo.Stack, c *cnm.Change) error {
+	needed := slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool {
+		if p.Was != nil && p.Is != nil {
+			return false
+		}
+		n := cmp.Or(p.Is, p.Was)
+		parts, err := f.driver(n.Driver).Network(n)
+		return err == nil && hangs(n, parts)
+	})
+	if !needed {
+		return nil
+	}
 	release, err := f.HoldParents(ctx)
 	if err != nil {
 		return err

@@ -102,7 +102,7 @@ func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.
 			continue // the driver's error is returned where addresses are allocated
 		}
 		taken := func(id int) bool {
-			return slices.ContainsFunc(v.Networks(), func(n *cnm.Network) bool { return n.TunnelID == id })
+			return slices.ContainsFunc(slices.Concat(v.Networks(), v.With(c).Networks()), func(n *cnm.Network) bool { return n != p.Is && n.TunnelID == id })
 		}
 		if p.Is.TunnelID = plan.TunnelID; p.Is.TunnelID != 0 {
 			if taken(p.Is.TunnelID) {
