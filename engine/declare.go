@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 )
@@ -32,7 +33,11 @@ func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []Decla
 		return nil, err
 	}
 	// Most declarations are as they were: that needs no lock.
-	steps, _, err := d.Plan(e.View())
+	v := e.View()
+	steps, change, err := d.Plan(v)
+	if err == nil && d.Warn != nil {
+		e.warnOfSelectors(&d, v.With(change))
+	}
 	if err != nil || dryRun || len(steps) == 0 {
 		return steps, err
 	}
@@ -51,8 +56,8 @@ func (e Inside) draftDeclared(ctx context.Context, d *Declared) error {
 		for i := range n.Policies {
 			draft := &n.Policies[i]
 			draft.Number, draft.Created, draft.Labels = 0, now(), owned(draft.Labels, d.Owner)
-			if err == nil {
-				err = draft.Check()
+			if err == nil && !d.Rollback {
+				err = checkDeclaredPolicy(e.View().NetworkByName(n.Name), *draft)
 			}
 		}
 		if err == nil {
@@ -89,6 +94,36 @@ func (e Inside) draftDeclared(ctx context.Context, d *Declared) error {
 		ep.Schema, ep.ID, ep.Created, ep.Labels = cnm.SchemaVersion, newID(), now(), owned(ep.Labels, d.Owner)
 	}
 	return nil
+}
+
+// checkDeclaredPolicy validates a policy, except for selectors that the network already has: one that an earlier release
+// stored must not block other changes.
+func checkDeclaredPolicy(existing *Network, draft Policy) error {
+	if existing != nil {
+		if stored := existing.Policy(draft.Name); stored != nil && stored.SameSelectors(&draft) {
+			draft.To, draft.From = nil, nil
+		}
+	}
+	return cnm.Wrap(fmt.Sprintf("policy %q", draft.Name), draft.Check())
+}
+
+// warnOfSelectors reports the declared selectors that match no container once the declaration is applied.
+func (e Inside) warnOfSelectors(d *Declared, after *cnm.View) {
+	ids := make(map[string]string)
+	for _, n := range after.Networks() {
+		ids[n.Name] = n.ID
+	}
+	for _, n := range d.Networks {
+		if len(n.Policies) == 0 {
+			continue
+		}
+		containers := cluster.ContainerLabels(after, ids[n.Name], e.Elsewhere(ids[n.Name]))
+		for i := range n.Policies {
+			for _, text := range n.PolicyWarnings(&n.Policies[i], containers) {
+				d.Warn(text)
+			}
+		}
+	}
 }
 
 // checkDeclaredPeers refuses policies that name networks which there are not, and which are not declared either.

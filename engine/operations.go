@@ -87,6 +87,11 @@ func (e *Engine) createNetwork(ctx context.Context, n *Network) error {
 	if err := n.Check(); err != nil {
 		return err
 	}
+	for i := range n.Policies {
+		if err := n.Policies[i].Check(); err != nil {
+			return err
+		}
+	}
 	if err := e.takeOver(n); err != nil {
 		return err
 	}

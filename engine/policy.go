@@ -23,27 +23,15 @@ type (
 
 // NewPolicy returns a policy as it is typed. To is the labels of the containers that it selects, such as "app=db" or
 // "app=db,tier=back"; empty selects the whole network. Each of from is labels, an address, a subnet, "network:NAME" or
-// "all"; none lets nobody in. Ports are such as "5432/tcp", "8000-8100/udp" or "icmp"; none are all, of all protocols.
+// "all"; "none" or an empty list allows no source. Ports are such as "5432/tcp", "8000-8100/udp" or "icmp"; none are all, of all protocols.
 func NewPolicy(name, to string, from []string, ports ...string) (p Policy, err error) {
-	p.Name = name
+	if p, err = cnm.ParsePolicy(name, from, ports); err != nil {
+		return p, err
+	}
 	if to != "" {
 		if p.To, err = cnm.ParseSelector(to); err != nil {
 			return p, err
 		}
-	}
-	for _, text := range from {
-		peer, err := cnm.ParsePolicyPeer(text)
-		if err != nil {
-			return p, err
-		}
-		p.From = append(p.From, peer)
-	}
-	for _, text := range ports {
-		parsed, err := cnm.ParsePolicyPorts(text)
-		if err != nil {
-			return p, err
-		}
-		p.Ports = append(p.Ports, parsed)
 	}
 	return p, p.Check()
 }

@@ -144,6 +144,8 @@ type ApplyReport struct {
 	Steps []ApplyStep `json:"steps"`
 	// ConfirmUntil is when the declaration is taken back that was to be confirmed.
 	ConfirmUntil time.Time `json:"confirm_until,omitzero"`
+	// Warnings name likely mistakes, such as a selector that matches no container.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // ApplyStep is what becomes of one object.

@@ -11,6 +11,8 @@ type Policy struct {
 	// Containers are those of this host that the policy selects, by the names of their endpoints.
 	Containers []string  `json:"containers"`
 	Created    time.Time `json:"created"`
+	// Warnings name the selectors that match no container on any host.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // PolicyRule is what a policy says. Everybody reaches a container that no policy selects, and only those whom one of its policies names
@@ -19,7 +21,7 @@ type PolicyRule struct {
 	// To has the labels that a container must have to be selected, all of them; without any the policy selects the whole network.
 	To map[string]string `json:"to,omitempty"`
 	// From are those who may: labels of containers in the network, such as "app=web" or "app=web,tier=front"; addresses and subnets, such
-	// as "10.0.0.0/8"; "network:NAME" for the subnets of a network; "all" for everybody. None lets nobody in.
+	// as "10.0.0.0/8"; "network:NAME" for the subnets of a network; "all" for everybody. "none" or an empty list allows no source.
 	From []string `json:"from"`
 	// Ports are those that they may reach, such as "80/tcp", "8000-8100/udp" or "icmp"; none are all, of all protocols.
 	Ports  []string          `json:"ports,omitempty"`

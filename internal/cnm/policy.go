@@ -56,9 +56,39 @@ type PolicyPorts struct {
 // Words of policies that stand for no label, address or port.
 const (
 	PolicyEverybody = "all"
+	PolicyNobody    = "none"
 	policyNetwork   = "network:"
 	policyPing      = "icmp"
 )
+
+// ErrNoPorts refuses an empty list of ports in a declaration: it reads as "no port" and would allow all.
+var ErrNoPorts = invalid("the list of ports is empty; omit it to allow all ports, or write from: [none] to allow nothing")
+
+// ParsePolicy reads the sources and ports of a policy. Policy.Check validates the result.
+func ParsePolicy(name string, from, ports []string) (p Policy, err error) {
+	p.Name = name
+	for _, text := range from {
+		if text = strings.TrimSpace(text); text == PolicyNobody {
+			if len(from) > 1 {
+				return p, invalid("from none allows no source, and the other sources contradict that; name one or the other")
+			}
+			break
+		}
+		peer, err := ParsePolicyPeer(text)
+		if err != nil {
+			return p, err
+		}
+		p.From = append(p.From, peer)
+	}
+	for _, text := range ports {
+		parsed, err := ParsePolicyPorts(text)
+		if err != nil {
+			return p, err
+		}
+		p.Ports = append(p.Ports, parsed)
+	}
+	return p, nil
+}
 
 // ParsePolicyPeer reads "all", "network:NAME", an address or a subnet, or labels as in "app=web,tier=front".
 func ParsePolicyPeer(text string) (PolicyPeer, error) {
@@ -78,7 +108,7 @@ func ParsePolicyPeer(text string) (PolicyPeer, error) {
 	}
 	prefix, err := netip.ParsePrefix(text)
 	if err != nil || prefix.Addr().Is4In6() {
-		return PolicyPeer{}, invalid("sender %q: want labels such as app=web, an address, a subnet such as 10.0.0.0/8, network:NAME or %s", text, PolicyEverybody)
+		return PolicyPeer{}, invalid("sender %q: want labels such as app=web, an address, a subnet such as 10.0.0.0/8, network:NAME, %s or none", text, PolicyEverybody)
 	}
 	if prefix != prefix.Masked() {
 		return PolicyPeer{}, invalid("sender %q: is an address in a subnet; want %s for the address, or %s for the subnet", text, prefix.Addr(), prefix.Masked())
@@ -99,31 +129,6 @@ func (p PolicyPeer) String() string {
 		return p.Prefix.String()
 	}
 	return FormatSelector(p.Labels)
-}
-
-// ParseSelector reads labels that a container must have, as in "app=web,tier=front".
-func ParseSelector(text string) (map[string]string, error) {
-	out := make(map[string]string)
-	for pair := range strings.SplitSeq(text, ",") {
-		key, value, is := strings.Cut(pair, "=")
-		if key = strings.TrimSpace(key); key == "" || !is {
-			return nil, invalid("labels %q: want key=value, several divided by commas", text)
-		}
-		if _, twice := out[key]; twice {
-			return nil, invalid("labels %q: no container has %q twice", text, key)
-		}
-		out[key] = strings.TrimSpace(value)
-	}
-	return out, nil
-}
-
-// FormatSelector returns what ParseSelector reads.
-func FormatSelector(labels map[string]string) string {
-	var out []string
-	for _, key := range slices.Sorted(maps.Keys(labels)) {
-		out = append(out, key+"="+labels[key])
-	}
-	return strings.Join(out, ",")
 }
 
 // ParsePolicyPorts reads "80", "80/tcp", "8000-8100/udp" or "icmp".
@@ -173,12 +178,18 @@ func (p PolicyPorts) check() error {
 	return nil
 }
 
-// Check refuses a policy that cannot be carried out on any network.
+// Check refuses a policy that cannot be carried out on any network. It is for input: stored policies load unchecked.
 func (p *Policy) Check() error {
 	if err := checkPolicyName(p.Name); err != nil {
 		return err
 	}
+	if err := CheckSelector(p.To); err != nil {
+		return Wrap("to", err)
+	}
 	for _, peer := range p.From {
+		if err := CheckSelector(peer.Labels); err != nil {
+			return Wrap("from", err)
+		}
 		set := 0
 		for _, is := range []bool{peer.Everybody, len(peer.Labels) > 0, peer.Network != "", peer.Prefix.IsValid()} {
 			if is {
@@ -238,7 +249,7 @@ func (n *Network) NumberPolicies(v *View) {
 
 // String returns what the policy says, as it is typed.
 func (p *Policy) String() string {
-	from, ports := []string{"none"}, ""
+	from, ports := []string{PolicyNobody}, ""
 	if len(p.From) > 0 {
 		from = nil
 	}

@@ -18,6 +18,10 @@ type Declared struct {
 	Add       bool
 	Networks  []DeclaredNetwork
 	Endpoints []DeclaredEndpoint
+	// Rollback marks a declaration that restores an earlier state, which need not meet the rules for new input.
+	Rollback bool
+	// Warn, if set, receives warnings about a declaration that is accepted.
+	Warn func(text string)
 }
 
 // DeclaredNetwork is a network that is to be there.

@@ -111,12 +111,15 @@ func (p *planner) policies(d *DeclaredNetwork, step Step, was *cnm.Network) (all
 		switch {
 		case now == nil && p.owns(before.Labels):
 			changed.add("policy "+before.Name, &before, "")
-		case now == nil, !p.owns(before.Labels) && before.String() == now.String():
+		case now == nil, !p.owns(before.Labels) && before.String() == now.String() && before.SameSelectors(now):
 			all = append(all, before)
 		case !p.owns(before.Labels):
 			p.refuse(d.Where, cnm.Exists, step, "policy %q is %s and was not declared by %q, so it stays as it is; delete it, or choose another name", before.Name, &before, p.Owner)
 		default:
 			changed.add("policy "+before.Name, &before, now)
+			if before.String() == now.String() && !before.SameSelectors(now) {
+				changed.add("policy "+before.Name, "a malformed selector", now)
+			}
 			changed.labels(before.Labels, now.Labels)
 			next := *now
 			next.Number, next.Created = before.Number, before.Created

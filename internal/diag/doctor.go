@@ -31,6 +31,8 @@ type examination struct {
 	// ingress is why ports of services are not published as they should be, and handsOver says that other hosts get some.
 	ingress   error
 	handsOver bool
+	// unmatched describes the selectors of policies that match no container.
+	unmatched []string
 }
 
 // complaint is what a check finds wrong, without the check's name.
@@ -71,6 +73,7 @@ func checks() []examine {
 		{"mtu", "no network has packets that are too long for the way out", (*examination).checkMTU},
 		{"other-hosts", "containers of other hosts answer, also to long packets", (*examination).checkTunnels},
 		{"encryption", "what containers send to other hosts is encrypted", (*examination).checkEncryption},
+		{"policy-selectors", "every selector of a policy matches a container", (*examination).checkSelectors},
 		{"leases", "DHCP servers lend containers the addresses that they have", (*examination).checkLeases},
 		{"neighbours", "the neighbour tables have room", (*examination).checkNeighbors},
 		{"connections", "the table of connections has room", (*examination).checkConnections},
@@ -102,6 +105,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	if x.differences, err = o.Engine.Repair(ctx, engine.RepairOptions{DryRun: true}); err != nil {
 		out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error()})
 	}
+	x.unmatched = unmatchedSelectors(o.Engine)
 	x.crossings = crossings(o.Engine)
 	x.crossings = x.crossings[:min(len(x.crossings), crossedAtMost)]
 	cross(ctx, x.crossings)

@@ -33,14 +33,24 @@ func (s *Server) apply(r *request) (any, error) {
 	}
 	in := r.body.(*httpapi.Apply)
 	if dryRun {
-		return s.declare(r.Context(), in, true)
+		return s.declare(r.Context(), in, preview)
 	}
 	return s.applyConfirmed(r.Context(), in)
 }
 
-// declare makes a declaration true, or with dryRun says what there is to do.
-func (s *Server) declare(ctx context.Context, in *httpapi.Apply, dryRun bool) (report httpapi.ApplyReport, err error) {
-	d := engine.Declared{Owner: in.Owner, Add: in.Add}
+// applyMode says what is done with a declaration.
+type applyMode int
+
+const (
+	commit applyMode = iota
+	preview
+	rollback
+)
+
+// declare applies or previews a declaration.
+func (s *Server) declare(ctx context.Context, in *httpapi.Apply, mode applyMode) (report httpapi.ApplyReport, err error) {
+	d := engine.Declared{Owner: in.Owner, Add: in.Add, Rollback: mode == rollback}
+	d.Warn = func(text string) { report.Warnings = append(report.Warnings, text) }
 	for _, name := range slices.Sorted(maps.Keys(in.Networks)) {
 		n, err := s.declaredNetwork(name, in.Networks[name])
 		if n.Where = in.Places["networks/"+name]; err != nil {
@@ -65,7 +75,7 @@ func (s *Server) declare(ctx context.Context, in *httpapi.Apply, dryRun bool) (r
 			d.Endpoints = append(d.Endpoints, ep)
 		}
 	}
-	steps, err := s.engine.Declare(ctx, d, dryRun)
+	steps, err := s.engine.Declare(ctx, d, mode == preview)
 	if err != nil {
 		return report, err
 	}

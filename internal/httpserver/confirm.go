@@ -41,7 +41,7 @@ func (s *Server) applyConfirmed(ctx context.Context, in *httpapi.Apply) (report 
 	}
 	was := before[in.Owner]
 	if in.ConfirmSeconds == 0 {
-		if report, err = s.declare(ctx, in, false); err == nil && was != nil {
+		if report, err = s.declare(ctx, in, commit); err == nil && was != nil {
 			err = s.keepConfirmation(ctx, in.Owner, nil)
 		}
 		return report, err
@@ -54,7 +54,7 @@ func (s *Server) applyConfirmed(ctx context.Context, in *httpapi.Apply) (report 
 	if err := s.keepConfirmation(ctx, in.Owner, is); err != nil {
 		return report, err
 	}
-	if report, err = s.declare(ctx, in, false); err != nil {
+	if report, err = s.declare(ctx, in, commit); err != nil {
 		return report, errors.Join(err, s.keepConfirmation(context.WithoutCancel(ctx), in.Owner, was))
 	}
 	report.ConfirmUntil = is.Until
@@ -169,7 +169,7 @@ func (s *Server) goBack(ctx context.Context, owner string) error {
 		there[sb.ContainerID] = true
 	}
 	maps.DeleteFunc(c.Before.Containers, func(id string, _ httpapi.DeclaredContainer) bool { return !there[id] })
-	report, err := s.declare(ctx, &c.Before, false)
+	report, err := s.declare(ctx, &c.Before, rollback)
 	if err != nil {
 		return err
 	}

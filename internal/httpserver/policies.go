@@ -9,6 +9,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/spelling"
 )
@@ -85,7 +86,7 @@ func (s *Server) createPolicy(r *request) (any, error) {
 }
 
 func policyOf(name string, rule httpapi.PolicyRule) (engine.Policy, error) {
-	draft, err := engine.NewPolicy(name, "", rule.From, rule.Ports...)
+	draft, err := cnm.ParsePolicy(name, rule.From, rule.Ports)
 	draft.To, draft.Labels = rule.To, rule.Labels
 	return draft, err
 }
@@ -112,6 +113,7 @@ func ruleOf(p *engine.Policy) httpapi.PolicyRule {
 func (s *Server) policyView(n *engine.Network, p *engine.Policy) httpapi.Policy {
 	out := httpapi.Policy{Name: p.Name, Network: n.Name, NetworkID: n.ID, PolicyRule: ruleOf(p), Containers: []string{}, Created: p.Created}
 	v := s.engine.View()
+	out.Warnings = n.PolicyWarnings(p, cluster.ContainerLabels(v, n.ID, s.engine.Elsewhere(n.ID)))
 	for _, ep := range v.EndpointsOf(n.ID) {
 		if ep.SandboxID != "" && cnm.Selected(p.To, cnm.LabelsOf(ep, v.Sandbox(ep.SandboxID))) {
 			out.Containers = append(out.Containers, ep.Name)
@@ -124,6 +126,9 @@ func declaredPolicies(in map[string]httpapi.DeclaredPolicy) (out []engine.Policy
 	for _, name := range slices.Sorted(maps.Keys(in)) {
 		if err := ownLabels(in[name].Labels); err != nil {
 			return nil, cnm.Wrap(quote("policy", name), err)
+		}
+		if ports := in[name].Ports; ports != nil && len(ports) == 0 {
+			return nil, cnm.Wrap(quote("policy", name), cnm.ErrNoPorts)
 		}
 		draft, err := policyOf(name, httpapi.PolicyRule(in[name]))
 		if err != nil {

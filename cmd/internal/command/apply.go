@@ -127,6 +127,7 @@ func (a *app) declare(ctx context.Context, c *client.Client, declared httpapi.Ap
 	if err != nil {
 		return false, err
 	}
+	a.warn(report.Warnings)
 	differs = len(report.Steps) > 0
 	if form.text != "table" {
 		return differs, form.print(report)
@@ -146,6 +147,12 @@ func (a *app) declare(ctx context.Context, c *client.Client, declared httpapi.Ap
 		a.notef("nothing was changed; to do it: %s\n", command)
 	}
 	return differs, nil
+}
+
+func (a *app) warn(warnings []string) {
+	for _, text := range warnings {
+		a.notef("warning: %s\n", text)
+	}
 }
 
 func (a *app) stepLine(step httpapi.ApplyStep) string {

@@ -23,9 +23,6 @@ a network; without .NETWORK the name is enough if no other network has one of th
 		a.policyCreateCommand(), a.policyListCommand(), a.policyInspectCommand(), a.policyRemoveCommand())
 }
 
-// The flag --from takes nobody for a policy that permits no sender.
-const nobody = "none"
-
 func (a *app) policyCreateCommand() *cobra.Command {
 	var to string
 	var labels []string
@@ -59,19 +56,22 @@ func (a *app) policyCreateCommand() *cobra.Command {
 		if create.Labels, err = parsePairs("label", labels); err != nil {
 			return err
 		}
-		switch {
-		case len(create.From) == 0:
+		if len(create.From) == 0 {
 			return invalid("policy", args[0], "say who may reach the containers: --from app=web, --from 10.0.0.0/8, --from all or --from none")
-		case slices.Contains(create.From, nobody) && len(create.From) > 1:
-			return invalid("policy", args[0], "--from none lets nobody in, and the other senders contradict that; name one or the other")
-		case create.From[0] == nobody:
-			create.From = []string{}
+		}
+		if slices.Equal(create.From, []string{cnm.PolicyNobody}) {
+			create.From = []string{} // the form that daemons of all releases accept
 		}
 		made, err := c.CreatePolicy(ctx, create)
 		if err != nil {
 			return err
 		}
 		a.printf("%s\n", made)
+		created, err := c.Policy(ctx, made)
+		if err != nil {
+			created.Warnings = []string{"the policy was created, but its selectors were not checked: " + err.Error()}
+		}
+		a.warn(created.Warnings)
 		return nil
 	})
 	return cmd
@@ -91,7 +91,7 @@ func policyView() view[httpapi.Policy] {
 			{"NAME", func(p httpapi.Policy, _ bool) string { return p.Name }},
 			{"NETWORK", func(p httpapi.Policy, _ bool) string { return p.Network }},
 			{"TO", func(p httpapi.Policy, _ bool) string { return or([]string{cnm.FormatSelector(p.To)}, "") }},
-			{"FROM", func(p httpapi.Policy, _ bool) string { return or(p.From, nobody) }},
+			{"FROM", func(p httpapi.Policy, _ bool) string { return or(p.From, cnm.PolicyNobody) }},
 			{"PORTS", func(p httpapi.Policy, _ bool) string { return or(p.Ports, cnm.PolicyEverybody) }},
 			{"CONTAINERS", func(p httpapi.Policy, _ bool) string { return strings.Join(p.Containers, " ") }},
 		},

@@ -73,6 +73,14 @@ func schemaOf(t reflect.Type, comments map[string]string) object {
 	for i := range t.NumField() {
 		name, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ",")
 		property := schemaOf(t.Field(i).Type, comments)
+		if t == reflect.TypeFor[httpapi.DeclaredPolicy]() && name != "labels" {
+			one := object{"type": []any{"string", "object", "null"}, "additionalProperties": scalar}
+			list := object{"type": "array", "items": one}
+			if name == "ports" {
+				one, list = scalar, object{"type": "array", "items": scalar, "minItems": 1}
+			}
+			property = object{"anyOf": []any{one, list}}
+		}
 		if text := comments[t.Name()+"."+t.Field(i).Name]; text != "" {
 			property["description"] = text
 		}

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/docker/libnetwork/httpapi"
 )
 
 // reader decodes one file. After a value that does not fit the reader continues, so that the user sees all mistakes at once.
@@ -165,9 +167,11 @@ func (r *reader) fields(node *yaml.Node, into reflect.Value, path string) {
 		return
 	}
 	names := keys(into.Type())
+	policy, _ := into.Addr().Interface().(*httpapi.DeclaredPolicy)
 	for _, e := range r.entries(node, path) {
 		i := slices.Index(names, e.key.Value)
 		switch {
+		case policy != nil && r.policyField(policy, e, joined(path, e.key.Value)):
 		case i >= 0:
 			r.value(e.value, into.Field(i), joined(path, e.key.Value))
 		case path == "" && (strings.HasPrefix(e.key.Value, "x-") || e.key.Value == "$schema"): // places for anchors, and for editors

@@ -1,0 +1,117 @@
+package declaration
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// policyField decodes the fields of a policy that share their grammar with the flags of "dnet policy create". It returns false
+// for other fields.
+func (r *reader) policyField(p *httpapi.DeclaredPolicy, e entry, path string) bool {
+	node := resolved(e.value)
+	switch e.key.Value {
+	case "to":
+		p.To = r.selector(node, path)
+	case "from":
+		p.From = r.sources(node, path)
+	case "ports":
+		if len(node.Content) == 0 && node.Value == "" {
+			r.refuse(e.key, path, "%v", cnm.ErrNoPorts)
+			break
+		}
+		r.value(&yaml.Node{Kind: yaml.SequenceNode, Content: items(node)}, reflect.ValueOf(&p.Ports).Elem(), path)
+	default:
+		return false
+	}
+	return true
+}
+
+// items returns the elements of a list. A single value is a list of one.
+func items(node *yaml.Node) []*yaml.Node {
+	switch {
+	case node.Kind == yaml.SequenceNode:
+		return node.Content
+	case node.Tag == "!!null":
+		return nil
+	}
+	return []*yaml.Node{node}
+}
+
+// selector reads "app=db,tier=back", a mapping of labels, or a list of either.
+func (r *reader) selector(node *yaml.Node, path string) (out map[string]string) {
+	add := func(at *yaml.Node, key, value string) {
+		if _, twice := out[key]; twice {
+			r.refuse(at, path, "no container has the label %q twice", key)
+		}
+		if out == nil {
+			out = make(map[string]string)
+		}
+		out[key] = value
+	}
+	parse := func(text *yaml.Node) {
+		labels, err := cnm.ParseSelector(text.Value)
+		if err != nil {
+			r.refuse(text, path, "%v", err)
+		}
+		for _, key := range slices.Sorted(maps.Keys(labels)) {
+			add(text, key, labels[key])
+		}
+	}
+	for _, item := range items(node) {
+		if item = resolved(item); item.Kind != yaml.MappingNode {
+			parse(item)
+			continue
+		}
+		for _, e := range r.entries(item, path) {
+			switch value := resolved(e.value); {
+			case value.Tag == "!!null": // {app=db} is a key without a value
+				parse(e.key)
+			case value.Kind == yaml.ScalarNode:
+				add(e.key, e.key.Value, value.Value)
+			default:
+				r.refuse(value, path, "label %q: %s: want one value", e.key.Value, shown(value))
+			}
+		}
+	}
+	return out
+}
+
+// sources reads one source or a list of them.
+func (r *reader) sources(node *yaml.Node, path string) (out []string) {
+	all := items(node)
+	for i, item := range all {
+		if i > 0 && splitSelector(all[i-1], item) {
+			r.refuse(item, path, `%[1]s,%[2]s is ambiguous in a list; write "%[1]s,%[2]s" in quotes to require both labels, or add a space after the comma to allow either`,
+				all[i-1].Value, item.Value)
+		}
+		if item = resolved(item); item.Kind == yaml.ScalarNode {
+			out = append(out, item.Value)
+			continue
+		}
+		labels := r.selector(item, path)
+		if name, is := labels["network"]; is {
+			r.refuse(item, path, "is ambiguous; write network:%[1]s for the network, or network=%[1]s for a label", name)
+		} else if err := cnm.CheckSelector(labels); err != nil {
+			r.refuse(item, path, "%v", err)
+		}
+		out = append(out, cnm.FormatSelector(labels))
+	}
+	return out
+}
+
+// splitSelector reports whether two list items were written like one selector, as in [app=web,tier=front]. YAML makes them
+// alternatives, which allows more than the same text does as a flag.
+func splitSelector(a, b *yaml.Node) bool {
+	keyA, _, labelA := strings.Cut(a.Value, "=")
+	keyB, _, labelB := strings.Cut(b.Value, "=")
+	adjacent := a.Line == b.Line && a.Column+utf8.RuneCountInString(a.Value)+1 == b.Column
+	return labelA && labelB && keyA != keyB && a.Style == 0 && b.Style == 0 && adjacent
+}

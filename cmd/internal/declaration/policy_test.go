@@ -1,0 +1,44 @@
+package declaration
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestPolicyGrammar(t *testing.T) {
+	const both = `map["app":"db" "tier":"back"] [] []`
+	for field, want := range map[string]string{
+		`to: {app: db, tier: back}`:     both,
+		`to: app=db,tier=back`:          both,
+		`to: {app=db,tier=back}`:        both,
+		`to: [app = db, tier: back]`:    both,
+		`to: ["app=db,tier=back"]`:      both,
+		`to: {flag: ""}`:                `map["flag":""] [] []`,
+		`to: {app:db}`:                  "want key=value",
+		`to: {app: }`:                   "want key=value",
+		`to: [db]`:                      "want key=value",
+		`to: [all]`:                     "want key=value",
+		`to: [app=db, app=web]`:         "twice",
+		`to: {app: [db, web]}`:          "want one value",
+		`from: app=web,tier=front`:      `map[] ["app=web,tier=front"] []`,
+		`from: {app: web, tier: front}`: `map[] ["app=web,tier=front"] []`,
+		`from: [app=web, tier=front]`:   `map[] ["app=web" "tier=front"] []`,
+		`from: [app=web,app=api]`:       `map[] ["app=web" "app=api"] []`,
+		`from: [app=web,tier=front]`:    "ambiguous",
+		`from: [network: admin]`:        "ambiguous",
+		`ports: 80`:                     `map[] [] ["80"]`,
+		`ports: []`:                     "ports is empty",
+		`ports:`:                        "ports is empty",
+	} {
+		d, err := read1(t, "networks:\n a:\n  policies:\n   p:\n    "+field)
+		p := d.Networks["a"].Policies["p"]
+		got := fmt.Sprintf("%q %q %q", p.To, p.From, p.Ports)
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", field, got, want)
+		}
+	}
+}

@@ -1,0 +1,93 @@
+package cnm
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// ParseSelector splits a selector such as "app=web,tier=front" into its labels. Policy.Check validates them.
+func ParseSelector(text string) (map[string]string, error) {
+	out := make(map[string]string)
+	for pair := range strings.SplitSeq(text, ",") {
+		key, value, is := strings.Cut(pair, "=")
+		if key = strings.TrimSpace(key); key == "" || !is {
+			return nil, invalid("selector %q: want key=value pairs separated by commas, such as app=db or name=db", text)
+		}
+		if _, twice := out[key]; twice {
+			return nil, invalid("selector %q: no container has the label %q twice", text, key)
+		}
+		out[key] = strings.TrimSpace(value)
+	}
+	return out, nil
+}
+
+// FormatSelector returns what ParseSelector reads.
+func FormatSelector(labels map[string]string) string {
+	var out []string
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
+		out = append(out, key+"="+labels[key])
+	}
+	return strings.Join(out, ",")
+}
+
+// CheckSelector refuses labels that have no key=value form, and the operators of other selector languages. Taken literally
+// they would match no container, which leaves the intended ones unprotected.
+func CheckSelector(labels map[string]string) error {
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
+		value, problem := labels[key], ""
+		first, _, second := strings.Cut(value, "=")
+		switch {
+		case key == "":
+			problem = "the key is empty"
+		case key != strings.TrimSpace(key), value != strings.TrimSpace(value), strings.ContainsFunc(key+value, unicode.IsControl):
+			problem = "has surrounding spaces or control characters"
+		case strings.ContainsAny(key, "!<>~"), second && first == "":
+			problem = "the only operator is ="
+		case strings.ContainsAny(key, `=,{}"'`), key[0] == '[', value == "" && strings.Contains(key, ":"):
+			problem = "the key is not a label name"
+		case strings.Contains(value, ","), second && strings.ContainsAny(first, " ;&|"):
+			problem = "the value holds more than one label or value"
+		default:
+			continue
+		}
+		return invalid("selector with key %q and value %q: %s; want labels such as app=db,tier=back", key, value, problem)
+	}
+	return nil
+}
+
+// SameSelectors reports whether two policies have the same targets and sources.
+func (p *Policy) SameSelectors(o *Policy) bool {
+	return maps.Equal(p.To, o.To) && slices.EqualFunc(p.From, o.From, func(a, b PolicyPeer) bool { return a.String() == b.String() })
+}
+
+// PolicyWarnings returns the selectors of a policy that match none of the given label sets, one for each container of the network.
+func (n *Network) PolicyWarnings(p *Policy, containers []map[string]string) (out []string) {
+	unmatched := func(selector map[string]string) bool {
+		return len(selector) > 0 && !slices.ContainsFunc(containers, func(has map[string]string) bool { return Selected(selector, has) })
+	}
+	name := p.Name + "." + n.Name
+	if unmatched(p.To) {
+		text := fmt.Sprintf("policy %q: to %q selects no container, so the policy protects nothing", name, FormatSelector(p.To))
+		if err := CheckSelector(p.To); err != nil {
+			text += ": " + err.Error()
+		}
+		out = append(out, text)
+	}
+	var sources []PolicyPeer
+	for _, peer := range p.From {
+		if unmatched(peer.Labels) {
+			sources = append(sources, peer)
+		}
+	}
+	const listed = 5
+	for _, peer := range sources[:min(len(sources), listed)] {
+		out = append(out, fmt.Sprintf("policy %q: from %q selects no container", name, peer))
+	}
+	if len(sources) > listed {
+		out = append(out, fmt.Sprintf("policy %q: %d more sources select no container", name, len(sources)-listed))
+	}
+	return out
+}
