@@ -39,7 +39,7 @@ type settings struct {
 func command() *cobra.Command {
 	var s settings
 	root := &cobra.Command{
-		Use: "dnet-swarm", Short: "bring this host into a Docker Swarm, for containers of other programs than Docker",
+		Use: "dnet-swarm", Short: "Connect a host without Docker to the networks of a Docker Swarm",
 		SilenceErrors: true, SilenceUsage: true,
 	}
 	flags := root.PersistentFlags()
@@ -47,15 +47,15 @@ func command() *cobra.Command {
 	if address == "" {
 		address = client.DefaultAddress
 	}
-	flags.StringVarP(&s.daemon, "host", "H", address, "the address of the daemon; DNET_HOST sets it, too")
-	flags.StringVar(&s.folder, "data-dir", "/var/lib/dnet-swarm", "the folder of this host's certificate")
-	flags.StringVar(&s.socket, "socket", "/run/docker/plugins/"+plugin+".sock", "where the daemon asks for networks and addresses")
-	flags.BoolVar(&s.debug, "debug", false, "log more")
+	flags.StringVarP(&s.daemon, "host", "H", address, "daemon `address`; also set by DNET_HOST")
+	flags.StringVar(&s.folder, "data-dir", "/var/lib/dnet-swarm", "`directory` for this host's certificate")
+	flags.StringVar(&s.socket, "socket", "/run/docker/plugins/"+plugin+".sock", "`path` of the plugin socket that the daemon calls")
+	flags.BoolVar(&s.debug, "debug", false, "enable debug logging")
 
 	var token string
 	join := &cobra.Command{
-		Use: "join --token TOKEN MANAGER", Short: "join a swarm, and take part until the program is ended", Args: cobra.ExactArgs(1),
-		Long: "Join a swarm, and take part until the program is ended. `docker swarm join-token worker`, on a manager, prints the token and the address.",
+		Use: "join --token TOKEN MANAGER", Short: "Join a swarm and run in the foreground", Args: cobra.ExactArgs(1),
+		Long: `Join a swarm and run in the foreground. To get the token and address, run "docker swarm join-token worker" on a manager.`,
 		RunE: func(c *cobra.Command, arguments []string) error {
 			if token == "" {
 				return errors.New("flag --token is missing; `docker swarm join-token worker` prints it on a manager")
@@ -63,20 +63,20 @@ func command() *cobra.Command {
 			return s.run(c.Context(), joining{manager: arguments[0], token: token})
 		},
 	}
-	join.Flags().StringVar(&token, "token", "", "the swarm's token for workers")
+	join.Flags().StringVar(&token, "token", "", "worker join token")
 	run := &cobra.Command{
-		Use: "run", Short: "take part in the swarm that this host has joined, until the program is ended", Args: cobra.NoArgs,
+		Use: "run", Short: "Reconnect to the swarm and run in the foreground", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return s.run(c.Context(), joining{}) },
 	}
 	for _, c := range []*cobra.Command{join, run} {
-		c.Flags().StringVar(&s.address, "advertise-addr", "", "the address at which other hosts reach this one; the one that leads to the manager if it is empty")
+		c.Flags().StringVar(&s.address, "advertise-addr", "", "`address` advertised to other hosts (default: the source address towards the manager)")
 	}
 	var force bool
 	leave := &cobra.Command{
-		Use: "leave", Short: "leave the swarm", Args: cobra.NoArgs,
+		Use: "leave", Short: "Leave the swarm", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return s.leave(c.Context(), force) },
 	}
-	leave.Flags().BoolVarP(&force, "force", "f", false, "also while containers are on networks of the swarm, which lose their connection")
+	leave.Flags().BoolVarP(&force, "force", "f", false, "leave even if that disconnects containers")
 	root.AddCommand(join, run, leave)
 	return root
 }

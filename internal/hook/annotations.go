@@ -67,17 +67,17 @@ func settings() []setting {
 	return []setting{
 		{"network", "networks as `NAME[:KEY=VALUE,...]`, with the keys ip, mac, alias, service, name, priority and opt.LABEL", ";", (*request).addNetwork},
 		{"publish", "ports as `[[HOSTIP:]HOSTPORT:]PORT[/PROTOCOL]`", ",", (*request).addPort},
-		{"ip", "`addresses` in the one network", ",", (*request).addAddress},
-		{"mac", "hardware `address` in the one network", "", func(w *request, v string) (err error) { w.mac, err = parseMAC(v); return err }},
-		{"aliases", "further `names` in the one network", ",", func(w *request, v string) error { w.aliases = append(w.aliases, v); return nil }},
+		{"ip", "IP `addresses`; requires a single network", ",", (*request).addAddress},
+		{"mac", "MAC `address`; requires a single network", "", func(w *request, v string) (err error) { w.mac, err = parseMAC(v); return err }},
+		{"aliases", "additional DNS `names`; requires a single network", ",", func(w *request, v string) error { w.aliases = append(w.aliases, v); return nil }},
 		{"name", "`name` in all networks (default the container's id)", "", func(w *request, v string) error { w.name = v; return nil }},
 		{"hostname", "host `name` (default that of the bundle)", "", func(w *request, v string) error { w.sandbox.HostName = v; return nil }},
 		{"domainname", "`domain` of the host name", "", func(w *request, v string) error { w.sandbox.DomainName = v; return nil }},
-		{"dns", "`addresses` of name servers to use outside of the networks", ",", (*request).addServer},
+		{"dns", "upstream DNS server `addresses`", ",", (*request).addServer},
 		{"dns-search", "search `domains`", ",", func(w *request, v string) error { w.sandbox.DNSSearch = append(w.sandbox.DNSSearch, v); return nil }},
 		{"dns-options", "resolver `options`", ",", func(w *request, v string) error { w.sandbox.DNSOptions = append(w.sandbox.DNSOptions, v); return nil }},
 		{"add-host", "lines of the hosts file as `NAME:ADDRESS`; the address host-gateway is the host", ",", (*request).addHost},
-		{"files", "`where` resolv.conf and hosts go: none, bundle or rootfs (default none)", "", (*request).setFiles},
+		{"files", "`location` of resolv.conf and hosts: none, bundle or rootfs (default none)", "", (*request).setFiles},
 	}
 }
 

@@ -58,7 +58,7 @@ func runAttach(ctx context.Context, o Options, arguments []string) error {
 	var c common
 	flags := flag.NewFlagSet("attach", flag.ContinueOnError)
 	c.bind(o, flags)
-	noAnnotations := flags.Bool("no-annotations", false, "do what the flags say and nothing else")
+	noAnnotations := flags.Bool("no-annotations", false, "ignore the container's annotations")
 	given := make(map[string]string)
 	for _, s := range settings() {
 		usage := s.usage + "; annotation " + prefix + s.name

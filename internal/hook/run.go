@@ -155,7 +155,7 @@ func noTime(timeout time.Duration) error {
 
 func (c *common) bind(o Options, flags *flag.FlagSet) {
 	flags.StringVar(&c.host, "H", cmp.Or(o.Getenv(HostVariable), client.DefaultAddress), "the daemon's `address`")
-	flags.DurationVar(&c.timeout, "timeout", defaultTime, "give up after this `time`")
+	flags.DurationVar(&c.timeout, "timeout", defaultTime, "give up after this `duration`")
 }
 
 // parse reads the flags of attach or detach, which have no arguments.
@@ -206,8 +206,8 @@ func runDetach(ctx context.Context, o Options, arguments []string) error {
 // runSetKey is the hook of 2017's library.
 func runSetKey(ctx context.Context, o Options, arguments []string) error {
 	flags := flag.NewFlagSet("setkey", flag.ContinueOnError)
-	execRoot := flags.String("exec-root", setkey.DefaultExecRoot, "`folder` of the controller's run-time files")
-	timeout := flags.Duration("timeout", defaultTime, "give up after this `time`")
+	execRoot := flags.String("exec-root", setkey.DefaultExecRoot, "`directory` of the controller's runtime files")
+	timeout := flags.Duration("timeout", defaultTime, "give up after this `duration`")
 	if err := parse(o, flags, arguments, 2); err != nil {
 		return err
 	}

@@ -14,17 +14,17 @@ func (a *app) repairCommand() *cobra.Command {
 	var options client.RepairOptions
 	var form formatter
 	cmd := &cobra.Command{
-		Use: "repair", Short: "Make links, addresses, routes and the packet filter what they should be",
-		Long: `Compare what the kernel holds with the daemon's records, and repair what differs. What goes
-well is left alone. What cannot be repaired makes the exit code 1.
+		Use: "repair", Short: "Restore links, addresses, routes and firewall rules to the recorded state",
+		Long: `Compare the kernel's state with the daemon's records and fix the differences. The exit code is 1 if
+something cannot be repaired.
 
-With --controller, delete instead what another controller has left on this host whose records
-are lost. Its containers lose their networks.`,
+With --controller, delete what another controller left on this host after its records were lost.
+Its containers lose their networks.`,
 		Example: "  dnet repair --dry-run\n  dnet repair\n  dnet repair --controller 0123456789ab",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "only show what differs")
-	cmd.Flags().StringVar(&options.Controller, "controller", "", "delete what this controller has left, whose records are lost: 12 digits; dnet doctor shows them")
+	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "show the differences without changing anything")
+	cmd.Flags().StringVar(&options.Controller, "controller", "", "delete the leftovers of the controller with this 12-digit `id`, as shown by dnet doctor")
 	addFormat[httpapi.RepairReport](a, cmd, &form, "table")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 		options.Progress = a.progress
@@ -83,12 +83,13 @@ func (a *app) doctorCommand() *cobra.Command {
 	var all bool
 	var form formatter
 	cmd := &cobra.Command{
-		Use: "doctor", Short: "Look for what is wrong with the machine and the daemon, and how to fix it",
-		Long:    "Look for what is wrong with the machine and the daemon, and how to fix it. If something is\nof the level error, the exit code is 1.",
+		Use: "doctor", Short: "Check the host and the daemon for problems",
+		Long: `Check the host and the daemon for problems, and suggest fixes. The exit code is 1 if any finding
+is an error.`,
 		Example: "  dnet doctor\n  dnet doctor --all",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().BoolVarP(&all, "all", "a", false, "also show what is well")
+	cmd.Flags().BoolVarP(&all, "all", "a", false, "also show the checks that passed")
 	addFormat[httpapi.Finding](a, cmd, &form, "table")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 		findings, err := c.Doctor(ctx)

@@ -16,9 +16,9 @@ import (
 
 func (a *app) clusterCommand() *cobra.Command {
 	return group(&cobra.Command{
-		Use: "cluster", Short: "Hosts that have networks in common: begin, join, list, leave",
-		Long: `Hosts of a cluster have networks in common, by which their containers reach each other by name. The
-first host begins the cluster, and keeps its data; the others join with the line that it prints.`,
+		Use: "cluster", Short: "Create, join and manage a cluster of hosts",
+		Long: `The hosts of a cluster share networks, services and policies. Run "init" on the first host, then run
+the join command that it prints on each other host.`,
 		Example: `  host1$ dnet cluster init
   host2$ dnet cluster join 192.0.2.1:2386 dnet-1-...
   host1$ dnet network create --driver overlay app`,
@@ -66,8 +66,10 @@ func (a *app) clusterListCommand() *cobra.Command {
 	var flags listFlags
 	v := hostView()
 	cmd := &cobra.Command{
-		Use: "ls", Aliases: []string{"list", "status"}, Short: "List the hosts that share the store of this one",
-		Long:    "List the hosts that share the store of this one. Each reports every 30 seconds while its daemon runs.\n\nSTORE tells which of them keep the data of a cluster that \"dnet cluster init\" has begun.",
+		Use: "ls", Aliases: []string{"list", "status"}, Short: "List the hosts of the cluster",
+		Long: `List the hosts of the cluster. Each daemon sends a heartbeat every 10 seconds.
+
+In a cluster created by "dnet cluster init", STORE shows which hosts are etcd members.`,
 		Example: "  dnet cluster ls",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
@@ -93,10 +95,10 @@ const quietTime = 90 * time.Second
 
 func (a *app) clusterRotateCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "rotate", Short: "Have all hosts replace their keys for encrypted networks",
-		Long: `Have all hosts replace their keys for encrypted networks, and wait until the old ones are gone. Containers go on reaching
-each other meanwhile. Each host does the same by itself when its key is 30 days old; "rotatekeys" in the configuration file
-changes that. What has begun goes on without this command.`,
+		Use: "rotate", Short: "Rotate the WireGuard keys of all hosts",
+		Long: `Rotate the WireGuard keys of all hosts and wait until the old keys are retired. Traffic is not
+interrupted, and the rotation continues if this command exits. Each host also rotates its own key
+every 30 days; see "rotatekeys" in the configuration file.`,
 		Example: "  dnet cluster rotate",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
@@ -160,8 +162,8 @@ func outsideCluster(err error) error {
 func (a *app) clusterRemoveCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
-		Use: "rm HOST...", Aliases: []string{"remove"}, Short: "Shut hosts out, and free their names and addresses",
-		Long:    "Shut hosts out, and free their names and addresses: hosts that are gone for good, or that are no more to be trusted.",
+		Use: "rm HOST...", Aliases: []string{"remove"}, Short: "Remove hosts from the cluster",
+		Long:    "Revoke the access of lost or untrusted hosts, and release their names and addresses.",
 		Example: "  dnet cluster rm rack7",
 		Args:    atLeast("HOST"), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.asking(func(ctx context.Context, c *client.Client, args []string) error {
@@ -171,6 +173,6 @@ func (a *app) clusterRemoveCommand() *cobra.Command {
 			return a.eachOf(args, func(name string) error { return c.RemoveHost(ctx, name, force) })
 		}),
 	}
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "also a host whose daemon was there a moment ago")
+	cmd.Flags().BoolVarP(&force, "force", "f", false, "remove a host even if it sent a heartbeat recently")
 	return cmd
 }

@@ -14,9 +14,9 @@ import (
 
 func (a *app) clusterBackupCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "backup FILE", Short: "Write what the cluster can begin with again into a file",
-		Long: `Write what the cluster can begin with again into a file: its networks and addresses, and the key by which it
-lets hosts in. Keep it where nobody else can read it.`,
+		Use: "backup FILE", Short: "Back up the cluster state and CA key to a file",
+		Long: `Back up the cluster state and CA key to a file. The key grants access to the cluster: keep the
+file secret.`,
 		Example: "  dnet cluster backup cluster.json",
 		Args:    exactly("FILE"),
 		RunE: a.asking(func(ctx context.Context, c *client.Client, args []string) error {
@@ -28,13 +28,14 @@ lets hosts in. Keep it where nobody else can read it.`,
 func (a *app) clusterRestoreCommand() *cobra.Command {
 	var address string
 	cmd := &cobra.Command{
-		Use: "restore FILE", Short: "Begin the cluster again on this host, from a backup",
-		Long: `Begin the cluster again on this host, from a backup, when all hosts that kept its data are gone. If this host has the
-address of one of them, the others find it by themselves; otherwise they leave with --force, and join again.`,
+		Use: "restore FILE", Short: "Restore the cluster on this host from a backup",
+		Long: `Restore the cluster from a backup after all etcd members are lost. If this host has the address of a
+former member, the other hosts reconnect automatically. Otherwise they must leave with --force
+and join again.`,
 		Example: "  dnet cluster restore cluster.json",
 		Args:    exactly("FILE"),
 	}
-	bindAddress(cmd, &address, "that of the default route")
+	bindAddress(cmd, &address, "from the default route")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
 		own, err := parseOwnAddress(address)
 		if err != nil {

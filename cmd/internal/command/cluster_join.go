@@ -13,7 +13,7 @@ import (
 
 // bindAddress adds the flag for the address at which other hosts reach this one.
 func bindAddress(cmd *cobra.Command, to *string, otherwise string) {
-	cmd.Flags().StringVar(to, "address", "", "`address` at which the other hosts reach this one (default "+otherwise+")")
+	cmd.Flags().StringVar(to, "address", "", "IP `address` advertised to other hosts (default "+otherwise+")")
 }
 
 // parseOwnAddress reads it.
@@ -37,13 +37,13 @@ func (a *app) invite(i httpapi.ClusterInvitation) {
 func (a *app) clusterInitCommand() *cobra.Command {
 	var address string
 	cmd := &cobra.Command{
-		Use: "init", Short: "Begin a cluster on this host, and print how others join",
-		Long: `Begin a cluster on this host, and print the line by which others join. This host keeps the data of the
-cluster. Other hosts must reach its TCP ports 2386 to 2388, and all hosts each other's UDP ports 4786 and 4787.`,
+		Use: "init", Short: "Create a cluster and print the join command",
+		Long: `Create a cluster with this host as its first etcd member, and print the join command. Hosts must
+reach each other without NAT on TCP ports 2386-2388 and UDP ports 4786-4787.`,
 		Example: "  dnet cluster init\n  dnet cluster init --address 192.0.2.1",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	bindAddress(cmd, &address, "that of the default route")
+	bindAddress(cmd, &address, "from the default route")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 		own, err := parseOwnAddress(address)
 		if err != nil {
@@ -64,12 +64,12 @@ cluster. Other hosts must reach its TCP ports 2386 to 2388, and all hosts each o
 func (a *app) clusterJoinCommand() *cobra.Command {
 	var address string
 	cmd := &cobra.Command{
-		Use: "join HOST[:PORT] TOKEN", Short: "Make this host part of a cluster",
-		Long:    `Make this host part of a cluster. The first host prints the whole line, also later: dnet cluster token`,
+		Use: "join HOST[:PORT] TOKEN", Short: "Join this host to a cluster",
+		Long:    `Join this host to a cluster. "dnet cluster init" and "dnet cluster token" print the full command.`,
 		Example: "  dnet cluster join 192.0.2.1:2386 dnet-1-...",
 		Args:    exactly("HOST[:PORT]", "TOKEN"), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	bindAddress(cmd, &address, "the one that reaches the other host")
+	bindAddress(cmd, &address, "from the route to HOST")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
 		own, err := parseOwnAddress(address)
 		if err != nil {
@@ -90,13 +90,14 @@ func (a *app) clusterTokenCommand() *cobra.Command {
 	var life time.Duration
 	var revoke bool
 	cmd := &cobra.Command{
-		Use: "token", Short: "Print how other hosts join, with a new token",
-		Long:    `Print the line by which other hosts join, with a new token. Earlier ones stay valid for their time.`,
+		Use: "token", Short: "Create a join token and print the join command",
+		Long: `Create a join token and print the join command. Run it on an etcd member. Earlier tokens stay valid
+until they expire.`,
 		Example: "  dnet cluster token --ttl 10m\n  dnet cluster token --revoke",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().DurationVar(&life, "ttl", time.Hour, "how long the token is valid, such as 10m or 24h")
-	cmd.Flags().BoolVar(&revoke, "revoke", false, "make all tokens worthless, and no new one; hosts of the cluster stay")
+	cmd.Flags().DurationVar(&life, "ttl", time.Hour, "lifetime of the token, such as 10m or 24h")
+	cmd.Flags().BoolVar(&revoke, "revoke", false, "revoke the join tokens issued by this host; joined hosts are not affected")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 		if revoke {
 			return c.RevokeTokens(ctx)
@@ -117,9 +118,9 @@ func (a *app) clusterTokenCommand() *cobra.Command {
 func (a *app) clusterLeaveCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
-		Use: "leave", Short: "Take this host out of its cluster",
-		Long: `Take this host out of its cluster, and free what it had there. Networks of this host alone stay as they are.
-With the host that keeps the cluster's data the cluster ends.`,
+		Use: "leave", Short: "Remove this host from its cluster",
+		Long: `Remove this host from its cluster and release its names and addresses. Local networks are not
+affected. The cluster ends when its last etcd member leaves.`,
 		Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 			left, err := c.LeaveCluster(ctx, force)
@@ -135,6 +136,6 @@ With the host that keeps the cluster's data the cluster ends.`,
 			return nil
 		}),
 	}
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "also with containers on networks of all hosts, which lose these; and while other hosts need this one")
+	cmd.Flags().BoolVarP(&force, "force", "f", false, "leave even if that disconnects containers or other hosts depend on this one")
 	return cmd
 }

@@ -24,20 +24,18 @@ func (a *app) clusterTopCommand() *cobra.Command {
 	var interval time.Duration
 	var form formatter
 	cmd := &cobra.Command{
-		Use: "top", Short: "Show which hosts reach each other's containers, how fast, and what is wrong",
-		Long: `Show which hosts reach each other's containers, how fast, and what is wrong. The containers of all hosts
-send each other a few pings for each picture, also such as are as long as their network allows. On a
-terminal the picture is drawn anew after each interval, until you type q.
+		Use: "top", Short: "Show connectivity and latency between hosts",
+		Long: `Show connectivity and latency between hosts. For each update, containers on all hosts exchange
+small and MTU-sized pings. On a terminal the display refreshes until you press q.
 
-REACHES counts the other hosts that answer, of those that were tried. In the table below, rows are the
-hosts that ask: "!!" is no answer, and "mtu" that long packets do not pass. Hosts that have no
-containers in one overlay network do not send pings: "ok" says that packets arrive, and "." that
-nothing is known.`,
+REACHES counts the probed hosts that replied. In the matrix each row is a sender: "!!" means no
+reply, and "mtu" that large packets are lost. Hosts without containers on a common overlay network
+send no pings: "ok" means that tunnel packets arrive, and "." that the state is unknown.`,
 		Example: "  dnet cluster top\n  dnet cluster top --once --format json",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().BoolVar(&once, "once", false, "print one picture and end")
-	cmd.Flags().DurationVarP(&interval, "interval", "i", 3*time.Second, "`time` between pictures")
+	cmd.Flags().BoolVar(&once, "once", false, "print one update and exit")
+	cmd.Flags().DurationVarP(&interval, "interval", "i", 3*time.Second, "time between updates")
 	addFormat[httpapi.ClusterReach](a, cmd, &form, "table")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 		if interval < shortestReach {

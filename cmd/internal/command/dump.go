@@ -19,13 +19,13 @@ import (
 func (a *app) dumpCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
-		Use: "dump", Short: "Collect what a report of a defect needs, as a tar.gz",
-		Long: `Collect what a report of a defect needs: records, differences, links, routes, rules, what the
-daemon is doing. It holds addresses and names, but no keys of TLS.`,
+		Use: "dump", Short: "Write a support bundle",
+		Long: `Write a tar.gz archive for a bug report, with the records, links, routes, firewall rules and daemon
+state. It contains names and addresses, but no TLS keys.`,
 		Example: "  dnet dump\n  dnet dump --output - | tar tz",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().StringVarP(&file, "output", "o", "", "`file` to write; - is the standard output (default dnet-TIME.tar.gz here)")
+	cmd.Flags().StringVarP(&file, "output", "o", "", "output `file`, or - for standard output (default dnet-TIME.tar.gz)")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 		if file == "-" {
 			if a.outTerminal {

@@ -11,14 +11,14 @@ import (
 )
 
 func (a *app) endpointCommand() *cobra.Command {
-	return group(&cobra.Command{Use: "endpoint", Short: "Endpoints: make, list, remove"},
+	return group(&cobra.Command{Use: "endpoint", Short: "Manage endpoints"},
 		a.endpointCreateCommand(), a.endpointListCommand(), a.endpointInspectCommand(), a.endpointRemoveCommand())
 }
 
 func (a *app) endpointCreateCommand() *cobra.Command {
 	var f endpointFlags
 	cmd := &cobra.Command{
-		Use: "create NETWORK ENDPOINT", Short: "Make an endpoint that is in no container yet, and print its id",
+		Use: "create NETWORK ENDPOINT", Short: "Create an unattached endpoint and print its ID",
 		Example: "  dnet endpoint create --ip 172.30.0.10 web www",
 		Args:    exactly("NETWORK", "ENDPOINT"), ValidArgsFunction: a.completeNetworkOnly,
 	}
@@ -120,6 +120,6 @@ func (a *app) endpointRemoveCommand() *cobra.Command {
 			return a.eachOf(args, func(name string) error { return c.DeleteEndpoint(ctx, name, force) })
 		}),
 	}
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "also those in a container, which they leave")
+	cmd.Flags().BoolVarP(&force, "force", "f", false, "also remove endpoints that are attached to a container")
 	return cmd
 }

@@ -59,17 +59,17 @@ func (a *app) eventsCommand() *cobra.Command {
 	f := eventFlags{since: client.FromNow}
 	v := view[httpapi.Event]{filters: eventFilters()}
 	cmd := &cobra.Command{
-		Use: "events", Short: "Show what happens, as it happens",
-		Long: `Show what happens, as it happens, until it is interrupted. A daemon that is restarted
-meanwhile is waited for. In JSON each event is a line.`,
+		Use: "events", Short: "Stream the daemon's events",
+		Long: `Stream events until interrupted, reconnecting if the daemon restarts. JSON output has one event
+per line.`,
 		Example: `  dnet events --since 0 --count 10
   dnet events --filter type=endpoint --filter action=join --format '{{.Container}} {{.Network}}'`,
 		Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	flags := cmd.Flags()
-	flags.Func("since", "begin behind the event with this `number`, 0 is the oldest remembered, or so long ago, as in 5m (default: from now on)", f.setSince)
-	flags.IntVarP(&f.count, "count", "n", 0, "end after `N` events; 0 is never")
-	flags.StringArrayVarP(&f.filters, "filter", "f", nil, "show only events with `key=value`, repeatable; keys: "+strings.Join(v.keys(), ", "))
+	flags.Func("since", "replay events since this `id|duration`, such as 5m; 0 is the oldest retained (default: now)", f.setSince)
+	flags.IntVarP(&f.count, "count", "n", 0, "exit after this many events (default: no limit)")
+	flags.StringArrayVarP(&f.filters, "filter", "f", nil, "filter by `key=value`; repeatable; keys: "+strings.Join(v.keys(), ", "))
 	addFormat[httpapi.Event](a, cmd, &f.form, "table")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 		if err := v.check(&listFlags{filters: f.filters}); err != nil {

@@ -28,11 +28,10 @@ const (
 
 func (a *app) execCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "exec CONTAINER -- PROGRAM [ARGUMENT...]", Short: "Run a program in a container's network",
-		Long: `Run a program of this machine in a container's network namespace, with the container's
-resolv.conf and hosts files in the place of the machine's. All else, such as files and
-processes, is the machine's. The exit code is the program's. It must run on the daemon's
-machine, as root.`,
+		Use: "exec CONTAINER -- PROGRAM [ARGUMENT...]", Short: "Run a command in a container's network namespace",
+		Long: `Run a host command in a container's network namespace, with the container's resolv.conf and hosts
+files. All other files and processes are the host's. The exit code is the command's. Requires root
+on the daemon's host.`,
 		Example: "  dnet exec c1 -- ip address\n  dnet exec c1 -- curl http://www/",
 		Args:    cobra.ArbitraryArgs, ValidArgsFunction: inOrder(a.names(containerNames)),
 		Annotations: map[string]string{program: "yes"},

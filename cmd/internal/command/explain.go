@@ -21,11 +21,11 @@ func (a *app) dnsCommand() *cobra.Command {
 	var container string
 	var form formatter
 	cmd := &cobra.Command{
-		Use: "dns NAME", Short: "Show the answer that containers get for a name or an address, and where it comes from",
+		Use: "dns NAME", Short: "Resolve a name or address as containers do, and show the source of the answer",
 		Example: "  dnet dns www\n  dnet dns --container c1 172.18.0.2",
 		Args:    exactly("NAME"), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().StringVar(&container, "container", "", "ask as this `container` (default: as each)")
+	cmd.Flags().StringVar(&container, "container", "", "resolve as this `container` (default: every container)")
 	_ = cmd.RegisterFlagCompletionFunc("container", a.completeSandboxes)
 	addFormat[answer](a, cmd, &form, "table")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) (err error) {
@@ -76,11 +76,11 @@ func (a *app) showAnswers(form *formatter, answers []answer) error {
 func (a *app) whyCommand() *cobra.Command {
 	var form formatter
 	cmd := &cobra.Command{
-		Use: "why FROM TO:PORT[/PROTOCOL]", Short: "Explain whether a packet arrives, and what decides",
-		Long: `Explain whether a packet arrives, and what decides, from the records. If TO is a container of
-another host, it gets two pings, and the host's daemon says whether a program listens.
+		Use: "why FROM TO:PORT[/PROTOCOL]", Short: "Explain whether a packet arrives, and which rule decides",
+		Long: `Explain whether a packet arrives, and which rule decides, based on the daemon's records. If TO is on
+another host, it also receives two pings, and that host reports whether a process is listening.
 
-FROM is a container, an address, "host", or "outside" for another machine. TO is a container, a
+FROM is a container, an address, "host", or "outside" for an external client. TO is a container, a
 name as FROM resolves it, an address, or "host" for a published port.`,
 		Example: "  dnet why c1 db:5432\n  dnet why outside host:8080\n  dnet why c1 '[fd00::2]:53/udp'",
 		Args:    exactly("FROM", "TO:PORT[/PROTOCOL]"), ValidArgsFunction: inOrder(a.names(containerNames)),

@@ -63,7 +63,7 @@ func addFormat[T any](a *app, cmd *cobra.Command, form *formatter, normal string
 // bindFormat is addFormat with a letter for the flag; it may be empty.
 func bindFormat[T any](a *app, cmd *cobra.Command, form *formatter, normal, letter string) {
 	*form = formatter{app: a, text: normal, of: reflect.TypeFor[T]()}
-	usage := fmt.Sprintf("`how` to print: table, json, yaml, or a Go template such as '{{.%s}}'", fieldNames(form.of)[0])
+	usage := fmt.Sprintf("output format: table, json, yaml, or a Go template such as '{{.%s}}'", fieldNames(form.of)[0])
 	cmd.Flags().VarP(form, "format", letter, usage)
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{"table", "json", "yaml"}, cobra.ShellCompDirectiveNoFileComp))
 }

@@ -15,12 +15,12 @@ func (a *app) inspectCommand() *cobra.Command {
 	var form formatter
 	var kind string
 	cmd := &cobra.Command{
-		Use: "inspect NAME...", Short: "Show containers, networks or endpoints in detail, whichever has the name",
-		Long:    "Show containers, networks or endpoints in detail: the first of them, in this order, that has the name or the id.",
+		Use: "inspect NAME...", Short: "Show containers, networks or endpoints in detail",
+		Long:    "Show the container, network or endpoint with the given name or ID, searched in that order.",
 		Example: "  dnet inspect www\n  dnet inspect -f '{{.NetworkSettings.IPAddress}}' www",
 		Args:    atLeast("NAME"), ValidArgsFunction: a.completeSandboxes,
 	}
-	cmd.Flags().StringVar(&kind, "type", "", "`kind` of what is meant: container, network or endpoint")
+	cmd.Flags().StringVar(&kind, "type", "", "search only this type: container, network or endpoint")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
 		if err := checkNames("name", args); err != nil {
 			return err

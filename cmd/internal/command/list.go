@@ -36,9 +36,9 @@ type listFlags struct {
 func bindList[T any](a *app, cmd *cobra.Command, v view[T], f *listFlags) {
 	flags, filters := cmd.Flags(), v.keys()
 	addFormat[T](a, cmd, &f.form, "table")
-	flags.BoolVarP(&f.quiet, "quiet", "q", false, "show ids only")
-	flags.BoolVar(&f.whole, "no-trunc", false, "show ids in full")
-	flags.StringArrayVarP(&f.filters, "filter", "f", nil, "show only what has `key=value`, repeatable; keys: "+strings.Join(filters, ", "))
+	flags.BoolVarP(&f.quiet, "quiet", "q", false, "show only IDs")
+	flags.BoolVar(&f.whole, "no-trunc", false, "do not truncate output")
+	flags.StringArrayVarP(&f.filters, "filter", "f", nil, "filter by `key=value`; repeatable; keys: "+strings.Join(filters, ", "))
 }
 
 // keys returns the names of a view's filters.

@@ -13,7 +13,7 @@ import (
 )
 
 func (a *app) networkCommand() *cobra.Command {
-	return group(&cobra.Command{Use: "network", Short: "Networks: make, list, connect, remove"},
+	return group(&cobra.Command{Use: "network", Short: "Manage networks"},
 		a.networkCreateCommand(), a.networkRemoveCommand(), a.networkListCommand(), a.networkInfoCommand(),
 		a.networkInspectCommand(), a.networkConnectCommand(), a.networkDisconnectCommand(), a.networkPruneCommand())
 }
@@ -31,7 +31,7 @@ func (a *app) networkRemoveCommand() *cobra.Command {
 			return a.eachOf(args, func(name string) error { return c.DeleteNetwork(ctx, name, force) })
 		}),
 	}
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "also the default network")
+	cmd.Flags().BoolVarP(&force, "force", "f", false, "allow removing the default network")
 	return cmd
 }
 
@@ -68,8 +68,8 @@ func (a *app) networkListCommand() *cobra.Command {
 		Example: "  dnet network ls --filter driver=bridge\n  dnet network ls --format '{{.Name}} {{range .Subnets}}{{.Pool}} {{end}}'",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().BoolVarP(&latest, "latest", "l", false, "show the network made last")
-	cmd.Flags().IntVarP(&last, "last", "n", 0, "show the `N` networks made last; 0 is all")
+	cmd.Flags().BoolVarP(&latest, "latest", "l", false, "show the newest network")
+	cmd.Flags().IntVarP(&last, "last", "n", 0, "show this many of the newest networks (default: all)")
 	bindList(a, cmd, v, &flags)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 		if err := v.check(&flags); err != nil {
@@ -93,7 +93,7 @@ func (a *app) networkListCommand() *cobra.Command {
 
 func (a *app) networkInfoCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "info NETWORK", Short: "Show a network in a few lines; inspect shows all details",
+		Use: "info NETWORK", Short: "Show a summary of a network",
 		Args: exactly("NETWORK"), ValidArgsFunction: a.completeNetworks,
 		RunE: a.asking(func(ctx context.Context, c *client.Client, args []string) error {
 			if err := checkName("network", args[0]); err != nil {
@@ -115,7 +115,7 @@ func (a *app) networkInfoCommand() *cobra.Command {
 func (a *app) networkInspectCommand() *cobra.Command {
 	var form formatter
 	cmd := &cobra.Command{
-		Use: "inspect NETWORK...", Short: "Show networks in detail, with the holders of their addresses",
+		Use: "inspect NETWORK...", Short: "Show networks in detail, with their allocated addresses",
 		Example: "  dnet network inspect web\n  dnet network inspect --format '{{range .Subnets}}{{.Used}} of {{.Pool}}{{end}}' web",
 		Args:    atLeast("NETWORK"), ValidArgsFunction: a.completeNetworks,
 		RunE: a.asking(func(ctx context.Context, c *client.Client, args []string) error {
@@ -135,14 +135,15 @@ func (a *app) networkPruneCommand() *cobra.Command {
 	var filters []string
 	var form formatter
 	cmd := &cobra.Command{
-		Use: "prune", Short: "Remove all networks that have no endpoints, but for the default one",
-		Long:    "Remove all networks that have no endpoints, but for the default one. On a terminal it asks first.",
+		Use: "prune", Short: "Remove unused networks",
+		Long: `Remove all networks without endpoints, except the default network. On a terminal, ask for
+confirmation first.`,
 		Example: "  dnet network prune --label owner=ci",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().StringArrayVar(&labels, "label", nil, "only networks with this `key[=value]`, repeatable")
-	cmd.Flags().StringArrayVar(&filters, "filter", nil, "only networks with `label=key[=value]`, as by --label; repeatable")
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "do not ask first")
+	cmd.Flags().StringArrayVar(&labels, "label", nil, "only networks with the label `key[=value]`; repeatable")
+	cmd.Flags().StringArrayVar(&filters, "filter", nil, "same as --label, written as `label=key[=value]`; repeatable")
+	cmd.Flags().BoolVarP(&force, "force", "f", false, "do not ask for confirmation")
 	addFormat[httpapi.PruneReport](a, cmd, &form, "table")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 		for _, filter := range filters {

@@ -20,20 +20,20 @@ type endpointFlags struct {
 }
 
 // publishServiceUsage is in common to all commands that make members.
-const publishServiceUsage = "publish a port of its service on all hosts: `[PORT:]PORT[/PROTOCOL]`; repeatable"
+const publishServiceUsage = "publish a service `port` on all hosts, as [PORT:]PORT[/PROTOCOL]; repeatable"
 
 func (f *endpointFlags) bind(flags *pflag.FlagSet) {
-	flags.StringArrayVar(&f.aliases, "alias", nil, "further `name` of it in the network; repeatable")
-	flags.StringVar(&f.service, "service", "", "`name` of a service that it is a member of: all members have that name and its address in common")
-	flags.StringArrayVar(&f.addresses, "ip", nil, "`address` of it: one of IPv4, one of IPv6 (default: the next free one)")
-	flags.StringArrayVar(&f.linkLocal, "link-local-ip", nil, "further `address` of it, of the link; repeatable")
-	flags.StringVar(&f.mac, "mac", "", "MAC `address` of its interface (default: made from the IP address)")
-	flags.StringArrayVar(&f.dns, "dns", nil, "`address` of a name server; repeatable")
-	flags.StringArrayVarP(&f.publish, "publish", "p", nil, "publish a port on the host: `[[IP:]PORT:]PORT[/PROTOCOL]`, also ranges; repeatable")
+	flags.StringArrayVar(&f.aliases, "alias", nil, "additional DNS `name`; repeatable")
+	flags.StringVar(&f.service, "service", "", "become a backend of the service with this `name`")
+	flags.StringArrayVar(&f.addresses, "ip", nil, "static IP `address`, one per family (default: the next free one)")
+	flags.StringArrayVar(&f.linkLocal, "link-local-ip", nil, "additional link-local `address`; repeatable")
+	flags.StringVar(&f.mac, "mac", "", "MAC `address` (default: chosen by the driver; random on a bridge)")
+	flags.StringArrayVar(&f.dns, "dns", nil, "upstream DNS server `address`; repeatable")
+	flags.StringArrayVarP(&f.publish, "publish", "p", nil, "publish a `port` or range on the host, as [[IP:]PORT:]PORT[/PROTOCOL]; repeatable")
 	flags.StringArrayVar(&f.publishService, "publish-service", nil, publishServiceUsage)
-	flags.StringArrayVar(&f.expose, "expose", nil, "`port[/protocol]` that it listens at; repeatable")
-	flags.StringArrayVarP(&f.options, "opt", "o", nil, "`key=value` for the driver, several divided by commas; repeatable")
-	flags.StringArrayVar(&f.labels, "label", nil, "`key=value` to find it by; repeatable")
+	flags.StringArrayVar(&f.expose, "expose", nil, "expose a `port[/protocol]`; repeatable")
+	flags.StringArrayVarP(&f.options, "opt", "o", nil, "driver options as comma-separated `key=value` pairs; repeatable")
+	flags.StringArrayVar(&f.labels, "label", nil, "label as `key=value`; repeatable")
 }
 
 // body checks all the flags.
@@ -81,16 +81,16 @@ func (a *app) networkConnectCommand() *cobra.Command {
 	var priority int
 	cmd := &cobra.Command{
 		Use: "connect NETWORK CONTAINER", Short: "Connect a container to a network",
-		Long: "Connect a container to a network: an endpoint is made, which joins the container's sandbox.",
+		Long: "Create an endpoint on a network and attach it to a container.",
 		Example: `  dnet network connect web c1
   dnet network connect --ip 172.30.0.10 --alias www --publish 8080:80 web c1`,
 		Args: exactly("NETWORK", "CONTAINER"), ValidArgsFunction: a.completeNetworkAndSandbox,
 	}
 	f.bind(cmd.Flags())
 	acceptNames(cmd.Flags())
-	cmd.Flags().StringVar(&name, "name", "", "`name` of the endpoint (default: the container's id)")
-	cmd.Flags().StringArrayVar(&links, "link", nil, "what this container alone calls another: `container:alias`; repeatable")
-	cmd.Flags().IntVar(&priority, "priority", 0, "the network with the highest `number` gives the default route")
+	cmd.Flags().StringVar(&name, "name", "", "endpoint `name` (default: the container ID)")
+	cmd.Flags().StringArrayVar(&links, "link", nil, "private DNS name for another container, as `container:alias`; repeatable")
+	cmd.Flags().IntVar(&priority, "priority", 0, "gateway priority: the highest provides the default route")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
 		if err := checkNames("name", args); err != nil {
 			return err

@@ -38,7 +38,7 @@ type networkFlags struct {
 func (a *app) networkCreateCommand() *cobra.Command {
 	var f networkFlags
 	cmd := &cobra.Command{
-		Use: "create NETWORK", Short: "Make a network and print its id",
+		Use: "create NETWORK", Short: "Create a network and print its ID",
 		Example: `  dnet network create web
   dnet network create --subnet 172.30.0.0/24 --gateway 172.30.0.254 --label owner=ci db
   dnet network create --ipv6 --subnet 10.9.0.0/16 --subnet fd00:9::/64 both
@@ -47,25 +47,25 @@ func (a *app) networkCreateCommand() *cobra.Command {
 		Args: exactly("NETWORK"), ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	flags := cmd.Flags()
-	flags.StringVarP(&f.driver, "driver", "d", "", "`driver` of the network (default: the daemon's)")
-	flags.StringVar(&f.id, "id", "", "`id` of the network (default: the daemon chooses)")
-	flags.StringArrayVarP(&f.options, "opt", "o", nil, "`key=value` for the driver, several divided by commas; repeatable")
-	flags.StringArrayVar(&f.labels, "label", nil, "`key=value` to find the network by; repeatable")
-	flags.BoolVar(&f.internal, "internal", false, "without a way out of the network")
-	flags.BoolVar(&f.ipv4, "ipv4", true, "with IPv4 addresses")
-	flags.BoolVar(&f.ipv6, "ipv6", false, "with IPv6 addresses")
-	flags.StringArrayVar(&f.subnets, "subnet", nil, "`subnet` in CIDR form; repeatable (default: the daemon chooses)")
-	flags.StringArrayVar(&f.ranges, "ip-range", nil, "part of a subnet that automatic addresses come from, as a `subnet`; one for each subnet")
-	flags.StringArrayVar(&f.gateways, "gateway", nil, "`address` of the gateway; one for each subnet")
-	flags.StringArrayVar(&f.auxiliary, "aux-address", nil, "`name=address` in a subnet that is not to be given away; repeatable")
-	flags.StringVar(&f.ipamDriver, "ipam-driver", "", "`driver` of addresses, such as dhcp for those of the LAN's server (default: the built-in one)")
-	flags.StringVar(&f.addressSpace, "address-space", "", "`name` of the address space (default: the address driver's)")
-	flags.StringArrayVar(&f.ipamOptions, "ipam-opt", nil, "`key=value` for the address driver; repeatable")
-	flags.StringVar(&f.scope, "scope", "", "local, or global for a network of all hosts that share a store (default: as the driver says)")
-	flags.BoolVar(&f.encrypt, "encrypt", true, "encrypt what the hosts of an overlay network send each other")
-	flags.IntVar(&f.mtu, "mtu", 0, "how long packets may be, in `bytes` (default: as the link to the outside)")
-	flags.BoolVar(&f.attachable, "attachable", false, "let containers of a cluster join by hand")
-	flags.StringArrayVar(&f.dns, "dns", nil, "`address` of a name server for containers with none of their own; repeatable")
+	flags.StringVarP(&f.driver, "driver", "d", "", "network driver `name` (default: the daemon's default driver)")
+	flags.StringVar(&f.id, "id", "", "network `id` (default: random)")
+	flags.StringArrayVarP(&f.options, "opt", "o", nil, "driver options as comma-separated `key=value` pairs; repeatable")
+	flags.StringArrayVar(&f.labels, "label", nil, "label as `key=value`; repeatable")
+	flags.BoolVar(&f.internal, "internal", false, "block traffic into and out of the network")
+	flags.BoolVar(&f.ipv4, "ipv4", true, "enable IPv4; turn off with --ipv4=false")
+	flags.BoolVar(&f.ipv6, "ipv6", false, "enable IPv6")
+	flags.StringArrayVar(&f.subnets, "subnet", nil, "`subnet` in CIDR notation; repeatable (default: a free one)")
+	flags.StringArrayVar(&f.ranges, "ip-range", nil, "allocate addresses from this smaller `subnet`; one per --subnet")
+	flags.StringArrayVar(&f.gateways, "gateway", nil, "gateway `address`; one per --subnet")
+	flags.StringArrayVar(&f.auxiliary, "aux-address", nil, "reserve an address, as `name=address`; repeatable")
+	flags.StringVar(&f.ipamDriver, "ipam-driver", "", "IPAM driver `name`, such as dhcp (default: built-in)")
+	flags.StringVar(&f.addressSpace, "address-space", "", "address space `name` (default: chosen by the IPAM driver)")
+	flags.StringArrayVar(&f.ipamOptions, "ipam-opt", nil, "IPAM driver option as `key=value`; repeatable")
+	flags.StringVar(&f.scope, "scope", "", "local, or global for a cluster network (default: chosen by the driver)")
+	flags.BoolVar(&f.encrypt, "encrypt", true, "encrypt overlay traffic with WireGuard; turn off with --encrypt=false")
+	flags.IntVar(&f.mtu, "mtu", 0, "MTU in bytes (default: 1500 for bridge, the parent's for macvlan and ipvlan, the smallest host MTU minus tunnel overhead for overlay)")
+	flags.BoolVar(&f.attachable, "attachable", false, "mark the network as attachable by standalone containers")
+	flags.StringArrayVar(&f.dns, "dns", nil, "default upstream DNS server `address` for containers; repeatable")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
 		f.ipv6Given, f.encryptGiven = flags.Changed("ipv6"), flags.Changed("encrypt")
 		body, err := f.body(args[0])

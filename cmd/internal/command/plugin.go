@@ -29,7 +29,7 @@ type Plugin interface {
 type pluginFlags struct{ name, socket string }
 
 func (f *pluginFlags) bind(flags *pflag.FlagSet) {
-	flags.StringVar(&f.name, "name", settings.DefaultPlugin, "`name` of the driver in the engine")
+	flags.StringVar(&f.name, "name", settings.DefaultPlugin, "driver `name` in Docker")
 	flags.StringVar(&f.socket, "socket", "", "`path` of the plugin's socket (default "+manage.Folder+"/NAME.sock)")
 }
 
@@ -50,16 +50,15 @@ func (f *pluginFlags) ask(ctx context.Context, method string, request, reply any
 }
 
 func (a *app) pluginCommand() *cobra.Command {
-	return group(&cobra.Command{Use: "plugin", Short: "Networks of this machine for a Docker Engine"},
+	return group(&cobra.Command{Use: "plugin", Short: "Run and manage the Docker plugin"},
 		a.pluginServeCommand(), a.pluginListCommand(), a.pluginPruneCommand())
 }
 
 func (a *app) pluginServeCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "serve", Short: "Be a network and address plugin of a Docker Engine, in the foreground",
-		Long: `Be a network and address plugin of a Docker Engine, in the foreground, until SIGTERM or
-SIGINT. Containers stay connected, and the next run finds them. It needs no daemon; one that
-runs can do the same: dnet daemon --plugin NAME.`,
+		Use: "serve", Short: "Run the Docker network and IPAM plugin in the foreground",
+		Long: `Run the Docker network and IPAM plugin until SIGTERM or SIGINT. Containers stay connected across
+restarts. It needs no daemon; to serve Docker from the daemon instead, use: dnet daemon --plugin NAME`,
 		Example: `  dnet plugin serve
   docker network create -d dnet --ipam-driver dnet web
   docker network create -d dnet -o driver=macvlan -o parent=eth0 --subnet 192.0.2.0/24 lan`,
@@ -81,12 +80,12 @@ func (a *app) pluginListCommand() *cobra.Command {
 	var form formatter
 	var whole bool
 	cmd := &cobra.Command{
-		Use: "ls", Short: "List what there is for the engine: networks, endpoints, pools of addresses",
+		Use: "ls", Short: "List the plugin's networks, endpoints and address pools",
 		Example: "  dnet plugin ls\n  dnet plugin ls --format '{{range .Networks}}{{.ID}} {{end}}'",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	which.bind(cmd.Flags())
-	cmd.Flags().BoolVar(&whole, "no-trunc", false, "show ids in full")
+	cmd.Flags().BoolVar(&whole, "no-trunc", false, "do not truncate output")
 	addFormat[manage.Listing](a, cmd, &form, "table")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		var listing manage.Listing
@@ -140,17 +139,16 @@ func (a *app) pluginPruneCommand() *cobra.Command {
 	var form formatter
 	var older time.Duration
 	cmd := &cobra.Command{
-		Use: "prune FILE", Short: "Remove what the engine has forgotten",
-		Long: `Remove what the engine has forgotten, as one that is killed may do in the midst of something.
-FILE, or - for the standard input, is what the engine says that it has:
-docker network inspect of ALL its networks. What is not in there is listed, and with --force
-removed.`,
+		Use: "prune FILE", Short: "Remove resources that Docker no longer tracks",
+		Long: `Find resources that Docker no longer tracks, for example after a crash. FILE, or - for standard
+input, is the output of "docker network inspect" for ALL networks. Resources missing from it are
+listed, and removed with --force.`,
 		Example: "  docker network inspect $(docker network ls --quiet) | dnet plugin prune -\n  docker network inspect $(docker network ls --quiet) | dnet plugin prune --force -",
 		Args:    exactly("FILE"),
 	}
 	which.bind(cmd.Flags())
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "remove it, and do not only list it")
-	cmd.Flags().DurationVar(&older, "older", time.Minute, "leave alone what is younger than this `time`; the engine may be at it")
+	cmd.Flags().BoolVarP(&force, "force", "f", false, "remove the resources instead of listing them")
+	cmd.Flags().DurationVar(&older, "older", time.Minute, "skip resources younger than this; Docker may still be creating them")
 	addFormat[manage.PruneReply](a, cmd, &form, "table")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if older < time.Second {

@@ -16,7 +16,7 @@ import (
 
 func (a *app) portCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "port CONTAINER [PORT[/PROTOCOL]]", Short: "Show at which ports of the host a container's ports are published",
+		Use: "port CONTAINER [PORT[/PROTOCOL]]", Short: "List a container's published ports",
 		Example: "  dnet port www\n  dnet port www 80",
 		Args: func(_ *cobra.Command, args []string) error {
 			return count(args, 2, []string{"CONTAINER", "PORT"}[:max(1, min(2, len(args)))])

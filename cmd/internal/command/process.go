@@ -20,9 +20,9 @@ type processFlags struct {
 }
 
 func (f *processFlags) bind(flags *pflag.FlagSet) {
-	flags.StringArrayVarP(&f.environment, "env", "e", nil, "`key=value` for the program's environment, beside that of this command; repeatable")
-	flags.StringArrayVar(&f.environmentFiles, "env-file", nil, "`file` with a key=value in each line; repeatable")
-	flags.StringVarP(&f.folder, "workdir", "w", "", "`folder` that the program starts in")
+	flags.StringArrayVarP(&f.environment, "env", "e", nil, "environment variable as `key=value`; repeatable")
+	flags.StringArrayVar(&f.environmentFiles, "env-file", nil, "read environment variables from a `file` of key=value lines; repeatable")
+	flags.StringVarP(&f.folder, "workdir", "w", "", "working `directory`")
 }
 
 // process is a program that is to run.

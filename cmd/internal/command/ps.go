@@ -35,10 +35,10 @@ func containerView() view[httpapi.Sandbox] {
 
 func (a *app) psCommand() *cobra.Command {
 	cmd := a.sandboxes(&cobra.Command{
-		Use: "ps", Short: "Show containers with their networks, addresses and ports",
+		Use: "ps", Short: "List containers with their networks, addresses and ports",
 		Example: "  dnet ps --filter network=web\n  dnet ps --tree\n  dnet ps --format '{{.ContainerID}} {{range .Endpoints}}{{.Addresses}}{{end}}'",
 	}, containerView())
-	tree := cmd.Flags().Bool("tree", false, "show networks with what is in them, and services with their members; in a cluster, those of all hosts")
+	tree := cmd.Flags().Bool("tree", false, "show a tree of networks, containers and services across all hosts")
 	list := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !*tree {

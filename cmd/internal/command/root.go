@@ -17,16 +17,18 @@ const (
 	things = "things"
 	watch  = "watch"
 	care   = "care"
+	fleet  = "cluster"
 )
 
 // root returns the tree of commands.
 func (a *app) root() *cobra.Command {
 	root := a.trunk()
-	root.AddGroup(&cobra.Group{ID: things, Title: "What there is:"},
-		&cobra.Group{ID: watch, Title: "Running and watching:"}, &cobra.Group{ID: care, Title: "The daemon and its care:"})
+	root.AddGroup(&cobra.Group{ID: things, Title: "Resources:"},
+		&cobra.Group{ID: watch, Title: "Containers and monitoring:"}, &cobra.Group{ID: fleet, Title: "Cluster:"}, &cobra.Group{ID: care, Title: "Daemon:"})
 	add(root, things, a.networkCommand(), a.endpointCommand(), a.sandboxCommand(), a.serviceCommand(), a.policyCommand(), a.containerCommand(), a.applyCommand(), a.diffCommand(), a.getCommand(), a.importCommand())
 	add(root, watch, a.runCommand(), a.execCommand(), a.stopCommand(), a.killCommand(), a.removeCommand(), a.psCommand(), a.portCommand(), a.inspectCommand(), a.topCommand(), a.webCommand(), a.eventsCommand(), a.dnsCommand(), a.whyCommand())
-	add(root, care, a.daemonCommand(), a.pluginCommand(), a.clusterCommand(), a.configCommand(), a.repairCommand(), a.doctorCommand(), a.dumpCommand(),
+	add(root, fleet, a.clusterCommand())
+	add(root, care, a.daemonCommand(), a.pluginCommand(), a.configCommand(), a.repairCommand(), a.doctorCommand(), a.dumpCommand(),
 		a.infoCommand(), a.versionCommand())
 	root.AddCommand(a.pageCommand())
 	return group(root)
@@ -36,8 +38,7 @@ func (a *app) root() *cobra.Command {
 func (a *app) daemonRoot() *cobra.Command {
 	root := a.trunk()
 	root.Short, root.Example = "The daemon of dnet", ""
-	root.Long = `dnetd is the daemon behind "dnet daemon", whose flags it takes, what reads its
-configuration, behind "dnet config", and the plugin behind "dnet plugin serve".`
+	root.Long = `dnetd implements "dnet daemon", "dnet config" and "dnet plugin serve", and takes the same flags.`
 	group(root, a.daemonCommand(), a.pluginCommand(), a.configCommand())
 	// What they say is right where commands ask the daemon.
 	hide := func(f *pflag.Flag) { f.Hidden = true }
@@ -53,13 +54,12 @@ func (a *app) trunk() *cobra.Command {
 	root := &cobra.Command{
 		Use:     "dnet",
 		Version: a.Version,
-		Short:   "Networks for containers",
-		Long: `dnet gives containers networks: it makes networks, endpoints and sandboxes, publishes
-ports, and finds out why a packet does not arrive.
+		Short:   "Container networking for one host or many",
+		Long: `dnet manages container networks on one host or many, with DNS, published ports, load balancing and
+network policies.
 
-Commands ask a daemon, which "dnet daemon" starts. Networks, endpoints, services and
-sandboxes are named by name, by id, or by the beginning of an id; a sandbox also by the
-id of its container.`,
+Commands talk to the daemon, which "dnet daemon" starts. Refer to a resource by name, ID or ID
+prefix, and to a sandbox also by its container ID.`,
 		Example: `  dnet network create web
   dnet run --network web --publish 8080:80 --name www -- python3 -m http.server 80
   dnet ps
@@ -71,18 +71,19 @@ id of its container.`,
 	root.CompletionOptions.DisableDescriptions = false
 	root.SetOut(a.out)
 	root.SetErr(a.Stderr)
+	root.SetUsageFunc(writeUsage)
 	root.SetFlagErrorFunc(a.flagError)
 	flags := root.PersistentFlags()
 	flags.StringVarP(&a.host, "host", "H", "", "`address` of the daemon: unix:///path or tcp://host:port (default $DNET_HOST, else "+client.DefaultAddress+")")
-	flags.StringVar(&a.tlsCA, "tlscacert", "", "`file` with the authority that signed the daemon's certificate")
-	flags.StringVar(&a.tlsCert, "tlscert", "", "`file` with the client's certificate")
-	flags.StringVar(&a.tlsKey, "tlskey", "", "`file` with the client's key")
-	flags.StringVar(&a.tokenFile, "token-file", "", "`file` with the token that the daemon wants by TCP")
-	flags.BoolVarP(&a.debug, "debug", "D", false, "show what is asked of the daemon")
+	flags.StringVar(&a.tlsCA, "tlscacert", "", "CA certificate `file` for verifying the daemon")
+	flags.StringVar(&a.tlsCert, "tlscert", "", "client certificate `file`")
+	flags.StringVar(&a.tlsKey, "tlskey", "", "client key `file`")
+	flags.StringVar(&a.tokenFile, "token-file", "", "`file` with the bearer token for TCP connections")
+	flags.BoolVarP(&a.debug, "debug", "D", false, "print the requests sent to the daemon")
 	// These are before the command only: a command's own -l and -c mean something else.
-	root.Flags().BoolVarP(&a.asDaemon, "daemon", "d", false, "run the daemon, as in: dnet daemon")
-	root.Flags().StringVarP(&a.logLevel, "log-level", "l", "info", "`level` of the daemon's log; debug is --debug for other commands")
-	root.Flags().StringVarP(&a.configFile, "cfg-file", "c", "", "`file` with the configuration of the daemon")
+	root.Flags().BoolVarP(&a.asDaemon, "daemon", "d", false, "same as: dnet daemon")
+	root.Flags().StringVarP(&a.logLevel, "log-level", "l", "info", "daemon log level; for other commands, debug implies --debug")
+	root.Flags().StringVarP(&a.configFile, "cfg-file", "c", "", "daemon configuration `file`")
 	return root
 }
 

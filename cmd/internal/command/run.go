@@ -37,15 +37,14 @@ type runFlags struct {
 func (a *app) runCommand() *cobra.Command {
 	var f runFlags
 	cmd := &cobra.Command{
-		Use: "run [FLAGS] -- PROGRAM [ARGUMENT...]", Short: "Run a program in a network of its own",
-		Long: `Make a sandbox, connect it to networks, and run a program of this machine in it. When the
-program ends, the sandbox goes, and the exit code is the program's; when this command is
-killed, the program is too, and the daemon removes the sandbox.
+		Use: "run [FLAGS] -- PROGRAM [ARGUMENT...]", Short: "Run a command in a new network namespace",
+		Long: `Create a sandbox, connect it to networks and run a host command in it. When the command exits, the
+sandbox is removed and dnet returns its exit code. Killing dnet also kills the command.
 
-With --detach the program goes on in the background without a terminal, and its name is printed. What it writes is lost
-unless it goes to a file, as by: dnet run -d -- sh -c 'server > /var/log/server 2>&1'. It ends by: dnet stop NAME
+With --detach the command runs in the background until "dnet stop NAME". Its output is discarded
+unless you redirect it: dnet run -d -- sh -c 'server > /var/log/server 2>&1'
 
-The program finds this machine as host.docker.internal and host.containers.internal.`,
+The host is reachable as host.docker.internal and host.containers.internal.`,
 		Example: `  dnet run -- ip address
   dnet run --network web --name www -p 8080:80 -- python3 -m http.server 80
   dnet run -d --name db -e PGDATA=/srv/db -- postgres
@@ -55,24 +54,24 @@ The program finds this machine as host.docker.internal and host.containers.inter
 	}
 	flags := cmd.Flags()
 	flags.SetInterspersed(false)
-	flags.StringArrayVar(&f.networks, "network", nil, "`network` to connect to, repeatable; none is a loopback only, host the machine's own (default: the daemon's)")
-	flags.StringArrayVarP(&f.publish, "publish", "p", nil, "publish a port on the host: `[[IP:]PORT:]PORT[/PROTOCOL]`, also ranges; repeatable")
-	flags.StringVar(&f.name, "name", "", "`name` by which others find it, and container id (default: a random one)")
-	flags.StringArrayVar(&f.aliases, "alias", nil, "further `name` in its networks; repeatable")
-	flags.StringVar(&f.service, "service", "", "`name` of a service that it is a member of in its networks")
+	flags.StringArrayVar(&f.networks, "network", nil, "connect to this `network`, or use none (loopback only) or host; repeatable (default: the default network)")
+	flags.StringArrayVarP(&f.publish, "publish", "p", nil, "publish a `port` or range on the host, as [[IP:]PORT:]PORT[/PROTOCOL]; repeatable")
+	flags.StringVar(&f.name, "name", "", "container ID and DNS `name` (default: random)")
+	flags.StringArrayVar(&f.aliases, "alias", nil, "additional DNS `name`; repeatable")
+	flags.StringVar(&f.service, "service", "", "become a backend of the service with this `name`")
 	flags.StringArrayVar(&f.publishService, "publish-service", nil, publishServiceUsage)
-	flags.StringArrayVar(&f.addresses, "ip", nil, "`address` in the only network: one of IPv4, one of IPv6")
-	flags.StringVar(&f.mac, "mac", "", "MAC `address` in the only network")
-	flags.StringArrayVar(&f.dns, "dns", nil, "`address` of a name server; repeatable")
-	flags.StringArrayVar(&f.search, "dns-search", nil, "`domain` to search names in; repeatable")
-	flags.StringArrayVar(&f.dnsOptions, "dns-option", nil, "`option` of resolv.conf, such as ndots:2; repeatable")
-	flags.StringVar(&f.domain, "domainname", "", "`domain` that the program sees as the host's")
-	flags.StringArrayVar(&f.hosts, "add-host", nil, "`name:address` for the program's hosts file; host-gateway is the address of this machine; repeatable")
-	flags.StringVar(&f.hostname, "hostname", "", "`name` that the program sees as the host's (default: that of --name)")
-	flags.StringArrayVarP(&f.labels, "label", "l", nil, "`key=value` to find it by; repeatable")
-	flags.StringArrayVar(&f.expose, "expose", nil, "`port[/protocol]` that it listens at, for --publish-all; repeatable")
-	flags.BoolVarP(&f.publishAll, "publish-all", "P", false, "publish what --expose names at free ports of the host, which dnet port shows")
-	flags.BoolVarP(&f.detach, "detach", "d", false, "run the program in the background, and print its name")
+	flags.StringArrayVar(&f.addresses, "ip", nil, "static IP `address`, one per family; requires a single network")
+	flags.StringVar(&f.mac, "mac", "", "MAC `address`; requires a single network")
+	flags.StringArrayVar(&f.dns, "dns", nil, "upstream DNS server `address`; repeatable")
+	flags.StringArrayVar(&f.search, "dns-search", nil, "DNS search `domain`; repeatable")
+	flags.StringArrayVar(&f.dnsOptions, "dns-option", nil, "resolv.conf `option`, such as ndots:2; repeatable")
+	flags.StringVar(&f.domain, "domainname", "", "`domain` name of the container")
+	flags.StringArrayVar(&f.hosts, "add-host", nil, "/etc/hosts entry as `name:address`, where host-gateway means the host; repeatable")
+	flags.StringVar(&f.hostname, "hostname", "", "host `name` of the container (default: same as --name)")
+	flags.StringArrayVarP(&f.labels, "label", "l", nil, "label as `key=value`; repeatable")
+	flags.StringArrayVar(&f.expose, "expose", nil, "expose a `port[/protocol]` for --publish-all; repeatable")
+	flags.BoolVarP(&f.publishAll, "publish-all", "P", false, "publish all exposed ports on free host ports; see dnet port")
+	flags.BoolVarP(&f.detach, "detach", "d", false, "run in the background and print the container name")
 	f.bind(flags)
 	_ = cmd.RegisterFlagCompletionFunc("network", a.completeNetworks)
 	acceptHabits(flags)

@@ -12,13 +12,13 @@ import (
 )
 
 func (a *app) sandboxCommand() *cobra.Command {
-	return group(&cobra.Command{Use: "sandbox", Short: "Sandboxes, the network stacks of containers: list, remove"},
+	return group(&cobra.Command{Use: "sandbox", Short: "Manage sandboxes, the network stacks of containers"},
 		a.sandboxListCommand(), a.sandboxInspectCommand("inspect SANDBOX...", "SANDBOX"), a.sandboxRemoveCommand("rm SANDBOX...", "SANDBOX"), a.sandboxKeyCommand())
 }
 
 func (a *app) containerCommand() *cobra.Command {
-	return group(&cobra.Command{Use: "container", Short: "Containers, by which their sandboxes are meant: make, list, remove"},
-		a.containerCreateCommand(), a.sandboxes(&cobra.Command{Use: "ls", Aliases: []string{"list"}, Short: "List containers, as ps does"}, containerView()),
+	return group(&cobra.Command{Use: "container", Short: "Manage container network namespaces"},
+		a.containerCreateCommand(), a.sandboxes(&cobra.Command{Use: "ls", Aliases: []string{"list"}, Short: "List containers (same as ps)"}, containerView()),
 		a.sandboxInspectCommand("inspect CONTAINER...", "CONTAINER"), a.sandboxRemoveCommand("rm CONTAINER...", "CONTAINER"))
 }
 
@@ -26,17 +26,17 @@ func (a *app) containerCreateCommand() *cobra.Command {
 	var body httpapi.SandboxCreate
 	var publish []string
 	cmd := &cobra.Command{
-		Use: "create CONTAINER", Short: "Make a sandbox for a container and print the sandbox's id",
+		Use: "create CONTAINER", Short: "Create a sandbox for a container and print the sandbox ID",
 		Example: "  dnet container create c1\n  dnet container create --external c2 && dnet sandbox key c2 /proc/1234/ns/net",
 		Args:    exactly("CONTAINER"), ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&body.HostName, "hostname", "", "`name` that the container has for itself")
-	flags.StringVar(&body.DomainName, "domainname", "", "`domain` of the container")
-	flags.StringArrayVar(&body.DNS, "dns", nil, "`address` of a name server; repeatable")
-	flags.StringArrayVar(&body.DNSSearch, "dns-search", nil, "`domain` to search names in; repeatable")
-	flags.StringArrayVarP(&publish, "publish", "p", nil, "publish a port on the host: `[[IP:]PORT:]PORT[/PROTOCOL]`, also ranges; repeatable")
-	flags.BoolVar(&body.UseExternalKey, "external", false, "the namespace is another program's, which names it by: dnet sandbox key")
+	flags.StringVar(&body.HostName, "hostname", "", "host `name` of the container")
+	flags.StringVar(&body.DomainName, "domainname", "", "`domain` name of the container")
+	flags.StringArrayVar(&body.DNS, "dns", nil, "upstream DNS server `address`; repeatable")
+	flags.StringArrayVar(&body.DNSSearch, "dns-search", nil, "DNS search `domain`; repeatable")
+	flags.StringArrayVarP(&publish, "publish", "p", nil, "publish a `port` or range on the host, as [[IP:]PORT:]PORT[/PROTOCOL]; repeatable")
+	flags.BoolVar(&body.UseExternalKey, "external", false, "use a namespace supplied later with: dnet sandbox key")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) (err error) {
 		body.ContainerID = args[0]
 		if err := checkName("container", args[0]); err != nil {
@@ -71,7 +71,7 @@ func (a *app) sandboxRemoveCommand(use, name string) *cobra.Command {
 			return a.eachOf(args, func(name string) error { return c.DeleteSandbox(ctx, name, force) })
 		}),
 	}
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "also those that a program runs in, which goes on without a network")
+	cmd.Flags().BoolVarP(&force, "force", "f", false, "also remove sandboxes in use; their processes keep running without a network")
 	acceptSwitch(cmd.Flags(), "volumes", "v")
 	return cmd
 }
@@ -151,9 +151,9 @@ func (a *app) sandboxInspectCommand(use, name string) *cobra.Command {
 
 func (a *app) sandboxKeyCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "key SANDBOX [NAMESPACE]", Short: "Print the path of a sandbox's namespace, or say which it is",
-		Long: `Print the path of a sandbox's namespace. With NAMESPACE, a path such as /proc/PID/ns/net, give
-a sandbox its namespace that was made with: dnet container create --external`,
+		Use: "key SANDBOX [NAMESPACE]", Short: "Print or set the path of a sandbox's network namespace",
+		Long: `Print the path of a sandbox's network namespace. With NAMESPACE, such as /proc/PID/ns/net, set the
+namespace of a sandbox created by: dnet container create --external`,
 		Example: "  nsenter --net=$(dnet sandbox key c1) ip address",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 2 {

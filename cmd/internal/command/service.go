@@ -16,10 +16,13 @@ import (
 
 func (a *app) serviceCommand() *cobra.Command {
 	return group(&cobra.Command{
-		Use: "service", Short: "Services: one name and address for several containers",
-		Long: `A service of "create" has a name and an address, and containers behind it: those that connect to its network with
---service NAME, or with its name as an alias. Every other endpoint is a service of a single container, as it was in 2017;
-"publish" makes one. SERVICE.NETWORK names one in a network; without .NETWORK the daemon's default network is meant.`,
+		Use: "service", Short: "Manage load-balanced services",
+		Long: `A service is a DNS name and a virtual IP (VIP) that balances connections over its backends: the
+containers connected with --service NAME or with NAME as an alias. Without .NETWORK, SERVICE refers
+to the default network.
+
+For compatibility with the legacy CLI, publish, attach, detach and ls also treat every endpoint as a
+service. Use "ls --balanced" to list only load-balanced services.`,
 	},
 		a.serviceCreateCommand(), a.servicePublishCommand(), a.serviceUnpublishCommand(), a.serviceAttachCommand(), a.serviceDetachCommand(),
 		a.serviceDrainCommand(), a.serviceEnableCommand(), a.serviceDisableCommand(),
@@ -30,7 +33,7 @@ func (a *app) serviceCreateCommand() *cobra.Command {
 	var addresses, publish []string
 	var create httpapi.BalancedServiceCreate
 	cmd := &cobra.Command{
-		Use: "create SERVICE[.NETWORK]", Short: "Make a service for several containers, and print its id",
+		Use: "create SERVICE[.NETWORK]", Short: "Create a load-balanced service and print its ID",
 		Example: `  dnet service create web.shop
   dnet run --network shop --service web -- server
   podman run --network shop --network-alias web server
@@ -38,14 +41,14 @@ func (a *app) serviceCreateCommand() *cobra.Command {
 		Args: exactly("SERVICE[.NETWORK]"), ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	flags := cmd.Flags()
-	flags.StringArrayVar(&addresses, "ip", nil, "`address` of it: one of IPv4, one of IPv6 (default: the next free one)")
-	flags.StringArrayVar(&create.Aliases, "alias", nil, "further `name` of the service in its network; repeatable")
-	flags.StringVar(&create.HealthCheck, "check", "", "`what` members must do to get connections: take some at a port, tcp:80, answer without an error, http:80/path, or pass a program of the host, \"exec:/path arguments\"")
-	flags.StringVar(&create.SessionAffinity, "session-affinity", "", "ClientIP has all connections of a client go to the same `member`, as long as that is there (default None)")
-	flags.StringVar(&create.EndpointMode, "endpoint-mode", "", "`mode`: vip for an address of its own, dnsrr for a name that answers with the addresses of the members (default vip)")
-	flags.StringArrayVarP(&publish, "publish", "p", nil, "publish a port on all hosts: `[PORT:]PORT[/PROTOCOL]`; repeatable")
-	flags.StringSliceVar(&create.IngressHosts, "publish-on", nil, "`host` that publishes the ports, by its name; several divided by commas (default: all)")
-	flags.StringArrayVar(&create.Ports, "port", nil, "`name=number[/protocol]` of a port that clients find by SRV records, such as http=80; repeatable")
+	flags.StringArrayVar(&addresses, "ip", nil, "virtual IP `address`, one per family (default: the next free one)")
+	flags.StringArrayVar(&create.Aliases, "alias", nil, "additional DNS `name`; repeatable")
+	flags.StringVar(&create.HealthCheck, "check", "", `health check: tcp:PORT, http:PORT/PATH or "exec:/PATH ARGUMENTS"`)
+	flags.StringVar(&create.SessionAffinity, "session-affinity", "", "ClientIP sends all connections of a client to one backend (default None)")
+	flags.StringVar(&create.EndpointMode, "endpoint-mode", "", "vip for a virtual IP, or dnsrr for DNS round robin (default vip)")
+	flags.StringArrayVarP(&publish, "publish", "p", nil, "publish a `port` on all hosts, as [PORT:]PORT[/PROTOCOL]; repeatable")
+	flags.StringSliceVar(&create.IngressHosts, "publish-on", nil, "publish only on these comma-separated `hosts` (default: all)")
+	flags.StringArrayVar(&create.Ports, "port", nil, "named `port` for SRV records, as NAME=PORT[/PROTOCOL]; repeatable")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) (err error) {
 		if create.Name, create.Network, err = splitService(args[0]); err != nil {
 			return err
@@ -72,11 +75,11 @@ func (a *app) serviceCreateCommand() *cobra.Command {
 func (a *app) servicePublishCommand() *cobra.Command {
 	var aliases []string
 	cmd := &cobra.Command{
-		Use: "publish SERVICE[.NETWORK]", Short: "Make a service for one container, and print its id",
+		Use: "publish SERVICE[.NETWORK]", Short: "Create an unattached endpoint and print its ID (legacy; publishes no port)",
 		Example: "  dnet service publish --alias db --alias sql postgres.web",
 		Args:    exactly("SERVICE[.NETWORK]"), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().StringArrayVar(&aliases, "alias", nil, "further `name` of the service in its network; repeatable")
+	cmd.Flags().StringArrayVar(&aliases, "alias", nil, "additional DNS `name`; repeatable")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
 		name, network, err := splitService(args[0])
 		if err != nil {
@@ -129,7 +132,7 @@ func findService(ctx context.Context, c *client.Client, argument string) (httpap
 func (a *app) serviceUnpublishCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
-		Use: "unpublish SERVICE[.NETWORK]", Aliases: []string{"rm"}, Short: "Remove a service",
+		Use: "unpublish SERVICE[.NETWORK]", Aliases: []string{"rm"}, Short: "Remove a service or endpoint",
 		Args: exactly("SERVICE[.NETWORK]"), ValidArgsFunction: a.completeServices,
 		RunE: a.asking(func(ctx context.Context, c *client.Client, args []string) error {
 			service, err := findService(ctx, c, args[0])
@@ -139,18 +142,18 @@ func (a *app) serviceUnpublishCommand() *cobra.Command {
 			return c.DeleteService(ctx, service.ID, httpapi.ServiceDelete{Name: service.Name, Force: force})
 		}),
 	}
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "detach it first")
+	cmd.Flags().BoolVarP(&force, "force", "f", false, "detach the endpoint from its container first")
 	return cmd
 }
 
 func (a *app) serviceAttachCommand() *cobra.Command {
 	var links []string
 	cmd := &cobra.Command{
-		Use: "attach CONTAINER SERVICE[.NETWORK]", Short: "Put a service into a container's sandbox",
+		Use: "attach CONTAINER SERVICE[.NETWORK]", Short: "Attach an endpoint to a container",
 		Example: "  dnet service attach --alias postgres:db c1 app.web",
 		Args:    exactly("CONTAINER", "SERVICE[.NETWORK]"), ValidArgsFunction: a.completeSandboxAndService,
 	}
-	cmd.Flags().StringArrayVar(&links, "alias", nil, "what this container alone calls another: `container:alias`; repeatable")
+	cmd.Flags().StringArrayVar(&links, "alias", nil, "private DNS name for another container, as `container:alias`; repeatable")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
 		if err := checkName("container", args[0]); err != nil {
 			return err
@@ -183,7 +186,7 @@ func findPair(ctx context.Context, c *client.Client, args []string) (httpapi.San
 
 func (a *app) serviceDetachCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "detach CONTAINER SERVICE[.NETWORK]", Short: "Take a service out of a container's sandbox",
+		Use: "detach CONTAINER SERVICE[.NETWORK]", Short: "Detach an endpoint from a container",
 		Args: exactly("CONTAINER", "SERVICE[.NETWORK]"), ValidArgsFunction: a.completeSandboxAndService,
 		RunE: a.asking(func(ctx context.Context, c *client.Client, args []string) error {
 			if err := checkName("container", args[0]); err != nil {
@@ -229,14 +232,16 @@ func balanceColumn(number func(*httpapi.ServiceStatus) int) func(httpapi.Endpoin
 func (a *app) serviceListCommand() *cobra.Command {
 	var flags listFlags
 	var network string
+	var balanced bool
 	v := serviceView()
 	cmd := &cobra.Command{
-		Use: "ls", Aliases: []string{"list"}, Short: "List services",
+		Use: "ls", Aliases: []string{"list"}, Short: "List services and endpoints",
 		Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().StringVar(&network, "network", "", "only those of this `network`")
-	cmd.Flags().StringVar(&network, "net", "", "only those of this `network`")
+	cmd.Flags().StringVar(&network, "network", "", "list only this `network`")
+	cmd.Flags().StringVar(&network, "net", "", "list only this `network`")
 	_ = cmd.Flags().MarkHidden("net")
+	cmd.Flags().BoolVar(&balanced, "balanced", false, "list only load-balanced services, with their VIPs and backend counts")
 	bindList(a, cmd, v, &flags)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 		if err := v.check(&flags); err != nil {
@@ -245,6 +250,9 @@ func (a *app) serviceListCommand() *cobra.Command {
 		services, err := c.Services(ctx, client.EndpointFilter{Network: network})
 		if err != nil {
 			return err
+		}
+		if balanced {
+			return a.listBalanced(ctx, c, &flags, network, services)
 		}
 		return v.show(a, &flags, services)
 	})
@@ -266,7 +274,7 @@ func (a *app) serviceInspectCommand() *cobra.Command {
 
 func (a *app) serviceInfoCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "info SERVICE[.NETWORK]", Short: "Show a service in a few lines",
+		Use: "info SERVICE[.NETWORK]", Short: "Show a summary of a service",
 		Args: exactly("SERVICE[.NETWORK]"), ValidArgsFunction: a.completeServices,
 		RunE: a.asking(func(ctx context.Context, c *client.Client, args []string) error {
 			service, err := findService(ctx, c, args[0])

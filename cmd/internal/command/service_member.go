@@ -86,7 +86,7 @@ func (a *app) memberCommand(cmd *cobra.Command, do func(context.Context, *client
 
 func (a *app) serviceEnableCommand() *cobra.Command {
 	return a.memberCommand(&cobra.Command{
-		Use: "enable " + memberArgument + "...", Aliases: []string{"ready", "undrain"}, Short: "Let members get new connections again",
+		Use: "enable " + memberArgument + "...", Aliases: []string{"ready", "undrain"}, Short: "Return backends to load balancing",
 	}, func(ctx context.Context, c *client.Client, e httpapi.Endpoint) error {
 		return c.EnableMember(ctx, e.ID)
 	})
@@ -94,7 +94,7 @@ func (a *app) serviceEnableCommand() *cobra.Command {
 
 func (a *app) serviceDisableCommand() *cobra.Command {
 	return a.memberCommand(&cobra.Command{
-		Use: "disable " + memberArgument + "...", Short: "Keep new connections away from members; open ones go on",
+		Use: "disable " + memberArgument + "...", Short: "Stop sending new connections to backends",
 	}, func(ctx context.Context, c *client.Client, e httpapi.Endpoint) error {
 		return c.DisableMember(ctx, e.ID)
 	})
@@ -104,9 +104,9 @@ func (a *app) serviceDrainCommand() *cobra.Command {
 	var limit time.Duration
 	var stop bool
 	cmd := a.memberCommand(&cobra.Command{
-		Use: "drain " + memberArgument + "...", Short: "Keep new connections away from members, and wait until the open ones have ended",
-		Long: `Members get no new connections at once. The command returns when they have no open ones any more. Those that are open
-when the time is over are ended: their clients get a reset. If the command is interrupted, the daemon goes on with it.`,
+		Use: "drain " + memberArgument + "...", Short: "Disable backends and wait for their connections to close",
+		Long: `Stop sending new connections to backends and wait for the open ones to close. Connections still
+open after --for are reset. Draining continues if this command is interrupted.`,
 		Example: `  dnet service drain --for 1m web1 && dnet rm -f web1
   dnet service drain --stop web1`,
 	}, func(ctx context.Context, c *client.Client, e httpapi.Endpoint) error {
@@ -121,8 +121,8 @@ when the time is over are ended: their clients get a reset. If the command is in
 		}
 		return a.awaitDrained(ctx, c, e)
 	})
-	cmd.Flags().DurationVar(&limit, "for", 30*time.Second, "how `long` open connections may go on")
-	cmd.Flags().BoolVar(&stop, "stop", false, "take it back: the members get new connections again")
+	cmd.Flags().DurationVar(&limit, "for", 30*time.Second, "time to wait before resetting open connections")
+	cmd.Flags().BoolVar(&stop, "stop", false, "cancel draining and enable the backends")
 	return cmd
 }
 

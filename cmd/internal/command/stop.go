@@ -25,12 +25,12 @@ const stopWait = 10
 func (a *app) stopCommand() *cobra.Command {
 	wait := stopWait
 	cmd := &cobra.Command{
-		Use: "stop CONTAINER...", Short: "End programs that dnet run has started, and remove their networks",
-		Long: `End programs that dnet run has started: by SIGTERM, and by SIGKILL if that is not enough. Their sandboxes go with
-them.`,
+		Use: "stop CONTAINER...", Short: "Stop containers started by dnet run",
+		Long: `Stop containers started by dnet run and remove their sandboxes. Sends SIGTERM, then SIGKILL after
+the timeout.`,
 		Args: atLeast("CONTAINER"), ValidArgsFunction: a.completeSandboxes,
 	}
-	cmd.Flags().IntVarP(&wait, "timeout", "t", stopWait, "`seconds` until SIGKILL")
+	cmd.Flags().IntVarP(&wait, "timeout", "t", stopWait, "seconds to wait before SIGKILL")
 	acceptNames(cmd.Flags())
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
 		if err := checkNames("container", args); err != nil {
@@ -56,7 +56,7 @@ them.`,
 func (a *app) killCommand() *cobra.Command {
 	var name string
 	cmd := &cobra.Command{
-		Use: "kill CONTAINER...", Short: "End programs that dnet run has started at once, or send them a signal",
+		Use: "kill CONTAINER...", Short: "Kill or signal containers started by dnet run",
 		Example: "  dnet kill --signal HUP www",
 		Args:    atLeast("CONTAINER"), ValidArgsFunction: a.completeSandboxes,
 	}
@@ -86,10 +86,10 @@ func (a *app) killCommand() *cobra.Command {
 func (a *app) removeCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
-		Use: "rm CONTAINER...", Short: "Remove containers; with --force, end their programs",
+		Use: "rm CONTAINER...", Short: "Remove containers",
 		Args: atLeast("CONTAINER"), ValidArgsFunction: a.completeSandboxes,
 	}
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "also those that a program runs in, which is killed")
+	cmd.Flags().BoolVarP(&force, "force", "f", false, "kill running containers first")
 	acceptSwitch(cmd.Flags(), "volumes", "v")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
 		if err := checkNames("container", args); err != nil {

@@ -19,8 +19,8 @@ const daemonName = "daemon"
 
 func (a *app) daemonCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: daemonName, Short: "Run the daemon, in the foreground",
-		Long:    "Run the daemon, in the foreground, until it gets SIGTERM or SIGINT. Containers stay connected.",
+		Use: daemonName, Short: "Run the daemon in the foreground",
+		Long:    "Run the daemon in the foreground until SIGTERM or SIGINT. Containers stay connected when it exits.",
 		Example: "  dnet daemon\n  dnet -d -D -H unix:///run/libnetwork/dnet.sock",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
@@ -32,7 +32,7 @@ func (a *app) daemonCommand() *cobra.Command {
 
 func (a *app) configCommand() *cobra.Command {
 	check := &cobra.Command{
-		Use: "check [FILE]", Short: "Check a configuration file, and print what is in force with it",
+		Use: "check [FILE]", Short: "Validate a configuration file and print the effective settings",
 		Example: "  dnet config check /etc/default/libnetwork.toml",
 		Args:    atMost("FILE"),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -47,7 +47,7 @@ func (a *app) configCommand() *cobra.Command {
 			return advise(err, "correct the file, and check it again")
 		},
 	}
-	return group(&cobra.Command{Use: "config", Short: "The daemon's configuration file"}, check)
+	return group(&cobra.Command{Use: "config", Short: "Check the daemon's configuration"}, check)
 }
 
 func (a *app) infoCommand() *cobra.Command {
@@ -117,7 +117,7 @@ type versions struct {
 func (a *app) versionCommand() *cobra.Command {
 	var form formatter
 	cmd := &cobra.Command{
-		Use: "version", Short: "Show the versions of this program and of the daemon",
+		Use: "version", Short: "Show the client and daemon versions",
 		Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	bindFormat[versions](a, cmd, &form, "table", "f")

@@ -37,15 +37,14 @@ func (a *app) topCommand() *cobra.Command {
 	var interval time.Duration
 	var form formatter
 	cmd := &cobra.Command{
-		Use: "top", SuggestFor: []string{"stats"}, Short: "Show the traffic of containers, the busiest first",
-		Long: `Show the traffic of each interface of containers, the busiest first, as the container sees it:
-RX is what it receives. On a terminal the table is drawn anew after each interval; otherwise
-one is printed after the other.`,
+		Use: "top", SuggestFor: []string{"stats"}, Short: "Show container traffic, busiest first",
+		Long: `Show the traffic of each container interface, busiest first. RX is what the container receives. On
+a terminal the table refreshes in place; otherwise tables are printed one after another.`,
 		Example: "  dnet top\n  dnet top --count 1 --interval 10s --format json",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().IntVarP(&count, "count", "n", 0, "end after `N` tables; 0 is never")
-	cmd.Flags().DurationVarP(&interval, "interval", "i", 2*time.Second, "`time` that is measured")
+	cmd.Flags().IntVarP(&count, "count", "n", 0, "exit after this many updates (default: no limit)")
+	cmd.Flags().DurationVarP(&interval, "interval", "i", 2*time.Second, "sampling interval")
 	addFormat[rate](a, cmd, &form, "table")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 		if interval < shortestInterval {

@@ -30,16 +30,16 @@ const (
 func (a *app) webCommand() *cobra.Command {
 	var listen string
 	cmd := &cobra.Command{
-		Use: "web", SuggestFor: []string{"ui", "gui", "dashboard"}, Short: "Show the network as a picture in a browser",
-		Long: `Serve a web page with a picture of the network: hosts, networks, containers, ports and services, with their
-traffic and what happens to them. Click on two things, and the page says whether packets arrive, and what decides.
+		Use: "web", SuggestFor: []string{"ui", "gui", "dashboard"}, Short: "Serve a live network map for a browser",
+		Long: `Serve a read-only map of hosts, networks, containers, ports and services, with live traffic and
+events. Select a source and a destination to see whether packets arrive.
 
-The page can change nothing. Its address has a secret part, new each time: who has it can open the page. From another
-machine, open a tunnel: ssh -L 2390:127.0.0.1:2390 HOST`,
+The URL contains a new secret on each run; anyone who has it can open the page. From another
+machine, use a tunnel: ssh -L 2390:127.0.0.1:2390 HOST`,
 		Example: "  dnet web\n  dnet web --listen 127.0.0.1:8000",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:2390", "`address` and port to serve the page at; port 0 is any free one")
+	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:2390", "listen `address` and port; port 0 picks a free one")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 		host, _, err := net.SplitHostPort(listen)
 		if err != nil {

@@ -31,15 +31,15 @@ type Plugin struct {
 
 // BindFlags adds the flags that fill p. That for debugging is left out if it is there.
 func (p *Plugin) BindFlags(flags *pflag.FlagSet) {
-	flags.StringVar(&p.Name, "name", DefaultPlugin, "`name` of the driver in the engine")
+	flags.StringVar(&p.Name, "name", DefaultPlugin, "driver `name` in Docker")
 	flags.StringVar(&p.Socket, "socket", "", "`path` of the socket (default "+manage.Folder+"/NAME.sock)")
-	flags.StringVarP(&p.ConfigFile, "cfg-file", "c", "", "`file` with settings, in the form of the daemon's")
-	flags.StringVar(&p.DataDir, "data-dir", "", "`folder` of what survives a reboot (default /var/lib/libnetwork/plugin/NAME)")
-	flags.StringVar(&p.ExecRoot, "exec-root", "", "`folder` of run-time files (default /run/libnetwork)")
-	flags.StringVar(&p.HostNamespace, "host-namespace", "", "`path` of the network namespace that plays the host (default: this one)")
-	flags.StringVar(&p.FirewallBackend, "firewall-backend", "", "what filters packets: iptables, nftables or none (default iptables, beside the engine's own rules)")
-	flags.StringVar(&p.LogFormat, "log-format", "", "log as text or json")
+	flags.StringVarP(&p.ConfigFile, "cfg-file", "c", "", "configuration `file`, in the daemon's format")
+	flags.StringVar(&p.DataDir, "data-dir", "", "`directory` for persistent state (default /var/lib/libnetwork/plugin/NAME)")
+	flags.StringVar(&p.ExecRoot, "exec-root", "", "`directory` for runtime files (default /run/libnetwork)")
+	flags.StringVar(&p.HostNamespace, "host-namespace", "", "`path` of the network namespace to treat as the host (default: the current one)")
+	flags.StringVar(&p.FirewallBackend, "firewall-backend", "", "firewall backend: iptables, nftables or none (default iptables)")
+	flags.StringVar(&p.LogFormat, "log-format", "", "log format: text or json")
 	if flags.Lookup("debug") == nil {
-		flags.BoolVarP(&p.Debug, "debug", "D", false, "log all that happens")
+		flags.BoolVarP(&p.Debug, "debug", "D", false, "enable debug logging")
 	}
 }

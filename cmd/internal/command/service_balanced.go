@@ -1,0 +1,73 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/httpapi"
+)
+
+// nameWidth limits names so that an IPv6 VIP and the backend count still fit in lineWidth.
+const nameWidth = 24
+
+// listBalanced lists the endpoints that are load-balanced services. Filters, JSON and templates
+// see the same fields as in the full list; only the table differs.
+func (a *app) listBalanced(ctx context.Context, c *client.Client, flags *listFlags, network string, endpoints []httpapi.Endpoint) error {
+	services, err := c.BalancedServices(ctx, network)
+	if err != nil {
+		return err
+	}
+	byID := make(map[string]httpapi.BalancedService, len(services))
+	for _, s := range services {
+		byID[s.ID] = s
+	}
+	endpoints = slices.DeleteFunc(endpoints, func(e httpapi.Endpoint) bool { return byID[e.ID].ID == "" })
+	v := serviceView()
+	if flags.quiet || flags.form.text != "table" {
+		return v.show(a, flags, endpoints)
+	}
+	var rows []httpapi.BalancedService
+	for _, e := range v.keep(endpoints, flags.filters) {
+		rows = append(rows, byID[e.ID])
+	}
+	a.printf("%s", balancedTable(rows, flags.whole))
+	return nil
+}
+
+// balancedTable fits in lineWidth and shows one VIP per service, unless whole is set.
+func balancedTable(services []httpapi.BalancedService, whole bool) string {
+	shorten := func(text string, width int) string {
+		if runes := []rune(text); !whole && len(runes) > width {
+			return string(runes[:width-1]) + "…"
+		}
+		return text
+	}
+	var table, out strings.Builder
+	w := tabwriter.NewWriter(&table, 0, 1, 3, ' ', 0)
+	_, _ = fmt.Fprintln(w, "NAME\tNETWORK\tVIP\tREADY\tPORTS")
+	for _, s := range services {
+		var vips, ports []string
+		for i, address := range s.Addresses {
+			if i == 0 || whole {
+				vips = append(vips, address.String())
+			}
+		}
+		if s.EndpointMode == "dnsrr" {
+			vips = []string{"(dnsrr)"}
+		}
+		for _, port := range s.IngressPorts {
+			ports = append(ports, arrow(port))
+		}
+		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%d/%d\t%s\n", shorten(s.Name, nameWidth), shorten(s.Network, nameWidth),
+			strings.Join(vips, " "), s.Ready, len(s.Members), strings.Join(ports, ", "))
+	}
+	_ = w.Flush()
+	for line := range strings.Lines(table.String()) {
+		out.WriteString(shorten(strings.TrimRight(line, " \n"), lineWidth) + "\n")
+	}
+	return out.String()
+}
