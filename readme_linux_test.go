@@ -18,12 +18,12 @@ import (
 	"github.com/docker/libnetwork/test/fixture"
 )
 
-// TestReadmePublishes builds the program of the README that publishes a port, as it
+// TestReadmePublishes builds the legacy example that publishes a port, as it
 // stands, runs it, and fetches a page of its container with curl from another machine.
 func TestReadmePublishes(t *testing.T) {
 	l := fixture.NewLAN(t)
 	source := ""
-	for _, code := range fixture.Snippets(t, "README.md", "go") {
+	for _, code := range fixture.Snippets(t, "docs/library/legacy-examples.md", "go") {
 		if strings.Contains(code, "OptionPortMapping") {
 			source = code
 		}

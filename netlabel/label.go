@@ -35,9 +35,9 @@ const (
 	EnableIPv6 = Prefix + ".enable_ipv6"
 	// DriverMTU holds the links' MTU in bytes; absent or 0 means the driver's default.
 	DriverMTU = DriverPrefix + ".mtu"
-	// OverlayBindInterface names the interface that carries overlay traffic.
+	// OverlayBindInterface exists for source compatibility; the overlay driver refuses it.
 	OverlayBindInterface = DriverPrefix + ".overlay.bind_interface"
-	// OverlayNeighborIP holds the address of a node to join.
+	// OverlayNeighborIP exists for source compatibility; the overlay driver refuses it.
 	OverlayNeighborIP = DriverPrefix + ".overlay.neighbor_ip"
 	// OverlayVxlanIDList holds VXLAN network identifiers, one for each subnet,
 	// separated by commas.

@@ -17,17 +17,19 @@ import (
 // introduction is what the page says before the labels.
 const introduction = `# Labels and options
 
-Made of the documentation of package ` + "`netlabel`" + `; a test keeps it so. Labels of networks are given
-with ` + "`dnet network create --opt NAME=VALUE`" + ` or ` + "`libnetwork.NetworkOptionGeneric`" + `, those of endpoints
-with ` + "`driver_opts`" + ` or ` + "`libnetwork.EndpointOptionGeneric`" + `. A bool is "true" or "false". What a driver
-does not know is refused.
+Set options with ` + "`--opt NAME=VALUE`" + ` on ` + "`dnet network create`" + ` or ` + "`dnet network connect`" + `. Booleans are "true" or "false".
+Unknown options are refused. The driver pages describe these driver-specific options:
 
-Options without a prefix belong to one driver: ` + "`parent`" + ` and ` + "`macvlan_mode`" + ` ([macvlan](drivers/macvlan.md)),
-` + "`parent`, `ipvlan_mode` and `ipvlan_flag`" + ` ([ipvlan](drivers/ipvlan.md)), and the field names that Go callers of
-2017 give to the [bridge](drivers/bridge.md) driver. The daemon's own settings are in
-[configuration](configuration.md).
+| Driver | Options |
+|---|---|
+| [bridge](drivers/bridge.md) | ` + "`com.docker.network.bridge.source_check`" + `, ` + "`com.docker.network.endpoint.source_check`" + `, ` + "`com.docker.network.endpoint.allowed_addresses`" + ` |
+| [overlay](drivers/overlay.md) | ` + "`encrypted`" + `, ` + "`multicast`" + ` |
+| [macvlan](drivers/macvlan.md) | ` + "`parent`" + `, ` + "`macvlan_mode`" + ` |
+| [ipvlan](drivers/ipvlan.md) | ` + "`parent`" + `, ` + "`ipvlan_mode`" + `, ` + "`ipvlan_flag`" + ` |
 
-| label | constant | |
+The next table is generated from package ` + "`netlabel`" + `.
+
+| Label | Constant | Meaning |
 |---|---|---|
 `
 

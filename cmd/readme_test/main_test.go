@@ -10,9 +10,11 @@ import (
 	"testing"
 )
 
-func readme(t *testing.T) string {
+const legacyExamples = "docs/library/legacy-examples.md"
+
+func page(t *testing.T, path string) string {
 	t.Helper()
-	text, err := os.ReadFile("../../README.md")
+	text, err := os.ReadFile("../../" + path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,7 +22,7 @@ func readme(t *testing.T) string {
 }
 
 func TestProgramIsThatOfTheReadme(t *testing.T) {
-	_, rest, _ := strings.Cut(readme(t), "## A program of 2017")
+	_, rest, _ := strings.Cut(page(t, legacyExamples), "## Connect a container")
 	_, rest, _ = strings.Cut(rest, "```go\n")
 	want, _, found := strings.Cut(rest, "```")
 	got, err := os.ReadFile("main.go")
@@ -28,11 +30,11 @@ func TestProgramIsThatOfTheReadme(t *testing.T) {
 		t.Fatal(err, found)
 	}
 	if string(got) != want {
-		t.Error("main.go is not the first program of 2017 in README.md: copy it from there")
+		t.Error("main.go differs from the first program in", legacyExamples)
 	}
 }
 
-// TestNewModule makes a module of each program of the README by the commands that it shows. If
+// TestNewModule makes a module of each program in the docs by the commands that they show. If
 // "go mod tidy" cannot fetch what it wants to know of tests elsewhere, as there is no network, the
 // module is built of what this one is built of.
 func TestNewModule(t *testing.T) {
@@ -40,15 +42,15 @@ func TestNewModule(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := readme(t)
+	text := page(t, "README.md") + page(t, "docs/library/engine.md") + page(t, legacyExamples)
 	block := regexp.MustCompile("(?s)```sh\n(go mod init .*?)```").FindStringSubmatch(text)
 	if block == nil || !strings.Contains(block[1], "/path/to/this/checkout") {
-		t.Fatal("README.md does not say how to make a module")
+		t.Fatal("the docs do not say how to create a module")
 	}
 	commands := "set -e\n" + strings.ReplaceAll(block[1], "/path/to/this/checkout", checkout)
 	programs := regexp.MustCompile("(?s)```go\n(package main.*?)```").FindAllStringSubmatch(text, -1)
 	if len(programs) < 3 {
-		t.Fatalf("README.md has %d programs", len(programs))
+		t.Fatalf("the docs have %d programs", len(programs))
 	}
 	for _, program := range programs {
 		folder := t.TempDir()

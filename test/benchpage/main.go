@@ -28,29 +28,29 @@ func rows() []row {
 		return row{work: work, benchmark: benchmark, unit: unit, scale: 1, as: as}
 	}
 	return []row{
-		ms("Attach a container: a sandbox, an endpoint and a join", "Attach/store=bolt/present=1", "Floor/present=1"),
-		ms("The same beside 100 containers", "Attach/store=bolt/present=100", "Floor/present=100"),
-		ms("The same beside 1,000 containers", "Attach/store=bolt/present=1000", "Floor/present=1000"),
+		ms("Attach a container (sandbox, endpoint and join)", "Attach/store=bolt/present=1", "Floor/present=1"),
+		ms("Attach with 100 containers running", "Attach/store=bolt/present=100", "Floor/present=100"),
+		ms("Attach with 1,000 containers running", "Attach/store=bolt/present=1000", "Floor/present=1000"),
 		ms("Delete a container", "Detach", ""),
 		ms("Create a network", "NewNetwork", ""),
 		other("Restart with 100 containers", "Scale/containers=100", "ms/restart", "ms"),
 		other("Restart with 1,000 containers", "Scale/containers=1000", "ms/restart", "ms"),
-		other("Processor time of that", "Scale/containers=1000", "ms-cpu/restart", "ms"),
+		other("Restart with 1,000 containers, CPU time", "Scale/containers=1000", "ms-cpu/restart", "ms"),
 		other("Repair with 1,000 containers", "Scale/containers=1000", "ms/repair", "ms"),
-		other("Attach a container during that, median", "Scale/containers=1000", "ms/attach-p50", "ms"),
-		other("Attach a container during that, longest", "Scale/containers=1000", "ms/attach-max", "ms"),
-		other("Names of containers, questions of 8 clients", "DNS/local/clients=8", "q/s", "answers a second"),
-		other("Names outside that are kept, questions of 8 clients", "DNS/cached/clients=8", "q/s", "answers a second"),
+		other("Attach during that repair, median", "Scale/containers=1000", "ms/attach-p50", "ms"),
+		other("Attach during that repair, maximum", "Scale/containers=1000", "ms/attach-max", "ms"),
+		other("DNS, container names, 8 clients", "DNS/local/clients=8", "q/s", "queries/s"),
+		other("DNS, cached external names, 8 clients", "DNS/cached/clients=8", "q/s", "queries/s"),
 	}
 }
 
 const head = `# Performance
 
-` + "`make bench-page`" + ` has made this page; do not edit it. The figures are medians of %d runs on %s processors
-(%s) that did nothing else, with the records on a disk. *Kernel* is what a
-program takes that asks the kernel for the same links, addresses and routes, and keeps no records.
+` + "`make bench-page`" + ` generates the first table. Its figures are medians of %d runs on %s idle cores
+(%s), with records on disk. *Kernel* is the time to create
+the same links, addresses and routes directly, without records.
 
-| Work | Figure | Kernel |
+| Operation | Result | Kernel |
 |---|---|---|
 `
 
@@ -64,10 +64,26 @@ func main() {
 	if err == nil {
 		err = write(os.Stdout, found, cpu, processors)
 	}
+	if err == nil {
+		err = copySections(os.Stdout, "docs/performance.md")
+	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+}
+
+// copySections copies the hand-written sections that follow the generated table.
+func copySections(to io.Writer, page string) error {
+	old, err := os.ReadFile(page)
+	if err != nil {
+		return err
+	}
+	const heading = "\n## "
+	if _, sections, found := strings.Cut(string(old), heading); found {
+		_, err = io.WriteString(to, heading+sections)
+	}
+	return err
 }
 
 // read reads the format of benchmarks (golang.org/design/14313-benchmark-format). What a benchmark logs

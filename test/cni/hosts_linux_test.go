@@ -60,7 +60,7 @@ for i in $(seq 200); do test -e $SHARED/gone && break; sleep 0.1; done
 for i in $(seq 200); do $DNET network rm docker_gwbridge && break; sleep 0.1; done
 `
 
-// TestPodman5OnOtherHost is the example of README.md for several hosts: a container of podman asks one that dnet runs on another
+// TestPodman5OnOtherHost is the example of docs/runtimes/podman.md for several hosts: a container of podman asks one that dnet runs on another
 // host, by its name. It is in a network of its host, too, publishes a port, and is asked by the first host in its turn.
 func TestPodman5OnOtherHost(t *testing.T) {
 	folder := kerneltest.Conda(t, "podman")

@@ -87,7 +87,7 @@ ctr images import $LAB/image.tar
 // each container to each other one arrives, by name and by IPv4 and IPv6, and nobody on the wire reads what they send.
 func TestRuntimes(t *testing.T) {
 	kerneltest.RequireRoot(t)
-	page := sections(t, "../../docs/runtimes/README.md")
+	page := recipes(t)
 	segment := kerneltest.NewNamespace(t)
 	run(t, segment, "ip", "link", "add", "segment", "type", "bridge")
 	run(t, segment, "ip", "link", "set", "segment", "up")
@@ -178,6 +178,27 @@ func wantOneService(t *testing.T, segment string, hosts []*shell) {
 			}
 		}
 	}
+}
+
+// recipes collects the cluster example of each runtime's page, by participant.
+func recipes(t *testing.T) map[string]string {
+	t.Helper()
+	const dir = "../../docs/runtimes/"
+	overview, containerd := sections(t, dir+"README.md"), sections(t, dir+"containerd.md")
+	all := map[string]string{
+		"dnet":       overview["Example cluster"],
+		"Try it":     overview["Try it"],
+		"containerd": containerd["containerd"],
+		"nerdctl":    containerd["nerdctl"],
+		"podman":     sections(t, dir+"podman.md")["podman 4 with CNI"],
+		"Docker":     sections(t, dir+"docker.md")["Cluster networks"],
+	}
+	for title, commands := range all {
+		if commands == "" {
+			t.Fatalf("the docs have no commands for %s", title)
+		}
+	}
+	return all
 }
 
 // sections returns the commands of a page by the titles of its sections, those within another one with the commands of that.

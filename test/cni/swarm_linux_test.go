@@ -23,6 +23,10 @@ func TestSwarm(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	page := sections(t, "../../docs/runtimes/swarm.md")
+	swarmJoin := regexp.MustCompile(`(?m)^dnet-swarm join .*$`).FindString(page["dnet"])
+	for _, title := range []string{"podman", "containerd"} {
+		page[title] = regexp.MustCompile(`(?m)^dnet cluster join .*$`).ReplaceAllLiteralString(recipes(t)[title], swarmJoin)
+	}
 	segment := kerneltest.NewNamespace(t)
 	run(t, segment, "ip", "link", "add", "segment", "type", "bridge")
 	run(t, segment, "ip", "link", "set", "segment", "up")

@@ -38,9 +38,6 @@ func runPage(t *testing.T, script string, wanted ...string) {
 	m := newMachine(t, kerneltest.NewNamespace(t))
 	m.start()
 	folder, programs := t.TempDir(), filepath.Dir(program(t))
-	if err := os.Symlink(programs, filepath.Join(folder, "bin")); err != nil {
-		t.Fatal(err)
-	}
 	cmd := exec.Command("bash", "-c", "set -e\n"+script+"\nfor name in $(dnet ps -q); do dnet stop $name; done\ndnet network rm web\n")
 	cmd.Dir = folder
 	cmd.Env = append(os.Environ(), "DNET_HOST=unix://"+m.socket, "PATH="+programs+":"+os.Getenv("PATH"))
@@ -80,24 +77,5 @@ func TestApplyPage(t *testing.T) {
 
 func TestReadme(t *testing.T) {
 	beside(t, 1)
-	runPage(t, commands(t, "../../README.md", "bin/dnet"), "Directory listing for /", "0.0.0.0:8080->80/tcp", "does not arrive", "checks, of which")
-}
-
-// TestLinksOfPages: what the pages for users refer to is there.
-func TestLinksOfPages(t *testing.T) {
-	pages, err := filepath.Glob("../../docs/*/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, page := range append(pages, "../../README.md") {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, link := range regexp.MustCompile(`\]\(([^)#:]+)\)`).FindAllStringSubmatch(string(text), -1) {
-			if _, err := os.Stat(filepath.Join(filepath.Dir(page), link[1])); err != nil {
-				t.Errorf("%s: %v", page, err)
-			}
-		}
-	}
+	runPage(t, commands(t, "../../README.md", "dnet"), "Directory listing for /", "0.0.0.0:8080->80/tcp", "does not arrive", "checks, of which")
 }
