@@ -141,6 +141,7 @@ const (
 	// OutcomeDropped is for one that does not get there.
 	OutcomeDropped = "dropped"
 	// OutcomeUnknown is for a name that only name servers outside know: they are not asked.
+	// It is also the outcome when a rule of another program that cannot be evaluated decides.
 	OutcomeUnknown = "unknown"
 )
 

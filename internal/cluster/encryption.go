@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // EncryptedPort is the port of UDP at which hosts take what others encrypt for them. It is beside the one for
@@ -130,7 +131,7 @@ const linkDigits = 12
 // Link returns the name of the key's link.
 func (k *OwnKey) Link() string {
 	address := k.Key.Public().Address().As16()
-	return "wg-" + hex.EncodeToString(address[EncryptedHosts().Bits()/8:])[:linkDigits]
+	return netstate.WireGuardPrefix + hex.EncodeToString(address[EncryptedHosts().Bits()/8:])[:linkDigits]
 }
 
 // Keys are those of this host. It changes them in three steps, and none loses a packet: it can read what is encrypted

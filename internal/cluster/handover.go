@@ -36,9 +36,9 @@ type HandoverHost struct {
 // Link is the name of the tunnel on each host.
 func (h Handover) Link() string {
 	if h.Encrypted {
-		return "vx-ingress-enc"
+		return netstate.EncryptedIngressLink
 	}
-	return "vx-ingress"
+	return netstate.IngressLink
 }
 
 // TunnelID is the number of the tunnel, which no network has.

@@ -81,7 +81,7 @@ func AnswerHosts(o Options, others ...func(ctx context.Context, question json.Ra
 		}
 		out := m.measure(ctx, asked.Packet == nil)
 		out.Containers = len(o.Engine.View().Sandboxes())
-		if p := asked.Packet; p != nil && p.Host == o.Engine.ID() {
+		if p := asked.Packet; p != nil && (p.Host == o.Engine.ID() || p.Ingress != "") {
 			there := receive(ctx, o, *p)
 			out.Packet = &there
 		}

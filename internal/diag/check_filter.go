@@ -1,9 +1,11 @@
 package diag
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // optional are abilities that are worth knowing of, and that nothing needs.
@@ -45,15 +47,36 @@ func (x *examination) checkForwarding() []complaint {
 			need4, need6 = need4 || len(n.Subnets4) > 0, need6 || len(n.Subnets6) > 0
 		}
 	}
+	for _, r := range x.machine.Host.Routes {
+		if strings.HasPrefix(r.Link, netstate.IngressLink) {
+			need4, need6 = true, need6 || r.Gateway.Is6()
+		}
+	}
 	var out []complaint
+	if need6 {
+		out = x.ignoredAdvertisements()
+	}
 	for _, family := range []struct {
 		needed    bool
 		name, key string
 	}{{need4, "IPv4", keyForward4}, {need6, "IPv6", keyForward6}} {
 		if value, known := x.machine.Sysctls[family.key]; family.needed && known && value == "0" {
 			key := strings.ReplaceAll(family.key, "/", ".")
-			out = append(out, wrong("sysctl -w "+key+"=1", "the host forwards no %s packets, so that containers get nowhere: %s is 0", family.name, key))
+			out = append(out, wrong(x.forwardCommand(family.key), "the host forwards no %s packets, so that containers get nowhere: %s is 0", family.name, key))
 		}
+	}
+	return out
+}
+
+// ignoredAdvertisements reports uplinks that cannot learn a default route because the host forwards.
+func (x *examination) ignoredAdvertisements() (out []complaint) {
+	isDefault := func(r survey.Route) bool { return r.Destination.Bits() == 0 && r.Destination.Addr().Is6() }
+	if x.machine.Sysctls[keyForward6] != "1" || slices.ContainsFunc(x.machine.Host.Routes, isDefault) {
+		return nil
+	}
+	for _, link := range x.advertisedLinks() {
+		out = append(out, warn("sysctl -w "+acceptRA(link.Name),
+			"the host has no IPv6 default route, and link %q ignores router advertisements: forwarding is on and accept_ra is 1", link.Name))
 	}
 	return out
 }
@@ -76,19 +99,16 @@ func (x *examination) checkBridgeNetfilter() []complaint {
 
 func (x *examination) checkForeignChains() []complaint {
 	var out []complaint
-	for _, c := range x.machine.Chains {
-		if !c.Drops || ours(c) || c.Family == "bridge" || c.Family == "arp" {
-			continue
+	for _, c := range x.foreignChains("forward") {
+		// firewalld accepts the links that are in our zone, and would discard other rules at a reload.
+		if fix := x.acceptCommand(c); fix != "" && (c.Table != "firewalld" || !x.machine.Firewalld) {
+			out = append(out, warn(fix, "chain %q of table \"%s %s\" drops what is forwarded, packets to and from containers too: %s", c.Name, c.Family, c.Table, whyDropped(c)))
 		}
-		// Of iptables, ours comes first in the same chain.
-		first := strings.HasPrefix(x.backend, "iptables") && strings.HasPrefix(c.Table, "filter")
-		switch {
-		case c.Hook == "forward" && !first:
-			out = append(out, warn(`accept there what comes from and goes to the links "br-*"; see docs/guides/firewall.md`,
-				"chain %q of table \"%s %s\" drops what is forwarded, packets to and from containers too: %s", c.Name, c.Family, c.Table, c.Why))
-		case c.Hook == "input":
-			out = append(out, inform("accept there what comes from the links \"br-*\", if containers are to reach the host",
-				"chain %q of table \"%s %s\" drops what is for the host itself, from containers too: %s", c.Name, c.Family, c.Table, c.Why))
+	}
+	for _, c := range x.foreignChains("input") {
+		if fix := x.acceptCommand(c); fix != "" {
+			out = append(out, inform(fix+" # if containers are to reach the host",
+				"chain %q of table \"%s %s\" drops what is for the host itself, from containers too: %s", c.Name, c.Family, c.Table, whyDropped(c)))
 		}
 	}
 	return out

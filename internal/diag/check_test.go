@@ -39,7 +39,7 @@ func TestChecksOfTheWholeMachine(t *testing.T) {
 		{"disk", httpapi.LevelError, survey.Report{Folders: []survey.Folder{{Path: "/data", ReadOnly: true}}}},
 		{"disk", httpapi.LevelWarning, survey.Report{Folders: []survey.Folder{{Path: "/data", Available: 1 << 30, Files: 9999, FilesAvailable: 9}}}},
 	} {
-		x := &examination{scene: newScene(records, &c.machine, "nftables"), backend: "nftables", dataDir: "/data", instance: "123"}
+		x := &examination{scene: newScene(records, &c.machine, "nftables"), dataDir: "/data", instance: "123"}
 		found := false
 		for _, f := range x.all() {
 			if f.Check == c.check {

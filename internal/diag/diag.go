@@ -14,6 +14,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // Options say whom to ask. The engine is required.
@@ -55,8 +56,8 @@ func (o Options) survey(ctx context.Context, records engine.Records, ports []sur
 
 // Settings of the host that matter to containers.
 const (
-	keyForward4  = "net/ipv4/ip_forward"
-	keyForward6  = "net/ipv6/conf/all/forwarding"
+	keyForward4  = netstate.Forwarding4
+	keyForward6  = netstate.Forwarding6
 	keyRPFilter  = "net/ipv4/conf/all/rp_filter"
 	keyThresh4   = "net/ipv4/neigh/default/gc_thresh3"
 	keyThresh6   = "net/ipv6/neigh/default/gc_thresh3"

@@ -18,7 +18,6 @@ import (
 // examination is all that checks look at. They are pure functions of it.
 type examination struct {
 	*scene
-	backend     string
 	instance    string // what stands in the mark of the controller's links
 	differences []engine.Difference
 	// resolvConf is what the host's resolv.conf holds.
@@ -99,7 +98,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	}
 	backend := o.Engine.Statistics().Firewall
 	x := &examination{
-		scene: newScene(records, machine, backend), backend: backend, dataDir: o.Engine.Inside().Config.DataDir, instance: engine.ShortID(o.Engine.ID()),
+		scene: newScene(records, machine, backend), dataDir: o.Engine.Inside().Config.DataDir, instance: engine.ShortID(o.Engine.ID()),
 		defaultNetwork: o.DefaultNetwork, ingress: o.Engine.Inside().IngressTrouble(), handsOver: o.Engine.Inside().HandsOver(),
 	}
 	if x.differences, err = o.Engine.Repair(ctx, engine.RepairOptions{DryRun: true}); err != nil {

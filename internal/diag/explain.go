@@ -70,6 +70,9 @@ func Explain(ctx context.Context, o Options, from, to string, port int, protocol
 		if w.remote != nil {
 			w.follow(ctx, o)
 		}
+		if w.mesh != nil && w.arrived {
+			w.followMesh(ctx, o)
+		}
 	}
 	out.Allowed, out.Steps, out.Outcome, out.Next = w.arrived, w.steps, w.outcome(), w.next
 	if w.arrived && w.source.IsValid() {
@@ -80,7 +83,7 @@ func Explain(ctx context.Context, o Options, from, to string, port int, protocol
 
 func (w *walk) outcome() string {
 	switch {
-	case w.unknown:
+	case w.unknown, w.undecided && w.arrived && w.remote == nil:
 		return httpapi.OutcomeUnknown
 	case w.unheard:
 		return httpapi.OutcomeUnheard

@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/survey"
@@ -38,6 +37,9 @@ func (w *walk) deliver() {
 		return
 	}
 	if b, ep := w.binding(true); b != nil {
+		if !w.foreign("input", w.in, "") {
+			return
+		}
 		target := netip.AddrPortFrom(b.IP, b.Port+(w.port-b.HostPort))
 		w.step(placeHost, fmt.Sprintf("the userland proxy takes it and sends it to %s as its own", target), "", translate)
 		w.source, w.in = w.hostAddress(w.bridge(ep), b.IP.Is6()), ""
@@ -56,7 +58,9 @@ func (w *walk) deliver() {
 			"see what listens on the host: "+w.listeners()+"; or publish a container's port there: dnet run --publish "+strconv.Itoa(int(w.port))+":PORT")
 		return
 	}
-	w.foreign("input")
+	if !w.foreign("input", w.in, "") {
+		return
+	}
 	w.arrive(placeHost, fmt.Sprintf("a program of the host listens at %s; it sees %s", at, w.seen()))
 }
 
@@ -67,13 +71,14 @@ func (w *walk) seen() string {
 	return "the sender's own address"
 }
 
-// foreign names chains of others that drop what they do not accept: they have a say too.
-func (w *walk) foreign(hook string) {
-	for _, c := range w.machine.Chains {
-		if c.Drops && c.Hook == hook && !ours(c) && coversFamily(c.Family, w.destination) {
-			w.step(placeHost, fmt.Sprintf("another program's chain %q of table \"%s %s\" has a say too: %s", c.Name, c.Family, c.Table, c.Why), "", "")
-		}
+// forwards reports whether forwarding is enabled for the packet's family.
+func (w *walk) forwards() bool {
+	key := map[bool]string{false: keyForward4, true: keyForward6}[w.destination.Is6()]
+	if w.machine.Sysctls[key] == "0" {
+		w.drop(placeHost, fmt.Sprintf("it forwards nothing: %s is 0", key), "", "let it forward: "+w.forwardCommand(key))
+		return false
 	}
+	return true
 }
 
 func coversFamily(family string, address netip.Addr) bool {
@@ -101,16 +106,8 @@ func (w *walk) route() {
 		w.drop(placeHost, fmt.Sprintf("its route to %s is by the link %q, and not to network %q%s", w.destination, way.Link, w.networkName(ep.NetworkID), w.without()), "", "see what is wrong with the subnet: dnet doctor")
 		return
 	}
-	if w.in != "" {
-		key := map[bool]string{false: keyForward4, true: keyForward6}[w.destination.Is6()]
-		if value, known := w.machine.Sysctls[key]; known && value == "0" {
-			w.drop(placeHost, fmt.Sprintf("it forwards nothing: %s is 0", key), "", "let it forward: sysctl -w "+strings.ReplaceAll(key, "/", ".")+"=1")
-			return
-		}
-		if !w.forward(way.Link) {
-			return
-		}
-		w.foreign("forward")
+	if w.in != "" && (!w.forwards() || !w.forward(way.Link) || !w.foreign("forward", w.in, way.Link)) {
+		return
 	}
 	w.leave(way.Link)
 }

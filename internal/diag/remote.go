@@ -26,6 +26,8 @@ type packet struct {
 	Source   netip.Addr        `json:"source,omitzero"`
 	Port     uint16            `json:"port,omitempty"`
 	Protocol netstate.Protocol `json:"protocol"`
+	// Ingress is the link by which a packet for a published service arrives. Host and Network are empty then.
+	Ingress string `json:"ingress,omitempty"`
 }
 
 // arrival is what the receiver's host says of a packet.
@@ -50,6 +52,9 @@ const (
 
 // receive says what becomes of a packet that gets to this host.
 func receive(ctx context.Context, o Options, p packet) arrival {
+	if out := receiveForwarded(ctx, o, p); out.Refused || p.Ingress != "" {
+		return out
+	}
 	v := o.Engine.View()
 	w := &walk{scene: newScene(o.Engine.Inside().Records(), nil, ""), protocol: p.Protocol, destination: p.Address, port: p.Port, elsewhere: o.Engine.Inside().Elsewhere}
 	for _, ep := range v.EndpointsOf(p.Network) {
@@ -179,15 +184,9 @@ func (o Options) askReceiver(ctx context.Context, p packet) (httpapi.ClusterReac
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	all, err := o.Engine.Cluster().Hosts(ctx)
+	hosts, err := o.hostsOf(ctx, p.Host, o.Engine.ID())
 	if err != nil {
 		return httpapi.ClusterReach{}, nil, err
-	}
-	var hosts []httpapi.ReachHost
-	for _, h := range all {
-		if h.ID == p.Host || h.ID == o.Engine.ID() {
-			hosts = append(hosts, httpapi.ReachHost{Host: httpapi.Host{ID: h.ID, Name: plain(h.Name), Seen: h.Seen}})
-		}
 	}
 	r, answers, err := o.gather(ctx, hostQuestion{Packet: &p}, hosts, []string{o.Engine.ID(), p.Host})
 	there := answers[p.Host].Packet

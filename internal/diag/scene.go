@@ -19,6 +19,7 @@ type scene struct {
 	machine *survey.Report
 	// filtered says that there is a packet filter to carry out intents.
 	filtered bool
+	backend  string
 
 	networks  map[string]*cnm.Network    // by id
 	sandboxes map[string]*cnm.Sandbox    // by id
@@ -29,7 +30,7 @@ type scene struct {
 
 func newScene(records engine.Records, machine *survey.Report, backend string) *scene {
 	s := &scene{
-		records: records, machine: machine, filtered: backend != "none",
+		records: records, machine: machine, filtered: backend != "none", backend: backend,
 		networks: make(map[string]*cnm.Network), sandboxes: make(map[string]*cnm.Sandbox),
 		members: make(map[string][]*cnm.Endpoint), bridges: make(map[string]*cnm.Network),
 	}

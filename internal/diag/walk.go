@@ -42,6 +42,10 @@ type walk struct {
 	// unheard says that no program listens where the packet gets to, and unknown that the
 	// address of a name is not known here.
 	unheard, unknown bool
+	// undecided says that a chain of another program may drop the packet.
+	undecided bool
+	// mesh is set if the packet is for a published service.
+	mesh *meshPacket
 	// next is what to do or to ask next.
 	next string
 	// reached is the container that the packet arrives at; nil if it is none.
@@ -182,6 +186,9 @@ func (w *walk) onLink(ep *cnm.Endpoint) {
 		w.atHost()
 		return
 	}
+	if !w.bridged(bridge) {
+		return
+	}
 	to := w.holder(w.destination)
 	if host := w.tunnelTo(ep.NetworkID, w.destination); to == nil && host.IsValid() {
 		port, way := strconv.Itoa(int(host.Port())), ""
@@ -260,7 +267,7 @@ func (w *walk) fromOutside() {
 			return
 		}
 	}
-	w.in = "?" // a link that no intent names
+	w.in = otherLink
 	target := w.destination
 	if w.source.IsValid() {
 		target = w.source
@@ -292,6 +299,7 @@ func (w *walk) atHost() {
 	}
 	if w.service != nil {
 		if answer, ok := w.service(w.protocol, w.port, w.destination.Is6()); ok && !answer.Closed {
+			w.mesh = &meshPacket{packet{Address: w.destination, Port: w.port, Protocol: w.protocol}, w.in, answer}
 			w.toPublishedService(answer)
 			return
 		}

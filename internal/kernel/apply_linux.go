@@ -218,7 +218,7 @@ func (a *application) writeSysctls(run netstate.Changes) error {
 			}
 			continue
 		}
-		err := a.h.writeSysctl(s, setting)
+		err := a.h.writeSysctl(a.ctx, s, setting)
 		missing := errors.Is(err, cnm.NotFound)
 		if missing && !setting.Optional && strings.HasPrefix(setting.Key, "net/ipv6/") && !s.hasIPv6() {
 			err = cnm.E("", cnm.Unsupported, choiceError{errors.New("this kernel has no IPv6, or was started with ipv6.disable=1; leave IPv6 away")})
@@ -259,8 +259,8 @@ func (s *space) hasIPv6() bool {
 
 // writeSysctl writes a setting, and logs a warning if it affects more than our own
 // links.
-func (h *host) writeSysctl(s *space, setting netstate.Sysctl) error {
-	if setting.Warning == "" || process.InUserNamespace() { // where all links are for containers
+func (h *host) writeSysctl(ctx context.Context, s *space, setting netstate.Sysctl) error {
+	if setting.Warning == "" {
 		write := func() error { return s.sysctls.Write(setting.Key, setting.Value) }
 		if strings.HasSuffix(setting.Key, "/disable_ipv6") { // it needs the kernel's lock for links
 			return rtnl.InTurn(write)
@@ -271,8 +271,17 @@ func (h *host) writeSysctl(s *space, setting netstate.Sysctl) error {
 	if err != nil || before == setting.Value {
 		return err
 	}
-	if err := s.sysctls.Write(setting.Key, setting.Value); err != nil {
+	if setting.Key == netstate.Forwarding6 {
+		if err := h.keepAdvertisedRoutes(ctx, s); err != nil {
+			return err
+		}
+	}
+	// In a user namespace all links are for containers, so there is nothing to warn of.
+	if err := s.sysctls.Write(setting.Key, setting.Value); err != nil || process.InUserNamespace() {
 		return err
+	}
+	if setting.Key == netstate.Forwarding4 || setting.Key == netstate.Forwarding6 {
+		setting.Warning += h.forwardingAdvice(ctx)
 	}
 	h.log.Warn(setting.Warning, "sysctl", setting.Key, "before", before, "now", setting.Value)
 	return nil

@@ -99,9 +99,10 @@ func (f *firewall) warn(ctx context.Context, opened filter) {
 	if err != nil || len(obstacles) == 0 {
 		return // the filter works as well without the warning
 	}
+	parts, _ := opened.Observe(ctx) // without them the advice has the built-in names
 	f.h.log.Warn("rules of other programs drop what is forwarded and not accepted there, packets to and from containers too; "+
-		`accept those there, or choose the firewall back end "iptables" if they are of iptables`,
-		"rules", strings.Join(obstacles, ", "))
+		`they must accept these links (dnet doctor checks that and prints the commands), or choose the firewall back end "iptables" if they are of iptables`,
+		"rules", strings.Join(obstacles, ", "), "links", strings.Join(forwardedLinks(parts), " "))
 }
 
 func (f *firewall) openNFT(tables nft.Tables) (*nft.Filter, error) {
@@ -167,6 +168,9 @@ func (f *firewall) apply(ctx context.Context, changes netstate.Changes) error {
 		return err
 	}
 	f.connections.follow(changes)
+	if slices.ContainsFunc(changes, addsNamedBridge) {
+		f.warn(ctx, filter)
+	}
 	return zone.follow(ctx, changes)
 }
 

@@ -115,7 +115,6 @@ const (
 	burstsPerSecond = 100
 	leastBurst      = 16 << 10
 	mostBurst       = 1 << 30
-	longestBurst    = 270 // seconds
 )
 
 // bandwidth reads a rate with its burst, both in bits.
@@ -138,7 +137,7 @@ func bandwidth(d *label.Decoder, name string, mtu int) Bandwidth {
 	}
 	if d.Has(name + burst) {
 		bits, err := ParseBits(d.String(name + burst))
-		if most := min(mostBurst*bitsPerByte, rate*longestBurst); err != nil || bits < largest*bitsPerByte || bits > most {
+		if most := min(mostBurst*bitsPerByte, rate*netstate.LongestBurst); err != nil || bits < largest*bitsPerByte || bits > most {
 			d.Refuse(name+burst, fmt.Sprintf("bits, %d (the largest packet) to %d", largest*bitsPerByte, most))
 		}
 		b.Burst = uint32(bits / bitsPerByte)

@@ -55,3 +55,9 @@ func ipv6Sysctls(link string, enabled bool) []netstate.Sysctl {
 func LinkLocal(mac netstate.MAC) netip.Addr {
 	return netip.AddrFrom16([16]byte{0xfe, 0x80, 8: mac[0] ^ 2, mac[1], mac[2], 0xff, 0xfe, mac[3], mac[4], mac[5]})
 }
+
+// PortSysctls are the settings of the host's end of a veth pair. Should it be taken off its bridge,
+// the container's router advertisements reach it unfiltered.
+func PortSysctls(link string) []netstate.Sysctl {
+	return []netstate.Sysctl{{Key: "net/ipv6/conf/" + link + "/accept_ra", Value: "0", Optional: true}}
+}

@@ -283,6 +283,9 @@ const (
 	MostRate  = 400_000_000_000
 )
 
+// LongestBurst bounds the burst of a Limit, in seconds at its rate.
+const LongestBurst = 270
+
 // Sysctl is one value below /proc/sys of the namespace. When its owner goes it is
 // left as it is, but for After: it belongs on links that go too.
 type Sysctl struct {
@@ -301,6 +304,12 @@ type Sysctl struct {
 	// its owner's own links.
 	Warning string `json:"warning,omitempty"`
 }
+
+// Keys of the sysctls that enable forwarding on all links of a namespace.
+const (
+	Forwarding4 = "net/ipv4/ip_forward"
+	Forwarding6 = "net/ipv6/conf/all/forwarding"
+)
 
 // ServiceSlots returns the numbers of slots that a service may have, from the smallest on. A sender's port chooses the slot,
 // and with it the member. A rule of the packet filter can do that for a fixed number only, so that there are few. One slot is for

@@ -62,7 +62,7 @@ func Parse(d *label.Decoder, n *cnm.Network) Network {
 	o := Network{Parent: d.String(optParent), MTU: linkoption.MTU(d, optMTU, n.EnableIPv6)}
 	switch {
 	case o.Parent == "":
-		o.Parent, o.Own = LinkName("dm-", n), true
+		o.Parent, o.Own = LinkName(netstate.DummyPrefix, n), true
 	case o.Parent == "lo":
 		d.Refuse(optParent, "another link: the loopback leads nowhere")
 	case !linkoption.ValidName(o.Parent):
@@ -145,7 +145,7 @@ func (o Network) Parts(n *cnm.Network, load netstate.Load) []netstate.Part {
 // addresses that it has there. It leads to the range that endpoints get their addresses
 // from, and not to more: the host may have a way of its own to the rest of the subnet.
 func (o Network) Shim(n *cnm.Network, link netstate.Link) netstate.Part {
-	link.Name, link.Parent, link.MTU = LinkName("ms-", n), o.Parent, o.MTU
+	link.Name, link.Parent, link.MTU = LinkName(netstate.ShimPrefix, n), o.Parent, o.MTU
 	sum := sha256.Sum256([]byte("shim " + n.ID))
 	link.MAC, link.NoIPv6 = linkoption.Local(sum[:]), !n.EnableIPv6
 	part := netstate.Part{Owner: n.Owner(), Links: []netstate.Link{link}, Sysctls: linkoption.HostSysctls(link.Name, n.EnableIPv6)}

@@ -116,6 +116,9 @@ func (a *app) showExplanation(e httpapi.Explanation) {
 		result = a.colour(yellow, "arrives, but nothing listens")
 	case httpapi.OutcomeUnknown:
 		result = a.colour(yellow, "not known, since the name is known outside only")
+		if e.Address != "" {
+			result = a.colour(yellow, "not known")
+		}
 	}
 	address := ""
 	if e.Address != "" && e.Address != e.To {

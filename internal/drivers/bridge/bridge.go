@@ -114,7 +114,7 @@ func (d *Driver) Attach(network *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.San
 		ep.Interface = e.Ifname
 	}
 	ep.Gateway4, ep.Gateway6 = o.gateways(network, ep)
-	hostLink := "veth" + ep.ID[:min(hostLinkDigits, len(ep.ID))]
+	hostLink := netstate.VethPrefix + ep.ID[:min(hostLinkDigits, len(ep.ID))]
 	sources, sysctls := d.sources(o, ep, e, hostLink)
 	return []netstate.Part{
 		{

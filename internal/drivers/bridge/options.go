@@ -11,6 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/firewall"
 	"github.com/docker/libnetwork/internal/label"
 	"github.com/docker/libnetwork/internal/linkoption"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // Names of the options, as labels. The second spelling in the tables below, if any,
@@ -112,7 +113,7 @@ func parseNetwork(n *cnm.Network) (*network, error) {
 		return nil, cnm.E("", cnm.Invalid, errors.New(`option "parent": is for networks of driver "macvlan" or "ipvlan", and this one is a bridge; choose the driver too, as in --driver macvlan`))
 	}
 	d := label.NewDecoder(n.Options, networkOptions...)
-	o := &network{bridge: "br-" + n.ID[:min(12, len(n.ID))]}
+	o := &network{bridge: netstate.BridgePrefix + n.ID[:min(12, len(n.ID))]}
 	if d.Has(optName) {
 		o.bridge, o.named = d.String(optName), true
 		if !linkoption.ValidName(o.bridge) {

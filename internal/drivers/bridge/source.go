@@ -69,7 +69,7 @@ func (d *Driver) sources(o *network, ep *cnm.Endpoint, e *endpoint, hostLink str
 	if linkoption.UsesIPv6(ep) {
 		port.Addresses = append(port.Addresses, linkoption.LinkLocal(ep.MAC))
 	}
-	return port.Intents(), nil
+	return port.Intents(), linkoption.PortSysctls(hostLink)
 }
 
 // checksSources reports whether the packet filter checks sources: it does not if both

@@ -151,10 +151,14 @@ func (d *Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 }
 
 // bridgeName is that of a network's bridge on each host.
-func bridgeName(networkID string) string { return "br-" + networkID[:min(12, len(networkID))] }
+func bridgeName(networkID string) string {
+	return netstate.BridgePrefix + networkID[:min(12, len(networkID))]
+}
 
 // tunnelName is that of the link that leads to other hosts.
-func tunnelName(networkID string) string { return "vx-" + networkID[:min(12, len(networkID))] }
+func tunnelName(networkID string) string {
+	return netstate.TunnelPrefix + networkID[:min(12, len(networkID))]
+}
 
 // Network implements cnm.Driver.
 func (d *Driver) Network(n *cnm.Network) ([]netstate.Part, error) {
@@ -268,7 +272,7 @@ func (d *Driver) Attach(n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) 
 		ep.Interface = options.Ifname
 	}
 	ep.SeeksGateway = !n.Internal
-	hostLink := "veth" + ep.ID[:min(hostLinkDigits, len(ep.ID))]
+	hostLink := netstate.VethPrefix + ep.ID[:min(hostLinkDigits, len(ep.ID))]
 	port := firewall.Port{Link: hostLink, MAC: ep.MAC}
 	for _, address := range linkoption.Addresses(ep) {
 		port.Addresses = append(port.Addresses, address.Prefix.Addr())
@@ -282,7 +286,7 @@ func (d *Driver) Attach(n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) 
 	}
 	return []netstate.Part{
 		{
-			Owner: ep.Owner(), Intents: port.Intents(),
+			Owner: ep.Owner(), Intents: port.Intents(), Sysctls: linkoption.PortSysctls(hostLink),
 			Links: []netstate.Link{{
 				Name: hostLink, Kind: netstate.Veth, MTU: o.mtu, Master: bridgeName(n.ID), NoIPv6: true,
 				Peer: netstate.Peer{Namespace: sandbox.Namespace.Path, Name: ep.Interface},

@@ -10,6 +10,8 @@ import (
 
 // Rule is one rule.
 type Rule struct {
+	// Handle identifies the rule in its table.
+	Handle uint64
 	// UserData is what its maker keeps with it, such as a comment.
 	UserData []byte
 	// Expressions are what it is made of, in their order.
@@ -23,6 +25,10 @@ type Expression struct {
 	// Verdict is what an immediate one decides; Decides says that there is a verdict.
 	Verdict expr.VerdictKind
 	Decides bool
+	// Chain is the target of a jump or goto.
+	Chain string
+	// Data holds the attributes, for expr.Unmarshal.
+	Data []byte
 }
 
 // List returns the rules of a chain, in their order. The socket is one of NETLINK_NETFILTER.
@@ -48,6 +54,10 @@ func List(socket *netlink.Conn, family byte, table, chain string) ([]Rule, error
 		rule := Rule{}
 		err := each(m.Data[min(len(head), len(m.Data)):], func(kind uint16, data []byte) error {
 			switch kind {
+			case unix.NFTA_RULE_HANDLE:
+				if len(data) == 8 {
+					rule.Handle = binary.BigEndian.Uint64(data)
+				}
 			case unix.NFTA_RULE_USERDATA:
 				rule.UserData = data
 			case unix.NFTA_RULE_EXPRESSIONS:
@@ -83,13 +93,12 @@ func each(data []byte, do func(kind uint16, data []byte) error) error {
 
 func parseExpression(data []byte) (Expression, error) {
 	var e Expression
-	var details []byte
 	err := each(data, func(kind uint16, data []byte) error {
 		switch kind {
 		case unix.NFTA_EXPR_NAME:
 			e.Name = unix.ByteSliceToString(data)
 		case unix.NFTA_EXPR_DATA:
-			details = data
+			e.Data = data
 		}
 		return nil
 	})
@@ -104,14 +113,17 @@ func parseExpression(data []byte) (Expression, error) {
 			return next(data)
 		}
 	}
-	return e, each(details, inner(unix.NFTA_IMMEDIATE_DATA, func(data []byte) error {
+	err = each(e.Data, inner(unix.NFTA_IMMEDIATE_DATA, func(data []byte) error {
 		return each(data, inner(unix.NFTA_DATA_VERDICT, func(data []byte) error {
-			return each(data, inner(unix.NFTA_VERDICT_CODE, func(data []byte) error {
-				if len(data) == 4 {
+			return each(data, func(kind uint16, data []byte) error {
+				if kind == unix.NFTA_VERDICT_CODE && len(data) == 4 {
 					e.Verdict, e.Decides = expr.VerdictKind(int32(binary.BigEndian.Uint32(data))), true
+				} else if kind == unix.NFTA_VERDICT_CHAIN {
+					e.Chain = unix.ByteSliceToString(data)
 				}
 				return nil
-			}))
+			})
 		}))
 	}))
+	return e, err
 }

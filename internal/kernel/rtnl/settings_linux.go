@@ -62,3 +62,13 @@ func (l *Link) parseSettings(name string, family uint16, values []byte) {
 		}
 	}
 }
+
+// Setting returns the value of one of the link's Settings; zero if it has no such setting.
+func (l *Link) Setting(family, name string) int32 {
+	for _, s := range l.Settings {
+		if s.Family == family && s.Name == name {
+			return s.Value
+		}
+	}
+	return 0
+}

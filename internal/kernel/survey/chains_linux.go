@@ -93,6 +93,8 @@ func (t *taking) chains(context.Context) error {
 			out.Priority = int(*c.Priority)
 		}
 		out.Drops, out.Why = drops(c, rules)
+		reader := tableReader{conn, socket, c.Table, make(ruleset)}
+		reader.complete(&out, c, rules)
 		t.report.Chains = append(t.report.Chains, out)
 	}
 	return nil
@@ -217,7 +219,9 @@ func (t *taking) parseSave(family, text string) {
 			closed[chain] = true
 		}
 	}
+	rules := parseRules(text)
 	for _, c := range chains {
+		c.setRules(rules, c.Drops)
 		if closed[c.Name] && !c.Drops {
 			c.Drops, c.Why = true, "it has a rule to drop everything"
 		}

@@ -64,6 +64,9 @@ func (s *Space) readLinks(ctx context.Context, conn *rtnl.Conn) (map[int]string,
 	for _, l := range links {
 		out := Link{Name: l.Name, Kind: l.Kind, Alias: l.Alias, Master: names[l.Master], MTU: l.MTU, Up: l.Up, Loop: l.Loop, index: l.Index}
 		out.MAC, _ = netstate.MACFrom(l.MAC) // a link without one has zero
+		if l.Setting("ipv6", "disable_ipv6") == 0 {
+			out.AcceptRA = l.Setting("ipv6", "accept_ra")
+		}
 		for _, a := range addresses {
 			if a.Link == l.Index {
 				out.Addresses = append(out.Addresses, a.Prefix)

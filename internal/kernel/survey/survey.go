@@ -29,6 +29,8 @@ type Options struct {
 	Sysctls []string
 	// Ports are tried: see Report.Free.
 	Ports []Port
+	// FirewallOnly limits the report to links, routes, sysctls and chains.
+	FirewallOnly bool
 }
 
 // Port is a port of one of the host's addresses.
@@ -105,6 +107,8 @@ type Link struct {
 	MAC    netstate.MAC
 	Up     bool
 	Loop   bool
+	// AcceptRA is the sysctl accept_ra; zero if the link has no IPv6.
+	AcceptRA int32
 	// Addresses have the length of their subnet.
 	Addresses []netip.Prefix
 	// Manager is the program that looks after the link: systemd-networkd or NetworkManager. It is known of
@@ -143,6 +147,9 @@ type Chain struct {
 	// Drops says that what no rule of the chain accepts is dropped or rejected; Why is how.
 	Drops bool
 	Why   string
+
+	rules  ruleset
+	policy Verdict
 }
 
 // Folder is what is known of a folder's file system.

@@ -31,21 +31,25 @@ func Take(ctx context.Context, options Options) (*Report, error) {
 	defer host.Close() //nolint:errcheck // read only
 	t := &taking{options: options, host: host, report: &Report{Sysctls: make(map[string]string), Programs: make(map[string]string)}}
 	for _, source := range []struct {
-		name string
-		read func(context.Context) error
+		name     string
+		read     func(context.Context) error
+		firewall bool
 	}{
-		{"kernel", t.release},
-		{"namespace", t.space},
-		{"abilities", t.abilities},
-		{"sysctls", t.sysctls},
-		{"packet filter", t.chains},
-		{"iptables-legacy", t.legacy},
-		{"bus", t.bus},
-		{"connections", t.connections},
-		{"sockets", t.sockets},
-		{"programs", t.programs},
-		{"folders", t.folders},
+		{"kernel", t.release, false},
+		{"namespace", t.space, true},
+		{"abilities", t.abilities, false},
+		{"sysctls", t.sysctls, true},
+		{"packet filter", t.chains, true},
+		{"iptables-legacy", t.legacy, true},
+		{"bus", t.bus, false},
+		{"connections", t.connections, false},
+		{"sockets", t.sockets, false},
+		{"programs", t.programs, false},
+		{"folders", t.folders, false},
 	} {
+		if options.FirewallOnly && !source.firewall {
+			continue
+		}
 		err := ctx.Err()
 		if err == nil {
 			err = source.read(ctx)

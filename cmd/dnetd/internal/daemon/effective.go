@@ -11,13 +11,14 @@ import (
 
 	"github.com/docker/libnetwork/cmd/internal/settings"
 	"github.com/docker/libnetwork/internal/configfile"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // Defaults of what the settings file leaves out.
 const (
 	defaultNetwork         = "bridge"
 	defaultDriver          = "bridge"
-	defaultBridge          = "dnet0"
+	defaultBridge          = netstate.DefaultBridge
 	defaultShutdownTimeout = 10 * time.Second
 	defaultMaxConnections  = 1024
 )

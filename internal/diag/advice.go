@@ -1,0 +1,142 @@
+package diag
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// otherLink stands for a link that no rule names.
+const otherLink = "?"
+
+// foreignChains returns the IP chains of other programs at a hook that can overrule ours.
+func (s *scene) foreignChains(hook string) []survey.Chain {
+	// With an iptables back end our rules come first in FORWARD.
+	shared := map[string]string{"iptables-nft": "filter", "iptables-legacy": "filter (legacy)"}[s.backend]
+	return slices.DeleteFunc(slices.Clone(s.machine.Chains), func(c survey.Chain) bool {
+		return c.Hook != hook || ours(c) || c.Family == "bridge" || c.Family == "arp" ||
+			c.Table == shared && c.Name == "FORWARD" && c.Family != "inet"
+	})
+}
+
+// blockedLinks returns our links that a chain does not accept, and the index of the first rule that
+// drops one of them; -1 if only the policy does.
+func (s *scene) blockedLinks(c survey.Chain) (links netstate.LinkPatterns, first int) {
+	first = -1
+	for _, pattern := range netstate.FirewallLinks(c.Hook, slices.Collect(maps.Keys(s.bridges))...) {
+		blocked := false
+		for _, p := range s.samples(c, pattern) {
+			if c.Verdict(p) == survey.Accepted {
+				continue
+			}
+			blocked = true
+			if at := c.Blocker(p); at >= 0 && (first < 0 || at < first) {
+				first = at
+			}
+		}
+		if blocked {
+			links = append(links, pattern)
+		}
+	}
+	return links, first
+}
+
+// samples returns packets from and to the links of a pattern, present and future.
+func (s *scene) samples(c survey.Chain, pattern string) (out []survey.Packet) {
+	links := []string{pattern}
+	for _, link := range append(slices.Collect(maps.Keys(s.bridges)), netstate.IngressLink, netstate.EncryptedIngressLink) {
+		if (netstate.LinkPatterns{pattern}).Match(link) {
+			links = append(links, link)
+		}
+	}
+	for _, link := range links {
+		for _, ipv6 := range []bool{c.Family == "ip6", c.Family != "ip"} {
+			for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP} {
+				out = append(out, survey.Packet{In: link, Out: otherLink, IPv6: ipv6, Protocol: protocol})
+				if c.Hook == "forward" {
+					out = append(out, survey.Packet{In: otherLink, Out: link, IPv6: ipv6, Protocol: protocol})
+				}
+			}
+		}
+	}
+	return out
+}
+
+// acceptCommand returns a shell command that makes a chain accept our links; empty if it does already.
+// The rules go as late in the chain as possible, so that the operator's narrower rules still apply.
+func (s *scene) acceptCommand(c survey.Chain) string {
+	links, first := s.blockedLinks(c)
+	if len(links) == 0 {
+		return ""
+	}
+	keys, flags := []string{"iifname", "oifname"}, []string{"-i", "-o"}
+	if c.Hook == "input" {
+		keys, flags = keys[:1], flags[:1]
+	}
+	var commands []string
+	if program := s.iptablesOf(c); program != "" {
+		where := "-A " + c.Name
+		if first >= 0 {
+			where = fmt.Sprintf("-I %s %d", c.Name, first+1)
+		}
+		for _, link := range links {
+			if prefix, wildcard := strings.CutSuffix(link, "*"); wildcard {
+				link = prefix + "+"
+			}
+			for _, flag := range flags {
+				commands = append(commands, fmt.Sprintf("%s %s %s %s -j ACCEPT", program, where, flag, netstate.ShellWord(link)))
+			}
+		}
+		return strings.Join(commands, "; ")
+	}
+	where := fmt.Sprintf("add rule %s %s %s ", c.Family, c.Table, c.Name)
+	if first >= 0 {
+		where = fmt.Sprintf("insert rule %s %s %s handle %d ", c.Family, c.Table, c.Name, c.Handle(first))
+	}
+	for _, rule := range links.NFTRules(keys...) {
+		commands = append(commands, where+rule)
+	}
+	return "nft " + netstate.ShellWord(strings.Join(commands, "; "))
+}
+
+// iptablesOf returns the iptables command that manages a chain; empty if nft does.
+func (s *scene) iptablesOf(c survey.Chain) string {
+	program := c.Family + "tables"
+	switch {
+	case c.Table == "filter (legacy)":
+		return program + "-legacy"
+	case c.Table != "filter" || c.Family == "inet" || c.Name != strings.ToUpper(c.Hook) || s.machine.Programs["iptables"] == "":
+		return ""
+	case slices.ContainsFunc(s.machine.Chains, func(c survey.Chain) bool { return c.Table == "filter (legacy)" }):
+		return program + "-nft" // the plain name may be either variant
+	}
+	return program
+}
+
+// forwardCommand returns a shell command that enables forwarding and keeps advertised routes.
+func (s *scene) forwardCommand(key string) string {
+	command := "sysctl -w "
+	if key == keyForward6 {
+		for _, link := range s.advertisedLinks() {
+			command += acceptRA(link.Name) + " "
+		}
+	}
+	return command + strings.ReplaceAll(key, "/", ".") + "=1"
+}
+
+// advertisedLinks returns the uplinks that accept router advertisements only while the host does not forward.
+func (s *scene) advertisedLinks() []survey.Link {
+	return slices.DeleteFunc(slices.Clone(s.machine.Host.Links), func(l survey.Link) bool {
+		routed := slices.ContainsFunc(s.machine.Host.Routes, func(r survey.Route) bool { return r.Link == l.Name && r.Gateway.IsValid() })
+		return l.AcceptRA != 1 || !routed && l.Kind != "" || !l.Up || l.Loop || l.Master != ""
+	})
+}
+
+// acceptRA uses slashes because a link name may contain dots.
+func acceptRA(link string) string {
+	return netstate.ShellWord("net/ipv6/conf/" + link + "/accept_ra=2")
+}

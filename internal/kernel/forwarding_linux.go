@@ -1,0 +1,67 @@
+package kernel
+
+import (
+	"context"
+	"errors"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// keepAdvertisedRoutes must run before IPv6 forwarding is enabled. At that moment the kernel deletes the
+// routes learned from router advertisements and ignores further ones, except on links with accept_ra=2
+// (rt6_purge_dflt_routers in net/ipv6/route.c). So links that accept advertisements now get that value,
+// as does the default for later links. Our own links lead to containers and are left out.
+func (h *host) keepAdvertisedRoutes(ctx context.Context, s *space) error {
+	keep := func(link string) error {
+		dir := "net/ipv6/conf/" + link + "/"
+		accepts, err1 := s.sysctls.Read(dir + "accept_ra")
+		forwards, err2 := s.sysctls.Read(dir + "forwarding")
+		err := errors.Join(err1, err2)
+		if err == nil && accepts == "1" && forwards == "0" {
+			err = s.sysctls.Write(dir+"accept_ra", "2")
+		}
+		if errors.Is(err, cnm.NotFound) { // the link is gone, or has no IPv6
+			return nil
+		}
+		return err
+	}
+	if err := keep("default"); err != nil {
+		return err
+	}
+	links, err := s.conn.Links(ctx)
+	for _, link := range links {
+		if _, ours := h.owner(link); !ours && !link.Loop {
+			err = errors.Join(err, keep(link.Name))
+		}
+	}
+	return err
+}
+
+// forwardedLinks returns the links that a host firewall must forward for.
+func forwardedLinks(parts []netstate.Part) netstate.LinkPatterns {
+	var bridges []string
+	for _, p := range parts {
+		for _, i := range p.Intents {
+			if i.Kind == netstate.Inbound {
+				bridges = append(bridges, i.Link)
+			}
+		}
+	}
+	return netstate.FirewallLinks("forward", bridges...)
+}
+
+// forwardingAdvice returns the end of the warning that forwarding was enabled.
+func (h *host) forwardingAdvice(ctx context.Context) string {
+	var parts []netstate.Part
+	if filter, err := h.firewall.use(ctx); err == nil {
+		parts, _ = filter.Observe(ctx) // without them the advice has the built-in names
+	}
+	return "; to let it forward for containers only (dnet doctor reports bridges that the rule misses): " + forwardedLinks(parts).ForwardOnly()
+}
+
+// addsNamedBridge reports whether a change adds a bridge that the built-in names do not match.
+func addsNamedBridge(c netstate.Change) bool {
+	i, ok := c.Object.(netstate.Intent)
+	return ok && c.Verb == netstate.Add && i.Kind == netstate.Inbound && !netstate.FirewallLinks("forward").Match(i.Link)
+}

@@ -1,0 +1,109 @@
+package netstate
+
+import (
+	"slices"
+	"strings"
+)
+
+// Names and name prefixes of the links that the library creates on a host.
+const (
+	DefaultBridge        = "dnet0"
+	BridgePrefix         = "br-"
+	TunnelPrefix         = "vx-"
+	IngressLink          = TunnelPrefix + "ingress"
+	EncryptedIngressLink = IngressLink + "-enc"
+	WireGuardPrefix      = "wg-"
+	VethPrefix           = "veth"
+	DummyPrefix          = "dm-"
+	ShimPrefix           = "ms-"
+)
+
+// LinkName describes the names of one kind of host link.
+type LinkName struct {
+	// Prefix is followed by Digits hexadecimal digits.
+	Prefix string
+	Digits int
+	// Hooks are the IP hooks at which a host firewall must accept the link.
+	Hooks []string
+}
+
+// LinkNames lists the host links with names that the library chooses. Firewall advice and the
+// files for network managers are derived from it.
+func LinkNames() []LinkName {
+	both, input := []string{"forward", "input"}, []string{"input"}
+	return []LinkName{
+		{DefaultBridge, 0, both},
+		{BridgePrefix, 12, both},
+		{TunnelPrefix, 12, both},
+		{IngressLink, 0, both},
+		{EncryptedIngressLink, 0, both},
+		{WireGuardPrefix, 12, input},
+		{ShimPrefix, 12, input},
+		{DummyPrefix, 12, nil},
+		{VethPrefix, 11, nil},
+	}
+}
+
+// LinkPatterns are link names, or prefixes followed by "*".
+type LinkPatterns []string
+
+// FirewallLinks returns what a host firewall must accept at a hook, "forward" or "input".
+// Bridges are the bridges in use, which users may have named.
+func FirewallLinks(hook string, bridges ...string) (out LinkPatterns) {
+	for _, n := range LinkNames() {
+		switch {
+		case !slices.Contains(n.Hooks, hook) || out.Match(n.Prefix):
+		case n.Digits > 0:
+			out = append(out, n.Prefix+"*")
+		default:
+			out = append(out, n.Prefix)
+		}
+	}
+	for _, name := range slices.Sorted(slices.Values(bridges)) {
+		if !out.Match(name) {
+			out = append(out, name)
+		}
+	}
+	return out
+}
+
+// Match reports whether a pattern matches the link.
+func (p LinkPatterns) Match(link string) bool {
+	return slices.ContainsFunc(p, func(pattern string) bool {
+		prefix, wildcard := strings.CutSuffix(pattern, "*")
+		return link == pattern || wildcard && strings.HasPrefix(link, prefix)
+	})
+}
+
+// NFTRules returns nft rules that accept the links for each key, "iifname" or "oifname".
+// Each link has a rule of its own because older versions of nft take no wildcards in sets.
+func (p LinkPatterns) NFTRules(keys ...string) (rules []string) {
+	for _, link := range p {
+		if strings.Contains(link, `"`) {
+			continue // nft has no way to write such a name
+		}
+		// A log escapes quotes, so only names that may be keywords of nft get them.
+		if !slices.Contains(FirewallLinks("input"), link) {
+			link = `"` + link + `"`
+		}
+		for _, key := range keys {
+			rules = append(rules, key+" "+link+" accept")
+		}
+	}
+	return rules
+}
+
+// ForwardOnly returns a shell command that limits forwarding to the links.
+func (p LinkPatterns) ForwardOnly() string {
+	return "nft " + ShellWord("table inet operator { chain forward { type filter hook forward priority 0; policy drop; "+
+		strings.Join(p.NFTRules("iifname", "oifname"), "; ")+"; }; }")
+}
+
+// ShellWord quotes text for a POSIX shell, if necessary.
+func ShellWord(text string) string {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+./="
+	if text != "" && strings.Trim(text, plain) == "" {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
