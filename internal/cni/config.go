@@ -195,8 +195,8 @@ func (c *configuration) decodePlace(o *object) error {
 func (c *configuration) decodeRest(o *object, r *request) error {
 	var capabilities map[string]bool
 	o.take("capabilities", &capabilities)
-	for _, known := range []string{"cniVersion", "type"} {
-		delete(o.members, known)
+	for _, known := range []string{"cniVersion", "cniVersions", "type"} {
+		o.remove(known)
 	}
 	for key := range o.members {
 		if strings.HasPrefix(key, "cni.dev/") {
@@ -274,7 +274,7 @@ func (c *configuration) option(o *object, key, name, value string) {
 func (c *configuration) decodeUsual(o *object) {
 	text := func(key, name string) {
 		var value string
-		if o.take(key, &value) {
+		if o.take(key, &value) && value != "" {
 			c.option(o, key, name, value)
 		}
 	}
@@ -308,9 +308,8 @@ func (c *configuration) decodeUsual(o *object) {
 
 // decodePrevious reads the result of an earlier ADD, or of the plugin before.
 func (c *configuration) decodePrevious(o *object) error {
-	text, ok := o.members["prevResult"]
-	delete(o.members, "prevResult")
-	if !ok || string(text) == "null" {
+	text := o.remove("prevResult")
+	if text == nil {
 		return nil
 	}
 	result, err := version.NewResult(c.version, text)

@@ -188,7 +188,7 @@ func (in *netavarkContainer) configuration(namespace string) (*configuration, er
 		if more := max(int(p.Range), 1) - 1; int(p.Container)+more > 65535 || int(p.Host)+more > 65535 {
 			return nil, invalid("published port %d: %d ports from there on end beyond 65535", p.Host, p.Range)
 		}
-		for protocol := range strings.SplitSeq(cmp.Or(p.Protocol, "tcp"), ",") {
+		for protocol := range strings.SplitSeq(cmp.Or(strings.ToLower(p.Protocol), "tcp"), ",") {
 			m := httpapi.PortMapping{Protocol: protocol, ContainerPort: p.Container, HostIP: address, HostPort: p.Host, Held: true}
 			if p.Range > 1 {
 				m.ContainerPortEnd, m.HostPortEnd = p.Container+p.Range-1, p.Host+p.Range-1

@@ -141,6 +141,9 @@ func (call NetavarkCall) create(ctx context.Context, text []byte) (any, error) {
 	if err := json.Unmarshal(text, &record); err != nil {
 		return nil, invalid("input: %s", err)
 	}
+	if record == nil {
+		return nil, invalid("input: want a network, not null")
+	}
 	if err := in.check(); err != nil {
 		return nil, err
 	}

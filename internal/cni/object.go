@@ -2,17 +2,20 @@ package cni
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/containernetworking/cni/pkg/types"
 )
 
 // object is a JSON object whose members are taken one by one. What nobody has taken at the
-// end would be ignored, and is refused instead.
+// end would be ignored, and is refused instead. As in the reference plugins, which decode
+// into Go structs, keys match in any case and a null member counts as absent.
 type object struct {
 	path    string // of the object in the configuration, with a dot at its end; may be empty
 	members map[string]json.RawMessage
@@ -28,6 +31,7 @@ func newObject(path string, text []byte) (*object, error) {
 	if err := json.Unmarshal(text, &o.members); err != nil {
 		return nil, fail(types.ErrDecodingFailure, "decode %sconfiguration: %s", spaced(path), err)
 	}
+	maps.DeleteFunc(o.members, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
 	return o, nil
 }
 
@@ -38,17 +42,38 @@ func spaced(path string) string {
 	return fmt.Sprintf("%q in the ", path[:len(path)-1])
 }
 
-// has reports whether there is such a member, and one that is not null.
-func (o *object) has(key string) bool {
-	text, ok := o.members[key]
-	return ok && !bytes.Equal(bytes.TrimSpace(text), []byte("null"))
+// spelling returns a key as the object has it. An exact match is preferred.
+func (o *object) spelling(key string) string {
+	if o.members[key] != nil {
+		return key
+	}
+	found := ""
+	for given := range o.members {
+		if strings.EqualFold(given, key) {
+			found = max(found, given)
+		}
+	}
+	return cmp.Or(found, key)
 }
+
+// peek returns a member and leaves it in place; nil if there is none.
+func (o *object) peek(key string) json.RawMessage { return o.members[o.spelling(key)] }
+
+// remove takes a member without decoding it; nil if there is none.
+func (o *object) remove(key string) json.RawMessage {
+	key = o.spelling(key)
+	text := o.members[key]
+	delete(o.members, key)
+	return text
+}
+
+// has reports whether there is such a member.
+func (o *object) has(key string) bool { return o.peek(key) != nil }
 
 // take decodes a member, if it is there, and reports whether it was.
 func (o *object) take(key string, to any) bool {
-	text, ok := o.members[key]
-	delete(o.members, key)
-	if !ok || bytes.Equal(bytes.TrimSpace(text), []byte("null")) {
+	text := o.remove(key)
+	if text == nil {
 		return false
 	}
 	if err := json.Unmarshal(text, to); err != nil {
@@ -84,9 +109,7 @@ func wanted(kind string) string {
 
 // child takes a member that is an object; there may be none.
 func (o *object) child(key string) *object {
-	text := o.members[key]
-	delete(o.members, key)
-	c, err := newObject(o.path+key+".", text)
+	c, err := newObject(o.path+key+".", o.remove(key))
 	if err != nil {
 		o.errs = append(o.errs, err)
 		return &object{path: o.path + key + "."}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // attachment is what a runtime wants of one interface of a container.
@@ -41,7 +42,8 @@ const (
 )
 
 // decodeRuntime reads what is for this container: capabilities, "args", and CNI_ARGS. The
-// former win over the latter.
+// former win over the latter. Unknown keys in "runtimeConfig" are ignored: the runtime adds them, and
+// the operator cannot take them out.
 func (c *configuration) decodeRuntime(o *object, r *request) error {
 	a := &c.attachment
 	if err := c.decodeArgs(r.args); err != nil {
@@ -52,11 +54,11 @@ func (c *configuration) decodeRuntime(o *object, r *request) error {
 	}
 	run := o.child("runtimeConfig")
 	var ips []string
-	if run.take("ips", &ips) {
+	if run.take("ips", &ips) && len(ips) > 0 {
 		a.ipv4, a.ipv6 = netip.Addr{}, netip.Addr{}
 		run.addresses("ips", ips, a)
 	}
-	run.take("mac", &a.mac)
+	run.mac(a)
 	o.aliases(c.name, a)
 	run.aliases(c.name, a)
 	a.containerdNames()
@@ -64,14 +66,37 @@ func (c *configuration) decodeRuntime(o *object, r *request) error {
 	run.bandwidth(a)
 	dns := run.child("dns")
 	a.dns = takeDNS(dns, "servers")
-	if err := dns.done(); err != nil {
+	if err := dns.firstError(); err != nil {
 		return err
 	}
-	var sets [][]json.RawMessage
-	if run.take("ipRanges", &sets) && len(sets) > 0 {
+	if sets := run.ipRanges(); len(sets) > 0 {
 		c.decodeRanges(run, sets)
 	}
-	return run.done()
+	return run.firstError()
+}
+
+// mac takes a MAC address; an empty one leaves the earlier choice.
+func (o *object) mac(a *attachment) {
+	var mac string
+	if o.take("mac", &mac); mac != "" {
+		a.mac = mac
+	}
+}
+
+// ipRanges takes the capability of that name. containerd's go-cni writes ranges in place of sets of ranges.
+func (o *object) ipRanges() (sets [][]json.RawMessage) {
+	var entries []json.RawMessage
+	o.take("ipRanges", &entries)
+	for _, entry := range entries {
+		var set []json.RawMessage
+		if json.Unmarshal(entry, &set) != nil {
+			set = []json.RawMessage{entry}
+		}
+		if len(set) > 0 {
+			sets = append(sets, set)
+		}
+	}
+	return sets
 }
 
 // decodeRanges takes the ranges for the network's subnets, if nothing else gives them.
@@ -114,7 +139,7 @@ func (c *configuration) decodeArgs(text string) error {
 				a.alias(value + "." + space)
 			}
 		case "IP":
-			for address := range strings.SplitSeq(value, ",") {
+			for address := range strings.FieldsFuncSeq(value, func(r rune) bool { return r == ',' }) {
 				if err := a.address(address); err != "" {
 					return badEnvironment("CNI_ARGS: IP %q: %s", address, err)
 				}
@@ -144,7 +169,7 @@ func (c *configuration) decodeConventions(o *object) error {
 	if own.take("ips", &ips) {
 		own.addresses("ips", ips, &c.attachment)
 	}
-	own.take("mac", &c.attachment.mac)
+	own.mac(&c.attachment)
 	own.members, args.members = nil, nil
 	if err := args.firstError(); err != nil {
 		return err
@@ -184,7 +209,7 @@ func (a *attachment) address(text string) string {
 func (o *object) aliases(network string, a *attachment) {
 	var list []string
 	var byNetwork map[string][]string
-	if json.Unmarshal(o.members["aliases"], &byNetwork) == nil {
+	if json.Unmarshal(o.peek("aliases"), &byNetwork) == nil {
 		o.take("aliases", &byNetwork)
 		list = byNetwork[network]
 	} else {
@@ -255,23 +280,36 @@ func (o *object) ports(a *attachment) {
 	}
 }
 
+// unboundedBurst is the smallest of the values, in bits, that runtimes send for a pod that names
+// no burst. Such a pod gets the default one.
+const unboundedBurst = 1<<31 - 1
+
+// mostKubeletRate is the highest rate that a pod's annotation may have, in bits per second.
+const mostKubeletRate = 1e15
+
 // bandwidth takes the capability of that name: bits and bits per second, as the endpoint's
 // options have them.
 func (o *object) bandwidth(a *attachment) {
 	limits := o.child("bandwidth")
-	for key, name := range map[string]string{
-		"ingressRate": optIngress, "ingressBurst": optIngressBurst,
-		"egressRate": optEgress, "egressBurst": optEgressBurst,
-	} {
-		var bits uint64
-		if limits.take(key, &bits) && bits > 0 {
-			if a.limits == nil {
-				a.limits = make(map[string]string)
-			}
-			a.limits[name] = strconv.FormatUint(bits, 10)
+	for _, way := range []struct{ key, rate, burst string }{{"ingress", optIngress, optIngressBurst}, {"egress", optEgress, optEgressBurst}} {
+		var rate, burst uint64
+		limits.take(way.key+"Rate", &rate)
+		limits.take(way.key+"Burst", &burst)
+		if rate == 0 {
+			continue
+		}
+		if a.limits == nil {
+			a.limits = make(map[string]string)
+		}
+		if rate <= mostKubeletRate {
+			rate = min(rate, netstate.MostRate)
+		}
+		a.limits[way.rate] = strconv.FormatUint(rate, 10)
+		if burst > 0 && burst < unboundedBurst {
+			a.limits[way.burst] = strconv.FormatUint(min(burst, rate*netstate.LongestBurst), 10)
 		}
 	}
-	if err := limits.done(); err != nil {
+	if err := limits.firstError(); err != nil {
 		o.errs = append(o.errs, err)
 	}
 }

@@ -32,7 +32,7 @@ func (c *configuration) decodeSubnets(o *object) []subnet {
 	}
 	if o.has("ipam") {
 		if len(out) > 0 {
-			o.refuse("ipam", o.members["ipam"], "give the subnets here or in \"subnets\", not both")
+			o.refuse("ipam", o.peek("ipam"), "give the subnets here or in \"subnets\", not both")
 		}
 		out = c.decodeIPAM(o)
 	}
