@@ -20,6 +20,10 @@ type controller struct {
 	// config is what New was given, and ReloadConfiguration changed.
 	config config.Config
 
+	networks  handles[networkKey, network]
+	endpoints handles[string, endpoint]
+	sandboxes handles[string, sandbox]
+
 	diagnostic diagnostic
 }
 
@@ -89,8 +93,6 @@ func (c *controller) NewNetworkContext(ctx context.Context, networkType, name, i
 	return c.network(rec), nil
 }
 
-func (c *controller) network(rec *cnm.Network) *network { return &network{c: c, last: rec} }
-
 func (c *controller) Networks() []Network {
 	var out []Network
 	for _, rec := range c.View().Networks() {
@@ -151,8 +153,6 @@ func (c *controller) NewSandboxContext(ctx context.Context, containerID string, 
 	}
 	return c.sandbox(rec), nil
 }
-
-func (c *controller) sandbox(rec *cnm.Sandbox) *sandbox { return &sandbox{c: c, last: rec} }
 
 func (c *controller) Sandboxes() []Sandbox {
 	var out []Sandbox

@@ -16,17 +16,17 @@ import (
 // endpoint is the one implementation of Endpoint, EndpointInfo and InterfaceInfo.
 type endpoint struct {
 	n *network
-	// last is the record when the handle was made, for handles that outlive it.
-	last *cnm.Endpoint
+	// last is the record at the latest lookup, for handles that outlive it.
+	last atomic.Pointer[cnm.Endpoint]
 	// draft is true if the endpoint is recorded only when it joins.
 	draft atomic.Bool
 }
 
 func (ep *endpoint) record() *cnm.Endpoint {
-	return cmp.Or(ep.n.c.View().Endpoint(ep.last.ID), ep.last)
+	return cmp.Or(ep.n.c.View().Endpoint(ep.last.Load().ID), ep.last.Load())
 }
 
-func (ep *endpoint) ID() string { return ep.last.ID }
+func (ep *endpoint) ID() string { return ep.last.Load().ID }
 
 func (ep *endpoint) Name() string { return ep.record().Name }
 
@@ -38,9 +38,9 @@ func (ep *endpoint) DriverInfo() (map[string]interface{}, error) {
 	c := ep.n.c
 	rec := c.View().Endpoint(ep.ID())
 	if rec == nil && !ep.draft.Load() {
-		return nil, &UnknownEndpointError{Name: ep.last.Name, ID: ep.ID()}
+		return nil, &UnknownEndpointError{Name: ep.last.Load().Name, ID: ep.ID()}
 	}
-	rec = cmp.Or(rec, ep.last)
+	rec = cmp.Or(rec, ep.last.Load())
 	info := make(map[string]interface{})
 	if !rec.MAC.IsZero() {
 		info[netlabel.MacAddress] = rec.MAC.HardwareAddr()
@@ -135,7 +135,7 @@ func (ep *endpoint) JoinContext(ctx context.Context, public Sandbox, options ...
 		return operationError("join "+quote("endpoint", ep.Name())+" on "+quote("network", ep.Network())+" to "+quote("sandbox of container", sb.ContainerID()), err)
 	}
 	err = ep.n.c.Join(ctx, engine.Attachment{
-		Endpoint: ep.last, NewEndpoint: ep.draft.Load(), Sandbox: sb.last, NewSandbox: sb.draft.Load(), Priorities: map[string]int{ep.ID(): spec.priority},
+		Endpoint: ep.last.Load(), NewEndpoint: ep.draft.Load(), Sandbox: sb.last.Load(), NewSandbox: sb.draft.Load(), Priorities: map[string]int{ep.ID(): spec.priority},
 		Edit: func(rec *cnm.Endpoint) {
 			edited := endpointSpec{record: *rec}
 			_ = edited.apply(options) // it succeeded for the same options above
@@ -171,7 +171,7 @@ func (ep *endpoint) LeaveContext(ctx context.Context, public Sandbox, options ..
 	if err := spec.apply(options); err != nil {
 		return operationError("leave "+quote("endpoint", ep.Name()), err)
 	}
-	return published(ep.n.c.Leave(ctx, ep.record(), sb.last))
+	return published(ep.n.c.Leave(ctx, ep.record(), sb.last.Load()))
 }
 
 func (ep *endpoint) Delete(force bool) error { return ep.DeleteContext(context.Background(), force) }

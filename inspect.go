@@ -46,6 +46,10 @@ type (
 	EventAction = event.Action
 	// RepairOptions say how to repair.
 	RepairOptions = engine.RepairOptions
+	// MendOptions is the former name of RepairOptions.
+	//
+	// Deprecated: Use RepairOptions.
+	MendOptions = RepairOptions
 	// Difference is a difference between the kernel's state and the records.
 	Difference = engine.Difference
 	// Resolution is what answers for a name.
@@ -92,6 +96,11 @@ func (c *controller) Records() Records { return c.Inside().Records() }
 func (c *controller) RepairWith(ctx context.Context, options RepairOptions) ([]Difference, error) {
 	differences, err := c.Repair(ctx, options)
 	return differences, published(err)
+}
+
+// Mend is the former name of RepairWith. Adding it to Inspector would break other implementations of that interface.
+func (c *controller) Mend(ctx context.Context, options RepairOptions) ([]Difference, error) {
+	return c.RepairWith(ctx, options)
 }
 
 func (c *controller) Resolve(sandboxID, name string) (Resolution, error) {

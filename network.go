@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"github.com/docker/libnetwork/datastore"
@@ -20,21 +21,23 @@ import (
 // network is the one implementation of Network and NetworkInfo.
 type network struct {
 	c *controller
-	// last is the record when the handle was made, for handles that outlive it.
-	last *cnm.Network
+	// last is the record at the latest lookup, for handles that outlive it.
+	last atomic.Pointer[cnm.Network]
 }
 
-func (n *network) record() *cnm.Network { return cmp.Or(n.c.View().Network(n.last.ID), n.last) }
+func (n *network) record() *cnm.Network {
+	return cmp.Or(n.c.View().Network(n.last.Load().ID), n.last.Load())
+}
 
-func (n *network) Name() string { return n.last.Name }
+func (n *network) Name() string { return n.last.Load().Name }
 
-func (n *network) ID() string { return n.last.ID }
+func (n *network) ID() string { return n.last.Load().ID }
 
-func (n *network) Type() string { return n.last.Driver }
+func (n *network) Type() string { return n.last.Load().Driver }
 
-func (n *network) ConfigOnly() bool { return n.last.ConfigOnly }
+func (n *network) ConfigOnly() bool { return n.last.Load().ConfigOnly }
 
-func (n *network) ConfigFrom() string { return n.last.ConfigFrom }
+func (n *network) ConfigFrom() string { return n.last.Load().ConfigFrom }
 
 func (n *network) Info() NetworkInfo { return n }
 
@@ -45,8 +48,6 @@ func (n *network) Endpoints() []Endpoint {
 	}
 	return out
 }
-
-func (n *network) endpoint(rec *cnm.Endpoint) *endpoint { return &endpoint{n: n, last: rec} }
 
 func (n *network) WalkEndpoints(walker EndpointWalker) {
 	for _, ep := range n.Endpoints() {
@@ -203,7 +204,7 @@ func (n *network) DeleteContext(ctx context.Context, options ...NetworkDeleteOpt
 	if n.Ingress() && !params.removeLB { // an engine tries to delete the networks of each task that ends
 		return published(&cnm.ActiveEndpointsError{Name: n.Name(), ID: n.ID(), Endpoints: []string{swarm.BalancerEndpoint}})
 	}
-	return published(n.c.DeleteNetwork(ctx, n.last))
+	return published(n.c.DeleteNetwork(ctx, n.last.Load()))
 }
 
 func (n *network) CreateEndpoint(name string, options ...EndpointOption) (Endpoint, error) {

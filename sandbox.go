@@ -15,19 +15,21 @@ import (
 // sandbox is the one implementation of Sandbox.
 type sandbox struct {
 	c *controller
-	// last is the record when the handle was made, for handles that outlive it.
-	last *cnm.Sandbox
+	// last is the record at the latest lookup, for handles that outlive it.
+	last atomic.Pointer[cnm.Sandbox]
 	// draft is true if the sandbox is recorded only with its first join.
 	draft atomic.Bool
 }
 
-func (sb *sandbox) record() *cnm.Sandbox { return cmp.Or(sb.c.View().Sandbox(sb.last.ID), sb.last) }
+func (sb *sandbox) record() *cnm.Sandbox {
+	return cmp.Or(sb.c.View().Sandbox(sb.last.Load().ID), sb.last.Load())
+}
 
-func (sb *sandbox) ID() string { return sb.last.ID }
+func (sb *sandbox) ID() string { return sb.last.Load().ID }
 
-func (sb *sandbox) ContainerID() string { return sb.last.ContainerID }
+func (sb *sandbox) ContainerID() string { return sb.last.Load().ContainerID }
 
-func (sb *sandbox) Key() string { return sb.c.Inside().Key(sb.last) }
+func (sb *sandbox) Key() string { return sb.c.Inside().Key(sb.last.Load()) }
 
 func (sb *sandbox) Labels() map[string]interface{} { return maps.Clone(sb.record().Labels) }
 
@@ -93,17 +95,17 @@ func (sb *sandbox) Refresh(options ...SandboxOption) error {
 	if err != nil {
 		return operationError("refresh "+quote("sandbox of container", sb.ContainerID()), err)
 	}
-	return published(sb.c.UpdateSandbox(context.Background(), sb.last, spec.record))
+	return published(sb.c.UpdateSandbox(context.Background(), sb.last.Load(), spec.record))
 }
 
 func (sb *sandbox) Rename(name string) error {
-	return published(sb.c.Rename(context.Background(), sb.last, name))
+	return published(sb.c.Rename(context.Background(), sb.last.Load(), name))
 }
 
 func (sb *sandbox) SetKey(key string) error { return sb.SetKeyContext(context.Background(), key) }
 
 func (sb *sandbox) SetKeyContext(ctx context.Context, key string) error {
-	return published(sb.c.SetNamespace(ctx, sb.last, key))
+	return published(sb.c.SetNamespace(ctx, sb.last.Load(), key))
 }
 
 func (sb *sandbox) Delete() error { return sb.DeleteContext(context.Background()) }
@@ -112,5 +114,5 @@ func (sb *sandbox) DeleteContext(ctx context.Context) error {
 	if sb.draft.Load() {
 		return nil
 	}
-	return published(sb.c.DeleteSandbox(ctx, sb.last))
+	return published(sb.c.DeleteSandbox(ctx, sb.last.Load()))
 }

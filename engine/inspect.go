@@ -255,6 +255,10 @@ type Statistics struct {
 	// RepairError says why the packet filter, which another program has changed, is not yet again what the
 	// records say; it is empty after the next try that succeeds.
 	RepairError string
+	// Deprecated: Use Repaired, which has the same value.
+	Mended uint64
+	// Deprecated: Use RepairError, which has the same value.
+	MendError string
 }
 
 // OperationStatistics are those of one kind of operation.
@@ -288,6 +292,7 @@ func (e *Engine) Statistics() Statistics {
 	if err := e.filterError.Load(); err != nil {
 		out.RepairError = (*err).Error()
 	}
+	out.Mended, out.MendError = out.Repaired, out.RepairError
 	// An unknown back end is worth no error: the caller wants numbers.
 	out.Firewall, _ = e.host.Firewall().Backend(context.Background())
 	return out

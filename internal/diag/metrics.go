@@ -37,6 +37,7 @@ const (
 	metricDuration   = prefix + "operation_duration_seconds"
 	metricFailures   = prefix + "operation_failures_total"
 	metricRepaired   = prefix + "repaired_total"
+	metricMended     = prefix + "mended_total"
 	metricQueries    = prefix + "dns_queries_total"
 	metricWaiting    = prefix + "dns_queries_waiting"
 	metricStreams    = prefix + "dns_connections"
@@ -78,6 +79,7 @@ func metrics(perContainer bool) []metric {
 		{metricDuration, histogramKind, []string{"operation"}, "Duration of operations in seconds, including failed ones."},
 		{metricFailures, counter, []string{"operation", "kind"}, "Failed operations, by error kind."},
 		{metricRepaired, counter, nil, "Repairs of state that differed from the records."},
+		{metricMended, counter, nil, "Deprecated: use libnetwork_repaired_total, which has the same value."},
 		{metricQueries, counter, []string{"result"}, "DNS queries from containers, by result."},
 		{metricWaiting, gauge, nil, "DNS queries waiting for an upstream server."},
 		{metricStreams, gauge, nil, "Open TCP connections to container DNS servers."},

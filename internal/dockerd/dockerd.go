@@ -12,11 +12,7 @@ import (
 	// An engine may be told to use any of them.
 	_ "github.com/docker/libnetwork/dhcp"
 	_ "github.com/docker/libnetwork/encryption"
-	_ "github.com/docker/libnetwork/gossip"
 	"github.com/docker/libnetwork/internal/hook"
-	_ "github.com/docker/libnetwork/stores/consul"
-	_ "github.com/docker/libnetwork/stores/etcd"
-	_ "github.com/docker/libnetwork/stores/zookeeper"
 )
 
 // What the library logs belongs into the engine's log, and the engine names itself as the hook that tells it of a container's

@@ -186,7 +186,7 @@ func declarationOf(v *engine.View, owner string) httpapi.Declaration {
 	names := make(map[string]string)
 	for _, n := range v.Networks() {
 		names[n.ID] = n.Name
-		if owner == "" && httpapi.MeaningOfNetwork(n.Name) == "" || owner != "" && n.Labels[httpapi.LabelOwner] == owner {
+		if owner == "" || n.Labels[httpapi.LabelOwner] == owner {
 			out.Networks[n.Name] = declarationOfNetwork(n, owner)
 		}
 	}
@@ -295,7 +295,7 @@ func textOfPorts(all []engine.PortBinding) (out []string) {
 
 // draftOfNetwork makes the draft of a network that is to be created, with the daemon's defaults.
 func (s *Server) draftOfNetwork(in *httpapi.NetworkCreate) (draft engine.Network, err error) {
-	if meaning := httpapi.MeaningOfNetwork(in.Name); meaning != "" && !s.private {
+	if meaning := httpapi.MeaningOfNetwork(in.Name); meaning != "" && strings.Contains(in.Name, ":") && !s.private {
 		return draft, invalid("network %q: the name stands for %s; choose another", in.Name, meaning)
 	}
 	if in.NetworkType == "" && s.engine.Config.DefaultDriver == "" {

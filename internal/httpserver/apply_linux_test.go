@@ -93,7 +93,7 @@ func TestApplyRefuses(t *testing.T) {
 		`{"owner": "x", "networks": {"a": {}}, "services": {"s": {}}}`:                                             "want network: NAME",
 		`{"owner": "x", "networks": {"a": {}}, "services": {"s": {"network": "a", "ports": ["x"]}}}`:               `port \"x\"`,
 		`{"owner": "x", "networks": {"a": {}}, "containers": {"c": {"networks": {"a": {}}}}}`:                      "no such container",
-		`{"owner": "x", "networks": {"host": {}}}`:                                                                 "choose another",
+		`{"owner": "x", "networks": {"container:c": {}}}`:                                                          "choose another",
 		`{"owner": "x", "networks": {"a": {"subnet": 3}}}`:                                                         "subnet",
 	} {
 		answer := d.ask("POST", "/apply", body, "Accept: application/json")

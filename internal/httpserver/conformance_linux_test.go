@@ -143,9 +143,6 @@ func story() []step {
 // carelessStory has slips of the pen, and what is refused unless it is forced.
 func carelessStory() []step {
 	return []step{
-		{"POST", "/networks", `{"name":"None"}`, 400, `stands for no network at all; choose another`, ""},
-		{"POST", "/networks", `{"name":"host"}`, 400, `stands for the host's own network`, ""},
-		{"POST", "/networks", `{"name":"default"}`, 400, `stands for the daemon's default network`, ""},
 		{"POST", "/networks", `{"name":"container:c1"}`, 400, `stands for the network of another container`, ""},
 		{"POST", "/networks", `{"name":"x","network_type":"overlay"}`, 501, `need a store that the hosts share`, ""},
 		{"POST", "/networks", `{"name":"x","network_type":"brige"}`, 404, `did you mean "bridge"\? there are: bridge, host, ipvlan, macvlan, null, overlay`, ""},

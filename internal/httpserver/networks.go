@@ -100,9 +100,10 @@ func (s *Server) pruneNetworks(r *request) (any, error) {
 		if s.checkUnneeded(n) != nil || !r.matchLabels(n.Labels) || len(s.endpoints(n.ID)) > 0 {
 			continue
 		}
+		view := s.networkView(n, false) // while it still has its links
 		switch err := s.engine.DeleteNetwork(r.Context(), n); {
 		case err == nil:
-			report.Deleted = append(report.Deleted, s.networkView(n, false))
+			report.Deleted = append(report.Deleted, view)
 		case errors.Is(err, cnm.NotFound) || errors.Is(err, cnm.Forbidden):
 		default:
 			errs = append(errs, err)

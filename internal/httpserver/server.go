@@ -98,7 +98,7 @@ type Server struct {
 	// givenTime is how long another host has until it must have an endpoint that it was given.
 	givenTime time.Duration
 	// private says that the program has the records for itself: its networks may have names that
-	// stand for something else on command lines, such as "default".
+	// stand for something else on command lines, such as "container:web".
 	private bool
 }
 

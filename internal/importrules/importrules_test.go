@@ -26,8 +26,9 @@ var public = []string{
 
 // beside are the other packages of the API of 2017 to 2021: thin layers over the library, which does not use them.
 var beside = []string{
-	"api", "bitseq", "drivers/...", "drvregistry", "etchosts", "hostdiscovery", "idm", "ipam", "ipams/...", "ipamutils",
-	"iptables", "ipvs", "netutils", "ns", "osl/...", "portallocator", "portmapper", "resolvconf/...",
+	"api/...", "bitseq", "drivers/...", "drvregistry", "etchosts", "hostdiscovery", "idm", "ipam", "ipams/...", "ipamutils",
+	"iptables", "ipvs", "netutils", "ns", "osl/...", "portallocator", "portmapper", "resolvconf/...", "testutils",
+	"datastore/bolt", "datastore/memory", "discovery", "networkdb/diagnostic", "plugin/...", "resolver",
 }
 
 // aboveRoot use the library as programs of 2017 do. Our own programs use the engine.
@@ -47,7 +48,7 @@ var kernelLibraries = []string{
 var contracts = []string{"internal/drivers", "internal/ipams", "internal/datastore"}
 
 // suites are imported by tests alone, with the programs below test/.
-var suites = []string{"internal/faketime", "internal/datastore/storetest", "internal/kernel/kerneltest", "internal/plugin/plugintest", "test/storeserver"}
+var suites = []string{"internal/faketime", "internal/datastore/storetest", "internal/kernel/kerneltest", "internal/plugin/plugintest", "plugin/plugintest", "test/storeserver"}
 
 // rules are checked for each file of the packages in of that are not in except. An
 // import must match one of only, if there are any, and none of never.
@@ -94,7 +95,7 @@ var rules = []rule{
 	},
 	{
 		// The API of 2017 has types of these libraries in some signatures.
-		of: []string{"..."}, except: []string{"internal/kernel/...", "test/...", "netutils", "ns", "ipvs", "iptables"}, never: kernelLibraries,
+		of: []string{"..."}, except: []string{"internal/kernel/...", "test/...", "netutils", "ns", "ipvs", "iptables", "osl", "testutils"}, never: kernelLibraries,
 		why: "system calls belong below kernel/",
 	},
 	{
@@ -125,12 +126,12 @@ var rules = []rule{
 		why: "features are used by the engine, and by each other where one is built on another",
 	},
 	{
-		of: []string{"..."}, except: []string{"stores/...", "gossip", "encryption", "dhcp", "internal/datastore/...", "internal/cluster/gossip", "internal/cluster/wireguard", "internal/networkdb/...", "test/..."}, notInTests: true,
+		of: []string{"..."}, except: []string{"stores/...", "gossip", "networkdb", "encryption", "dhcp", "internal/datastore/...", "internal/cluster/gossip", "internal/cluster/wireguard", "internal/networkdb/...", "test/..."}, notInTests: true,
 		never: []string{"internal/datastore/etcd", "internal/datastore/consul", "internal/datastore/zookeeper", "internal/cluster/gossip", "internal/cluster/wireguard", "internal/networkdb", "internal/ipams/dhcp"},
 		why:   "a program links stores on servers, gossip, encryption and the client of DHCP if it imports their packages below stores, gossip, encryption, and dhcp",
 	},
 	{
-		of: []string{"..."}, except: slices.Concat(aboveRoot, []string{".", "api"}), never: []string{"."},
+		of: []string{"..."}, except: slices.Concat(aboveRoot, []string{".", "api/..."}), never: []string{"."},
 		why: "only programs of 2017 import the root: ours use the engine",
 	},
 	{
@@ -150,6 +151,9 @@ var rules = []rule{
 		why: "a suite of tests is imported by tests only",
 	},
 }
+
+// clusterLibraries are the store clients and gossip, which the root package links.
+var clusterLibraries = []string{"go.etcd.io/etcd/...", "github.com/hashicorp/...", "github.com/go-zookeeper/...", "google.golang.org/grpc/..."}
 
 // linked is all that some programs may link, be it through others: what is linked is
 // initialised at each start, used or not. Nothing of never is linked, though only may allow it.
@@ -186,6 +190,9 @@ var linked = []struct {
 		never: []string{"std/net/http", "std/crypto/tls", "std/regexp"},
 		why:   "a container waits for the start of dnet-netavark, as for that of dnet-cni-client",
 	},
+	{program: "engine", only: []string{"..."}, never: clusterLibraries, why: "engine is the lean entry point: a program imports the stores that it needs"},
+	{program: "cmd/dnet-cni", only: []string{"..."}, never: clusterLibraries, why: "a container waits for the start of dnet-cni"},
+	{program: "cmd/dnet-hook", only: []string{"..."}, never: clusterLibraries, why: "a container waits for the start of dnet-hook"},
 	{
 		program: "cmd/dnet-wireguard", only: []string{"std", "golang.zx2c4.com/wireguard/...", "golang.org/x/crypto/...", "golang.org/x/net/...", "golang.org/x/sys/..."},
 		why: "dnet-wireguard carries what a host's containers send, for longer than any daemon runs: it has the key, and nothing else to do",
@@ -274,7 +281,7 @@ func TestDependenciesAreWhereTheyAreSaidToBe(t *testing.T) {
 		}
 		return out
 	}
-	library := linked(module)
+	library := linked(module+"/engine", module+"/config")
 	if !library["golang.org/x/sys"] {
 		t.Fatalf("the library is linked with %v", library)
 	}
