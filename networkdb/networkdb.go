@@ -1,8 +1,44 @@
-// Package networkdb has the one type of the cluster's database that programs of 2017 to 2021 see.
-// The database itself is in internal/networkdb.
+// Package networkdb is an eventually consistent key-value store that nodes replicate by gossip, with Docker's wire format.
+// Entries belong to a table and a network, and reach only the nodes that joined that network. An entry disappears when the
+// node that owns it leaves or fails.
 package networkdb
 
-import "github.com/docker/libnetwork/internal/cnm"
+import "github.com/docker/libnetwork/internal/networkdb"
 
-// PeerInfo is a node of a cluster: its unique name, and its IP address as text.
-type PeerInfo = cnm.Peer
+// The default TCP and UDP port, and size limits in bytes.
+const (
+	DefaultPort    = networkdb.DefaultPort
+	MaxNameLength  = networkdb.MaxNameLength
+	MaxKeyLength   = networkdb.MaxKeyLength
+	MaxValueLength = networkdb.MaxValueLength
+)
+
+type (
+	// NetworkDB is one node. It is safe for concurrent use.
+	NetworkDB = networkdb.NetworkDB
+	// Config configures a node. Only NodeID is required. Without Keys, traffic is neither encrypted nor authenticated.
+	Config = networkdb.Config
+	// Entry is a value with its key and owner.
+	Entry = networkdb.Entry
+	// Event is a CreateEvent, an UpdateEvent or a DeleteEvent.
+	Event = networkdb.Event
+	// CreateEvent reports a new entry, or one whose owner has come back.
+	CreateEvent = networkdb.CreateEvent
+	// UpdateEvent reports a new value or owner.
+	UpdateEvent = networkdb.UpdateEvent
+	// DeleteEvent reports an entry that was deleted or lost its owner.
+	DeleteEvent = networkdb.DeleteEvent
+	// PeerInfo is a node's name and IP address.
+	PeerInfo = networkdb.PeerInfo
+	// Status is a snapshot of a node, for monitoring.
+	Status = networkdb.Status
+	// NodeStatus is the part of Status about one cluster member.
+	NodeStatus = networkdb.NodeStatus
+	// NetworkStatus is the part of Status about one network.
+	NetworkStatus = networkdb.NetworkStatus
+	// TrafficStatus counts what a node has sent.
+	TrafficStatus = networkdb.TrafficStatus
+)
+
+// New starts a node, which the caller must close. For code written against moby/libnetwork, see NewLegacy.
+func New(config Config) (*NetworkDB, error) { return networkdb.New(config) }

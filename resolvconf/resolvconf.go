@@ -17,6 +17,7 @@ import (
 	"unicode"
 
 	"github.com/docker/libnetwork/internal/atomicfile"
+	"github.com/docker/libnetwork/internal/files/resolvconf"
 	"github.com/docker/libnetwork/resolvconf/dns"
 	"github.com/docker/libnetwork/types"
 )
@@ -33,11 +34,21 @@ type File struct {
 	Content []byte
 	// Hash is "sha256:" and the content's sum in hexadecimal digits.
 	Hash string
+
+	// Servers, Search and Options are parsed from Content. The methods edit them and Render writes them;
+	// neither changes Content or Hash.
+	Servers []netip.Addr `json:"-"`
+	Search  []string     `json:"-"`
+	Options []string     `json:"-"`
+
+	parsed resolvconf.File
 }
 
 func newFile(content []byte) *File {
 	sum := sha256.Sum256(content)
-	return &File{Content: content, Hash: "sha256:" + hex.EncodeToString(sum[:])}
+	f := &File{Content: content, Hash: "sha256:" + hex.EncodeToString(sum[:])}
+	f.edit(func(p *resolvconf.File) { *p = resolvconf.Parse(content) })
+	return f
 }
 
 // lastModified is what GetIfChanged has returned last.

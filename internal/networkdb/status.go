@@ -55,9 +55,9 @@ type NodeStatus struct {
 	Name string `json:"name"`
 	// Address has the port.
 	Address string `json:"address"`
-	// Condition is "active", "failed" or "left", since Since.
-	Condition string    `json:"condition"`
-	Since     time.Time `json:"since"`
+	// Standing is "active", "failed" or "left", since Since.
+	Standing string    `json:"standing"`
+	Since    time.Time `json:"since"`
 	// Compares is true if the node compares sums.
 	Compares bool `json:"compares"`
 }
@@ -118,7 +118,7 @@ func (s *state) status(now time.Time) Status {
 	}
 	for _, n := range s.nodes {
 		out.Nodes = append(out.Nodes, NodeStatus{
-			Name: n.name, Address: n.member.Address(), Condition: n.condition().String(), Since: n.since, Compares: n.digests,
+			Name: n.name, Address: n.member.Address(), Standing: n.condition().String(), Since: n.since, Compares: n.digests,
 		})
 	}
 	for _, n := range s.networks {

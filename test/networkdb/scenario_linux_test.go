@@ -91,7 +91,7 @@ func TestCutOffFromEachOther(t *testing.T) {
 	}
 	lost := 0
 	for _, n := range status.Nodes {
-		if n.Condition == "failed" {
+		if n.Standing == "failed" {
 			lost++
 		}
 	}

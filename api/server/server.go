@@ -1,0 +1,104 @@
+// Package server serves the REST API for a controller of libnetwork.New.
+//
+// Deprecated: Use api.NewHTTPHandler, or run dnetd.
+package server
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/docker/libnetwork"
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/httpserver"
+)
+
+// Options configure a Server. Routes whose function or handler is nil return an error.
+type Options struct {
+	// Controller is required, and must come from libnetwork.New. If it is a wrapper, Inspector must be the controller
+	// that it wraps: requests go to that one directly.
+	Controller libnetwork.NetworkController
+	Inspector  libnetwork.Inspector
+	// Version, Kernel and Started are reported by GET /info.
+	Version, Kernel string
+	Started         time.Time
+	// DefaultNetwork is used by requests that name no network, and is never pruned.
+	DefaultNetwork string
+	Lifetimes      Lifetimes
+	Doctor         func(context.Context) ([]httpapi.Finding, error)
+	Explain        func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error)
+	// Dump writes a support bundle.
+	Dump func(context.Context, io.Writer) error
+	// State returns the state to dump as JSON.
+	State   func() any
+	Metrics http.Handler
+	Health  func(context.Context) httpapi.Health
+	// Log may be nil.
+	Log *slog.Logger
+}
+
+// Labels of a sandbox that is tied to a process.
+const (
+	LabelLifetime   = httpserver.LabelLifetime
+	LabelOwnerPID   = httpserver.LabelOwnerPID
+	LabelOwnerStart = httpserver.LabelOwnerStart
+)
+
+type (
+	// Lifetimes ties sandboxes to processes.
+	Lifetimes = httpserver.Lifetimes
+	// Owner identifies the process that a sandbox is tied to.
+	Owner = httpserver.Owner
+)
+
+// Server is an http.Handler for the REST API. It does not authenticate clients.
+type Server struct {
+	Options
+	server *httpserver.Server
+}
+
+// New returns a server. Without a controller of libnetwork.New, it answers every request with status 501.
+func New(o Options) *Server {
+	type controller interface{ Inside() engine.Inside }
+	c, ok := o.Controller.(controller)
+	if !ok {
+		c, ok = o.Inspector.(controller)
+	}
+	if !ok || o.Controller == nil {
+		return &Server{Options: o}
+	}
+	return &Server{Options: o, server: httpserver.New(httpserver.Options{
+		Engine: c.Inside().Engine, Labels: func() []string { return o.Controller.Config().Daemon.Labels },
+		Version: o.Version, Kernel: o.Kernel, Started: o.Started, DefaultNetwork: o.DefaultNetwork, Lifetimes: o.Lifetimes,
+		Doctor: o.Doctor, Explain: o.Explain, Dump: o.Dump, State: o.State, Metrics: o.Metrics, Health: o.Health, Log: o.Log,
+	})}
+}
+
+// ServeHTTP implements http.Handler.
+func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	if s.server == nil {
+		http.Error(w, "the server needs a controller created by libnetwork.New", http.StatusNotImplemented)
+		return
+	}
+	s.server.ServeHTTP(w, req)
+}
+
+// Close ends event streams and background work. It does not stop the controller.
+func (s *Server) Close() error {
+	if s.server == nil {
+		return nil
+	}
+	return s.server.Close()
+}
+
+// Document returns the OpenAPI description of the REST API.
+func Document(version string) map[string]any { return httpserver.Document(version) }
+
+// Guard protects a TCP listener from web pages: it refuses cross-site requests and host names other than those given.
+func Guard(next http.Handler, hosts ...string) http.Handler { return httpserver.Guard(next, hosts...) }
+
+// OwnerOf returns the process that a sandbox with these labels is tied to, if any.
+func OwnerOf(labels map[string]any) (Owner, bool) { return httpserver.OwnerOf(labels) }

@@ -1,0 +1,42 @@
+// Package manage lists and prunes what a running dnet plugin holds for Docker.
+//
+// Deprecated: Run "dnet plugin ls" or "dnet plugin prune".
+package manage
+
+import (
+	"context"
+
+	"github.com/docker/libnetwork/internal/plugin/manage"
+)
+
+// The methods for Ask, and the directory of plugin sockets.
+const (
+	List   = manage.List
+	Prune  = manage.Prune
+	Folder = manage.Folder
+)
+
+// Requests and replies.
+//
+//nolint:revive // each type is documented where it is defined
+type (
+	Listing        = manage.Listing
+	ListedNetwork  = manage.ListedNetwork
+	ListedEndpoint = manage.ListedEndpoint
+	ListedPool     = manage.ListedPool
+	ListedAddress  = manage.ListedAddress
+	PruneRequest   = manage.PruneRequest
+	KeptNetwork    = manage.KeptNetwork
+	PruneReply     = manage.PruneReply
+)
+
+// Ask calls a method of the plugin at a Unix socket.
+func Ask(ctx context.Context, socket, method string, request, reply any) error {
+	return manage.Ask(ctx, socket, method, request, reply)
+}
+
+// SocketPath returns where Docker looks for a plugin's socket.
+func SocketPath(name string) string { return manage.SocketPath(name) }
+
+// CheckName returns an error if a plugin cannot have the name.
+func CheckName(name string) error { return manage.CheckName(name) }

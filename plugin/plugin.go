@@ -1,0 +1,39 @@
+// Package plugin finds and calls Docker plugins.
+//
+// Deprecated: A controller calls network and IPAM plugins itself: name the plugin as the driver.
+package plugin
+
+import "github.com/docker/libnetwork/internal/plugin"
+
+// Defaults of Options, and the error for a method that a plugin lacks.
+const (
+	DefaultCallTimeout = plugin.DefaultCallTimeout
+	DefaultRetryFor    = plugin.DefaultRetryFor
+	NotImplemented     = plugin.NotImplemented
+)
+
+// A Registry returns each Plugin by name.
+//
+//nolint:revive // each type is documented where it is defined
+type (
+	Plugin   = plugin.Plugin
+	Client   = plugin.Client
+	Options  = plugin.Options
+	Registry = plugin.Registry
+	Error    = plugin.Error
+)
+
+// New returns a registry, which the caller must close.
+func New(options Options) *Registry { return plugin.New(options) }
+
+// ValidName reports whether a plugin can have the name.
+func ValidName(name string) bool { return plugin.ValidName(name) }
+
+// MayHaveHappened reports whether the plugin may have carried out a call that failed.
+func MayHaveHappened(err error) bool { return plugin.MayHaveHappened(err) }
+
+// Unsettled marks an error so that MayHaveHappened is true.
+func Unsettled(err error) error { return plugin.Uncertain(err) }
+
+// Settled marks an error so that MayHaveHappened is false.
+func Settled(err error) error { return plugin.Certain(err) }

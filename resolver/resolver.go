@@ -1,0 +1,104 @@
+// Package resolver is a DNS server that answers from a View and forwards other queries.
+//
+// Deprecated: Every sandbox has such a server. For a standalone one, use libnetwork.NewResolver.
+package resolver
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/docker/libnetwork/internal/kernel/datagram"
+	"github.com/docker/libnetwork/internal/resolver"
+)
+
+// A Server answers from a View, which layers Names, and passes the rest to a Forwarder.
+//
+//nolint:revive // each type is documented where it is defined
+type (
+	ForwarderStatistics = resolver.ForwarderStatistics
+	Forwarder           = resolver.Forwarder
+	Record              = resolver.Record
+	Service             = resolver.Service
+	Names               = resolver.Names
+	View                = resolver.View
+	Target              = resolver.Target
+	Statistics          = resolver.Statistics
+	Server              = resolver.Server
+)
+
+// Upstream is a name server to forward to.
+type Upstream struct {
+	Address netip.AddrPort
+	// Dial connects to Address. Nil means a net.Dialer.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Key names the namespace that Dial connects from. Upstreams with the same Key and Address share cached answers.
+	Key string
+}
+
+// ForwarderOptions configure a Forwarder. Zero values select the defaults.
+type ForwarderOptions struct {
+	// CacheSize and CacheBytes limit the cache. A negative CacheSize disables it.
+	CacheSize, CacheBytes int
+	// MaxTTL limits how long an answer is cached.
+	MaxTTL time.Duration
+	// Timeout is the wait before the next attempt, and Attempts their number for each upstream.
+	Timeout  time.Duration
+	Attempts int
+	// Deadline limits the total time of a query.
+	Deadline time.Duration
+	// MaxInFlight limits concurrent queries, and MaxSockets the sockets to all upstreams.
+	MaxInFlight, MaxSockets int
+	Log                     *slog.Logger
+}
+
+// Options configure a Server. Only View is required.
+type Options struct {
+	// View is called for each query and must not block.
+	View func() *View
+	// TTL is that of answers from the view. Zero means one second, and a negative value zero.
+	TTL time.Duration
+	// Upstreams is called like View. Without upstreams or a Forwarder, unknown names get SERVFAIL.
+	Upstreams func() []Upstream
+	Forwarder *Forwarder
+	// MaxConcurrent limits the queries that wait for upstreams, and MaxConnections the TCP connections.
+	MaxConcurrent, MaxConnections int
+	Log                           *slog.Logger
+}
+
+// NewNames returns the names of one network. Reverse queries within the prefixes are never forwarded.
+func NewNames(records []Record, services []Service, prefixes []netip.Prefix) *Names {
+	return resolver.NewNames(records, services, prefixes)
+}
+
+// NewView layers names. The first layer that has a name and type wins.
+func NewView(private *Names, networks ...*Names) *View { return resolver.NewView(private, networks...) }
+
+// NewForwarder returns a forwarder that servers can share. The caller must close it.
+func NewForwarder(o ForwarderOptions) *Forwarder {
+	return resolver.NewForwarder(resolver.ForwarderOptions{
+		CacheSize: o.CacheSize, CacheBytes: o.CacheBytes, MaxTTL: o.MaxTTL, Timeout: o.Timeout, Attempts: o.Attempts,
+		Wait: o.Deadline, Deadline: o.Deadline, MaxInFlight: o.MaxInFlight, MaxSockets: o.MaxSockets, Log: o.Log,
+	})
+}
+
+// Serve answers queries until Close, which closes both sockets. Either may be nil.
+func Serve(udp net.PacketConn, tcp net.Listener, o Options) *Server {
+	options := resolver.Options{
+		View: o.View, TTL: o.TTL, Forwarder: o.Forwarder, MaxConcurrent: o.MaxConcurrent, MaxConnections: o.MaxConnections, Log: o.Log,
+	}
+	if o.Upstreams != nil {
+		options.Upstreams = func() (out []resolver.Upstream) {
+			for _, u := range o.Upstreams() {
+				out = append(out, resolver.Upstream{Address: u.Address, Dial: u.Dial, Key: u.Key})
+			}
+			return out
+		}
+	}
+	if udp == nil {
+		return resolver.Serve(nil, tcp, options)
+	}
+	return resolver.Serve(datagram.New(udp), tcp, options)
+}
