@@ -1,0 +1,85 @@
+package compat
+
+import (
+	"archive/zip"
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/internal/kernel/netns"
+)
+
+// TestStoredData boots a host from the data directory of each release.
+func TestStoredData(t *testing.T) {
+	if *record != "" {
+		recordData(t, release(*record))
+		return
+	}
+	forEachRelease(t, func(t *testing.T, r release) {
+		d := r.boot(t)
+		r.requireAll(t, "data", d.storedValues())
+		for _, address := range []string{"10.62.0.5", "10.62.0.20"} {
+			if _, err := d.try("endpoint create shop second --ip " + address); err == nil {
+				t.Errorf("the reserved address %s was allocated again", address)
+			}
+		}
+		d.run("container create new")
+		d.run("service attach new till.shop")
+		kerneltest.Serve(t, strings.TrimSpace(d.run("sandbox key new")), "till", 80)
+		if answer, err := kerneltest.Ask(d.namespace, "tcp", "10.62.0.254:8062", kerneltest.Limit); !strings.HasPrefix(answer, "till") {
+			t.Errorf("the stored endpoint's published port answers %q, %v", answer, err)
+		}
+	})
+}
+
+func (r release) boot(t *testing.T) *daemon {
+	archive, err := zip.OpenReader(r.path("data.zip"))
+	check(t, err)
+	dir := t.TempDir()
+	check(t, errors.Join(os.CopyFS(dir, archive), archive.Close()))
+	return startDaemon(t, dir)
+}
+
+func (d *daemon) storedValues() (facts []string) {
+	for _, command := range []string{
+		"network inspect bridge", "network inspect shop", "network inspect vault", "endpoint inspect till.shop",
+		"sandbox ls --format json", "service inspect pool.shop", "policy ls --format json",
+	} {
+		out, err := d.try(command)
+		if err != nil {
+			d.t.Log(err) // a break if the release has recorded values
+		}
+		walkJSON(out, func(path string, value any) {
+			if text := fmt.Sprint(value); !strings.HasPrefix(text, "/") { // paths differ between runs
+				facts = append(facts, fmt.Sprintf("%s: %s %q", command, path, text))
+			}
+		})
+	}
+	return facts
+}
+
+func recordData(t *testing.T, r release) {
+	dir := t.TempDir()
+	d := startDaemon(t, dir)
+	d.run("network create shop --subnet 10.62.0.0/24 --gateway 10.62.0.254 --ip-range 10.62.0.0/26 --aux-address printer=10.62.0.5" +
+		" --ipv6 --subnet fd62::/64 --label team=sales -o com.docker.network.driver.mtu=1380")
+	d.run("network create vault --internal --subnet 10.63.0.0/24 -o com.docker.network.bridge.name=vault0")
+	d.run("endpoint create shop till --ip 10.62.0.20 --mac 02:00:00:00:62:20 --alias checkout --label role=till -p 8062:80")
+	d.run("container create --external pending --hostname pending")
+	d.run("container create running")
+	d.run("network connect vault running")
+	d.outputs([]string{"service create pool.shop", "policy create db.vault --to role=db --from role=app --port 5432"}) // not in every release
+	key := strings.TrimSpace(d.run("sandbox key running"))
+	d.stop()
+	check(t, netns.Delete(key)) // as a reboot does
+
+	var content bytes.Buffer
+	archive := zip.NewWriter(&content)
+	check(t, errors.Join(archive.AddFS(os.DirFS(dir)), archive.Close()))
+	check(t, os.WriteFile(r.path("data.zip"), content.Bytes(), 0o644))
+	r.write(t, "data.txt", r.boot(t).storedValues())
+}
