@@ -102,12 +102,16 @@ func (p *Plugin) call(ctx context.Context, method string, request, reply any, re
 	}
 	defer done()
 	err = p.retry(ctx, true, repeat, func() error {
+		before := p.Activations()
 		s, err := p.session(ctx)
 		if err == nil {
 			err = s.require(typeOf(method))
 		}
 		if err != nil {
 			return err
+		}
+		if p.Activations() == before {
+			return s.exchange(context.WithValue(ctx, resumed{}, true), method, body, reply)
 		}
 		return s.exchange(ctx, method, body, reply)
 	})

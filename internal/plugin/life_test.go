@@ -213,3 +213,34 @@ func TestClose(t *testing.T) {
 		t.Errorf("%d goroutines before, %d after:\n%s", before, after, stacks[:runtime.Stack(stacks, true)])
 	}
 }
+
+// A TCP plugin restarts while no connection to it is open, so nothing shows the restart.
+func TestRestartWithoutConnection(t *testing.T) {
+	p := plugintest.New(t, "p", "NetworkDriver")
+	p.Answer("NetworkDriver.Leave", "{}")
+	// The caller gives up, which closes its only connection. So does the idle timeout.
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	p.Handle("NetworkDriver.Join", func(http.ResponseWriter, plugintest.Call) {
+		cancel()
+		<-t.Context().Done()
+	})
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.Serve(listener)
+	write(t, filepath.Join(p.Folder, "p.spec"), "tcp://"+listener.Addr().String())
+	found := get(t, p)
+	if err := found.Call(ctx, "NetworkDriver.Join", nil, nil); !errors.Is(err, cnm.Timeout) {
+		t.Fatalf("error %v", err)
+	}
+	p.Stop()
+	if listener, err = net.Listen("tcp", listener.Addr().String()); err != nil {
+		t.Fatal(err)
+	}
+	p.Serve(listener)
+	if err := found.Call(t.Context(), "NetworkDriver.Leave", nil, nil); err != nil || found.Activations() != 2 {
+		t.Errorf("error %v, activated %d times, want 2", err, found.Activations())
+	}
+}

@@ -96,9 +96,17 @@ func (p *Plugin) session(ctx context.Context) (*session, error) {
 // looks at the connections, too: if a request is sent on one that the plugin has closed,
 // it is not known whether the plugin read it.
 func (s *session) good(found source) bool {
-	if s.lost.Load() || !s.source.same(found) {
-		return false
+	select {
+	case <-s.ready:
+		return s.source.same(found) && s.connected()
+	default: // it is being activated
+		return s.source.same(found) && !s.lost.Load()
 	}
+}
+
+// connected reports whether the connections give no sign of a restart. By TCP one of them must
+// be open, since nothing else would show it.
+func (s *session) connected() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.connections {
@@ -106,8 +114,13 @@ func (s *session) good(found source) bool {
 			return false
 		}
 	}
-	return true
+	// A connection that ends sets lost before it leaves the map, so lost is read last.
+	return !s.lost.Load() && (s.address.network == "unix" || len(s.connections) > 0)
 }
+
+// resumed marks the context of a request that relies on an earlier activation. Other requests
+// are not checked when they connect: some plugins close the connection after every answer.
+type resumed struct{}
 
 // start activates the plugin.
 func (s *session) start(ctx context.Context) {
@@ -181,6 +194,12 @@ func (s *session) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	}
 	if err != nil {
 		return nil, unsent{err}
+	}
+	// The plugin may have restarted since the session was found good.
+	if s.address.network != "unix" && ctx.Value(resumed{}) != nil && !s.connected() {
+		s.lost.Store(true)
+		_ = plain.Close()
+		return nil, unsent{errRestarted}
 	}
 	watched := &watchedConn{Conn: plain, session: s}
 	s.mu.Lock()
