@@ -7,16 +7,14 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/intervals"
 	"github.com/docker/libnetwork/internal/kernel/echo"
 )
-
-// askEach is how often hosts are asked whether they are there that should have reported, and have not.
-const askEach = 2 * time.Second
 
 // followGone finds out which hosts have gone without a word, and has services do without their containers. A host whose daemon
 // alone has ended answers to pings: its containers go on.
 func (e *Engine) followGone(ctx context.Context) {
-	ticker := time.NewTicker(askEach)
+	ticker := time.NewTicker(intervals.Get().Probe)
 	defer ticker.Stop()
 	for {
 		select {

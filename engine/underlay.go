@@ -14,6 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	overlaydriver "github.com/docker/libnetwork/internal/drivers/overlay"
+	"github.com/docker/libnetwork/internal/intervals"
 	"github.com/docker/libnetwork/internal/kernel/datagram"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -21,8 +22,6 @@ import (
 const (
 	// keyUnderlay is where this host's records have the least MTU of all hosts.
 	keyUnderlay = "underlay"
-	// underlayTime is how often this host's address and MTU are looked at.
-	underlayTime = 2 * time.Second
 	// leastHostMTU is what each host on the way must be able to take (RFC 791 section 3.1). A record that says less is wrong.
 	leastHostMTU = 576
 )
@@ -174,7 +173,7 @@ func (e *Engine) followUnderlay(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-e.reach.wake:
-		case <-time.After(underlayTime):
+		case <-time.After(intervals.Get().Underlay):
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/intervals"
 )
 
 const (
@@ -48,15 +49,12 @@ func (t *Table) Others() []cluster.Host {
 	return slices.AppendSeq(make([]cluster.Host, 0, len(t.others)), maps.Values(t.others))
 }
 
-// overdue is how late the report of a host may be before others ask whether it is there.
-const overdue = reportEach + reportEach/2
-
 // Silent returns those of Others that have not reported when they should have. As long as the store does not answer, nobody can.
 func (t *Table) Silent() []cluster.Host {
 	if t.Away() {
 		return nil
 	}
-	return slices.DeleteFunc(t.Others(), func(h cluster.Host) bool { return time.Since(h.Seen) < overdue })
+	return slices.DeleteFunc(t.Others(), func(h cluster.Host) bool { return time.Since(h.Seen) < intervals.Get().Overdue })
 }
 
 // Peers returns the other hosts that encrypt, by their addresses for that; nil as long as they are not known.

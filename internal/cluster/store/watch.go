@@ -12,6 +12,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/intervals"
 )
 
 const (
@@ -21,8 +22,6 @@ const (
 	// compareEach is how often this host's endpoints are compared with what others know of them,
 	// in any case.
 	compareEach = 30 * time.Second
-	// reportEach is how often this host tells that it is there.
-	reportEach = 10 * time.Second
 	// matchEach is how often a network of other hosts is tried again that could not be created
 	// here.
 	matchEach = 30 * time.Second
@@ -70,7 +69,7 @@ func (t *Table) Run(ctx context.Context) {
 		})
 	})
 	defer watchers.Wait()
-	compare, report := time.NewTicker(compareEach), time.NewTicker(reportEach)
+	compare, report := time.NewTicker(compareEach), time.NewTicker(intervals.Get().Heartbeat)
 	defer compare.Stop()
 	defer report.Stop()
 	t.due.Store(true)

@@ -10,17 +10,13 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/intervals"
 	"github.com/docker/libnetwork/internal/membership"
 	"github.com/docker/libnetwork/internal/membership/members"
 )
 
-// How often the list of the store's members is looked at, and how often while it changes; and how long a host may be
-// silent that is to keep the store: it reports every 30 seconds.
-const (
-	lookTime   = 5 * time.Second
-	changeTime = time.Second
-	silentTime = 100 * time.Second
-)
+// silentTime is how long a host may be silent that is to keep the store.
+const silentTime = 100 * time.Second
 
 // dueTime is how often the certificate of this host is looked at.
 const dueTime = time.Hour
@@ -51,7 +47,7 @@ type upkeep struct {
 func (u *upkeep) run(ctx context.Context, open func(*membership.Door, netip.AddrPort)) {
 	defer func() { u.client.Close() }()
 	for failed := 0; ; {
-		u.wait = lookTime
+		u.wait = intervals.Get().Members
 		err := u.look(ctx, open)
 		if failed++; err == nil {
 			failed = 0
@@ -88,7 +84,7 @@ func (u *upkeep) look(ctx context.Context, open func(*membership.Door, netip.Add
 		return err
 	}
 	if slices.ContainsFunc(all, func(m members.Member) bool { return m.Learner }) {
-		u.wait = changeTime
+		u.wait = intervals.Get().MembersChanging
 	}
 	host, err := u.match(all)
 	if err != nil {
@@ -103,7 +99,7 @@ func (u *upkeep) look(ctx context.Context, open func(*membership.Door, netip.Add
 		return err
 	}
 	if changed {
-		u.wait = changeTime
+		u.wait = intervals.Get().MembersChanging
 	}
 	if _, door := u.state(); door == nil && slices.Contains(host.Stores, netip.AddrPortFrom(host.Address, membership.StorePort)) {
 		return u.openDoor(ctx, open)

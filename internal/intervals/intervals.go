@@ -1,0 +1,39 @@
+// Package intervals holds the polling intervals of a cluster. Daemons built for tests use shorter ones.
+// Timeouts are not here: a busy machine needs them at full length.
+package intervals
+
+import "time"
+
+// Intervals say how often a daemon does its periodic work.
+type Intervals struct {
+	// Heartbeat is how often a host reports to the cluster store.
+	Heartbeat time.Duration
+	// Overdue is the age of a host's last heartbeat at which other hosts start to ping it.
+	Overdue time.Duration
+	// Probe is how often overdue hosts are pinged.
+	Probe time.Duration
+	// Members is how often the store's member list is read, and MembersChanging how often during a change.
+	Members, MembersChanging time.Duration
+	// Underlay is how often the host's address and MTU are read.
+	Underlay time.Duration
+}
+
+// Shorten is the linker flag that selects the short intervals.
+const Shorten = "-X github.com/docker/libnetwork/internal/intervals.profile=short"
+
+// profile is set by the linker only.
+var profile string
+
+// Get returns the intervals of this program.
+func Get() Intervals {
+	if profile == "short" {
+		return Intervals{
+			Heartbeat: 2 * time.Second, Overdue: 4 * time.Second, Probe: 500 * time.Millisecond,
+			Members: time.Second, MembersChanging: 500 * time.Millisecond, Underlay: 500 * time.Millisecond,
+		}
+	}
+	return Intervals{
+		Heartbeat: 10 * time.Second, Overdue: 15 * time.Second, Probe: 2 * time.Second,
+		Members: 5 * time.Second, MembersChanging: time.Second, Underlay: 2 * time.Second,
+	}
+}
