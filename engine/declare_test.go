@@ -13,7 +13,6 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
-	"github.com/docker/libnetwork/internal/faketime"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
@@ -295,9 +294,22 @@ func TestDeclareTakenBack(t *testing.T) {
 	}
 }
 
-// TestDeclareMany measures a declaration of 100 networks with 1,000 containers' places: once it is true, it costs nothing but a look.
-func TestDeclareMany(t *testing.T) {
-	const networks, each = 100, 10
+// TestDeclareMany: a declaration that is already true takes no step and no commit.
+func TestDeclareMany(t *testing.T) { declareMany(t, 10) }
+
+func BenchmarkGoalDeclareMany(b *testing.B) {
+	for b.Loop() {
+		took := declareMany(b, 100)
+		b.ReportMetric(float64(took), "ns/unchanged")
+		if took > 20*time.Millisecond {
+			b.Errorf("a declaration that changes nothing took %v, want at most 20ms", took)
+		}
+	}
+}
+
+// declareMany declares networks of ten containers each, and returns how long it takes to declare them again.
+func declareMany(t testing.TB, networks int) time.Duration {
+	const each = 10
 	l := &limit{steps: 1 << 30, commits: 1 << 30}
 	e, err := engine.Open(t.Context(), engine.Config{Machine: machine{kerneltest.NewFake()}, ID: walkID, Store: limitedStore{memory.New(), l}, ExecRoot: t.TempDir()})
 	if err != nil {
@@ -331,12 +343,5 @@ func TestDeclareMany(t *testing.T) {
 	for range 10 {
 		best = min(best, declare(0))
 	}
-	t.Logf("without a difference it takes %v", best)
-	goal := 20 * time.Millisecond
-	if faketime.RaceDetector { // which makes a program some ten times slower
-		goal *= 10
-	}
-	if best > goal {
-		t.Errorf("a declaration that changes nothing took %v, want %v", best, goal)
-	}
+	return best
 }

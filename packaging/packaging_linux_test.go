@@ -35,6 +35,7 @@ func TestPackage(t *testing.T) {
 	if _, err := exec.LookPath("dpkg-deb"); err != nil {
 		t.Skip("there is no dpkg-deb, which comes with Debian only")
 	}
+	t.Setenv("DPKG_DEB_COMPRESSOR_TYPE", "none") // xz takes a minute
 	out, err := exec.Command("make", "-C", "..", "--no-print-directory", "deb", "VERSION=0.0.1test").CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)

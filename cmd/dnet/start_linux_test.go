@@ -26,7 +26,7 @@ const (
 )
 
 // build builds a program as `make dnet` does.
-func build(t *testing.T, source string) string {
+func build(t testing.TB, source string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "program")
 	cmd := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w", "-o", path, source)
@@ -38,7 +38,7 @@ func build(t *testing.T, source string) string {
 }
 
 // start runs a program once: dnet asks a daemon that is not there.
-func start(t *testing.T, path, trace string) (output string, cost time.Duration) {
+func start(t testing.TB, path, trace string) (output string, cost time.Duration) {
 	t.Helper()
 	cmd := exec.Command(path, "network", "ls")
 	cmd.Env = []string{"DNET_HOST=unix:///nowhere/dnet.sock", "GODEBUG=inittrace=" + trace}
@@ -50,14 +50,19 @@ func start(t *testing.T, path, trace string) (output string, cost time.Duration)
 }
 
 func TestStart(t *testing.T) {
-	dnet := build(t, ".")
-	t.Run("Initialisation", func(t *testing.T) { testInitialisation(t, dnet) })
-	t.Run("Processor", func(t *testing.T) { testProcessor(t, dnet) })
+	testInitialisation(t, build(t, "."))
+}
+
+func BenchmarkGoalStart(b *testing.B) {
+	dnet := build(b, ".")
+	for b.Loop() {
+		testProcessor(b, dnet)
+	}
 }
 
 // testInitialisation counts what packages do before main. That is the same on every
 // machine, however busy it is.
-func testInitialisation(t *testing.T, dnet string) {
+func testInitialisation(t testing.TB, dnet string) {
 	out, _ := start(t, dnet, "1")
 	if !strings.Contains(out, "cannot reach the daemon") {
 		t.Fatalf("dnet printed\n%s", out)
@@ -93,7 +98,7 @@ func testInitialisation(t *testing.T, dnet string) {
 // testProcessor compares the processor time of a start with that of a program that does
 // nothing, and of both the best of many runs in turn: other programs on the machine
 // slow down both, as does a slow processor.
-func testProcessor(t *testing.T, dnet string) {
+func testProcessor(t testing.TB, dnet string) {
 	trivial := filepath.Join(t.TempDir(), "main.go")
 	if err := os.WriteFile(trivial, []byte("package main\n\nfunc main() {}\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -48,7 +48,7 @@ var kernelLibraries = []string{
 var contracts = []string{"internal/drivers", "internal/ipams", "internal/datastore"}
 
 // suites are imported by tests alone, with the programs below test/.
-var suites = []string{"internal/faketime", "internal/datastore/storetest", "internal/kernel/kerneltest", "internal/plugin/plugintest", "plugin/plugintest", "test/storeserver"}
+var suites = []string{"internal/faketime", "internal/datastore/storetest", "internal/kernel/kerneltest", "internal/plugin/plugintest", "plugin/plugintest", "test/storeserver", "test/binaries", "test/fixture"}
 
 // rules are checked for each file of the packages in of that are not in except. An
 // import must match one of only, if there are any, and none of never.
@@ -62,7 +62,7 @@ var rules = []rule{
 		why: "cnm is vocabulary: it imports netstate, undo and the standard library only",
 	},
 	{
-		of: []string{"internal/kernel/..."}, only: []string{"std", "elsewhere", "internal/cnm", "internal/netstate", "internal/parallel", "internal/kernel/..."},
+		of: []string{"internal/kernel/..."}, only: []string{"std", "elsewhere", "test/binaries", "internal/cnm", "internal/netstate", "internal/parallel", "internal/kernel/..."},
 		why: "kernel knows the vocabulary, and nothing of its users",
 	},
 	{

@@ -26,7 +26,7 @@ var always = []string{"go", "gofmt", "git", "make"}
 
 // exempt has programs that need not be there, with the reason.
 var exempt = map[string]string{
-	"nftables":   "obey, in operator_linux_test.go, starts a back end by its name only where that is iptables",
+	"nftables":   "obey, in test/bridge/operator_linux_test.go, starts a back end by its name only where that is iptables",
 	"sudo":       "scripts/install-deps says what to do without it",
 	"micromamba": "scripts/install-conda says what is left out without it",
 	"nerdctl":    "TestRuntimes, in test/cni, does without it",

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/docker/libnetwork/internal/intervals"
 )
 
 // Variable is the environment variable that names a directory of programs that are already built.
@@ -50,7 +52,7 @@ func Dir(t testing.TB, names ...string) string {
 		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
 			continue
 		}
-		if err := Build(dir, name, raceEnabled()); err != nil {
+		if err := (Options{Race: raceEnabled()}).Build(dir, name); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -68,15 +70,44 @@ func raceEnabled() bool {
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
-// Build builds one program into dir, an absolute path. With race, the daemon gets the race detector.
-// Other programs are static: tests start most of them thousands of times.
-func Build(dir, name string, race bool) error {
+// All returns the names of all programs that tests ask for.
+func All() []string {
+	return []string{
+		"dnet", "dnetd", "dnet-compose", "dnet-store", "dnet-wireguard", "dnet-hook", "libnetwork-setkey",
+		"dnet-netavark", "dnet-cni", "dnet-cni-client", "dnet-swarm", "cnitool", "cri",
+	}
+}
+
+// Options say how programs are built.
+type Options struct {
+	// Race gives dnetd the race detector. The other programs are static: they are either short-lived and
+	// started thousands of times, or thin wrappers around etcd, wireguard-go and swarmkit.
+	Race bool
+	// RealIntervals keeps the polling intervals of a release.
+	RealIntervals bool
+}
+
+// Build builds programs into dir, an absolute path.
+func (o Options) Build(dir string, names ...string) error {
+	for _, name := range names {
+		if err := o.build(dir, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (o Options) build(dir, name string) error {
 	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/docker/libnetwork").Output()
 	if err != nil {
 		return fmt.Errorf("find the source of %s: %w", name, err)
 	}
-	arguments, cgo := []string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", filepath.Join(dir, name)}, "0"
-	if race && name == "dnetd" {
+	link := "-ldflags=-s -w"
+	if !o.RealIntervals {
+		link += " " + intervals.Shorten
+	}
+	arguments, cgo := []string{"build", "-trimpath", "-buildvcs=false", link, "-o", filepath.Join(dir, name)}, "0"
+	if o.Race && name == "dnetd" {
 		arguments, cgo = append(arguments, "-race"), "1"
 	}
 	module, pkg := source(name)
@@ -94,6 +125,8 @@ func source(name string) (module, pkg string) {
 	switch name {
 	case "dnet-swarm":
 		return "swarm", "."
+	case "libnetwork-setkey":
+		return ".", "./cmd/dnet-hook"
 	case "cri":
 		return "test/cri", "."
 	case "cnitool":

@@ -45,21 +45,14 @@ func throughput(t *testing.T, client, server, address string) float64 {
 	return 0
 }
 
-// wantRate allows a tenth: headers count for the limit, and not for iperf3. On a machine that
-// is busy less may arrive, or what waited before the measuring arrives in it, so that is
-// tried again; a limit that is wrong is wrong each time.
+// wantRate allows a tenth: headers count for the limit, and not for iperf3.
+// A rate needs an idle machine, so scripts/steps runs the tests named TestBandwidthOf... last and alone.
 func wantRate(t *testing.T, what string, want float64, client, server, address string) {
 	t.Helper()
-	for try := 1; ; try++ {
-		got := throughput(t, client, server, address)
-		t.Logf("%s: %.2f Mbit/s of %.2f", what, got/1e6, want/1e6)
-		switch off := got < want*0.9 || got > want*1.1; {
-		case off && try == 4:
-			t.Errorf("%s: %.2f Mbit/s, want %.2f", what, got/1e6, want/1e6)
-			return
-		case !off:
-			return
-		}
+	got := throughput(t, client, server, address)
+	t.Logf("%s: %.2f Mbit/s of %.2f", what, got/1e6, want/1e6)
+	if got < want*0.9 || got > want*1.1 {
+		t.Errorf("%s: %.2f Mbit/s, want %.2f", what, got/1e6, want/1e6)
 	}
 }
 

@@ -307,7 +307,7 @@ func TestReachability(t *testing.T) {
 		}
 	}
 	if t.Failed() {
-		t.Logf("if the tables of %s shall change: go test -run TestReachability -update .", reachability)
+		t.Logf("if the tables of %s shall change: go test -run TestReachability -update ./test/bridge", reachability)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/binaries"
 )
 
 // client returns a machine for a real runtime, whose programs must be there.
@@ -22,19 +23,6 @@ func client(t *testing.T, programs ...string) *machine {
 		}
 	}
 	return m
-}
-
-// module builds the program of a nested module, beside which the tests are, and returns its
-// path.
-func (m *machine) module(folder, pkg string) string {
-	m.t.Helper()
-	path := filepath.Join(m.folder, filepath.Base(folder))
-	c := exec.Command("go", "build", "-o", path, pkg)
-	c.Dir = folder
-	if out, err := c.CombinedOutput(); err != nil {
-		m.t.Fatalf("build %s of %s, where there is no network (go mod download it first): %v: %s", pkg, folder, err, out)
-	}
-	return path
 }
 
 // script runs a shell script on the host, with processes and mounts of its own, with the plugin's folder and a place for data,
@@ -100,7 +88,7 @@ for name in sh true ip ping httpd wget nslookup mkdir cat sleep seq; do ln -sf b
 // TestCnitool: the specification's own client, of the nested module test/cnitool.
 func TestCnitool(t *testing.T) {
 	m := client(t)
-	tool := m.module("../cnitool", "github.com/containernetworking/cni/cnitool")
+	tool := binaries.Path(t, "cnitool")
 	k := m.container()
 	out := m.script(`
 mkdir -p $LAB/net.d; echo "$CONF" >$LAB/net.d/blue.conflist
@@ -190,7 +178,7 @@ ip -o link show type veth | wc -l
 // a published port, and is gone in the end with all that it had.
 func TestKubernetes(t *testing.T) {
 	m := client(t, "containerd", "ctr", "runc", "busybox", "curl")
-	wantPods(t, m.script(pods, "CRI="+m.module("../cri", ".")))
+	wantPods(t, m.script(pods, "CRI="+binaries.Path(t, "cri")))
 }
 
 // TestKubernetesByDaemon: the same with the daemon.
@@ -200,7 +188,7 @@ func TestKubernetesByDaemon(t *testing.T) {
 	d := m.withDaemon()
 	d.stop()
 	defer d.start()
-	wantPods(t, m.script(daemonInside+pods, d.variables("CRI="+m.module("../cri", "."))...))
+	wantPods(t, m.script(daemonInside+pods, d.variables("CRI="+binaries.Path(t, "cri"))...))
 }
 
 func wantPods(t *testing.T, out string) {

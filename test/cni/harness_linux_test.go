@@ -11,13 +11,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/docker/libnetwork/internal/cni"
 	"github.com/docker/libnetwork/internal/cni/daemonless"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/kernel/netns"
+	"github.com/docker/libnetwork/test/binaries"
 )
 
 // asPlugin, in the environment, has the test binary be the plugin: for a kernel that has
@@ -34,35 +34,17 @@ func TestMain(m *testing.M) {
 	kerneltest.Main(m)
 }
 
-// build builds a program of the tree, once, as it is released, and returns its path. What
-// it starts itself is built beside it.
-func build(name string, more ...string) func() (string, error) {
-	return sync.OnceValues(func() (string, error) {
-		folder, err := os.MkdirTemp("/run", "build") // which ends with the tests
-		if err != nil {
-			return "", err
-		}
-		for _, one := range append(more, name) {
-			arguments := []string{"build", "-o", filepath.Join(folder, one), "../../cmd/" + one}
-			command := exec.Command("go", arguments...)
-			command.Env = append(os.Environ(), "CGO_ENABLED=0")
-			if out, err := command.CombinedOutput(); err != nil {
-				return "", fmt.Errorf("%w: %s", err, out)
-			}
-		}
-		return filepath.Join(folder, name), nil
-	})
-}
+// Programs, each followed by those that must be beside it.
+var (
+	buildPlugin = []string{"dnet-cni"}
+	buildClient = []string{"dnet-cni-client", "dnet-cni"}
+	buildDaemon = []string{"dnet", "dnetd", "dnet-store", "dnet-wireguard", "dnet-netavark"}
+)
 
-var buildPlugin, buildClient, buildDaemon = build("dnet-cni"), build("dnet-cni-client", "dnet-cni"), build("dnet", "dnetd", "dnet-store", "dnet-wireguard", "dnet-netavark")
-
-func program(t testing.TB, build func() (string, error)) string {
+// program returns the path of the first of the programs.
+func program(t testing.TB, names []string) string {
 	t.Helper()
-	path, err := build()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
+	return filepath.Join(binaries.Dir(t, names...), names[0])
 }
 
 // object is a JSON object.

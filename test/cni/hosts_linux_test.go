@@ -10,7 +10,7 @@ import (
 // ownRun gives a host a folder /run of its own.
 const ownRun = `
 mkdir $LAB/bin
-cp "$(dirname "$DNET")"/dnet* $LAB/bin # out of /run, which gets a mount
+mount --bind "$(dirname "$DNET")" $LAB/bin # out of /run, which gets a mount
 cp --remove-destination "$(readlink -f $PLUGINS/dnet-cni)" $PLUGINS/dnet-cni
 DNET=$LAB/bin/dnet
 mount -t tmpfs tmpfs /run

@@ -20,14 +20,14 @@ func load() int {
 	if n, err := strconv.Atoi(os.Getenv("CNI_LOAD")); err == nil && n > 0 {
 		return n
 	}
-	return 12
+	return kerneltest.Count(4, 12)
 }
 
-// TestOneByOne: the hundredth container finds the machine as the first did.
+// TestOneByOne: the last container finds the machine as the first did.
 func TestOneByOne(t *testing.T) {
 	m := newMachine(t)
 	k := m.container()
-	for range 100 {
+	for range kerneltest.Count(15, 100) {
 		got := m.must(m.call("ADD", k, published(8080)))
 		if address := got.address(t, 0); address != "10.20.0.2" {
 			t.Fatalf("got %s: addresses are not given back", address)

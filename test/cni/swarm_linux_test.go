@@ -1,9 +1,6 @@
 package cni
 
 import (
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,17 +8,13 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/binaries"
 )
 
 // TestSwarm has a Docker Engine as the manager of a swarm, and hosts with other runtimes in it, by the commands of the page for users.
 func TestSwarm(t *testing.T) {
 	kerneltest.RequireRoot(t)
-	folder := t.TempDir()
-	build := exec.Command("go", "build", "-o", filepath.Join(folder, "dnet-swarm"), ".")
-	build.Dir, build.Env = "../../swarm", append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	binaries.Dir(t, "dnet-swarm") // beside dnet, which is in the PATH of each host
 	page := sections(t, "../../docs/runtimes/swarm.md")
 	swarmJoin := regexp.MustCompile(`(?m)^dnet-swarm join .*$`).FindString(page["dnet"])
 	for _, title := range []string{"podman", "containerd"} {
@@ -41,7 +34,7 @@ func TestSwarm(t *testing.T) {
 		run(t, segment, "ip", "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", h.namespace)
 		run(t, segment, "ip", "link", "set", port, "master", "segment", "up")
 		group.Go(func() {
-			h.do("ADDRESS=192.0.2." + string(rune('1'+i)) + "\n" + hostReady + "PATH=" + folder + ":$PATH\n" + h.prepare)
+			h.do("ADDRESS=192.0.2." + string(rune('1'+i)) + "\n" + hostReady + h.prepare)
 		})
 	}
 	group.Wait()

@@ -16,6 +16,7 @@ import (
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/config"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 	"github.com/docker/libnetwork/types"
 )
@@ -26,7 +27,6 @@ import (
 const victim = "LIBNETWORK_VICTIM"
 
 const (
-	killRounds = 8
 	// killOperations are done by a process at most; with the flag -kills, longKillOperations.
 	killOperations, longKillOperations = 200, 590
 )
@@ -35,6 +35,7 @@ const (
 // each restart the machine holds what the records say and nothing else, and what
 // another program has in the packet filter is as it was.
 func TestKilledInTheMiddle(t *testing.T) {
+	killRounds := kerneltest.Count(4, 8)
 	for _, test := range []struct {
 		backend string
 		rounds  int
@@ -49,7 +50,7 @@ func killInTheMiddle(t *testing.T, backend string, rounds int) {
 	foreign := allRules(t, s)
 	firewall := config.OptionFirewallBackend(backend)
 	done := 0
-	operations := killOperations
+	operations := kerneltest.Count(killOperations/5, killOperations)
 	if *kills > 0 {
 		rounds, operations = *kills, longKillOperations
 	}

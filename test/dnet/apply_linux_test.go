@@ -49,6 +49,7 @@ containers:
 
 // TestApply: while a port goes from one container to another by a file, no client is refused, and no connection is cut.
 func TestApply(t *testing.T) {
+	beside(t, 1)
 	lan := kerneltest.NewLan(t)
 	m := newMachine(t, lan.Host)
 	m.start()
@@ -122,11 +123,12 @@ func TestApply(t *testing.T) {
 }
 
 // TestApplyKilled kills the daemon while it makes one declaration of another: after the restart one of them is true, and never a mixture.
-// KILLS is how often; 10 unless it is set.
+// KILLS is how often.
 func TestApplyKilled(t *testing.T) {
+	beside(t, 1)
 	kills, err := strconv.Atoi(os.Getenv("KILLS"))
 	if err != nil {
-		kills = 10
+		kills = kerneltest.Count(5, 10)
 	}
 	m := newMachine(t, kerneltest.NewLan(t).Host)
 	m.start()
@@ -177,6 +179,7 @@ func TestApplyKilled(t *testing.T) {
 
 // TestApplyConfirmed: a declaration that nobody confirms goes back by itself, also if the daemon is killed meanwhile.
 func TestApplyConfirmed(t *testing.T) {
+	beside(t, 1)
 	m := newMachine(t, kerneltest.NewLan(t).Host)
 	m.start()
 	for _, name := range []string{"blue", "green"} {
@@ -211,6 +214,7 @@ func TestApplyConfirmed(t *testing.T) {
 
 // TestApplyOnHosts: one host declares a network of all hosts and a service with a published port, and others declare members.
 func TestApplyOnHosts(t *testing.T) {
+	beside(t, 3)
 	hosts := newCluster(t, 3)
 	client := outside(t, hosts[0])
 	const app = "networks: {app: {driver: overlay, enable_ipv6: true}}\nservices: {web: {network: app, ports: [%s]}}"

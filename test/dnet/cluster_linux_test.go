@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -18,25 +16,10 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-// buildStore builds the member of the cluster's store beside the daemon.
-var buildStore = sync.OnceValue(func() error {
-	path, err := build()
-	if err != nil {
-		return err
-	}
-	if out, err := exec.Command("go", "build", "-o", filepath.Dir(path), "../../cmd/dnet-store").CombinedOutput(); err != nil {
-		return fmt.Errorf("%w: %s", err, out)
-	}
-	return nil
-})
-
 // newHosts makes hosts on one segment, rack1 at 192.0.2.1 and so on, each with a daemon that runs in its namespace.
 func newHosts(t testing.TB, count int) []*machine {
 	t.Helper()
 	kerneltest.RequireRoot(t)
-	if err := buildStore(); err != nil {
-		t.Fatal(err)
-	}
 	segment := kerneltest.NewNamespace(t)
 	run(t, segment, "ip", "link", "add", "segment", "type", "bridge")
 	run(t, segment, "ip", "link", "set", "segment", "up")

@@ -90,6 +90,7 @@ func encryptingLink(t *testing.T, m *machine) string {
 // TestKilledWhileKeysChange: daemons are killed again and again while their hosts exchange keys. No packet is lost or in
 // clear, and in the end the old keys are gone.
 func TestKilledWhileKeysChange(t *testing.T) {
+	beside(t, 2)
 	p := newPair(t)
 	one, two := p.both[0], p.both[1]
 	one.await("the other container", func() error { return kerneltest.PingWithin(p.keys[0], p.addresses[1][0], time.Second) }, one.daemon.log)
@@ -132,6 +133,7 @@ func TestKilledWhileKeysChange(t *testing.T) {
 // TestNothingInClear: while containers on two hosts talk, and daemons and the programs that encrypt are killed, nobody on the
 // wire can read anything. Where nobody encrypts any more, nothing leaves.
 func TestNothingInClear(t *testing.T) {
+	beside(t, 2)
 	p := newPair(t)
 	both, one, two, wires, keys := p.both, p.both[0], p.both[1], p.wires, p.keys
 	links := []string{encryptingLink(t, one), encryptingLink(t, two)}

@@ -8,36 +8,20 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/binaries"
 )
 
-// program builds dnet, and beside it what it starts, once, and returns the path of dnet.
+// program returns the path of dnet, which has the programs that it starts beside it.
 func program(t testing.TB) string {
 	t.Helper()
-	path, err := build()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
+	return filepath.Join(binaries.Dir(t), "dnet")
 }
-
-var build = sync.OnceValues(func() (string, error) {
-	folder, err := os.MkdirTemp("/run", "dnet") // which goes with this process, as kerneltest.Main has made it
-	if err != nil {
-		return "", err
-	}
-	out, err := exec.Command("go", "build", "-o", folder, "../../cmd/dnet", "../../cmd/dnetd", "../../cmd/dnet-compose", "../../cmd/dnet-wireguard").CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("%w: %s", err, out)
-	}
-	return filepath.Join(folder, "dnet"), nil
-})
 
 // machine is a host with a place for a daemon's data.
 type machine struct {

@@ -172,6 +172,7 @@ func allMembers(client, protocol, asked, own string, members ...string) error {
 // An address that is asked moves from host to host, to one with a member and to one without, and back. All connections go on, but for those
 // to a member that leaves meanwhile.
 func TestPublishedAddressMoves(t *testing.T) {
+	beside(t, 3)
 	hosts := newCluster(t, 3)
 	client := outside(t, hosts[0])
 	hosts[0].dnet("network", "create", "--driver", "overlay", "-o", "encrypted=false", "app")
@@ -188,7 +189,7 @@ func TestPublishedAddressMoves(t *testing.T) {
 	run(t, hosts[0].host, "ip", "address", "add", moving+"/24", "dev", "eth0")
 	// Who takes a connection must not change meanwhile.
 	wantMembers(t, hosts, client, "tcp", "192.0.2.%d", 8081, "leaves", "member2", "member3")
-	all := converse(t, client, moving+":8080", 1500)
+	all := converse(t, client, moving+":8080", kerneltest.Count(150, 1500))
 	const between = 700 * time.Millisecond
 	all.arrived()
 	time.Sleep(between)

@@ -113,6 +113,7 @@ func (s *serviceManager) start(c *exec.Cmd) {
 
 // TestNamesWhileTheDaemonRestarts: what a container asks while no daemon runs is answered by the next one.
 func TestNamesWhileTheDaemonRestarts(t *testing.T) {
+	beside(t, 1)
 	m := newMachine(t, kerneltest.NewNamespace(t))
 	manager := newServiceManager(t, m)
 	m.start()

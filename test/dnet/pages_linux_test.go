@@ -62,6 +62,7 @@ func TestGettingStarted(t *testing.T) {
 }
 
 func TestApplyPage(t *testing.T) {
+	beside(t, 1)
 	const page = "../../docs/guides/apply.md"
 	text, err := os.ReadFile(page)
 	if err != nil {

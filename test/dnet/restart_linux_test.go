@@ -174,8 +174,14 @@ func TestCleanEnd(t *testing.T) {
 	}
 }
 
-// TestMemory: a daemon with a hundred endpoints.
-func TestMemory(t *testing.T) {
+// BenchmarkGoalMemory measures a daemon with a hundred endpoints.
+func BenchmarkGoalMemory(b *testing.B) {
+	for b.Loop() {
+		measureMemory(b)
+	}
+}
+
+func measureMemory(t *testing.B) {
 	m := newMachine(t, kerneltest.NewNamespace(t))
 	m.start()
 	c := m.client()
@@ -203,7 +209,8 @@ func TestMemory(t *testing.T) {
 	m.start()
 	time.Sleep(time.Second)
 	idle := resident()
-	t.Logf("resident with 100 endpoints: %d KiB after making them, %d KiB after a restart", busy, idle)
+	t.ReportMetric(float64(busy), "busy-KiB")
+	t.ReportMetric(float64(idle), "restarted-KiB")
 	if idle == 0 || idle > 80<<10 {
 		t.Errorf("%d KiB resident", idle)
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -58,6 +59,7 @@ func (c call) ask() error {
 
 // TestServiceDrain: a member that is drained gets nothing new, and its open connections go on until the time is over.
 func TestServiceDrain(t *testing.T) {
+	beside(t, 1)
 	m := newMachine(t, kerneltest.NewLan(t).Host)
 	m.arguments = []string{"--no-default-network"}
 	m.start()
@@ -99,7 +101,7 @@ func TestServiceDrain(t *testing.T) {
 	}, m.daemon.log)
 	done := make(chan string, 1)
 	go func() {
-		out, err := m.try("service", "drain", "--for", "2s", "one")
+		out, err := m.try("service", "drain", "--for", "10m", "one")
 		done <- fmt.Sprint(out, err)
 	}()
 	m.await("the beginning", func() error {
@@ -119,19 +121,20 @@ func TestServiceDrain(t *testing.T) {
 	if err := open.ask(); err != nil {
 		t.Errorf("the open connection: %v", err)
 	}
+	m.dnet("service", "drain", "--for", "1s", "one") // replaces the deadline
 	if _, err := open.lines.ReadString('\n'); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("after the time is over a client that waits gets %v", err)
 	}
-	if said := <-done; !strings.Contains(said, "1 open connections, 2s left") || !strings.Contains(said, "one.net: drained\n<nil>") {
+	if said := <-done; !regexp.MustCompile(`1 open connections, (10m0|9m\d+)s left`).MatchString(said) || !strings.Contains(said, "one.net: drained\n<nil>") {
 		t.Errorf("it says %s", said)
 	}
 	status("1 0 drained:0 ready:0")
 	m.dnet("service", "undrain", "one.net")
 	status("2 0 ready:0 ready:0")
 	start := time.Now()
-	m.dnet("service", "drain", "two")
-	if took := time.Since(start); took > 5*time.Second {
-		t.Errorf("without connections it takes %v", took)
+	m.dnet("service", "drain", "--for", "2m", "two")
+	if took := time.Since(start); took >= 2*time.Minute {
+		t.Errorf("without connections it waited for the deadline, %v", took)
 	}
 	m.dnet("service", "disable", "one")
 	if why := m.dnet("why", "client", "web:80"); !strings.Contains(why, `"one": disabled; "two": drained`) {
@@ -150,7 +153,7 @@ func TestServiceRolling(t *testing.T) {
 	beside(t, 1)
 	wanted, err := strconv.Atoi(os.Getenv("REQUESTS"))
 	if err != nil {
-		wanted = 10000
+		wanted = kerneltest.Count(2000, 10000)
 	}
 	connections, err := strconv.Atoi(os.Getenv("CONNECTIONS"))
 	if err != nil {

@@ -38,6 +38,23 @@ func startWith(t testing.TB, namespace string, log io.Writer, arguments ...strin
 
 // TestServiceKilled has real servers behind services: busybox answers by HTTP and dnsmasq by UDP. One of each is killed.
 func TestServiceKilled(t *testing.T) {
+	beside(t, 1)
+	killBackends(t)
+}
+
+func BenchmarkGoalFailover(b *testing.B) {
+	for b.Loop() {
+		tcp, udp := killBackends(b)
+		b.ReportMetric(tcp.Seconds(), "tcp-s")
+		b.ReportMetric(udp.Seconds(), "udp-s")
+		if tcp > 4*time.Second || udp > time.Second {
+			b.Errorf("failover took %v for TCP and %v for UDP, want at most 4s and 1s", tcp, udp)
+		}
+	}
+}
+
+// killBackends returns how long new TCP connections, and a UDP flow, take to move to the other backend.
+func killBackends(t testing.TB) (tcp, udp time.Duration) {
 	m := newMachine(t, kerneltest.NewLan(t).Host)
 	m.arguments = []string{"--no-default-network"}
 	m.start()
@@ -102,10 +119,7 @@ func TestServiceKilled(t *testing.T) {
 		}
 		return nil
 	}, m.daemon.log)
-	t.Logf("all new connections go elsewhere %v after a server was killed", time.Since(killed))
-	if took := time.Since(killed); took > 4*time.Second {
-		t.Errorf("after %v new connections still went to a server that was killed", took)
-	}
+	tcp = time.Since(killed)
 
 	// A client that has one socket of UDP goes on with another member when its own is gone.
 	kerneltest.Serve(t, m.dnet("sandbox", "key", "one"), "one", 90)
@@ -118,8 +132,5 @@ func TestServiceKilled(t *testing.T) {
 	for next == first { // an answer that was under way
 		next = ask()
 	}
-	t.Logf("a client by UDP is answered %v after its member's record went", time.Since(gone))
-	if took := time.Since(gone); took > time.Second {
-		t.Errorf("%s answers after %v", next, took)
-	}
+	return tcp, time.Since(gone)
 }

@@ -132,7 +132,7 @@ func wantService(m *machine) {
 }
 
 // conversation returns a function that asks by one socket of UDP who answers, again after each pause until somebody does.
-func conversation(t *testing.T, namespace, address string, pause time.Duration) func() string {
+func conversation(t testing.TB, namespace, address string, pause time.Duration) func() string {
 	t.Helper()
 	var conn net.Conn
 	err := kerneltest.Do(namespace, func() (err error) {

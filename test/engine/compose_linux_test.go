@@ -50,8 +50,7 @@ var projects = []project{
 // TestCompose has docker compose start projects, and compares who reaches whom with what "dnet apply" makes of the same files.
 func TestCompose(t *testing.T) {
 	compose := filepath.Join(kerneltest.Conda(t, "compose"), "bin", "docker-compose")
-	path, err := program()
-	ok(t, err)
+	path := program(t)
 	s := newHost(t)
 	s.dnet = path
 	s.startEngine()

@@ -27,27 +27,14 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/plugin/manage"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
-	"github.com/docker/libnetwork/test/guest/job"
+	"github.com/docker/libnetwork/test/binaries"
 )
 
-// program builds dnet, once, and returns its path.
-var program = sync.OnceValues(func() (string, error) {
-	if folder := os.Getenv(job.Programs); folder != "" {
-		return filepath.Join(folder, "dnet"), nil
-	}
-	folder, err := os.MkdirTemp("/run", "program")
-	if err != nil {
-		return "", err
-	}
-	path := filepath.Join(folder, "dnet")
-	build := exec.Command("go", "build", "-o", folder, "../../cmd/dnet", "../../cmd/dnetd", "../../cmd/dnet-compose", "../../cmd/dnet-wireguard")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0") // it runs where there are no libraries, too
-	out, err := build.CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("%w: %s", err, out)
-	}
-	return path, nil
-})
+// program returns the path of dnet.
+func program(t testing.TB) string {
+	t.Helper()
+	return filepath.Join(binaries.Dir(t, "dnet", "dnetd", "dnet-compose", "dnet-wireguard"), "dnet")
+}
 
 // mountProc makes /proc that of the process numbers in here.
 var mountProc = sync.OnceValue(func() error { return unix.Mount("proc", "/proc", "proc", 0, "") })
@@ -73,8 +60,7 @@ const image = "busybox"
 func newSite(t testing.TB) *site {
 	t.Helper()
 	kerneltest.RequireRoot(t)
-	path, err := program()
-	ok(t, err)
+	path := program(t)
 	s := newHost(t)
 	s.dnet = path
 	s.startEngine()

@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/binaries"
 )
 
 // managed: the plugin that the engine itself starts, of what is in packaging/plugin. Its
@@ -26,7 +27,8 @@ func managed(s *site) {
 	}
 	busybox, err := exec.LookPath("busybox")
 	ok(s.t, err)
-	add(s.dnet+"d", "usr/bin/dnetd")
+	// The image has a static daemon, which one with the race detector is not.
+	ok(s.t, binaries.Options{}.Build(filepath.Join(rootfs, "usr/bin"), "dnetd"))
 	add("../../packaging/plugin/start", "usr/bin/start")
 	add(busybox, "bin/busybox")
 	for _, applet := range []string{"sh", "mount"} {

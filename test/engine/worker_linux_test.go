@@ -8,33 +8,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/test/guest/job"
+	"github.com/docker/libnetwork/test/binaries"
 )
-
-// swarmProgram builds dnet-swarm, once, and returns its path.
-var swarmProgram = sync.OnceValues(func() (string, error) {
-	if folder := os.Getenv(job.Programs); folder != "" {
-		return filepath.Join(folder, "dnet-swarm"), nil
-	}
-	folder, err := os.MkdirTemp("/run", "program")
-	if err != nil {
-		return "", err
-	}
-	build := exec.Command("go", "build", "-o", folder+"/dnet-swarm", ".")
-	build.Dir, build.Env = "../../swarm", append(os.Environ(), "CGO_ENABLED=0")
-	out, err := build.CombinedOutput()
-	if err != nil {
-		return "", errors.New(string(out))
-	}
-	return folder + "/dnet-swarm", nil
-})
 
 // member is a host with a daemon, which takes part in a swarm without an engine.
 type member struct {
@@ -46,8 +27,7 @@ type member struct {
 // newMember returns one beside the host of an engine.
 func newMember(s *site) *member {
 	s.t.Helper()
-	program, err := swarmProgram()
-	ok(s.t, err)
+	program := binaries.Path(s.t, "dnet-swarm")
 	lan := *s.Lan
 	lan.Host = s.Neighbor
 	folder, err := os.MkdirTemp("/run", "eng")
@@ -109,8 +89,7 @@ func (m *member) inside(container string, arguments ...string) (string, error) {
 
 // newSwarm returns a manager with an engine, and a host with a daemon that has joined it. They have a network.
 func newSwarm(t *testing.T) (*site, *member) {
-	path, err := program()
-	ok(t, err)
+	path := program(t)
 	manager := newHost(t)
 	manager.dnet = path
 	manager.startEngine()
@@ -154,7 +133,7 @@ func TestWorker(t *testing.T) {
 	m.reachEachOther(manager)
 	m.refusals(manager)
 	m.services(manager)
-	m.changes(manager, number("CHANGES", 12)/2)
+	m.changes(manager, number("CHANGES", kerneltest.Count(6, 12))/2)
 
 	t.Log("the host publishes the port of a service")
 	const port = kerneltest.NeighborIPv4 + ":8080"

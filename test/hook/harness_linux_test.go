@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -23,32 +22,14 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/binaries"
 )
 
 func TestMain(m *testing.M) { kerneltest.Main(m) }
 
-// programs builds dnet and dnet-hook, once, into a folder that ends with the mount
-// namespace of the tests, with the name of 2017's hook beside them.
-var programs = sync.OnceValues(func() (string, error) {
-	folder, err := os.MkdirTemp("/run", "programs")
-	if err != nil {
-		return "", err
-	}
-	build := exec.Command("go", "build", "-o", folder, "../../cmd/dnet", "../../cmd/dnetd", "../../cmd/dnet-hook")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%w: %s", err, out)
-	}
-	return folder, os.Symlink("dnet-hook", filepath.Join(folder, "libnetwork-setkey"))
-})
-
 func program(t testing.TB, name string) string {
 	t.Helper()
-	folder, err := programs()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return filepath.Join(folder, name)
+	return filepath.Join(binaries.Dir(t, "dnetd", name), name)
 }
 
 // machine is a host among others, with a daemon and a network called web, in which there

@@ -346,8 +346,14 @@ func TestDetachLeavesOthersAlone(t *testing.T) {
 	m.wantClean()
 }
 
-// TestTimes measures what the hooks add to a container's start.
-func TestTimes(t *testing.T) {
+// BenchmarkGoalHooks measures what the hooks add to a container's start.
+func BenchmarkGoalHooks(b *testing.B) {
+	for b.Loop() {
+		measureHooks(b)
+	}
+}
+
+func measureHooks(t *testing.B) {
 	m := newMachine(t)
 	const count = 10
 	took := make(map[string]time.Duration)

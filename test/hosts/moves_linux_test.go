@@ -98,7 +98,7 @@ func (h *host) attach(network, name string) error {
 
 // TestReachable measures how long a container takes that each of many hosts must know before it starts.
 func TestReachable(t *testing.T) {
-	hosts, network := newHosts(t, number("HOSTS", 8))
+	hosts, network := newHosts(t, number("HOSTS", kerneltest.Count(4, 8)))
 	for i, h := range hosts {
 		if err := h.attach(network, fmt.Sprint("first", i)); err != nil {
 			t.Fatal(err)
@@ -123,12 +123,12 @@ func TestReachable(t *testing.T) {
 // TestMoves: containers come, go and move between hosts at random, and daemons end and come back. After each burst
 // all hosts lead frames where the containers are.
 func TestMoves(t *testing.T) {
-	hosts, network := newHosts(t, number("HOSTS", 8))
+	hosts, network := newHosts(t, number("HOSTS", kerneltest.Count(4, 8)))
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	const burst = 50
-	for done := 0; done < number("MOVES", 4*burst); done += burst {
+	for done := 0; done < number("MOVES", kerneltest.Count(2, 4)*burst); done += burst {
 		off := hosts[random.IntN(len(hosts))]
 		off.Close()
 		plans := make([][]string, len(hosts)) // of containers to start or to end, by host

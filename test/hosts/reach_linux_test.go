@@ -10,12 +10,13 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
 // TestHostsAsked: of many hosts, one never answers and one answers nonsense. Both are waited for once, and all others are
 // heard.
 func TestHostsAsked(t *testing.T) {
-	hosts, network := newHosts(t, number("HOSTS", 8))
+	hosts, network := newHosts(t, number("HOSTS", kerneltest.Count(4, 8)))
 	for i, h := range hosts {
 		if err := h.attach(network, fmt.Sprint("c", i)); err != nil {
 			t.Fatal(err)

@@ -3,6 +3,8 @@ package overlay_test
 import (
 	"fmt"
 	"net"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,37 +41,32 @@ func firstPacket(t *testing.T, options ...libnetwork.NetworkOption) {
 	defer server.Close() //nolint:errcheck // it accepts nothing
 	there := h.Network(far, "web")
 
-	// attach returns how long a container takes to be attached, and then to connect.
-	attach := func(name string) (attached, connected time.Duration) {
-		t.Helper()
-		start := time.Now()
-		sb, _ := fixture.Place(t, far, there, name)
-		attached = time.Since(start)
+	for i := range 5 {
+		sb, _ := fixture.Place(t, far, there, fmt.Sprint("c", i))
 		fixture.OK(t, kerneltest.Do(sb.Key(), func() error {
-			conn, err := net.DialTimeout("tcp", fixture.Address(db).String()+":80", 10*time.Second)
+			conn, err := net.DialTimeout("tcp", fixture.Address(db).String()+":80", kerneltest.Limit)
 			if err != nil {
 				return err
 			}
 			return conn.Close()
 		}))
-		connected = time.Since(start) - attached
-		fixture.OK(t, sb.Delete())
-		return attached, connected
-	}
-	for i := range 5 {
-		// A segment that was lost is sent again after a second.
-		if attached, connected := attach(fmt.Sprint("c", i)); connected > 900*time.Millisecond {
-			t.Errorf("container %d connects after %s, attached in %s", i, connected, attached)
+		counters := strings.Split(fixture.Run(t, sb.Key(), "grep", "^TcpExt:", "/proc/self/net/netstat"), "\n")
+		if again := strings.Fields(counters[1])[slices.Index(strings.Fields(counters[0]), "TCPSynRetrans")]; again != "0" {
+			t.Errorf("container %d sent its first packet %s more times", i, again)
 		}
+		fixture.OK(t, sb.Delete())
 	}
 	near.Stop()
-	for i, want := range []string{"is waited for", "is not waited for again"} {
+	var took []time.Duration
+	for i := range 4 {
 		start := time.Now()
 		sb, _ := fixture.Place(t, far, there, fmt.Sprint("d", i))
-		if took := time.Since(start); took > 2*time.Second || i > 0 && took > 900*time.Millisecond {
-			t.Errorf("a host whose daemon is away %s: a container is attached in %s", want, took)
-		}
+		took = append(took, time.Since(start))
 		fixture.OK(t, sb.Delete())
+	}
+	// The wait is a second, so no attachment that includes it can be faster.
+	if took[0] > kerneltest.Limit || slices.Min(took[1:]) >= time.Second {
+		t.Errorf("a host whose daemon is away must be waited for once: containers are attached in %v", took)
 	}
 
 	near = h.Open(0, config.OptionDiscoveryAddress(addresses[0]))

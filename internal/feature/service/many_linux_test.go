@@ -27,52 +27,60 @@ func (w watched) Balance(ctx context.Context, namespace string, services kernel.
 	return err
 }
 
-// TestChangeAmongMany: what a member does is in force soon, however many services a client's network has. It is to take 5 ms
-// where nothing else runs; other tests do, so that the fastest of some counts.
+// TestChangeAmongMany: a change of one backend writes one service, however many a client's network has.
 func TestChangeAmongMany(t *testing.T) {
-	for _, count := range []int{1, 10000} {
-		t.Run(fmt.Sprint("services=", count), func(t *testing.T) {
-			container := watched{kerneltest.NewHost(t).Container(), make(chan kernel.Services, 16)}
-			records := cnm.NewRecords()
-			var f *Feature
-			names := naming.New(naming.Options{
-				View: records.View, Others: func(string) []naming.Named { return nil }, Log: slog.New(slog.DiscardHandler),
-				Withheld: func(ep *cnm.Endpoint, name string) string { return f.Withheld(ep, name) },
-			})
-			f = New(Options{View: records.View, Known: names.Known, Named: names.Named, Renamed: func(string) {}, Container: container, Log: slog.New(slog.DiscardHandler)})
-			commit := func(c *cnm.Change) {
-				records.Put(c)
-				f.Follow(t.Context(), records.View(), c)
-				c.DoLate(t.Context())
-			}
-			commit(manyServices(count, kerneltest.NewNamespace(t)))
-			ctx, cancel := context.WithCancel(t.Context())
-			done := make(chan struct{})
-			go func() { defer close(done); f.Run(ctx) }()
-			defer func() { cancel(); <-done }()
-			address := netip.MustParseAddr("10.0.0.1")
-			if first := <-container.given; len(first.Targets) != count || len(first.Targets[address]) == 1 {
-				t.Fatalf("the client is told %d services, the first with %d slots", len(first.Targets), len(first.Targets[address]))
-			}
-			var took []time.Duration
-			for i := range 41 {
-				is := *records.View().Endpoint("second")
-				is.Disabled = i%2 == 0
-				start := time.Now()
-				commit(&cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Was: records.View().Endpoint("second"), Is: &is}}})
-				given := <-container.given
-				took = append(took, time.Since(start))
-				if slots := given.Targets[address]; len(given.Targets) != 1 || (len(slots) == 1) != is.Disabled {
-					t.Fatalf("disabled %t: told %d services, the first with %d slots", is.Disabled, len(given.Targets), len(slots))
-				}
-			}
-			slices.Sort(took)
-			t.Logf("%d services: %v, half of the changes within %v", count, took[0], took[len(took)/2])
-			if took[0] > 5*time.Millisecond {
-				t.Errorf("with %d services the fastest change takes %v", count, took[0])
-			}
-		})
+	for _, count := range []int{1, kerneltest.Count(500, 10000)} {
+		t.Run(fmt.Sprint("services=", count), func(t *testing.T) { changeAmong(t, count) })
 	}
+}
+
+func BenchmarkGoalChangeAmongMany(b *testing.B) {
+	for b.Loop() {
+		took := changeAmong(b, 10000)
+		b.ReportMetric(float64(took), "ns/change")
+		if took > 5*time.Millisecond {
+			b.Errorf("a change takes %v, want at most 5ms", took)
+		}
+	}
+}
+
+// changeAmong returns the time of the fastest of some changes.
+func changeAmong(t testing.TB, count int) time.Duration {
+	container := watched{kerneltest.NewHost(t).Container(), make(chan kernel.Services, 16)}
+	records := cnm.NewRecords()
+	var f *Feature
+	names := naming.New(naming.Options{
+		View: records.View, Others: func(string) []naming.Named { return nil }, Log: slog.New(slog.DiscardHandler),
+		Withheld: func(ep *cnm.Endpoint, name string) string { return f.Withheld(ep, name) },
+	})
+	f = New(Options{View: records.View, Known: names.Known, Named: names.Named, Renamed: func(string) {}, Container: container, Log: slog.New(slog.DiscardHandler)})
+	commit := func(c *cnm.Change) {
+		records.Put(c)
+		f.Follow(t.Context(), records.View(), c)
+		c.DoLate(t.Context())
+	}
+	commit(manyServices(count, kerneltest.NewNamespace(t)))
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan struct{})
+	go func() { defer close(done); f.Run(ctx) }()
+	defer func() { cancel(); <-done }()
+	address := netip.MustParseAddr("10.0.0.1")
+	if first := <-container.given; len(first.Targets) != count || len(first.Targets[address]) == 1 {
+		t.Fatalf("the client is told %d services, the first with %d slots", len(first.Targets), len(first.Targets[address]))
+	}
+	var took []time.Duration
+	for i := range 41 {
+		is := *records.View().Endpoint("second")
+		is.Disabled = i%2 == 0
+		start := time.Now()
+		commit(&cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Was: records.View().Endpoint("second"), Is: &is}}})
+		given := <-container.given
+		took = append(took, time.Since(start))
+		if slots := given.Targets[address]; len(given.Targets) != 1 || (len(slots) == 1) != is.Disabled {
+			t.Fatalf("disabled %t: told %d services, the first with %d slots", is.Disabled, len(given.Targets), len(slots))
+		}
+	}
+	return slices.Min(took)
 }
 
 // manyServices has a number of services with a member each, the first one with a second member, and a client.

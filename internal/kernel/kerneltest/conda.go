@@ -10,13 +10,20 @@ import (
 // "consul" or "compose". Where that is not done, it skips the test.
 func Conda(t testing.TB, name string) string {
 	t.Helper()
-	cache, err := os.UserCacheDir()
+	folder, err := CondaDir(name)
 	if err != nil {
-		t.Fatal(err)
-	}
-	folder := filepath.Join(cache, "libnetwork-conda", name)
-	if _, err := os.Stat(filepath.Join(folder, "complete")); err != nil {
 		t.Skipf("there is no %s: scripts/install-conda installs it, with micromamba", name)
 	}
 	return folder
+}
+
+// CondaDir is Conda outside a test. It returns an error if the program is not installed.
+func CondaDir(name string) (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(cache, "libnetwork-conda", name)
+	_, err = os.Stat(filepath.Join(dir, "complete"))
+	return dir, err
 }

@@ -18,6 +18,7 @@ const inside = "LIBNETWORK_KERNELTEST_INSIDE"
 // Main runs a package's tests in network and mount namespaces of their own, so that
 // nothing they do reaches the machine: it starts the test binary again, in there.
 // Without root the tests run where they are, and RequireRoot skips what needs more.
+// A data race in any process that the tests start fails the run.
 // It is called from TestMain and does not return.
 func Main(m *testing.M) {
 	if os.Geteuid() != 0 {
@@ -30,7 +31,11 @@ func Main(m *testing.M) {
 		fmt.Fprintln(os.Stderr, "kerneltest:", err)
 		os.Exit(1)
 	}
-	os.Exit(m.Run())
+	status, err := watchRaces(os.Stderr, m.Run)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "kerneltest:", err)
+	}
+	os.Exit(status)
 }
 
 // Enter is Main for programs that are not tests: it returns in the process that has

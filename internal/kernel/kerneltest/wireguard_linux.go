@@ -7,10 +7,12 @@ import (
 	"strconv"
 	"syscall"
 	"testing"
+
+	"github.com/docker/libnetwork/test/binaries"
 )
 
-// NeedWireGuard has links of kind WireGuard work in a test: where the kernel has none, it builds the program that
-// takes its place, and puts it into PATH. What the program carries ends with the test.
+// NeedWireGuard has links of kind WireGuard work in a test: where the kernel has none, it puts the program that
+// takes its place into PATH. What the program carries ends with the test.
 func NeedWireGuard(t *testing.T) {
 	t.Helper()
 	RequireRoot(t)
@@ -21,10 +23,9 @@ func NeedWireGuard(t *testing.T) {
 	}
 	folder := t.TempDir()
 	program := filepath.Join(folder, "dnet-wireguard")
-	build := exec.Command("go", "build", "-o", program, "github.com/docker/libnetwork/cmd/dnet-wireguard")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build what encrypts: %v: %s", err, out)
+	// A copy, so that the path tells this test's processes from those of other tests.
+	if out, err := exec.Command("cp", binaries.Path(t, "dnet-wireguard"), program).CombinedOutput(); err != nil {
+		t.Fatalf("copy dnet-wireguard: %v: %s", err, out)
 	}
 	t.Setenv("PATH", folder+string(os.PathListSeparator)+os.Getenv("PATH"))
 	t.Cleanup(func() {

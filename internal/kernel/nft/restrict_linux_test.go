@@ -146,7 +146,8 @@ func TestRestrictedAgain(t *testing.T) {
 func TestRestrictedFlood(t *testing.T) {
 	b := newBridged(t, 3)
 	b.apply(changes(netstate.Add, "network/1", parse(t, "restrict veth1 place 0 by 00000001", "restrict veth2 place 0 by 00000001")...))
-	const floods, most = 20_000, 5000 // more than 1000 at once and 1000 a second are for a slow machine
+	const floods = 20_000
+	begin := time.Now()
 	err := kerneltest.Do(b.containers[0], func() error {
 		conn, err := net.ListenPacket("udp4", ":0")
 		if err != nil {
@@ -163,6 +164,7 @@ func TestRestrictedFlood(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	most := 2100 + int(time.Since(begin).Milliseconds()) // the burst, and 1000 a second
 	b.want(b.containers[1], 3, "udp", 80, true)
 	known := strings.Count(b.run("nft", "list", "set", "bridge", "libnetwork-test-policy", "asked4"), "expires")
 	if known < 1000 || known > most {

@@ -1,0 +1,29 @@
+package kerneltest
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const (
+	// GuestMark is on the kernel command line of the virtual machines that test/guest starts.
+	GuestMark = "libnetwork.guest"
+	// NeedsGuest is the reason with which NeedGuest skips a test.
+	NeedsGuest = "changes the whole kernel: make test runs it in virtual machines"
+)
+
+// NeedGuest skips a test outside a virtual machine of test/guest, which then runs it on each of its kernels.
+// It is for tests that change what no namespace isolates, such as the loaded modules.
+func NeedGuest(t testing.TB) {
+	t.Helper()
+	RequireRoot(t)
+	line, err := os.ReadFile("/proc/cmdline")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Contains(strings.Fields(string(line)), GuestMark) {
+		t.Skip(NeedsGuest)
+	}
+}
