@@ -70,23 +70,14 @@ check: ## build, vet, and run the tests that need neither root nor other program
 test: ## install what the tests need, then run all checks and tests (as root: with the kernel)
 	@./scripts/test
 
-long: ## make demo and make test on a Debian 12 that has nothing else, in a folder (as root)
-	@./scripts/bare
+long: ## run the long forms, which take hours (as root; ONLY=cross,goals,scenario,full,stress,fuzz,engine,engine-suite,bare)
+	@./scripts/long $(ONLY)
 
-engine: ## build Docker Engine 20.10 with this library inside, and test it: some minutes (as root)
-	@./scripts/install-deps
-	./scripts/build-engine bin/engine
-	$(GO) build -o bin/guest ./test/guest
-	export LIBNETWORK_ENGINE='$(CURDIR)/bin/engine'; \
-	{ $(GO) test -json -count=1 -timeout 30m -run 'BuiltIn|Switch|Swarm' ./test/engine || echo '{"Action":"failed"}'; } | bin/guest follow bin/engine.json && \
-	bin/guest skipped bin/engine.json
-	cd test/gossip && $(GO) test -count=1 . && $(GO) test -count=1 -tags docker28 .
+engine: ## the same as make long ONLY=engine
+	@./scripts/long engine
 
-engine-suite: ## run the engine's own tests of networks, with this library and with the engine that is installed: half an hour (as root)
-	@./scripts/install-deps
-	./scripts/build-engine bin/engine
-	./scripts/build-engine bin/engine tests
-	LIBNETWORK_ENGINE='$(CURDIR)/bin/engine' LIBNETWORK_ENGINE_SUITE='$(CURDIR)/bin/engine' $(GO) test -count=1 -timeout 90m -run Suite ./test/engine
+engine-suite: ## the same as make long ONLY=engine-suite
+	@./scripts/long engine-suite
 
 lint: ## check format, style and the import rules
 	@./scripts/lint

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/guest/job"
 )
 
@@ -22,13 +23,20 @@ func wanted() []string {
 	return []string{
 		"nfnetlink", "nf_conntrack_netlink", "veth", "bridge", "br_netfilter", "dummy", "ipvlan", "macvlan", "8021q", "ifb",
 		"sch_tbf", "sch_netem", "sch_ingress", "cls_u32", "act_mirred", "nf_tables", "nft_chain_nat", "xfrm_user",
+		// The kernel would load these itself, but it replays a whole nftables transaction for each.
+		"nft_ct", "nft_nat", "nft_masq", "nft_limit", "nft_fib_inet", "nft_reject_inet", "nft_meta_bridge",
 	}
 }
 
-// boot runs the programs in a guest, one after the other, and reports what happens. A
+// limit is how long a guest may take to start, and for each program.
+const limit = 20 * time.Minute
+
+// boot runs the programs that next returns in a guest, until one has no path, and reports what happens. A
 // guest that ends before it has done all is an error, with what its console said last.
-func boot(ctx context.Context, programs []job.Program, report func(job.Event)) error {
-	kernel, err := getKernel(ctx)
+func boot(ctx context.Context, kernelPackage string, next func() job.Program, report func(job.Event)) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	kernel, err := getKernel(ctx, kernelPackage)
 	if err != nil {
 		return err
 	}
@@ -37,16 +45,17 @@ func boot(ctx context.Context, programs []job.Program, report func(job.Event)) e
 		return err
 	}
 	defer os.RemoveAll(folder) //nolint:errcheck // a temporary folder
-	initrd, err := kernel.initrd(ctx, folder, programs)
+	initrd, err := kernel.initrd(ctx, folder)
 	if err != nil {
 		return err
 	}
 	events, console := filepath.Join(folder, "events"), filepath.Join(folder, "console")
-	if err := syscall.Mkfifo(events, 0o600); err != nil {
+	input, err := openFifo(events + ".in")
+	if err != nil {
 		return err
 	}
-	// Both ends, so that opening does not wait for an emulator that may never come.
-	pipe, err := os.OpenFile(events, os.O_RDWR, 0)
+	defer input.Close() //nolint:errcheck // the guest has ended
+	pipe, err := openFifo(events + ".out")
 	if err != nil {
 		return err
 	}
@@ -56,9 +65,23 @@ func boot(ctx context.Context, programs []job.Program, report func(job.Event)) e
 	if err := cmd.Start(); err != nil {
 		return errors.Join(fmt.Errorf("start the emulator (Debian's qemu-system-x86): %w", err), pipe.Close())
 	}
+	watchdog := time.AfterFunc(limit, func() { cancel(fmt.Errorf("the guest took more than %s", limit)) })
+	defer watchdog.Stop()
 	read := make(chan error, 1)
 	var last job.Event
-	go func() { read <- job.ReadEvents(pipe, func(e job.Event) { last = e; report(e) }) }()
+	go func() {
+		read <- job.ReadEvents(pipe, func(e job.Event) {
+			last = e
+			report(e)
+			if e.Kind == job.Up || e.Kind == job.Ended {
+				watchdog.Stop()
+				if err := json.NewEncoder(input).Encode(next()); err != nil {
+					cancel(err)
+				}
+				watchdog.Reset(limit)
+			}
+		})
+	}()
 	err = cmd.Wait()
 	// What is in the pipe is read before it ends; it has no writer any more.
 	_ = pipe.SetReadDeadline(time.Now().Add(time.Second))
@@ -80,16 +103,35 @@ func boot(ctx context.Context, programs []job.Program, report func(job.Event)) e
 	return fmt.Errorf("the guest ended before it had done all: %w; %s; its console:\n%s", err, complaints.String(), tail(console))
 }
 
+// inTurn returns the programs one by one, for boot.
+func inTurn(programs ...job.Program) func() job.Program {
+	return func() (p job.Program) {
+		if len(programs) > 0 {
+			p, programs = programs[0], programs[1:]
+		}
+		return p
+	}
+}
+
+// openFifo creates a pipe and opens both ends, so that opening does not wait for an emulator that may never come.
+func openFifo(path string) (*os.File, error) {
+	if err := syscall.Mkfifo(path, 0o600); err != nil {
+		return nil, err
+	}
+	return os.OpenFile(path, os.O_RDWR, 0)
+}
+
 // arguments are those of the emulator. With several threads it is not safe to patch code
-// while it runs, as kernels do.
+// while it runs, as kernels do. On a newer processor the guest would copy memory with instructions that are slow to emulate.
 func arguments(k *guestKernel, initrd, console, events string) []string {
 	return []string{
-		"-M", "q35", "-accel", "tcg,thread=single,tb-size=512", "-cpu", "max", "-smp", "1", "-m", "2048",
+		"-M", "q35", "-accel", "tcg,thread=single,tb-size=512", "-cpu", "qemu64,+rdrand", "-smp", "1", "-m", "2048",
 		"-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
 		"-kernel", filepath.Join(k.folder, "vmlinuz"), "-initrd", initrd,
-		"-append", "console=ttyS0 quiet panic=-1 oops=panic nokaslr mitigations=off tsc=reliable no_timer_check audit=0 random.trust_cpu=on",
+		"-append", "console=ttyS0 quiet panic=-1 oops=panic nokaslr mitigations=off tsc=reliable no_timer_check audit=0 random.trust_cpu=on " +
+			"cryptomgr.notests init_on_alloc=0 norandmaps nowatchdog " + kerneltest.GuestMark,
 		"-serial", "file:" + console, "-device", "virtio-serial-pci",
-		"-chardev", "file,id=events,path=" + events, "-device", "virtserialport,chardev=events,name=" + job.Port,
+		"-chardev", "pipe,id=events,path=" + events, "-device", "virtserialport,chardev=events,name=" + job.Port,
 		"-fsdev", "local,id=root,path=/,security_model=none,readonly=on,multidevs=remap",
 		"-device", "virtio-9p-pci,fsdev=root,mount_tag=" + job.Root,
 	}
@@ -107,9 +149,9 @@ func tail(path string) string {
 
 // initrd makes what the guest starts from: its first process, its job, and the modules that
 // it takes to find the host's root.
-func (k *guestKernel) initrd(ctx context.Context, folder string, programs []job.Program) (string, error) {
+func (k *guestKernel) initrd(ctx context.Context, folder string) (string, error) {
 	first := filepath.Join(folder, "init")
-	build := exec.CommandContext(ctx, "go", "build", "-o", first, "github.com/docker/libnetwork/test/guest/init")
+	build := exec.CommandContext(ctx, "go", "build", "-ldflags=-s -w", "-o", first, "github.com/docker/libnetwork/test/guest/init")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build the guest's first process: %w: %s", err, out)
@@ -118,7 +160,7 @@ func (k *guestKernel) initrd(ctx context.Context, folder string, programs []job.
 	if err != nil {
 		return "", err
 	}
-	j := job.Job{ModuleTree: k.tree(), Modules: wanted(), Now: time.Now(), Programs: programs}
+	j := job.Job{ModuleTree: k.tree(), Modules: wanted(), Now: time.Now()}
 	archive := new(cpio)
 	for _, name := range []string{"proc", "sys", "dev", "modules", "lower", "upper", "both"} {
 		archive.folder(name)

@@ -2,12 +2,13 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"os"
+	"path"
 	"slices"
 	"strings"
 
@@ -43,16 +44,14 @@ func readTests(from io.Reader, do func(testEvent), other func(line string)) erro
 }
 
 // follow shows what matters to people: a line for each package when it has ended, and all
-// that failing tests wrote. All events go to the file too.
-func follow(from io.Reader, to io.Writer, path string) error {
-	file, err := os.Create(path)
-	if err != nil {
-		return err
-	}
+// that failing tests wrote. It passes on the skipped tests of each package that has ended.
+func follow(from io.Reader, to io.Writer, ended func([]skippedTest)) error {
+	skipped := make(map[string][]skippedTest)    // by package
 	written := make(map[string]*strings.Builder) // by package and test
 	failed := 0
 	say := func(format string, args ...any) { _, _ = fmt.Fprintf(to, format, args...) }
 	show := func(e testEvent) {
+		e.Package = path.Clean("./" + strings.TrimPrefix(e.Package, "github.com/docker/libnetwork"))
 		key := e.Package + " " + e.Test
 		switch e.Action {
 		case "output":
@@ -64,15 +63,17 @@ func follow(from io.Reader, to io.Writer, path string) error {
 			say("%s", e.Output)
 		case "build-fail":
 			failed++
-		case "failed": // what scripts/test adds if go test has failed
+		case "failed": // what scripts/steps adds if go test has failed
 			failed = max(failed, 1)
 		case "fail":
-			if text := written[key]; text != nil {
-				say("%s", text)
-			}
+			say("%s", unfinished(written, e))
 			if e.Test == "" {
 				failed++
 				say("FAIL\t%s\t%.1fs\n", e.Package, e.Elapsed)
+			}
+		case "skip":
+			if e.Test != "" {
+				skipped[e.Package] = append(skipped[e.Package], skippedTest{e.Package, e.Test, cmp.Or(written[key], new(strings.Builder)).String()})
 			}
 		case "pass":
 			if e.Test == "" {
@@ -81,10 +82,13 @@ func follow(from io.Reader, to io.Writer, path string) error {
 		}
 		if e.Action == "pass" || e.Action == "skip" || e.Action == "fail" {
 			delete(written, key)
+			if e.Test == "" {
+				ended(skipped[e.Package])
+				delete(skipped, e.Package)
+			}
 		}
 	}
-	err = readTests(io.TeeReader(from, file), show, func(line string) { say("%s\n", line) })
-	if err = errors.Join(err, file.Close()); err != nil {
+	if err := readTests(from, show, func(line string) { say("%s\n", line) }); err != nil {
 		return err
 	}
 	if failed > 0 {
@@ -93,35 +97,20 @@ func follow(from io.Reader, to io.Writer, path string) error {
 	return nil
 }
 
-// skippedTest is a test that another kernel is to run.
-type skippedTest struct {
-	Package, Test string
-	Missing       []kerneltest.Feature
+// unfinished returns the output of a failed test. For a package it includes the tests that a crash or a timeout cut off.
+func unfinished(written map[string]*strings.Builder, e testEvent) (text string) {
+	for _, key := range slices.Sorted(maps.Keys(written)) {
+		if pkg, test, _ := strings.Cut(key, " "); pkg == e.Package && (e.Test == "" || e.Test == test) {
+			text += written[key].String()
+		}
+	}
+	return text
 }
 
-// skipped reads which tests were skipped for lack of a feature, in the order of packages
-// and names, and how many for something else.
-func skipped(from io.Reader) (tests []skippedTest, others []string, err error) {
-	type key struct{ pkg, test string }
-	output := make(map[key]string)
-	err = readTests(from, func(e testEvent) {
-		k := key{e.Package, e.Test}
-		switch {
-		case e.Test == "":
-		case e.Action == "output":
-			output[k] += e.Output
-		case e.Action == "skip":
-			if missing := missingFeatures(output[k]); missing != nil {
-				tests = append(tests, skippedTest{e.Package, e.Test, missing})
-			} else {
-				others = append(others, e.Package+" "+e.Test)
-			}
-		}
-	}, func(string) {})
-	slices.SortFunc(tests, func(a, b skippedTest) int {
-		return strings.Compare(a.Package+" "+a.Test, b.Package+" "+b.Test)
-	})
-	return tests, others, err
+// skippedTest is a test that did not run on this machine.
+type skippedTest struct {
+	Package      string // its directory, from the top of the tree
+	Test, Output string
 }
 
 // missingFeatures looks in all lines of a skipped test's output.
@@ -132,15 +121,6 @@ func missingFeatures(output string) []kerneltest.Feature {
 		}
 	}
 	return nil
-}
-
-// byPackage gathers tests; the keys are sorted.
-func byPackage(tests []skippedTest) (packages []string, of map[string][]skippedTest) {
-	of = make(map[string][]skippedTest)
-	for _, t := range tests {
-		of[t.Package] = append(of[t.Package], t)
-	}
-	return slices.Sorted(maps.Keys(of)), of
 }
 
 // topLevel returns the names of the tests that the others are part of, each once.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,22 +24,6 @@ const results = `{"Action":"start","Package":"p"}
 {"Action":"output","Package":"p","Test":"TestOther","Output":"    x_test.go:9: not today\n"}
 {"Action":"skip","Package":"p","Test":"TestOther"}
 `
-
-func TestSkipped(t *testing.T) {
-	tests, others, err := skipped(strings.NewReader(results))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(tests) != 1 || tests[0].Test != "TestLacks/sub" || len(tests[0].Missing) != 2 || tests[0].Missing[0] != kerneltest.FeatureIPvlan {
-		t.Errorf("skipped for the kernel: %+v", tests)
-	}
-	if len(others) != 1 || others[0] != "p TestOther" {
-		t.Errorf("skipped for something else: %q", others)
-	}
-	if names := topLevel(tests); len(names) != 1 || names[0] != "TestLacks" {
-		t.Errorf("to be run: %q", names)
-	}
-}
 
 // TestVerdict: a run in the guest is good only if each test has passed there.
 func TestVerdict(t *testing.T) {
@@ -62,37 +47,53 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
-// TestOtherSkips: one without a reason in the list is an error.
-func TestOtherSkips(t *testing.T) {
-	for test := range maySkip() {
-		if err := checkOthers([]string{test, test + "/sub"}); err != nil {
-			t.Errorf("%s has a reason: %v", test, err)
-		}
+func TestGate(t *testing.T) {
+	cache := t.TempDir()
+	t.Setenv("XDG_CACHE_HOME", cache)
+	if err := os.MkdirAll(cache+"/libnetwork-conda/podman/complete", 0o755); err != nil {
+		t.Fatal(err)
 	}
-	if err := checkOthers([]string{"p TestOther"}); err == nil || !strings.Contains(err.Error(), "p TestOther") {
-		t.Errorf("one without a reason: %v", err)
+	const nerdctl = `exec: "nerdctl": executable file not found in $PATH`
+	for test, want := range map[skippedTest]bool{
+		{"test/cni", "TestRuntimes/nerdctl", nerdctl}:                       true,
+		{"test/cni", "TestRuntimes/nerdctl", "not today"}:                   false,
+		{"test/cni", "TestRuntimes/podman", nerdctl}:                        false,
+		{"test/cni", "TestRuntimes", nerdctl}:                               false,
+		{"test/rules", "TestPages", "was written with other programs"}:      false,
+		{"p", "TestOther", "not today"}:                                     false,
+		{"p", "TestMissing", "there is no compose: scripts/install-conda"}:  true,
+		{"p", "TestInstalled", "there is no podman: scripts/install-conda"}: false,
+	} {
+		if reason, err := excused(test); (err == nil) != want || (reason != "") != want {
+			t.Errorf("%v: reason %q, error %v; want excused: %t", test, reason, err, want)
+		}
 	}
 }
 
 func TestFollow(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "results")
+	var skipped []skippedTest
+	ended := func(tests []skippedTest) { skipped = tests }
 	var out bytes.Buffer
 	good := results + `{"Action":"pass","Package":"p","Elapsed":1}` + "\n"
-	if err := follow(strings.NewReader(good), &out, path); err != nil || out.String() != "ok\tp\t1.0s\n" {
+	if err := follow(strings.NewReader(good), &out, ended); err != nil || out.String() != "ok\tp\t1.0s\n" {
 		t.Errorf("got %v: %q", err, out.String())
 	}
-	if kept, err := os.ReadFile(path); err != nil || string(kept) != good {
-		t.Errorf("kept %q: %v", kept, err)
+	if len(skipped) != 2 || missingFeatures(skipped[1].Output) != nil ||
+		!slices.Equal(missingFeatures(skipped[0].Output), []kerneltest.Feature{kerneltest.FeatureIPvlan, kerneltest.FeatureIFB}) {
+		t.Errorf("skipped: %+v", skipped)
+	}
+	if got := runPattern(skipped); got != "^TestLacks$/^sub$|^TestOther$" {
+		t.Errorf("to be run: %s", got)
 	}
 	out.Reset()
 	bad := `{"Action":"output","Package":"p","Test":"TestBad","Output":"the reason\n"}
 {"Action":"fail","Package":"p","Test":"TestBad"}
 {"Action":"fail","Package":"p","Elapsed":2}
 `
-	if err := follow(strings.NewReader(bad), &out, path); err == nil || !strings.Contains(out.String(), "the reason") || !strings.Contains(out.String(), "FAIL\tp") {
+	if err := follow(strings.NewReader(bad), &out, ended); err == nil || !strings.Contains(out.String(), "the reason") || !strings.Contains(out.String(), "FAIL\tp") {
 		t.Errorf("got %v: %q", err, out.String())
 	}
-	if err := follow(strings.NewReader(`{"Action":"build-fail","ImportPath":"p"}`+"\n"), &out, path); err == nil {
+	if err := follow(strings.NewReader(`{"Action":"build-fail","ImportPath":"p"}`+"\n"), &out, ended); err == nil {
 		t.Error("what does not build is no failure")
 	}
 }
@@ -101,10 +102,10 @@ func TestFollow(t *testing.T) {
 func TestGuestThatEnds(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	status := -1
-	err := boot(context.Background(), []job.Program{
-		{Path: "/bin/sh", Args: []string{"-c", "exit 7"}},
-		{Path: "/bin/sh", Args: []string{"-c", "echo 1 >/proc/sys/kernel/sysrq; echo c >/proc/sysrq-trigger; sleep 60"}},
-	}, func(e job.Event) {
+	err := boot(context.Background(), stableKernel, inTurn(
+		job.Program{Path: "/bin/sh", Args: []string{"-c", "exit 7"}},
+		job.Program{Path: "/bin/sh", Args: []string{"-c", "echo 1 >/proc/sys/kernel/sysrq; echo c >/proc/sysrq-trigger; sleep 60"}},
+	), func(e job.Event) {
 		if e.Kind == job.Ended && e.Program == 0 {
 			status = e.Status
 		}
@@ -123,7 +124,7 @@ func TestGuestThatTakesTooLong(t *testing.T) {
 	over := errors.New("its time is over")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	defer cancel(nil)
-	err := boot(ctx, []job.Program{{Path: "/bin/sleep", Args: []string{"600"}}}, func(e job.Event) {
+	err := boot(ctx, stableKernel, inTurn(job.Program{Path: "/bin/sleep", Args: []string{"600"}}), func(e job.Event) {
 		if e.Kind == job.Begun {
 			cancel(over)
 		}
@@ -133,11 +134,10 @@ func TestGuestThatTakesTooLong(t *testing.T) {
 	}
 }
 
-// TestMaySkipIsTrue: the list names tests that there are, also after a package was moved.
-func TestMaySkipIsTrue(t *testing.T) {
-	for name := range maySkip() {
-		pkg, test, _ := strings.Cut(name, " ")
-		files, err := filepath.Glob(filepath.Join("../..", strings.TrimPrefix(pkg, "github.com/docker/libnetwork/"), "*_test.go"))
+// TestExcusedTestsExist: the list names tests that there are, also after a package was moved.
+func TestExcusedTestsExist(t *testing.T) {
+	for _, e := range excuses() {
+		files, err := filepath.Glob(filepath.Join("../..", e.pkg, "*_test.go"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -147,10 +147,10 @@ func TestMaySkipIsTrue(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			found = found || bytes.Contains(text, []byte("func "+test+"("))
+			found = found || bytes.Contains(text, []byte("func "+e.test+"("))
 		}
 		if !found {
-			t.Errorf("there is no %s", name)
+			t.Errorf("there is no %s in %s", e.test, e.pkg)
 		}
 	}
 }

@@ -17,15 +17,19 @@ type guestKernel struct {
 	folder, release string
 }
 
-// kernels are the packages that are tried, the best first. The second is in every Debian 12.
-func kernels() []string { return []string{"linux-image-6.12-amd64", "linux-image-amd64"} }
+// The Debian packages of the guests' kernels.
+const (
+	recentKernel = "linux-image-6.12-amd64"
+	// stableKernel is 6.1 on Debian 12. It also stands in for a package that apt does not know.
+	stableKernel = "linux-image-amd64"
+)
 
 // complete is the file in a kernel's folder that says that all of it is there; it holds the
 // release.
 const complete = "complete"
 
 // getKernel returns one from the cache, or downloads it. Two at once wait for each other.
-func getKernel(ctx context.Context) (*guestKernel, error) {
+func getKernel(ctx context.Context, pkg string) (*guestKernel, error) {
 	base, err := os.UserCacheDir()
 	if err != nil {
 		return nil, err
@@ -42,7 +46,7 @@ func getKernel(ctx context.Context) (*guestKernel, error) {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return nil, fmt.Errorf("wait for another download: %w", err)
 	}
-	k := &guestKernel{folder: filepath.Join(folder, "kernel")}
+	k := &guestKernel{folder: filepath.Join(folder, pkg)}
 	if release, err := os.ReadFile(filepath.Join(k.folder, complete)); err == nil {
 		k.release = strings.TrimSpace(string(release))
 		return k, nil
@@ -50,16 +54,16 @@ func getKernel(ctx context.Context) (*guestKernel, error) {
 	if err := os.RemoveAll(k.folder); err != nil {
 		return nil, err
 	}
-	if err := k.download(ctx, folder); err != nil {
+	if err := k.download(ctx, pkg, folder); err != nil {
 		return nil, fmt.Errorf("download a kernel for the guest: %w", err)
 	}
 	return k, os.WriteFile(filepath.Join(k.folder, complete), []byte(k.release+"\n"), 0o644)
 }
 
 // image is the name of a kernel's package, which a package without a version depends on.
-func image(ctx context.Context) (string, error) {
+func image(ctx context.Context, pkg string) (string, error) {
 	var errs []error
-	for _, name := range kernels() {
+	for _, name := range []string{pkg, stableKernel} {
 		out, err := exec.CommandContext(ctx, "apt-cache", "depends", name).CombinedOutput()
 		if found := regexp.MustCompile(`Depends: (linux-image-\S+)`).FindSubmatch(out); err == nil && found != nil {
 			return string(found[1]), nil
@@ -69,14 +73,14 @@ func image(ctx context.Context) (string, error) {
 	return "", errors.Join(errs...)
 }
 
-func (k *guestKernel) download(ctx context.Context, folder string) error {
-	name, err := image(ctx)
+func (k *guestKernel) download(ctx context.Context, pkg, folder string) error {
+	name, err := image(ctx, pkg)
 	if err != nil {
 		// The lists of packages may never have been fetched.
 		if err := run(ctx, folder, "apt-get", "-qq", "update"); err != nil {
 			return err
 		}
-		if name, err = image(ctx); err != nil {
+		if name, err = image(ctx, pkg); err != nil {
 			return err
 		}
 	}
@@ -118,6 +122,10 @@ func (k *guestKernel) download(ctx context.Context, folder string) error {
 		return err
 	}
 	if err := os.Rename(modules[0], k.tree()); err != nil {
+		return err
+	}
+	// The guest would take much longer to unpack them, at each start.
+	if err := run(ctx, k.tree(), "find", "kernel/net", "kernel/lib", "-name", "*.ko.xz", "-exec", "xz", "--decompress", "{}", "+"); err != nil {
 		return err
 	}
 	return run(ctx, work, "/sbin/depmod", "-b", k.folder, k.release)

@@ -1,49 +1,41 @@
 // Command guest runs tests in a kernel that has what this one lacks: a stock Debian kernel
 // in an emulator, with the root of this machine below, which it can only read.
 //
-//	go run ./test/guest follow RESULTS          show `go test -json` as it comes, and keep it
-//	go run ./test/guest skipped RESULTS         run in the guest what was skipped for the kernel
-//	go run ./test/guest run PROGRAM [ARGS...]   run one static program there
+//	go test -json ./... | go run ./test/guest [-docker] check    show results, and run skipped tests in guests
+//	go run ./test/guest [-kernel PACKAGE] run PROGRAM [ARGS...]   run one static program in a guest
 package main
 
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/signal"
 	"path/filepath"
 	"syscall"
-	"time"
 
 	"github.com/docker/libnetwork/test/guest/job"
 )
 
-// limit is how long the guest may take for all of its programs.
-const limit = 20 * time.Minute
-
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the guest took more than %s", limit))
-	defer cancel()
-	if err := command(ctx, os.Args[1:]); err != nil {
+	docker := flag.Bool("docker", false, "check: also run the tests with Docker Engine in the guest")
+	kernel := flag.String("kernel", recentKernel, "run: the Debian package of the kernel")
+	flag.Parse()
+	if err := command(ctx, flag.Args(), *kernel, *docker); err != nil {
 		fmt.Fprintln(os.Stderr, "guest:", err)
 		os.Exit(1) //nolint:gocritic // nothing that is deferred matters now
 	}
 }
 
-func command(ctx context.Context, arguments []string) error {
-	if len(arguments) < 2 {
-		return errors.New("want follow RESULTS, skipped RESULTS, or run PROGRAM [ARGS...]")
-	}
-	switch verb, rest := arguments[0], arguments[1:]; verb {
-	case "follow":
-		return follow(os.Stdin, os.Stdout, rest[0])
-	case "skipped":
-		return runSkipped(ctx, rest[0])
-	case "run":
-		path, err := filepath.Abs(rest[0])
+func command(ctx context.Context, arguments []string, kernel string, docker bool) error {
+	switch {
+	case len(arguments) == 1 && arguments[0] == "check":
+		return check(ctx, os.Stdin, os.Stdout, docker)
+	case len(arguments) > 1 && arguments[0] == "run":
+		path, err := filepath.Abs(arguments[1])
 		if err != nil {
 			return err
 		}
@@ -51,15 +43,15 @@ func command(ctx context.Context, arguments []string) error {
 		if err != nil {
 			return err
 		}
-		return runOne(ctx, job.Program{Path: path, Args: rest[1:], Folder: folder})
+		return runOne(ctx, kernel, job.Program{Path: path, Args: arguments[2:], Folder: folder})
 	}
-	return fmt.Errorf("%q: want follow, skipped or run", arguments[0])
+	return errors.New("want check, or run PROGRAM [ARGS...]")
 }
 
 // runOne shows what a program writes, and fails if it does.
-func runOne(ctx context.Context, p job.Program) error {
+func runOne(ctx context.Context, kernel string, p job.Program) error {
 	status := -1
-	err := boot(ctx, []job.Program{p}, func(e job.Event) {
+	err := boot(ctx, kernel, inTurn(p), func(e job.Event) {
 		switch e.Kind {
 		case job.Output:
 			_, _ = os.Stdout.Write(e.Output)

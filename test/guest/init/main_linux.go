@@ -1,6 +1,6 @@
 // Command init is the first process of the rig's guest. It loads modules, lays a file
 // system in memory over the root of the host, which it can only read, runs the programs
-// of its job there, and powers off. It reports what happens on a virtio port.
+// that it is sent there, and powers off. It reports what happens on a virtio port.
 package main
 
 import (
@@ -57,7 +57,14 @@ func work() error {
 	if err := t.report(job.Event{Kind: job.Up}); err != nil {
 		return err
 	}
-	for i, p := range j.Programs {
+	for i, programs := 0, json.NewDecoder(port); ; i++ {
+		var p job.Program
+		if err := programs.Decode(&p); err != nil {
+			return fmt.Errorf("read the next program: %w", err)
+		}
+		if p.Path == "" {
+			break
+		}
 		if err := run(t, i, p); err != nil {
 			return err
 		}

@@ -48,7 +48,7 @@ func openPort(name string) (*os.File, error) {
 		}
 		for _, file := range files {
 			if text, err := os.ReadFile(file); err == nil && strings.TrimSpace(string(text)) == name {
-				return os.OpenFile("/dev/"+filepath.Base(filepath.Dir(file)), os.O_WRONLY, 0)
+				return os.OpenFile("/dev/"+filepath.Base(filepath.Dir(file)), os.O_RDWR, 0)
 			}
 		}
 		time.Sleep(pause)

@@ -1,5 +1,5 @@
 // Package job is what the rig and the first process of its guest say to each other: the
-// programs to run, in a file, and what became of them, as lines of JSON on a port.
+// setup, in a file, then programs to run and what became of them, as lines of JSON on a port.
 package job
 
 import (
@@ -14,13 +14,13 @@ import (
 const (
 	// File is where the guest's first process finds its job.
 	File = "/job.json"
-	// Port is the name of the virtio port that events go to.
+	// Port is the name of the virtio port that programs come from and events go to.
 	Port = "events"
 	// Root is the name by which the guest mounts the root of the host.
 	Root = "host"
 )
 
-// A Job is all that a guest does before it powers off.
+// A Job is what a guest does before it runs programs.
 type Job struct {
 	// Insert are files of kernel modules to load first, each after those it needs.
 	Insert []string
@@ -31,11 +31,9 @@ type Job struct {
 	Modules []string
 	// Now is the time of the host.
 	Now time.Time
-	// Programs run one after the other.
-	Programs []Program
 }
 
-// A Program is a static program with its arguments.
+// A Program is a static program with its arguments. One without a path powers the guest off.
 type Program struct {
 	Path   string
 	Args   []string // without the name
@@ -43,10 +41,6 @@ type Program struct {
 	// Env is added to its environment, as NAME=VALUE.
 	Env []string
 }
-
-// Programs is the variable of the environment that names a folder with dnet, dnetd and dnet-swarm: the guest is too slow to
-// compile them.
-const Programs = "LIBNETWORK_PROGRAMS"
 
 // Kind is the kind of an event.
 type Kind string

@@ -1,0 +1,50 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+)
+
+// check follows `go test -json`. Each skipped test must pass in a guest or have an excuse; the end names what was left out.
+func check(ctx context.Context, from io.Reader, to io.Writer, docker bool) error {
+	recent, stable := &queue{kernel: recentKernel}, &queue{kernel: stableKernel}
+	leftOut := make(map[string][]string) // by reason
+	var errs []error
+	err := follow(from, to, func(skipped []skippedTest) {
+		if os.Geteuid() != 0 { // scripts/test says what that leaves out
+			return
+		}
+		var onRecent, onBoth []skippedTest
+		for _, t := range skipped {
+			reason, err := excused(t)
+			switch missing := missingFeatures(t.Output); {
+			case strings.Contains(t.Output, kerneltest.NeedsGuest):
+				onBoth = append(onBoth, t)
+			case missing != nil && (docker || t.Package != enginePackage):
+				onRecent = append(onRecent, t)
+			case missing != nil:
+				reason = "Docker Engine in the guest (make long ONLY=engine)"
+				fallthrough
+			case err == nil:
+				leftOut[reason] = append(leftOut[reason], t.Package+" "+t.Test)
+			default:
+				errs = append(errs, err)
+			}
+		}
+		recent.add(ctx, slices.Concat(onRecent, onBoth))
+		stable.add(ctx, onBoth)
+	})
+	errs = append(errs, err, recent.wait(), stable.wait())
+	for _, reason := range slices.Sorted(maps.Keys(leftOut)) {
+		_, _ = fmt.Fprintf(to, "LEFT OUT: %s:\n\t%s\n", reason, strings.Join(leftOut[reason], "\n\t"))
+	}
+	return errors.Join(errs...)
+}

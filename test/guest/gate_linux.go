@@ -1,0 +1,67 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+)
+
+// excuse allows subtests to skip for one reason. It never covers their parent.
+type excuse struct {
+	pkg, test string
+	subtests  string // a pattern for path.Match
+	says      string // a part of the skip message
+	reason    string
+}
+
+func excuses() []excuse {
+	return []excuse{
+		{"test/cni", "TestRuntimes", "nerdctl", `"nerdctl": executable file not found`, "nerdctl is not in Debian 12 (scripts/build-peers builds it)"},
+		{"test/rules", "TestPages", "*", "was written with other programs", "the expected rules were printed by other versions of nft and iptables"},
+	}
+}
+
+// optionalProgram is a program that `make test` cannot always install. The gate checks for itself that it is missing.
+type optionalProgram struct {
+	says    string // a part of the skip message
+	missing bool
+	reason  string
+}
+
+func optionalPrograms() []optionalProgram {
+	_, err := exec.LookPath("dpkg")
+	all := []optionalProgram{
+		{"dpkg-", err != nil, "this is not Debian"},
+		{"LIBNETWORK_ENGINE=", os.Getenv("LIBNETWORK_ENGINE") == "", "Docker Engine on this library (make long ONLY=engine)"},
+		{"LIBNETWORK_ENGINE_SUITE=", os.Getenv("LIBNETWORK_ENGINE_SUITE") == "", "Docker Engine's own tests (make long ONLY=engine-suite)"},
+	}
+	for _, name := range []string{"podman", "consul", "compose"} {
+		_, err := kerneltest.CondaDir(name)
+		all = append(all, optionalProgram{"there is no " + name + ": scripts/install-conda", err != nil, name + " from conda-forge is not installed (needs micromamba)"})
+	}
+	return all
+}
+
+// excused returns why a skipped test may be left out, or an error if it must run.
+func excused(t skippedTest) (reason string, err error) {
+	test, subtest, isSubtest := strings.Cut(t.Test, "/")
+	for _, e := range excuses() {
+		matches, err := path.Match(e.subtests, subtest)
+		if err != nil {
+			return "", err
+		}
+		if isSubtest && matches && e.pkg == t.Package && e.test == test && strings.Contains(t.Output, e.says) {
+			return e.reason, nil
+		}
+	}
+	for _, p := range optionalPrograms() {
+		if p.missing && strings.Contains(t.Output, p.says) {
+			return p.reason, nil
+		}
+	}
+	return "", fmt.Errorf("%s %s: skipped without an excuse in test/guest/gate_linux.go:\n%s", t.Package, t.Test, t.Output)
+}
