@@ -18,6 +18,8 @@ type (
 	DeclaredNetwork = core.DeclaredNetwork
 	// DeclaredEndpoint is a service, or a container in a network, that is to be there.
 	DeclaredEndpoint = core.DeclaredEndpoint
+	// DeclaredContainer has the labels and published ports of a container as a whole.
+	DeclaredContainer = core.DeclaredContainer
 	// DeclaredStep is what becomes of one object.
 	DeclaredStep = core.Step
 )
@@ -29,7 +31,10 @@ func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []Decla
 	if err := checkName(d.Owner); err != nil {
 		return nil, cnm.Wrap("owner", err)
 	}
-	if err := e.draftDeclared(ctx, &d); err != nil {
+	if err := e.draftNetworks(ctx, &d); err != nil {
+		return nil, err
+	}
+	if err := draftEndpoints(&d); err != nil {
 		return nil, err
 	}
 	// Most declarations are as they were: that needs no lock.
@@ -38,32 +43,38 @@ func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []Decla
 	if err == nil && d.Warn != nil {
 		e.warnOfSelectors(&d, v.With(change))
 	}
-	if err != nil || dryRun || len(steps) == 0 {
+	if err != nil || dryRun || core.Unchanged(change) {
 		return steps, err
 	}
+	d.Warn = nil // the plan is computed again under locks
 	return e.core.Declare(ctx, &d)
 }
 
-// draftDeclared checks all drafts, and gives them what single ones are given.
-func (e Inside) draftDeclared(ctx context.Context, d *Declared) error {
+// draftNetworks checks the declared networks, and gives them what single ones are given.
+func (e Inside) draftNetworks(ctx context.Context, d *Declared) error {
 	for i := range d.Networks {
 		n := &d.Networks[i]
 		n.Schema, n.ID, n.Created, n.Labels = cnm.SchemaVersion, newID(), now(), owned(n.Labels, d.Owner)
+		n.Source = d.Source
+		existing := e.View().NetworkByName(n.Name)
+		if n.External && existing != nil {
+			n.Scope = existing.Scope
+		}
 		err := checkName(n.Name)
 		if err == nil {
 			err = n.Check()
 		}
 		for i := range n.Policies {
 			draft := &n.Policies[i]
-			draft.Number, draft.Created, draft.Labels = 0, now(), owned(draft.Labels, d.Owner)
+			draft.Number, draft.Created, draft.Labels, draft.Source = 0, now(), owned(draft.Labels, d.Owner), d.Source
 			if err == nil && !d.Rollback {
-				err = checkDeclaredPolicy(e.View().NetworkByName(n.Name), *draft)
+				err = checkDeclaredPolicy(existing, *draft)
 			}
 		}
-		if err == nil {
+		if err == nil && !n.External {
 			err = e.takeOver(&n.Network)
 		}
-		if err == nil {
+		if err == nil && !n.External {
 			err = e.setScope(ctx, &n.Network)
 		}
 		if err != nil {
@@ -75,11 +86,14 @@ func (e Inside) draftDeclared(ctx context.Context, d *Declared) error {
 			}
 		}
 	}
-	if err := e.checkDeclaredPeers(d); err != nil {
-		return err
-	}
+	return e.checkDeclaredPeers(d)
+}
+
+// draftEndpoints is draftNetworks for services and attachments.
+func draftEndpoints(d *Declared) error {
 	for i := range d.Endpoints {
 		ep := &d.Endpoints[i]
+		ep.Source = d.Source
 		err := ep.Check()
 		if err == nil && ep.Balanced {
 			err = checkName(ep.Name)

@@ -44,6 +44,8 @@ type DeclaredNetwork struct {
 	Labels map[string]string `json:"labels,omitempty"`
 	// Policies say who may reach the network's containers, by name.
 	Policies map[string]DeclaredPolicy `json:"policies,omitempty"`
+	// External declares only the policies of a network that already exists.
+	External bool `json:"external,omitempty"`
 }
 
 // DeclaredPolicy is a policy of a network. Its fields are as in PolicyRule.
@@ -102,6 +104,10 @@ type DeclaredService struct {
 type DeclaredContainer struct {
 	// Networks that the container is in, by name.
 	Networks map[string]DeclaredAttachment `json:"networks"`
+	// Labels are added to those that the container was started with, and apply in all its networks.
+	Labels map[string]string `json:"labels,omitempty"`
+	// Ports are published on this host through the network that has the container's default route, as "8080:80".
+	Ports []string `json:"ports,omitempty"`
 }
 
 // DeclaredAttachment is the place of a container in a network.
@@ -121,6 +127,10 @@ type DeclaredAttachment struct {
 	Priority   int               `json:"priority,omitempty"`
 	DriverOpts map[string]string `json:"driver_opts,omitempty"`
 	Labels     map[string]string `json:"labels,omitempty"`
+	// ServicePorts are published on all hosts for Service, as "8080:80".
+	ServicePorts []string `json:"service_ports,omitempty"`
+	// Links are aliases that only this container resolves, as "db:database".
+	Links []string `json:"links,omitempty"`
 }
 
 // Apply is the body of POST /apply.
@@ -136,6 +146,12 @@ type Apply struct {
 	// ConfirmSeconds is after how long the daemon takes the declaration back, unless POST /apply/{owner}/confirm or another declaration of
 	// the owner comes before. Zero is never.
 	ConfirmSeconds float64 `json:"confirm_seconds,omitempty"`
+	// Source is the absolute path of the declaration's file. It is recorded on the declared objects.
+	Source string `json:"source,omitempty"`
+	// DefaultOwner says that Owner was derived from a file's name. Then only objects with the same Source are deleted.
+	DefaultOwner bool `json:"default_owner,omitempty"`
+	// Keep lists omitted objects that are not deleted, as "networks/web", "networks/web/policies/db", "services/db" or "containers/www".
+	Keep []string `json:"keep,omitempty"`
 }
 
 // ApplyReport is the answer of POST /apply.
@@ -158,4 +174,6 @@ type ApplyStep struct {
 	Network string `json:"network,omitempty"`
 	// Details say what is changed, as "ports: 8080:80/tcp, now 8081:80/tcp".
 	Details []string `json:"details,omitempty"`
+	// Disruptive says that the step disconnects a container or removes a policy.
+	Disruptive bool `json:"disruptive,omitempty"`
 }

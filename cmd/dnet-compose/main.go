@@ -8,30 +8,66 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
+
+	"github.com/sirupsen/logrus"
 
 	"github.com/docker/libnetwork/cmd/internal/composefile"
 	"github.com/docker/libnetwork/cmd/internal/declaration"
+	"github.com/docker/libnetwork/cmd/internal/inputfile"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
 func main() {
 	project := flag.String("project", "", "`name` of the project")
+	piped := flag.Bool("request", false, "read the files and options from the standard input, as JSON")
 	flag.Usage = func() {
 		fmt.Fprintln(os.Stderr, "usage: dnet-compose [--project=NAME] FILE...\nIt is started by: dnet apply -f compose.yaml")
 	}
 	flag.Parse()
-	if flag.NArg() == 0 {
+	if flag.NArg() == 0 && !*piped {
 		flag.Usage()
 		os.Exit(2)
 	}
 	var answer declaration.ComposeAnswer
-	var err error
-	if answer.Declared, err = composefile.Read(context.Background(), flag.Args(), *project); err != nil {
+	var warnings notes
+	request, err := readRequest(*project, flag.Args())
+	if *piped {
+		logrus.SetFormatter(&warnings)
+		err = json.NewDecoder(os.Stdin).Decode(&request)
+	}
+	if err == nil {
+		answer.ComposeProject, err = composefile.Read(context.Background(), request)
+	}
+	slices.Sort(warnings)
+	answer.Notes = append(answer.Notes, slices.Compact(warnings)...)
+	if err != nil {
 		answer.Error = &httpapi.Error{Message: err.Error(), Kind: cnm.KindOf(err)}
 	}
 	if err := json.NewEncoder(os.Stdout).Encode(answer); err != nil {
 		fmt.Fprintln(os.Stderr, "dnet-compose:", err)
 		os.Exit(1)
 	}
+}
+
+func readRequest(project string, paths []string) (out declaration.ComposeRequest, _ error) {
+	out.ProjectName = project
+	for _, path := range paths {
+		text, err := inputfile.Read(path, os.Stdin, inputfile.MaxSize)
+		if err != nil {
+			return out, err
+		}
+		out.Files = append(out.Files, declaration.File{Path: path, Text: text})
+	}
+	return out, nil
+}
+
+// notes collects what the Compose library logs, such as variables that are not set.
+type notes []string
+
+// Format implements logrus.Formatter.
+func (n *notes) Format(entry *logrus.Entry) ([]byte, error) {
+	*n = append(*n, entry.Message)
+	return nil, nil
 }

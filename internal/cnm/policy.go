@@ -31,6 +31,8 @@ type Policy struct {
 	From []PolicyPeer `json:"from,omitempty"`
 	// Ports are those that may be reached; none stands for everything.
 	Ports []PolicyPorts `json:"ports,omitempty"`
+	// Source is the absolute path of the file that declared the object, if there is one.
+	Source string `json:"source,omitempty"`
 }
 
 // PolicyPeer names some who may reach a container. One of its fields is set.
@@ -223,14 +225,22 @@ func checkPolicyName(name string) error {
 
 // NumberPolicies gives a network's new policies numbers that no other policy has. Those of networks that all hosts have are from the
 // upper half: another host does not know which of the others are taken here.
-func (n *Network) NumberPolicies(v *View) {
-	const upper = 1 << 31
+func (n *Network) NumberPolicies(v *View) { n.NumberPoliciesAmong(PolicyNumbers(v)) }
+
+// PolicyNumbers returns the numbers that policies have.
+func PolicyNumbers(v *View) map[uint32]bool {
 	taken := make(map[uint32]bool)
-	for _, other := range v.Networks() {
-		for _, p := range other.Policies {
+	for _, n := range v.Networks() {
+		for _, p := range n.Policies {
 			taken[p.Number] = true
 		}
 	}
+	return taken
+}
+
+// NumberPoliciesAmong is NumberPolicies for one of many networks. It adds the new numbers to taken.
+func (n *Network) NumberPoliciesAmong(taken map[uint32]bool) {
+	const upper = 1 << 31
 	for i := range n.Policies {
 		p := &n.Policies[i]
 		if p.Number != 0 {

@@ -71,8 +71,10 @@ type Network struct {
 
 	// Policies say who may reach the network's containers, sorted by name.
 	Policies []Policy `json:"policies,omitempty"`
-	// PolicyRevision grows with each change of them.
+	// PolicyRevision grows with each change of them, or of Source.
 	PolicyRevision int `json:"policyRevision,omitempty"`
+	// Source is the absolute path of the file that declared the object, if there is one.
+	Source string `json:"source,omitempty"`
 
 	// IPAM is what was asked for; Subnets4 and Subnets6 are what was allocated.
 	IPAM     IPAMConfig `json:"ipam"`
@@ -153,6 +155,8 @@ type Endpoint struct {
 	Created   time.Time `json:"created"`
 	// Labels belong to the user; nothing here interprets them.
 	Labels map[string]string `json:"labels,omitempty"`
+	// Source is the absolute path of the file that declared the object, if there is one.
+	Source string `json:"source,omitempty"`
 	// SandboxID is empty while the endpoint is in no sandbox.
 	SandboxID string `json:"sandboxID,omitempty"`
 
@@ -311,6 +315,8 @@ type Sandbox struct {
 	PortBindings         []PortBinding  `json:"portBindings,omitempty"`
 	// Labels are the caller's own, in JSON types.
 	Labels map[string]any `json:"labels,omitempty"`
+	// Additions say which of Labels and PortBindings come from declarations.
+	Additions []Addition `json:"additions,omitempty"`
 }
 
 // Namespace is the network namespace of a sandbox. The zero Namespace is one that is to be made.

@@ -18,6 +18,14 @@ type Declared struct {
 	Add       bool
 	Networks  []DeclaredNetwork
 	Endpoints []DeclaredEndpoint
+	// Containers has the labels and ports of containers, by id.
+	Containers map[string]DeclaredContainer
+	// Source is the absolute path of the declaration's file; empty if there is none.
+	Source string
+	// DefaultOwner says that Owner was derived from a name. Then only objects with the same Source are removed.
+	DefaultOwner bool
+	// Keep lists omitted objects that stay, as "networks/web", "networks/web/policies/db", "services/db" or "containers/www".
+	Keep []string
 	// Rollback marks a declaration that restores an earlier state, which need not meet the rules for new input.
 	Rollback bool
 	// Warn, if set, receives warnings about a declaration that is accepted.
@@ -29,6 +37,10 @@ type DeclaredNetwork struct {
 	cnm.Network // a draft, which has an id for the case that there is none
 	// Where names the place of the declaration in errors, as "shop.yaml:3"; it may be empty.
 	Where string
+	// External declares only the policies of a network that already exists.
+	External bool
+	// Shared allows policies to be declared although the network is not the owner's.
+	Shared bool
 }
 
 // DeclaredEndpoint is a service that is to be there, or a container that is to be in a network.
@@ -60,6 +72,8 @@ type Step struct {
 	Kind, Name, Network string
 	// Details say what is changed, as "publish: 8080:80/tcp, now 8081:80/tcp".
 	Details []string
+	// Disruptive says that the step disconnects a container or removes a policy.
+	Disruptive bool
 }
 
 // String returns the step as errors name it.
@@ -69,6 +83,9 @@ func (s Step) String() string {
 		return fmt.Sprintf("network %q", s.Name)
 	case kindService:
 		return fmt.Sprintf("service %q", s.Name+"."+s.Network)
+	}
+	if s.Network == "" {
+		return fmt.Sprintf("container %q", s.Name)
 	}
 	return fmt.Sprintf("container %q in network %q", s.Name, s.Network)
 }
@@ -92,7 +109,7 @@ func (c *Core) Declare(ctx context.Context, d *Declared) ([]Step, error) {
 		},
 		Edit: func(v *cnm.View) (change *cnm.Change, err error) {
 			steps, change, err = d.Plan(v)
-			if err != nil || len(steps) == 0 {
+			if err != nil || Unchanged(change) {
 				return nil, err
 			}
 			return change, nil
@@ -100,6 +117,9 @@ func (c *Core) Declare(ctx context.Context, d *Declared) ([]Step, error) {
 	})
 	return steps, err
 }
+
+// Unchanged reports whether a plan changes no record. One without steps may still record a source.
+func Unchanged(c *cnm.Change) bool { return len(c.Networks)+len(c.Endpoints)+len(c.Sandboxes) == 0 }
 
 // locksOf returns the locks of all records that a change concerns. Those of new ones keep others away that learn of them before they are
 // there, such as by a store of several hosts.
@@ -124,6 +144,7 @@ type inNetwork struct{ network, other string }
 // planner compares a declaration with the records.
 type planner struct {
 	*Declared
+	before    *cnm.View
 	after     *cnm.View // as the change so far leaves the records
 	change    *cnm.Change
 	steps     []Step
@@ -134,7 +155,9 @@ type planner struct {
 	named     map[inNetwork]*cnm.Endpoint
 	all       []*cnm.Endpoint
 	// stays has the ids of records that the declaration names.
-	stays map[string]bool
+	stays   map[string]bool
+	keep    map[string]bool // Declared.Keep
+	numbers map[uint32]bool // of policies
 }
 
 // Plan returns what a declaration changes, for people and as a change. It is a function of the records. All that cannot be done is in
@@ -144,7 +167,10 @@ func (d *Declared) Plan(v *cnm.View) ([]Step, *cnm.Change, error) {
 		Declared: d, change: &cnm.Change{Subjects: make(map[string]string)}, networks: make(map[string]*cnm.Network), sandboxes: make(map[string]*cnm.Sandbox),
 		attached: make(map[inNetwork]*cnm.Endpoint), named: make(map[inNetwork]*cnm.Endpoint), all: v.Endpoints(), stays: make(map[string]bool),
 	}
-	p.after = v.With(p.change)
+	p.before, p.after, p.numbers, p.keep = v, v.With(p.change), cnm.PolicyNumbers(v), make(map[string]bool)
+	for _, path := range d.Keep {
+		p.keep[path] = true
+	}
 	networks := v.Networks()
 	for _, n := range networks {
 		p.networks[n.Name] = n
@@ -167,6 +193,7 @@ func (d *Declared) Plan(v *cnm.View) ([]Step, *cnm.Change, error) {
 	for _, f := range drafts {
 		p.endpoint(f)
 	}
+	p.containers(drafts)
 	if len(p.problems) > 0 {
 		return nil, nil, cnm.E("", cnm.KindOf(p.problems[0]), errors.Join(p.problems...))
 	}
@@ -199,9 +226,17 @@ func (p *planner) refuse(where string, kind cnm.Kind, subject Step, format strin
 // network plans what becomes of a network that the declaration names.
 func (p *planner) network(d *DeclaredNetwork) {
 	step, was := Step{Kind: kindNetwork, Name: d.Name}, p.networks[d.Name]
+	if was == nil && d.External {
+		if !p.Rollback {
+			p.refuse(d.Where, cnm.NotFound, step, "does not exist, and the file does not define it; check the name, or create the network first")
+		}
+		return
+	}
 	if was == nil {
+		p.checkNames(d.Where, step, "name", nil, d.Name)
 		draft := d.Network
-		draft.NumberPolicies(p.after)
+		draft.Policies = slices.Clone(draft.Policies)
+		draft.NumberPoliciesAmong(p.numbers)
 		p.networks[d.Name] = &draft
 		p.change.Networks = append(p.change.Networks, cnm.Pair[cnm.Network]{Is: &draft})
 		p.subject(draft.ID, d.Where, step.String())
@@ -209,22 +244,36 @@ func (p *planner) network(d *DeclaredNetwork) {
 		return
 	}
 	p.stays[was.ID] = true
+	p.editNetwork(d, was)
+}
+
+// editNetwork plans the changes to an existing network and its policies.
+func (p *planner) editNetwork(d *DeclaredNetwork, was *cnm.Network) {
+	step, draft := Step{Kind: kindNetwork, Name: was.Name}, *was
+	policies, changed := p.policies(d, &step, was)
 	fixed, free := compareNetworks(was, &d.Network)
-	policies, changed := p.policies(d, step, was)
-	free = append(free, changed...)
 	switch {
+	case d.External:
+		free = nil
 	case !p.owns(was.Labels):
+		if len(changed) > 0 && len(d.Policies) > 0 && !d.Shared {
+			p.refuse(d.Where, cnm.Exists, step, "was not declared by %q, so it stays as it is (%s); to declare only policies for it, add external: true", p.Owner, list(changed))
+		}
 		p.refuseOthers(d.Where, step, was.Labels, slices.Concat(fixed, free))
 	case len(fixed) > 0:
 		p.refuse(d.Where, cnm.Forbidden, step, "%s: cannot be changed while the network is there; leave the network out, apply that, and apply this again", list(fixed))
-	case len(free) > 0:
-		draft := *was
-		draft.Labels, draft.Attachable = d.Labels, d.Attachable
-		if len(changed) > 0 {
-			draft.Policies, draft.PolicyRevision = policies, was.PolicyRevision+1
-			draft.NumberPolicies(p.after)
-		}
-		p.change.Networks = append(p.change.Networks, cnm.Pair[cnm.Network]{Was: was, Is: &draft})
+	default:
+		draft.Labels, draft.Attachable, draft.Source = d.Labels, d.Attachable, p.sourceAfter(was.Source)
+	}
+	sameSources := slices.EqualFunc(was.Policies, policies, func(a, b cnm.Policy) bool { return a.Source == b.Source })
+	if len(changed) > 0 || !sameSources || draft.Source != was.Source {
+		draft.Policies, draft.PolicyRevision = policies, was.PolicyRevision+1
+		draft.NumberPoliciesAmong(p.numbers)
+	} else if len(free) == 0 {
+		return
+	}
+	p.change.Networks = append(p.change.Networks, cnm.Pair[cnm.Network]{Was: was, Is: &draft})
+	if free = append(free, changed...); len(free) > 0 {
 		p.note(Edit, step, texts(free)...)
 	}
 }
@@ -291,20 +340,21 @@ func (f *looked) endpointName() string {
 
 // prune deletes what the owner has and the declaration lacks.
 func (p *planner) prune(networks []*cnm.Network) {
-	if p.Add {
-		return
-	}
 	gone := make(map[string]*cnm.Network)
 	for _, n := range networks {
-		if p.owns(n.Labels) && !p.stays[n.ID] {
+		switch {
+		case p.stays[n.ID]:
+		case p.removesNetwork(n):
 			gone[n.ID] = n
+		case !p.keep["networks/"+n.Name]:
+			p.editNetwork(&DeclaredNetwork{External: true}, n) // the owner may have policies there
 		}
 	}
 	others := make(map[string][]string)
 	for _, ep := range p.all {
 		switch {
 		case p.stays[ep.ID]:
-		case p.owns(ep.Labels), ep.Implied && gone[ep.NetworkID] != nil:
+		case p.removesEndpoint(ep), ep.Implied && gone[ep.NetworkID] != nil:
 			p.change.Endpoints = append(p.change.Endpoints, cnm.Pair[cnm.Endpoint]{Was: ep})
 			if !ep.Implied {
 				p.note(Delete, p.stepOf(ep))
@@ -320,10 +370,10 @@ func (p *planner) prune(networks []*cnm.Network) {
 		if gone[n.ID] == nil {
 			continue
 		}
-		step := Step{Kind: kindNetwork, Name: n.Name}
+		step := Step{Kind: kindNetwork, Name: n.Name, Disruptive: len(n.Policies) > 0}
 		if names := others[n.ID]; len(names) > 0 {
 			slices.Sort(names)
-			p.refuse("", cnm.Forbidden, step, "is not declared any more, but %q are in it, which %q has not put there; disconnect them first, or declare the network", names, p.Owner)
+			p.refuse("", cnm.Forbidden, step, "is not declared any more, but %q are in it, which this declaration of %q has not put there; disconnect them first, or declare the network", names, p.Owner)
 			continue
 		}
 		p.change.Networks = append(p.change.Networks, cnm.Pair[cnm.Network]{Was: n})
@@ -333,13 +383,13 @@ func (p *planner) prune(networks []*cnm.Network) {
 
 func (p *planner) stepOf(ep *cnm.Endpoint) Step {
 	step := Step{Kind: kindService, Name: ep.Name}
-	if n := p.after.Network(ep.NetworkID); n != nil {
+	if n := p.before.Network(ep.NetworkID); n != nil {
 		step.Network = n.Name
 	}
 	if !ep.Balanced {
 		step.Kind = kindContainer
 		if sb := p.after.Sandbox(ep.SandboxID); sb != nil {
-			step.Name = sb.ContainerID
+			step.Name, step.Disruptive = sb.ContainerID, true
 		}
 	}
 	return step
@@ -351,6 +401,7 @@ func (p *planner) endpoint(f looked) {
 		p.subject(f.sandbox.ID, f.Where, fmt.Sprintf("container %q", f.Container))
 	}
 	p.subject(cmp.Or(f.was, &f.Endpoint).ID, f.Where, f.step.String())
+	p.checkEndpointNames(f)
 	if f.was == nil {
 		draft := f.Endpoint
 		draft.NetworkID = f.network.ID
@@ -363,6 +414,9 @@ func (p *planner) endpoint(f looked) {
 		return
 	}
 	fixed, free := compareEndpoints(f.was, &f.Endpoint, f.Priority)
+	if len(f.Aliases) > 0 || p.owns(f.was.Labels) {
+		free.options("links", f.was.Aliases, f.Aliases)
+	}
 	if !p.owns(f.was.Labels) {
 		p.refuseOthers(f.Where, f.step, f.was.Labels, slices.Concat(fixed, free))
 		return
@@ -371,13 +425,16 @@ func (p *planner) endpoint(f looked) {
 		p.refuse(f.Where, cnm.Forbidden, f.step, "%s: cannot be changed in place; leave it out, apply that, and apply this again", list(fixed))
 		return
 	}
+	if source := p.sourceAfter(f.was.Source); source != f.was.Source {
+		p.change.EditEndpoint(f.was).Source = source
+	}
 	joins := f.sandbox != nil && f.was.SandboxID == ""
 	if len(free) == 0 && !joins {
 		return
 	}
 	draft := p.change.EditEndpoint(f.was)
 	draft.Labels, draft.MyAliases, draft.Service, draft.ServiceOptions = f.Labels, f.MyAliases, f.Service, f.ServiceOptions
-	draft.PortBindings, draft.IngressPorts, draft.Priority = f.PortBindings, f.IngressPorts, f.Priority
+	draft.PortBindings, draft.IngressPorts, draft.Priority, draft.Aliases = f.PortBindings, f.IngressPorts, f.Priority, f.Aliases
 	if joins {
 		join(p.after, draft, f.sandbox, map[string]int{draft.ID: f.Priority}, p.change)
 		p.note(Create, f.step)

@@ -104,17 +104,19 @@ func compareNetworks(was, is *cnm.Network) (fixed, free differences) {
 
 // policies returns those that a network is to have: the declared ones in place of those that the owner has made before, and what
 // others have made. That is not changed.
-func (p *planner) policies(d *DeclaredNetwork, step Step, was *cnm.Network) (all []cnm.Policy, changed differences) {
+func (p *planner) policies(d *DeclaredNetwork, step *Step, was *cnm.Network) (all []cnm.Policy, changed differences) {
 	is := &d.Network
 	for _, before := range was.Policies {
 		now := is.Policy(before.Name)
 		switch {
-		case now == nil && p.owns(before.Labels):
+		case now == nil && p.owns(before.Labels) &&
+			p.removes(fmt.Sprintf("policy %q", before.Name+"."+was.Name), "networks/"+was.Name+"/policies/"+before.Name, before.Source):
 			changed.add("policy "+before.Name, &before, "")
+			step.Disruptive = true
 		case now == nil, !p.owns(before.Labels) && before.String() == now.String() && before.SameSelectors(now):
 			all = append(all, before)
 		case !p.owns(before.Labels):
-			p.refuse(d.Where, cnm.Exists, step, "policy %q is %s and was not declared by %q, so it stays as it is; delete it, or choose another name", before.Name, &before, p.Owner)
+			p.refuse(d.Where, cnm.Exists, *step, "policy %q is %s and was not declared by %q, so it stays as it is; delete it, or choose another name", before.Name, &before, p.Owner)
 		default:
 			changed.add("policy "+before.Name, &before, now)
 			if before.String() == now.String() && !before.SameSelectors(now) {
@@ -122,7 +124,7 @@ func (p *planner) policies(d *DeclaredNetwork, step Step, was *cnm.Network) (all
 			}
 			changed.labels(before.Labels, now.Labels)
 			next := *now
-			next.Number, next.Created = before.Number, before.Created
+			next.Number, next.Created, next.Source = before.Number, before.Created, p.sourceAfter(before.Source)
 			all = append(all, next)
 		}
 	}

@@ -61,7 +61,7 @@ func sortPolicies(all []cnm.Policy) {
 func (c *Core) TakePolicies(ctx context.Context, there *cnm.Network) error {
 	return c.setPolicies(ctx, there.ID, true, func(draft *cnm.Network) error {
 		if there.PolicyRevision > draft.PolicyRevision {
-			draft.Policies, draft.PolicyRevision = there.Policies, there.PolicyRevision
+			draft.Policies, draft.Source, draft.PolicyRevision = there.Policies, there.Source, there.PolicyRevision
 		}
 		return nil
 	})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -49,7 +50,10 @@ const (
 
 // declare applies or previews a declaration.
 func (s *Server) declare(ctx context.Context, in *httpapi.Apply, mode applyMode) (report httpapi.ApplyReport, err error) {
-	d := engine.Declared{Owner: in.Owner, Add: in.Add, Rollback: mode == rollback}
+	d := engine.Declared{
+		Owner: in.Owner, Add: in.Add, Source: in.Source, DefaultOwner: in.DefaultOwner, Keep: in.Keep, Rollback: mode == rollback,
+		Containers: make(map[string]engine.DeclaredContainer),
+	}
 	d.Warn = func(text string) { report.Warnings = append(report.Warnings, text) }
 	for _, name := range slices.Sorted(maps.Keys(in.Networks)) {
 		n, err := s.declaredNetwork(name, in.Networks[name])
@@ -66,6 +70,12 @@ func (s *Server) declare(ctx context.Context, in *httpapi.Apply, mode applyMode)
 		d.Endpoints = append(d.Endpoints, ep)
 	}
 	for _, id := range slices.Sorted(maps.Keys(in.Containers)) {
+		c := engine.DeclaredContainer{Labels: in.Containers[id].Labels, Where: in.Places["containers/"+id]}
+		c.Ports, err = portsOfText(in.Containers[id].Ports)
+		if err = cmp.Or(err, ownLabels(c.Labels)); err != nil {
+			return report, cnm.At(c.Where, quote("container", id), err)
+		}
+		d.Containers[id] = c
 		networks := in.Containers[id].Networks
 		for _, name := range slices.Sorted(maps.Keys(networks)) {
 			ep, err := declaredAttachment(id, name, networks[name])
@@ -81,7 +91,9 @@ func (s *Server) declare(ctx context.Context, in *httpapi.Apply, mode applyMode)
 	}
 	report.Steps = []httpapi.ApplyStep{}
 	for _, step := range steps {
-		report.Steps = append(report.Steps, httpapi.ApplyStep{Action: string(step.Verb), Kind: step.Kind, Name: step.Name, Network: step.Network, Details: step.Details})
+		report.Steps = append(report.Steps, httpapi.ApplyStep{
+			Action: string(step.Verb), Kind: step.Kind, Name: step.Name, Network: step.Network, Details: step.Details, Disruptive: step.Disruptive,
+		})
 	}
 	return report, nil
 }
@@ -100,6 +112,15 @@ func (s *Server) declaredNetwork(name string, in httpapi.DeclaredNetwork) (out e
 	if err := ownLabels(in.Labels); err != nil {
 		return out, err
 	}
+	if in.External {
+		if !reflect.DeepEqual(in, httpapi.DeclaredNetwork{External: true, Policies: in.Policies}) {
+			return out, invalid("an external network takes only policies; remove its other keys")
+		}
+		out.Name, out.External = name, true
+		out.Policies, err = declaredPolicies(in.Policies)
+		return out, err
+	}
+	out.Shared = name == s.DefaultNetwork
 	create := httpapi.NetworkCreate{
 		Name: name, NetworkType: in.Driver, DriverOpts: in.DriverOpts, EnableIPv4: in.EnableIPv4, EnableIPv6: in.EnableIPv6, Internal: in.Internal,
 		Attachable: in.Attachable, Scope: in.Scope, DNS: in.DNS, IPAMDriver: in.IPAM.Driver, IPAMOpts: in.IPAM.Options, Labels: in.Labels,
@@ -161,6 +182,12 @@ func declaredAttachment(id, network string, in httpapi.DeclaredAttachment) (out 
 	if err == nil {
 		out.PortBindings, err = portsOfText(in.Ports)
 	}
+	if err == nil {
+		out.IngressPorts, err = portsOfText(in.ServicePorts)
+	}
+	if err == nil && len(in.Links) > 0 {
+		out.Aliases, err = parseAliases(in.Links)
+	}
 	return out, err
 }
 
@@ -188,6 +215,8 @@ func declarationOf(v *engine.View, owner string) httpapi.Declaration {
 		names[n.ID] = n.Name
 		if owner == "" || n.Labels[httpapi.LabelOwner] == owner {
 			out.Networks[n.Name] = declarationOfNetwork(n, owner)
+		} else if policies := declarationOfPolicies(n, owner); len(policies) > 0 {
+			out.Networks[n.Name] = httpapi.DeclaredNetwork{External: true, Policies: policies}
 		}
 	}
 	all := v.Endpoints()
@@ -218,7 +247,32 @@ func declarationOf(v *engine.View, owner string) httpapi.Declaration {
 		}
 		out.Containers[sb.ContainerID].Networks[names[ep.NetworkID]] = declarationOfAttachment(ep)
 	}
+	addContainerSettings(out.Containers, v, owner)
 	return out
+}
+
+// addContainerSettings adds the labels and ports that an owner has given containers, or all of them if the owner is empty.
+func addContainerSettings(to map[string]httpapi.DeclaredContainer, v *engine.View, owner string) {
+	for _, sb := range v.Sandboxes() {
+		c, attached := to[sb.ContainerID]
+		for _, added := range sb.Additions {
+			if added.Owner == owner {
+				c.Labels, c.Ports = added.Labels, textOfPorts(added.Ports)
+			}
+		}
+		if owner == "" && (attached || len(sb.Additions) > 0) {
+			labels := make(map[string]string)
+			for key, value := range sb.Labels {
+				if text, is := value.(string); is {
+					labels[key] = text
+				}
+			}
+			c.Labels, c.Ports = usersLabels(labels), textOfPorts(sb.PortBindings)
+		}
+		if len(c.Labels)+len(c.Ports) > 0 {
+			to[sb.ContainerID] = c
+		}
+	}
 }
 
 func declarationOfNetwork(n *engine.Network, owner string) httpapi.DeclaredNetwork {
@@ -278,7 +332,10 @@ func declarationOfService(ep *engine.Endpoint, network string) httpapi.DeclaredS
 func declarationOfAttachment(ep *engine.Endpoint) httpapi.DeclaredAttachment {
 	out := httpapi.DeclaredAttachment{
 		Aliases: ep.MyAliases, IPv4Address: ep.IPv4.Addr(), IPv6Address: ep.IPv6.Addr(), Service: ep.Service, Ports: textOfPorts(ep.PortBindings),
-		Priority: ep.Priority, DriverOpts: ep.Options, Labels: usersLabels(ep.Labels),
+		Priority: ep.Priority, DriverOpts: ep.Options, Labels: usersLabels(ep.Labels), ServicePorts: textOfPorts(ep.IngressPorts),
+	}
+	for _, alias := range slices.Sorted(maps.Keys(ep.Aliases)) {
+		out.Links = append(out.Links, ep.Aliases[alias]+":"+alias)
 	}
 	if !ep.MAC.IsZero() {
 		out.MACAddress = ep.MAC.String()

@@ -47,7 +47,7 @@ func (s *Server) applyConfirmed(ctx context.Context, in *httpapi.Apply) (report 
 		return report, err
 	}
 	is := &confirmation{Schema: cnm.SchemaVersion, Until: time.Now().Add(time.Duration(in.ConfirmSeconds * float64(time.Second))).UTC()}
-	if is.Before = (httpapi.Apply{Owner: in.Owner, Declaration: declarationOf(s.engine.View(), in.Owner)}); was != nil {
+	if is.Before = (httpapi.Apply{Owner: in.Owner, Source: in.Source, Declaration: declarationOf(s.engine.View(), in.Owner)}); was != nil {
 		is.Before = was.Before // which was the last that was confirmed
 	}
 	// It is kept first: to go back to what there is does nothing, if the process is killed between the two.

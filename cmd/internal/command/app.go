@@ -73,15 +73,22 @@ func (o *output) Write(text []byte) (int, error) {
 	return n, err
 }
 
-func (a *app) printf(format string, args ...any) { _, _ = fmt.Fprintf(a.out, format, args...) }
+// printf writes to the standard output, with control characters in the arguments escaped.
+func (a *app) printf(format string, args ...any) {
+	_, _ = fmt.Fprintf(a.out, format, escapeArguments(args)...)
+}
 
 // notef writes to the person at the terminal, not to programs that read the output.
-func (a *app) notef(format string, args ...any) { _, _ = fmt.Fprintf(a.Stderr, format, args...) }
+func (a *app) notef(format string, args ...any) {
+	_, _ = fmt.Fprintf(a.Stderr, format, escapeArguments(args)...)
+}
+
+func (a *app) interactive() bool { return a.Stdin != nil && term.IsTerminal(int(a.Stdin.Fd())) }
 
 // confirm asks a question at a terminal, and reports whether the answer is yes. If the standard
 // input is no terminal, it does not ask, and the answer is yes.
 func (a *app) confirm(question string) bool {
-	if a.Stdin == nil || !term.IsTerminal(int(a.Stdin.Fd())) {
+	if !a.interactive() {
 		return true
 	}
 	a.notef("%s [y/N] ", question)

@@ -1,8 +1,11 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,14 +16,6 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
-
-// declarationFlags name a declaration.
-type declarationFlags struct {
-	files []string
-	owner string
-	// within is when the declaration must be confirmed; zero is never.
-	within time.Duration
-}
 
 func (a *app) confirmDeclaration(ctx context.Context, c *client.Client, f declarationFlags) error {
 	if len(f.files) == 0 && f.owner == "" {
@@ -33,37 +28,28 @@ func (a *app) confirmDeclaration(ctx context.Context, c *client.Client, f declar
 	return c.Confirm(ctx, owner)
 }
 
-func (a *app) source(f declarationFlags) declaration.Source {
-	return declaration.Source{Files: f.files, Owner: f.owner, Stdin: a.Stdin, Compose: a.Compose}
-}
-
-func (f *declarationFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVarP(&f.files, "filename", "f", nil, "`file` with the declaration or a compose file, a folder of such files, or - for the standard input; repeatable")
-	cmd.Flags().StringVar(&f.owner, "owner", "", "`name` of the declaration (default: the file's, without its ending, or the name of a compose file's project)")
-}
-
 func (a *app) applyCommand() *cobra.Command {
 	var flags declarationFlags
 	var dryRun, confirmed bool
 	var confirm time.Duration
 	var form formatter
 	cmd := &cobra.Command{
-		Use: "apply -f FILE", Short: "Make networks, services and containers' networks what a file says",
-		Long: `Compare a file with what there is, and make what differs as the file says: all of it, or nothing if a step fails.
-What the file has named before and does not any more is deleted; what was made otherwise stays as it is.
+		Use: "apply -f FILE", Short: "Apply networks, policies, services and attachments from a file",
+		Long: `Apply a YAML or JSON declaration, as "dnet get" prints it, or the networking of a Compose file. If a step fails,
+nothing changes.
 
-With --confirm 60s the daemon takes it back after that time, unless "dnet apply --confirmed" comes before: for changes that
-may cut you off.
+Objects that the same file declared before and now omits are deleted. A file at another path, or a pipe, deletes nothing
+unless --owner is given. On a terminal, a plan that disconnects a container or removes a policy asks first.
 
-The file is YAML or JSON with the keys networks, services and containers, as "dnet get" prints them, or a compose file: then it
-has the project's networks, and which containers are in them at which names, addresses and published ports.`,
+With --confirm 60s, the daemon rolls the change back after that time unless you run "dnet apply --confirmed".`,
 		Example: "  dnet diff -f shop.yaml\n  dnet apply -f shop.yaml\n  dnet get --owner shop\n  dnet apply -f compose.yaml",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	flags.add(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what differs")
-	cmd.Flags().DurationVar(&confirm, "confirm", 0, "take it back after this `time`, such as 60s, unless it is confirmed")
-	cmd.Flags().BoolVar(&confirmed, "confirmed", false, "keep what was applied with --confirm; the file only says whose it is")
+	cmd.Flags().DurationVar(&confirm, "confirm", 0, "roll back after this `duration`, such as 60s, unless confirmed")
+	cmd.Flags().BoolVar(&confirmed, "confirmed", false, "keep what was applied with --confirm; the file only identifies the owner")
+	cmd.Flags().BoolVarP(&flags.yes, "yes", "y", false, "do not ask before disconnecting containers or removing policies")
 	cmd.MarkFlagsMutuallyExclusive("confirmed", "confirm", "dry-run")
 	addFormat[httpapi.ApplyReport](a, cmd, &form, "table")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
@@ -103,7 +89,9 @@ func (a *app) diffCommand() *cobra.Command {
 // apply reads a declaration and does what declare does.
 func (a *app) apply(ctx context.Context, c *client.Client, flags declarationFlags, dryRun bool, form *formatter) (differs bool, err error) {
 	if len(flags.files) == 0 {
-		return false, cnm.E("", cnm.Invalid, errors.New("what is missing: -f FILE, with the declaration"))
+		if flags.files = a.defaultFiles(flags); flags.files == nil {
+			return false, cnm.E("", cnm.Invalid, errors.New("what is missing: -f FILE, with the declaration"))
+		}
 	}
 	declared, err := declaration.Read(ctx, a.source(flags))
 	if err != nil {
@@ -116,14 +104,63 @@ func (a *app) apply(ctx context.Context, c *client.Client, flags declarationFlag
 		if err := wantContainers(ctx, c, declared); err != nil {
 			return false, err
 		}
+		if err := a.avoidInternal(ctx, c, declared.Declaration); err != nil {
+			return false, err
+		}
 	}
 	declared.ConfirmSeconds = flags.within.Seconds()
-	return a.declare(ctx, c, declared.Apply, dryRun, form, "dnet apply -f "+strings.Join(flags.files, " -f "))
+	if !dryRun && !flags.yes && a.interactive() {
+		err = a.approve(ctx, c, declared.Apply)
+	}
+	if err == nil {
+		differs, err = a.declare(ctx, c, declared.Apply, dryRun, form, a.applyLine(flags))
+	}
+	if err != nil && strings.Contains(err.Error(), "body: is larger than") {
+		err = cnm.E("", cnm.Invalid, fmt.Errorf("%s: %w; split it into declarations with separate owners", strings.Join(flags.files, ", "), err))
+	}
+	return differs, err
+}
+
+// approve asks before a plan disconnects a container or removes a policy.
+func (a *app) approve(ctx context.Context, c *client.Client, declared httpapi.Apply) error {
+	plan, err := sendDeclaration(ctx, c, declared, true)
+	if err != nil || !slices.ContainsFunc(plan.Steps, func(step httpapi.ApplyStep) bool { return step.Disruptive }) {
+		return err
+	}
+	a.showSteps(a.notef, plan.Steps)
+	if !a.confirm("This disconnects containers or removes policies. Continue?") {
+		a.notef("nothing was changed\n")
+		return exitCode(1)
+	}
+	return nil
+}
+
+// sendDeclaration also works with a daemon that records no sources. That daemon cannot tell whose objects it removes, so it
+// gets a declaration only if the owner is explicit or nothing is removed.
+func sendDeclaration(ctx context.Context, c *client.Client, declared httpapi.Apply, dryRun bool) (httpapi.ApplyReport, error) {
+	report, err := c.Apply(ctx, declared, dryRun)
+	if !errors.Is(err, cnm.Invalid) || !strings.Contains(err.Error(), "json: unknown field") {
+		return report, err
+	}
+	guarded := declared.DefaultOwner || len(declared.Keep) > 0
+	declared.Source, declared.DefaultOwner, declared.Keep = "", false, nil
+	if report, err = c.Apply(ctx, declared, true); err != nil {
+		return report, advise(err, "the daemon is older than this command: upgrade or restart it")
+	}
+	removesPolicy := func(detail string) bool {
+		return strings.HasPrefix(detail, "policy ") && strings.HasSuffix(detail, ", now none")
+	}
+	for _, step := range report.Steps {
+		if guarded && (step.Action == "delete" || slices.ContainsFunc(step.Details, removesPolicy)) {
+			return report, cnm.E("", cnm.Unsupported, errors.New("the plan removes objects, and the daemon does not record their files; upgrade it, or use --owner"))
+		}
+	}
+	return c.Apply(ctx, declared, dryRun)
 }
 
 // declare sends a declaration, prints the steps, and reports whether there are any. After a dry run it says by which command they are done.
 func (a *app) declare(ctx context.Context, c *client.Client, declared httpapi.Apply, dryRun bool, form *formatter, command string) (differs bool, err error) {
-	report, err := c.Apply(ctx, declared, dryRun)
+	report, err := sendDeclaration(ctx, c, declared, dryRun)
 	if err != nil {
 		return false, err
 	}
@@ -132,17 +169,12 @@ func (a *app) declare(ctx context.Context, c *client.Client, declared httpapi.Ap
 	if form.text != "table" {
 		return differs, form.print(report)
 	}
-	for _, step := range report.Steps {
-		a.printf("%s\n", a.stepLine(step))
-		for _, detail := range step.Details {
-			a.printf("    %s\n", detail)
-		}
-	}
+	a.showSteps(a.printf, report.Steps)
 	switch {
 	case !differs:
 		a.notef("all is as declared\n")
 	case !report.ConfirmUntil.IsZero():
-		a.notef("it is taken back at %s; to keep it: dnet apply --confirmed --owner %s\n", report.ConfirmUntil.Local().Format(time.TimeOnly), declared.Owner)
+		a.notef("it is taken back at %s; to keep it: %s\n", report.ConfirmUntil.Local().Format(time.TimeOnly), a.commandLine("apply", "--confirmed", "--owner", declared.Owner))
 	case dryRun:
 		a.notef("nothing was changed; to do it: %s\n", command)
 	}
@@ -155,26 +187,27 @@ func (a *app) warn(warnings []string) {
 	}
 }
 
-func (a *app) stepLine(step httpapi.ApplyStep) string {
-	colour := map[string]string{"create": green, "delete": red}[step.Action]
-	if colour == "" {
-		colour = yellow
+func (a *app) showSteps(printf func(string, ...any), steps []httpapi.ApplyStep) {
+	colours := map[string]string{"create": green, "delete": red}
+	for _, step := range steps {
+		subject := step.Kind + " " + step.Name
+		if step.Network != "" {
+			subject += " in network " + step.Network
+		}
+		printf("%s %s\n", a.colour(cmp.Or(colours[step.Action], yellow), step.Action), subject)
+		for _, detail := range step.Details {
+			printf("    %s\n", detail)
+		}
 	}
-	line := a.colour(colour, step.Action) + " " + step.Kind + " " + step.Name
-	if step.Network != "" {
-		line += " in network " + step.Network
-	}
-	return line
 }
 
 func (a *app) getCommand() *cobra.Command {
 	var owner string
 	var form formatter
 	cmd := &cobra.Command{
-		Use: "get", Short: "Print what there is as a file for \"apply\"",
-		Long: `Print networks, services, and the networks of containers, in the form that "dnet apply" takes: applied where it comes
-from, it changes nothing. Addresses are printed as they are now; without them, apply leaves those that there are, and chooses free ones
-for what is new.`,
+		Use: "get", Short: "Print the current state as a file for \"apply\"",
+		Long: `Print networks, policies, services, and the attachments, labels and ports of containers. "dnet apply" restores the
+output, with the same addresses, once the containers exist.`,
 		Example: "  dnet get > all.yaml\n  dnet get --owner shop --format json",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}

@@ -49,7 +49,7 @@ send no pings: "ok" means that tunnel packets arrive, and "." that the state is 
 			return a.reachLines(ctx, c, &form, reach, interval, once)
 		}
 		if once {
-			a.printf("%s\n", strings.Join(a.reachPicture(reach, 0, 0), "\n"))
+			a.printf("%s\n", rendered(strings.Join(a.reachPicture(reach, 0, 0), "\n")))
 			return nil
 		}
 		return a.reachPictures(ctx, c, reach, interval)
@@ -225,7 +225,7 @@ func (a *app) reachMatrix(r httpapi.ClusterReach, width int) []string {
 				text, colour = "mtu", yellow
 			}
 			if text = fmt.Sprintf("%*s", cellWidth, text); colour != "" {
-				text = a.colour(colour, text)
+				text = string(a.colour(colour, text))
 			}
 			line += text
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/internal/declaration"
+	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -27,5 +28,35 @@ func wantContainers(ctx context.Context, c *client.Client, project declaration.D
 	}
 	names := slices.Sorted(maps.Keys(missing))
 	return advise(cnm.E("", cnm.NotFound, fmt.Errorf("project %q: containers that it has are not there: %s", project.Owner, strings.Join(names, ", "))),
-		"start each by: dnet run -d --network none --name "+names[0]+" PROGRAM")
+		"start each by: dnet run -d --network none --name "+shellWord(names[0])+" PROGRAM")
+}
+
+// avoidInternal moves ports off external networks that are internal, which a Compose file cannot know. The container then
+// publishes them through its default route.
+func (a *app) avoidInternal(ctx context.Context, c *client.Client, project httpapi.Declaration) error {
+	existing, err := c.Networks(ctx, client.NetworkFilter{})
+	if err != nil {
+		return err
+	}
+	internal := make(map[string]bool)
+	for _, n := range existing {
+		internal[n.Name] = n.Internal
+	}
+	for _, id := range slices.Sorted(maps.Keys(project.Containers)) {
+		container, reachable := project.Containers[id], false
+		container.Networks = maps.Clone(container.Networks) // replicas share the map
+		for name, attachment := range container.Networks {
+			reachable = reachable || !internal[name] && !project.Networks[name].Internal
+			if internal[name] {
+				container.Ports, attachment.Ports = slices.Concat(container.Ports, attachment.Ports), nil
+				container.Networks[name] = attachment
+			}
+		}
+		if !reachable && len(container.Networks) > 0 && len(container.Ports) > 0 {
+			a.notef("note: container %q is in internal networks only: its ports are not published\n", id)
+			container.Ports = nil
+		}
+		project.Containers[id] = container
+	}
+	return nil
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -24,7 +25,7 @@ func (a *app) endpointCreateCommand() *cobra.Command {
 	}
 	f.bind(cmd.Flags())
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
-		if err := checkNames("name", args); err != nil {
+		if err := cmp.Or(checkName("name", args[0]), checkNewNames("name", args[1:]...)); err != nil {
 			return err
 		}
 		body, err := f.body(args[1])

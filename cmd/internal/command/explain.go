@@ -126,7 +126,7 @@ func (a *app) showExplanation(e httpapi.Explanation) {
 	}
 	a.printf("%s to %s%s port %d/%s: %s\n", e.From, e.To, address, e.Port, e.Protocol, result)
 	for i, step := range e.Steps {
-		verdict := ""
+		var verdict rendered
 		switch step.Verdict {
 		case "":
 		case "drop":

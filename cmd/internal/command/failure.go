@@ -46,8 +46,9 @@ func (a *app) end(ran *cobra.Command, err error) int {
 	if errors.As(err, &code) {
 		return int(code)
 	}
-	message := strings.Join(strings.Fields(strings.ReplaceAll(err.Error(), "\n", "; ")), " ")
-	a.notef("dnet: %s\n", message)
+	for line := range strings.Lines(err.Error()) {
+		a.notef("dnet: %s\n", strings.TrimSpace(line))
+	}
 	if advice := adviceFor(ran, err); advice != "" {
 		a.notef("  %s\n", advice)
 	}

@@ -278,6 +278,9 @@ func fakeApply(body []byte) httpapi.ApplyReport {
 	if err := json.Unmarshal(body, &asked); err != nil || asked.Owner == "same" {
 		return httpapi.ApplyReport{Steps: []httpapi.ApplyStep{}}
 	}
+	if asked.Owner == "disruptive" {
+		return httpapi.ApplyReport{Steps: []httpapi.ApplyStep{{Action: "delete", Kind: "container", Name: "c1", Network: "web", Disruptive: true}}}
+	}
 	var until time.Time
 	if asked.ConfirmSeconds > 0 {
 		until = instant(0).Add(time.Duration(asked.ConfirmSeconds) * time.Second)

@@ -147,6 +147,9 @@ func (f *formatter) execute(out io.Writer, value any) error {
 		}
 		f = &of
 	}
+	if f.app.outTerminal && !strings.Contains(f.text, "\x1b") { // a template may have colours of its own
+		out = escaping{out}
+	}
 	if err := f.template.Execute(out, value); err != nil {
 		if f.app.out.err != nil {
 			return f.app.out.err
@@ -183,7 +186,7 @@ func marshal(value any, indent string) ([]byte, error) {
 	encoder.SetEscapeHTML(false)
 	encoder.SetIndent("", indent)
 	err := encoder.Encode(value)
-	return out.Bytes(), err
+	return escapeJSON(out.Bytes()), err
 }
 
 // printYAML has the names and the order of JSON, which is YAML in another style.
@@ -206,7 +209,7 @@ func (f *formatter) printYAML(value any) error {
 }
 
 func restyle(node *yaml.Node) {
-	if len(node.Content) > 0 || node.Kind == yaml.ScalarNode {
+	if len(node.Content) > 0 || node.Kind == yaml.ScalarNode && node.Value != "<<" && escape(node.Value) == node.Value {
 		node.Style = 0
 	}
 	for _, below := range node.Content {
@@ -222,17 +225,21 @@ func (a *app) table(heading []string, rows [][]string) {
 	w := a.tabs()
 	_, _ = fmt.Fprintln(w, strings.Join(heading, "\t"))
 	for _, row := range rows {
+		for i := range row {
+			row[i] = escape(row[i])
+		}
 		_, _ = fmt.Fprintln(w, strings.Join(row, "\t"))
 	}
 	_ = w.Flush()
 }
 
 // colour wraps a text for a terminal.
-func (a *app) colour(code, text string) string {
+func (a *app) colour(code, text string) rendered {
+	text = escape(text)
 	if !a.outTerminal || a.Getenv("NO_COLOR") != "" || a.Getenv("TERM") == "dumb" {
-		return text
+		return rendered(text)
 	}
-	return "\x1b[" + code + "m" + text + "\x1b[0m"
+	return rendered("\x1b[" + code + "m" + text + "\x1b[0m")
 }
 
 // Colours, as terminals number them.

@@ -3,8 +3,6 @@ package command
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +13,7 @@ import (
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/internal/declaration"
 	"github.com/docker/libnetwork/cmd/internal/foreign"
+	"github.com/docker/libnetwork/cmd/internal/inputfile"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -24,13 +23,12 @@ func (a *app) importCommand() *cobra.Command {
 	var dryRun, beside, print bool
 	var form formatter
 	cmd := &cobra.Command{
-		Use: "import [FILE...]", Short: "Make the networks that docker, podman or CNI have",
-		Long: `Read what "docker network inspect" or "podman network inspect" print, configuration lists of CNI, or files of netavark, from
-files, folders or the standard input, and make these networks: all of them, or none if a step fails. What cannot be carried over is
-named, a line each.
+		Use: "import [FILE...]", Short: "Import networks from Docker, podman or CNI",
+		Long: `Create networks from the output of "docker network inspect" or "podman network inspect", CNI configuration lists or
+netavark files. Input comes from files, directories or the standard input. If a step fails, no network is created. Notes name
+the settings that are not imported.
 
-A subnet or a bridge that the other engine still has on this machine cannot be had twice: remove the network there first, or
-choose others by --beside.`,
+If the other engine still uses a subnet or bridge on this host, remove its network first or use --beside.`,
 		Example: `  docker network inspect web db | dnet import --dry-run
   dnet import /etc/containers/networks
   docker network inspect web | dnet import --print > web.yaml   # to change it, for: dnet apply -f web.yaml`,
@@ -66,7 +64,7 @@ choose others by --beside.`,
 		return a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 			_, err := a.declare(ctx, c, declared, dryRun, &form, "the same without --dry-run")
 			if errors.Is(err, cnm.Forbidden) && !beside {
-				return advise(err, "if the other engine is to keep its networks, choose other subnets: dnet import --beside")
+				return advise(err, "if the other engine is to keep its networks, add --beside to choose other subnets")
 			}
 			return err
 		})(cmd, nil)
@@ -89,22 +87,15 @@ func (a *app) foreignNetworks(files []string) (networks foreign.Networks, err er
 			for _, entry := range entries {
 				if slices.Contains([]string{".json", ".conf", ".conflist"}, filepath.Ext(entry.Name())) {
 					files = append(files, filepath.Join(file, entry.Name()))
+				} else if filepath.Ext(entry.Name()) != ".lock" {
+					networks.Notes = append(networks.Notes, filepath.Join(file, entry.Name())+": not read: the name does not end in .json, .conf or .conflist")
 				}
 			}
 			continue
 		}
-		place, text := file, []byte(nil)
-		if file == declaration.Stdin {
-			place = "standard input"
-			text, err = io.ReadAll(a.Stdin)
-		} else {
-			text, err = os.ReadFile(file)
-		}
-		if errors.Is(err, os.ErrNotExist) {
-			err = cnm.E("", cnm.NotFound, fmt.Errorf("file %q: is not there", file))
-		}
+		text, err := inputfile.Read(file, a.Stdin, inputfile.MaxImportSize)
 		if err == nil {
-			err = networks.Read(place, text)
+			err = networks.Read(inputfile.Name(file), text)
 		}
 		if err != nil {
 			problems = append(problems, err)

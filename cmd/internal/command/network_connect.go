@@ -39,7 +39,7 @@ func (f *endpointFlags) bind(flags *pflag.FlagSet) {
 // body checks all the flags.
 func (f *endpointFlags) body(name string) (e httpapi.EndpointCreate, err error) {
 	e = httpapi.EndpointCreate{Name: name, MyAliases: f.aliases, Service: f.service, MAC: f.mac, DNS: f.dns, ExposedPorts: f.expose}
-	if err := checkNames("alias", f.aliases); err != nil {
+	if err := checkNewNames("alias", f.aliases...); err != nil {
 		return e, err
 	}
 	if e.IPv4, e.IPv6, err = parseAddresses("address", f.addresses); err != nil {
@@ -96,7 +96,7 @@ func (a *app) networkConnectCommand() *cobra.Command {
 			return err
 		}
 		if name != "" {
-			if err := checkName("endpoint", name); err != nil {
+			if err := checkNewNames("endpoint", name); err != nil {
 				return err
 			}
 		}

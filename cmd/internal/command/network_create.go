@@ -88,14 +88,14 @@ func (f *networkFlags) body(name string) (n httpapi.NetworkCreate, err error) {
 		Name: name, ID: f.id, NetworkType: f.driver, IPAMDriver: f.ipamDriver, AddressSpace: f.addressSpace,
 		EnableIPv6: f.ipv6, Internal: f.internal, Attachable: f.attachable, Scope: f.scope, DNS: f.dns,
 	}
-	if err := checkName("network", name); err != nil {
+	if err := checkNewNames("network", name); err != nil {
 		return n, err
 	}
 	for _, word := range [][2]string{{"network's id", f.id}, {"driver", f.driver}, {"address driver", f.ipamDriver}} {
 		if word[1] == "" {
 			continue
 		}
-		if err := checkName(word[0], word[1]); err != nil {
+		if err := checkNewNames(word[0], word[1]); err != nil {
 			return n, err
 		}
 	}

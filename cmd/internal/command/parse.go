@@ -13,25 +13,25 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// longestName is what a name may have, in bytes: that of a DNS name.
-const longestName = 253
-
 // invalid returns an error about what was given for something.
 func invalid(what, given, want string) error {
 	return cnm.E("", cnm.Invalid, fmt.Errorf("%s %q: %s", what, given, want))
 }
 
-// checkName returns an error for an invalid name.
+// checkName checks a name that is looked up. Existing objects may have names that cnm.CheckNewName refuses.
 func checkName(what, name string) error {
-	switch {
-	case strings.TrimSpace(name) == "":
-		return invalid(what, name, "must not be empty")
-	case len(name) > longestName:
-		return invalid(what, name[:12]+"...", fmt.Sprintf("is longer than %d bytes", longestName))
-	case strings.ContainsFunc(name, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }):
-		return invalid(what, name, "must not have spaces or characters that cannot be printed")
-	case strings.HasPrefix(name, "-"):
-		return invalid(what, name, "must not begin with a dash")
+	if strings.TrimSpace(name) == "" || strings.ContainsFunc(name, unicode.IsControl) {
+		return cnm.CheckNewName(what, name)
+	}
+	return nil
+}
+
+// checkNewNames checks names that are about to be created.
+func checkNewNames(what string, names ...string) error {
+	for _, name := range names {
+		if err := cnm.CheckNewName(what, name); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func parseLinks(texts []string) (map[string]string, error) {
 		if !found || container == "" || alias == "" || strings.Contains(alias, ":") {
 			return nil, invalid("alias", text, "want container:alias")
 		}
-		if err := errors.Join(checkName("alias", alias), checkName("container of alias", container)); err != nil {
+		if err := errors.Join(checkNewNames("alias", alias), checkName("container of alias", container)); err != nil {
 			return nil, err
 		}
 		out[alias] = container

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/docker/libnetwork/cmd/internal/inputfile"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -60,7 +61,7 @@ func (f *processFlags) process(name string) (p process, err error) {
 		return nil
 	}
 	for _, name := range f.environmentFiles {
-		content, err := os.ReadFile(name)
+		content, err := inputfile.Read(name, nil, inputfile.MaxSize)
 		if err != nil {
 			return p, cnm.E("read the environment", cnm.Invalid, err)
 		}

@@ -111,8 +111,8 @@ func (f *runFlags) bodies() (s httpapi.SandboxCreate, connect map[string]httpapi
 	if f.hostname == "" {
 		f.hostname = f.name
 	}
-	if err := errors.Join(checkName("container", f.name), checkName("host's name", f.hostname), checkServers(f.dns),
-		checkNames("search domain", f.search)); err != nil {
+	if err := errors.Join(checkNewNames("container", f.name), checkNewNames("host's name", f.hostname), checkServers(f.dns),
+		checkNewNames("search domain", f.search...)); err != nil {
 		return s, nil, err
 	}
 	s = httpapi.SandboxCreate{

@@ -39,7 +39,7 @@ func (a *app) containerCreateCommand() *cobra.Command {
 	flags.BoolVar(&body.UseExternalKey, "external", false, "use a namespace supplied later with: dnet sandbox key")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) (err error) {
 		body.ContainerID = args[0]
-		if err := checkName("container", args[0]); err != nil {
+		if err := checkNewNames("container", args[0]); err != nil {
 			return err
 		}
 		if err := checkServers(body.DNS); err != nil {

@@ -76,13 +76,13 @@ func (s *screen) size() (width, height int) {
 // draw shows lines. It writes over what is there and clears the rest, so that nothing flickers.
 func (s *screen) draw(lines []string) {
 	if !s.app.drawn() {
-		s.app.printf("%s\n", strings.Join(lines, "\n"))
+		s.app.printf("%s\n", rendered(strings.Join(lines, "\n")))
 		return
 	}
 	if _, height := s.size(); height > 0 {
 		lines = lines[:min(len(lines), height)]
 	}
-	s.app.printf("\x1b[H%s\x1b[K\x1b[J", strings.Join(lines, "\x1b[K\r\n"))
+	s.app.printf("\x1b[H%s\x1b[K\x1b[J", rendered(strings.Join(lines, "\x1b[K\r\n")))
 }
 
 // printable drops what would steer a terminal: names come from other hosts.

@@ -37,8 +37,8 @@ func (scriptDaemon) Check(path string, out io.Writer) error {
 // scriptCompose reads compose files in this process.
 type scriptCompose struct{}
 
-func (scriptCompose) ReadCompose(ctx context.Context, files []string, project string, _ io.Reader) (declaration.Declared, error) {
-	return composefile.Read(ctx, files, project)
+func (scriptCompose) ReadCompose(ctx context.Context, request declaration.ComposeRequest) (declaration.ComposeProject, error) {
+	return composefile.Read(ctx, request)
 }
 
 func TestMain(m *testing.M) {

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,7 +54,7 @@ func (a *app) serviceCreateCommand() *cobra.Command {
 		if create.Name, create.Network, err = splitService(args[0]); err != nil {
 			return err
 		}
-		if err := checkNames("alias", create.Aliases); err != nil {
+		if err := cmp.Or(checkNewNames("service", create.Name), checkNewNames("alias", create.Aliases...)); err != nil {
 			return err
 		}
 		if create.IPv4, create.IPv6, err = parseAddresses("address", addresses); err != nil {
@@ -85,7 +86,7 @@ func (a *app) servicePublishCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := checkNames("alias", aliases); err != nil {
+		if err := cmp.Or(checkNewNames("service", name), checkNewNames("alias", aliases...)); err != nil {
 			return err
 		}
 		id, err := c.CreateService(ctx, httpapi.ServiceCreate{

@@ -90,9 +90,9 @@ func (a *app) showInfo(c *client.Client, i httpapi.Info, health httpapi.Health, 
 	switch {
 	case !known:
 	case health.Healthy:
-		line("Health", a.colour(green, "well"))
+		a.printf("%-18s%s\n", "Health:", a.colour(green, "well"))
 	default:
-		line("Health", a.colour(red, strings.Join(health.Problems, "; ")))
+		a.printf("%-18s%s\n", "Health:", a.colour(red, strings.Join(health.Problems, "; ")))
 	}
 	line("Controller", i.ControllerID)
 	a.printf("%-18s%d\n%-18s%d\n%-18s%d\n", "Networks:", i.Networks, "Endpoints:", i.Endpoints, "Sandboxes:", i.Sandboxes)

@@ -25,7 +25,7 @@ func (a *app) showTree(ctx context.Context, c *client.Client, _ []string) error 
 	}
 	for _, n := range forest(t) {
 		a.printf("%s\n", n.text)
-		a.printf("%s", branches(n.below, ""))
+		a.printf("%s", rendered(branches(n.below, "")))
 	}
 	return nil
 }

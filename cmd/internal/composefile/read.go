@@ -7,63 +7,49 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/cli"
 	"github.com/compose-spec/compose-go/v2/types"
 	"go.yaml.in/yaml/v3"
 
 	"github.com/docker/libnetwork/cmd/internal/declaration"
+	"github.com/docker/libnetwork/cmd/internal/inputfile"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Read returns the networks of a project and, for each container that docker compose would make, the networks that it is in. The files
-// change each other as with docker compose, and environment, .env file and profiles count as there. A project that is empty is named by
-// the environment, by the files, or else by their folder. The file "-" is the standard input.
-func Read(ctx context.Context, files []string, project string) (declaration.Declared, error) {
-	var out declaration.Declared
-	options, err := cli.NewProjectOptions(files,
-		cli.WithOsEnv, cli.WithEnvFiles(), cli.WithDotEnv, cli.WithDefaultProfiles(), cli.WithName(project),
-		// What programs and images need is not read, so it may be missing.
-		cli.WithoutEnvironmentResolution, cli.WithoutLabelsResolution, cli.WithoutUnnecessaryResources,
-	)
-	var p *types.Project
-	if err == nil {
-		p, err = options.LoadProject(ctx)
+// Read returns the networks of a project and the attachments of each container that Docker Compose would create. Override
+// files, variables, profiles and the project's name follow the rules of Docker Compose.
+func Read(ctx context.Context, request declaration.ComposeRequest) (out declaration.ComposeProject, err error) {
+	s := &sources{ComposeRequest: request, places: make(map[string]string)}
+	if err := s.prepare(); err != nil {
+		return out, err
 	}
+	var names []string
+	for _, file := range s.Files {
+		names = append(names, inputfile.Name(file.Path))
+	}
+	p, err := s.load(ctx)
 	if err != nil {
 		kind := cnm.Invalid
 		if errors.Is(err, fs.ErrNotExist) {
 			kind = cnm.NotFound
 		}
-		return out, cnm.E("", kind, fmt.Errorf("compose file %s: %w", strings.Join(files, ", "), err))
+		return out, cnm.E("", kind, fmt.Errorf("compose file %s: %s", strings.Join(names, ", "), inputfile.Shorten(err.Error())))
 	}
-	c := converter{Project: p, places: placesIn(files)}
-	return c.declared()
+	if len(p.AllServices()) == 0 && !s.emptyServices && (!s.emptyNetworks || len(p.Networks) > 0) {
+		return out, invalid(`%s: is a Compose file without services, so it declares nothing; a file of networks has no "name" or "version" key `+
+			`and is not called compose.yaml; to delete all that the project has declared, write "services: {}"`, names[0])
+	}
+	c := converter{Project: p, places: s.places, notes: s.notes}
+	out, err = c.declared()
+	out.Files = s.paths
+	return out, err
 }
 
-// placesIn returns the lines of networks and services, as "compose.yaml:3" by "networks/web". What another file is the source of has none.
-func placesIn(files []string) map[string]string {
-	out := make(map[string]string)
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		var top map[string]yaml.Node
-		if err != nil || yaml.Unmarshal(text, &top) != nil {
-			continue
-		}
-		for _, kind := range []string{"networks", "services"} {
-			names := top[kind].Content
-			for i := 0; i+1 < len(names); i += 2 {
-				if place := kind + "/" + names[i].Value; out[place] == "" {
-					out[place] = fmt.Sprintf("%s:%d", file, names[i].Line)
-				}
-			}
-		}
-	}
-	return out
+func invalid(format string, args ...any) error {
+	return cnm.E("", cnm.Invalid, fmt.Errorf(format, args...))
 }
 
 // unread returns the keys of services that have no effect here, and how what matters for names and addresses is had otherwise.
@@ -80,6 +66,7 @@ func unread(services types.Services) (notes []string, err error) {
 				service.Deploy = nil // it says how many containers there are, which is read
 			}
 		}
+		service.Ports = nil // a range is thousands of entries
 		text, err := yaml.Marshal(service)
 		if err != nil {
 			return nil, err
@@ -90,9 +77,9 @@ func unread(services types.Services) (notes []string, err error) {
 		}
 		for key := range keys {
 			switch key {
-			case "networks", "ports", "container_name", "scale", "mac_address", "network_mode", "profiles", "extends", "expose":
+			case "networks", "ports", "container_name", "scale", "mac_address", "network_mode", "profiles", "extends", "expose", "labels", "hostname", "links", "external_links":
 			case "depends_on": // which the library adds to files that do not have it
-			case "dns", "dns_search", "dns_opt", "domainname", "extra_hosts", "hostname":
+			case "dns", "dns_search", "dns_opt", "domainname", "extra_hosts":
 				found[ofContainer] = append(found[ofContainer], key)
 			default:
 				found[ofProgram] = append(found[ofProgram], key)

@@ -38,7 +38,7 @@ func files(t *testing.T, texts map[string]string, names ...string) (out []string
 
 func read(t *testing.T, texts map[string]string, names ...string) declaration.Declared {
 	t.Helper()
-	got, err := Read(t.Context(), files(t, texts, names...), "")
+	got, err := readPaths(t, files(t, texts, names...), "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,6 +97,7 @@ networks:
 		t.Errorf("owner %q, places %v", got.Owner, got.Places)
 	}
 	notes := []string{
+		`network "unused" is left out: no service uses it`,
 		`service "db" is in internal networks only: its ports are not published`,
 		`service "guest" is not in a network of its own: network_mode is service:web`,
 		"only networks and ports are read; without effect: environment, image",
@@ -137,14 +138,24 @@ func TestAsDockerCompose(t *testing.T) {
 	if ports := ports(got, "other-web-1", "other_default"); got.Owner != "other" || len(got.Containers) != 3 || !slices.Equal(ports, []string{"8082:80/tcp"}) {
 		t.Errorf("with an environment: %+v", got)
 	}
-	if got, err := Read(t.Context(), files(t, texts, "compose.yaml"), "mine"); err != nil || got.Owner != "mine" {
+	if got, err := readPaths(t, files(t, texts, "compose.yaml"), "mine"); err != nil || got.Owner != "mine" {
 		t.Errorf("owner %q, %v", got.Owner, err)
 	}
 }
 
 func TestReadRefuses(t *testing.T) {
 	for text, says := range map[string]string{
-		"services: {a: {image: x, networks: [b]}}":                                                                                "refers to undefined network b",
+		"services: {a: {image: x, networks: [b]}}": "refers to undefined network b",
+		"name: shop":                      "declares nothing",
+		"name: shop\nnetworks: {front: }": "declares nothing",
+		"services:":                       "services",
+		"{}":                              "empty",
+		"services: {a: &a {<<: *a}}":      "contains itself",
+		"include: [/dev/zero]":            "/dev/zero: is larger than",
+		"services: {a: {image: x, scale: 1000000000}}":                                                                            "replicas",
+		"services: {a: {image: x, x-dnet: {}}}":                                                                                   "x-dnet belongs",
+		"services: {a: {image: x}}\nx-dnet: {polices: {}}":                                                                        `key "polices"`,
+		"networks: {a: {x-dnet: {policies: {p: {from: [a=b,c=d]}}}}}":                                                             "ambiguous",
 		"services: {a: {image: x, port: 80}}":                                                                                     "port",
 		"services:\n  a: {image: x, networks: {b: {ipv4_address: 10.0.0}}}\nnetworks: {b: {}}":                                    `compose.yaml:2: services.a: ipv4_address "10.0.0": want an IP address`,
 		"services: {a: {image: x, networks: [b]}}\nnetworks:\n  b: {ipam: {config: [{subnet: 10.0.0.0}]}}":                        `compose.yaml:3: networks.b: subnet "10.0.0.0": want a subnet`,
@@ -153,11 +164,11 @@ func TestReadRefuses(t *testing.T) {
 		"services: {a: {image: x, ports: [{target: 80, published: \"8000-8001\"}, {target: 81, published: \"8003-8002\"}]}}":      "8003-8002",
 		"services: {a: {image: x, networks: {b: {}}}}\nnetworks: {b: {ipam: {config: [{subnet: 10.0.0.0/24, gateway: 10.0.0}]}}}": `gateway "10.0.0"`,
 	} {
-		if _, err := Read(t.Context(), files(t, map[string]string{"compose.yaml": text}, "compose.yaml"), ""); !errors.Is(err, cnm.Invalid) || !strings.Contains(err.Error(), says) {
+		if _, err := readPaths(t, files(t, map[string]string{"compose.yaml": text}, "compose.yaml"), ""); !errors.Is(err, cnm.Invalid) || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: got %v, want %s", text, err, says)
 		}
 	}
-	if _, err := Read(t.Context(), []string{filepath.Join(t.TempDir(), "compose.yaml")}, ""); !errors.Is(err, cnm.NotFound) {
+	if _, err := readPaths(t, []string{filepath.Join(t.TempDir(), "compose.yaml")}, ""); !errors.Is(err, cnm.NotFound) {
 		t.Errorf("a file that is not there: %v", err)
 	}
 }

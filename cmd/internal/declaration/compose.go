@@ -1,9 +1,11 @@
 package declaration
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	"io"
+	"encoding/json"
+	"fmt"
+	"maps"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -11,97 +13,193 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/docker/libnetwork/cmd/internal/inputfile"
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// Compose reads compose files.
+// ExtensionKey is the key under which a Compose file holds declarations.
+const ExtensionKey = "x-dnet"
+
+// Compose reads Compose files.
 type Compose interface {
-	// ReadCompose returns what compose files say about networks, as a declaration whose owner is the project. A project that is empty is
-	// named as the specification of compose files says. One of the files may be Stdin.
-	ReadCompose(ctx context.Context, files []string, project string, stdin io.Reader) (Declared, error)
+	// ReadCompose returns the networking of a project as a declaration whose owner is the project.
+	ReadCompose(context.Context, ComposeRequest) (ComposeProject, error)
 }
 
-// ComposeAnswer is what another program that reads compose files prints, as JSON.
-type ComposeAnswer struct {
+// ComposeOptions are the flags that Docker Compose has too.
+type ComposeOptions struct {
+	ProjectName        string
+	Profiles, EnvFiles []string
+}
+
+// File is a file that has been read, since a pipe cannot be read again.
+type File struct {
+	Path string
+	Text []byte
+}
+
+// ComposeRequest names a project.
+type ComposeRequest struct {
+	ComposeOptions
+	Files []File
+	// Directory is set if the project was named by its directory. COMPOSE_FILE then replaces the first Defaults of Files.
+	Directory string
+	Defaults  int
+}
+
+// ComposeProject is a project as a declaration.
+type ComposeProject struct {
 	Declared
+	// Files are the paths of all files that were read, the main one first.
+	Files []string `json:"files,omitempty"`
+	// NetworkNames maps the keys of networks to their names.
+	NetworkNames map[string]string `json:"network_names,omitempty"`
+	// Extensions are the x-dnet sections, each as a declaration.
+	Extensions []json.RawMessage `json:"extensions,omitempty"`
+}
+
+// ComposeAnswer is what dnet-compose prints, as JSON.
+type ComposeAnswer struct {
+	ComposeProject
 	Error *httpapi.Error `json:"error,omitempty"`
 }
 
-// Names of compose files, and of those that change them, in the order in which docker compose looks for them: it takes one of each.
-var (
-	composeNames   = []string{"compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"}
-	composeChanges = []string{"compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml"}
-)
-
-// projectIn returns the compose file that is given alone, or that a folder has, with the one that changes it; nil if there is none.
-func projectIn(all []document) (out []document) {
-	if len(all) == 1 {
-		if isCompose(all[0]) {
-			return all
+func (from Source) readCompose(ctx context.Context, f found) (Declared, error) {
+	failed := Declared{Project: true}
+	request := ComposeRequest{ComposeOptions: from.ComposeOptions, Directory: f.directory, Defaults: f.defaults}
+	request.ProjectName = cmp.Or(request.ProjectName, from.Owner)
+	for _, d := range f.compose {
+		if d.err != nil {
+			return failed, d.err
 		}
+		request.Files = append(request.Files, d.File)
+	}
+	p, err := from.Compose.ReadCompose(ctx, request)
+	if err != nil {
+		return failed, err
+	}
+	p.Project, p.Source = true, sourcePath(p.Files[0])
+	for _, text := range p.Extensions {
+		d := document{File: File{Path: inputfile.Name(p.Files[0]) + ": " + ExtensionKey}}
+		d.nodes, d.err = inputfile.ParseJSON(text)
+		dropLines(d.nodes)
+		f.declarations = append(f.declarations, d)
+	}
+	for _, d := range f.declarations {
+		more, err := readAll([]document{d})
+		if err == nil {
+			err = p.merge(more)
+		}
+		if err != nil {
+			return failed, err
+		}
+		p.Files = append(p.Files, d.Path)
+	}
+	if f.directory == "" && p.Source != "" {
+		beside, _, _ := loadDirectory(filepath.Dir(p.Files[0])) // the directory need not be readable
+		f.others = append(f.others, slices.DeleteFunc(beside, func(d document) bool {
+			return !isDeclaration(d) && !slices.Contains(composeChanges, filepath.Base(d.Path))
+		})...)
+	}
+	p.skip(f.others)
+	return p.Declared, nil
+}
+
+// dropLines removes the traces of the JSON that an extension was passed in.
+func dropLines(nodes []*yaml.Node) {
+	for _, node := range nodes {
+		if node.Line = 0; node.Tag == "!!null" {
+			node.Value = "" // as for a key without a value
+		}
+		dropLines(node.Content)
+	}
+}
+
+// skip names the files beside the project that were not applied, and keeps the policies that they declare.
+func (p *ComposeProject) skip(others []document) {
+	read := make(map[string]bool)
+	for _, path := range p.Files {
+		read[sourcePath(path)] = true
+	}
+	for _, d := range others {
+		if read[sourcePath(d.Path)] {
+			continue
+		}
+		p.Notes = append(p.Notes, fmt.Sprintf("%s is not applied; add it with -f if it belongs to the project", d.Path))
+		for key, n := range inputfile.Fields(d.top()["networks"]) {
+			for policy := range inputfile.Fields(inputfile.Fields(n)["policies"]) {
+				p.Keep = append(p.Keep, "networks/"+p.networkName(key)+"/policies/"+policy)
+			}
+		}
+	}
+}
+
+// networkName resolves the key of one of the project's networks. Other names stay.
+func (p *ComposeProject) networkName(key string) string { return cmp.Or(p.NetworkNames[key], key) }
+
+// merge adds a declaration to the project.
+func (p *ComposeProject) merge(more httpapi.Apply) error {
+	for _, key := range slices.Sorted(maps.Keys(more.Networks)) {
+		if err := p.mergeNetwork(p.networkName(key), more.Networks[key], more.Places["networks/"+key]); err != nil {
+			return err
+		}
+	}
+	for name, service := range more.Services {
+		if service.Network = p.networkName(service.Network); !insert(&p.Services, name, service) {
+			return invalid("%s: service %q is declared twice", more.Places["services/"+name], name)
+		}
+	}
+	for id, container := range more.Containers {
+		byKey := container.Networks
+		container.Networks = nil
+		for key, attachment := range byKey {
+			insert(&container.Networks, p.networkName(key), attachment)
+		}
+		if !insert(&p.Containers, id, container) {
+			return invalid("%s: container %q is declared twice", more.Places["containers/"+id], id)
+		}
+	}
+	for path, place := range more.Places {
+		insert(&p.Places, path, place)
+	}
+	return nil
+}
+
+func (p *ComposeProject) mergeNetwork(name string, n httpapi.DeclaredNetwork, place string) error {
+	if slices.Contains(p.Keep, "networks/"+name) {
+		p.Notes = append(p.Notes, fmt.Sprintf("%s: network %q is left as it is: only inactive profiles use it", place, name))
 		return nil
 	}
-	for _, names := range [][]string{composeNames, composeChanges} {
-		for _, name := range names {
-			i := slices.IndexFunc(all, func(d document) bool { return filepath.Base(d.file) == name })
-			if i < 0 {
-				continue
+	policies := n.Policies
+	n.Policies = nil
+	bare := reflect.DeepEqual(n, httpapi.DeclaredNetwork{External: n.External})
+	n.External = n.External || bare && policies != nil
+	if !insert(&p.Networks, name, n) && !bare {
+		return invalid("%s: network %q is defined by the Compose file; only policies can be added to it", place, name)
+	}
+	n = p.Networks[name]
+	for key, policy := range policies {
+		for i, source := range policy.From {
+			if network, is := strings.CutPrefix(source, "network:"); is {
+				policy.From[i] = "network:" + p.networkName(network)
 			}
-			if out == nil && !isCompose(all[i]) {
-				return nil // a declaration may be called so, too
-			}
-			out = append(out, all[i])
-			break
 		}
-		if out == nil {
-			return nil
+		if !insert(&n.Policies, key, policy) {
+			return invalid("%s: policy %q of network %q is declared twice", place, key, name)
 		}
 	}
-	return out
+	p.Networks[name] = n
+	return nil
 }
 
-// isCompose tells a compose file from a declaration: both have networks and services. A service of a declaration names its network, and only
-// a declaration has containers. Where the text does not tell, the file's name does.
-func isCompose(d document) bool {
-	var top map[string]yaml.Node
-	if yaml.NewDecoder(bytes.NewReader(d.text)).Decode(&top) != nil {
-		return false // what reads declarations says what is wrong
-	}
-	if _, is := top["containers"]; is {
+// insert adds an entry to a map, which may be nil, unless it has the key already.
+func insert[V any](into *map[string]V, key string, value V) bool {
+	if _, has := (*into)[key]; has {
 		return false
 	}
-	for _, key := range []string{"name", "version", "include", "volumes", "configs", "secrets", "models"} {
-		if _, is := top[key]; is {
-			return true
-		}
+	if *into == nil {
+		*into = make(map[string]V)
 	}
-	known, foreign := keys(reflect.TypeFor[httpapi.DeclaredService]()), false
-	var services map[string]map[string]yaml.Node
-	if node := top["services"]; node.Decode(&services) != nil {
-		return false
-	}
-	for _, service := range services {
-		if _, is := service["network"]; is {
-			return false
-		}
-		for key := range service {
-			foreign = foreign || !slices.Contains(known, key)
-		}
-	}
-	name := filepath.Base(d.file)
-	return foreign || slices.Contains(composeNames, name) || strings.HasPrefix(name, "compose.") || strings.HasPrefix(name, "docker-compose.")
-}
-
-func (from Source) readCompose(ctx context.Context, documents []document) (Declared, error) {
-	var files []string
-	var stdin []byte
-	for _, d := range documents {
-		files = append(files, d.file)
-		if d.file == Stdin {
-			stdin = d.text
-		}
-	}
-	out, err := from.Compose.ReadCompose(ctx, files, from.Owner, bytes.NewReader(stdin))
-	out.Project = true
-	return out, err
+	(*into)[key] = value
+	return true
 }

@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/docker/libnetwork/cmd/internal/inputfile"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -16,9 +17,12 @@ import (
 // policyField decodes the fields of a policy that share their grammar with the flags of "dnet policy create". It returns false
 // for other fields.
 func (r *reader) policyField(p *httpapi.DeclaredPolicy, e entry, path string) bool {
-	node := resolved(e.value)
+	node := inputfile.Resolved(e.value)
 	switch e.key.Value {
 	case "to":
+		if node.Tag == "!!null" && node.Value == "" {
+			r.refuse(e.key, path, "has no value; omit it to select the whole network")
+		}
 		p.To = r.selector(node, path)
 	case "from":
 		p.From = r.sources(node, path)
@@ -27,22 +31,11 @@ func (r *reader) policyField(p *httpapi.DeclaredPolicy, e entry, path string) bo
 			r.refuse(e.key, path, "%v", cnm.ErrNoPorts)
 			break
 		}
-		r.value(&yaml.Node{Kind: yaml.SequenceNode, Content: items(node)}, reflect.ValueOf(&p.Ports).Elem(), path)
+		r.value(&yaml.Node{Kind: yaml.SequenceNode, Content: inputfile.Items(node)}, reflect.ValueOf(&p.Ports).Elem(), path)
 	default:
 		return false
 	}
 	return true
-}
-
-// items returns the elements of a list. A single value is a list of one.
-func items(node *yaml.Node) []*yaml.Node {
-	switch {
-	case node.Kind == yaml.SequenceNode:
-		return node.Content
-	case node.Tag == "!!null":
-		return nil
-	}
-	return []*yaml.Node{node}
 }
 
 // selector reads "app=db,tier=back", a mapping of labels, or a list of either.
@@ -65,13 +58,13 @@ func (r *reader) selector(node *yaml.Node, path string) (out map[string]string) 
 			add(text, key, labels[key])
 		}
 	}
-	for _, item := range items(node) {
-		if item = resolved(item); item.Kind != yaml.MappingNode {
+	for _, item := range inputfile.Items(node) {
+		if item = inputfile.Resolved(item); item.Kind != yaml.MappingNode {
 			parse(item)
 			continue
 		}
 		for _, e := range r.entries(item, path) {
-			switch value := resolved(e.value); {
+			switch value := inputfile.Resolved(e.value); {
 			case value.Tag == "!!null": // {app=db} is a key without a value
 				parse(e.key)
 			case value.Kind == yaml.ScalarNode:
@@ -86,13 +79,13 @@ func (r *reader) selector(node *yaml.Node, path string) (out map[string]string) 
 
 // sources reads one source or a list of them.
 func (r *reader) sources(node *yaml.Node, path string) (out []string) {
-	all := items(node)
+	all := inputfile.Items(node)
 	for i, item := range all {
 		if i > 0 && splitSelector(all[i-1], item) {
 			r.refuse(item, path, `%[1]s,%[2]s is ambiguous in a list; write "%[1]s,%[2]s" in quotes to require both labels, or add a space after the comma to allow either`,
 				all[i-1].Value, item.Value)
 		}
-		if item = resolved(item); item.Kind == yaml.ScalarNode {
+		if item = inputfile.Resolved(item); item.Kind == yaml.ScalarNode {
 			out = append(out, item.Value)
 			continue
 		}
@@ -114,4 +107,21 @@ func splitSelector(a, b *yaml.Node) bool {
 	keyB, _, labelB := strings.Cut(b.Value, "=")
 	adjacent := a.Line == b.Line && a.Column+utf8.RuneCountInString(a.Value)+1 == b.Column
 	return labelA && labelB && keyA != keyB && a.Style == 0 && b.Style == 0 && adjacent
+}
+
+// CheckExtensions refuses the ambiguous sources in the x-dnet sections of a Compose file. They cannot be detected once the
+// Compose loader has parsed it.
+func CheckExtensions(file string, node *yaml.Node) error {
+	r := reader{file: file}
+	top := inputfile.Fields(node)
+	networks := slices.Collect(maps.Values(inputfile.Fields(inputfile.Fields(top[ExtensionKey])["networks"])))
+	for _, n := range inputfile.Fields(top["networks"]) {
+		networks = append(networks, inputfile.Fields(n)[ExtensionKey])
+	}
+	for _, n := range networks {
+		for name, policy := range inputfile.Fields(inputfile.Fields(n)["policies"]) {
+			r.sources(inputfile.Fields(policy)["from"], "policies/"+name+"/from")
+		}
+	}
+	return r.err()
 }

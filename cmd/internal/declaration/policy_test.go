@@ -17,6 +17,7 @@ func TestPolicyGrammar(t *testing.T) {
 		`to: {flag: ""}`:                `map["flag":""] [] []`,
 		`to: {app:db}`:                  "want key=value",
 		`to: {app: }`:                   "want key=value",
+		`to:`:                           "has no value",
 		`to: [db]`:                      "want key=value",
 		`to: [all]`:                     "want key=value",
 		`to: [app=db, app=web]`:         "twice",

@@ -1,14 +1,12 @@
-// Package declaration reads files that say which networks and services are to be there: YAML, or JSON, which is YAML too. What does not
-// fit is refused with its line.
+// Package declaration reads the YAML and JSON files that declare networks, policies, services and attachments. Errors name
+// the file and the line.
 package declaration
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -16,188 +14,118 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/docker/libnetwork/cmd/internal/inputfile"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // Stdin stands for the standard input in place of a file.
-const Stdin = "-"
+const Stdin = inputfile.Stdin
 
 // Source says where a declaration is.
 type Source struct {
-	// Files are paths of files or folders. Of compose files, later ones change what the first one says.
+	// Files are paths of files or directories, at least one. Later Compose files override earlier ones.
 	Files []string
-	// Owner empty is the name of the first file or folder without its ending, or the name of a compose file's project.
+	// Owner defaults to the name of the first path without its extension, or to the name of the Compose project.
 	Owner string
 	Stdin io.Reader
-	// Compose reads compose files.
+	// Compose reads Compose files.
 	Compose Compose
+	ComposeOptions
 }
 
 // Declared is what files declare.
 type Declared struct {
 	httpapi.Apply
-	// Notes say to people what of a compose file has no effect here.
+	// Notes name the files and settings that have no effect.
 	Notes []string `json:"notes,omitempty"`
-	// Project says that these were compose files.
+	// Project says that these were Compose files.
 	Project bool `json:"project,omitempty"`
 }
 
-// document is the text of a file.
-type document struct {
-	file string
-	text []byte
-}
-
-// Read returns what files declare, as one. Of a folder these are the files whose names end in .yaml, .yml or .json, or, if it has one, the
-// compose file alone.
-func Read(ctx context.Context, from Source) (Declared, error) {
-	documents, compose, err := from.documents()
+// Read merges files and directories into one declaration.
+func Read(ctx context.Context, from Source) (out Declared, err error) {
+	found, err := from.find()
 	if err != nil {
-		return Declared{}, err
-	}
-	if compose {
-		return from.readCompose(ctx, documents)
-	}
-	var out Declared
-	out.Places = make(map[string]string)
-	if out.Owner, err = from.ownerByName(); err != nil {
 		return out, err
 	}
-	var problems []error
-	for _, d := range documents {
-		if err := read(&out.Apply, d.file, d.text); err != nil {
-			problems = append(problems, err)
-		}
+	switch {
+	case len(found.compose) > 0 || found.directory != "":
+		out, err = from.readCompose(ctx, found)
+	case from.ProjectName != "" || len(from.Profiles)+len(from.EnvFiles) > 0:
+		err = invalid("%s: is not a Compose file; --project-name, --profile and --env-file do not apply", inputfile.Name(from.Files[0]))
+	default:
+		out.Apply, err = readAll(found.declarations)
+		out.Owner, out.Source = ownerByName(from.Files[0]), sourcePath(from.Files[0])
 	}
-	return out, together(problems)
+	if out.DefaultOwner = from.Owner == ""; !out.DefaultOwner {
+		out.Owner = from.Owner
+	}
+	out.Notes = append(out.Notes, found.notes...)
+	return out, err
 }
 
-// OwnerOf returns the owner of the declaration, as Read does. Files need not be there.
+// OwnerOf returns the owner of the declaration, as Read does. Files need not exist.
 func OwnerOf(ctx context.Context, from Source) (string, error) {
 	if from.Owner != "" {
 		return from.Owner, nil
 	}
-	if documents, compose, err := from.documents(); err == nil && compose {
-		declared, err := from.readCompose(ctx, documents)
+	if declared, err := Read(ctx, from); declared.Project {
 		return declared.Owner, err
 	}
-	return from.ownerByName()
+	return ownerByName(from.Files[0]), nil
 }
 
-func (from Source) ownerByName() (string, error) {
-	if from.Owner != "" {
-		return from.Owner, nil
+func ownerByName(path string) string {
+	if path == Stdin {
+		return "stdin"
 	}
-	if from.Files[0] == Stdin {
-		return "", invalid("owner: the standard input has no name; give one with --owner")
+	if whole, err := filepath.Abs(path); err == nil {
+		path = whole
 	}
-	whole, err := filepath.Abs(from.Files[0])
-	if err != nil {
-		return "", err
-	}
-	name := filepath.Base(whole)
-	return strings.TrimSuffix(name, filepath.Ext(name)), nil
-}
-
-// documents reads all files, at least one, and says whether the first path is a compose file, or a folder that has one.
-func (from Source) documents() (out []document, compose bool, err error) {
-	for i, path := range from.Files {
-		var found []document
-		if path == Stdin {
-			text, err := io.ReadAll(from.Stdin)
-			if err != nil {
-				return nil, false, err
-			}
-			found = []document{{Stdin, text}}
-		} else if found, err = documentsOf(path); err != nil {
-			return nil, false, err
-		}
-		project := projectIn(found)
-		if i == 0 {
-			compose = project != nil
-		}
-		if project != nil {
-			found = project
-		}
-		out = append(out, found...)
-	}
-	return out, compose, nil
-}
-
-// documentsOf reads a file, or those of a folder.
-func documentsOf(path string) (out []document, err error) {
-	files, err := filesOf(path)
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, document{file, text})
-	}
-	return out, err
-}
-
-func filesOf(path string) (out []string, err error) {
-	about, err := os.Stat(path)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("file %q: is not there", path))
-	}
-	if err != nil || !about.IsDir() {
-		return []string{path}, err
-	}
-	entries, err := os.ReadDir(path)
-	if err != nil {
-		return nil, err
-	}
-	for _, entry := range entries {
-		if slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(entry.Name())) && !entry.IsDir() {
-			out = append(out, filepath.Join(path, entry.Name()))
-		}
-	}
-	if len(out) == 0 {
-		return nil, invalid("folder %q: has no file that ends in .yaml, .yml or .json", path)
-	}
-	return out, nil
+	name := filepath.Base(path)
+	return strings.TrimSuffix(name, filepath.Ext(name))
 }
 
 func invalid(format string, args ...any) error {
 	return cnm.E("", cnm.Invalid, fmt.Errorf(format, args...))
 }
 
-func together(problems []error) error {
-	if len(problems) == 0 {
-		return nil
+// readAll decodes declarations, and reports their mistakes together.
+func readAll(documents []document) (out httpapi.Apply, err error) {
+	out.Places = make(map[string]string)
+	r := reader{places: out.Places}
+	for _, d := range documents {
+		r.file = inputfile.Name(d.Path)
+		before := r.refused
+		for _, node := range d.nodes {
+			r.value(node, reflect.ValueOf(&out.Declaration).Elem(), "")
+		}
+		if d.err != nil {
+			r.problems = append(r.problems, d.err)
+		} else if r.refused == before && !slices.ContainsFunc(d.nodes, hasSection) {
+			r.problems = append(r.problems, errEmpty(d.Path))
+		}
 	}
-	return cnm.E("", cnm.KindOf(problems[0]), errors.Join(problems...))
+	return out, r.err()
 }
 
-// read adds what one file declares.
-func read(into *httpapi.Apply, file string, text []byte) error {
-	if file == Stdin {
-		file = "standard input"
+func hasSection(node *yaml.Node) bool {
+	top := inputfile.Fields(node)
+	return slices.ContainsFunc([]string{"networks", "services", "containers"}, func(key string) bool { return top[key] != nil && top[key].Tag != "!!null" })
+}
+
+// errEmpty refuses a file that declares nothing: an interrupted download must not delete everything.
+func errEmpty(path string) error {
+	return invalid("%s: is empty or declares nothing; to delete all that it has declared, write \"networks: {}\"", inputfile.Name(path))
+}
+
+func (r *reader) err() error {
+	if len(r.problems) == 0 {
+		return nil
 	}
-	r := reader{file: file, places: into.Places}
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	documents := 0
-	for {
-		var document yaml.Node
-		err := decoder.Decode(&document)
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return invalid("%s: %s", file, strings.TrimPrefix(err.Error(), "yaml: "))
-		}
-		if len(document.Content) == 0 || document.Content[0].Tag == "!!null" {
-			continue
-		}
-		documents++
-		r.value(document.Content[0], reflect.ValueOf(&into.Declaration).Elem(), "")
+	if r.refused > maxProblems {
+		r.problems = append(r.problems, invalid("and %d more mistakes", r.refused-maxProblems))
 	}
-	if documents == 0 {
-		// An interrupted download, or a slip of the pen, must not delete everything.
-		return invalid("%s: is empty; to delete all that it has declared, write \"networks: {}\"", file)
-	}
-	return together(r.problems)
+	return cnm.E("", cnm.KindOf(r.problems[0]), errors.Join(r.problems...))
 }

@@ -2,11 +2,12 @@ package declaration
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
-	"io"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -51,15 +52,15 @@ func read1(t *testing.T, text string) (Declared, error) {
 // noCompose returns which files it was to read, in the place of notes.
 type noCompose struct{}
 
-func (noCompose) ReadCompose(_ context.Context, files []string, project string, stdin io.Reader) (out Declared, err error) {
-	text, err := io.ReadAll(stdin)
-	for _, file := range files {
-		out.Notes = append(out.Notes, filepath.Base(file))
+func (noCompose) ReadCompose(_ context.Context, request ComposeRequest) (out ComposeProject, err error) {
+	out.Owner = "project"
+	for _, file := range request.Files {
+		out.Notes, out.Files = append(out.Notes, filepath.Base(file.Path)), append(out.Files, file.Path)
+		if file.Path == Stdin {
+			out.Owner += string(file.Text)
+		}
 	}
-	if out.Owner = project; project == "" {
-		out.Owner = "project" + string(text)
-	}
-	return out, err
+	return out, nil
 }
 
 func TestRead(t *testing.T) {
@@ -91,13 +92,19 @@ func TestRead(t *testing.T) {
 
 func TestReadRefuses(t *testing.T) {
 	for text, says := range map[string]string{
-		"":                                      "is empty",
-		"---\n# nothing\n":                      "is empty",
-		"networks: {a: {}":                      "standard input: line 1",
-		"networks:\n  a:\n    subnet: x":        `standard input:3: networks.a: key "subnet": want one of driver, driver_opts`,
-		"networks:\n  a:\n  a:\n":               `:3: networks: "a" is in line 2 already`,
-		"networks:\n  a: 3":                     `:2: networks.a: "3": want a mapping`,
-		"networks: {a: {internal: yes please}}": `"yes please": want true or false`,
+		"":                         "is empty",
+		"---\n# nothing\n":         "is empty",
+		"networks:":                "declares nothing",
+		"services:\ncontainers:":   "declares nothing",
+		"{}":                       "declares nothing",
+		"x-a: &a {internal: true}": "declares nothing",
+		"networks: {a: {enable_ipv6: false, ipam: {config: [subnet: 'fd00::/64']}}}": "enable_ipv6 is false",
+		"networks: [" + strings.Repeat("a,", 100) + "]":                              "and 89 more mistakes",
+		"networks: {a: {}":                                      "standard input: line 1",
+		"networks:\n  a:\n    subnet: x":                        `standard input:3: networks.a: key "subnet": want one of driver, driver_opts`,
+		"networks:\n  a:\n  a:\n":                               `:3: networks: "a" is in line 2 already`,
+		"networks:\n  a: 3":                                     `:2: networks.a: "3": want a mapping`,
+		"networks: {a: {internal: yes please}}":                 `"yes please": want true or false`,
 		"networks: {a: {ipam: {config: [{subnet: 10.0.0.0}]}}}": `networks.a.ipam.config[0].subnet: "10.0.0.0": want a subnet`,
 		"networks: {a: {}}\n---\nnetworks: {a: {}}":             `"a" is declared at standard input:1 already`,
 		"containers: {a: {networks: {b: {priority: high}}}}":    `"high": want a whole number`,
@@ -108,8 +115,8 @@ func TestReadRefuses(t *testing.T) {
 			t.Errorf("%q: got %v, want %s", text, err, says)
 		}
 	}
-	if _, err := Read(t.Context(), Source{Files: []string{Stdin}, Stdin: strings.NewReader("networks: {}")}); err == nil || !strings.Contains(err.Error(), "--owner") {
-		t.Errorf("without an owner: %v", err)
+	if got, err := Read(t.Context(), Source{Files: []string{Stdin}, Stdin: strings.NewReader("networks: {}")}); err != nil || !got.DefaultOwner || got.Source != "" {
+		t.Errorf("without an owner: %+v %v", got, err)
 	}
 }
 
@@ -168,7 +175,7 @@ func TestCompose(t *testing.T) {
 		"- a":                                                         false,
 		"":                                                            false,
 	} {
-		if got := isCompose(document{"shop.yaml", []byte(text)}); got != is {
+		if got := isCompose(load(Stdin, strings.NewReader(text))); got != is {
 			t.Errorf("%q is a compose file: %v", text, got)
 		}
 	}
@@ -179,7 +186,7 @@ func TestCompose(t *testing.T) {
 		}
 	}
 	got, err := readFiles(t, folder)
-	if err != nil || !got.Project || strings.Join(got.Notes, " ") != "docker-compose.yml compose.override.yaml" {
+	if err != nil || !got.Project || !strings.HasPrefix(strings.Join(got.Notes, " "), "docker-compose.yml compose.override.yaml "+folder+"/prometheus.yml is not applied") {
 		t.Errorf("%+v %v", got, err)
 	}
 	if err := os.WriteFile(filepath.Join(folder, "compose.yaml"), []byte("networks: {a: {}}\ncontainers: {}"), 0o600); err != nil {
@@ -200,5 +207,43 @@ func TestCompose(t *testing.T) {
 	got, err = Read(t.Context(), Source{Files: []string{Stdin}, Stdin: strings.NewReader("name: x"), Compose: noCompose{}})
 	if err != nil || got.Owner != "projectname: x" {
 		t.Errorf("%+v %v", got, err)
+	}
+}
+
+// FuzzRead: any input gets a short error, or gives a declaration that survives being written as JSON and read again.
+func FuzzRead(f *testing.F) {
+	for _, seed := range []string{shop, `{"networks":{"a":{"labels":{"k":"\/\ud83d\ude00"}}}}`, "networks: {a: &a {<<: *a}}", "networks: {a: {policies: {p: {to: [a=b], from: {c: d}, ports: 80}}}}"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		got, err := read1(t, text)
+		if err != nil {
+			if !errors.Is(err, cnm.Invalid) || len(err.Error()) > 6000 {
+				t.Fatal(err)
+			}
+			return
+		}
+		first, _ := json.Marshal(got.Declaration)
+		if string(first) == "{}" {
+			return
+		}
+		again, err := read1(t, string(first))
+		if second, _ := json.Marshal(again.Declaration); err != nil || string(first) != string(second) {
+			t.Fatalf("%s is read as %s: %v", first, second, err)
+		}
+	})
+}
+
+// BenchmarkRead shows how the cost grows with the number of a policy's sources.
+func BenchmarkRead(b *testing.B) {
+	for _, n := range []int{1000, 10000} {
+		text := "networks: {a: {policies: {p: {from: [" + strings.Repeat("192.0.2.1, ", n) + "]}}}}"
+		b.Run(strconv.Itoa(n), func(b *testing.B) {
+			for b.Loop() {
+				if _, err := Read(b.Context(), Source{Files: []string{Stdin}, Stdin: strings.NewReader(text)}); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/docker/libnetwork/cmd/internal/inputfile"
 	"github.com/docker/libnetwork/httpapi"
 )
 
@@ -19,14 +20,29 @@ type reader struct {
 	file     string
 	places   map[string]string // as in httpapi.Apply
 	problems []error
+	refused  int // may exceed maxProblems
+}
+
+// maxProblems is the number of mistakes that are listed.
+const maxProblems = 10
+
+// place returns where a node is. Generated nodes have no line.
+func (r *reader) place(node *yaml.Node) string {
+	if node.Line == 0 {
+		return r.file
+	}
+	return fmt.Sprintf("%s:%d", r.file, node.Line)
 }
 
 func (r *reader) refuse(node *yaml.Node, path, format string, args ...any) {
-	where := fmt.Sprintf("%s:%d: ", r.file, node.Line)
+	if r.refused++; r.refused > maxProblems {
+		return
+	}
+	where := ""
 	if path != "" {
 		where += strings.ReplaceAll(path, "/", ".") + ": "
 	}
-	r.problems = append(r.problems, invalid("%s%s", where, fmt.Sprintf(format, args...)))
+	r.problems = append(r.problems, invalid("%s: %s", r.place(node), inputfile.Shorten(where+fmt.Sprintf(format, args...))))
 }
 
 // entry is a key of a mapping with its value.
@@ -54,12 +70,8 @@ func (r *reader) entries(node *yaml.Node, path string) (out []entry) {
 		out = append(out, entry{key, value})
 	}
 	for _, from := range taken {
-		from = resolved(from)
-		if from.Kind == yaml.MappingNode {
-			from = &yaml.Node{Kind: yaml.SequenceNode, Content: []*yaml.Node{from}}
-		}
-		for _, one := range from.Content {
-			if one = resolved(one); one.Kind != yaml.MappingNode {
+		for _, one := range inputfile.Items(from) {
+			if one = inputfile.Resolved(one); one.Kind != yaml.MappingNode {
 				r.refuse(one, path, "<< takes over a mapping")
 				continue
 			}
@@ -74,16 +86,9 @@ func (r *reader) entries(node *yaml.Node, path string) (out []entry) {
 	return out
 }
 
-func resolved(node *yaml.Node) *yaml.Node {
-	if node.Kind == yaml.AliasNode {
-		return node.Alias
-	}
-	return node
-}
-
 // value decodes a node. Path is where it is, as "networks/web".
 func (r *reader) value(node *yaml.Node, into reflect.Value, path string) {
-	if node = resolved(node); node.Tag == "!!null" {
+	if node = inputfile.Resolved(node); node.Tag == "!!null" {
 		return // as in "web:", which declares a network with nothing special
 	}
 	if text, is := into.Addr().Interface().(encoding.TextUnmarshaler); is {
@@ -98,6 +103,9 @@ func (r *reader) value(node *yaml.Node, into reflect.Value, path string) {
 		r.value(node, into.Elem(), path)
 	case reflect.Struct:
 		r.fields(node, into, path)
+		if n, is := into.Addr().Interface().(*httpapi.DeclaredNetwork); is {
+			r.checkIPv6(node, n, path)
+		}
 	case reflect.Map:
 		r.mapping(node, into, path)
 	case reflect.Slice:
@@ -144,7 +152,7 @@ func shown(node *yaml.Node) string {
 	case yaml.SequenceNode:
 		return "is a list"
 	}
-	return strconv.Quote(node.Value)
+	return fmt.Sprintf("%.80q", node.Value)
 }
 
 func wanted(t reflect.Type) string {
@@ -174,9 +182,23 @@ func (r *reader) fields(node *yaml.Node, into reflect.Value, path string) {
 		case policy != nil && r.policyField(policy, e, joined(path, e.key.Value)):
 		case i >= 0:
 			r.value(e.value, into.Field(i), joined(path, e.key.Value))
+		case path == "" && e.key.Value == ExtensionKey && hasSection(e.value):
+			r.refuse(e.key, path, "%s is for Compose files; move its content to the top level", ExtensionKey)
 		case path == "" && (strings.HasPrefix(e.key.Value, "x-") || e.key.Value == "$schema"): // places for anchors, and for editors
 		default:
 			r.refuse(e.key, path, "key %q: want one of %s", e.key.Value, strings.Join(names, ", "))
+		}
+	}
+}
+
+// checkIPv6 refuses an IPv6 subnet beside "enable_ipv6: false": the daemon would enable IPv6 for it.
+func (r *reader) checkIPv6(node *yaml.Node, n *httpapi.DeclaredNetwork, path string) {
+	for _, s := range n.IPAM.Config {
+		if n.EnableIPv6 || !s.Subnet.Addr().Is6() {
+			continue
+		}
+		if off := inputfile.Fields(node)["enable_ipv6"]; off != nil && off.Tag == "!!bool" {
+			r.refuse(off, path, "enable_ipv6 is false, but subnet %s enables IPv6; remove one of them", s.Subnet)
 		}
 	}
 }
@@ -200,7 +222,7 @@ func (r *reader) mapping(node *yaml.Node, into reflect.Value, path string) {
 		all = r.entries(node, path)
 	case yaml.SequenceNode:
 		for _, one := range node.Content {
-			if one = resolved(one); one.Kind != yaml.ScalarNode {
+			if one = inputfile.Resolved(one); one.Kind != yaml.ScalarNode {
 				r.refuse(one, path, "%s: want a name", shown(one))
 				continue
 			}
@@ -226,7 +248,7 @@ func (r *reader) mapping(node *yaml.Node, into reflect.Value, path string) {
 				r.refuse(e.key, path, "%q is declared at %s already", e.key.Value, before)
 				continue
 			}
-			r.places[place] = fmt.Sprintf("%s:%d", r.file, e.key.Line)
+			r.places[place] = r.place(e.key)
 		}
 		value := reflect.New(into.Type().Elem()).Elem()
 		r.value(e.value, value, place)

@@ -9,10 +9,10 @@ import (
 
 // dockerNetwork is a network as "docker network inspect" prints it.
 type dockerNetwork struct {
-	Name, Driver                                          string
-	EnableIPv4                                            *bool
-	EnableIPv6, Internal, Attachable, Ingress, ConfigOnly bool
-	IPAM                                                  struct {
+	Name, Driver                              string
+	EnableIPv4, EnableIPv6                    *bool
+	Internal, Attachable, Ingress, ConfigOnly bool
+	IPAM                                      struct {
 		Driver  string
 		Options map[string]string
 		Config  []dockerSubnet

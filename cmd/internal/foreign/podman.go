@@ -27,7 +27,7 @@ func (n *network) netavark(text []byte) error {
 			Destination string `json:"destination"`
 			Gateway     string `json:"gateway"`
 		} `json:"routes"`
-		IPv6        bool              `json:"ipv6_enabled"`
+		IPv6        *bool             `json:"ipv6_enabled"`
 		Internal    bool              `json:"internal"`
 		DNS         *bool             `json:"dns_enabled"`
 		DNSServers  []string          `json:"network_dns_servers"`
@@ -100,6 +100,8 @@ func automatic(bridge string) bool {
 func (n *network) addressManager(driver string) {
 	switch driver {
 	case "", "host-local":
+	case ipamDHCP:
+		n.IPAM.Driver = ipamDHCP
 	case "none":
 		n.IPAM.Driver = "null"
 	default:
@@ -189,30 +191,20 @@ func (n *network) interfaces(p plugin) error {
 	for _, set := range p.IPAM.Ranges {
 		ranges = append(ranges, set...)
 	}
-	for i, r := range ranges {
-		if slices.ContainsFunc(ranges[:i], func(other hostLocal) bool { return other.Subnet == r.Subnet }) {
+	seen := make(map[string]bool)
+	for _, r := range ranges {
+		if seen[r.Subnet] {
 			n.note("automatic addresses come from one range in %s, not from %s to %s, too", r.Subnet, r.First, r.Last)
 			continue
 		}
+		seen[r.Subnet] = true
 		if err := n.subnet(r.Subnet, r.Gateway, r.First, r.Last); err != nil {
 			return err
 		}
 	}
-	n.families(false)
-	out := p.IsDefaultGateway
-	for _, route := range p.IPAM.Routes {
-		if route.Destination == "0.0.0.0/0" || route.Destination == "::/0" {
-			out = true
-			continue
-		}
-		n.note("no route to %s; add it in containers: dnet exec NAME -- ip route add", route.Destination)
-	}
-	if n.link(p.Bridge + p.Master); p.Type == "bridge" {
-		n.Internal = !out
-		if out && !p.IPMasq {
-			n.DriverOpts[optMasquerade] = "false"
-		}
-	}
+	n.families(nil)
+	n.link(p.Bridge + p.Master)
+	n.routes(p)
 	if p.MTU != 0 {
 		n.DriverOpts[optMTU] = strconv.Itoa(p.MTU)
 	}
@@ -223,4 +215,28 @@ func (n *network) interfaces(p plugin) error {
 		n.note("no VLAN %d at its bridge", p.VLAN)
 	}
 	return nil
+}
+
+// routes decides whether a bridge network is internal: egress needs both a default route and a gateway on the bridge.
+func (n *network) routes(p plugin) {
+	out := p.IsDefaultGateway
+	for _, route := range p.IPAM.Routes {
+		if route.Destination == "0.0.0.0/0" || route.Destination == "::/0" {
+			out = true
+			continue
+		}
+		n.note("no route to %s; add it in containers: dnet exec NAME -- ip route add", route.Destination)
+	}
+	switch {
+	case p.Type != "bridge":
+	case n.IPAM.Driver == ipamDHCP: // the server provides the gateway
+		n.DriverOpts[optBridge] = cmp.Or(p.Bridge, "cni0")
+	case !out:
+		n.Internal = true
+	case !p.IsGateway && !p.IsDefaultGateway:
+		n.Internal = true
+		n.note("imported as internal: it has a default route, but isGateway is false")
+	case !p.IPMasq:
+		n.DriverOpts[optMasquerade] = "false"
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/docker/libnetwork/cmd/internal/inputfile"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/subnets"
@@ -25,6 +26,8 @@ const (
 	optParent     = "parent"
 )
 
+const ipamDHCP = "dhcp"
+
 // Networks are those of other programs, as a declaration has them.
 type Networks struct {
 	ByName map[string]httpapi.DeclaredNetwork
@@ -37,6 +40,9 @@ type Networks struct {
 // Read adds the networks of a text: one or more JSON values, each what "docker network inspect" or "podman network inspect" print, a
 // configuration list or configuration of CNI, or a file of netavark. Place names the text in errors.
 func (n *Networks) Read(place string, text []byte) error {
+	if err := inputfile.CheckUTF8(place, text); err != nil {
+		return err
+	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	found := 0
 	for {
@@ -46,7 +52,7 @@ func (n *Networks) Read(place string, text []byte) error {
 			break
 		}
 		if err != nil {
-			return invalid("%s: is no JSON: %v", place, err)
+			return invalid("%s: is no JSON: line %d: %v", place, errorLine(text, int(decoder.InputOffset())), err)
 		}
 		var several []json.RawMessage
 		if json.Unmarshal(value, &several) != nil {
@@ -65,8 +71,17 @@ func (n *Networks) Read(place string, text []byte) error {
 	return nil
 }
 
+// errorLine returns the line of the syntax error in the JSON value that starts at an offset.
+func errorLine(text []byte, offset int) int {
+	var syntax *json.SyntaxError
+	if errors.As(json.Unmarshal(text[offset:], new(json.RawMessage)), &syntax) {
+		offset += max(int(syntax.Offset)-1, 0)
+	}
+	return 1 + bytes.Count(text[:offset], []byte("\n"))
+}
+
 func invalid(format string, args ...any) error {
-	return cnm.E("", cnm.Invalid, fmt.Errorf(format, args...))
+	return cnm.E("", cnm.Invalid, errors.New(inputfile.Shorten(fmt.Sprintf(format, args...))))
 }
 
 // one finds out whose network it is.
@@ -180,9 +195,16 @@ func (n *network) subnet(subnet, gateway, first, last string) error {
 	return nil
 }
 
-// families says which the network has, by its subnets and what else is known.
-func (n *network) families(ipv6 bool) {
-	has4, has6 := false, ipv6
+// families enables the address families of the subnets. An explicit setting for IPv6 overrides them.
+func (n *network) families(ipv6 *bool) {
+	n.IPAM.Config = slices.DeleteFunc(n.IPAM.Config, func(s httpapi.DeclaredSubnet) bool {
+		off := ipv6 != nil && !*ipv6 && s.Subnet.Addr().Is6()
+		if off {
+			n.note("subnet %s is not used: IPv6 is disabled", s.Subnet)
+		}
+		return off
+	})
+	has4, has6 := false, ipv6 != nil && *ipv6
 	for _, s := range n.IPAM.Config {
 		if s.Subnet.Addr().Is4() {
 			has4 = true
@@ -206,7 +228,7 @@ func (n *network) known(driver string) {
 // Beside takes out what a machine cannot have twice, so that others are chosen: subnets and names of bridges.
 func (n *Networks) Beside() {
 	for name, network := range n.ByName {
-		if network.Driver != "bridge" {
+		if network.Driver != "bridge" || network.IPAM.Driver == ipamDHCP {
 			continue
 		}
 		for _, s := range network.IPAM.Config {

@@ -80,7 +80,7 @@ func TestNotes(t *testing.T) {
 		`{"Name": "a", "Driver": "weave", "IPAM": {}}`:                                                                                                                                           `network "a": left out: there is no driver "weave" here`,
 		`{"Name": "a", "Driver": "overlay", "Ingress": true, "IPAM": {}}`:                                                                                                                        "left out: docker makes it for swarms",
 		`{"Name": "a", "Driver": "null", "ConfigOnly": true, "IPAM": {}}`:                                                                                                                        "settings for others only",
-		`{"name": "a", "driver": "macvlan", "ipam_options": {"driver": "dhcp"}}`:                                                                                                                 `left out: its addresses come from "dhcp"`,
+		`{"name": "a", "driver": "macvlan", "ipam_options": {"driver": "mine"}}`:                                                                                                                 `left out: its addresses come from "mine"`,
 		`{"name": "a", "driver": "bridge", "dns_enabled": false}`:                                                                                                                                "find each other by name; with podman they do not, as dns_enabled is false",
 		`{"name": "a", "driver": "bridge", "dns_enabled": true, "options": {"vrf": "red"}}`:                                                                                                      "no option vrf=red",
 		`{"name": "a", "driver": "bridge", "dns_enabled": true, "routes": [{"destination": "10.9.0.0/16", "gateway": "10.0.0.9"}]}`:                                                              "no route to 10.9.0.0/16 by 10.0.0.9",
@@ -129,6 +129,7 @@ func TestOptions(t *testing.T) {
 func TestRefuses(t *testing.T) {
 	for text, says := range map[string]string{
 		"name: web":                              "here: is no JSON",
+		"[]\n[\n{,}]":                            "is no JSON: line 3",
 		`["web"]`:                                "want objects with networks",
 		`{"Id": "1", "Config": {}, "State": {}}`: "is no network that is known (its keys are Config, Id, State)",
 		`{"Name": "a", "Driver": "bridge", "IPAM": {"Config": [{"Subnet": "x"}]}}`:                                                                                      `here: network "a": subnet "x"`,
@@ -145,4 +146,47 @@ func TestRefuses(t *testing.T) {
 			t.Errorf("%s: got %v, want %s", text, err, says)
 		}
 	}
+}
+
+// TestSettings: what is off stays off, and DHCP stays DHCP.
+func TestSettings(t *testing.T) {
+	dhcp := httpapi.DeclaredNetwork{Driver: "macvlan", DriverOpts: map[string]string{optParent: "eth1"}, IPAM: httpapi.DeclaredIPAM{Driver: "dhcp"}}
+	four := httpapi.DeclaredIPAM{Config: []httpapi.DeclaredSubnet{subnet("10.5.0.0/24", "", "")}}
+	for _, test := range []struct {
+		text string
+		want httpapi.DeclaredNetwork
+	}{
+		{`{"name": "a", "driver": "macvlan", "network_interface": "eth1", "ipam_options": {"driver": "dhcp"}}`, dhcp},
+		{`{"name": "a", "plugins": [{"type": "macvlan", "master": "eth1", "ipam": {"type": "dhcp"}}]}`, dhcp},
+		{
+			`{"Name": "a", "Driver": "bridge", "EnableIPv6": false, "IPAM": {"Config": [{"Subnet": "10.5.0.0/24"}, {"Subnet": "fd05::/64"}]}}`,
+			httpapi.DeclaredNetwork{Driver: "bridge", IPAM: four},
+		},
+		{
+			`{"name": "a", "plugins": [{"type": "bridge", "isGateway": false, "ipam": {"type": "host-local", "subnet": "10.5.0.0/24", "routes": [{"dst": "0.0.0.0/0"}]}}]}`,
+			httpapi.DeclaredNetwork{Driver: "bridge", IPAM: four, Internal: true},
+		},
+	} {
+		var got Networks
+		err := got.Read("here", []byte(test.text))
+		if diff := cmp.Diff(test.want, got.ByName["a"], cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{}), cmpopts.EquateEmpty()); err != nil || diff != "" {
+			t.Errorf("%s: %v\n%s", test.text, err, diff)
+		}
+	}
+}
+
+// FuzzRead: any input gives networks, notes, or a short error that names the file.
+func FuzzRead(f *testing.F) {
+	f.Add(`[{"Name":"a","Driver":"bridge","IPAM":{"Config":[{"Subnet":"10.0.0.0/24","IPRange":"10.0.0.0/25"}]}}]`)
+	f.Add(`{"name":"a","driver":"bridge","dns_enabled":true,"subnets":[{"subnet":"10.0.0.0/24","lease_range":{"start_ip":"10.0.0.9"}}]}`)
+	f.Add(`{"name":"a","plugins":[{"type":"bridge","ipam":{"type":"host-local","subnet":"fd00::/64","rangeEnd":"fd00::9"}}]}`)
+	f.Fuzz(func(t *testing.T, text string) {
+		var got Networks
+		switch err := got.Read("here", []byte(text)); {
+		case err == nil && len(got.ByName)+len(got.Notes) == 0:
+			t.Fatal("ignored without a note")
+		case err != nil && (!errors.Is(err, cnm.Invalid) || !strings.HasPrefix(err.Error(), "here") || len(err.Error()) > 600):
+			t.Fatal(err)
+		}
+	})
 }

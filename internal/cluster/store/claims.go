@@ -171,7 +171,7 @@ func (t *Table) ReleaseNetwork(ctx context.Context, u *undo.Stack, n *cnm.Networ
 
 // ChangePolicies implements the feature's Claims. If another host has changed them meanwhile, it is a Conflict.
 func (t *Table) ChangePolicies(ctx context.Context, u *undo.Stack, was, is *cnm.Network) error {
-	change := func(ctx context.Context, from int, policies []cnm.Policy) error {
+	change := func(ctx context.Context, from int, to *cnm.Network) error {
 		return t.store.Update(ctx, func(tx cnm.Tx) error {
 			value, err := tx.Get(keyNetwork + is.ID)
 			if errors.Is(err, cnm.NotFound) {
@@ -187,14 +187,14 @@ func (t *Table) ChangePolicies(ctx context.Context, u *undo.Stack, was, is *cnm.
 			if common.PolicyRevision != from {
 				return cnm.E("", cnm.Conflict, errors.New("another host has changed the network's policies at the same time; try again"))
 			}
-			common.Schema, common.Policies, common.PolicyRevision = cnm.SchemaVersion, policies, from+1
+			common.Schema, common.Policies, common.Source, common.PolicyRevision = cnm.SchemaVersion, to.Policies, to.Source, from+1
 			return put(tx, keyNetwork+is.ID, &common)
 		})
 	}
-	if err := change(ctx, was.PolicyRevision, is.Policies); err != nil {
+	if err := change(ctx, was.PolicyRevision, is); err != nil {
 		return err
 	}
-	u.Push("give other hosts the policies back", func(ctx context.Context) error { return change(ctx, is.PolicyRevision, was.Policies) })
+	u.Push("give other hosts the policies back", func(ctx context.Context) error { return change(ctx, is.PolicyRevision, was) })
 	return nil
 }
 

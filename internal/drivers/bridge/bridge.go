@@ -25,10 +25,15 @@ type Driver struct{ config Config }
 // New returns a driver with the configuration.
 func New(config Config) *Driver { return &Driver{config} }
 
-// Plan implements cnm.Driver. Network checks the options, since that depends on the
+// Plan implements cnm.Driver. Network checks the options' values, since that depends on the
 // subnets. Only a bridge that another program has made leads to machines outside.
 func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
-	return cnm.Plan{Segment: cnm.Segment{Link: label.NewDecoder(n.Options, networkOptions...).String(optName)}}, nil
+	d := label.NewDecoder(n.Options, networkOptions...)
+	if d.Err() != nil {
+		_, err := parseNetwork(n) // its error has more advice
+		return cnm.Plan{}, err
+	}
+	return cnm.Plan{Segment: cnm.Segment{Link: d.String(optName)}}, nil
 }
 
 // Network implements cnm.Driver.

@@ -1,9 +1,9 @@
 package handover
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
-	"io"
 	"os"
 	"os/exec"
 
@@ -11,26 +11,30 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// ReadCompose lets the other program read compose files. Its warnings, such as of variables that are not set, go to the standard error.
-func (Daemon) ReadCompose(ctx context.Context, files []string, project string, stdin io.Reader) (declaration.Declared, error) {
+// ReadCompose lets the other program read compose files.
+func (Daemon) ReadCompose(ctx context.Context, request declaration.ComposeRequest) (declaration.ComposeProject, error) {
 	const operation = "read compose files"
 	var answer declaration.ComposeAnswer
 	self, _ := os.Executable()
 	path, err := find(Compose, self, Folder)
 	if err != nil {
-		return answer.Declared, cnm.E(operation, cnm.Unavailable, err)
+		return answer.ComposeProject, cnm.E(operation, cnm.Unavailable, err)
 	}
-	cmd := exec.CommandContext(ctx, path, append([]string{"--project", project, "--"}, files...)...)
-	cmd.Stdin, cmd.Stderr = stdin, os.Stderr
+	body, err := json.Marshal(request)
+	if err != nil {
+		return answer.ComposeProject, cnm.E(operation, cnm.Internal, err)
+	}
+	cmd := exec.CommandContext(ctx, path, "--request")
+	cmd.Stdin, cmd.Stderr = bytes.NewReader(body), os.Stderr
 	text, err := cmd.Output()
 	if err == nil {
 		err = json.Unmarshal(text, &answer)
 	}
 	switch {
 	case err != nil:
-		return answer.Declared, cnm.E(operation, cnm.Internal, err)
+		return answer.ComposeProject, cnm.E(operation, cnm.Internal, err)
 	case answer.Error != nil:
-		return answer.Declared, answer.Error
+		return answer.ComposeProject, answer.Error
 	}
-	return answer.Declared, nil
+	return answer.ComposeProject, nil
 }

@@ -1,0 +1,82 @@
+package command
+
+import (
+	"os"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/docker/libnetwork/cmd/internal/declaration"
+)
+
+// declarationFlags name a declaration.
+type declarationFlags struct {
+	files   []string
+	owner   string
+	compose declaration.ComposeOptions
+	// within is when the declaration must be confirmed; zero is never.
+	within time.Duration
+	yes    bool
+}
+
+func (f *declarationFlags) add(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringArrayVarP(&f.files, "filename", "f", nil, "declaration or Compose `file`, a directory of them, or - for the standard input; repeatable")
+	flags.StringVar(&f.owner, "owner", "", "`name` of the declaration; allows deleting its objects whichever file they came from (default: the file's or project's name)")
+	flags.StringVarP(&f.compose.ProjectName, "project-name", "p", "", "`name` of the Compose project")
+	flags.StringArrayVar(&f.compose.Profiles, "profile", nil, "Compose `profile` to enable; repeatable")
+	flags.StringArrayVar(&f.compose.EnvFiles, "env-file", nil, "`file` with variables for Compose files, instead of .env; repeatable")
+}
+
+func (a *app) source(f declarationFlags) declaration.Source {
+	return declaration.Source{Files: f.files, Owner: f.owner, Stdin: a.Stdin, Compose: a.Compose, ComposeOptions: f.compose}
+}
+
+// defaultFiles stands in for -f: the current directory if Compose settings are given, or else redirected input.
+func (a *app) defaultFiles(f declarationFlags) []string {
+	if a.Getenv("COMPOSE_FILE") != "" || f.compose.ProjectName != "" || len(f.compose.Profiles)+len(f.compose.EnvFiles) > 0 {
+		a.notef("note: no -f: using the Compose project of the current directory\n")
+		return []string{"."}
+	}
+	if info, err := a.Stdin.Stat(); err == nil && info.Mode()&os.ModeCharDevice == 0 {
+		return []string{declaration.Stdin}
+	}
+	return nil
+}
+
+// applyLine returns the command that carries out a previewed plan.
+func (a *app) applyLine(f declarationFlags) string {
+	if slices.ContainsFunc(slices.Concat(f.files, f.compose.EnvFiles), declaration.IsPipe) {
+		return `give the same input and flags to "apply", without --dry-run`
+	}
+	// Variables may have been set for this one command.
+	line := ""
+	for _, name := range []string{"COMPOSE_FILE", "COMPOSE_PATH_SEPARATOR", "COMPOSE_PROJECT_NAME", "COMPOSE_PROFILES", "COMPOSE_ENV_FILES"} {
+		if value := a.Getenv(name); value != "" {
+			line += name + "=" + shellWord(value) + " "
+		}
+	}
+	return line + a.commandLine(slices.Concat([]string{"apply"}, flagWords("-f", f.files...), flagWords("--owner", f.owner),
+		flagWords("-p", f.compose.ProjectName), flagWords("--profile", f.compose.Profiles...), flagWords("--env-file", f.compose.EnvFiles...))...)
+}
+
+// commandLine returns a shell command for the daemon that this command uses.
+func (a *app) commandLine(words ...string) string {
+	line := "dnet"
+	for _, word := range slices.Concat(words, flagWords("-H", a.host), flagWords("--tlscacert", a.tlsCA), flagWords("--tlscert", a.tlsCert),
+		flagWords("--tlskey", a.tlsKey), flagWords("--token-file", a.tokenFile)) {
+		line += " " + shellWord(word)
+	}
+	return line
+}
+
+// flagWords repeats a flag for each value that is not empty.
+func flagWords(flag string, values ...string) (out []string) {
+	for _, value := range values {
+		if value != "" {
+			out = append(out, flag, value)
+		}
+	}
+	return out
+}

@@ -1,0 +1,224 @@
+package composefile
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/consts"
+	"github.com/compose-spec/compose-go/v2/dotenv"
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/template"
+	"github.com/compose-spec/compose-go/v2/types"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/docker/libnetwork/cmd/internal/declaration"
+	"github.com/docker/libnetwork/cmd/internal/inputfile"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// sources collects the files and variables of a project, and checks their limits before the Compose loader sees them.
+type sources struct {
+	declaration.ComposeRequest
+	environment types.Mapping
+	// paths are those of Files and of the files that they include or extend.
+	paths []string
+	// places has the lines of networks and services, as "compose.yaml:3" for "networks/web".
+	places map[string]string
+	// emptyServices and emptyNetworks record an explicit "services: {}" and "networks: {}".
+	emptyServices, emptyNetworks bool
+	notes                        []string
+}
+
+// projectDirectory returns the directory that relative paths and the default name come from.
+func (s *sources) projectDirectory() string {
+	if len(s.Files) == 0 || declaration.IsPipe(s.Files[0].Path) {
+		return "."
+	}
+	return filepath.Dir(s.Files[0].Path)
+}
+
+func (s *sources) prepare() error {
+	s.environment = types.NewMapping(os.Environ())
+	if err := s.readEnvironment(cmp.Or(s.Directory, s.projectDirectory())); err != nil {
+		return err
+	}
+	if list := s.environment[consts.ComposeFilePath]; list != "" && s.Directory == "" {
+		s.notes = append(s.notes, "COMPOSE_FILE is ignored because -f names a file; name the directory to use it")
+	} else if list != "" {
+		if err := s.useFiles(list); err != nil {
+			return err
+		}
+	}
+	if len(s.Files) == 0 {
+		return invalid("directory %q: has no compose.yaml, and COMPOSE_FILE is not set", s.Directory)
+	}
+	for i, file := range s.Files {
+		nodes, err := s.inspect(file, s.projectDirectory())
+		if err == nil && len(nodes) == 1 && json.Valid(file.Text) {
+			s.Files[i].Text, err = yaml.Marshal(nodes[0]) // the loader refuses some valid JSON
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// useFiles replaces the directory's default files by those of COMPOSE_FILE.
+func (s *sources) useFiles(list string) error {
+	var files []declaration.File
+	for path := range strings.SplitSeq(list, cmp.Or(s.environment[consts.ComposePathSeparator], string(os.PathListSeparator))) {
+		path = within(s.Directory, path)
+		text, err := inputfile.Read(path, nil, inputfile.MaxSize)
+		if err != nil {
+			return cnm.Wrap(consts.ComposeFilePath, err)
+		}
+		files = append(files, declaration.File{Path: path, Text: text})
+	}
+	s.Files = append(files, s.Files[s.Defaults:]...)
+	if len(s.EnvFiles) > 0 {
+		return nil
+	}
+	return s.readEnvironment(s.projectDirectory())
+}
+
+func within(directory, path string) string {
+	if filepath.IsAbs(path) {
+		return path
+	}
+	return filepath.Join(directory, path)
+}
+
+func commaList(text string) []string {
+	out := strings.FieldsFunc(text, func(r rune) bool { return r == ',' })
+	for i := range out {
+		out[i] = strings.TrimSpace(out[i])
+	}
+	return out
+}
+
+// readEnvironment adds the variables that are not set yet, from the environment files or else from the directory's .env.
+func (s *sources) readEnvironment(directory string) error {
+	paths := s.EnvFiles
+	if len(paths) == 0 {
+		paths = commaList(os.Getenv("COMPOSE_ENV_FILES"))
+	}
+	off, _ := strconv.ParseBool(os.Getenv(consts.ComposeDisableDefaultEnvFile)) // unset is false
+	if info, err := os.Stat(filepath.Join(directory, ".env")); len(paths) == 0 && !off && err == nil && !info.IsDir() {
+		paths = []string{filepath.Join(directory, ".env")}
+	}
+	all := types.Mapping{}
+	for _, path := range paths {
+		text, err := inputfile.Read(path, nil, inputfile.MaxSize)
+		if err != nil {
+			return err
+		}
+		variables, err := dotenv.ParseWithLookup(bytes.NewReader(text), s.environment.Clone().Merge(all).Resolve)
+		if err != nil {
+			return invalid("%s: %s", path, inputfile.Shorten(err.Error()))
+		}
+		maps.Copy(all, variables)
+	}
+	s.environment.Merge(all)
+	return nil
+}
+
+// inspect parses a file and those that it refers to, whose paths are relative to the directory.
+func (s *sources) inspect(file declaration.File, directory string) ([]*yaml.Node, error) {
+	name := inputfile.Name(file.Path)
+	s.paths = append(s.paths, file.Path)
+	nodes, err := inputfile.Parse(name, file.Text)
+	for _, node := range nodes {
+		if err := declaration.CheckExtensions(name, node); err != nil {
+			return nil, err
+		}
+		top := inputfile.Fields(node)
+		for section, empty := range map[string]*bool{"networks": &s.emptyNetworks, "services": &s.emptyServices} {
+			if top[section] == nil || top[section].Kind != yaml.MappingNode {
+				continue
+			}
+			*empty = len(top[section].Content) == 0
+			for pair := range slices.Chunk(top[section].Content, 2) {
+				place := section + "/" + pair[0].Value
+				s.places[place] = cmp.Or(s.places[place], fmt.Sprintf("%s:%d", name, pair[0].Line))
+			}
+		}
+		for _, reference := range references(top) {
+			if err := s.follow(directory, inputfile.Resolved(reference).Value); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return nodes, err
+}
+
+// references returns the paths in "include" and "extends".
+func references(top map[string]*yaml.Node) (out []*yaml.Node) {
+	for _, include := range inputfile.Items(top["include"]) {
+		out = append(out, inputfile.Items(cmp.Or(inputfile.Fields(include)["path"], include))...)
+	}
+	for _, service := range inputfile.Fields(top["services"]) {
+		out = append(out, inputfile.Items(inputfile.Fields(inputfile.Fields(service)["extends"])["file"])...)
+	}
+	return out
+}
+
+// follow inspects a referenced file. The loader reports malformed references and missing files.
+func (s *sources) follow(directory, reference string) error {
+	reference, _ = template.SubstituteWithOptions(reference, s.environment.Resolve, template.WithoutLogging)
+	path := within(directory, reference)
+	if reference == "" || slices.Contains(s.paths, path) {
+		return nil
+	}
+	text, err := inputfile.Read(path, nil, inputfile.MaxSize)
+	if errors.Is(err, cnm.NotFound) {
+		return nil
+	}
+	if err == nil {
+		_, err = s.inspect(declaration.File{Path: path, Text: text}, filepath.Dir(path))
+	}
+	return err
+}
+
+func (s *sources) load(ctx context.Context) (*types.Project, error) {
+	details := types.ConfigDetails{Environment: s.environment}
+	var err error
+	if details.WorkingDir, err = filepath.Abs(s.projectDirectory()); err != nil {
+		return nil, err
+	}
+	for _, file := range s.Files {
+		path, err := filepath.Abs(file.Path)
+		if err != nil {
+			return nil, err
+		}
+		details.ConfigFiles = append(details.ConfigFiles, types.ConfigFile{Filename: path, Content: file.Text})
+	}
+	if len(s.Profiles) == 0 {
+		s.Profiles = commaList(s.environment[consts.ComposeProfiles])
+	}
+	p, err := loader.LoadWithContext(ctx, details, func(o *loader.Options) {
+		name := cmp.Or(s.ProjectName, s.environment[consts.ComposeProjectName])
+		o.SetProjectName(cmp.Or(name, loader.NormalizeProjectName(filepath.Base(details.WorkingDir))), name != "")
+		// The files that only the containers' processes need may be missing.
+		o.Profiles, o.SkipResolveEnvironment, o.SkipResolveLabels = s.Profiles, true, true
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, profile := range s.Profiles {
+		if profile != "*" && !slices.Contains(p.Services.GetProfiles(), profile) {
+			s.notes = append(s.notes, fmt.Sprintf("no service has the profile %q", profile))
+		}
+	}
+	return p, nil
+}

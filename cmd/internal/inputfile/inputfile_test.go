@@ -1,0 +1,52 @@
+package inputfile
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+)
+
+func TestEndlessInput(t *testing.T) {
+	if _, err := Read(Stdin, rand.NewChaCha8([32]byte{}), MaxSize); !strings.Contains(fmt.Sprint(err), "standard input: is larger than the limit of 4 MiB") {
+		t.Error(err)
+	}
+}
+
+func TestEncodings(t *testing.T) {
+	for text, want := range map[string]string{
+		"\ufeff\t{\"a\"\n:\"\\/\\ud83d\\ude00\"}": "/😀",
+		"\xff\xfea\x00:\x00 \x00\xe9\x00":         "é",
+		"\xfe\xff\x00a\x00:\x00 \x00\xe9":         "é",
+		`{"a": 1.10}`:                             "1.10",
+		"b: &b {a: merged}\r\n<<: *b\r\n":         "merged",
+	} {
+		decoded, err := Read(Stdin, strings.NewReader(text), MaxSize)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if nodes, err := Parse("f", decoded); err != nil || Fields(nodes[0])["a"].Value != want {
+			t.Errorf("%q is not read as %q: %v", text, want, err)
+		}
+	}
+}
+
+func TestParseRefuses(t *testing.T) {
+	doubling := "a0: &a0 x\n"
+	for i := range 40 {
+		doubling += fmt.Sprintf("a%[1]d: &a%[1]d [*a%[2]d, *a%[2]d]\n", i+1, i)
+	}
+	for _, test := range [][2]string{
+		{"[" + strings.Repeat("a,", 1<<20) + "]", "more than the limit"},
+		{doubling, "expands beyond"},
+		{"a: &a " + strings.Repeat("x", 1<<15) + "\nb: [" + strings.Repeat("*a,", 1<<10) + "]", "expands beyond"},
+		{"a: &a\n  <<: *a", `line 2: anchor "a" contains itself`},
+		{strings.Repeat("[", 200) + strings.Repeat("]", 200), "nested deeper"},
+		{"a:\n\tb: c", "line 2 is indented with a tab"},
+		{"{\n\"a\": \"\xe9\"}", "line 2: is not UTF-8"},
+	} {
+		if _, err := Parse("f", []byte(test[0])); !strings.Contains(fmt.Sprint(err), test[1]) {
+			t.Errorf("%.40q: got %v, want %s", test[0], err, test[1])
+		}
+	}
+}

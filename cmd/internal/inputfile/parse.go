@@ -1,0 +1,196 @@
+package inputfile
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"unicode/utf8"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// Limits of a file after its aliases are expanded.
+const (
+	maxDepth    = 100
+	maxValues   = 500_000
+	maxExpanded = 16 << 20 // bytes of text
+)
+
+// Parse returns the non-empty documents of a YAML or JSON file. They are safe to walk recursively, aliases included.
+func Parse(name string, text []byte) ([]*yaml.Node, error) {
+	if err := CheckUTF8(name, text); err != nil {
+		return nil, err
+	}
+	// Counting separators is far cheaper than building the nodes.
+	if bytes.Count(text, []byte(","))+bytes.Count(text, []byte("\n")) > 2*maxValues {
+		return nil, invalid("%s: has more than the limit of %d values", name, maxValues)
+	}
+	parse := ParseJSON
+	if !json.Valid(text) {
+		parse = parseYAML
+	}
+	all, err := parse(text)
+	if err != nil {
+		return nil, invalid("%s: %s", name, Shorten(strings.TrimPrefix(err.Error(), "yaml: ")))
+	}
+	var out []*yaml.Node
+	e := expansion{open: make(map[*yaml.Node]bool)}
+	for _, node := range all {
+		if err := e.walk(node, 0); err != nil {
+			return nil, invalid("%s: %v", name, err)
+		}
+		if node.Tag != "!!null" {
+			out = append(out, node)
+		}
+	}
+	return out, nil
+}
+
+// CheckUTF8 refuses other encodings, whose characters a JSON decoder would replace silently.
+func CheckUTF8(name string, text []byte) error {
+	number := 0
+	for line := range bytes.Lines(text) {
+		if number++; !utf8.Valid(line) {
+			return invalid("%s: line %d: is not UTF-8; save the file in that encoding", name, number)
+		}
+	}
+	return nil
+}
+
+func parseYAML(text []byte) (out []*yaml.Node, _ error) {
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	for {
+		var document yaml.Node
+		err := decoder.Decode(&document)
+		if errors.Is(err, io.EOF) {
+			return out, nil
+		}
+		if err != nil {
+			return nil, withTabHint(err, text)
+		}
+		out = append(out, document.Content...)
+	}
+}
+
+func withTabHint(err error, text []byte) error {
+	number := 0
+	for line := range bytes.Lines(text) {
+		if number++; bytes.HasPrefix(bytes.TrimLeft(line, " "), []byte("\t")) {
+			return fmt.Errorf("%w; line %d is indented with a tab, and YAML needs spaces", err, number)
+		}
+	}
+	return err
+}
+
+// expansion counts what a file expands to.
+type expansion struct {
+	values, bytes int
+	open          map[*yaml.Node]bool // the anchors around the current node
+}
+
+func (e *expansion) walk(node *yaml.Node, depth int) error {
+	e.values++
+	e.bytes += len(node.Value)
+	switch {
+	case depth > maxDepth:
+		return fmt.Errorf("line %d: is nested deeper than the limit of %d levels", node.Line, maxDepth)
+	case e.values > maxValues || e.bytes > maxExpanded:
+		return fmt.Errorf("expands beyond the limit of %d values or %d MiB", maxValues, maxExpanded>>20)
+	case e.open[node.Alias]:
+		return fmt.Errorf("line %d: anchor %.60q contains itself", node.Line, node.Value)
+	case node.Alias != nil:
+		return e.walk(node.Alias, depth)
+	case node.Anchor != "":
+		e.open[node] = true
+		defer delete(e.open, node)
+	}
+	for _, below := range node.Content {
+		if err := e.walk(below, depth+1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ParseJSON converts JSON values to YAML nodes with line numbers. The YAML parser itself refuses some valid JSON: the escape
+// \/, surrogate pairs, long keys and leading tabs.
+func ParseJSON(text []byte) ([]*yaml.Node, error) {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	stack, line, offset := []*yaml.Node{{}}, 1, int64(0)
+	for {
+		token, err := decoder.Token()
+		if errors.Is(err, io.EOF) {
+			return stack[0].Content, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		line += bytes.Count(text[offset:decoder.InputOffset()], []byte("\n"))
+		offset = decoder.InputOffset()
+		parent, node := stack[len(stack)-1], &yaml.Node{Kind: yaml.ScalarNode, Line: line}
+		switch token {
+		case json.Delim('}'), json.Delim(']'):
+			stack = stack[:len(stack)-1]
+			continue
+		case json.Delim('{'):
+			node.Kind, stack = yaml.MappingNode, append(stack, node)
+		case json.Delim('['):
+			node.Kind, stack = yaml.SequenceNode, append(stack, node)
+		case nil:
+			node.Value = "null"
+		default:
+			node.Value = fmt.Sprint(token)
+			if _, is := token.(string); is {
+				node.Style = yaml.DoubleQuotedStyle
+			}
+		}
+		node.Tag = node.ShortTag()
+		parent.Content = append(parent.Content, node)
+	}
+}
+
+// Resolved returns the node that an alias refers to, or the node itself.
+func Resolved(node *yaml.Node) *yaml.Node {
+	if node != nil && node.Alias != nil {
+		return node.Alias
+	}
+	return node
+}
+
+// Items returns the elements of a list. A single value is a list of one.
+func Items(node *yaml.Node) []*yaml.Node {
+	switch node = Resolved(node); {
+	case node == nil || node.Tag == "!!null":
+		return nil
+	case node.Kind == yaml.SequenceNode:
+		return node.Content
+	}
+	return []*yaml.Node{node}
+}
+
+// Fields returns the values of a mapping by key, merged mappings included. Anything else has no fields.
+func Fields(node *yaml.Node) map[string]*yaml.Node {
+	if node = Resolved(node); node == nil || node.Kind != yaml.MappingNode {
+		return nil
+	}
+	out := make(map[string]*yaml.Node)
+	for i := 0; i+1 < len(node.Content); i += 2 {
+		key, value := node.Content[i], Resolved(node.Content[i+1])
+		if key.Tag != "!!merge" {
+			out[key.Value] = value
+			continue
+		}
+		for _, merged := range Items(value) {
+			for name, value := range Fields(merged) {
+				if out[name] == nil {
+					out[name] = value
+				}
+			}
+		}
+	}
+	return out
+}

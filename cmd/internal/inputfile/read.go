@@ -1,0 +1,83 @@
+// Package inputfile reads the text files that users name on the command line, within limits of size, nesting and alias expansion.
+package inputfile
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"unicode/utf16"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Limits of size, in bytes.
+const (
+	// MaxSize applies to declarations, Compose files and environment files.
+	MaxSize = 4 << 20
+	// MaxImportSize is larger because "docker network inspect" lists every container.
+	MaxImportSize = 16 << 20
+)
+
+// Stdin is the path that stands for the standard input.
+const Stdin = "-"
+
+// Name returns what messages call a path.
+func Name(path string) string {
+	if path == Stdin {
+		return "standard input"
+	}
+	return path
+}
+
+// Read returns a file as UTF-8 without a byte order mark. It also reads UTF-16, which PowerShell writes. If stdin is nil,
+// "-" is an ordinary path.
+func Read(path string, stdin io.Reader, limit int) ([]byte, error) {
+	from := stdin
+	if path != Stdin || stdin == nil {
+		file, err := os.Open(path)
+		if errors.Is(err, os.ErrNotExist) {
+			return nil, cnm.E("", cnm.NotFound, fmt.Errorf("file %q: is not there", path))
+		}
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close() //nolint:errcheck // read only
+		from = file
+	}
+	text, err := io.ReadAll(io.LimitReader(from, int64(limit)+1))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(text) > limit:
+		return nil, invalid("%s: is larger than the limit of %d MiB; check that it is the right file", Name(path), limit>>20)
+	case bytes.HasPrefix(text, []byte("\xff\xfe")) && len(text)%2 == 0:
+		return fromUTF16(text[2:], binary.LittleEndian), nil
+	case bytes.HasPrefix(text, []byte("\xfe\xff")) && len(text)%2 == 0:
+		return fromUTF16(text[2:], binary.BigEndian), nil
+	}
+	return bytes.TrimPrefix(text, []byte("\ufeff")), nil
+}
+
+func fromUTF16(text []byte, order binary.ByteOrder) []byte {
+	units := make([]uint16, len(text)/2)
+	for i := range units {
+		units[i] = order.Uint16(text[2*i:])
+	}
+	return []byte(string(utf16.Decode(units)))
+}
+
+// Shorten cuts the middle out of a long message, such as one that quotes a whole log file.
+func Shorten(message string) string {
+	const half = 250
+	if len(message) <= 2*half {
+		return message
+	}
+	return string(bytes.ToValidUTF8([]byte(message[:half]+" ... "+message[len(message)-half:]), nil))
+}
+
+func invalid(format string, args ...any) error {
+	return cnm.E("", cnm.Invalid, fmt.Errorf(format, args...))
+}

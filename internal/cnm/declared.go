@@ -1,0 +1,33 @@
+package cnm
+
+import (
+	"strings"
+	"unicode"
+)
+
+// Addition records the labels and published ports that a declaration gave a sandbox, so that it removes only those.
+type Addition struct {
+	Owner  string            `json:"owner"`
+	Source string            `json:"source,omitempty"`
+	Labels map[string]string `json:"labels,omitempty"`
+	Ports  []PortBinding     `json:"ports,omitempty"`
+}
+
+// longestName is the length of a DNS name, in bytes.
+const longestName = 253
+
+// CheckNewName is the rule for the names and aliases that commands and declarations create. It does not apply to look-ups:
+// the legacy API and earlier releases accept more.
+func CheckNewName(what, name string) error {
+	switch {
+	case strings.TrimSpace(name) == "":
+		return invalid("%s %q: must not be empty", what, name)
+	case len(name) > longestName:
+		return invalid("%s %q: is longer than %d bytes", what, name[:12]+"...", longestName)
+	case strings.ContainsFunc(name, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }):
+		return invalid("%s %q: must not have spaces or characters that cannot be printed", what, name)
+	case strings.HasPrefix(name, "-"):
+		return invalid("%s %q: must not begin with a dash", what, name)
+	}
+	return nil
+}

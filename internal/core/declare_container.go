@@ -1,0 +1,125 @@
+package core
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// DeclaredContainer has the labels and published ports of a container as a whole. Those that it was started with stay.
+type DeclaredContainer struct {
+	Labels map[string]string
+	Ports  []cnm.PortBinding
+	// Where is as in DeclaredNetwork.
+	Where string
+}
+
+// containers plans the labels and ports of all containers that the declaration names, or has named before.
+func (p *planner) containers(attachments []looked) {
+	declared := make(map[string]DeclaredContainer)
+	maps.Copy(declared, p.Containers)
+	for _, f := range attachments {
+		// An overlay network publishes nothing itself: the container's ports use its gateway network.
+		if f.sandbox != nil && f.network.Driver == "overlay" && (f.was == nil || p.owns(f.was.Labels)) {
+			c := declared[f.Container]
+			c.Ports = slices.Concat(c.Ports, f.PortBindings)
+			declared[f.Container] = c
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(declared)) {
+		if c := declared[id]; p.sandboxes[id] == nil && len(c.Labels)+len(c.Ports) > 0 {
+			p.refuse(c.Where, cnm.NotFound, Step{Kind: kindContainer, Name: id}, "there is no such container; start it first, or leave it out")
+		}
+	}
+	var concerned []string
+	for id, sb := range p.sandboxes {
+		if len(sb.Additions)+len(declared[id].Labels)+len(declared[id].Ports) > 0 {
+			concerned = append(concerned, id)
+		}
+	}
+	slices.Sort(concerned)
+	for _, id := range concerned {
+		sb, step := p.sandboxes[id], Step{Kind: kindContainer, Name: id}
+		var was cnm.Addition
+		if i := slices.IndexFunc(sb.Additions, p.added); i >= 0 {
+			was = sb.Additions[i]
+		}
+		c, named := declared[id]
+		if named || was.Owner != "" && p.removes("what was declared for "+step.String(), "containers/"+id, was.Source) {
+			p.container(step, sb, was, c)
+		}
+	}
+}
+
+func (p *planner) added(a cnm.Addition) bool { return a.Owner == p.Owner }
+
+// container replaces what the owner has added to a sandbox.
+func (p *planner) container(step Step, sb *cnm.Sandbox, was cnm.Addition, c DeclaredContainer) {
+	is := cnm.Addition{Owner: p.Owner, Source: p.sourceAfter(was.Source), Labels: make(map[string]string)}
+	if p.Add || !p.controls(is.Source) {
+		maps.Copy(is.Labels, was.Labels)
+		c.Ports = slices.Concat(was.Ports, c.Ports)
+	}
+	draft := *sb
+	draft.Labels = make(map[string]any)
+	maps.Copy(draft.Labels, sb.Labels)
+	for key := range was.Labels {
+		delete(draft.Labels, key)
+	}
+	for _, key := range slices.Sorted(maps.Keys(c.Labels)) {
+		if own, has := draft.Labels[key]; !has {
+			is.Labels[key] = c.Labels[key]
+		} else if fmt.Sprint(own) != c.Labels[key] {
+			p.refuse(c.Where, cnm.Exists, step, "its label %q is %q, not %q; restart the container without it, or declare it as it is", key, own, c.Labels[key])
+		}
+	}
+	for key, value := range is.Labels {
+		draft.Labels[key] = value
+	}
+	own := slices.DeleteFunc(slices.Clone(sb.PortBindings), func(b cnm.PortBinding) bool { return slices.Contains(was.Ports, b) })
+	missing := cnm.Sandbox{PortBindings: missingPorts(own, c.Ports)}
+	if err := missing.Check(); err != nil {
+		p.refuse(c.Where, cnm.Invalid, step, "%v", err)
+	}
+	is.Ports = missing.PortBindings
+	draft.PortBindings = slices.Concat(own, is.Ports)
+	var changed differences
+	changed.options("labels", was.Labels, is.Labels)
+	changed.add("publish", published(was.Ports), published(is.Ports))
+	if len(changed) > 0 {
+		p.note(Edit, step, texts(changed)...)
+	} else if was.Owner == "" || was.Source == is.Source {
+		return
+	}
+	if draft.Additions = slices.DeleteFunc(slices.Clone(sb.Additions), p.added); len(is.Labels)+len(is.Ports) > 0 {
+		draft.Additions = append(draft.Additions, is)
+	}
+	p.subject(sb.ID, c.Where, step.String())
+	p.change.Sandboxes = append(p.change.Sandboxes, cnm.Pair[cnm.Sandbox]{Was: sb, Is: &draft})
+	for _, ep := range p.before.Members(sb.ID) {
+		if p.before.Network(ep.NetworkID).Scope == cnm.Global {
+			p.change.EditEndpoint(ep) // other hosts learn a container's labels from its endpoints
+		}
+	}
+}
+
+// missingPorts returns the wanted bindings that publish a port which neither has nor an earlier wanted binding publishes.
+func missingPorts(has, wanted []cnm.PortBinding) (out []cnm.PortBinding) {
+	seen := make(map[cnm.PortBinding]bool)
+	for i, b := range slices.Concat(has, wanted) {
+		before := len(seen)
+		for offset := range b.Count() {
+			one := cnm.PortBinding{Protocol: b.Protocol, HostIP: b.HostIP, Port: b.Port + uint16(offset)}
+			if b.HostPort != 0 {
+				one.HostPort = b.HostPort + uint16(offset)
+			}
+			seen[one] = true
+		}
+		if i >= len(has) && len(seen) > before {
+			out = append(out, b)
+		}
+	}
+	return out
+}
