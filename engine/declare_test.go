@@ -187,7 +187,7 @@ func TestDeclareKilled(t *testing.T) {
 	const plenty = 1 << 30
 	outcomes := make(map[string]int)
 	for commits := range 2 {
-		for steps := 0; steps < 200; steps++ {
+		for steps := 0; steps < 200; steps += kerneltest.Count(3, 1) {
 			host, store, run := machine{kerneltest.NewFake()}, records{memory.New()}, t.TempDir()
 			l := &limit{steps: plenty, commits: plenty}
 			open := func(l *limit) engine.Inside {

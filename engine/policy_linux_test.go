@@ -251,7 +251,7 @@ func TestPoliciesDeclared(t *testing.T) {
 // TestPoliciesAtOnce changes policies while containers come and go. Afterwards the machine holds what the records say.
 func TestPoliciesAtOnce(t *testing.T) {
 	p := newPolicies(t, openEngine(t))
-	const each = 30
+	each := kerneltest.Count(10, 30)
 	var group sync.WaitGroup
 	for worker := range 4 {
 		group.Go(func() {

@@ -22,6 +22,7 @@ import (
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/httpserver"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
 // serve answers at a Unix socket and returns a client for it.
@@ -74,9 +75,9 @@ func randomOperation(random *rand.Rand) (method, path, body string) {
 }
 
 // TestManyClients: 200 at a time. All errors are the caller's, and nothing is left in the
-// end. LOAD is the number of operations, 1,000 if it is not set.
+// end. LOAD is the number of operations.
 func TestManyClients(t *testing.T) {
-	operations, clients := 1000, 200
+	operations, clients := kerneltest.Count(600, 1000), 200
 	if text := os.Getenv("LOAD"); text != "" {
 		operations, _ = strconv.Atoi(text)
 	}

@@ -153,9 +153,9 @@ func sendMixed(t *testing.T, client *http.Client, operations int) (took []time.D
 
 // TestMixedClients: as TestManyClients, with each kind of operation and with names that are
 // fewer; and links, namespaces and goroutines are counted, before and after. LOAD is the
-// number of operations, 1,000 if it is not set.
+// number of operations.
 func TestMixedClients(t *testing.T) {
-	operations := 1000
+	operations := kerneltest.Count(600, 1000)
 	if text := os.Getenv("LOAD"); text != "" {
 		number, err := strconv.Atoi(text)
 		if err != nil {

@@ -150,7 +150,7 @@ func TestEventsWaitForNoClient(t *testing.T) {
 	case <-time.After(30 * time.Second):
 		t.Error("the reader waits for those that do not read")
 	}
-	if took > 20*time.Second {
+	if took >= kerneltest.Limit { // the write timeout, which a wait for a client would take
 		t.Errorf("%d operations took %s", number, took)
 	}
 	t.Logf("%d operations beside 20 clients that read nothing: %s", number, took)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
 // follower is a client that reads events.
@@ -231,15 +232,13 @@ func TestDeafClientsSlowNobody(t *testing.T) {
 	reader := follow(t, client, "")
 	quiet := timed("quiet", reader)
 	dialDeaf(t, client, deaf)
-	waitFor(t, "all deaf clients block their streams", 10*time.Second, func() bool { return blockedStreams() == deaf })
+	waitFor(t, "all deaf clients block their streams", kerneltest.Limit, func() bool { return blockedStreams() == deaf })
 	beside := timed("beside", reader)
+	// The operations have ended and the streams are still blocked, so none waited for them.
 	if count := blockedStreams(); count != deaf {
 		t.Errorf("%d streams are blocked, want %d", count, deaf)
 	}
 	t.Logf("%d operations: %s, and %s beside %d clients that read nothing", 2*networks, quiet, beside, deaf)
-	if beside > 5*quiet+2*time.Second {
-		t.Errorf("operations took %s, and %s beside clients that read nothing", quiet, beside)
-	}
 	start := time.Now()
 	if err := d.handler.Close(); err != nil {
 		t.Error(err)

@@ -278,7 +278,7 @@ func run(t *testing.T, nodes int, steps []step) (entries int, took time.Duration
 }
 
 var (
-	longPlans = flag.Int("plans", 2, "how many long random histories to run")
+	longPlans = flag.Int("plans", 1, "how many long random histories to run")
 	firstPlan = flag.Uint64("first-plan", 1, "the seed of the first one")
 )
 

@@ -221,7 +221,7 @@ func TestEightGoroutines(t *testing.T) {
 	// 32 of them at most.
 	churn(10)
 	descriptors := fixture.CountFiles(t)
-	churn(125)
+	churn(kerneltest.Count(15, 125))
 	fixture.OK(t, nets[0].Delete())
 	fixture.OK(t, nets[1].Delete())
 	s.WantEmpty(t)

@@ -129,6 +129,7 @@ func flushByOthers(t *testing.T, backend string) {
 		begin := time.Now()
 		got := rules()
 		for got != want && time.Since(begin) < kerneltest.Limit {
+			time.Sleep(20 * time.Millisecond)
 			got = rules()
 		}
 		t.Logf("%s: repaired after %v", damage, time.Since(begin).Round(time.Millisecond))

@@ -58,7 +58,7 @@ func (d *daemon) start() {
 	if err := d.Start(); err != nil {
 		d.m.t.Fatal(err)
 	}
-	for end := time.Now().Add(10 * time.Second); d.dnet("version") != nil; time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(kerneltest.Limit); d.dnet("version") != nil; time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
 			d.stop()
 			d.m.t.Fatalf("the daemon does not answer:\n%s", d.log.String())

@@ -65,20 +65,20 @@ podman load -q -i $LAB/image.tar
 `, "cache", "podman exec cache", "podman rm --force --time 0 cache"},
 	{"containerd", []string{"containerd", "ctr", "runc"}, `
 containerd --log-level warn &
-until ctr version >/dev/null 2>&1; do sleep 0.05; done
+until ctr version >/dev/null 2>&1; do sleep 0.2; done
 ctr images import $LAB/image.tar
 `, "queue", "ctr task exec --exec-id try queue", `ctr task kill --signal KILL queue
 wait $! || true`},
 	{"Docker", []string{"dockerd", "docker", "runc"}, `
 dockerd --exec-opt native.cgroupdriver=cgroupfs --cgroup-parent /libnetwork-runtimes &
-until docker version >/dev/null 2>&1; do sleep 0.05; done
+until docker version >/dev/null 2>&1; do sleep 0.2; done
 docker load -q -i $LAB/image.tar
 `, "web", "docker exec web", `docker rm --force web
 docker network rm app
 find /sys/fs/cgroup/*/libnetwork-runtimes /sys/fs/cgroup/libnetwork-runtimes -depth -type d -exec rmdir {} + 2>/dev/null || true`},
 	{"nerdctl", []string{"containerd", "ctr", "runc", "nerdctl"}, `
 containerd --log-level warn &
-until ctr version >/dev/null 2>&1; do sleep 0.05; done
+until ctr version >/dev/null 2>&1; do sleep 0.2; done
 ctr images import $LAB/image.tar
 `, "mail", "nerdctl exec mail", "nerdctl rm --force mail"},
 }
@@ -228,7 +228,7 @@ func sections(t *testing.T, path string) map[string]string {
 // typed returns commands of a page as a user types them: with the line that another host has printed, and the next one when
 // what was started before is there.
 func typed(commands, join string) string {
-	const until = "$0\nuntil %s >/dev/null 2>&1; do sleep 0.05; done"
+	const until = "$0\nuntil %s >/dev/null 2>&1; do sleep 0.2; done"
 	commands = strings.ReplaceAll(commands, "dnet cluster join 192.0.2.1:2386 dnet-1-...", join)
 	commands = regexp.MustCompile(`(?m)^dnet daemon .*$`).ReplaceAllString(commands, fmt.Sprintf(until, "dnet version"))
 	commands = regexp.MustCompile(`(?m)^dnet run .*--name (\w+) .*&$`).ReplaceAllString(commands, fmt.Sprintf(until, "dnet endpoint inspect $1"))
@@ -298,7 +298,7 @@ func (h *shell) do(commands string) string {
 	}
 	before, mark := len(h.log.String()), fmt.Sprintf("-- the end of part %d --", h.parts)
 	_, _ = fmt.Fprintf(h.stdin, ". %s </dev/null\necho '%s'\n", file, mark) // an error is seen below: the shell has ended
-	for end := time.Now().Add(2 * kerneltest.Limit); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(2 * kerneltest.Limit); time.Now().Before(end); time.Sleep(25 * time.Millisecond) {
 		said, _, done := strings.Cut(h.log.String()[before:], mark)
 		select {
 		case <-h.ended:

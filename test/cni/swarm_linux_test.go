@@ -40,7 +40,7 @@ func TestSwarm(t *testing.T) {
 	group.Wait()
 	manager := hosts[0]
 	join := regexp.MustCompile(`SWMTKN-1-\S+`).FindString(manager.do(page[manager.title]))
-	const waits = "$0\nuntil dnet network inspect app >/dev/null 2>&1; do sleep 0.05; done"
+	const waits = "$0\nuntil dnet network inspect app >/dev/null 2>&1; do sleep 0.2; done"
 	for _, h := range hosts[1:] {
 		group.Go(func() {
 			commands := strings.ReplaceAll(page[h.title], "SWMTKN-1-...", join)

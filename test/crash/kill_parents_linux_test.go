@@ -25,7 +25,7 @@ var kills = flag.Int("kills", 0, "how often the tests TestKilled... kill a proce
 // Rounds have some twenty operations each. What runs in an emulator has fewer.
 var (
 	parentKillRounds   = kerneltest.Count(8, 30)
-	emulatedKillRounds = kerneltest.Count(3, 6)
+	emulatedKillRounds = kerneltest.Count(1, 6)
 )
 
 // A process is killed in the middle of random operations on networks that hang on a

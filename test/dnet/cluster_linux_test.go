@@ -265,7 +265,7 @@ func TestClusterRefuses(t *testing.T) {
 func (m *machine) keep(count int) {
 	m.t.Helper()
 	var err error
-	for end := time.Now().Add(kerneltest.Limit); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+	for range kerneltest.Poll(kerneltest.Limit) {
 		var out string
 		if out, err = m.try("cluster", "ls", "--format", "{{.Store}}"); err == nil && strings.Count(out, "true") == count {
 			return

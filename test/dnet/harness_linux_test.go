@@ -118,7 +118,7 @@ func (m *machine) await(what string, try func() error, log fmt.Stringer) {
 func (m *machine) awaitFor(limit time.Duration, what string, try func() error, log fmt.Stringer) {
 	m.t.Helper()
 	var err error
-	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+	for range kerneltest.Poll(limit) {
 		if err = try(); err == nil {
 			return
 		}

@@ -125,12 +125,13 @@ func TestContainersOwnServer(t *testing.T) {
 	fixture.Empty(t, c)
 }
 
-// A hundred thousand questions while containers come and go a thousand times a minute: a
+// Up to a hundred thousand questions while containers come and go a thousand times a minute: a
 // container that stays is always found, and each answer is right.
 func TestNamesUnderChurn(t *testing.T) {
+	questions := kerneltest.Count(1500, 25_000)
 	const (
-		clients, questions = 4, 25_000
-		pause              = 40 * time.Millisecond // between a container and the next
+		clients = 4
+		pause   = 40 * time.Millisecond // between a container and the next
 	)
 	l := fixture.NewLAN(t)
 	c := l.Open(t)
@@ -229,7 +230,7 @@ func TestNamesComeAndGo(t *testing.T) {
 	c := l.Open(t)
 	n := fixture.Must[libnetwork.Network](t)(c.NewNetwork("bridge", "front", ""))
 	asker := fixture.Must[libnetwork.Sandbox](t)(fixture.Attach(n, c, "asker"))
-	for i := range 100 {
+	for i := range kerneltest.Count(20, 100) {
 		name := fmt.Sprint("name", i%3)
 		sb := fixture.Must[libnetwork.Sandbox](t)(c.NewSandbox(name))
 		ep := fixture.Must[libnetwork.Endpoint](t)(n.CreateEndpoint(name))

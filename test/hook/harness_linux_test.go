@@ -290,7 +290,7 @@ func (c *container) remove() {
 func await(t testing.TB, what string, try func() error) {
 	t.Helper()
 	var err error
-	for end := time.Now().Add(kerneltest.Limit); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+	for range kerneltest.Poll(kerneltest.Limit) {
 		if err = try(); err == nil {
 			return
 		}
