@@ -3,7 +3,6 @@ package bridge_test
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/config"
@@ -27,10 +26,10 @@ func TestOperatorRules(t *testing.T) {
 				}
 				undo := obey(t, l, backend, language, code)
 				// The controller polls for a new chain.
-				for end := time.Now().Add(kerneltest.Limit); language == "iptables" && time.Now().Before(end); {
-					if _, err := kerneltest.Ask(l.Neighbor, "tcp", kerneltest.HostIPv4+":8080", 100*time.Millisecond); err != nil {
-						break
-					}
+				if language == "iptables" {
+					fixture.Eventually(t, "a jump to the operator's chain", func() bool {
+						return strings.Contains(fixture.Run(t, l.Host, backend+"-save"), "-j DOCKER-USER")
+					})
 				}
 				for _, network := range []string{"tcp", "udp"} {
 					fixture.WantSilence(t, l.Neighbor, network, kerneltest.HostIPv4+":8080")
