@@ -27,7 +27,7 @@ var public = []string{
 // beside are the other packages of the API of 2017 to 2021: thin layers over the library, which does not use them.
 var beside = []string{
 	"api/...", "bitseq", "drivers/...", "drvregistry", "etchosts", "hostdiscovery", "idm", "ipam", "ipams/...", "ipamutils",
-	"iptables", "ipvs", "netutils", "ns", "osl/...", "portallocator", "portmapper", "resolvconf/...", "testutils",
+	"iptables", "ipvs", "netutils", "ns", "osl/...", "portallocator", "portmapper", "resolvconf/...",
 	"datastore/bolt", "datastore/memory", "discovery", "networkdb/diagnostic", "plugin/...", "resolver",
 }
 
@@ -95,7 +95,7 @@ var rules = []rule{
 	},
 	{
 		// The API of 2017 has types of these libraries in some signatures.
-		of: []string{"..."}, except: []string{"internal/kernel/...", "test/...", "netutils", "ns", "ipvs", "iptables", "osl", "testutils"}, never: kernelLibraries,
+		of: []string{"..."}, except: []string{"internal/kernel/...", "test/...", "netutils", "ns", "ipvs", "iptables", "osl"}, never: kernelLibraries,
 		why: "system calls belong below kernel/",
 	},
 	{

@@ -1,0 +1,38 @@
+package osl
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+)
+
+var basePath atomic.Pointer[string]
+
+// SetBasePath sets the directory under whose subdirectory netns GenerateKey places keys. The default is /var/run/docker.
+func SetBasePath(path string) { basePath.Store(&path) }
+
+// GenerateKey returns the key for a container, from the first 12 characters of its ID.
+// An ID that starts with "-" selects the existing key "N-ID" with the highest N, or "" if there is none.
+func GenerateKey(containerID string) string {
+	const keyLength = 12
+	dir := "/var/run/docker/netns"
+	if base := basePath.Load(); base != nil {
+		dir = filepath.Join(*base, "netns")
+	}
+	key := func(id string) string { return filepath.Join(dir, filepath.Clean("/"+id[:min(len(id), keyLength)])) }
+	if !strings.HasPrefix(containerID, "-") {
+		return key(containerID)
+	}
+	entries, _ := os.ReadDir(dir) // no directory, no keys
+	latest, highest := "", -1
+	for _, entry := range entries {
+		prefix, _, _ := strings.Cut(entry.Name(), "-")
+		path := filepath.Join(dir, entry.Name())
+		if n, err := strconv.Atoi(prefix); err == nil && n > highest && key(prefix+containerID) == path {
+			latest, highest = path, n
+		}
+	}
+	return latest
+}

@@ -1,0 +1,99 @@
+// Package osl creates network namespaces and configures their interfaces, routes and neighbours, with the API of
+// moby/libnetwork. It needs Linux, CAP_NET_ADMIN and CAP_SYS_ADMIN.
+//
+// The host is the namespace of package ns. A controller does not know the sandboxes created here.
+package osl
+
+import (
+	"fmt"
+	"net"
+
+	"github.com/docker/libnetwork/types"
+)
+
+// SandboxType selects the sysctls that ApplyOSTweaks sets.
+type SandboxType int
+
+// Sandboxes that balance load with IPVS.
+const (
+	SandboxTypeIngress = iota
+	SandboxTypeLoadBalancer
+)
+
+// Sandbox is a network namespace. It is safe for concurrent use.
+type Sandbox interface {
+	// Key returns the path at which the namespace is mounted.
+	Key() string
+	// AddInterface moves a link from the host into the sandbox, names it dstPrefix plus the lowest free number,
+	// configures it and brings it up. After an error the link is back on the host.
+	AddInterface(srcName, dstPrefix string, options ...IfaceOption) error
+	// SetGateway and SetGatewayIPv6 set a default route. An empty address does nothing.
+	SetGateway(gw net.IP) error
+	SetGatewayIPv6(gw net.IP) error
+	UnsetGateway() error
+	UnsetGatewayIPv6() error
+	GetLoopbackIfaceName() string
+	// AddAliasIP and RemoveAliasIP take the interface's name inside the sandbox.
+	AddAliasIP(ifName string, ip *net.IPNet) error
+	RemoveAliasIP(ifName string, ip *net.IPNet) error
+	// DisableARPForVIP stops an interface from answering or announcing addresses of other interfaces.
+	DisableARPForVIP(srcName string) error
+	AddStaticRoute(*types.StaticRoute) error
+	RemoveStaticRoute(*types.StaticRoute) error
+	// AddNeighbor adds a permanent entry. Without force, adding it twice is a NeighborSearchError.
+	AddNeighbor(dstIP net.IP, dstMac net.HardwareAddr, force bool, options ...NeighOption) error
+	// DeleteNeighbor forgets an entry and, with osDelete, removes it from the kernel.
+	DeleteNeighbor(dstIP net.IP, dstMac net.HardwareAddr, osDelete bool) error
+	NeighborOptions() NeighborOptionSetter
+	InterfaceOptions() IfaceOptionSetter
+	// InvokeFunc runs a function inside the namespace. Goroutines that it starts run outside.
+	InvokeFunc(func()) error
+	Info() Info
+	// Destroy unmounts the namespace.
+	Destroy() error
+	// Restore tells a reopened sandbox what it holds, and changes nothing in the kernel. The keys are "srcName+dstPrefix".
+	Restore(interfaces map[string][]IfaceOption, routes []*types.StaticRoute, gw, gw6 net.IP) error
+	// ApplyOSTweaks sets sysctls in the namespace, and logs failures.
+	ApplyOSTweaks([]SandboxType)
+}
+
+// Info returns what was configured through a Sandbox.
+type Info interface {
+	Interfaces() []Interface
+	Gateway() net.IP
+	GatewayIPv6() net.IP
+	StaticRoutes() []*types.StaticRoute
+}
+
+// Interface is a link that was added to a sandbox.
+type Interface interface {
+	// SrcName is the name on the host, and DstName that in the sandbox.
+	SrcName() string
+	DstName() string
+	Address() *net.IPNet
+	AddressIPv6() *net.IPNet
+	LinkLocalAddresses() []*net.IPNet
+	Routes() []*net.IPNet
+	Bridge() bool
+	Master() string
+	// Remove moves the link back to the host under its old name. A bridge is deleted.
+	Remove() error
+	Statistics() (*types.InterfaceStatistics, error)
+}
+
+// NeighborSearchError reports that a neighbour entry already exists, or does not.
+type NeighborSearchError struct {
+	ip      net.IP
+	mac     net.HardwareAddr
+	present bool
+}
+
+func (e NeighborSearchError) Error() string {
+	if e.present {
+		return fmt.Sprintf("neighbour %s at %s: already exists", e.ip, e.mac)
+	}
+	return fmt.Sprintf("neighbour %s at %s: not found", e.ip, e.mac)
+}
+
+// GC returns at once: Destroy leaves nothing to collect.
+func GC() {}
