@@ -3,11 +3,13 @@
 package builtin
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
 	"slices"
 	"sync"
 
+	"github.com/docker/libnetwork/datastore"
 	"github.com/docker/libnetwork/internal/ipams/builtin"
 	"github.com/docker/libnetwork/ipamapi"
 	"github.com/docker/libnetwork/ipams/internal/adapter"
@@ -35,25 +37,27 @@ func GetDefaultIPAddressPool() []*ipamutils.NetworkToSplit {
 	return slices.Clone(defaults.pools)
 }
 
-// Init registers the address manager as ipamapi.DefaultIPAM, with the subnets that package ipamutils has at this
-// moment. It keeps nothing in a store: after a restart, pools and addresses are requested again. So l and g, the
-// stores of both scopes in 2017, must be nil, or the error is a types.NotImplementedError.
+// Init registers the driver as ipamapi.DefaultIPAM, with the subnets that package ipamutils has now. l and g are the
+// datastore.DataStore of the local and the global address space, or nil to keep it in memory.
 func Init(ic ipamapi.Callback, l, g interface{}) error {
-	if l != nil || g != nil {
-		return types.NotImplementedErrorf("register address manager %q: it keeps nothing in a store; give none, and request pools and addresses again after a restart", ipamapi.DefaultIPAM)
+	local, isLocal := l.(datastore.DataStore)
+	global, isGlobal := g.(datastore.DataStore)
+	if l != nil && !isLocal || g != nil && !isGlobal {
+		return types.NotImplementedErrorf("register IPAM driver %q: stores of type %T and %T: want datastore.DataStore or nil", ipamapi.DefaultIPAM, l, g)
 	}
 	if pools := GetDefaultIPAddressPool(); len(pools) > 0 {
 		if err := ipamutils.ConfigLocalScopeDefaultNetworks(pools); err != nil {
 			return err
 		}
 	}
-	manager, err := builtin.New(builtin.Config{
+	config := builtin.Config{
 		LocalPools: supplies(ipamutils.GetLocalScopeDefaultNetworks()), GlobalPools: supplies(ipamutils.GetGlobalScopeDefaultNetworks()),
-	})
-	if err != nil {
+	}
+	both := spaces{&space{name: builtin.LocalSpace, config: config, store: local}, &space{name: builtin.GlobalSpace, config: config, store: global}}
+	if err := cmp.Or(both.local.refresh(), both.global.refresh()); err != nil {
 		return err
 	}
-	return ic.RegisterIpamDriver(ipamapi.DefaultIPAM, adapter.IPAM{Manager: manager})
+	return ic.RegisterIpamDriver(ipamapi.DefaultIPAM, driver{adapter.IPAM{Manager: both}, both})
 }
 
 // supplies joins subnets that follow each other: the manager looks through all supplies for a free one.

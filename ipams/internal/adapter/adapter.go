@@ -65,6 +65,8 @@ func (a IPAM) poolError(r cnm.PoolRequest, err error) error {
 		return ipamapi.ErrPoolOverlap
 	case errors.Is(err, cnm.Exhausted):
 		return ipamapi.ErrNoAvailablePool
+	case cnm.KindOf(err) == cnm.Internal: // such as a failed write to the store
+		return err
 	case r.SubPool.IsValid() && !r.Pool.IsValid():
 		return ipamapi.ErrBadPool
 	case r.SubPool.IsValid():
