@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/docker/libnetwork/internal/networkdb"
+	"github.com/docker/libnetwork/networkdb"
 )
 
 // Two nodes share a table. Each would be on a host of its own, and need no port.

@@ -1,0 +1,129 @@
+package networkdb
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"os"
+	"strings"
+	"sync"
+	"time"
+)
+
+// LegacyConfig is what moby/libnetwork calls Config.
+type LegacyConfig struct {
+	// NodeID is unique in the cluster. The default is NodeName, or else a random ID.
+	NodeID, NodeName string
+	// Hostname appears in the log.
+	Hostname string
+	// These fields are as in Config.
+	BindAddr, AdvertiseAddr    string
+	BindPort, PacketBufferSize int
+	Keys                       [][]byte
+	// StatsPrintPeriod is how often each network's statistics are logged, and HealthPrintPeriod how often new transport
+	// errors are. Zero means never.
+	StatsPrintPeriod, HealthPrintPeriod time.Duration
+}
+
+// DefaultConfig returns a configuration for NewLegacy, with a random node ID.
+func DefaultConfig() *LegacyConfig {
+	hostname, _ := os.Hostname() // only for the log
+	return &LegacyConfig{
+		NodeID: randomID(), Hostname: hostname, BindAddr: "0.0.0.0", PacketBufferSize: 1400,
+		StatsPrintPeriod: 5 * time.Minute, HealthPrintPeriod: time.Minute,
+	}
+}
+
+func randomID() string { return strings.ToLower(rand.Text()[:12]) }
+
+// LegacyDB is a NetworkDB with the method signatures of moby/libnetwork.
+type LegacyDB struct {
+	*NetworkDB
+	log *slog.Logger
+
+	ctx     context.Context
+	cancel  context.CancelFunc
+	mu      sync.Mutex // orders running.Go and Close
+	running sync.WaitGroup
+}
+
+// NewLegacy is what moby/libnetwork calls New. It logs to slog.Default. Nil means DefaultConfig.
+func NewLegacy(c *LegacyConfig) (*LegacyDB, error) {
+	c = cmp.Or(c, DefaultConfig())
+	log := slog.With("hostname", c.Hostname)
+	db, err := New(Config{
+		NodeID: cmp.Or(c.NodeID, c.NodeName, randomID()), BindAddr: c.BindAddr, BindPort: c.BindPort, AdvertiseAddr: c.AdvertiseAddr,
+		PacketBufferSize: c.PacketBufferSize, Keys: c.Keys, Logger: log,
+	})
+	if err != nil {
+		return nil, err
+	}
+	d := &LegacyDB{NetworkDB: db, log: log}
+	d.ctx, d.cancel = context.WithCancel(context.Background())
+	stats, health := time.Tick(c.StatsPrintPeriod), time.Tick(c.HealthPrintPeriod)
+	d.running.Go(func() { d.report(stats, health) })
+	return d, nil
+}
+
+func (d *LegacyDB) report(stats, health <-chan time.Time) {
+	var reported uint64
+	for {
+		select {
+		case <-d.ctx.Done():
+			return
+		case <-stats:
+			for _, n := range d.Status().Networks {
+				d.log.Info("networkdb statistics", "network", n.ID, "peers", len(n.Peers), "entries", n.Entries, "queue", n.Queue)
+			}
+		case <-health:
+			if s := d.Status(); s.Errors > reported {
+				d.log.Warn("networkdb transport errors", "count", s.Errors-reported, "last", s.LastError)
+				reported = s.Errors
+			}
+		}
+	}
+}
+
+// Close leaves the cluster and ends all watches.
+func (d *LegacyDB) Close() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.cancel()
+	d.running.Wait()
+	d.NetworkDB.Close()
+}
+
+// Join joins the cluster of the nodes at these addresses.
+func (d *LegacyDB) Join(members []string) error { return d.NetworkDB.Join(d.ctx, members) }
+
+// JoinNetwork starts replicating a network's entries.
+func (d *LegacyDB) JoinNetwork(network string) error { return d.NetworkDB.JoinNetwork(d.ctx, network) }
+
+// WalkTable calls fn for each entry until it returns true. Deleted entries are skipped, so deleted is always false.
+func (d *LegacyDB) WalkTable(table string, fn func(network, key string, value []byte, deleted bool) bool) error {
+	d.NetworkDB.WalkTable(table, func(e Entry) bool { return fn(e.NetworkID, e.Key, e.Value, false) })
+	return nil
+}
+
+// TableElem is a value in the result of GetTableByNetwork.
+type TableElem struct{ Value []byte }
+
+// GetTableByNetwork returns one network's entries in a table, by key.
+func (d *LegacyDB) GetTableByNetwork(table, network string) map[string]*TableElem {
+	out := make(map[string]*TableElem)
+	for _, e := range entries(d.NetworkDB, table, network) {
+		out[e.Key] = &TableElem{Value: e.Value}
+	}
+	return out
+}
+
+func entries(db *NetworkDB, table, network string) (out []Entry) {
+	db.WalkTable(table, func(e Entry) bool {
+		if e.NetworkID == network {
+			out = append(out, e)
+		}
+		return false
+	})
+	return out
+}
