@@ -23,6 +23,8 @@ type Options struct {
 	// View returns what the container sees. It is called once for each query, from
 	// several goroutines, and must not block: it is meant to read an atomic pointer.
 	View func() *View
+	// Backend, if set, replaces View.
+	Backend Backend
 	// TTL is the time to live of answers from the view, in whole seconds, rounded up; 0
 	// stands for one second, and less than 0 for none. A name may move to another
 	// container at any time, and asking again costs a client microseconds.
@@ -187,7 +189,7 @@ func (s *Server) handle(out, msg []byte, q *query, stream bool) (answer []byte, 
 	if !stream {
 		limit = min(q.limit(), ownSize)
 	}
-	if out, ok := localAnswer(out, q, s.options.View(), s.ttl, ra, limit); ok {
+	if out, ok := s.answerLocally(out, q, ra, limit); ok {
 		s.local.Add(1)
 		return out, nil
 	}
@@ -278,5 +280,7 @@ func (s *Server) finish(out []byte, a *answer, q *query, stream bool, now time.T
 			code: dns.ExtendedErrorCodeNetworkError, text: "no name server gives the whole answer",
 		})
 	}
-	return a.appendTo(out, q, limit, now)
+	out = a.appendTo(out, q, limit, now)
+	s.reportForwarded(out)
+	return out
 }

@@ -1,0 +1,47 @@
+package resolver
+
+import "github.com/miekg/dns"
+
+// Backend answers in place of a View, for names that cannot be listed in advance. Unlike a View, it allocates.
+type Backend interface {
+	// Answer returns the records for the name and type in the header. The query is forwarded unless known is true.
+	Answer(header dns.RR_Header) (answer, extra []dns.RR, known bool)
+	// Forwarded gets each record that a client receives from an upstream or the cache.
+	Forwarded(dns.RR)
+}
+
+// answerLocally answers from the view or the backend, or reports that the query is not for them.
+func (s *Server) answerLocally(out []byte, q *query, ra uint16, limit int) ([]byte, bool) {
+	if s.options.Backend == nil {
+		return localAnswer(out, q, s.options.View(), s.ttl, ra, limit)
+	}
+	var reply dns.Msg
+	if err := reply.Unpack(refusal(nil, q, bitAA|ra, dns.RcodeSuccess, nil)); err != nil {
+		return refusal(out, q, ra, dns.RcodeFormatError, nil), true
+	}
+	answer, extra, known := s.options.Backend.Answer(dns.RR_Header{Name: reply.Question[0].Name, Rrtype: q.kind, Class: dns.ClassINET, Ttl: s.ttl})
+	if !known {
+		return out, false
+	}
+	reply.Answer, reply.Extra = answer, append(extra, reply.Extra...)
+	reply.Truncate(limit)
+	packed, err := reply.Pack()
+	if err != nil {
+		s.options.Log.Warn("resolver cannot encode the backend's answer", "error", err)
+		return refusal(out, q, ra, dns.RcodeServerFailure, nil), true
+	}
+	return append(out[:0], packed...), true
+}
+
+// reportForwarded shows an upstream's answer to the backend, if there is one.
+func (s *Server) reportForwarded(message []byte) {
+	if s.options.Backend == nil {
+		return
+	}
+	var reply dns.Msg
+	if reply.Unpack(message) == nil {
+		for _, record := range reply.Answer {
+			s.options.Backend.Forwarded(record)
+		}
+	}
+}

@@ -1,0 +1,161 @@
+package libnetwork
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"github.com/docker/libnetwork/internal/kernel/datagram"
+	"github.com/docker/libnetwork/internal/resolver"
+)
+
+const dnsPort = 53
+
+// Resolver is a standalone DNS server. A controller starts one for each sandbox by itself.
+type Resolver interface {
+	// SetupFunc returns a function that opens the UDP and TCP sockets. Run it in the namespace to serve; Start returns
+	// its error. Port 0 means 53.
+	SetupFunc(port int) func()
+	Start() error
+	// Stop closes the sockets. To start again, run SetupFunc first.
+	Stop()
+	// NameServer and ResolverOptions return what belongs in the clients' resolv.conf.
+	NameServer() string
+	ResolverOptions() []string
+	// SetExtServers sets the servers that get the queries which the backend does not answer.
+	SetExtServers([]ExtDNSEntry)
+}
+
+// ExtDNSEntry is an upstream name server.
+type ExtDNSEntry struct {
+	// IPStr is an IP address, with a port unless that is 53.
+	IPStr string
+	// HostLoopback queries the server from the process's namespace instead of through DNSBackend.ExecFunc.
+	HostLoopback bool
+}
+
+// NewResolver returns a DNS server for an IP address. With proxyDNS it forwards the queries that the backend does not
+// answer. resolverKey names the namespace in the log.
+func NewResolver(address string, proxyDNS bool, resolverKey string, backend DNSBackend) Resolver {
+	return &dnsServer{address: address, proxy: proxyDNS, backend: backend, log: slog.With("resolver", resolverKey), setupErr: errNoSockets}
+}
+
+var errNoSockets = errors.New("run the function that SetupFunc returns first")
+
+type dnsServer struct {
+	address   string
+	proxy     bool
+	backend   DNSBackend
+	log       *slog.Logger
+	upstreams atomic.Value // []resolver.Upstream
+
+	mu sync.Mutex
+	// setupErr is nil while the sockets are open.
+	setupErr  error
+	udp       net.PacketConn
+	tcp       net.Listener
+	server    *resolver.Server
+	forwarder *resolver.Forwarder
+}
+
+func (r *dnsServer) NameServer() string { return r.address }
+
+func (r *dnsServer) ResolverOptions() []string { return []string{"ndots:0"} }
+
+func (r *dnsServer) SetupFunc(port int) func() {
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.stop()
+		r.setupErr = r.listen(cmp.Or(port, dnsPort))
+	}
+}
+
+func (r *dnsServer) listen(port int) (err error) {
+	if _, err := netip.ParseAddr(r.address); err != nil {
+		return err
+	}
+	address := net.JoinHostPort(r.address, strconv.Itoa(port))
+	if r.udp, err = net.ListenPacket("udp", address); err != nil {
+		return err
+	}
+	if r.tcp, err = net.Listen("tcp", address); err != nil {
+		return errors.Join(err, r.udp.Close())
+	}
+	return nil
+}
+
+func (r *dnsServer) Start() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.backend == nil:
+		return errors.New("start resolver: the backend is nil")
+	case r.setupErr != nil:
+		return fmt.Errorf("start resolver: %w", r.setupErr)
+	case r.server != nil:
+		return nil
+	}
+	r.forwarder = resolver.NewForwarder(resolver.ForwarderOptions{Log: r.log})
+	r.server = resolver.Serve(datagram.New(r.udp), r.tcp, resolver.Options{
+		Backend: dnsAdapter{r.backend}, Forwarder: r.forwarder, Log: r.log,
+		Upstreams: func() []resolver.Upstream {
+			upstreams, _ := r.upstreams.Load().([]resolver.Upstream)
+			return upstreams
+		},
+	})
+	return nil
+}
+
+func (r *dnsServer) Stop() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.stop()
+}
+
+// stop ignores the errors of Close: nothing is buffered, and a running server closes its sockets itself.
+func (r *dnsServer) stop() {
+	if r.server != nil {
+		_, _ = r.server.Close(), r.forwarder.Close()
+	}
+	if r.setupErr == nil {
+		_, _ = r.udp.Close(), r.tcp.Close()
+	}
+	r.server, r.setupErr = nil, errNoSockets
+}
+
+func (r *dnsServer) SetExtServers(servers []ExtDNSEntry) {
+	if !r.proxy {
+		return
+	}
+	var upstreams []resolver.Upstream
+	for _, server := range servers {
+		address, err := netip.ParseAddrPort(server.IPStr)
+		if err != nil {
+			address, err = netip.ParseAddrPort(net.JoinHostPort(server.IPStr, strconv.Itoa(dnsPort)))
+		}
+		switch {
+		case err != nil:
+			r.log.Error("skip an upstream name server that is not an IP address", "server", server.IPStr)
+		case server.HostLoopback:
+			upstreams = append(upstreams, resolver.Upstream{Address: address, Key: "host"})
+		default:
+			upstreams = append(upstreams, resolver.Upstream{Address: address, Key: "backend", Dial: r.dial})
+		}
+	}
+	r.upstreams.Store(upstreams)
+}
+
+func (r *dnsServer) dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
+	if failed := r.backend.ExecFunc(func() { conn, err = new(net.Dialer).DialContext(ctx, network, address) }); failed != nil {
+		return nil, failed
+	}
+	return conn, err
+}
