@@ -15,10 +15,10 @@ import (
 	"github.com/docker/libnetwork/internal/registry"
 )
 
-func newController(t *testing.T) libnetwork.NetworkController {
+func newController(t *testing.T, options ...config.Option) libnetwork.NetworkController {
 	t.Helper()
-	c, err := libnetwork.New(config.OptionExecRoot(runDir(t)), config.OptionDataDir(t.TempDir()),
-		config.OptionHostNamespace(kerneltest.NewNamespace(t)), config.OptionAnnounce(0, 0))
+	c, err := libnetwork.New(append(options, config.OptionExecRoot(runDir(t)), config.OptionDataDir(t.TempDir()),
+		config.OptionHostNamespace(kerneltest.NewNamespace(t)), config.OptionAnnounce(0, 0))...)
 	check(t, err)
 	t.Cleanup(c.Stop)
 	return c
