@@ -128,14 +128,18 @@ func (x *examination) pools() map[*cnm.Network][]netip.Prefix {
 func (x *examination) checkSubnets() []complaint {
 	pools := x.pools()
 	var out []complaint
-	report := func(link string, prefix netip.Prefix, what string) {
+	report := func(link string, prefix netip.Prefix, what string, isRoute bool) {
 		if x.bridges[link] != nil || prefix.Addr().IsLoopback() || prefix.Addr().IsLinkLocalUnicast() || (netstate.Route{Destination: prefix}).IsDefault() {
 			return
 		}
 		for _, n := range x.records.Networks {
 			for _, pool := range pools[n] {
 				if bridgeOf(x.records, n).Name != "" && pool.Overlaps(prefix) {
-					out = append(out, wrong(fmt.Sprintf("move %s to another subnet, or make network %q anew with another --subnet", what, n.Name),
+					complain := wrong
+					if isRoute && prefix.Bits() < pool.Bits() { // the network works, and so does the rest of the route
+						complain = warn
+					}
+					out = append(out, complain(fmt.Sprintf("move %s to another subnet, or make network %q anew with another --subnet", what, n.Name),
 						"subnet %s of network %q overlaps %s of %s", pool, n.Name, prefix, what))
 				}
 			}
@@ -143,7 +147,7 @@ func (x *examination) checkSubnets() []complaint {
 	}
 	for _, l := range x.machine.Host.Links {
 		for _, address := range l.Addresses {
-			report(l.Name, address.Masked(), fmt.Sprintf("link %q", l.Name))
+			report(l.Name, address.Masked(), fmt.Sprintf("link %q", l.Name), false)
 		}
 	}
 	for _, r := range x.machine.Host.Routes {
@@ -151,7 +155,7 @@ func (x *examination) checkSubnets() []complaint {
 			return l.Name == r.Link && slices.ContainsFunc(l.Addresses, func(a netip.Prefix) bool { return a.Masked() == r.Destination })
 		})
 		if !own {
-			report(r.Link, r.Destination, fmt.Sprintf("a route by the link %q", r.Link))
+			report(r.Link, r.Destination, fmt.Sprintf("a route by the link %q", r.Link), true)
 		}
 	}
 	return out

@@ -5,6 +5,7 @@ package subnets
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -59,4 +60,21 @@ func Taken(pool netip.Prefix, own string, reached []netstate.Route) (by netstate
 		}
 	}
 	return by, taken
+}
+
+// WithoutWider removes the routes that a subnet may be cut out of, such as a VPN's 172.16.0.0/12: the rest of such a
+// route keeps working. The subnets of the host's addresses stay, and all routes do if the subnet contains a next hop.
+func WithoutWider(pool netip.Prefix, reached []netstate.Route, host []netstate.Part) []netstate.Route {
+	if slices.ContainsFunc(reached, func(r netstate.Route) bool { return pool.Contains(r.Gateway) }) {
+		return reached
+	}
+	connected := make(map[netip.Prefix]bool)
+	for _, part := range host {
+		for _, address := range part.Addrs {
+			connected[address.Prefix.Masked()] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(reached), func(r netstate.Route) bool {
+		return r.Destination.Bits() < pool.Bits() && !connected[r.Destination]
+	})
 }

@@ -3,6 +3,7 @@ package bridge_test
 import (
 	"errors"
 	"log/slog"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -52,7 +53,7 @@ func TestSubnetsOfTheHost(t *testing.T) {
 		{"a part of it", "192.0.2.64/26", kerneltest.LanLink, "--driver macvlan"},
 		{"more than it", "192.0.0.0/16", kerneltest.LanLink, "--driver macvlan"},
 		{"behind a router", "198.51.100.0/24", kerneltest.LanLink, "choose another subnet"},
-		{"by a VPN", "10.8.3.0/24", "tun0", "choose another subnet"},
+		{"all of a VPN's route", "10.8.0.0/16", "tun0", "choose another subnet"},
 		{"another bridge", "10.77.0.0/24", "other0", "choose another subnet"},
 		{"the LAN by IPv6", "2001:db8:1::/64", kerneltest.LanLink, "--driver macvlan"},
 		{"a part of it by IPv6", "2001:db8:1:0:1::/80", kerneltest.LanLink, "--driver macvlan"},
@@ -69,6 +70,11 @@ func TestSubnetsOfTheHost(t *testing.T) {
 			}
 		})
 	}
+	under := fixture.Must[libnetwork.Network](t)(c.NewNetwork("bridge", "under-vpn", "", withSubnets("10.8.3.0/24")...))
+	sb := fixture.Must[libnetwork.Sandbox](t)(c.NewSandbox("www"))
+	fixture.OK(t, fixture.Must[libnetwork.Endpoint](t)(under.CreateEndpoint("www")).Join(sb))
+	fixture.OK(t, kerneltest.Ping(l.Host, netip.MustParseAddr("10.8.3.2")))
+	fixture.OK(t, sb.Delete())
 	// A bridge that is named has its own subnet, and no other's.
 	_, err := c.NewNetwork("bridge", "bad", "", append(withSubnets("192.0.2.0/24"), onBridge("other0"))...)
 	if !errors.Is(err, cnm.Forbidden) {

@@ -156,7 +156,11 @@ func (f *Feature) checkTaken(ctx context.Context, n *cnm.Network, parts []netsta
 		if err != nil {
 			return err
 		}
-		if by, taken := subnets.Taken(conf.Pool, bridge, reached); taken {
+		host, err := f.host.Observe(ctx, "")
+		if err != nil {
+			return err
+		}
+		if by, taken := subnets.Taken(conf.Pool, bridge, subnets.WithoutWider(conf.Pool, reached, host)); taken {
 			return cnm.E("", cnm.Forbidden, fmt.Errorf("subnet %q: %s; %s", conf.Pool, reachedBy(by), otherSubnet(by)))
 		}
 	}
