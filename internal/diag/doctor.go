@@ -32,6 +32,7 @@ type examination struct {
 	handsOver bool
 	// unmatched describes the selectors of policies that match no container.
 	unmatched []string
+	dropped   []complaint
 }
 
 // complaint is what a check finds wrong, without the check's name.
@@ -73,6 +74,7 @@ func checks() []examine {
 		{"other-hosts", "containers of other hosts answer, also to long packets", (*examination).checkTunnels},
 		{"encryption", "what containers send to other hosts is encrypted", (*examination).checkEncryption},
 		{"policy-selectors", "every selector of a policy matches a container", (*examination).checkSelectors},
+		{"source-check", "containers have no address that the source check drops", func(x *examination) []complaint { return x.dropped }},
 		{"leases", "DHCP servers lend containers the addresses that they have", (*examination).checkLeases},
 		{"neighbours", "the neighbour tables have room", (*examination).checkNeighbors},
 		{"connections", "the table of connections has room", (*examination).checkConnections},
@@ -105,6 +107,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 		out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error()})
 	}
 	x.unmatched = unmatchedSelectors(o.Engine)
+	x.dropped = x.droppedSources(ctx, o.Engine)
 	x.crossings = crossings(o.Engine)
 	x.crossings = x.crossings[:min(len(x.crossings), crossedAtMost)]
 	cross(ctx, x.crossings)

@@ -1,0 +1,54 @@
+package diag
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// droppedSources finds addresses on containers' interfaces that the source check does not allow.
+func (s *scene) droppedSources(ctx context.Context, e *engine.Engine) (out []complaint) {
+	allowed := make(map[string][]netip.Addr) // by the host's end of the veth pair
+	for _, intent := range s.intents {
+		if intent.Kind == netstate.Sender {
+			allowed[intent.Link] = append(allowed[intent.Link], intent.Source)
+		}
+	}
+	for _, sb := range s.records.Sandboxes {
+		checked := make(map[string][]netip.Addr) // by the container's end
+		for _, ep := range s.members[sb.ID] {
+			for _, part := range s.records.Parts(ep.Owner()) {
+				for _, link := range part.Links {
+					if sources := allowed[link.Name]; sources != nil {
+						checked[link.Peer.Name] = sources
+					}
+				}
+			}
+		}
+		if len(checked) == 0 {
+			continue
+		}
+		space, err := survey.Look(ctx, e.Inside().Key(sb))
+		if err != nil {
+			out = append(out, inform("", "cannot read the addresses of container %q: %v", sb.ContainerID, err))
+		}
+		for _, link := range space.Links {
+			out = append(out, unlistedSources(sb.ContainerID, link, checked[link.Name])...)
+		}
+	}
+	return out
+}
+
+func unlistedSources(container string, link survey.Link, allowed []netip.Addr) (out []complaint) {
+	for _, prefix := range link.Addresses {
+		if address := prefix.Addr(); allowed != nil && address.IsGlobalUnicast() && !slices.Contains(allowed, address) {
+			out = append(out, warn("if the address is intended, reconnect the container with it in the endpoint option com.docker.network.endpoint.allowed_addresses",
+				"container %q has the extra address %s on %s; the source check drops its packets", container, address, link.Name))
+		}
+	}
+	return out
+}
