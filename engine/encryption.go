@@ -64,7 +64,8 @@ func loadKeys(ctx context.Context, store cnm.Store) (*cluster.Keys, error) {
 		if err != nil {
 			return err
 		}
-		return json.Unmarshal(value, keys)
+		err = json.Unmarshal(value, keys)
+		return errors.Join(cnm.CheckVersion(keys.Schema, cnm.SchemaVersion), err)
 	})
 	if errors.Is(err, cnm.NotFound) {
 		if keys, err = cluster.NewKeys(time.Now()); err == nil {

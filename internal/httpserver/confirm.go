@@ -88,6 +88,9 @@ func (s *Server) confirmations(ctx context.Context, begin string) (map[string]*c
 			if err := json.Unmarshal(entry.Value, one); err != nil {
 				return cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", entry.Key, err))
 			}
+			if err := cnm.CheckVersion(one.Schema, cnm.SchemaVersion); err != nil {
+				return cnm.Wrap(quote("record", entry.Key), err)
+			}
 			out[entry.Key[len(keyConfirm):]] = one
 		}
 		return err

@@ -48,6 +48,8 @@ const (
 
 // Host is what a host knows of itself and of the cluster.
 type Host struct {
+	// Version is the format of the whole directory. The first format, 0, omits it.
+	Version int `json:"version,omitempty"`
 	// ID is that of the daemon's controller, and Name what people call the host.
 	ID   string `json:"id"`
 	Name string `json:"name"`
@@ -205,6 +207,9 @@ func (f Folder) Load() (*Host, error) {
 	h := new(Host)
 	if err := json.Unmarshal(text, h); err != nil {
 		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("%s: %w", hostFile, err))
+	}
+	if err := cnm.CheckVersion(h.Version, 0); err != nil {
+		return nil, cnm.Wrap(op, err)
 	}
 	return h, nil
 }
