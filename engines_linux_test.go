@@ -34,8 +34,8 @@ func TestConfigOnlyNetworks(t *testing.T) {
 		"of a network that is not there":  {[]libnetwork.NetworkOption{libnetwork.NetworkOptionConfigFrom("absent")}, cnm.NotFound},
 		"with a subnet of its own":        {[]libnetwork.NetworkOption{from, pools}, cnm.Invalid},
 		"with options of its own":         {[]libnetwork.NetworkOption{from, options}, cnm.Invalid},
-		"for settings":                    {[]libnetwork.NetworkOption{from, only}, cnm.Invalid},
-		"settings of an internal network": {[]libnetwork.NetworkOption{only, libnetwork.NetworkOptionInternalNetwork()}, cnm.Invalid},
+		"for settings":                    {[]libnetwork.NetworkOption{from, only}, cnm.Forbidden},
+		"settings of an internal network": {[]libnetwork.NetworkOption{only, libnetwork.NetworkOptionInternalNetwork()}, cnm.Forbidden},
 	} {
 		if _, err := c.NewNetwork("bridge", "x", "", test.options...); !errors.Is(err, test.kind) {
 			t.Errorf("settings %s: %v", name, err)

@@ -21,9 +21,11 @@ type NetworkToSplit struct {
 	Size int `json:"size"`
 }
 
-// PredefinedLocalScopeDefaultNetworks are the subnets for networks on one host that the library starts with:
-// 172.17.0.0/16 to 172.31.0.0/16, then 192.168.0.0/20 to 192.168.240.0/20. They are not to be changed.
-var PredefinedLocalScopeDefaultNetworks = mustSplit([]*NetworkToSplit{
+// PredefinedLocalScopeDefaultNetworks are the subnets for networks on one host: 172.17.0.0/16 to 172.31.0.0/16, then
+// 192.168.0.0/20 to 192.168.240.0/20, until ConfigLocalScopeDefaultNetworks replaces them. Do not modify them.
+var PredefinedLocalScopeDefaultNetworks = predefinedLocal
+
+var predefinedLocal = mustSplit([]*NetworkToSplit{
 	{"172.17.0.0/16", 16}, {"172.18.0.0/15", 16}, {"172.20.0.0/14", 16}, {"172.24.0.0/13", 16},
 	{"192.168.0.0/16", 20},
 })
@@ -35,10 +37,10 @@ var PredefinedBroadNetworks = PredefinedLocalScopeDefaultNetworks
 // are 65,536, which would cost each start of each program some milliseconds and 4 MiB.
 var predefinedGlobal = sync.OnceValue(func() []*net.IPNet { return mustSplit([]*NetworkToSplit{{"10.0.0.0/8", 24}}) })
 
-// chosen are the subnets that were configured, nil for those above; mu guards them.
+// chosenGlobal is nil for the default. mu guards it and PredefinedLocalScopeDefaultNetworks.
 var (
-	mu                        sync.RWMutex
-	chosenLocal, chosenGlobal []*net.IPNet
+	mu           sync.RWMutex
+	chosenGlobal []*net.IPNet
 )
 
 // InitNetworks does nothing: the subnets are there from the start. Programs of 2017 call it.
@@ -49,9 +51,6 @@ func InitNetworks() {}
 func GetLocalScopeDefaultNetworks() []*net.IPNet {
 	mu.RLock()
 	defer mu.RUnlock()
-	if chosenLocal != nil {
-		return slices.Clone(chosenLocal)
-	}
 	return slices.Clone(PredefinedLocalScopeDefaultNetworks)
 }
 
@@ -69,22 +68,24 @@ func GetGlobalScopeDefaultNetworks() []*net.IPNet {
 // ConfigLocalScopeDefaultNetworks replaces the subnets for networks on one host; an empty list brings the first
 // ones back. A supply that cannot be cut is a types.BadRequestError, and changes nothing.
 func ConfigLocalScopeDefaultNetworks(defaultAddressPool []*NetworkToSplit) error {
-	return configure(&chosenLocal, defaultAddressPool)
+	return configure(&PredefinedLocalScopeDefaultNetworks, predefinedLocal, defaultAddressPool)
 }
 
 // ConfigGlobalScopeDefaultNetworks is ConfigLocalScopeDefaultNetworks for networks that several hosts share.
 func ConfigGlobalScopeDefaultNetworks(defaultAddressPool []*NetworkToSplit) error {
-	return configure(&chosenGlobal, defaultAddressPool)
+	return configure(&chosenGlobal, nil, defaultAddressPool)
 }
 
-func configure(chosen *[]*net.IPNet, supplies []*NetworkToSplit) error {
+func configure(chosen *[]*net.IPNet, fallback []*net.IPNet, supplies []*NetworkToSplit) error {
 	subnets, err := split(supplies)
 	if err != nil {
 		return err
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	*chosen = subnets
+	if *chosen = subnets; subnets == nil {
+		*chosen = fallback
+	}
 	return nil
 }
 

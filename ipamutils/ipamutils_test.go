@@ -65,7 +65,7 @@ func TestConfigure(t *testing.T) {
 		}
 		before := ipamutils.GetLocalScopeDefaultNetworks()
 		err := ipamutils.ConfigLocalScopeDefaultNetworks(supplies)
-		got := ipamutils.GetLocalScopeDefaultNetworks()
+		got := ipamutils.PredefinedLocalScopeDefaultNetworks
 		if test.want == nil {
 			if _, ok := err.(types.BadRequestError); !ok || len(got) != len(before) || got[0] != before[0] {
 				t.Errorf("%s: error %v, then %v", test.supplies, err, got)

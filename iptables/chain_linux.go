@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 )
 
@@ -147,7 +148,7 @@ func (c *ChainInfo) Link(action Action, ip1, ip2 net.IP, port int, proto string,
 	return nil
 }
 
-// Prerouting adds or deletes a rule of table Nat that leads packets from outside to the chain.
+// Prerouting adds or deletes a rule in PREROUTING of table Nat. If args name no target, the rule jumps to the chain.
 func (c *ChainInfo) Prerouting(action Action, args ...string) error {
 	return c.lead("PREROUTING", action, args)
 }
@@ -159,7 +160,10 @@ func (c *ChainInfo) Output(action Action, args ...string) error {
 
 func (c *ChainInfo) lead(chain string, action Action, args []string) error {
 	command := append([]string{"-t", string(Nat), string(action), chain}, args...)
-	if err := c.IPTable.RawCombinedOutput(append(command, "-j", c.Name)...); err != nil {
+	if !slices.ContainsFunc(args, func(arg string) bool { return slices.Contains([]string{"-j", "--jump", "-g", "--goto"}, arg) }) {
+		command = append(command, "-j", c.Name)
+	}
+	if err := c.IPTable.RawCombinedOutput(command...); err != nil {
 		return ChainError{Chain: chain, Output: []byte(err.Error())}
 	}
 	return nil

@@ -122,7 +122,7 @@ func TestContainers(t *testing.T) {
 		if after := save(t, table); err != nil || after != before {
 			t.Errorf("error %v, and the rules are\n%s\nwant\n%s", err, after, before)
 		}
-		if err := errors.Join(table.ProgramChain(nat, "br0", false, true), nat.Output(iptables.Append, "-d", one.String()), nat.Output(iptables.Delete, "-d", one.String()), nat.Remove()); err != nil {
+		if err := errors.Join(table.ProgramChain(nat, "br0", false, true), nat.Output(iptables.Append, "-d", one.String()), nat.Output(iptables.Delete, "-d", one.String(), "-j", nat.Name), nat.Remove()); err != nil {
 			t.Error(err)
 		}
 		if err := nat.Prerouting(iptables.Append); !errors.As(err, new(iptables.ChainError)) || !strings.Contains(err.Error(), "PREROUTING") {

@@ -26,7 +26,7 @@ func (n *Network) Check() error {
 		return E("", Unsupported, errors.New("an ingress network comes from the manager of a swarm, with an IPv4 address for this host's load balancer; other services publish ports without one"))
 	}
 	if n.ConfigOnly && (n.ConfigFrom != "" || n.Internal || n.Attachable || n.Scope != "") {
-		return invalid("a network of settings for others cannot take over settings, be internal or attachable, or have a scope; say that of the others")
+		return E("", Forbidden, errors.New("a config-only network cannot use another's configuration, be internal or attachable, or have a scope; set these on the networks that use it"))
 	}
 	for i, pool := range slices.Concat(n.IPAM.IPv4, n.IPAM.IPv6) {
 		if ipv4 := i < len(n.IPAM.IPv4); pool.Pool.IsValid() && pool.Pool.Addr().Is4() != ipv4 {
