@@ -170,7 +170,7 @@ func patterns(t *testing.T, heading string) (out []pattern) {
 }
 
 func TestOldAPIIsHereOrExplained(t *testing.T) {
-	table := patterns(t, "What is not there")
+	table := patterns(t, "Missing or renamed")
 	used := make([]bool, len(table))
 	for identifier, difference := range differences(t) {
 		i := slices.IndexFunc(table, func(p pattern) bool { return p.covers(identifier) })
@@ -198,7 +198,7 @@ func TestOldAPIIsHereOrExplained(t *testing.T) {
 
 func TestChangesUntil2021AreListed(t *testing.T) {
 	identifiers, _ := list(t)
-	table := patterns(t, "What changed from 2017 to 2021")
+	table := patterns(t, "Changes from 2017 to 2021")
 	changed := 0
 	for _, i := range identifiers {
 		if i.before == "" {
