@@ -113,8 +113,8 @@ var rules = []rule{
 		why: "the types of the 2017 API are decoded at the boundary, by the root",
 	},
 	{
-		// The settings have subnets in the form of ipamutils.
-		of: []string{"..."}, except: slices.Concat(beside, aboveRoot, []string{"config"}), never: beside,
+		// The settings have subnets in the form of ipamutils. The tests of networkdb cover networkdb/diagnostic.
+		of: []string{"..."}, except: slices.Concat(beside, aboveRoot, []string{"config", "networkdb"}), never: beside,
 		why: "this package is for programs of 2017 to 2021, and a layer over the library, which does not use it",
 	},
 	{
