@@ -80,7 +80,11 @@ func (e opening) setFeatures() {
 	})
 	e.attach = attach.New(e.host, e.claims, e.providers.driver, e.log)
 	e.ports = portmap.New(e.host.Ports(), e.log)
-	e.publish = publish.New(e.ports, e.providers.driver, e.config.Transient, e.log)
+	policies := policy.New(policy.Options{
+		Network: func(n *cnm.Network) ([]netstate.Part, error) { return e.providers.driver(n.Driver).Network(n) },
+		Sandbox: e.attach.Sandbox, IsGateway: egress.IsGateway, Log: e.log,
+	})
+	e.publish = publish.New(e.ports, e.providers.driver, publish.Policies{View: e.View, Proxied: policies.Proxied}, e.config.Transient, e.log)
 	e.naming = naming.New(naming.Options{
 		Host: e.host, View: e.View, Others: hosts.Others, Withheld: func(ep *cnm.Endpoint, name string) string { return e.service.Withheld(ep, name) }, HasParent: e.attach.HasParent, Files: e.paths.files,
 		Silent: e.config.Transient, Sockets: e.config.Sockets, Log: e.log,
@@ -113,10 +117,7 @@ func (e opening) setFeatures() {
 			Delete: func(ctx context.Context, id string) error { return e.core.DeleteNetwork(ctx, id, false) },
 			Log:    e.log,
 		},
-		policy.New(policy.Options{
-			Network: func(n *cnm.Network) ([]netstate.Part, error) { return e.providers.driver(n.Driver).Network(n) },
-			Sandbox: e.attach.Sandbox, IsGateway: egress.IsGateway, Log: e.log,
-		}),
+		policies,
 		plugin.Connectivity{Feature: e.calls},
 		e.publish,
 		e.naming,

@@ -2,9 +2,11 @@ package kernel
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/netip"
 	"os"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -12,21 +14,38 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/netns"
 )
 
+// socketPriority is a value of SO_PRIORITY; zero is the default.
+type socketPriority int
+
+func (p socketPriority) set(fd int) error {
+	if p == 0 {
+		return nil
+	}
+	return os.NewSyscallError("set SO_PRIORITY", unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_PRIORITY, int(p)))
+}
+
+func (p socketPriority) dialer() *net.Dialer {
+	return &net.Dialer{Control: func(_, _ string, raw syscall.RawConn) (err error) {
+		controlErr := raw.Control(func(fd uintptr) { err = p.set(int(fd)) })
+		return errors.Join(controlErr, err)
+	}}
+}
+
 // dial connects from a namespace. A thread enters it to make the socket only, and not to
 // wait for the other side: thousands may wait for one that does not answer, and a program
 // that needs more than 10,000 threads is ended by its runtime (debug.SetMaxThreads).
-func dial(ctx context.Context, namespace *netns.Namespace, network string, to netip.AddrPort) (conn net.Conn, err error) {
+func dial(ctx context.Context, namespace *netns.Namespace, network string, to netip.AddrPort, priority socketPriority) (conn net.Conn, err error) {
 	// Datagrams need no answer, and a zone is the name of a link there.
 	if network != "tcp" || to.Addr().Zone() != "" {
 		err = namespace.Do(func() (err error) {
 			// To a plain address the dialer makes its socket on the goroutine that calls it.
-			conn, err = new(net.Dialer).DialContext(ctx, network, to.String())
+			conn, err = priority.dialer().DialContext(ctx, network, to.String())
 			return err
 		})
 		return conn, err
 	}
 	var socket *os.File
-	if err = namespace.Do(func() (err error) { socket, err = beginConnecting(to); return err }); err == nil {
+	if err = namespace.Do(func() (err error) { socket, err = beginConnecting(to, priority); return err }); err == nil {
 		defer socket.Close() //nolint:errcheck // the connection has a descriptor of its own
 		if err = awaitConnection(ctx, socket); err == nil {
 			conn, err = net.FileConn(socket)
@@ -39,7 +58,7 @@ func dial(ctx context.Context, namespace *netns.Namespace, network string, to ne
 }
 
 // beginConnecting returns a socket of the thread's namespace that is about to be connected.
-func beginConnecting(to netip.AddrPort) (*os.File, error) {
+func beginConnecting(to netip.AddrPort, priority socketPriority) (*os.File, error) {
 	family, address := unix.AF_INET6, unix.Sockaddr(&unix.SockaddrInet6{Port: int(to.Port()), Addr: to.Addr().As16()})
 	if to.Addr().Is4() {
 		family, address = unix.AF_INET, &unix.SockaddrInet4{Port: int(to.Port()), Addr: to.Addr().As4()}
@@ -49,6 +68,9 @@ func beginConnecting(to netip.AddrPort) (*os.File, error) {
 		return nil, os.NewSyscallError("socket", err)
 	}
 	socket := os.NewFile(uintptr(fd), "connection to "+to.String())
+	if err := priority.set(fd); err != nil {
+		return nil, errors.Join(err, socket.Close())
+	}
 	if err := unix.Connect(fd, address); err != nil && err != unix.EINPROGRESS { //nolint:errorlint // a number of the kernel
 		_ = socket.Close()
 		return nil, os.NewSyscallError("connect", err)

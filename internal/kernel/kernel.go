@@ -111,6 +111,8 @@ type Ports interface {
 	// Dial connects to an IP address and port from the host's namespace; network is "tcp"
 	// or "udp".
 	Dial(ctx context.Context, network, address string) (net.Conn, error)
+	// DialChecked is Dial for a client that policies allow: the firewall does not apply them to the host's address again.
+	DialChecked(ctx context.Context, network, address string) (net.Conn, error)
 	// ClientSockets are for DHCP. A link that is down is Unavailable.
 	cnm.ClientSockets
 }

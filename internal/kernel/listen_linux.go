@@ -211,5 +211,5 @@ func (c container) Dial(ctx context.Context, namespace, network, address string)
 		return nil, cnm.Wrap("dial", err)
 	}
 	defer s.release()
-	return dial(ctx, s.namespace, network, to)
+	return dial(ctx, s.namespace, network, to, 0)
 }

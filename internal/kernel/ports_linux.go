@@ -14,6 +14,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/errno"
+	"github.com/docker/libnetwork/internal/kernel/nft"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -163,17 +164,26 @@ func (p ports) Ephemeral(context.Context) (first, last uint16, reserved []netsta
 }
 
 func (p ports) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return p.dial(ctx, network, address, 0)
+}
+
+// DialChecked implements Ports.
+func (p ports) DialChecked(ctx context.Context, network, address string) (net.Conn, error) {
+	return p.dial(ctx, network, address, nft.CheckedPriority)
+}
+
+func (p ports) dial(ctx context.Context, network, address string, priority socketPriority) (net.Conn, error) {
 	to, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return nil, cnm.E("dial", cnm.Invalid, err)
 	}
 	if p.h.path == "" {
-		return new(net.Dialer).DialContext(ctx, network, address)
+		return priority.dialer().DialContext(ctx, network, address)
 	}
 	s, err := p.h.space("")
 	if err != nil {
 		return nil, err
 	}
 	defer s.release()
-	return dial(ctx, s.namespace, network, to)
+	return dial(ctx, s.namespace, network, to, priority)
 }

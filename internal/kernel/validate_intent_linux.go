@@ -40,7 +40,7 @@ func validateIntent(verb netstate.Verb, i netstate.Intent) error {
 		return validatePrefix(i.Prefix)
 	case netstate.Publish:
 		return validatePublish(i)
-	case netstate.Restrict, netstate.Permit, netstate.PermitPorts:
+	case netstate.Restrict, netstate.Permit, netstate.PermitPorts, netstate.AllowClients:
 		return validateRestriction(i)
 	}
 	return validatePorts(i)
@@ -50,6 +50,8 @@ func validateRestriction(i netstate.Intent) error {
 	switch {
 	case i.Kind == netstate.Restrict:
 		return validateName(i.Link)
+	case i.Kind == netstate.AllowClients:
+		return errors.Join(validatePorts(i), validatePrefix(i.Prefix))
 	case i.Source.IsValid():
 		return validateAddress(i.Source)
 	case i.Kind == netstate.Permit:

@@ -14,6 +14,8 @@ type Ingress struct {
 	// Hosts are the others.
 	Hosts []IngressHost
 	Ports []IngressPort
+	// Filters are the FilterClients and AllowClients of this host's backends.
+	Filters []Intent
 	// MTU is how long packets are that fit into a tunnel, in bytes: connections that lead through one agree on segments of
 	// that length.
 	MTU int

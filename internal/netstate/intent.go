@@ -118,6 +118,11 @@ const (
 	// PermitPorts names what may be sent by a policy: to Port up to PortEnd of Protocol, or all of ICMP; with a
 	// Protocol of zero everything.
 	PermitPorts IntentKind = "ports"
+	// FilterClients drops new connections that DNAT forwards from the host's Port up to PortEnd of Protocol to Target,
+	// unless an AllowClients matches.
+	FilterClients IntentKind = "filter"
+	// AllowClients exempts sources in Prefix from the FilterClients with the same other fields.
+	AllowClients IntentKind = "clients"
 )
 
 // MostPolicies is how many policies a port of a bridge can have.
@@ -136,7 +141,7 @@ func (i Intent) Guards() bool {
 // Restricts reports whether the intent is about users' policies. The kernel's nftables carries these out, whatever
 // filters the rest.
 func (i Intent) Restricts() bool {
-	return i.Kind == Restrict || i.Kind == Permit || i.Kind == PermitPorts
+	return i.Kind == Restrict || i.Kind == Permit || i.Kind == PermitPorts || i.Kind == FilterClients || i.Kind == AllowClients
 }
 
 // Policy is what Inbound lets in, besides answers and what Allow accepts.
@@ -241,8 +246,17 @@ func (i Intent) String() string {
 	case Publish:
 		return fmt.Sprintf("publish %s %s to %s", i.Protocol, ports(i.Host, i.Port, i.PortEnd),
 			netip.AddrPortFrom(i.Target, i.TargetPort))
-	case Open:
-		return fmt.Sprintf("open %s %s", i.Protocol, ports(i.Target, i.Port, i.PortEnd))
+	case Open, FilterClients:
+		return fmt.Sprintf("%s %s %s", i.Kind, i.Protocol, ports(i.Target, i.Port, i.PortEnd))
+	}
+	return i.restriction()
+}
+
+// restriction is String for the intents of policies.
+func (i Intent) restriction() string {
+	switch i.Kind {
+	case AllowClients:
+		return fmt.Sprintf("clients %s %s from %s", i.Protocol, ports(i.Target, i.Port, i.PortEnd), i.Prefix)
 	case Restrict:
 		return fmt.Sprintf("restrict %s place %d by %08x", i.Link, i.Place, i.PolicyNumber)
 	case Permit:

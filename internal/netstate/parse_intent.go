@@ -79,9 +79,13 @@ func (p *intentParser) intent(kind IntentKind) Intent {
 		i.Host, i.Port, i.PortEnd = p.ports()
 		p.word("to")
 		i.Target, i.TargetPort, _ = p.ports()
-	case Open:
+	case Open, FilterClients, AllowClients:
 		i.Protocol = p.protocol()
 		i.Target, i.Port, i.PortEnd = p.ports()
+		if kind == AllowClients {
+			p.word("from")
+			i.Prefix = p.prefix()
+		}
 	case Restrict, Permit, PermitPorts:
 		p.restriction(&i)
 	default:

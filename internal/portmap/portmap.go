@@ -41,6 +41,8 @@ type Sockets interface {
 	Ephemeral(ctx context.Context) (first, last uint16, reserved []netstate.PortRange, err error)
 	// Dial connects from the host to an address.
 	Dial(ctx context.Context, network, address string) (net.Conn, error)
+	// DialChecked is Dial for a client that policies allow.
+	DialChecked(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // Holder is the endpoint or container that ports are reserved for.
@@ -76,6 +78,9 @@ func (m *Mapper) Proxies() proxy.BudgetStatistics { return m.budget.Statistics()
 
 // Reservation holds ports until Release. It belongs to one goroutine at a time.
 type Reservation struct {
+	// Check, if set before Serve, decides which clients the proxies serve.
+	Check ClientCheck
+
 	mapper   *Mapper
 	holder   Holder
 	bindings []cnm.PortBinding

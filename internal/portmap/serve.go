@@ -11,6 +11,27 @@ import (
 	"github.com/docker/libnetwork/internal/portmap/proxy"
 )
 
+// ClientCheck applies policies to a client of a proxy. The port has Protocol, IP and Port set. Restricted reports whether any
+// policy applies.
+type ClientCheck func(port cnm.PortBinding, client netip.Addr) (allowed, restricted bool)
+
+// route returns the proxy's Route for one port of the container.
+func (r *Reservation) route(protocol netstate.Protocol, target netip.AddrPort) func(netip.Addr) proxy.Dialer {
+	if r.Check == nil {
+		return nil
+	}
+	port := cnm.PortBinding{Protocol: uint8(protocol), IP: target.Addr(), Port: target.Port()}
+	return func(client netip.Addr) proxy.Dialer {
+		switch allowed, restricted := r.Check(port, client.Unmap().WithZone("")); {
+		case !allowed:
+			return nil
+		case restricted:
+			return r.mapper.sockets.DialChecked
+		}
+		return r.mapper.sockets.Dial
+	}
+}
+
 // Serve starts the proxies of the bindings that have one. Before, connections to their
 // ports are refused. A second call does nothing.
 func (r *Reservation) Serve() error {
@@ -41,7 +62,7 @@ func (r *Reservation) serve(protocol netstate.Protocol, socket *os.File, target 
 		return err
 	}
 	r.proxies = append(r.proxies, proxy.Start(listener, target, proxy.Options{
-		Dial: r.mapper.sockets.Dial, Log: r.mapper.log,
+		Dial: r.mapper.sockets.Dial, Route: r.route(protocol, target), Log: r.mapper.log,
 		// One port alone leaves places free, so that others seldom have to end its connections.
 		Quota: r.quota, MaxConnections: max(1, r.mapper.budget.Size()/2),
 	}))

@@ -125,13 +125,12 @@ func (*Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return 
 // Follow implements cnm.Feature.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	global := slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool {
-		return p.Is != nil && p.Is.Scope == cnm.Global || p.Was != nil && p.Was.Scope == cnm.Global
+		return isGlobal(p.Is) || isGlobal(p.Was)
 	})
 	for _, p := range c.Endpoints {
 		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
 			if ep != nil {
-				n := v.Network(ep.NetworkID)
-				global = global || n != nil && n.Scope == cnm.Global
+				global = global || isGlobal(v.Network(ep.NetworkID))
 			}
 		}
 		joins := p.Is != nil && p.Is.SandboxID != "" && (p.Was == nil || p.Was.SandboxID != p.Is.SandboxID)
@@ -139,10 +138,16 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 			c.Later(func(ctx context.Context) { f.claims.Await(ctx, p.Is.NetworkID, p.Is.ID) })
 		}
 	}
+	// Other hosts also learn a container's labels, and the families in which its other networks reach it.
+	for _, id := range c.SandboxIDs() {
+		global = global || slices.ContainsFunc(v.Members(id), func(ep *cnm.Endpoint) bool { return isGlobal(v.Network(ep.NetworkID)) })
+	}
 	if global {
 		f.Renamed()
 	}
 }
+
+func isGlobal(n *cnm.Network) bool { return n != nil && n.Scope == cnm.Global }
 
 // Renamed has other hosts learn what this host's endpoints are called now.
 func (f *Feature) Renamed() {

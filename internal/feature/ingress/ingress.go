@@ -18,6 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/naming"
+	"github.com/docker/libnetwork/internal/feature/policy"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/portmap"
 	"github.com/docker/libnetwork/internal/undo"
@@ -69,6 +70,8 @@ type Feature struct {
 	published map[portKey]publication
 	// trouble is what the last look ended with.
 	trouble error
+	// refreshed is closed when the next refresh has ended.
+	refreshed chan struct{}
 
 	// held are the ports of this host that are reserved; the goroutine of Run alone uses them.
 	held map[portKey]*portmap.Reservation
@@ -80,7 +83,10 @@ type Feature struct {
 
 // New returns the feature. Run does what there is to do.
 func New(options Options) *Feature {
-	return &Feature{Options: options, changed: make(chan struct{}, 1), due: make(map[string]bool), services: make(map[string][]service), held: make(map[portKey]*portmap.Reservation)}
+	return &Feature{
+		Options: options, changed: make(chan struct{}, 1), refreshed: make(chan struct{}),
+		due: make(map[string]bool), services: make(map[string][]service), held: make(map[portKey]*portmap.Reservation),
+	}
 }
 
 // Reserve implements cnm.Feature.
@@ -90,7 +96,18 @@ func (f *Feature) Reserve(context.Context, *undo.Stack, *cnm.View, *cnm.Change) 
 func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
 // Follow implements cnm.Feature.
-func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
+func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
+	if slices.ContainsFunc(policy.Changed(v, c), f.publishes) {
+		c.Later(f.await) // a policy is in force when its command returns
+	}
+	// A backend's other networks decide which address the port is forwarded to, and its labels which policies apply.
+	for _, id := range c.SandboxIDs() {
+		for _, ep := range v.Members(id) {
+			if !c.Repair && len(ep.MemberOf()) > 0 && f.publishes(ep.NetworkID) {
+				f.Changed(ep.NetworkID)
+			}
+		}
+	}
 	for _, p := range c.Endpoints {
 		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
 			if ep != nil && p.Was != p.Is && (len(ep.IngressPorts) > 0 || len(ep.MemberOf()) > 0 && f.publishes(ep.NetworkID)) {
@@ -102,6 +119,18 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 		if p.Is == nil && f.publishes(p.Was.ID) {
 			f.Changed(p.Was.ID)
 		}
+	}
+}
+
+// await waits for a refresh that starts after the call. The time limit is for a Run that has ended.
+func (f *Feature) await(context.Context) {
+	f.mu.Lock()
+	refreshed := f.refreshed
+	f.mu.Unlock()
+	f.HostsChanged()
+	select {
+	case <-refreshed:
+	case <-time.After(retryAfter):
 	}
 }
 
@@ -204,7 +233,12 @@ func (f *Feature) Run(ctx context.Context) {
 		case <-f.changed:
 		case <-retry.C:
 		}
+		f.mu.Lock()
+		refreshed := f.refreshed
+		f.refreshed = make(chan struct{})
+		f.mu.Unlock()
 		err := f.refresh(ctx)
+		close(refreshed)
 		f.mu.Lock()
 		f.trouble = err
 		f.mu.Unlock()

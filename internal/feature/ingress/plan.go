@@ -15,6 +15,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/feature/policy"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/portmap"
 )
@@ -191,6 +192,20 @@ func (f *Feature) plan(wanted map[portKey]publication, tunnels []cluster.Handove
 		port := netstate.IngressPort{Protocol: netstate.Protocol(key.protocol), Port: key.port, Closed: p.closed}
 		port.IPv4, port.IPv6 = slots(p.members, four, p.port, number), slots(p.members, six, p.port, number)
 		out.Ports = append(out.Ports, port)
+		out.Filters = append(out.Filters, p.filters(f.Core.View(), key)...)
+	}
+	return out
+}
+
+// filters apply the policies of the service's network to this host's backends, whichever network the port enters them by.
+func (p publication) filters(v *cnm.View, key portKey) (out []netstate.Intent) {
+	port := cnm.PortBinding{Protocol: key.protocol, HostPort: key.port, Port: p.port}
+	for _, m := range p.members {
+		for _, target := range m.targets {
+			if m.endpoint != nil && target.IsValid() {
+				out = append(out, policy.ServiceFilter(v, m.endpoint, target, port)...)
+			}
+		}
 	}
 	return out
 }

@@ -34,6 +34,8 @@ type member struct {
 	// reached says which families reach it from outside. On this host it is by these addresses.
 	reached [2]bool
 	targets [2]netip.Addr
+	// endpoint is that of a backend on this host.
+	endpoint *cnm.Endpoint
 }
 
 // Places of the two families in what has both.
@@ -118,6 +120,7 @@ func (f *Feature) member(v *cnm.View, one naming.Named, elsewhere *cluster.Place
 	if elsewhere != nil {
 		m.reached = [2]bool{elsewhere.Reached4, elsewhere.Reached6}
 	} else if ep := v.Endpoint(one.ID); ep != nil {
+		m.endpoint = ep
 		m.targets[four], m.targets[six] = f.Reached(v, ep.SandboxID)
 		m.reached = [2]bool{m.targets[four].IsValid(), m.targets[six].IsValid()}
 	}

@@ -22,7 +22,7 @@ func ofNetwork(v *cnm.View, n *cnm.Network) (out []netstate.Intent) {
 				Kind: netstate.PermitPorts, Protocol: netstate.Protocol(ports.Protocol), Port: ports.Port, PortEnd: ports.PortEnd, PolicyNumber: p.Number,
 			})
 		}
-		for _, prefix := range prefixes(v, n, p.From) {
+		for _, prefix := range disjoint(prefixes(v, n, p.From)) {
 			out = append(out, netstate.Intent{Kind: netstate.Permit, Prefix: prefix, PolicyNumber: p.Number})
 		}
 	}
@@ -48,9 +48,8 @@ func merged(ports []cnm.PolicyPorts) (out []cnm.PolicyPorts) {
 	return out
 }
 
-// prefixes returns the addresses of those who are named by where they are, without any twice.
-func prefixes(v *cnm.View, own *cnm.Network, peers []cnm.PolicyPeer) (out []netip.Prefix) {
-	var all []netip.Prefix
+// prefixes returns the addresses of those who are named by where they are.
+func prefixes(v *cnm.View, own *cnm.Network, peers []cnm.PolicyPeer) (all []netip.Prefix) {
 	for _, peer := range peers {
 		switch {
 		case peer.Everybody:
@@ -66,12 +65,16 @@ func prefixes(v *cnm.View, own *cnm.Network, peers []cnm.PolicyPeer) (out []neti
 			}
 		}
 	}
-	// The widest are first: two prefixes have all of the narrower one in common, or nothing.
+	return all
+}
+
+// disjoint sorts prefixes, and returns those that no other one contains.
+func disjoint(all []netip.Prefix) (out []netip.Prefix) {
 	slices.SortFunc(all, func(a, b netip.Prefix) int {
-		return cmp.Or(cmp.Compare(a.Bits(), b.Bits()), a.Addr().Compare(b.Addr()))
+		return cmp.Or(a.Addr().Compare(b.Addr()), cmp.Compare(a.Bits(), b.Bits()))
 	})
 	for _, prefix := range all {
-		if !slices.ContainsFunc(out, func(wide netip.Prefix) bool { return wide.Overlaps(prefix) }) {
+		if len(out) == 0 || !out[len(out)-1].Overlaps(prefix) {
 			out = append(out, prefix)
 		}
 	}
@@ -106,7 +109,6 @@ func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) ([]port, error) {
 		return nil, err
 	}
 	var out []port
-	var selected, behind []uint32
 	members := v.Members(sb.ID)
 	for _, ep := range members {
 		n, labels := v.Network(ep.NetworkID), cnm.LabelsOf(ep, sb)
@@ -115,30 +117,14 @@ func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) ([]port, error) {
 		if n == nil || one.link == "" {
 			continue
 		}
-		one.policies = len(n.Policies)
+		one.policies, one.by = len(n.Policies), f.atBridge(v, ep).numbers()
 		networks := cnm.SharedNetworks(v, sb.ID, n)
 		for _, p := range n.Policies {
-			if cnm.Selected(p.To, labels) {
-				one.by = append(one.by, p.Number)
-			}
 			if p.Names(labels, networks) {
 				one.as = append(one.as, p.Number)
 			}
 		}
-		selected = append(selected, one.by...)
-		if ep.SeeksGateway {
-			behind = append(behind, one.by...)
-		}
 		out = append(out, one)
-	}
-	if len(selected) == 0 {
-		return out, nil
-	}
-	for i, one := range out {
-		// What comes from outside for the others gets to the container here.
-		if f.IsGateway(v, one.endpoint) {
-			out[i].by = append(one.by, behind...)
-		}
 	}
 	return out, nil
 }

@@ -52,8 +52,11 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	}
 	for _, p := range c.Networks {
 		if p.Is != nil {
-			uses[p.Is.ID] = edited(p)
+			uses[p.Is.ID] = false
 		}
+	}
+	for _, id := range Changed(v, c) {
+		uses[id] = true
 	}
 	release, err := f.gates.enter(ctx, uses)
 	if err != nil {
@@ -136,16 +139,12 @@ func (f *Feature) supports(n *cnm.Network) error {
 func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 	var out []netstate.Part
 	networks, sandboxes := c.NetworkIDs(), c.SandboxIDs()
-	for _, p := range c.Networks {
-		if edited(p) {
-			for _, ep := range v.EndpointsOf(p.Is.ID) {
-				if ep.SandboxID != "" {
-					sandboxes = append(sandboxes, ep.SandboxID)
-				}
+	for _, id := range Changed(v, c) {
+		networks = append(networks, id)
+		for _, ep := range v.EndpointsOf(id) {
+			if ep.SandboxID != "" {
+				sandboxes = append(sandboxes, ep.SandboxID)
 			}
-		}
-		if !c.Repair && (p.Was == nil || p.Is == nil) {
-			networks = append(networks, naming(v, p)...)
 		}
 	}
 	slices.Sort(networks)
@@ -165,12 +164,24 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 			return nil, err
 		}
 		for _, port := range ports {
-			if intents := port.intents(); len(intents) > 0 {
+			if intents := append(port.intents(), f.portFilter(v, port.endpoint)...); len(intents) > 0 {
 				out = append(out, netstate.Part{Owner: port.endpoint.Owner(), Intents: intents})
 			}
 		}
 	}
 	return out, nil
+}
+
+// Changed returns the ids of the networks whose policies allow something else after a change.
+func Changed(v *cnm.View, c *cnm.Change) (ids []string) {
+	for _, p := range c.Networks {
+		if edited(p) {
+			ids = append(ids, p.Is.ID)
+		} else if !c.Repair && (p.Was == nil || p.Is == nil) {
+			ids = append(ids, naming(v, p)...)
+		}
+	}
+	return ids
 }
 
 // naming returns the networks whose policies name one that comes or goes: they permit its subnets.

@@ -20,9 +20,10 @@ import (
 
 // Feature implements cnm.Feature.
 type Feature struct {
-	ports  *portmap.Mapper
-	driver func(networkType string) cnm.Driver
-	log    *slog.Logger
+	ports    *portmap.Mapper
+	driver   func(networkType string) cnm.Driver
+	policies Policies
+	log      *slog.Logger
 	// assume is true if no sockets hold the ports between operations.
 	assume bool
 
@@ -34,8 +35,8 @@ type Feature struct {
 
 // New returns the feature. A process that ends with one operation assumes ports instead of
 // holding them.
-func New(ports *portmap.Mapper, driver func(networkType string) cnm.Driver, assume bool, log *slog.Logger) *Feature {
-	return &Feature{ports: ports, driver: driver, assume: assume, log: log, held: make(map[string][]*portmap.Reservation)}
+func New(ports *portmap.Mapper, driver func(networkType string) cnm.Driver, policies Policies, assume bool, log *slog.Logger) *Feature {
+	return &Feature{ports: ports, driver: driver, policies: policies, assume: assume, log: log, held: make(map[string][]*portmap.Reservation)}
 }
 
 // Reserve implements cnm.Feature.
@@ -181,6 +182,7 @@ func (f *Feature) take(ctx context.Context, u *undo.Stack, c *cnm.Change, holder
 	if err != nil {
 		return nil, err
 	}
+	reservation.Check = f.policies.check(v, holder, ep)
 	u.Push("release ports", func(context.Context) error { reservation.Release(); return nil })
 	if v.Sandbox(ep.SandboxID).Namespace.Kind != cnm.Awaited {
 		c.Then(func(context.Context) error { return reservation.Serve() })
@@ -273,19 +275,20 @@ func (f *Feature) restore(ctx context.Context, v *cnm.View, sandboxID string) er
 			}
 		}
 		for holder, groups := range of {
-			if f.reserveAgain(ctx, holder, groups) == nil {
+			check := f.policies.check(v, holder, ep)
+			if f.reserveAgain(ctx, holder, check, groups) == nil {
 				continue
 			}
 			// Another program has one of them.
 			for _, group := range groups {
-				errs = append(errs, cnm.Wrap(holder.Name, f.reserveAgain(ctx, holder, [][]cnm.PortBinding{group})))
+				errs = append(errs, cnm.Wrap(holder.Name, f.reserveAgain(ctx, holder, check, [][]cnm.PortBinding{group})))
 			}
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (f *Feature) reserveAgain(ctx context.Context, holder portmap.Holder, groups [][]cnm.PortBinding) error {
+func (f *Feature) reserveAgain(ctx context.Context, holder portmap.Holder, check portmap.ClientCheck, groups [][]cnm.PortBinding) error {
 	reserve := f.ports.Reserve
 	if f.assume {
 		reserve = f.ports.Assume
@@ -294,6 +297,7 @@ func (f *Feature) reserveAgain(ctx context.Context, holder portmap.Holder, group
 	if err != nil {
 		return err
 	}
+	reservation.Check = check
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.held[holder.ID] = append(f.held[holder.ID], reservation)

@@ -123,3 +123,7 @@ func (fakePorts) DHCP(context.Context, string, uint32) (cnm.ClientSocket, error)
 
 // Ingress takes any ports: a fake host has no traffic.
 func (fakeFirewall) Ingress(context.Context, *netstate.Ingress) error { return nil }
+
+func (p fakePorts) DialChecked(ctx context.Context, network, address string) (net.Conn, error) {
+	return p.Dial(ctx, network, address)
+}

@@ -33,8 +33,12 @@ func replace(conn *nftables.Conn, set *nftables.Set, before, after elements) err
 			changed[key] = true
 		}
 	}
+	order := slices.Sorted(maps.Keys(changed))
+	if set.Interval { // a new interval may overlap one that is deleted
+		slices.SortStableFunc(order, func(a, b string) int { return len(before[b].Key) - len(before[a].Key) })
+	}
 	queued := 0
-	for keys := range slices.Chunk(slices.Sorted(maps.Keys(changed)), elementsAtOnce) {
+	for keys := range slices.Chunk(order, elementsAtOnce) {
 		if old := before.some(keys); len(old) > 0 {
 			if err := conn.SetDeleteElements(set, old); err != nil {
 				return err

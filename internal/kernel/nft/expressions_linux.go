@@ -23,6 +23,7 @@ const (
 	stateInvalid     = 1 << 0
 	stateEstablished = 1 << 1
 	stateRelated     = 1 << 2
+	stateNew         = 1 << 3
 	statusDNAT       = 1 << 5
 )
 

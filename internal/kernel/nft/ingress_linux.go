@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	mathbits "math/bits"
+	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -89,7 +90,8 @@ func (i *Ingress) apply(opened socket, f family, state *madeIngress, want *netst
 		*state = madeIngress{mark: mark}
 	}
 	after := l.elements(want)
-	for _, shape := range l.shapes {
+	// Client filters are last in the layout, and must not be in a later batch than the DNAT that they protect.
+	for _, shape := range slices.Backward(l.shapes) {
 		if err := replace(conn, sets[shape.name], state.elements[shape.name], after[shape.name]); err != nil {
 			return false, err
 		}
@@ -136,6 +138,11 @@ func (l ingressLayout) elements(want *netstate.Ingress) map[string]elements {
 		out[setFromAs].put(address, h.MAC[:])
 		out[setTo].put(address, []byte{original}, native(l.mark.value(toUnits(h.Number))))
 		out[setTo].put(address, []byte{reply}, native(l.mark.value(fromUnits(h.Number))))
+	}
+	for _, i := range want.Filters {
+		if e := clientElement(i); out[e.set] != nil { // or it is of the other family
+			out[e.set][string(join(e.item.Key, e.item.KeyEnd))] = e.item
+		}
 	}
 	for _, p := range want.Ports {
 		protocol, slots := []byte{byte(p.Protocol)}, p.IPv4

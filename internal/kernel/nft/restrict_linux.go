@@ -98,6 +98,7 @@ func (o Options) restrictions() layout {
 		base("forward", nftables.ChainHookForward, bridgeFilter(), nftables.ChainTypeFilter,
 			static("from the same network to a container with policies", restricted(expr.MetaKeyOIFNAME), goTo(chainArrives))),
 		base("output", nftables.ChainHookOutput, bridgeFilter(), nftables.ChainTypeFilter,
+			static("the userland proxy has checked this client", meta(expr.MetaKeyPRIORITY, register1), equals(native(CheckedPriority)...), setPriority(0), accept()),
 			static("by the host to a container with policies", restricted(expr.MetaKeyOIFNAME), goTo(chainRouted))),
 	}
 	return l
@@ -107,14 +108,20 @@ func (o Options) restrictions() layout {
 // last bits are those of usual packets, and no queue has a class of that number.
 const answerPriority = 0xfffe << 16
 
+// CheckedPriority is the socket priority (SO_PRIORITY) that exempts a connection of the host from policies. Setting it takes
+// CAP_NET_ADMIN or CAP_NET_RAW on the host, and a veth resets it.
+const CheckedPriority = 0x7ffd << 16
+
 // published is a second table, for packets: where bridges filter by the rules for IP (br_netfilter), an answer from a neighbour's
 // published port has neither its old addresses and ports nor its new ones when the bridge sends it on.
 func (o Options) published() layout {
-	return layout{
+	l := layout{
 		table: &nftables.Table{Name: o.Table + policySuffix, Family: tableFamily}, optional: true,
 		chains: []chain{base("prerouting", nftables.ChainHookPrerouting, nftables.ChainPriorityNATSource, nftables.ChainTypeFilter,
 			static("answers of published ports, for the bridge", noTCP(), replying(), translated(), setPriority(answerPriority)))},
 	}
+	l.addClientFilter(families()...)
+	return l
 }
 
 // setPriority writes the packet's priority. It is zero in packets that come from containers.
@@ -287,6 +294,8 @@ func restriction(i netstate.Intent) []element {
 	var out []element
 	add := func(set string, e nftables.SetElement) { out = append(out, element{set: set, item: e}) }
 	switch i.Kind {
+	case netstate.FilterClients, netstate.AllowClients:
+		return []element{clientElement(i)}
 	case netstate.Restrict:
 		key := join(linkName(i.Link), native(uint32(i.Place)))
 		add(setRestricted, nftables.SetElement{Key: key})

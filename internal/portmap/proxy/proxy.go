@@ -62,6 +62,9 @@ type Dialer func(ctx context.Context, network, address string) (net.Conn, error)
 type Options struct {
 	// Dial reaches the target; nil stands for a net.Dialer.
 	Dial Dialer
+	// Route, if set, chooses the Dialer for each new client. It returns nil to refuse one, which then takes nothing
+	// from the budget.
+	Route func(client netip.Addr) Dialer
 	// Log gets the failures; nil means no log.
 	Log *slog.Logger
 	// Quota is the container's part of the budget that bounds all clients; nil means one of
@@ -125,6 +128,9 @@ func Start(l Listener, target netip.AddrPort, o Options) *Proxy {
 	if o.Dial == nil {
 		o.Dial = new(net.Dialer).DialContext
 	}
+	if o.Route == nil {
+		o.Route = func(netip.Addr) Dialer { return o.Dial }
+	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
@@ -175,10 +181,10 @@ func (p *Proxy) Statistics() Statistics {
 
 // dial connects to the target and counts a failure. Clients can cause any number of
 // failures, so they are logged at level debug only.
-func (p *Proxy) dial(ctx context.Context, network string) (net.Conn, error) {
+func (p *Proxy) dial(ctx context.Context, dialer Dialer, network string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.options.DialTimeout)
 	defer cancel()
-	conn, err := p.options.Dial(ctx, network, p.target.String())
+	conn, err := dialer(ctx, network, p.target.String())
 	if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 		p.dialErrors.Add(1)
 		p.options.Log.Debug("userland proxy cannot reach the container", "error", err)

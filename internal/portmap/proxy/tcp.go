@@ -30,6 +30,11 @@ func (p *Proxy) admit(client *net.TCPConn) {
 	if address, ok := client.RemoteAddr().(*net.TCPAddr); ok { // nil if it has gone already
 		from = *address
 	}
+	dialer := p.options.Route(from.AddrPort().Addr())
+	if dialer == nil {
+		reset(client)
+		return
+	}
 	ctx, cancel := context.WithCancel(p.ctx)
 	ended := make(chan struct{})
 	place, crowded := p.enter(from.AddrPort().Addr(), places.NewestFirst, func() { cancel(); <-ended })
@@ -45,16 +50,16 @@ func (p *Proxy) admit(client *net.TCPConn) {
 		defer place.Leave()
 		defer close(ended)
 		defer cancel()
-		p.connect(ctx, client)
+		p.connect(ctx, dialer, client)
 	})
 }
 
 // connect serves one client to its end, or until ctx is done.
-func (p *Proxy) connect(ctx context.Context, client *net.TCPConn) {
+func (p *Proxy) connect(ctx context.Context, dialer Dialer, client *net.TCPConn) {
 	p.open.Add(1)
 	p.total.Add(1)
 	defer p.open.Add(-1)
-	conn, err := p.dial(ctx, "tcp")
+	conn, err := p.dial(ctx, dialer, "tcp")
 	if err != nil {
 		reset(client)
 		return

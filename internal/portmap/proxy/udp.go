@@ -97,7 +97,11 @@ func (r *relay) flow(from client) *flow {
 		f.place.Use()
 		return f
 	}
-	conn, err := r.proxy.dial(r.proxy.ctx, "udp")
+	dialer := r.proxy.options.Route(from.from.Addr())
+	if dialer == nil {
+		return nil
+	}
+	conn, err := r.proxy.dial(r.proxy.ctx, dialer, "udp")
 	if err != nil {
 		return nil
 	}

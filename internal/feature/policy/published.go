@@ -1,0 +1,188 @@
+package policy
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// A published port enters a container by the endpoint that has its default route, and the bridge enforces that endpoint's
+// policies. This file adds those of the network that the port was published for, when that is another one.
+
+// rule is a policy that selects a container.
+type rule struct {
+	*cnm.Policy
+	network *cnm.Network
+}
+
+// rules allow what any of them allows. No rules allow everything.
+type rules []rule
+
+// selecting returns the policies that select the endpoints, each in its own network.
+func selecting(v *cnm.View, endpoints ...*cnm.Endpoint) (out rules) {
+	for _, ep := range endpoints {
+		n := v.Network(ep.NetworkID)
+		if n == nil || len(n.Policies) == 0 {
+			continue
+		}
+		labels := cnm.LabelsOf(ep, v.Sandbox(ep.SandboxID))
+		for i := range n.Policies {
+			if cnm.Selected(n.Policies[i].To, labels) {
+				out = append(out, rule{&n.Policies[i], n})
+			}
+		}
+	}
+	return out
+}
+
+// opening returns the rules that cover a port of the container.
+func (r rules) opening(protocol uint8, port uint16) rules {
+	covers := func(p cnm.PolicyPorts) bool { return p.Protocol == protocol && p.Port <= port && port <= p.PortEnd }
+	return slices.DeleteFunc(slices.Clone(r), func(one rule) bool { return len(one.Ports) > 0 && !slices.ContainsFunc(one.Ports, covers) })
+}
+
+// sources returns the addresses that the rules name.
+func (r rules) sources(v *cnm.View) (out []netip.Prefix) {
+	for _, one := range r {
+		out = append(out, prefixes(v, one.network, one.From)...)
+	}
+	return out
+}
+
+// allow reports whether a client from outside the network may connect.
+func (r rules) allow(v *cnm.View, protocol uint8, port uint16, client netip.Addr) bool {
+	return len(r) == 0 || slices.ContainsFunc(r.opening(protocol, port).sources(v), func(p netip.Prefix) bool { return p.Contains(client) })
+}
+
+// filter returns the intents that limit published ports to the sources of the rules.
+func (r rules) filter(v *cnm.View, first hostPort, last uint16) []netstate.Intent {
+	i := netstate.Intent{Kind: netstate.FilterClients, Protocol: netstate.Protocol(first.protocol), Target: first.target, Port: first.port, PortEnd: last}
+	out := []netstate.Intent{i}
+	for _, prefix := range disjoint(r.sources(v)) {
+		if prefix.Addr().Is4() == first.target.Is4() {
+			i.Kind, i.Prefix = netstate.AllowClients, prefix
+			out = append(out, i)
+		}
+	}
+	return out
+}
+
+// hostPort is a port of the host, with the container address that it is forwarded to.
+type hostPort struct {
+	protocol uint8
+	target   netip.Addr
+	port     uint16
+}
+
+func (p hostPort) compare(o hostPort) int {
+	return cmp.Or(cmp.Compare(p.protocol, o.protocol), p.target.Compare(o.target), cmp.Compare(p.port, o.port))
+}
+
+// ServiceFilter returns the intents that apply the policies of a backend's network to a published port of its service. Target is the
+// container address that the port is forwarded to.
+func ServiceFilter(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, b cnm.PortBinding) []netstate.Intent {
+	r := selecting(v, backend)
+	if len(r) == 0 || target == backend.IPv4.Addr() || target == backend.IPv6.Addr() {
+		return nil
+	}
+	return r.opening(b.Protocol, b.Port).filter(v, hostPort{b.Protocol, target, b.HostPort}, b.HostPort)
+}
+
+// atBridge returns the policies that the bridge enforces at an endpoint. A gateway endpoint has those of the networks that it serves.
+func (f *Feature) atBridge(v *cnm.View, ep *cnm.Endpoint) rules {
+	own := selecting(v, ep)
+	if !f.IsGateway(v, ep) {
+		return own
+	}
+	return append(own, selecting(v, slices.DeleteFunc(v.Members(ep.SandboxID), func(other *cnm.Endpoint) bool { return !other.SeeksGateway })...)...)
+}
+
+// inherited returns the policies of other networks that apply to the container's own ports when these enter by an endpoint:
+// those of its first network with external access, and of its overlay networks. So connecting a network opens no port.
+func inherited(v *cnm.View, entry *cnm.Endpoint) (out rules) {
+	first := true
+	for _, ep := range v.Members(entry.SandboxID) {
+		if !ep.SeeksGateway && !ep.Gateway4.IsValid() && !ep.Gateway6.IsValid() {
+			continue
+		}
+		if ep.ID != entry.ID && (first || ep.SeeksGateway) {
+			out = append(out, selecting(v, ep)...)
+		}
+		first = false
+	}
+	return out
+}
+
+// portFilter returns the intents that enforce the inherited policies of an endpoint.
+func (f *Feature) portFilter(v *cnm.View, entry *cnm.Endpoint) (out []netstate.Intent) {
+	all := inherited(v, entry)
+	if len(all) == 0 || f.IsGateway(v, entry) { // where the bridge enforces them
+		return nil
+	}
+	open := make(map[hostPort]rules)
+	for _, b := range entry.Published {
+		if !b.Sandbox || b.HostPort == 0 {
+			continue
+		}
+		for i := range uint16(b.Count()) {
+			key := hostPort{b.Protocol, b.IP, b.HostPort + i}
+			// Two host addresses may forward one port number to two container ports. A rule must then cover both.
+			r, twice := open[key]
+			if !twice {
+				r = all
+			}
+			open[key] = r.opening(b.Protocol, b.Port+i)
+		}
+	}
+	for keys := slices.SortedFunc(maps.Keys(open), hostPort.compare); len(keys) > 0; {
+		first, count := keys[0], 1
+		for count < len(keys) && keys[count] == (hostPort{first.protocol, first.target, first.port + uint16(count)}) && slices.Equal(open[keys[count]], open[first]) {
+			count++
+		}
+		out, keys = append(out, open[first].filter(v, first, keys[count-1].port)...), keys[count:]
+	}
+	return out
+}
+
+// Proxied applies policies to a client of the userland proxy, whose address the firewall cannot see. The binding has a single port.
+// Restricted reports whether any policy applies.
+func (f *Feature) Proxied(v *cnm.View, entry *cnm.Endpoint, b cnm.PortBinding, client netip.Addr) (allowed, restricted bool) {
+	own, others := f.atBridge(v, entry), rules(nil)
+	if b.Sandbox {
+		others = inherited(v, entry)
+	}
+	if client.IsLoopback() { // as after the firewall's SNAT
+		client = hostAddress(v.Network(entry.NetworkID), b.IP)
+	}
+	return own.allow(v, b.Protocol, b.Port, client) && others.allow(v, b.Protocol, b.Port, client), len(own)+len(others) > 0
+}
+
+// hostAddress returns the bridge's address in the subnet of a container; the zero Addr if there is none.
+func hostAddress(n *cnm.Network, container netip.Addr) netip.Addr {
+	if n == nil {
+		return netip.Addr{}
+	}
+	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
+		if subnet.Pool.Prefix.Contains(container) {
+			return subnet.Gateway.Addr()
+		}
+	}
+	return netip.Addr{}
+}
+
+// Inherited returns the numbers of the other networks' policies that apply to a container's own ports at an endpoint.
+func Inherited(v *cnm.View, entry *cnm.Endpoint) []uint32 { return inherited(v, entry).numbers() }
+
+// Selecting returns the numbers of the policies that select an endpoint.
+func Selecting(v *cnm.View, ep *cnm.Endpoint) []uint32 { return selecting(v, ep).numbers() }
+
+func (r rules) numbers() (out []uint32) {
+	for _, one := range r {
+		out = append(out, one.Number)
+	}
+	return out
+}

@@ -1,0 +1,58 @@
+package nft
+
+import (
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// A client filter limits who may connect to one published port of one container. The bridge cannot do that, because only
+// conntrack knows the host port that the client connected to. The policy table has one, and so has each ingress table.
+const (
+	setFiltered  = "filtered" // protocol, container address and host ports
+	setClients   = "clients"  // the same, with source addresses that are allowed
+	chainClients = "clients"
+)
+
+// addClientFilter adds the sets and chains. They run after SNAT, so they see the source address that the container would.
+func (l *layout) addClientFilter(of ...family) {
+	check := chain{name: chainClients}
+	for _, f := range of {
+		address, proto, service := nftables.TypeIPAddr, nftables.TypeInetProto, nftables.TypeInetService
+		if f.suffix == ipv6 {
+			address = nftables.TypeIP6Addr
+		}
+		l.shapes = append(l.shapes,
+			setShape{name: setFiltered + f.suffix, key: types(proto, address, service), interval: true},
+			setShape{name: setClients + f.suffix, key: types(proto, address, service, address), interval: true})
+		var inFamily match
+		if l.table.Family == tableFamily {
+			inFamily = f.is()
+		}
+		published := all(transport(), f.address(f.destination, behindOne),
+			match{&expr.Ct{Key: expr.CtKeyPROTODST, Direction: original, Register: f.afterProtocolAddress}})
+		// The nft program needs the protocol to know the type of the port.
+		for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
+			check.rules = append(check.rules, static("clients that no policy allows", inFamily, transport(), equals(byte(protocol)),
+				published, inSet(setFiltered+f.suffix),
+				published, f.address(f.source, f.afterProtocolAddress+1), notInSet(setClients+f.suffix), drop()))
+		}
+	}
+	l.chains = append(l.chains, check,
+		base("published", nftables.ChainHookPostrouting, beside(nftables.ChainPriorityNATSource, 2), nftables.ChainTypeFilter,
+			static("new connections to published ports", bits(expr.CtKeySTATE, stateNew), translated(), goTo(chainClients))))
+}
+
+// clientElement renders a FilterClients or an AllowClients.
+func clientElement(i netstate.Intent) element {
+	suffix := ipv4
+	if i.Is6() {
+		suffix = ipv6
+	}
+	first, end := join(number(i.Protocol), i.Target.AsSlice(), port(i.Port)), join(number(i.Protocol), i.Target.AsSlice(), port(i.PortEnd))
+	if i.Kind == netstate.FilterClients {
+		return element{set: setFiltered + suffix, item: nftables.SetElement{Key: first, KeyEnd: end}}
+	}
+	return element{set: setClients + suffix, item: nftables.SetElement{Key: join(first, i.Prefix.Addr().AsSlice()), KeyEnd: join(end, last(i.Prefix).AsSlice())}}
+}
