@@ -79,7 +79,10 @@ func AnswerHosts(o Options, others ...func(ctx context.Context, question json.Ra
 		if err := json.Unmarshal(q.Text, &asked); err != nil {
 			return nil // a later version asks for more
 		}
-		out := m.measure(ctx, asked.Packet == nil)
+		var out measurement
+		if asked.Packet == nil || asked.Packet.Ingress == "" {
+			out = m.measure(ctx, asked.Packet == nil)
+		}
 		out.Containers = len(o.Engine.View().Sandboxes())
 		if p := asked.Packet; p != nil && (p.Host == o.Engine.ID() || p.Ingress != "") {
 			there := receive(ctx, o, *p)

@@ -54,6 +54,11 @@ func (o Options) survey(ctx context.Context, records engine.Records, ports []sur
 	})
 }
 
+// surveyPath looks at what a packet meets on the host.
+func (o Options) surveyPath(ctx context.Context) (*survey.Report, error) {
+	return survey.Take(ctx, survey.Options{HostNamespace: o.Engine.Inside().Config.HostNamespace, Sysctls: wantedSysctls(), PathOnly: true})
+}
+
 // Settings of the host that matter to containers.
 const (
 	keyForward4  = netstate.Forwarding4

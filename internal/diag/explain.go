@@ -44,7 +44,7 @@ func Explain(ctx context.Context, o Options, from, to string, port int, protocol
 		return httpapi.Explanation{}, cnm.Wrap(op, err)
 	}
 	records := o.Engine.Inside().Records()
-	machine, err := o.survey(ctx, records, nil)
+	machine, err := o.surveyPath(ctx)
 	if err != nil {
 		return httpapi.Explanation{}, cnm.Wrap(op, err)
 	}

@@ -79,7 +79,7 @@ type meshPacket struct {
 	service engine.PublishedService
 }
 
-// followMesh checks the host firewalls on the way to the backends of other hosts.
+// followMesh checks the host firewalls and policies on the way to the backends of other hosts.
 func (w *walk) followMesh(ctx context.Context, o Options) {
 	m := w.mesh
 	m.Ingress = cluster.Handover{Encrypted: o.Engine.Plan(m.service.Network).Encrypted}.Link()
@@ -98,13 +98,19 @@ func (w *walk) followMesh(ctx context.Context, o Options) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	slices.Sort(ids)
-	hosts, err := o.hostsOf(ctx, ids...)
-	if err != nil {
-		return
+	if _, masqueraded := w.inSubnet(m.Source); masqueraded {
+		m.Source = w.hostAddress(w.uplink(), m.Source.Is6())
 	}
-	_, answers, _ := o.gather(ctx, hostQuestion{Packet: &m.packet}, hosts, ids) // a silent host adds nothing
+	var answers map[string]measurement
+	hosts, err := o.hostsOf(ctx, ids...)
+	if err == nil {
+		_, answers, _ = o.gather(ctx, hostQuestion{Packet: &m.packet}, hosts, ids) // an error leaves all hosts silent
+	}
 	for _, id := range ids {
-		if there := answers[id].Packet; there != nil && there.Refused {
+		if there := answers[id].Packet; there == nil {
+			w.undecided = true
+			w.step(fmt.Sprintf("host %q", called(hosts, id)), "its daemon does not say whether its firewall and policies allow the packet", "", "")
+		} else if there.Refused {
 			w.tell(called(hosts, id), there.Steps[:min(len(there.Steps), mostSteps)], drop)
 			w.arrived, w.next = false, plain(there.Next)
 		}
@@ -122,19 +128,22 @@ func (o Options) hostsOf(ctx context.Context, ids ...string) (hosts []httpapi.Re
 	return hosts, err
 }
 
-// receiveForwarded says whether the host firewall drops a packet from another host.
+// receiveForwarded says whether the host firewall drops a packet from another host, or a policy one for a published service.
 func receiveForwarded(ctx context.Context, o Options, p packet) arrival {
-	machine, err := survey.Take(ctx, survey.Options{HostNamespace: o.Engine.HostNamespace(), Sysctls: wantedSysctls(), FirewallOnly: true})
+	machine, err := o.surveyPath(ctx)
 	if err != nil {
 		return arrival{}
 	}
-	w := &walk{scene: newScene(o.Engine.Inside().Records(), machine, o.Engine.Statistics().Firewall), protocol: p.Protocol, destination: p.Address}
+	w := &walk{scene: newScene(o.Engine.Inside().Records(), machine, o.Engine.Statistics().Firewall), protocol: p.Protocol, source: p.Source, destination: p.Address}
 	passes := true
 	if n := w.networks[p.Network]; n != nil {
 		passes = w.bridged(bridgeOf(w.records, n).Name)
 	} else if service, ok := o.Engine.Inside().PublishedAt(p.Protocol, p.Port, p.Address.Is6()); ok && p.Ingress != "" && len(service.Own) > 0 {
 		way, _ := machine.Host.Way(service.Own[0].Addr())
 		passes = w.forwards() && w.foreign("forward", p.Ingress, way.Link)
+		if entry := w.toOwnBackend(service); passes && entry != nil && !w.permitted(entry, sender{address: p.Source}) {
+			return arrival{Steps: w.steps, Refused: true, Next: w.next}
+		}
 	}
 	return arrival{Steps: w.steps, Refused: !passes, Next: "run on that host, and apply the fix that it prints: dnet doctor"}
 }

@@ -42,6 +42,9 @@ func (w *walk) deliver() {
 		}
 		target := netip.AddrPortFrom(b.IP, b.Port+(w.port-b.HostPort))
 		w.step(placeHost, fmt.Sprintf("the userland proxy takes it and sends it to %s as its own", target), "", translate)
+		if w.inherit(b, ep); !w.source.IsLoopback() {
+			w.proxied = &sender{address: w.source}
+		}
 		w.source, w.in = w.hostAddress(w.bridge(ep), b.IP.Is6()), ""
 		w.destination, w.port = target.Addr(), target.Port()
 		w.route()

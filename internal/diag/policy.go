@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -30,6 +31,44 @@ func (w *walk) permitted(ep *cnm.Endpoint, from sender) bool {
 			}
 		}
 	}
+	var inherited []uint32
+	for _, other := range w.inherited {
+		for _, p := range cnm.Selecting(w.networks[other.NetworkID], cnm.LabelsOf(other, w.sandboxes[other.SandboxID])) {
+			inherited = append(inherited, p.Number)
+		}
+	}
+	client := sender{address: w.source}
+	if w.proxied != nil {
+		from, client = *w.proxied, *w.proxied
+	}
+	return w.allowedBy(selecting, ep, from) && (slices.Equal(inherited, selecting) || w.allowedBy(inherited, ep, client))
+}
+
+// inherit notes which other networks' policies apply to a published port; nil is no port.
+func (w *walk) inherit(b *cnm.PortBinding, entry *cnm.Endpoint) {
+	if b != nil && b.Sandbox {
+		w.inherited = cnm.InheritedFrom(w.members[entry.SandboxID], entry)
+	}
+}
+
+// pingable reports whether policies let an endpoint ping a container of another host. If not, silence says nothing about the tunnel.
+func pingable(v *cnm.View, from *cnm.Endpoint, to *cluster.Place, ipv6 bool) bool {
+	n, source := v.Network(from.NetworkID), from.IPv4.Addr()
+	if ipv6 {
+		source = from.IPv6.Addr()
+	}
+	if n == nil {
+		return false
+	}
+	selecting := cnm.Selecting(n, to.Labels)
+	return len(selecting) == 0 || slices.ContainsFunc(selecting, func(p *cnm.Policy) bool {
+		byAddress := slices.ContainsFunc(p.From, func(peer cnm.PolicyPeer) bool { return peer.Everybody || peer.Prefix.Contains(source) })
+		return cnm.Covers(p, uint8(anyICMP), 0) && (byAddress || p.Names(cnm.LabelsOf(from, v.Sandbox(from.SandboxID)), cnm.SharedNetworks(v, from.SandboxID, n)))
+	})
+}
+
+// allowedBy is permitted for one list of policies, by their numbers.
+func (w *walk) allowedBy(selecting []uint32, ep *cnm.Endpoint, from sender) bool {
 	if len(selecting) == 0 || !w.filtered {
 		return true
 	}

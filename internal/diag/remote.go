@@ -105,6 +105,10 @@ func (w *walk) follow(ctx context.Context, o Options) {
 		return // it has just gone
 	}
 	p.Host = place.Node
+	if !pingable(o.Engine.View(), w.by, place, p.Address.Is6()) {
+		w.followUnpinged(ctx, o, p)
+		return
+	}
 	pings := make(chan crossing, 1)
 	go func() {
 		ctx, cancel := context.WithTimeout(ctx, pingTime)
@@ -122,9 +126,7 @@ func (w *walk) follow(ctx context.Context, o Options) {
 		w.drop(network, fmt.Sprintf("a short ping is answered, and one of %d bytes is not: connections will stall", size), "", fixNarrow)
 	}
 	if !w.arrived && (there == nil || !there.Gone && !there.Refused) && disconnected(r) {
-		for _, problem := range r.Problems {
-			w.drop("between the hosts", problem.Message, "", problem.Fix)
-		}
+		w.blameTunnel(r)
 		if there != nil {
 			w.tell(name, there.Filters, "")
 		}
@@ -140,10 +142,35 @@ func (w *walk) follow(ctx context.Context, o Options) {
 		w.next = "let the packet in where these chains drop it"
 		w.arrived = len(there.Filters) == 0 // it may refuse pings, and take the packet
 	}
+	w.conclude(name, there)
+}
+
+// followUnpinged is follow for a container whose policies drop pings. Pings between other containers stand in for them.
+func (w *walk) followUnpinged(ctx context.Context, o Options, p packet) {
+	w.step(fmt.Sprintf("network %q", w.networkName(p.Network)), "policies do not allow pings to the container, so none is sent", "", "")
+	switch r, there, err := o.askReceiver(ctx, p); {
+	case there == nil:
+		w.unexplained(called(r.Hosts, p.Host), err)
+	case !there.Gone && !there.Refused && disconnected(r):
+		w.blameTunnel(r)
+	default:
+		w.conclude(called(r.Hosts, p.Host), there)
+	}
+}
+
+func (w *walk) blameTunnel(r httpapi.ClusterReach) {
+	w.arrived = false
+	for _, problem := range r.Problems {
+		w.drop("between the hosts", problem.Message, "", problem.Fix)
+	}
+}
+
+// conclude ends with what the receiver's host has said.
+func (w *walk) conclude(name string, there *arrival) {
 	w.unheard = w.arrived && there.Unheard
 	verdict := ""
 	if there.Gone {
-		verdict, w.next = drop, askAgain
+		verdict, w.arrived, w.next = drop, false, askAgain
 	} else if there.Refused {
 		verdict, w.arrived, w.next = drop, false, plain(there.Next)
 	}
@@ -153,6 +180,9 @@ func (w *walk) follow(ctx context.Context, o Options) {
 // unexplained ends the way of a packet whose receiver's host says nothing; err is why, if that is known.
 func (w *walk) unexplained(host string, err error) {
 	what := "its daemon does not say whether a program listens"
+	if n := w.networks[w.remote.Network]; w.arrived && (len(n.Policies) > 0 || n.PolicyRevision > 0) {
+		w.unknown, what = true, what+", nor which policies it enforces"
+	}
 	if err != nil {
 		what += ": " + err.Error()
 	}

@@ -74,8 +74,18 @@ func (w *walk) toPublishedService(a engine.PublishedService) {
 		w.next = "ask the same on one of these hosts, to see whether a program listens"
 		w.arrive(placeHost, fmt.Sprintf("%s: this host hands it over to one of %d members on other hosts, which see %s", what, total, w.seen()))
 	default:
-		w.destination, w.port, w.translated = a.Own[0].Addr(), a.Own[0].Port(), true
+		w.toOwnBackend(a)
 		w.step(placeHost, fmt.Sprintf("%s: each connection goes to one of its %d members, %d of which are on this host; this is the way to one of those", what, total, len(a.Own)), "", translate)
 		w.route()
 	}
+}
+
+// toOwnBackend translates the packet to this host's first backend, and returns the endpoint that it enters by; nil if that has just gone.
+func (w *walk) toOwnBackend(a engine.PublishedService) *cnm.Endpoint {
+	w.destination, w.port, w.translated = a.Own[0].Addr(), a.Own[0].Port(), true
+	entry := w.holder(w.destination)
+	if entry != nil && entry.NetworkID != a.Network.ID {
+		w.inherited = slices.DeleteFunc(slices.Clone(w.members[entry.SandboxID]), func(ep *cnm.Endpoint) bool { return ep.NetworkID != a.Network.ID })
+	}
+	return entry
 }

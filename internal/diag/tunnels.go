@@ -74,7 +74,7 @@ func crossings(e *engine.Engine) []crossing {
 			j := slices.IndexFunc(p.Addresses, func(a netip.Addr) bool {
 				return slices.ContainsFunc(own, func(own netip.Addr) bool { return own.Is4() == a.Is4() })
 			})
-			if j < 0 || !p.Host.IsValid() {
+			if j < 0 || !p.Host.IsValid() || !pingable(v, members[0], p, p.Addresses[j].Is6()) {
 				continue
 			}
 			if len(out) == first || out[len(out)-1].node != p.Node {

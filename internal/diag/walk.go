@@ -36,6 +36,10 @@ type walk struct {
 	port                uint16
 	in                  string // the host's link that it came in by; empty: the host sent it
 	translated          bool
+	// inherited are the receiver's other endpoints whose policies apply to the published port.
+	inherited []*cnm.Endpoint
+	// proxied is the client of the userland proxy, which policies judge instead of the source.
+	proxied *sender
 
 	steps   []httpapi.Step
 	arrived bool
@@ -297,14 +301,19 @@ func (w *walk) atHost() {
 		w.route()
 		return
 	}
-	if w.service != nil {
+	if w.service != nil && w.destination != netip.IPv6Loopback() {
 		if answer, ok := w.service(w.protocol, w.port, w.destination.Is6()); ok && !answer.Closed {
-			w.mesh = &meshPacket{packet{Address: w.destination, Port: w.port, Protocol: w.protocol}, w.in, answer}
+			if w.destination.IsLoopback() { // the userland proxy connects to the host's own address
+				w.source = w.hostAddress(w.uplink(), false)
+			}
+			w.mesh = &meshPacket{packet{Address: w.destination, Source: w.source, Port: w.port, Protocol: w.protocol}, w.in, answer}
 			w.toPublishedService(answer)
 			return
 		}
 	}
 	if publish, ok := w.published(); ok {
+		w.inherit(w.binding(false))
+		w.inherit(w.binding(true)) // a port may have both DNAT and a proxy
 		offset := w.port - publish.Port
 		before := netip.AddrPortFrom(w.destination, w.port)
 		w.destination, w.port, w.translated = publish.Target, publish.TargetPort+offset, true

@@ -29,11 +29,8 @@ func selecting(v *cnm.View, endpoints ...*cnm.Endpoint) (out rules) {
 		if n == nil || len(n.Policies) == 0 {
 			continue
 		}
-		labels := cnm.LabelsOf(ep, v.Sandbox(ep.SandboxID))
-		for i := range n.Policies {
-			if cnm.Selected(n.Policies[i].To, labels) {
-				out = append(out, rule{&n.Policies[i], n})
-			}
+		for _, p := range cnm.Selecting(n, cnm.LabelsOf(ep, v.Sandbox(ep.SandboxID))) {
+			out = append(out, rule{p, n})
 		}
 	}
 	return out
@@ -41,8 +38,7 @@ func selecting(v *cnm.View, endpoints ...*cnm.Endpoint) (out rules) {
 
 // opening returns the rules that cover a port of the container.
 func (r rules) opening(protocol uint8, port uint16) rules {
-	covers := func(p cnm.PolicyPorts) bool { return p.Protocol == protocol && p.Port <= port && port <= p.PortEnd }
-	return slices.DeleteFunc(slices.Clone(r), func(one rule) bool { return len(one.Ports) > 0 && !slices.ContainsFunc(one.Ports, covers) })
+	return slices.DeleteFunc(slices.Clone(r), func(one rule) bool { return !cnm.Covers(one.Policy, protocol, port) })
 }
 
 // sources returns the addresses that the rules name.
@@ -101,20 +97,9 @@ func (f *Feature) atBridge(v *cnm.View, ep *cnm.Endpoint) rules {
 	return append(own, selecting(v, slices.DeleteFunc(v.Members(ep.SandboxID), func(other *cnm.Endpoint) bool { return !other.SeeksGateway })...)...)
 }
 
-// inherited returns the policies of other networks that apply to the container's own ports when these enter by an endpoint:
-// those of its first network with external access, and of its overlay networks. So connecting a network opens no port.
-func inherited(v *cnm.View, entry *cnm.Endpoint) (out rules) {
-	first := true
-	for _, ep := range v.Members(entry.SandboxID) {
-		if !ep.SeeksGateway && !ep.Gateway4.IsValid() && !ep.Gateway6.IsValid() {
-			continue
-		}
-		if ep.ID != entry.ID && (first || ep.SeeksGateway) {
-			out = append(out, selecting(v, ep)...)
-		}
-		first = false
-	}
-	return out
+// inherited returns the policies of other networks that apply to the container's own ports when these enter by an endpoint.
+func inherited(v *cnm.View, entry *cnm.Endpoint) rules {
+	return selecting(v, cnm.InheritedFrom(v.Members(entry.SandboxID), entry)...)
 }
 
 // portFilter returns the intents that enforce the inherited policies of an endpoint.
@@ -173,12 +158,6 @@ func hostAddress(n *cnm.Network, container netip.Addr) netip.Addr {
 	}
 	return netip.Addr{}
 }
-
-// Inherited returns the numbers of the other networks' policies that apply to a container's own ports at an endpoint.
-func Inherited(v *cnm.View, entry *cnm.Endpoint) []uint32 { return inherited(v, entry).numbers() }
-
-// Selecting returns the numbers of the policies that select an endpoint.
-func Selecting(v *cnm.View, ep *cnm.Endpoint) []uint32 { return selecting(v, ep).numbers() }
 
 func (r rules) numbers() (out []uint32) {
 	for _, one := range r {

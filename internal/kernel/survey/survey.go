@@ -29,8 +29,8 @@ type Options struct {
 	Sysctls []string
 	// Ports are tried: see Report.Free.
 	Ports []Port
-	// FirewallOnly limits the report to links, routes, sysctls and chains.
-	FirewallOnly bool
+	// PathOnly limits the report to what a packet meets: links, routes, sysctls, chains and sockets, and the firewall's programs.
+	PathOnly bool
 }
 
 // Port is a port of one of the host's addresses.

@@ -31,9 +31,9 @@ func Take(ctx context.Context, options Options) (*Report, error) {
 	defer host.Close() //nolint:errcheck // read only
 	t := &taking{options: options, host: host, report: &Report{Sysctls: make(map[string]string), Programs: make(map[string]string)}}
 	for _, source := range []struct {
-		name     string
-		read     func(context.Context) error
-		firewall bool
+		name string
+		read func(context.Context) error
+		path bool
 	}{
 		{"kernel", t.release, false},
 		{"namespace", t.space, true},
@@ -43,11 +43,11 @@ func Take(ctx context.Context, options Options) (*Report, error) {
 		{"iptables-legacy", t.legacy, true},
 		{"bus", t.bus, false},
 		{"connections", t.connections, false},
-		{"sockets", t.sockets, false},
-		{"programs", t.programs, false},
+		{"sockets", t.sockets, true},
+		{"programs", t.programs, true},
 		{"folders", t.folders, false},
 	} {
-		if options.FirewallOnly && !source.firewall {
+		if options.PathOnly && !source.path {
 			continue
 		}
 		err := ctx.Err()
