@@ -29,8 +29,9 @@ type encryption struct {
 	// links is held while links that encrypt come or go.
 	links sync.Mutex
 	// keys are nil if there can be no encrypted networks. waits is why a change of them cannot go on.
-	keys  atomic.Pointer[cluster.Keys]
-	waits atomic.Pointer[string]
+	keys    atomic.Pointer[cluster.Keys]
+	derived atomic.Pointer[derivedLinks]
+	waits   atomic.Pointer[string]
 	// asked is the number of the latest request for new keys that was made here.
 	asked atomic.Int64
 	// wake has room for one: the next step of a change may be due.
@@ -91,13 +92,30 @@ func saveKeys(ctx context.Context, store cnm.Store, keys *cluster.Keys) error {
 
 // encrypted says how this host reaches others encrypted.
 func (e *Engine) encrypted() overlaydriver.Encrypted {
-	out := overlaydriver.Encrypted{Refused: e.encryption.refused, Hosts: cluster.EncryptedHosts()}
-	if keys := e.encryption.keys.Load(); keys != nil {
-		for _, k := range keys.All() {
-			out.Links = append(out.Links, overlaydriver.EncryptingLink{Name: k.Link(), Address: k.Key.Public().Address()})
-		}
+	return overlaydriver.Encrypted{Refused: e.encryption.refused, Hosts: cluster.EncryptedHosts(), Links: e.encryption.ownLinks()}
+}
+
+// derivedLinks are the WireGuard links of a set of keys.
+type derivedLinks struct {
+	keys  *cluster.Keys
+	links []overlaydriver.EncryptingLink
+}
+
+// ownLinks returns this host's WireGuard links, the sending one first. Every call of the overlay driver needs them, and deriving a
+// public key takes longer than the rest of such a call.
+func (c *encryption) ownLinks() []overlaydriver.EncryptingLink {
+	keys, derived := c.keys.Load(), c.derived.Load()
+	if keys == nil {
+		return nil
 	}
-	return out
+	if derived == nil || derived.keys != keys {
+		derived = &derivedLinks{keys: keys}
+		for _, k := range keys.All() {
+			derived.links = append(derived.links, overlaydriver.EncryptingLink{Name: k.Link(), Address: k.Key.Public().Address()})
+		}
+		c.derived.Store(derived)
+	}
+	return derived.links
 }
 
 // self is what this host tells the others of itself.
@@ -129,8 +147,8 @@ func (e *Engine) tunnelAddress(n *cnm.Network) netip.Addr {
 	if !e.Plan(n).Encrypted {
 		return e.underlay().Address
 	}
-	if keys := e.encryption.keys.Load(); keys != nil {
-		return keys.Own.Key.Public().Address()
+	if links := e.encryption.ownLinks(); links != nil {
+		return links[0].Address
 	}
 	return netip.Addr{}
 }
