@@ -39,6 +39,7 @@ func (e *Engine) followGone(ctx context.Context) {
 		e.reach.gone.Store(&gone)
 		for _, n := range e.View().Networks() {
 			if n.TunnelID != 0 {
+				e.naming.Changed(n.ID)
 				e.service.Changed(n.ID)
 				e.ingress.Changed(n.ID)
 			}
