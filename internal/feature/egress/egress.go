@@ -65,6 +65,9 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 			}
 			own = append(own, ep)
 		}
+		if gateway != nil && !gateway.IPv6.IsValid() && joinsIPv6(c, id) { // it moves to the dual-stack gateway network
+			c.Endpoints, gateway = append(c.Endpoints, cnm.Pair[cnm.Endpoint]{Was: gateway}), nil
+		}
 		switch wanted := seeks(own); {
 		case wanted == (gateway != nil):
 		case gateway != nil:
@@ -82,6 +85,13 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		}
 	}
 	return nil
+}
+
+// joinsIPv6 reports whether a change connects a sandbox to a network with IPv6.
+func joinsIPv6(c *cnm.Change, sandboxID string) bool {
+	return slices.ContainsFunc(c.Endpoints, func(p cnm.Pair[cnm.Endpoint]) bool {
+		return cnm.Joins(p) && p.Is.SandboxID == sandboxID && p.Is.IPv6.IsValid()
+	})
 }
 
 // IsGateway reports whether an endpoint is one that the feature has made, as a way out for others.
