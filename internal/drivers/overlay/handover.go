@@ -75,9 +75,21 @@ func (c Config) HandoverPart(h cluster.Handover) netstate.Part {
 				continue
 			}
 			// The neighbour is looked for by the next hop, as the packet has its own address back by then.
-			part.Routes = append(part.Routes, netstate.Route{Destination: netip.PrefixFrom(address, address.BitLen()), Gateway: address, Link: link})
-			part.Neighbors = append(part.Neighbors, netstate.Neighbor{Link: link, IP: address, MAC: mac})
+			hop := nextHop(address)
+			part.Routes = append(part.Routes, netstate.Route{Destination: netip.PrefixFrom(address, address.BitLen()), Gateway: hop, Link: link})
+			part.Neighbors = append(part.Neighbors, netstate.Neighbor{Link: link, IP: hop, MAC: mac})
 		}
 	}
 	return part
+}
+
+// nextHop returns the gateway of the route to a host. In IPv6 it differs from the destination: each network adds the route again, and
+// Linux refuses a gateway that is itself routed through one.
+func nextHop(host netip.Addr) netip.Addr {
+	if host.Is4() {
+		return host
+	}
+	bytes := host.As16()
+	bytes[13] = 1 // the host's number is in the last two
+	return netip.AddrFrom16(bytes)
 }
