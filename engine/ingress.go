@@ -40,6 +40,7 @@ func (e opening) setIngress() {
 		Known:     e.naming.Known,
 		Reached:   e.reached,
 		Places:    places,
+		Gone:      e.isGone,
 		Swarm:     e.swarm.Published,
 		Encrypted: func(n *cnm.Network) bool { return e.Plan(n).Encrypted },
 		Others: func() []cluster.Host {

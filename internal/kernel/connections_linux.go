@@ -1,6 +1,7 @@
 package kernel
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -64,6 +65,40 @@ func (c *connections) follow(changes netstate.Changes) {
 	c.order(targets, func() {
 		c.removed, c.added = append(c.removed, removed...), append(c.added, added...)
 	}, len(removed)+len(added))
+}
+
+// followIngress forgets the UDP flows to published services that no backend receives: a client that keeps sending would never
+// get one. That is due when a port gets its first backend, or loses one. Flows that are forwarded to other hosts are balanced again.
+func (c *connections) followIngress(before, after *netstate.Ingress) {
+	if after == nil {
+		return
+	}
+	was := make(map[uint16]netstate.IngressPort)
+	for _, p := range cmp.Or(before, &netstate.Ingress{}).Ports {
+		if p.Protocol == netstate.UDP {
+			was[p.Port] = p
+		}
+	}
+	var valid []conntrack.Publication
+	for _, p := range after.Ports {
+		old := was[p.Port]
+		opens := len(p.IPv4) > len(old.IPv4) || len(p.IPv6) > len(old.IPv6) || old.Closed && !p.Closed
+		loses := slices.ContainsFunc(old.Backends, func(b netstate.IngressBackend) bool { return !slices.Contains(p.Backends, b) })
+		if p.Protocol != netstate.UDP || !opens && !loses {
+			continue
+		}
+		// Flows to the userland proxy stay, and so each family has a publication.
+		targets := []netip.AddrPort{netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), p.Port), netip.AddrPortFrom(netip.IPv6Loopback(), p.Port)}
+		for _, b := range p.Backends {
+			if b.Target.IsValid() {
+				targets = append(targets, b.Target)
+			}
+		}
+		for _, t := range targets {
+			valid = append(valid, conntrack.Publication{Protocol: uint8(p.Protocol), HostPort: p.Port, Target: t.Addr(), TargetPort: t.Port()})
+		}
+	}
+	c.order(nil, func() { c.added = append(c.added, valid...) }, len(valid))
 }
 
 // hostPorts are TCP ports of the host that are published together.

@@ -33,8 +33,10 @@ func (f *firewall) Ingress(_ context.Context, want *netstate.Ingress) error {
 	}
 	f.ingress.mu.Lock()
 	defer f.ingress.mu.Unlock()
+	before := f.ingress.want
 	f.ingress.want = want
 	_, err := f.applyIngress(false)
+	f.connections.followIngress(before, want)
 	return cnm.Wrap("publish services", err)
 }
 
@@ -60,6 +62,7 @@ func (f *firewall) restoreIngress(context.Context) (int, error) {
 	if made, err := f.applyIngress(true); err != nil || !made {
 		return 0, err
 	}
+	f.connections.followIngress(&netstate.Ingress{}, f.ingress.want) // flows that began without the rules
 	return 1, nil
 }
 

@@ -41,6 +41,15 @@ type IngressPort struct {
 	// Closed says that this host takes what others hand over, and nothing else: another program has the port here.
 	Closed     bool
 	IPv4, IPv6 []IngressSlot
+	// Backends, of a UDP port, are all that may keep their flows, draining and unhealthy ones too.
+	Backends []IngressBackend
+}
+
+// IngressBackend is where flows of one family go: another host by its number, or a Target on this one.
+type IngressBackend struct {
+	IPv6   bool
+	Host   int
+	Target netip.AddrPort
 }
 
 // IngressSlot says who takes the connections of a slot.

@@ -40,6 +40,8 @@ type Options struct {
 	Encrypted func(*cnm.Network) bool
 	// Others returns the other hosts; nil as long as they are not known, or if this host has no part in a cluster.
 	Others func() []cluster.Host
+	// Gone reports whether another host is down, by the id of its engine.
+	Gone func(host string) bool
 	// Handovers returns the tunnels that there are, and Connect makes them others.
 	Handovers func() []cluster.Handover
 	Connect   func(context.Context, []cluster.Handover) error

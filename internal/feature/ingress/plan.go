@@ -188,11 +188,27 @@ func (f *Feature) plan(wanted map[portKey]publication, tunnels []cluster.Handove
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(wanted), portKey.compare) {
 		p := wanted[key]
-		number := func(host string) int { return numbers[end{f.Encrypted(p.network), host}] }
+		encrypted := f.Encrypted(p.network)
+		number := func(host string) int { return numbers[end{encrypted, host}] }
 		port := netstate.IngressPort{Protocol: netstate.Protocol(key.protocol), Port: key.port, Closed: p.closed}
 		port.IPv4, port.IPv6 = slots(p.members, four, p.port, number), slots(p.members, six, p.port, number)
+		if port.Protocol == netstate.UDP {
+			port.Backends = p.backends(number)
+		}
 		out.Ports = append(out.Ports, port)
 		out.Filters = append(out.Filters, p.filters(f.Core.View(), key)...)
+	}
+	return out
+}
+
+// backends returns where the port's flows may go.
+func (p publication) backends(number func(host string) int) (out []netstate.IngressBackend) {
+	for _, m := range slices.Concat(p.members, p.withheld) {
+		for family, reached := range m.reached {
+			if reached {
+				out = append(out, netstate.IngressBackend{IPv6: family == six, Host: number(m.host), Target: netip.AddrPortFrom(m.targets[family], p.port)})
+			}
+		}
 	}
 	return out
 }

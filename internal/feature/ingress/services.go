@@ -20,6 +20,8 @@ type service struct {
 	// hosts are the names of those that publish the ports; none stands for all.
 	hosts   []string
 	members []member
+	// withheld are backends that get no new connections, and keep those that they have.
+	withheld []member
 }
 
 func (s service) compare(o service) int {
@@ -87,6 +89,8 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 		for _, one := range all {
 			if serves, withheld := called.ServedBy(one); serves && withheld == "" {
 				s.members = append(s.members, f.member(v, one, places[one.ID]))
+			} else if serves && !f.Gone(one.Host) {
+				s.withheld = append(s.withheld, f.member(v, one, places[one.ID]))
 			}
 		}
 		slices.SortFunc(s.members, func(a, b member) int { return cmp.Compare(a.id, b.id) })
