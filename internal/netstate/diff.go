@@ -174,25 +174,25 @@ func (d *differ) changeIntents() {
 func (d *differ) removeAll() {
 	for _, namespace := range hostLast(d.from.namespaces()) {
 		d.removeRoutes(namespace)
-		for _, key := range d.from.neighbors.keys {
+		for _, key := range d.from.neighbors.near(namespace) {
 			row := d.from.neighbors.rows[key]
 			if _, wanted := d.to.neighbors.get(key); d.removable(row.owner, row.namespace, namespace, key.link) && !wanted && !d.to.keeps[row.owner] {
 				d.emit(row.change(Remove))
 			}
 		}
-		for _, key := range d.from.forwards.keys {
+		for _, key := range d.from.forwards.near(namespace) {
 			row := d.from.forwards.rows[key]
 			if _, wanted := d.to.forwards.get(key); d.removable(row.owner, row.namespace, namespace, key.link) && !wanted && !d.to.keeps[row.owner] {
 				d.emit(row.change(Remove))
 			}
 		}
-		for _, key := range d.from.addrs.keys {
+		for _, key := range d.from.addrs.near(namespace) {
 			row := d.from.addrs.rows[key]
 			if _, wanted := d.to.addrs.get(key); d.removable(row.owner, row.namespace, namespace, key.link) && !wanted {
 				d.emit(row.change(Remove))
 			}
 		}
-		for _, key := range d.from.limits.keys {
+		for _, key := range d.from.limits.near(namespace) {
 			row := d.from.limits.rows[key]
 			if _, wanted := d.to.limits.get(key); d.removable(row.owner, row.namespace, namespace, key.link) && !wanted {
 				d.emit(row.change(Remove))
@@ -205,7 +205,7 @@ func (d *differ) removeAll() {
 // the destination is never without a route.
 func (d *differ) removeRoutes(namespace string) {
 	var rows []owned[Route]
-	for _, key := range d.from.routes.keys {
+	for _, key := range d.from.routes.near(namespace) {
 		row := d.from.routes.rows[key]
 		link := linkKey{row.namespace, row.object.Link}
 		_, wanted := d.to.routes.get(key)
@@ -298,7 +298,7 @@ func (d *differ) completeAll() {
 		d.addLimits(namespace)
 		d.raiseLinks(namespace)
 		d.addAddrs(namespace)
-		for _, key := range d.to.neighbors.keys {
+		for _, key := range d.to.neighbors.near(namespace) {
 			row := d.to.neighbors.rows[key]
 			have, ok := d.from.neighbors.get(key)
 			if row.namespace == namespace && (!ok || have.object != row.object || d.lost(key.link) || d.macChanged(key.link)) {
@@ -307,7 +307,7 @@ func (d *differ) completeAll() {
 		}
 		d.addRoutes(namespace)
 		// Frames leave when it is certain which way.
-		for _, key := range d.to.forwards.keys {
+		for _, key := range d.to.forwards.near(namespace) {
 			row := d.to.forwards.rows[key]
 			have, ok := d.from.forwards.get(key)
 			if row.namespace == namespace && (!ok || have.object != row.object || d.lost(key.link)) {
@@ -370,7 +370,7 @@ func mtuDiffers(want, have Link) bool {
 }
 
 func (d *differ) addLimits(namespace string) {
-	for _, key := range d.to.limits.keys {
+	for _, key := range d.to.limits.near(namespace) {
 		row := d.to.limits.rows[key]
 		have, ok := d.from.limits.get(key)
 		if row.namespace == namespace && (!ok || have.object != row.object || d.lost(key.link) || d.lost(linkKey{namespace, row.object.Through})) {
@@ -381,7 +381,7 @@ func (d *differ) addLimits(namespace string) {
 
 func (d *differ) raiseLinks(namespace string) {
 	var rows []owned[Link]
-	for _, key := range d.to.links.keys {
+	for _, key := range d.to.links.near(namespace) {
 		row := d.to.links.rows[key]
 		if row.namespace != namespace || row.object.Handover {
 			continue
@@ -397,7 +397,7 @@ func (d *differ) raiseLinks(namespace string) {
 }
 
 func (d *differ) addAddrs(namespace string) {
-	for _, key := range d.to.addrs.keys {
+	for _, key := range d.to.addrs.near(namespace) {
 		row := d.to.addrs.rows[key]
 		if row.namespace != namespace {
 			continue
@@ -428,7 +428,7 @@ func (d *differ) anyAddrRemoved(link linkKey, match func(addrKey) bool) bool {
 
 func (d *differ) addRoutes(namespace string) {
 	var rows []owned[Route]
-	for _, key := range d.to.routes.keys {
+	for _, key := range d.to.routes.near(namespace) {
 		row := d.to.routes.rows[key]
 		if row.namespace != namespace {
 			continue

@@ -21,6 +21,8 @@ func (o owned[T]) change(verb Verb) Change {
 type table[K comparable, T Object] struct {
 	keys []K
 	rows map[K]owned[T]
+	// byNamespace is built on demand by near.
+	byNamespace map[string][]K
 }
 
 func (t *table[K, T]) put(key K, row owned[T]) {
@@ -30,7 +32,23 @@ func (t *table[K, T]) put(key K, row owned[T]) {
 		}
 		t.keys = append(t.keys, key)
 	}
-	t.rows[key] = row
+	t.rows[key], t.byNamespace = row, nil
+}
+
+// near returns keys, in order, that include all of a namespace. A small table returns all of its keys, which is cheaper than an index.
+func (t *table[K, T]) near(namespace string) []K {
+	const small = 8
+	if len(t.keys) <= small {
+		return t.keys
+	}
+	if t.byNamespace == nil {
+		t.byNamespace = make(map[string][]K)
+		for _, key := range t.keys {
+			at := t.rows[key].namespace
+			t.byNamespace[at] = append(t.byNamespace[at], key)
+		}
+	}
+	return t.byNamespace[namespace]
 }
 
 func (t *table[K, T]) get(key K) (owned[T], bool) {
