@@ -189,11 +189,12 @@ func (st *stage) try(q question, protocol string, patience time.Duration) result
 var allWays = flag.Bool("ways", false, "have TestExplainedAsItIs try all ways")
 
 // TestExplainedAsItIs sends packets from everywhere to everywhere and compares what
-// happened with what Explain says, with the address that the receiver saw. Each run tries a third of all ways, or all with -ways.
+// happened with what Explain says, with the address that the receiver saw. Each run tries a sample of the ways, or all with -ways.
 func TestExplainedAsItIs(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	total, arrived := 0, 0
-	step, number := 3, rand.IntN(3)
+	step := kerneltest.Count(11, 3)
+	number := rand.IntN(step)
 	if *allWays {
 		step = 1
 	}
@@ -238,7 +239,7 @@ func TestExplainedAsItIs(t *testing.T) {
 		}
 	}
 	t.Logf("%d ways tried, %d arrive", total, arrived)
-	if total < 1000 || arrived < 100 {
+	if total*step < 3000 || arrived*step < 300 {
 		t.Errorf("only %d ways were tried, and %d arrived", total, arrived)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
 // hostile are values that some field is not made for, as JSON.
@@ -132,6 +133,7 @@ func (d *daemon) takeBack(t testing.TB, route, answer string) {
 
 // TestHostileBodies puts each hostile value into each field of each body: whatever comes,
 // nothing fails for a reason of our own, and what was made can be deleted.
+// In the short form the fields take turns, each with a fifth of the values.
 func TestHostileBodies(t *testing.T) {
 	d := newDaemon(t)
 	d.furnish()
@@ -139,7 +141,7 @@ func TestHostileBodies(t *testing.T) {
 	for route, target := range targets() {
 		method, path, _ := strings.Cut(route, " ")
 		fields := fieldNames(reflect.TypeOf(target.of))
-		for _, name := range slices.Sorted(maps.Keys(fields)) {
+		for i, name := range slices.Sorted(maps.Keys(fields)) {
 			values := hostile()
 			if name == "driver_opts" || name == "network_opts" {
 				values = append(values, hostileOptions()...)
@@ -150,7 +152,10 @@ func TestHostileBodies(t *testing.T) {
 			case name == "key":
 				values = append(values, append(places(t), `"/proc/self/ns/mnt"`, `"/proc/self/mem"`, `"/dev/null"`)...)
 			}
-			for _, value := range values {
+			for j, value := range values {
+				if (i+j)%kerneltest.Count(5, 1) != 0 {
+					continue
+				}
 				var body map[string]json.RawMessage
 				if err := json.Unmarshal([]byte(target.base), &body); err != nil {
 					t.Fatal(err)
@@ -215,7 +220,7 @@ func TestPlacesThatAreNoFiles(t *testing.T) {
 // encodeRaw writes an object as it is, also with values that are no JSON.
 func encodeRaw(fields map[string]json.RawMessage) string {
 	var parts []string
-	for _, name := range slices.Sorted(maps.Keys(fields)) {
+	for i, name := range slices.Sorted(maps.Keys(fields)) {
 		parts = append(parts, fmt.Sprintf("%q:%s", name, fields[name]))
 	}
 	return "{" + strings.Join(parts, ",") + "}"

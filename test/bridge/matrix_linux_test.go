@@ -278,12 +278,15 @@ func TestReachability(t *testing.T) {
 	}
 	head, _, _ := strings.Cut(string(page), tablesBegin)
 	var fresh strings.Builder
-	for _, s := range scenes() {
+	for turn, s := range scenes() {
 		want := documented(string(page), s.title)
 		if *updateDocs {
 			want = nil
 		}
-		for _, b := range backends() {
+		for k, b := range backends() {
+			if (turn+k)%kerneltest.Count(2, 1) != 0 { // the short form tries one of nftables and one of iptables
+				continue
+			}
 			st, c := s.set(t, b)
 			got := st.play(want)
 			fixture.Empty(t, c)

@@ -25,7 +25,7 @@ var kills = flag.Int("kills", 0, "how often the tests TestKilled... kill a proce
 // Rounds have some twenty operations each. What runs in an emulator has fewer.
 var (
 	parentKillRounds   = kerneltest.Count(8, 30)
-	emulatedKillRounds = kerneltest.Count(1, 6)
+	emulatedKillRounds = 6
 )
 
 // A process is killed in the middle of random operations on networks that hang on a
@@ -61,7 +61,7 @@ func killOnParent(t *testing.T, rounds int, driver string, parents ...string) {
 		c.Stop()
 	}
 	t.Logf("%d operations, %d kills", done, rounds)
-	if done < 10*rounds {
+	if done < 15*rounds {
 		t.Errorf("only %d operations", done)
 	}
 	c := s.Open(t)

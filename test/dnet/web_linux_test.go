@@ -74,10 +74,11 @@ func TestWeb(t *testing.T) {
 	m.dnet("network", "connect", "shop", "late")
 	b.until("a new container", `document.querySelectorAll(".tile.container").length == 4 && document.getElementById("log").innerText.includes("late joined shop")`)
 	sending := exec.Command(program(t), "-H", "unix://"+m.socket, "exec", "late", "--", "python3", "-c",
-		"import socket, time\ns = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)\nwhile True: s.sendto(bytes(1000), ('www', 9)); time.sleep(0.01)")
+		"import socket, time\ns = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)\nto = socket.gethostbyname('www')\nwhile True: s.sendto(bytes(1000), (to, 9)); time.sleep(0.01)")
 	if err := sending.Start(); err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { _ = sending.Process.Kill() })
 	b.until("traffic", `/↑\d.*\/s/.test(document.querySelector("[data-id=late]").innerText)`)
 	_ = sending.Process.Kill()
 	_ = sending.Wait()

@@ -13,8 +13,16 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
+// slowInGuest returns why only the long form runs a package's tests in the guest, or nothing.
+func slowInGuest(pkg string) string {
+	return map[string]string{
+		enginePackage: "Docker Engine in the guest (make long ONLY=engine)",
+		"test/crash":  "failure injection and kills in the guest (make long ONLY=full)",
+	}[pkg]
+}
+
 // check follows `go test -json`. Each skipped test must pass in a guest or have an excuse; the end names what was left out.
-func check(ctx context.Context, from io.Reader, to io.Writer, docker bool) error {
+func check(ctx context.Context, from io.Reader, to io.Writer, all bool) error {
 	recent, stable := &queue{kernel: recentKernel}, &queue{kernel: stableKernel}
 	leftOut := make(map[string][]string) // by reason
 	var errs []error
@@ -28,10 +36,10 @@ func check(ctx context.Context, from io.Reader, to io.Writer, docker bool) error
 			switch missing := missingFeatures(t.Output); {
 			case strings.Contains(t.Output, kerneltest.NeedsGuest):
 				onBoth = append(onBoth, t)
-			case missing != nil && (docker || t.Package != enginePackage):
+			case missing != nil && (all || slowInGuest(t.Package) == ""):
 				onRecent = append(onRecent, t)
 			case missing != nil:
-				reason = "Docker Engine in the guest (make long ONLY=engine)"
+				reason = slowInGuest(t.Package)
 				fallthrough
 			case err == nil:
 				leftOut[reason] = append(leftOut[reason], t.Package+" "+t.Test)

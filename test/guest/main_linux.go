@@ -1,7 +1,7 @@
 // Command guest runs tests in a kernel that has what this one lacks: a stock Debian kernel
 // in an emulator, with the root of this machine below, which it can only read.
 //
-//	go test -json ./... | go run ./test/guest [-docker] check    show results, and run skipped tests in guests
+//	go test -json ./... | go run ./test/guest [-all] check    show results, and run skipped tests in guests
 //	go run ./test/guest [-kernel PACKAGE] run PROGRAM [ARGS...]   run one static program in a guest
 package main
 
@@ -21,19 +21,19 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	docker := flag.Bool("docker", false, "check: also run the tests with Docker Engine in the guest")
+	all := flag.Bool("all", false, "check: also run the tests that are slow in the guest")
 	kernel := flag.String("kernel", recentKernel, "run: the Debian package of the kernel")
 	flag.Parse()
-	if err := command(ctx, flag.Args(), *kernel, *docker); err != nil {
+	if err := command(ctx, flag.Args(), *kernel, *all); err != nil {
 		fmt.Fprintln(os.Stderr, "guest:", err)
 		os.Exit(1) //nolint:gocritic // nothing that is deferred matters now
 	}
 }
 
-func command(ctx context.Context, arguments []string, kernel string, docker bool) error {
+func command(ctx context.Context, arguments []string, kernel string, all bool) error {
 	switch {
 	case len(arguments) == 1 && arguments[0] == "check":
-		return check(ctx, os.Stdin, os.Stdout, docker)
+		return check(ctx, os.Stdin, os.Stdout, all)
 	case len(arguments) > 1 && arguments[0] == "run":
 		path, err := filepath.Abs(arguments[1])
 		if err != nil {

@@ -83,8 +83,9 @@ func TestEncryptedCluster(t *testing.T) {
 	sendStream(t, n.sandboxes[0], n.sandboxes[1], fixture.Address(n.endpoints[1]))
 	pings := kerneltest.StartPings(t, n.sandboxes[0].Key(), fixture.Address(n.endpoints[1]), secret)
 	for _, keys := range [][]byte{{2, 3, 4}, {3, 4, 5}} {
-		for _, c := range n.controllers {
+		for i, c := range n.controllers {
 			fixture.OK(t, c.SetKeys(allKeys(keys...)))
+			awaitKeys(t, n.Each[i].Host, keys)
 			time.Sleep(500 * time.Millisecond) // hosts hear of it one after the other
 		}
 	}
@@ -118,6 +119,16 @@ func TestEncryptedCluster(t *testing.T) {
 	n.forgedInClear()
 	n.reopen()
 	n.leave()
+}
+
+// awaitKeys waits until a host accepts three keys and sends with the second. SetKeys does not wait for the kernel.
+func awaitKeys(t *testing.T, host string, keys []byte) {
+	t.Helper()
+	fixture.Eventually(t, "the keys are in the kernel", func() bool {
+		states := fixture.Run(t, host, "ip", "xfrm", "state")
+		with := func(key byte) int { return strings.Count(states, fmt.Sprintf("0x%x", networkKeys(key)[0].Key)) }
+		return with(keys[0]) == 1 && with(keys[1]) == 2 && with(keys[2]) == 1
+	})
 }
 
 // sendStream sends so much by TCP that the kernel hands it over to links in pieces that are longer than packets.

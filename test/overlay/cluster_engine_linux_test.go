@@ -118,6 +118,7 @@ func TestEncryptedBesideDocker(t *testing.T) {
 		d.setKeys(keys...)
 		time.Sleep(300 * time.Millisecond)
 		fixture.OK(t, c.SetKeys(append(clusterKeys(1, 2, 3), networkKeys(keys...)...)))
+		awaitKeys(t, n.Each[0].Host, keys)
 		time.Sleep(300 * time.Millisecond)
 	}
 	pings.WantAll("over two changes of the keys")

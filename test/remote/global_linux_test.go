@@ -75,6 +75,7 @@ func TestNetworkOfSeveralHosts(t *testing.T) {
 // is of all is refused in time; afterwards all is as before.
 func TestStoreAway(t *testing.T) {
 	h := fixture.NewHosts(t, 2)
+	h.StoreTimeout = 2 * time.Second
 	h.Etcd = storeserver.Etcd(t, nil)
 	a, b := h.Open(0), h.Open(1)
 	web := fixture.Must[libnetwork.Network](t)(a.NewNetwork("macvlan", "web", "", fixture.GlobalOption("192.0.2.0/24")...))

@@ -139,7 +139,7 @@ type Pings struct {
 const (
 	pingEach = 5 * time.Millisecond
 	// pingLast is how long the answers to the last ones may take, on a machine that does much else.
-	pingLast = 5 * time.Second
+	pingLast = Limit
 )
 
 // StartPings begins to ping an address. The text is in each packet.
