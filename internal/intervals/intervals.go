@@ -28,8 +28,8 @@ var profile string
 func Get() Intervals {
 	if profile == "short" {
 		return Intervals{
-			Heartbeat: 2 * time.Second, Overdue: 4 * time.Second, Probe: 500 * time.Millisecond,
-			Members: time.Second, MembersChanging: 500 * time.Millisecond, Underlay: 500 * time.Millisecond,
+			Heartbeat: 3 * time.Second, Overdue: 5 * time.Second, Probe: 500 * time.Millisecond,
+			Members: 2 * time.Second, MembersChanging: 500 * time.Millisecond, Underlay: time.Second,
 		}
 	}
 	return Intervals{

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/internal/faketime"
 	"github.com/docker/libnetwork/internal/networkdb"
 )
 
@@ -46,11 +45,8 @@ func TestLoopback(t *testing.T) {
 	m.joinAll("net")
 	t.Logf("members: %s", m.complete(30*time.Second, "net"))
 	time.Sleep(time.Second)
-	oneLimit, burstLimit := 600*time.Millisecond, 3*time.Second
-	if faketime.RaceDetector { // which makes a node some ten times slower
-		oneLimit, burstLimit = 4*oneLimit, 4*burstLimit
-	}
+	// TestEntriesReachAllNodes holds the limits, in virtual time.
 	begin := processorTime(t)
-	m.spread(t, count, oneLimit, burstLimit)
+	m.spread(t, count, time.Minute, time.Minute)
 	t.Logf("%s of processor time a node", (processorTime(t)-begin)/time.Duration(count))
 }

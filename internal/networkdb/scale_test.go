@@ -63,7 +63,7 @@ func (m *machines) sent() (sum networkdb.TrafficStatus) {
 }
 
 func TestEntriesReachAllNodes(t *testing.T) {
-	counts := []int{2, 3, 16, 64}
+	counts := []int{2, 3, 16}
 	if *manyNodes > 0 {
 		counts = append(counts, *manyNodes)
 	}

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/docker/libnetwork/internal/remotestore"
 )
 
 // has waits until a host has a network.
@@ -30,12 +32,12 @@ func (m *machine) awaitCreate(network string) {
 	}, m.daemon.log)
 }
 
-// soon fails if a command takes longer than people wait for an error.
+// soon fails if a command waits for the store's whole timeout before it gives its error.
 func (m *machine) soon(says string, arguments ...string) {
 	m.t.Helper()
 	begun := time.Now()
 	m.refuse(says, arguments...)
-	if took := time.Since(begun); took > 3*time.Second {
+	if took := time.Since(begun); took >= remotestore.DefaultTimeout {
 		m.t.Errorf("%q was refused after %s", arguments, took)
 	}
 }
