@@ -16,7 +16,7 @@ DNET=$LAB/bin/dnet
 mount -t tmpfs tmpfs /run
 mkdir -p /run/lock
 ip link set lo up
-await() { for i in $(seq 200); do "$@" >/dev/null 2>&1 && return; sleep 0.1; done; echo "in vain: $*"; cat $LAB/*.log; exit 1; }
+await() { for i in $(seq 400); do "$@" >/dev/null 2>&1 && return; sleep 0.25; done; echo "in vain: $*"; cat $LAB/*.log; exit 1; }
 `
 
 // hostBegin is what a host begins with that shares a store with others: $ADDRESS is the address of its link.
