@@ -141,13 +141,17 @@ func (s *Store) endpoints() []string {
 func (s *Store) newClient() (*clientv3.Client, error) {
 	waits := backoff.DefaultConfig
 	waits.BaseDelay, waits.MaxDelay = 50*time.Millisecond, longestBackoff
+	dial := []grpc.DialOption{grpc.WithConnectParams(grpc.ConnectParams{
+		Backoff: waits, MinConnectTimeout: min(s.options.Timeout, connectTimeout),
+	}), grpc.WithChainUnaryInterceptor(failFast)}
+	if s.options.Servers != nil { // the cluster's own members are never behind a web proxy
+		dial = append(dial, grpc.WithNoProxy())
+	}
 	return clientv3.New(clientv3.Config{
 		Endpoints: s.endpoints(), TLS: s.options.TLS.Clone(),
 		Username: s.options.Username, Password: s.options.Password,
 		DialTimeout: min(s.options.AttemptTimeout(), connectTimeout), DialKeepAliveTime: keepAlive, DialKeepAliveTimeout: keepAliveTimeout,
-		DialOptions: []grpc.DialOption{grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff: waits, MinConnectTimeout: min(s.options.Timeout, connectTimeout),
-		}), grpc.WithChainUnaryInterceptor(failFast)},
+		DialOptions: dial,
 		// Our own tries are bounded by time, and end with the cause.
 		MaxUnaryRetries: 1,
 		Logger:          zap.NewNop(), // what goes wrong is in the errors

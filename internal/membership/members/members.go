@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -38,6 +39,7 @@ func Open(stores []netip.AddrPort, configuration *tls.Config) (*Client, error) {
 	c, err := clientv3.New(clientv3.Config{
 		Endpoints: endpoints(stores), TLS: configuration.Clone(), DialTimeout: connectTime,
 		DialKeepAliveTime: 3 * askTime, DialKeepAliveTimeout: askTime, Logger: zap.NewNop(),
+		DialOptions: []grpc.DialOption{grpc.WithNoProxy()},
 	})
 	if err != nil {
 		return nil, cnm.E("client of the cluster's store", cnm.Invalid, err)
