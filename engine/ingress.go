@@ -14,6 +14,7 @@ import (
 	overlaydriver "github.com/docker/libnetwork/internal/drivers/overlay"
 	"github.com/docker/libnetwork/internal/feature/ingress"
 	"github.com/docker/libnetwork/internal/feature/swarm"
+	"github.com/docker/libnetwork/internal/kernel/rootless"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -42,6 +43,7 @@ func (e opening) setIngress() {
 		Places:    places,
 		Gone:      e.isGone,
 		Swarm:     e.swarm.Published,
+		Rootless:  rootless.Active(),
 		Encrypted: func(n *cnm.Network) bool { return e.Plan(n).Encrypted },
 		Others: func() []cluster.Host {
 			if e.shared == nil {

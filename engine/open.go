@@ -17,6 +17,7 @@ import (
 	"github.com/docker/libnetwork/internal/feature/cluster"
 	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/kernel/rootless"
 	"github.com/docker/libnetwork/internal/outbox"
 	"github.com/docker/libnetwork/internal/plugin"
 	"github.com/docker/libnetwork/internal/registry"
@@ -41,6 +42,7 @@ func Open(ctx context.Context, config Config) (*Engine, error) {
 	if config.Transient && settings.UserlandProxy {
 		return nil, invalid("userland proxy: an engine for one operation ends before a client connects; leave it away")
 	}
+	settings.Rootless = rootless.Active()
 	if config.Firewall == kernel.NoFirewall {
 		settings.NoFilter4, settings.NoFilter6 = true, true
 	}

@@ -45,7 +45,7 @@ func dial(ctx context.Context, namespace *netns.Namespace, network string, to ne
 		return conn, err
 	}
 	var socket *os.File
-	if err = namespace.Do(func() (err error) { socket, err = beginConnecting(to, priority); return err }); err == nil {
+	if err = namespace.Do(func() (err error) { socket, err = beginConnecting(unix.Socket, unix.SOCK_STREAM, to, priority); return err }); err == nil {
 		defer socket.Close() //nolint:errcheck // the connection has a descriptor of its own
 		if err = awaitConnection(ctx, socket); err == nil {
 			conn, err = net.FileConn(socket)
@@ -57,13 +57,13 @@ func dial(ctx context.Context, namespace *netns.Namespace, network string, to ne
 	return conn, nil
 }
 
-// beginConnecting returns a socket of the thread's namespace that is about to be connected.
-func beginConnecting(to netip.AddrPort, priority socketPriority) (*os.File, error) {
+// beginConnecting returns a socket that is about to be connected.
+func beginConnecting(open socketCall, kind int, to netip.AddrPort, priority socketPriority) (*os.File, error) {
 	family, address := unix.AF_INET6, unix.Sockaddr(&unix.SockaddrInet6{Port: int(to.Port()), Addr: to.Addr().As16()})
 	if to.Addr().Is4() {
 		family, address = unix.AF_INET, &unix.SockaddrInet4{Port: int(to.Port()), Addr: to.Addr().As4()}
 	}
-	fd, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	fd, err := open(family, kind|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, os.NewSyscallError("socket", err)
 	}

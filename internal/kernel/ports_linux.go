@@ -15,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/errno"
 	"github.com/docker/libnetwork/internal/kernel/nft"
+	"github.com/docker/libnetwork/internal/kernel/rootless"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -32,12 +33,18 @@ func (p ports) Bind(ctx context.Context, protocol netstate.Protocol, address net
 	}
 	var socket *os.File
 	err := p.h.resident.do(func() (err error) {
-		socket, err = bind(protocol, address, admit)
+		if rootless.Active() {
+			socket, err = bindRootless(ctx, protocol, address, admit)
+		} else {
+			socket, err = bind(unix.Socket, protocol, address, admit)
+		}
 		return err
 	})
 	switch {
 	case errors.Is(err, unix.EADDRINUSE):
 		return nil, cnm.E(op, cnm.Exists, errors.New("in use by another process"))
+	case errors.Is(err, unix.EACCES) && rootless.Active():
+		return nil, cnm.E(op, cnm.Forbidden, fmt.Errorf("the port is privileged; choose a higher one, or run as root: sysctl net.ipv4.ip_unprivileged_port_start=%d", address.Port()))
 	case errors.Is(err, unix.EADDRNOTAVAIL):
 		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("%s is no address of the host", address.Addr()))
 	case errors.Is(err, unix.EPROTONOSUPPORT), errors.Is(err, unix.EAFNOSUPPORT), errors.Is(err, unix.ESOCKTNOSUPPORT):
@@ -46,7 +53,7 @@ func (p ports) Bind(ctx context.Context, protocol netstate.Protocol, address net
 	return socket, errno.Wrap(op, err)
 }
 
-func bind(protocol netstate.Protocol, address netip.AddrPort, admit bool) (*os.File, error) {
+func bind(open socketCall, protocol netstate.Protocol, address netip.AddrPort, admit bool) (*os.File, error) {
 	kind := unix.SOCK_STREAM
 	if protocol == netstate.UDP {
 		kind = unix.SOCK_DGRAM
@@ -58,7 +65,7 @@ func bind(protocol netstate.Protocol, address netip.AddrPort, admit bool) (*os.F
 		family, to = unix.AF_INET6, &unix.SockaddrInet6{Port: int(address.Port()), Addr: address.Addr().As16()}
 	}
 	// The socket is not read here: the runtime need not watch it.
-	fd, err := unix.Socket(family, kind|unix.SOCK_CLOEXEC, int(protocol))
+	fd, err := open(family, kind|unix.SOCK_CLOEXEC, int(protocol))
 	if err != nil {
 		return nil, err
 	}
@@ -176,6 +183,9 @@ func (p ports) dial(ctx context.Context, network, address string, priority socke
 	to, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return nil, cnm.E("dial", cnm.Invalid, err)
+	}
+	if isMachineResolver(to) {
+		return dialMachine(ctx, network, to)
 	}
 	if p.h.path == "" {
 		return priority.dialer().DialContext(ctx, network, address)

@@ -21,6 +21,9 @@ mount -t proc proc /proc
 mount -t tmpfs tmpfs /srv
 mkdir -m 700 /srv/home /srv/runtime
 mkdir /srv/bin
+echo nameserver 127.0.0.53 >/srv/resolv.conf
+mount --make-rprivate /
+mount --bind /srv/resolv.conf /etc/resolv.conf
 cp $PROGRAMS/dnet $PROGRAMS/dnetd /srv/bin
 chown -R 1000:1000 /srv/home /srv/runtime
 mkdir -p /dev/net

@@ -72,6 +72,8 @@ type Config struct {
 	// UserlandProxy has a proxy relay what the kernel cannot translate: connections to
 	// the host's loopback addresses, and from IPv6 to IPv4.
 	UserlandProxy bool
+	// Rootless says that only ports with a listening socket can be reached from outside.
+	Rootless bool
 	// BindingIP is the host's address that ports are published at unless they say
 	// otherwise; zero means all.
 	BindingIP netip.Addr

@@ -59,6 +59,9 @@ func (p *publisher) expand() ([]cnm.PortBinding, error) {
 		return nil, p.unreachable()
 	}
 	for _, binding := range out {
+		if p.d.config.Rootless && !binding.Proxy {
+			return nil, cnm.E("", cnm.Unsupported, errors.New("a rootless daemon publishes only TCP and UDP ports of networks with NAT"))
+		}
 		if p.options.translates(binding.IP) && p.filterOff(binding.IP) && !binding.Proxy {
 			return nil, cnm.E("", cnm.Unsupported, errors.New("the driver's packet filter is switched off; switch it on, or EnableUserlandProxy"))
 		}
@@ -128,7 +131,7 @@ func (p *publisher) proxied(host netip.Addr) bool {
 		return false
 	}
 	byKernel := host.Is4() || !host.IsUnspecified() && !host.IsLoopback() && !p.crosses()
-	return p.d.config.UserlandProxy || !byKernel && p.asked.Count() <= proxiedRow
+	return p.d.config.UserlandProxy || p.d.config.Rootless || !byKernel && p.asked.Count() <= proxiedRow
 }
 
 // crosses reports whether the way leads from IPv6 to an IPv4 address.

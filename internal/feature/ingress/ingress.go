@@ -36,6 +36,8 @@ type Options struct {
 	// Swarm returns the ports that a swarm publishes by its ingress network, by the names of services, and the sandbox that
 	// balances them on this host; false as long as they are not known.
 	Swarm func(networkID string) (sandboxID string, ports map[string][]cnm.TaskPort, known bool)
+	// Rootless says that nothing from outside would reach a published service.
+	Rootless bool
 	// Encrypted reports whether a network is.
 	Encrypted func(*cnm.Network) bool
 	// Others returns the other hosts; nil as long as they are not known, or if this host has no part in a cluster.
@@ -92,7 +94,14 @@ func New(options Options) *Feature {
 }
 
 // Reserve implements cnm.Feature.
-func (f *Feature) Reserve(context.Context, *undo.Stack, *cnm.View, *cnm.Change) error { return nil }
+func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, _ *cnm.View, c *cnm.Change) error {
+	for _, p := range c.Endpoints {
+		if f.Rootless && p.Is != nil && len(p.Is.IngressPorts) > 0 && (p.Was == nil || len(p.Was.IngressPorts) == 0) {
+			return cnm.E("", cnm.Unsupported, errors.New("a rootless daemon cannot publish services; publish the container's port with --publish"))
+		}
+	}
+	return nil
+}
 
 // Parts implements cnm.Feature: what the host needs depends on other hosts, too.
 func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }

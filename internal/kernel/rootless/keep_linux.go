@@ -100,6 +100,11 @@ func keep(folder string, ready io.Closer) error {
 	if err := lock(file); err != nil {
 		return err
 	}
+	sockets, err := serveSockets(folder)
+	if err != nil {
+		return err
+	}
+	defer sockets.Close() //nolint:errcheck // the process ends
 	held, err := startHolder()
 	if err != nil {
 		return err
@@ -180,7 +185,11 @@ func hold() error {
 
 // connect starts the program that connects the network namespace of a process with the machine's, and returns when it does.
 func connect(pid int) (command *exec.Cmd, ended chan struct{}, err error) {
-	command, ended = exec.Command("pasta", "--config-net", "--foreground", "--quiet", strconv.Itoa(pid)), make(chan struct{})
+	// By default pasta exposes the machine's loopback, at the gateway's address and by forwarding its ports.
+	// The daemon relays published UDP ports itself: older versions of pasta look for them only once.
+	command = exec.Command("pasta", "--config-net", "--foreground", "--quiet", "--no-map-gw", "--tcp-ns", loopbackForwarding(), "--udp-ns", "none",
+		"--tcp-ports", "auto", "--udp-ports", "none", strconv.Itoa(pid))
+	ended = make(chan struct{})
 	var said strings.Builder
 	command.Stdout, command.Stderr, command.SysProcAttr = &said, &said, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := command.Start(); err != nil {
@@ -199,6 +208,17 @@ func connect(pid int) (command *exec.Cmd, ended chan struct{}, err error) {
 	}
 	_ = command.Process.Kill()
 	return nil, nil, fmt.Errorf("pasta has not connected the namespaces within %s", connectTime)
+}
+
+// loopbackForwarding returns the value of --tcp-ns. Old versions of pasta, such as Debian 12's, find no new
+// listeners in either direction unless it is "auto". They listen on the namespace's loopback then, which
+// only containers on the host network reach. They may report no version, so an option identifies new ones.
+func loopbackForwarding() string {
+	help, _ := exec.Command("pasta", "--help").CombinedOutput() // old versions exit with an error
+	if strings.Contains(string(help), "--tcp-ns") && !strings.Contains(string(help), "--map-host-loopback") {
+		return "auto"
+	}
+	return "none"
 }
 
 // connected reports whether a process has a link that is up and has a route.

@@ -52,6 +52,9 @@ func Enter(args []string) error {
 		if err != nil {
 			return err
 		}
+		if err := announceSockets(folder); err != nil {
+			return err
+		}
 		args = append([]string{daemonCommand, "--exec-root", folder, "--data-dir", data}, args[1:]...)
 	}
 	return cnm.Wrap("enter the namespaces of this user", enter(pid, folder, args))

@@ -4,3 +4,6 @@ package rootless
 
 // Enter does nothing on other systems.
 func Enter([]string) error { return nil }
+
+// Active returns false.
+func Active() bool { return false }

@@ -1,0 +1,104 @@
+package rootless
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// The keeper stays in the machine's network namespace and creates sockets there for the daemon. A request
+// is two bytes, family and type. The answer is one byte, an errno, with the descriptor if that is zero.
+const (
+	// socketsVariable gives the daemon the path at which the keeper listens.
+	socketsVariable = "DNET_ROOTLESS_SOCKETS"
+	socketsFile     = "sockets"
+	socketsTime     = 10 * time.Second
+)
+
+// Active reports whether this process is a rootless daemon.
+func Active() bool { return os.Getenv(socketsVariable) != "" }
+
+// serveSockets answers requests until the listener is closed.
+func serveSockets(folder string) (io.Closer, error) {
+	path := filepath.Join(folder, socketsFile)
+	_ = os.Remove(path) // of a keeper that was killed; Listen reports what remains wrong
+	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: path})
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Chmod(path, 0o600); err != nil {
+		return nil, errors.Join(err, listener.Close())
+	}
+	go func() {
+		for {
+			if conn, err := listener.AcceptUnix(); err == nil {
+				giveSocket(conn)
+			} else if errors.Is(err, net.ErrClosed) {
+				return
+			}
+		}
+	}()
+	return listener, nil
+}
+
+// giveSocket answers one request. The client notices any failure.
+func giveSocket(conn *net.UnixConn) {
+	defer conn.Close() //nolint:errcheck // see above
+	_ = conn.SetDeadline(time.Now().Add(socketsTime))
+	var request [2]byte
+	if _, err := io.ReadFull(conn, request[:]); err != nil || request[0] != unix.AF_INET && request[0] != unix.AF_INET6 {
+		return
+	}
+	fd, err := unix.Socket(int(request[0]), int(request[1])|unix.SOCK_CLOEXEC, 0)
+	if number, failed := errors.AsType[unix.Errno](err); failed {
+		_, _ = conn.Write([]byte{byte(number)})
+		return
+	}
+	_, _, _ = conn.WriteMsgUnix([]byte{0}, unix.UnixRights(fd), nil)
+	_ = unix.Close(fd)
+}
+
+// Socket is socket(2) for TCP or UDP in the machine's network namespace. The descriptor is closed on exec.
+func Socket(family, kind, _ int) (int, error) {
+	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: os.Getenv(socketsVariable)})
+	if err != nil {
+		return -1, fmt.Errorf("reach the process that keeps the rootless namespaces: %w", err)
+	}
+	defer conn.Close() //nolint:errcheck // the answer has been read
+	_ = conn.SetDeadline(time.Now().Add(socketsTime))
+	if _, err := conn.Write([]byte{byte(family), byte(kind)}); err != nil {
+		return -1, err
+	}
+	answer, control := make([]byte, 1), make([]byte, unix.CmsgSpace(4))
+	_, n, _, _, err := conn.ReadMsgUnix(answer, control)
+	if err != nil {
+		return -1, err
+	}
+	if answer[0] != 0 {
+		return -1, unix.Errno(answer[0])
+	}
+	_, _ = conn.Read(answer) // at EOF the keeper has closed its copy, which would keep a port bound
+	if messages, _ := unix.ParseSocketControlMessage(control[:n]); len(messages) == 1 {
+		if fds, _ := unix.ParseUnixRights(&messages[0]); len(fds) == 1 {
+			return fds[0], unix.SetNonblock(fds[0], kind&unix.SOCK_NONBLOCK != 0)
+		}
+	}
+	return -1, unix.EMFILE // the kernel drops a descriptor that does not fit
+}
+
+// announceSockets tells the daemon that is about to start where the keeper listens.
+func announceSockets(folder string) error {
+	path := filepath.Join(folder, socketsFile)
+	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
+		fmt.Fprintln(os.Stderr, "warning: an older release created the rootless namespaces, so containers reach this machine's loopback "+
+			"and some published ports do not listen; stop all containers and the daemon for 15 seconds to replace them")
+		return nil
+	}
+	return os.Setenv(socketsVariable, path)
+}
