@@ -187,14 +187,14 @@ func (e watcher) restoreOwner(ctx context.Context, owner string) (restored bool,
 	var networks []*cnm.Network
 	var sandboxes []*cnm.Sandbox
 	if ep := v.Endpoint(core.OwnerID("endpoint", owner)); ep != nil {
-		if sb := v.Sandbox(ep.SandboxID); sb != nil && sb.Namespace.Entered() {
+		if sb := v.Sandbox(ep.SandboxID); sb != nil {
 			sandboxes = append(sandboxes, sb)
 		}
 	} else if n := v.Network(core.OwnerID("network", owner)); n != nil {
 		networks = append(networks, n)
 		// Ports of a bridge that was deleted are ports of none.
 		for _, ep := range v.EndpointsOf(n.ID) {
-			if sb := v.Sandbox(ep.SandboxID); sb != nil && sb.Namespace.Entered() && !slices.Contains(sandboxes, sb) {
+			if sb := v.Sandbox(ep.SandboxID); sb != nil && !slices.Contains(sandboxes, sb) {
 				sandboxes = append(sandboxes, sb)
 			}
 		}

@@ -59,9 +59,12 @@ func (b *backend) check(ctx context.Context) error {
 const codeNotAsMade = 105
 
 // tolerated are changes that plugins behind this one may make: another MTU, another MAC
-// address, other limits.
+// address, other limits, other sysctls. None takes the link off its bridge.
 func tolerated(change string) bool {
-	return strings.Contains(change, ": update link ") || strings.Contains(change, ": raise link ") || strings.Contains(change, " limit ")
+	if _, cause, _ := strings.Cut(change, "(changed: "); strings.Contains(cause, "master") {
+		return false
+	}
+	return slices.ContainsFunc([]string{": update link ", ": raise link ", " limit ", ": write sysctl "}, func(words string) bool { return strings.Contains(change, words) })
 }
 
 // agree compares the earlier result with what is recorded. What it has more is others'.

@@ -12,6 +12,7 @@ type found struct {
 	byNamespace map[string][]netstate.Part // in container namespaces, without an owner
 	hostLinks   map[string]netstate.Link   // the host's links without an owner
 	host        netstate.Part              // all on the host without an owner
+	forwarding  []netstate.Sysctl          // of the host
 }
 
 func newFound(observed []netstate.Part) *found {
@@ -27,6 +28,11 @@ func newFound(observed []netstate.Part) *found {
 			f.byNamespace[p.Namespace] = append(f.byNamespace[p.Namespace], p)
 		default:
 			f.host = p
+			for _, s := range p.Sysctls {
+				if s.Key == netstate.Forwarding4 || s.Key == netstate.Forwarding6 {
+					f.forwarding = append(f.forwarding, s)
+				}
+			}
 			for _, l := range p.Links {
 				f.hostLinks[l.Name] = l
 			}
@@ -49,7 +55,7 @@ func (f *found) of(owners []string, wanted []netstate.Part) []netstate.Part {
 	for _, owner := range owners {
 		add(owner)
 	}
-	foreign := netstate.Part{}
+	foreign := netstate.Part{Sysctls: f.forwarding}
 	for _, p := range wanted {
 		add(p.Owner)
 		if p.Namespace != "" && !namespaces[p.Namespace] {
@@ -58,6 +64,9 @@ func (f *found) of(owners []string, wanted []netstate.Part) []netstate.Part {
 		}
 		if p.Namespace == "" {
 			f.addForeign(&foreign, p)
+			for _, l := range p.Links {
+				add(netstate.Unmarked + l.Name) // it has lost its alias
+			}
 		}
 	}
 	return handedOver(append(out, foreign), wanted)

@@ -48,12 +48,14 @@ func (r *Repair) Note(subject string, changes ...string) bool {
 	return !r.DryRun
 }
 
-// note adds changes of the machine. Settings are not observed: they are written each time,
+// note adds changes of the machine. Sysctls that are not observed are written each time,
 // which is no difference.
 func (r *Repair) note(subject string, changes netstate.Changes) {
 	var lines []string
 	for _, change := range changes {
-		if change.Verb != netstate.Write {
+		if change.Cause != "" {
+			lines = append(lines, fmt.Sprintf("%s (changed: %s)", change, change.Cause))
+		} else if change.Verb != netstate.Write {
 			lines = append(lines, change.String())
 		}
 	}
@@ -310,6 +312,9 @@ func (c *Core) deleteDead(ctx context.Context, r *Repair) error {
 func (c *Core) sweep(ctx context.Context, observed []netstate.Part, changed map[string]bool, r *Repair) error {
 	known, whole := c.wantedOwners()
 	maps.Copy(known, changed)
+	if slices.ContainsFunc(observed, func(p netstate.Part) bool { return strings.HasPrefix(p.Owner, netstate.Unmarked) }) {
+		c.claimUnmarked(known)
+	}
 	var garbage []netstate.Part
 	for _, p := range observed {
 		shared := !whole && OwnerID("parent", p.Owner) != ""
@@ -329,6 +334,19 @@ func (c *Core) sweep(ctx context.Context, observed []netstate.Part, changed map[
 	}
 	c.log.Info("delete what has no record", "changes", changes.String())
 	return c.host.Apply(ctx, changes)
+}
+
+// claimUnmarked adds the owners that wanted host links are observed with if they have lost their alias.
+func (c *Core) claimUnmarked(known map[string]bool) {
+	v := c.View()
+	parts, _ := c.Parts(v, All(v)) // without them the links are deleted and created again
+	for _, p := range parts {
+		for _, l := range p.Links {
+			if p.Namespace == "" {
+				known[netstate.Unmarked+l.Name] = true
+			}
+		}
+	}
 }
 
 // wantedOwners returns the owners of all that the machine must hold, and of what operations

@@ -18,9 +18,10 @@ import (
 func (x *examination) checkRecords() []complaint {
 	var out []complaint
 	for _, d := range x.differences {
-		// Settings are written anew by each repair, whether they differ or not: they have a
-		// check of their own.
-		changes := slices.DeleteFunc(slices.Clone(d.Changes), func(line string) bool { return strings.Contains(line, ": "+string(netstate.Write)+" sysctl ") })
+		// The sysctls of networks have checks of their own.
+		changes := slices.DeleteFunc(slices.Clone(d.Changes), func(line string) bool {
+			return strings.HasPrefix(d.Subject, "network ") && strings.Contains(line, ": "+string(netstate.Write)+" sysctl ")
+		})
 		if len(changes) > 0 {
 			out = append(out, warn("dnet repair", "%s: %s", d.Subject, strings.Join(changes, "; ")))
 		}

@@ -290,9 +290,18 @@ func (h *host) writeSysctl(ctx context.Context, s *space, setting netstate.Sysct
 // filter changes the packet filter, all at once.
 func (a *application) filter(run netstate.Changes) error {
 	if err := a.h.firewall.apply(a.ctx, run); err != nil {
-		return changeError(run[0], err)
+		return changeError(run[0], blameOldKernel(err, Release()))
 	}
 	return nil
+}
+
+// blameOldKernel explains why a kernel without ranges in concatenated sets refuses our rules. The version
+// alone is no reason to fail, because distributions backport that feature.
+func blameOldKernel(err error, release string) error {
+	if atLeast(release, 5, 6) || !errors.Is(err, unix.EOPNOTSUPP) && !errors.Is(err, unix.EINVAL) {
+		return err
+	}
+	return cnm.E("", cnm.Unsupported, fmt.Errorf("the firewall rules need Linux 5.6 or later, and this is %s: %w", release, err))
 }
 
 // changeError names the change, unless the error names one. Errors of the kernel get
@@ -303,7 +312,9 @@ func changeError(c netstate.Change, err error) error {
 		return err
 	}
 	var refused *rtnl.RequestError
-	if errors.As(err, &refused) {
+	if errors.Is(err, unix.EXFULL) {
+		err = cnm.E("", cnm.Exhausted, errors.New("the bridge is full: Linux allows 1023 ports; connect the container to another network"))
+	} else if errors.As(err, &refused) {
 		err = errno.Wrap("", err)
 	}
 	return cnm.E("apply", cnm.KindOf(err), &applyError{c, err})

@@ -70,7 +70,7 @@ func Open(options Options) (Host, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &host{
-		mark: "libnetwork " + options.Instance + " ", group: rtnl.GroupOf(options.Instance), path: options.HostNamespace,
+		mark: markPrefix + options.Instance + " ", group: rtnl.GroupOf(options.Instance), path: options.HostNamespace,
 		addrProtocol: keepsAddrProtocol(), reaper: newReaper(),
 		ctx: ctx, cancel: cancel, open: make(map[string]*space), log: options.Log,
 	}

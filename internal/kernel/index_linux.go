@@ -63,7 +63,7 @@ func (a *application) unknown(run netstate.Changes) []string {
 			}
 		case c.Verb == netstate.Update:
 			need(link.Master)
-			if link.Adopt || !link.MAC.IsZero() {
+			if link.Adopt || !link.MAC.IsZero() || c.Cause != "" {
 				need(link.Name)
 			}
 		case c.Verb == netstate.Raise && link.Carries != (netstate.Load{}):

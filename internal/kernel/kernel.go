@@ -33,7 +33,7 @@ type Host interface {
 	Observe(ctx context.Context, namespaces ...string) ([]netstate.Part, error)
 	// Watch calls notify, from one goroutine, whenever the host's namespace has lost something of
 	// ours, until ctx is done; it returns when it is watching. Lost are links that were deleted or
-	// taken down, by their owners, and addresses and routes, whose owner is not known: it is empty.
+	// changed while up, by their owners, and addresses and routes, whose owner is not known: it is empty.
 	// Removals by Apply are reported too, and a burst may be reported once.
 	Watch(ctx context.Context, notify func(owners []string)) error
 	// Namespaces returns the part of the host that makes and removes namespaces.

@@ -15,14 +15,17 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
+// markPrefix starts the alias of the links of every instance.
+const markPrefix = "libnetwork "
+
 // owner returns the owner of a link, if the link is ours. It is unknown, and empty, for
-// a link whose alias could not be written any more.
+// a link whose alias could not be written any more, or was overwritten.
 func (h *host) owner(link rtnl.Link) (owner string, ours bool) {
 	if owner, ok := strings.CutPrefix(link.Alias, h.mark); ok {
 		owner, _, _ = strings.Cut(owner, adoptedFrom)
 		return owner, true
 	}
-	return "", link.Alias == "" && link.Group == h.group
+	return "", !strings.HasPrefix(link.Alias, markPrefix) && link.Group == h.group
 }
 
 // mayTake reports whether an existing link can be used as the one that the owner wants
@@ -62,6 +65,7 @@ func (a *application) updateLink(c netstate.Change, link netstate.Link) error {
 	if link.Master != "" {
 		a.add(step{change: c, request: rtnl.SetBridgePort(link.Name, portOf(link))}, false)
 	}
+	a.undoDrift(c, existing, link)
 	if known && attributes.Alias != "" {
 		existing.Alias = attributes.Alias
 		a.known[a.key(link.Name)] = existing

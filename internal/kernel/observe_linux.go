@@ -176,6 +176,9 @@ func (h *host) observeSpace(ctx context.Context, s *space, peers *peerFinder) ([
 	for _, link := range peers.links[s.name] {
 		part := p.part(p.owners[link.Index])
 		described := p.describe(link, peers)
+		if s.name == "" && part.Owner != "" {
+			described.Drift = h.drift(link)
+		}
 		if source := h.adoptedName(link); source != "" {
 			described = netstate.Link{Name: link.Name, Kind: netstate.Adopted, Source: source, MAC: described.MAC, MTU: link.MTU, Down: !link.Up}
 		}
@@ -185,10 +188,14 @@ func (h *host) observeSpace(ctx context.Context, s *space, peers *peerFinder) ([
 			part.Sysctls = append(part.Sysctls, netstate.Sysctl{Key: key, Value: strconv.Itoa(int(setting.Value))})
 		}
 	}
-	if s.name != "" {
-		if value, err := s.sysctls.Read(acceptRedirects); err == nil {
+	keys := []string{acceptRedirects}
+	if s.name == "" {
+		keys = []string{netstate.Forwarding4, netstate.Forwarding6}
+	}
+	for _, key := range keys {
+		if value, err := s.sysctls.Read(key); err == nil {
 			part := p.part("")
-			part.Sysctls = append(part.Sysctls, netstate.Sysctl{Key: acceptRedirects, Value: value})
+			part.Sysctls = append(part.Sysctls, netstate.Sysctl{Key: key, Value: value})
 		}
 	}
 	if err := p.addTables(ctx, s.conn); err != nil {

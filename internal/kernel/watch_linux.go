@@ -23,7 +23,8 @@ const watchPause = 5 * time.Millisecond
 
 // watchGroups are the multicast groups of what Watch reports.
 const watchGroups = 1<<(unix.RTNLGRP_LINK-1) | 1<<(unix.RTNLGRP_IPV4_IFADDR-1) | 1<<(unix.RTNLGRP_IPV6_IFADDR-1) |
-	1<<(unix.RTNLGRP_IPV4_ROUTE-1) | 1<<(unix.RTNLGRP_IPV6_ROUTE-1) | 1<<(unix.RTNLGRP_NEIGH-1)
+	1<<(unix.RTNLGRP_IPV4_ROUTE-1) | 1<<(unix.RTNLGRP_IPV6_ROUTE-1) | 1<<(unix.RTNLGRP_NEIGH-1) |
+	1<<(unix.RTNLGRP_TC-1) | 1<<(unix.RTNLGRP_IPV4_NETCONF-1)
 
 func (h *host) Watch(ctx context.Context, notify func([]string)) error {
 	s, err := h.space("")
@@ -39,6 +40,10 @@ func (h *host) Watch(ctx context.Context, notify func([]string)) error {
 	if err != nil {
 		return cnm.Wrap("watch", err)
 	}
+	links := &linkTracker{h: h, links: make(map[int]rtnl.Link), lost: make(map[string]bool)}
+	if err := links.scan(ctx); err != nil {
+		return errors.Join(cnm.Wrap("watch", err), socket.Close())
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
@@ -50,7 +55,7 @@ func (h *host) Watch(ctx context.Context, notify func([]string)) error {
 	// Closing the socket ends the read that the watcher waits in.
 	stopReading := context.AfterFunc(ctx, func() { _ = socket.Close() })
 	h.watchers.Go(func() {
-		h.watch(ctx, socket, notify)
+		h.watch(ctx, socket, links, notify)
 		stopOnClose()
 		if stopReading() {
 			_ = socket.Close()
@@ -79,19 +84,20 @@ func watchSocket(protocol int, groups uint32) (*os.File, error) {
 }
 
 // watch waits for a loss, gathers more for a moment, and reports them once.
-func (h *host) watch(ctx context.Context, socket *os.File, notify func([]string)) {
+func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, notify func([]string)) {
 	buffer := make([]byte, datagramSize)
-	lost := make(map[string]bool)
+	lost, overrun := links.lost, false
 	for {
 		n, err := socket.Read(buffer)
 		before := len(lost)
 		switch {
 		case errors.Is(err, unix.ENOBUFS):
-			lost[""] = true // some messages were
+			lost[""], overrun = true, true // some messages were
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			if socket.SetReadDeadline(time.Time{}) != nil || ctx.Err() != nil {
 				return
 			}
+			overrun = overrun && links.scan(ctx) != nil
 			notify(slices.Sorted(maps.Keys(lost)))
 			clear(lost)
 			continue
@@ -99,14 +105,12 @@ func (h *host) watch(ctx context.Context, socket *os.File, notify func([]string)
 			return
 		}
 		for _, loss := range rtnl.ParseLosses(buffer[:max(n, 0)]) {
-			if loss.Entry != (rtnl.Entry{}) && h.removals.take(loss.Entry) {
-				continue
-			}
-			if loss.Link.Index == 0 {
+			if loss.Entry == (rtnl.Entry{}) || !h.removals.take(loss.Entry) {
 				lost[""] = true
-			} else if owner, ours := h.owner(loss.Link); ours {
-				lost[owner] = true
 			}
+		}
+		for _, event := range rtnl.ParseLinkEvents(buffer[:max(n, 0)]) {
+			links.follow(event)
 		}
 		if before == 0 && len(lost) > 0 && socket.SetReadDeadline(time.Now().Add(watchPause)) != nil {
 			return

@@ -57,6 +57,8 @@ type Change struct {
 	// NoWait has the deletion of a link go on when its change is done: nothing will miss the link, or
 	// need its name.
 	NoWait bool
+	// Cause says what had changed: the attributes for an Update, the value for a Write. It is empty if that is not known.
+	Cause string
 }
 
 // String returns the change on one line, as in

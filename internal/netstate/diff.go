@@ -43,6 +43,7 @@ func Diff(from, to []Part) Changes {
 	d.removeAll()
 	d.deleteLinks()
 	d.createLinks()
+	d.restoreIPv6()
 	d.writeSysctls()
 	d.addChannels()
 	d.completeAll()
@@ -273,7 +274,11 @@ func (d *differ) writeSysctls() {
 		row := d.to.sysctls.rows[key]
 		have, ok := d.from.sysctls.get(key)
 		if !ok || have.object.Value != row.object.Value || d.namesFreshLink(key) {
-			d.emit(row.change(Write))
+			change := row.change(Write)
+			if ok && have.object.Value != row.object.Value {
+				change.Cause = "to " + have.object.Value
+			}
+			d.emit(change)
 		}
 	}
 }
@@ -310,7 +315,7 @@ func (d *differ) completeAll() {
 		for _, key := range d.to.forwards.near(namespace) {
 			row := d.to.forwards.rows[key]
 			have, ok := d.from.forwards.get(key)
-			if row.namespace == namespace && (!ok || have.object != row.object || d.lost(key.link)) {
+			if row.namespace == namespace && (!ok || have.object != row.object || d.lost(key.link) || d.rejoins(key.link)) {
 				d.emit(row.change(Add))
 			}
 		}
@@ -326,47 +331,6 @@ func (d *differ) macChanged(link linkKey) bool {
 	have, ok := d.from.links.get(link)
 	want, wanted := d.to.links.get(link)
 	return ok && wanted && !want.object.MAC.IsZero() && want.object.MAC != have.object.MAC
-}
-
-func (d *differ) updateLinks(namespace string) {
-	for _, key := range d.to.links.keys {
-		row := d.to.links.rows[key]
-		if row.namespace == namespace && d.needsUpdate(key, row) {
-			d.emit(row.change(Update))
-		}
-	}
-}
-
-func (d *differ) needsUpdate(key linkKey, row owned[Link]) bool {
-	if d.fresh[key] {
-		_, born := d.to.creator[key]
-		return born
-	}
-	want := row.object
-	have, ok := d.from.links.get(key)
-	if !ok {
-		// This existing link was never observed: apply what is wanted.
-		return want.MTU != 0 || !want.MAC.IsZero() || want.Master != ""
-	}
-	if have.owner == "" && want.Kind != Existing {
-		return false
-	}
-	if !want.MAC.IsZero() && want.MAC != have.object.MAC {
-		return true
-	}
-	if want.Kind == Existing || want.Kind == Adopted || want.Adopt {
-		return want.MTU != 0 && want.MTU != have.object.MTU
-	}
-	return mtuDiffers(want, have.object) || want.NoIPv6 != have.object.NoIPv6 && mtu(want) >= LeastIPv6MTU || want.Isolated != have.object.Isolated || want.Hairpin != have.object.Hairpin || want.Master != have.object.Master ||
-		row.owner != have.owner || d.lost(linkKey{row.namespace, want.Master})
-}
-
-func mtu(l Link) int { return cmp.Or(l.MTU, DefaultMTU) }
-
-// mtuDiffers reports whether a link is to get another MTU. A link on a parent follows
-// the parent's MTU by itself, unless it wants less.
-func mtuDiffers(want, have Link) bool {
-	return mtu(want) != mtu(have) && (want.MTU != 0 || want.Parent == "")
 }
 
 func (d *differ) addLimits(namespace string) {

@@ -151,6 +151,8 @@ type Link struct {
 	Handover bool `json:"handover,omitempty"`
 	// Down is true only in observed links.
 	Down bool `json:"down,omitempty"`
+	// Drift, in observed links, names changed attributes that have no field here because their value is fixed.
+	Drift string `json:"drift,omitempty"`
 }
 
 // Mode is how the links on one parent deal with each other.

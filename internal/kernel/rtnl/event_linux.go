@@ -10,10 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Loss is what a message of the kernel says has gone: a link, which was deleted or taken down; an entry by which
-// the host reaches a container elsewhere; or, if both are zero, an address or a route of ours.
+// Loss is what a message of the kernel says has gone: an entry by which the host reaches a container
+// elsewhere or, if that is zero, an address or a route of ours.
 type Loss struct {
-	Link  Link
 	Entry Entry
 }
 
@@ -44,10 +43,6 @@ func ParseLosses(datagram []byte) []Loss {
 			if entry, ok := lostEntry(m.Data); ok {
 				out = append(out, Loss{Entry: entry})
 			}
-		case unix.RTM_DELLINK, unix.RTM_NEWLINK:
-			if link, ok := parseLink(m.Data); ok && (m.Header.Type == unix.RTM_DELLINK || takenDown(m.Data)) {
-				out = append(out, Loss{Link: link})
-			}
 		}
 	}
 	return out
@@ -65,13 +60,4 @@ func lostEntry(body []byte) (Entry, bool) {
 	}
 	n, ok := parseNeighbor(body)
 	return Entry{Link: n.Link, IP: n.IP}, ok && n.Protocol == Protocol
-}
-
-// everyFlag is what the kernel says of a new link: that all of its flags have changed.
-const everyFlag = 1<<32 - 1
-
-// takenDown reports whether a link was up before the message.
-func takenDown(body []byte) bool {
-	header := nl.DeserializeIfInfomsg(body)
-	return header.Change != everyFlag && header.Change&unix.IFF_UP != 0 && header.Flags&unix.IFF_UP == 0
 }

@@ -36,6 +36,8 @@ type Link struct {
 	Settings []Setting
 	// Port is zero for what is no port of a bridge.
 	Port BridgePort
+	// Drift and PortDrift name the options of the kind, and of a bridge port, that are not as we set them.
+	Drift, PortDrift string
 	// Mode, Flag and VLANID are of links that hang on another one.
 	Mode, Flag netstate.Mode
 	VLANID     int
@@ -121,13 +123,7 @@ const (
 // than 8192 addresses.
 func NewBridge(name string, a Attributes) Request {
 	r := newLink(name, a)
-	info := nl.NewRtAttr(unix.IFLA_LINKINFO, nil)
-	info.AddRtAttr(nl.IFLA_INFO_KIND, nl.NonZeroTerminated("bridge"))
-	data := info.AddRtAttr(nl.IFLA_INFO_DATA, nil)
-	// The value and the mask of what is set (struct br_boolopt_multi).
-	data.AddRtAttr(bridgeBooleans, append(nl.Uint32Attr(noLearningLinks), nl.Uint32Attr(noLearningLinks)...))
-	data.AddRtAttr(bridgeMostMACs, nl.Uint32Attr(mostLearned))
-	r.AddData(info)
+	r.AddData(kindInfo(netstate.Bridge))
 	return Request{message: r}
 }
 
@@ -175,8 +171,6 @@ const (
 	infoSlaveKind      = 4
 	infoSlaveData      = 5
 	bridgePortMode     = 4
-	bridgePortLearning = 8
-	bridgePortSuppress = 32 // IFLA_BRPORT_NEIGH_SUPPRESS
 	bridgePortIsolated = 33
 )
 
@@ -205,21 +199,12 @@ func SetBridgePort(name string, port BridgePort) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_NEWLINK, 0)
 	r.AddData(nl.NewIfInfomsg(unix.AF_UNSPEC))
 	r.AddData(nl.NewRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated(name)))
-	flag := func(on bool) []byte {
-		if on {
-			return []byte{1}
-		}
-		return []byte{0}
-	}
 	info := nl.NewRtAttr(unix.IFLA_LINKINFO, nil)
 	info.AddRtAttr(infoSlaveKind, nl.NonZeroTerminated("bridge"))
 	data := info.AddRtAttr(infoSlaveData, nil)
 	data.AddRtAttr(bridgePortMode, flag(port.Hairpin))
 	data.AddRtAttr(bridgePortIsolated, flag(port.Isolated))
-	if port.Static {
-		data.AddRtAttr(bridgePortLearning, flag(false))
-		data.AddRtAttr(bridgePortSuppress, flag(true))
-	}
+	addOptions(data, portOptions(port.Static))
 	r.AddData(info)
 	return Request{message: r}
 }
@@ -331,13 +316,14 @@ func (l *Link) parseAttribute(kind uint16, value []byte) {
 			case nl.IFLA_INFO_KIND:
 				l.Kind = text(a.value)
 			case nl.IFLA_INFO_DATA: // comes behind the kind
+				l.Drift = drifted(a.value, kindOptions(l.Kind))
 				if l.Kind == string(netstate.VXLAN) {
 					l.Tunnel = parseTunnel(a.value)
 				} else {
 					l.parseParented(a.value)
 				}
 			case infoSlaveData:
-				l.Port = bridgePort(a.value)
+				l.SetPort(a.value)
 			}
 		}
 	case unix.IFLA_AF_SPEC:

@@ -27,7 +27,7 @@ var linkSettings = map[uint16][]struct {
 	name  string
 	place int
 }{
-	unix.AF_INET:  {{"accept_redirects", 3}, {"rp_filter", 7}, {"route_localnet", 25}},
+	unix.AF_INET:  {{"accept_redirects", 3}, {"rp_filter", 7}, {"accept_local", 22}, {"route_localnet", 25}},
 	unix.AF_INET6: {{"accept_ra", 3}, {"accept_redirects", 4}, {"disable_ipv6", 26}, {"accept_dad", 27}},
 }
 

@@ -21,7 +21,7 @@ func NewVXLAN(name string, a Attributes, t netstate.Tunnel) Request {
 	data := info.AddRtAttr(nl.IFLA_INFO_DATA, nil)
 	data.AddRtAttr(nl.IFLA_VXLAN_ID, nl.Uint32Attr(uint32(t.ID)))
 	data.AddRtAttr(nl.IFLA_VXLAN_PORT, binary.BigEndian.AppendUint16(nil, t.Port))
-	data.AddRtAttr(nl.IFLA_VXLAN_LEARNING, []byte{0})
+	addOptions(data, kindOptions(string(netstate.VXLAN)))
 	if t.Channel {
 		ports := netstate.ChannelPorts()
 		data.AddRtAttr(nl.IFLA_VXLAN_PORT_RANGE, binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(nil, ports.First), ports.Last))

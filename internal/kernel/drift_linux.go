@@ -1,0 +1,99 @@
+package kernel
+
+import (
+	"bytes"
+	"context"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/kernel/rtnl"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// drift names the attributes of one of our host links that no longer have their fixed value.
+func (h *host) drift(link rtnl.Link) string {
+	names := strings.Fields(link.Drift + " " + link.PortDrift)
+	if h.leftGroup(link) {
+		names = append(names, "group")
+	}
+	return strings.Join(names, " ")
+}
+
+// leftGroup reports whether a link was created in our group and is now in another one.
+// The second end of a veth pair and adopted links never were in it.
+func (h *host) leftGroup(link rtnl.Link) bool {
+	_, ours := h.owner(link)
+	return ours && link.Group != h.group && h.adoptedName(link) == "" && (link.Kind != string(netstate.Veth) || link.Master != 0)
+}
+
+// undoDrift restores what drift names, except for port attributes, which every update sets.
+func (a *application) undoDrift(c netstate.Change, existing rtnl.Link, want netstate.Link) {
+	if _, ours := a.h.owner(existing); !ours || a.space.name != "" || want.Kind == netstate.Adopted {
+		return
+	}
+	if existing.Drift != "" {
+		a.add(step{change: c, request: rtnl.ResetOptions(existing)}, false)
+	}
+	if existing.Master = a.known[a.key(want.Master)].Index; a.h.leftGroup(existing) {
+		a.add(step{change: c, request: rtnl.SetLinkGroup(existing.Index, a.h.group)}, false)
+	}
+}
+
+// linkTracker notices changes to our host links. We configure a link before we bring it up, so it is
+// tracked from then on, and attaching a container causes no repair.
+type linkTracker struct {
+	h     *host
+	links map[int]rtnl.Link // by index
+	// lost collects the owners of changed links.
+	lost map[string]bool
+}
+
+// scan reads all links: at the start, and after events were dropped.
+func (t *linkTracker) scan(ctx context.Context) error {
+	s, err := t.h.space("")
+	if err != nil {
+		return err
+	}
+	defer s.release()
+	links, err := s.conn.Links(ctx)
+	if err != nil {
+		return err
+	}
+	present := make(map[int]bool, len(links))
+	for _, link := range links {
+		present[link.Index] = true
+		t.follow(rtnl.LinkEvent{Index: link.Index, Link: &link})
+	}
+	for index := range t.links {
+		if !present[index] {
+			t.follow(rtnl.LinkEvent{Index: index, Deleted: true})
+		}
+	}
+	return nil
+}
+
+func (t *linkTracker) follow(e rtnl.LinkEvent) {
+	was, tracked := t.links[e.Index]
+	is := was
+	if e.Link != nil {
+		is = *e.Link
+		is.Settings = nil
+	} else if e.Port != nil {
+		is.SetPort(e.Port)
+	}
+	if tracked && (e.Deleted || e.ReversePath || e.Queue && was.Queue == bucketKind || !sameAttributes(was, is)) {
+		owner, _ := t.h.owner(was)
+		t.lost[owner] = true
+	}
+	// A link whose alias was changed keeps its entry, which names the owner.
+	if owner, _ := t.h.owner(is); e.Deleted || !is.Up {
+		delete(t.links, e.Index)
+	} else if owner != "" {
+		t.links[e.Index] = is
+	}
+}
+
+func sameAttributes(a, b rtnl.Link) bool {
+	return a.Name == b.Name && a.Alias == b.Alias && a.Group == b.Group && a.Up == b.Up && a.Master == b.Master &&
+		a.MTU == b.MTU && bytes.Equal(a.MAC, b.MAC) && a.NoIPv6 == b.NoIPv6 && a.Mode == b.Mode && a.Flag == b.Flag &&
+		a.Tunnel == b.Tunnel && a.Port == b.Port && a.Drift == b.Drift && a.PortDrift == b.PortDrift
+}

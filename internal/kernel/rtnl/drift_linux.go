@@ -1,0 +1,99 @@
+package rtnl
+
+import (
+	"strings"
+
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// option is a link attribute that has one value on all of our links of a kind.
+type option struct {
+	name  string // as in ip-link(8)
+	kind  uint16
+	value []byte
+}
+
+func flag(on bool) []byte {
+	if on {
+		return []byte{1}
+	}
+	return []byte{0}
+}
+
+// kindOptions are attributes of IFLA_INFO_DATA.
+func kindOptions(kind string) []option {
+	switch netstate.Kind(kind) {
+	case netstate.Bridge:
+		return []option{
+			// The value and the mask of what is set (struct br_boolopt_multi).
+			{"no_linklocal_learn", bridgeBooleans, append(nl.Uint32Attr(noLearningLinks), nl.Uint32Attr(noLearningLinks)...)},
+			{"fdb_max_learned", bridgeMostMACs, nl.Uint32Attr(mostLearned)},
+		}
+	case netstate.VXLAN:
+		return []option{{"learning", nl.IFLA_VXLAN_LEARNING, flag(false)}}
+	}
+	return nil
+}
+
+// portOptions are attributes of a bridge port. See BridgePort for static.
+func portOptions(static bool) []option {
+	return []option{
+		{"learning", unix.IFLA_BRPORT_LEARNING, flag(!static)},
+		{"neigh_suppress", unix.IFLA_BRPORT_NEIGH_SUPPRESS, flag(static)},
+		{"flood", unix.IFLA_BRPORT_UNICAST_FLOOD, flag(true)},
+		{"mcast_flood", unix.IFLA_BRPORT_MCAST_FLOOD, flag(true)},
+		{"bcast_flood", unix.IFLA_BRPORT_BCAST_FLOOD, flag(true)},
+	}
+}
+
+func addOptions(to *nl.RtAttr, options []option) {
+	for _, o := range options {
+		to.AddRtAttr(int(o.kind), o.value)
+	}
+}
+
+// drifted names the options that have another value. One that the kernel does not report has none.
+func drifted(data []byte, options []option) string {
+	attributes, _ := parseAttributes(data) // what cannot be read is not reported
+	var names []string
+	for _, o := range options {
+		for _, a := range attributes {
+			if a.kind != o.kind {
+				continue
+			}
+			same := string(a.value) == string(o.value)
+			if o.kind == bridgeBooleans {
+				same = number(a.value)&noLearningLinks != 0
+			}
+			if !same {
+				names = append(names, o.name)
+			}
+		}
+	}
+	return strings.Join(names, " ")
+}
+
+// kindInfo returns IFLA_LINKINFO with the options of a kind.
+func kindInfo(kind netstate.Kind) *nl.RtAttr {
+	info := nl.NewRtAttr(unix.IFLA_LINKINFO, nil)
+	info.AddRtAttr(nl.IFLA_INFO_KIND, nl.NonZeroTerminated(string(kind)))
+	addOptions(info.AddRtAttr(nl.IFLA_INFO_DATA, nil), kindOptions(string(kind)))
+	return info
+}
+
+// ResetOptions restores what Link.Drift names.
+func ResetOptions(link Link) Request {
+	r := nl.NewNetlinkRequest(unix.RTM_NEWLINK, 0)
+	r.AddData(nl.NewIfInfomsg(unix.AF_UNSPEC))
+	r.AddData(nl.NewRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated(link.Name)))
+	r.AddData(kindInfo(netstate.Kind(link.Kind)))
+	return Request{message: r}
+}
+
+// SetPort reads the attributes of a bridge port.
+func (l *Link) SetPort(data []byte) {
+	l.Port, l.PortDrift = bridgePort(data), drifted(data, portOptions(l.Kind == string(netstate.VXLAN)))
+}

@@ -1,0 +1,69 @@
+package rtnl
+
+import (
+	"syscall"
+
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+)
+
+// LinkEvent is a notification about a link. Besides Index, one field is set; Deleted comes with Link.
+type LinkEvent struct {
+	Index   int
+	Link    *Link
+	Deleted bool
+	// Port holds the attributes of a bridge port, for Link.SetPort.
+	Port []byte
+	// Queue says that the root qdisc has changed, and ReversePath that rp_filter has.
+	Queue, ReversePath bool
+}
+
+// From include/uapi/linux/netconf.h and pkt_sched.h.
+const (
+	netconfHeader   = 4 // struct netconfmsg, aligned
+	netconfIndex    = 1
+	netconfRPFilter = 3
+	rootQueue       = 1<<32 - 1
+)
+
+// ParseLinkEvents returns the events about links in a datagram of notifications.
+func ParseLinkEvents(datagram []byte) (out []LinkEvent) {
+	messages, _ := syscall.ParseNetlinkMessage(datagram) // what cannot be read is no event
+	for _, m := range messages {
+		if e, ok := parseLinkEvent(m.Header.Type, m.Data); ok {
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
+func parseLinkEvent(kind uint16, body []byte) (LinkEvent, bool) {
+	switch kind {
+	case unix.RTM_NEWLINK, unix.RTM_DELLINK:
+		link, ok := parseLink(body)
+		if ok && body[0] == unix.AF_BRIDGE {
+			port := findAttribute(body[unix.SizeofIfInfomsg:], unix.IFLA_PROTINFO)
+			return LinkEvent{Index: link.Index, Port: port}, port != nil
+		}
+		return LinkEvent{Index: link.Index, Link: &link, Deleted: kind == unix.RTM_DELLINK}, ok && body[0] == unix.AF_UNSPEC
+	case unix.RTM_NEWQDISC, unix.RTM_DELQDISC:
+		if len(body) >= nl.SizeofTcMsg {
+			header := nl.DeserializeTcMsg(body)
+			return LinkEvent{Index: int(header.Ifindex), Queue: true}, header.Parent == rootQueue
+		}
+	case unix.RTM_NEWNETCONF:
+		data := body[min(netconfHeader, len(body)):]
+		return LinkEvent{Index: int(number(findAttribute(data, netconfIndex))), ReversePath: true}, findAttribute(data, netconfRPFilter) != nil
+	}
+	return LinkEvent{}, false
+}
+
+func findAttribute(data []byte, kind uint16) []byte {
+	attributes, _ := parseAttributes(data) // what cannot be read is not there
+	for _, a := range attributes {
+		if a.kind == kind {
+			return a.value
+		}
+	}
+	return nil
+}

@@ -1,0 +1,90 @@
+package netstate
+
+import (
+	"cmp"
+	"strings"
+)
+
+func (d *differ) updateLinks(namespace string) {
+	for _, key := range d.to.links.keys {
+		if row := d.to.links.rows[key]; row.namespace == namespace && !d.regainsIPv6(key) {
+			d.updateLink(key, row)
+		}
+	}
+}
+
+// regainsIPv6 reports whether a link's MTU grows enough for IPv6. Until then it has no IPv6 sysctls.
+func (d *differ) regainsIPv6(key linkKey) bool {
+	have, ok := d.from.links.get(key)
+	return ok && !d.fresh[key] && mtu(have.object) < LeastIPv6MTU && mtu(d.to.links.rows[key].object) >= LeastIPv6MTU
+}
+
+// restoreIPv6 does the updates that must precede the sysctls.
+func (d *differ) restoreIPv6() {
+	for _, key := range d.to.links.keys {
+		if d.regainsIPv6(key) {
+			d.updateLink(key, d.to.links.rows[key])
+		}
+	}
+}
+
+func (d *differ) updateLink(key linkKey, row owned[Link]) {
+	change, want := row.change(Update), row.object
+	have, observed := d.from.links.get(key)
+	needed := false
+	switch {
+	case d.fresh[key]:
+		_, needed = d.to.creator[key]
+	case !observed: // an existing link: apply what is wanted
+		needed = want.MTU != 0 || !want.MAC.IsZero() || want.Master != ""
+	case have.owner != "" || want.Kind == Existing:
+		change.Cause = d.changedAttributes(have, row)
+		needed = change.Cause != ""
+	}
+	if needed {
+		d.emit(change)
+	}
+}
+
+// changedAttributes names the attributes of a link that differ.
+func (d *differ) changedAttributes(from, to owned[Link]) string {
+	have, want := from.object, to.object
+	var names []string
+	note := func(name string, differs bool) {
+		if differs {
+			names = append(names, name)
+		}
+	}
+	note("address", !want.MAC.IsZero() && want.MAC != have.MAC)
+	// An observed link never has Adopt, and has an owner only if we created it.
+	if want.Kind == Existing || want.Kind == Adopted || want.Adopt && have.Adopt {
+		note("mtu", want.MTU != 0 && want.MTU != have.MTU)
+		return strings.Join(names, " ")
+	}
+	note("mtu", mtuDiffers(want, have))
+	note("addrgenmode", want.NoIPv6 != have.NoIPv6 && mtu(want) >= LeastIPv6MTU)
+	note("alias", to.owner != from.owner)
+	// The operator may put a link that is no bridge port of ours into a VRF.
+	if want.Master != "" || want.Kind == Veth {
+		note("master", want.Master != have.Master || d.lost(linkKey{to.namespace, want.Master}))
+		note("isolated", want.Isolated != have.Isolated)
+		note("hairpin", want.Hairpin != have.Hairpin)
+	}
+	note(have.Drift, have.Drift != "")
+	return strings.Join(names, " ")
+}
+
+// rejoins reports whether a link returns to its bridge, which has forgotten the link's forwarding entries.
+func (d *differ) rejoins(link linkKey) bool {
+	want, wanted := d.to.links.get(link)
+	have, ok := d.from.links.get(link)
+	return ok && wanted && want.object.Master != "" && want.object.Master != have.object.Master
+}
+
+func mtu(l Link) int { return cmp.Or(l.MTU, DefaultMTU) }
+
+// mtuDiffers reports whether a link is to get another MTU. A link on a parent follows
+// the parent's MTU by itself, unless it wants less.
+func mtuDiffers(want, have Link) bool {
+	return mtu(want) != mtu(have) && (want.MTU != 0 || want.Parent == "")
+}
