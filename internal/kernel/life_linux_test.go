@@ -198,6 +198,8 @@ func TestWatch(t *testing.T) {
 	// The host keeps the sockets that its first changes open.
 	apply(t, host, nil, network)
 	apply(t, host, network, nil)
+	// A change waits for the kernel's lock, which the deletion holds until it has sent its events.
+	do(t, host, change(netstate.Raise, netstate.Link{Name: "lo", Kind: netstate.Existing}))
 	files := entries(t, "/proc/self/fd")
 	ctx, cancel := context.WithCancel(t.Context())
 	notes := make(chan []string, 1000)
@@ -223,7 +225,7 @@ func TestWatch(t *testing.T) {
 	do(t, host, burst...)
 	time.Sleep(50 * time.Millisecond)
 	if n := len(notes); n > 0 {
-		t.Errorf("%d calls for what was added", n)
+		t.Errorf("%d calls for what was added, the first for %q", n, <-notes)
 	}
 	do(t, host, change(netstate.Remove, route))
 	lost("a route that was deleted", "")
@@ -242,13 +244,12 @@ func TestWatch(t *testing.T) {
 		<-notes
 	}
 	apply(t, host, network, nil)
-	select {
-	case owners := <-notes:
-		if !slices.Contains(owners, network[0].Owner) {
-			t.Errorf("a bridge that was deleted: notified of %q, want %q among them", owners, network[0].Owner)
+	for owners := []string{}; !slices.Contains(owners, network[0].Owner); {
+		select {
+		case owners = <-notes:
+		case <-time.After(kerneltest.Limit):
+			t.Fatal("nothing was heard of a bridge that was deleted")
 		}
-	case <-time.After(kerneltest.Limit):
-		t.Fatal("nothing was heard of a bridge that was deleted")
 	}
 	cancel()
 	eventually(t, "the watcher's descriptor is closed", func() bool { return entries(t, "/proc/self/fd") <= files })

@@ -71,12 +71,17 @@ type watching struct {
 	notify func([]string)
 }
 
+// watchBuffer holds a few thousand notifications, in bytes. The default overruns at about two hundred.
+const watchBuffer = 4 << 20
+
 // watchSocket listens to groups of a protocol in the namespace of the calling thread.
 func watchSocket(protocol int, groups uint32) (*os.File, error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, protocol)
 	if err != nil {
 		return nil, errno.Wrap("netlink socket", err)
 	}
+	// Without the privilege the default size applies, and an overrun costs a scan.
+	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, watchBuffer)
 	if err := unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: groups}); err != nil {
 		return nil, errno.Wrap("netlink socket", errors.Join(fmt.Errorf("subscribe: %w", err), unix.Close(fd)))
 	}
