@@ -259,7 +259,7 @@ func TestRepairOneSandbox(t *testing.T) {
 		}
 		return strings.Join(subjects, ", ")
 	}
-	fixture.Run(t, s.Host, "ip", "link", "set", "br-web", "mtu", "1400") // an address would be back by itself
+	fixture.Run(t, s.Host, "sysctl", "net.ipv4.conf.br-web.accept_local=0") // the kernel sends no event for it
 	one := libnetwork.RepairOptions{Sandbox: sandboxes[0].ID(), DryRun: true}
 	const want = `network "web", sandbox of container "one"`
 	if got := repair(one); got != want {
