@@ -220,7 +220,7 @@ func TestPlacesThatAreNoFiles(t *testing.T) {
 // encodeRaw writes an object as it is, also with values that are no JSON.
 func encodeRaw(fields map[string]json.RawMessage) string {
 	var parts []string
-	for i, name := range slices.Sorted(maps.Keys(fields)) {
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		parts = append(parts, fmt.Sprintf("%q:%s", name, fields[name]))
 	}
 	return "{" + strings.Join(parts, ",") + "}"
