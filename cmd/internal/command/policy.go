@@ -15,10 +15,9 @@ import (
 
 func (a *app) policyCommand() *cobra.Command {
 	return group(&cobra.Command{
-		Use: "policy", Short: "Policies: who may reach which containers",
-		Long: `Everybody reaches a container that no policy selects. One that is selected is reached by those only whom one of its
-policies names, at the ports that this policy names, and by answers to what it has sent. POLICY.NETWORK names a policy in
-a network; without .NETWORK the name is enough if no other network has one of that name.`,
+		Use: "policy", Short: "Manage network policies",
+		Long: `A container that no policy selects accepts all traffic. A selected container accepts only replies and what
+one of its policies allows. In POLICY.NETWORK, omit .NETWORK if the name is unique.`,
 	},
 		a.policyCreateCommand(), a.policyListCommand(), a.policyInspectCommand(), a.policyRemoveCommand())
 }
@@ -28,7 +27,7 @@ func (a *app) policyCreateCommand() *cobra.Command {
 	var labels []string
 	var create httpapi.PolicyCreate
 	cmd := &cobra.Command{
-		Use: "create POLICY[.NETWORK]", Short: "Say who may reach containers, and print the policy's name",
+		Use: "create POLICY[.NETWORK]", Short: "Create an ingress policy and print its name",
 		Example: `  dnet policy create db.shop --to app=db --from app=web --port 5432
   dnet policy create office.shop --to app=web --from 192.0.2.0/24 --port 443
   dnet policy create closed.shop --from none`,
@@ -36,8 +35,8 @@ func (a *app) policyCreateCommand() *cobra.Command {
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&create.Network, "network", "", "`network` of the containers, in place of .NETWORK")
-	flags.StringVar(&to, "to", "", "`labels` of the containers that are selected, such as app=db or app=db,tier=back (default: the whole network)")
-	flags.StringArrayVar(&create.From, "from", nil, "`who` may reach them: labels of containers in the network, an address, a subnet, network:NAME, all, or none; repeatable")
+	flags.StringVar(&to, "to", "", "label `selector` for the protected containers, such as app=db or app=db,tier=back (default: the whole network)")
+	flags.StringArrayVar(&create.From, "from", nil, "source `selector`: container labels, an address, a subnet, network:NAME, all, or none; repeatable")
 	flags.StringArrayVar(&create.Ports, "port", nil, "`port` that may be reached, such as 80, 53/udp, 8000-8100/tcp or icmp; repeatable (default: all, of all protocols)")
 	flags.StringArrayVar(&labels, "label", nil, "`key=value` of the policy itself; repeatable")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) (err error) {
@@ -111,7 +110,7 @@ func (a *app) policyListCommand() *cobra.Command {
 		Use: "ls", Aliases: []string{"list"}, Short: "List policies",
 		Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().StringVar(&network, "network", "", "only those of this `network`")
+	cmd.Flags().StringVar(&network, "network", "", "list only this `network`")
 	bindList(a, cmd, v, &flags)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 		if err := v.check(&flags); err != nil {
