@@ -62,8 +62,9 @@ type Feature struct {
 	// lost are addresses of records here that are another host's now, by allocationKey.
 	lost map[string]bool
 
-	leases *leases
-	now    func() time.Time
+	pending pendingSubnets
+	leases  *leases
+	now     func() time.Time
 }
 
 // New returns the feature. It holds nothing yet.

@@ -75,6 +75,8 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, c *cnm.Change, n *
 			n.IPAM.AddressSpace = global
 		}
 	}
+	f.pending.note(u, c)
+	defer f.pending.note(u, c)
 	if n.EnableIPv4 {
 		if n.Subnets4, err = a.subnets(ctx, n.IPAM.IPv4, false); err != nil {
 			return err
@@ -131,7 +133,7 @@ func (a *allocator) subnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) 
 		if err != nil {
 			return cnm.Subnet{}, err
 		}
-		request.Avoid = slices.Concat(avoid, subnetsOf(a.change))
+		request.Avoid = slices.Concat(avoid, a.f.pending.all())
 	}
 	pool, err := a.manager.RequestPool(ctx, request)
 	if err != nil {
@@ -161,22 +163,6 @@ func (a *allocator) subnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) 
 		}
 	}
 	return subnet, nil
-}
-
-// subnetsOf returns the subnets that the networks of a change have or ask for. They have no record yet, and may be in another address space.
-func subnetsOf(c *cnm.Change) (out []netip.Prefix) {
-	for _, p := range c.Networks {
-		if p.Is == nil {
-			continue
-		}
-		for _, subnet := range slices.Concat(p.Is.Subnets4, p.Is.Subnets6) {
-			out = append(out, subnet.Pool.Prefix)
-		}
-		for _, conf := range slices.Concat(p.Is.IPAM.IPv4, p.Is.IPAM.IPv6) {
-			out = append(out, conf.Pool)
-		}
-	}
-	return slices.DeleteFunc(out, func(p netip.Prefix) bool { return !p.IsValid() || p.Addr().IsUnspecified() })
 }
 
 func holder(n *cnm.Network) string { return fmt.Sprintf("network %q", n.Name) }

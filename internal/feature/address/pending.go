@@ -1,0 +1,57 @@
+package address
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/undo"
+)
+
+// pendingSubnets are those of networks that have no record yet. Automatic subnets avoid them: an IPAM driver keeps only those of
+// one address space apart, and a container may be on a local and a global network.
+type pendingSubnets struct {
+	mu sync.Mutex
+	of map[*cnm.Change][]netip.Prefix
+}
+
+// note keeps the subnets that the networks of a change have or ask for, until it is committed or rolled back.
+func (s *pendingSubnets) note(u *undo.Stack, c *cnm.Change) {
+	var all []netip.Prefix
+	for _, p := range c.Networks {
+		if p.Was != nil {
+			continue
+		}
+		for _, subnet := range slices.Concat(p.Is.Subnets4, p.Is.Subnets6) {
+			all = append(all, subnet.Pool.Prefix)
+		}
+		for _, conf := range slices.Concat(p.Is.IPAM.IPv4, p.Is.IPAM.IPv6) {
+			all = append(all, conf.Pool)
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.of == nil {
+		s.of = make(map[*cnm.Change][]netip.Prefix)
+	}
+	if _, noted := s.of[c]; !noted {
+		u.Push("forget the pending subnets", func(context.Context) error { s.forget(c); return nil })
+		c.Done(func() { s.forget(c) })
+	}
+	s.of[c] = slices.DeleteFunc(all, func(p netip.Prefix) bool { return !p.IsValid() || p.Addr().IsUnspecified() })
+}
+
+func (s *pendingSubnets) forget(c *cnm.Change) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.of, c)
+}
+
+func (s *pendingSubnets) all() []netip.Prefix {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Concat(slices.Collect(maps.Values(s.of))...)
+}
