@@ -222,7 +222,10 @@ func dropPairs(change *cnm.Change) {
 			leaves[p.Was.Namespace.Path] = true
 		}
 	}
-	for i, c := range change.Applied {
+	for i, c := range slices.Backward(change.Applied) {
+		if _, filters := c.Object.(netstate.Intent); filters {
+			return // what is deleted before the firewall changes must be gone by then
+		}
 		link, is := c.Object.(netstate.Link)
 		change.Applied[i].NoWait = is && c.Verb == netstate.Delete && leaves[link.Peer.Namespace]
 	}

@@ -98,8 +98,10 @@ func (w *walk) followMesh(ctx context.Context, o Options) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	slices.Sort(ids)
-	if _, masqueraded := w.inSubnet(m.Source); masqueraded {
-		m.Source = w.hostAddress(w.uplink(), m.Source.Is6())
+	if _, masqueraded := w.inSubnet(m.Source); masqueraded && m.Source.Is4() {
+		m.Source = w.hostAddress(w.uplink(), false)
+	} else if masqueraded { // the kernel prefers a unique local address, like that of the next hop
+		m.Source = w.hostAddress(m.in, true)
 	}
 	var answers map[string]measurement
 	hosts, err := o.hostsOf(ctx, ids...)

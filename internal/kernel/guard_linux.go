@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"sync"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -32,16 +33,9 @@ func (f *firewall) withGuard(opened filter) (filter, error) {
 }
 
 // Apply changes the guard tables first: sources are checked before anything becomes
-// reachable.
+// reachable. Client filters of an address are removed last, when no DNAT leads there any more.
 func (g guarded) Apply(ctx context.Context, changes netstate.Changes) error {
-	var sources, rest netstate.Changes
-	for _, c := range changes {
-		if i, ok := c.Object.(netstate.Intent); ok && (i.Guards() || i.Restricts()) {
-			sources = append(sources, c)
-		} else {
-			rest = append(rest, c)
-		}
-	}
+	sources, rest, last := splitGuarded(changes)
 	if len(sources) > 0 {
 		if g.guard == nil {
 			return errNoGuard(sources)
@@ -50,10 +44,36 @@ func (g guarded) Apply(ctx context.Context, changes netstate.Changes) error {
 			return err
 		}
 	}
-	if len(rest) == 0 {
+	if len(rest) > 0 {
+		if err := g.filter.Apply(ctx, rest); err != nil {
+			return err
+		}
+	}
+	if len(last) == 0 || g.guard == nil {
 		return nil
 	}
-	return g.filter.Apply(ctx, rest)
+	return g.guard.Apply(ctx, last)
+}
+
+// splitGuarded sorts changes into those of nftables before iptables, of iptables, and of nftables after it.
+func splitGuarded(changes netstate.Changes) (sources, rest, last netstate.Changes) {
+	replaced := make(map[netip.Addr]bool) // the new ranges may overlap the old ones
+	for _, c := range changes {
+		if i, _ := c.Object.(netstate.Intent); i.Restricts() && c.Verb == netstate.Add {
+			replaced[i.Target] = true
+		}
+	}
+	for _, c := range changes {
+		switch i, _ := c.Object.(netstate.Intent); {
+		case (i.Kind == netstate.FilterClients || i.Kind == netstate.AllowClients) && !replaced[i.Target]:
+			last = append(last, c)
+		case i.Guards() || i.Restricts():
+			sources = append(sources, c)
+		default:
+			rest = append(rest, c)
+		}
+	}
+	return sources, rest, last
 }
 
 // errNoGuard is nil if nothing is to be added.

@@ -142,14 +142,14 @@ func (f *firewall) Restore(ctx context.Context) (int, error) {
 	if err != nil {
 		return 0, cnm.Wrap(op, err)
 	}
-	made, err := f.restoreIngress(ctx)
+	changes, err := f.wanted.restore(ctx, filter) // first, since containers are unfiltered until then
 	if err != nil {
-		return made, cnm.Wrap(op, err)
-	}
-	changes, err := f.wanted.restore(ctx, filter)
-	if err != nil || len(changes) == 0 {
-		return made, cnm.Wrap(op, err)
+		return 0, cnm.Wrap(op, err)
 	}
 	f.connections.follow(changes)
-	return made + len(changes), cnm.Wrap(op, f.zone.follow(ctx, changes))
+	made, err := f.restoreIngress(ctx)
+	if len(changes) > 0 {
+		err = cmp.Or(f.zone.follow(ctx, changes), err)
+	}
+	return made + len(changes), cnm.Wrap(op, err)
 }

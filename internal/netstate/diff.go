@@ -10,7 +10,7 @@ import (
 // either what was wanted before or what has been observed; To is the desired state.
 //
 // The order is exact. First sysctls that go back, since the packet filter may guard what
-// they allow. Then the packet filter, what goes and then what comes, so that nothing is
+// they allow, and deleted ports that have policies. Then the packet filter, what goes and then what comes, so that nothing is
 // reachable before its filter stands and nothing is sent to what is gone.
 // Then what goes: in each container's namespace and then on
 // the host, routes, neighbours, addresses and limits; then links, ports before their
@@ -39,6 +39,7 @@ func Diff(from, to []Part) Changes {
 	}
 	d.classify()
 	d.takeBackSysctls()
+	d.deleteRestricted()
 	d.changeIntents()
 	d.removeAll()
 	d.deleteLinks()
@@ -151,23 +152,6 @@ func (d *differ) takeBackSysctls() {
 		}
 		row.object = Sysctl{Key: row.object.Key, Value: row.object.After, Optional: true}
 		d.emit(row.change(Write))
-	}
-}
-
-// changeIntents lists the changes of the packet filter side by side: a back end makes
-// them at once.
-func (d *differ) changeIntents() {
-	for _, key := range d.from.intents.keys {
-		elsewhere := key.intent.Kind == Admit || key.intent.Kind == Permit && key.intent.Source.IsValid()
-		kept := elsewhere && d.to.keeps[key.owner]
-		if _, wanted := d.to.intents.get(key); !wanted && key.owner != "" && !kept {
-			d.emit(d.from.intents.rows[key].change(Remove))
-		}
-	}
-	for _, key := range d.to.intents.keys {
-		if _, ok := d.from.intents.get(key); !ok {
-			d.emit(d.to.intents.rows[key].change(Add))
-		}
 	}
 }
 
