@@ -17,6 +17,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
+// RecordVersion is the version of the records that hosts share. It is separate from that of local records because hosts of release
+// bd2ecaa take any record above 3 for deleted.
+const RecordVersion = 3
+
 // Place is an endpoint as other hosts know it.
 type Place struct {
 	Schema    int    `json:"schema"`

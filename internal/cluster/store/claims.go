@@ -121,7 +121,7 @@ func absent(tx cnm.Tx, key string, taken error) error {
 // ClaimNetwork makes a network one of all hosts, if no other has its name or id.
 func (t *Table) ClaimNetwork(ctx context.Context, u *undo.Stack, n *cnm.Network) error {
 	common := *n
-	common.Schema = cnm.SchemaVersion
+	common.Schema = cluster.RecordVersion
 	common.Subnets4, common.Subnets6 = slices.Clone(n.Subnets4), slices.Clone(n.Subnets6)
 	for _, subnets := range [][]cnm.Subnet{common.Subnets4, common.Subnets6} {
 		for i := range subnets {
@@ -180,15 +180,20 @@ func (t *Table) ChangePolicies(ctx context.Context, u *undo.Stack, was, is *cnm.
 			if err != nil {
 				return err
 			}
-			var common cnm.Network
-			if err := json.Unmarshal(value, &common); err != nil {
-				return cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", keyNetwork+is.ID, err))
+			stored, err := decode[cnm.Network](value)
+			if err != nil {
+				return cnm.Wrap(fmt.Sprintf("record %q", keyNetwork+is.ID), err)
 			}
+			common := *stored
 			if common.PolicyRevision != from {
 				return cnm.E("", cnm.Conflict, errors.New("another host has changed the network's policies at the same time; try again"))
 			}
-			common.Schema, common.Policies, common.Source, common.PolicyRevision = cnm.SchemaVersion, to.Policies, to.Source, from+1
-			return put(tx, keyNetwork+is.ID, &common)
+			common.Schema, common.Policies, common.Source, common.PolicyRevision = cluster.RecordVersion, to.Policies, to.Source, from+1
+			edited, err := rewrite(value, stored, &common)
+			if err != nil {
+				return cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", keyNetwork+is.ID, err))
+			}
+			return put(tx, keyNetwork+is.ID, edited)
 		})
 	}
 	if err := change(ctx, was.PolicyRevision, is); err != nil {
@@ -248,7 +253,7 @@ func inUse(n *cnm.Network, left []cnm.KeyValue) error {
 func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network, ep *cnm.Endpoint) (release func(), err error) {
 	key, name := placeKey(n.ID, ep.ID), endNameKey(n.ID, ep.Name)
 	release = t.hold(key)
-	place := &cluster.Place{Schema: cnm.SchemaVersion, Node: t.Node, NetworkID: n.ID, Name: ep.Name}
+	place := &cluster.Place{Schema: cluster.RecordVersion, Node: t.Node, NetworkID: n.ID, Name: ep.Name}
 	err = t.store.Update(ctx, func(tx cnm.Tx) error {
 		if _, err := tx.Get(keyNetwork + n.ID); err != nil {
 			if errors.Is(err, cnm.NotFound) {

@@ -31,7 +31,7 @@ func (t *Table) report(ctx context.Context) error {
 		return err
 	}
 	own := t.Self()
-	own.Schema, own.ID, own.Name, own.Seen = cnm.SchemaVersion, t.Node, name, time.Now().UTC().Truncate(time.Second)
+	own.Schema, own.ID, own.Name, own.Seen = cluster.RecordVersion, t.Node, name, time.Now().UTC().Truncate(time.Second)
 	t.questions.reporting.Lock()
 	defer t.questions.reporting.Unlock()
 	own.Questions = t.questions.pending()
@@ -97,24 +97,28 @@ func (t *Table) noteHosts(first bool, changes []cnm.StoreChange, asked func(clus
 	own := t.Self().Keys
 	for _, change := range changes {
 		delete(t.others, change.Key)
-		var h cluster.Host
 		if delete(t.heard, change.Key); change.Deleted {
 			continue
 		}
 		if !first {
 			t.heard[change.Key] = now
 		}
-		if err := json.Unmarshal(change.Value, &h); err != nil || !readable(h.Schema) {
+		h, err := decode[cluster.Host](change.Value)
+		if err != nil {
+			if last, known := before[change.Key]; known {
+				last.Seen = now
+				t.others[change.Key] = last
+			}
 			t.log.Error("the record of another host cannot be read", "key", change.Key, "error", err)
 			continue
 		}
-		asked(h)
+		asked(*h)
 		// A copy of this host's machine has its keys, too.
 		h.Keys = slices.DeleteFunc(h.Keys, func(p cluster.Peer) bool {
 			return !p.Endpoint.IsValid() || p.Key == cluster.PublicKey{} || slices.ContainsFunc(own, func(o cluster.Peer) bool { return o.Key == p.Key })
 		})
 		if h.Seen = time.Now(); h.ID != t.Node {
-			t.others[change.Key] = h
+			t.others[change.Key] = *h
 		}
 	}
 	t.sources = make(map[netip.Addr][]netip.Addr)
@@ -206,7 +210,7 @@ func (t *Table) RemoveHost(ctx context.Context, h cluster.Host, force bool, free
 		return err
 	}
 	// Without its keys, nobody encrypts for the host any more, or reads what it sends.
-	h.Schema, h.Keys = cnm.SchemaVersion, nil
+	h.Schema, h.Keys = cluster.RecordVersion, nil
 	err := t.store.Update(ctx, func(tx cnm.Tx) error {
 		return errors.Join(tx.Delete(cluster.Admissions+h.ID), put(tx, keyHost+h.ID, &h))
 	})

@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
@@ -138,12 +137,15 @@ func (t *Table) note(changes []cnm.StoreChange) {
 	for _, change := range changes {
 		networkID, _, _ := strings.Cut(strings.TrimPrefix(change.Key, keyPlace), "/")
 		touched[networkID] = true
-		delete(t.places, change.Key)
 		if change.Deleted {
+			delete(t.places, change.Key)
 			continue
 		}
-		p := new(cluster.Place)
-		if err := json.Unmarshal(change.Value, p); err != nil || !readable(p.Schema) {
+		p, err := decode[cluster.Place](change.Value)
+		if err != nil {
+			if last := t.places[change.Key]; last != nil && last.Node == t.Node {
+				delete(t.places, change.Key) // so that Compare writes it again
+			}
 			t.log.Error("an endpoint of another host cannot be read", "key", change.Key, "error", err)
 			continue
 		}
@@ -155,8 +157,6 @@ func (t *Table) note(changes []cnm.StoreChange) {
 	}
 	t.Look()
 }
-
-func readable(schema int) bool { return schema >= 1 && schema <= cnm.SchemaVersion }
 
 // Compare publishes the differences between this host's endpoints and what the store has of them,
 // once.
@@ -235,7 +235,7 @@ func write(tx cnm.Tx, keys []string, places map[string]*cluster.Place) error {
 }
 
 // FollowNetworks calls match with the networks of all hosts, by id, after each change and now and
-// then, until ctx is done.
+// then, until ctx is done. A network whose record cannot be read is nil.
 func (t *Table) FollowNetworks(ctx context.Context, match func(there map[string]*cnm.Network)) {
 	changes, done := make(chan func(map[string]*cnm.Network)), make(chan struct{})
 	go func() {
@@ -276,10 +276,10 @@ func (t *Table) noteNetworks(there map[string]*cnm.Network, first bool, changes 
 		if change.Deleted {
 			continue
 		}
-		n := new(cnm.Network)
-		if err := json.Unmarshal(change.Value, n); err != nil || !readable(n.Schema) || n.ID != id {
+		n, err := decode[cnm.Network](change.Value)
+		if err != nil || n.ID != id {
 			t.log.Error("a network of other hosts cannot be read", "key", change.Key, "error", err)
-			continue
+			n = nil
 		}
 		there[id] = n
 	}

@@ -165,7 +165,7 @@ func (f *Feature) Own() cluster.Places {
 		}
 		out[n.ID] = make(map[string]*cluster.Place)
 		for _, ep := range v.EndpointsOf(n.ID) {
-			p := &cluster.Place{Schema: cnm.SchemaVersion, Node: f.Node, NetworkID: n.ID, Name: ep.Name}
+			p := &cluster.Place{Schema: cluster.RecordVersion, Node: f.Node, NetworkID: n.ID, Name: ep.Name}
 			if one, is := f.Named(v, ep); is {
 				p.Names, p.Addresses, p.Service, p.ServiceOptions, p.Withheld, p.Ended = one.Names, one.Addresses, one.Service, one.ServiceOptions, one.Withheld, one.Ended
 				p.Implied, p.Task = ep.Implied, ep.Task
@@ -232,6 +232,9 @@ func (f *Feature) Others(networkID string) []naming.Named {
 func (f *Feature) Match(ctx context.Context, there map[string]*cnm.Network, create, remove, change func(context.Context, *cnm.Network) error) {
 	v := f.View()
 	for id, n := range there {
+		if n == nil { // its record cannot be read, so this host's copy stays as it is
+			continue
+		}
 		if own := v.Network(id); own != nil {
 			if n.PolicyRevision > own.PolicyRevision {
 				if err := change(ctx, n); err != nil && !errors.Is(err, cnm.NotFound) && ctx.Err() == nil {
@@ -248,7 +251,7 @@ func (f *Feature) Match(ctx context.Context, there map[string]*cnm.Network, crea
 		}
 	}
 	for _, n := range v.Networks() {
-		if n.Scope != cnm.Global || there[n.ID] != nil {
+		if _, exists := there[n.ID]; n.Scope != cnm.Global || exists {
 			continue
 		}
 		if err := remove(ctx, n); err != nil && !errors.Is(err, cnm.NotFound) && ctx.Err() == nil {

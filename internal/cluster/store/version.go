@@ -1,0 +1,78 @@
+package store
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// decode reads a shared record. One of a newer version is Unsupported: its readers keep what they had, and do not take it for deleted.
+func decode[R cnm.Network | cluster.Place | cluster.Host](value []byte) (*R, error) {
+	var head struct {
+		Schema int `json:"schema"`
+	}
+	if err := json.Unmarshal(value, &head); err != nil {
+		return nil, cnm.E("", cnm.Internal, err)
+	}
+	if head.Schema < 1 || head.Schema > cluster.RecordVersion {
+		return nil, cnm.E("", cnm.Unsupported, fmt.Errorf("its version is %d, and this host reads 1 to %d; upgrade this host", head.Schema, cluster.RecordVersion))
+	}
+	record := new(R)
+	if err := json.Unmarshal(value, record); err != nil {
+		return nil, cnm.E("", cnm.Internal, err)
+	}
+	return record, nil
+}
+
+// fields is a JSON object.
+type fields map[string]json.RawMessage
+
+func fieldsOf(n *cnm.Network) (out fields, err error) {
+	value, err := json.Marshal(n)
+	if err == nil {
+		err = json.Unmarshal(value, &out)
+	}
+	return out, err
+}
+
+// rewrite returns a stored network with what differs between was, which was decoded from it, and is. Fields and policies that did not
+// change are kept as they are stored, with whatever a newer host added to them.
+func rewrite(stored []byte, was, is *cnm.Network) (out fields, err error) {
+	const policiesField = "policies"
+	before, beforeErr := fieldsOf(was)
+	after, afterErr := fieldsOf(is)
+	if err := errors.Join(beforeErr, afterErr, json.Unmarshal(stored, &out)); err != nil {
+		return nil, err
+	}
+	if len(was.Policies) > 0 && len(is.Policies) > 0 {
+		var raw, known, edited []json.RawMessage
+		err := errors.Join(json.Unmarshal(out[policiesField], &raw), json.Unmarshal(before[policiesField], &known), json.Unmarshal(after[policiesField], &edited))
+		if err != nil {
+			return nil, err
+		}
+		asStored := make(map[string]json.RawMessage)
+		for i := range min(len(known), len(raw)) {
+			asStored[string(known[i])] = raw[i]
+		}
+		for i, policy := range edited {
+			if kept, unchanged := asStored[string(policy)]; unchanged {
+				edited[i] = kept
+			}
+		}
+		if after[policiesField], err = json.Marshal(edited); err != nil {
+			return nil, err
+		}
+	}
+	maps.DeleteFunc(out, func(key string, _ json.RawMessage) bool { return before[key] != nil && after[key] == nil })
+	for key, value := range after {
+		if !bytes.Equal(value, before[key]) {
+			out[key] = value
+		}
+	}
+	return out, nil
+}
