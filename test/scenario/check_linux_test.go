@@ -1,0 +1,193 @@
+package scenario
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/test/scenario/model"
+)
+
+// aspect is one of the things that are checked of a probe.
+type aspect string
+
+const (
+	forbidden aspect = "forbidden traffic"
+	small     aspect = "new socket"
+	large     aspect = "large payload"
+	longLived aspect = "long-lived socket"
+	names     aspect = "DNS answer"
+	why       aspect = "dnet why"
+)
+
+// mismatch is a difference between the model and the product.
+type mismatch struct {
+	probe  model.Probe
+	aspect aspect
+	cause  error
+}
+
+func (m *mismatch) Error() string { return fmt.Sprintf("%s: %s: %v", m.probe, m.aspect, m.cause) }
+
+// silence is how long a check waits for a packet that must not arrive. One that arrives later still fails the scenario.
+const silence = 60 * time.Millisecond
+
+// converge gives a change time to reach all hosts: it repeats a check until it holds, with growing timeouts.
+func (l *lab) converge(p model.Probe, a aspect, check func(timeout time.Duration) error) error {
+	if l.excused(p, a) {
+		return nil
+	}
+	end := time.Now().Add(l.patience)
+	if l.reproduces.covers(l.world, p, a) {
+		end = time.Now().Add(l.patience / 5)
+	}
+	for timeout := 4 * silence; ; timeout = min(2*timeout, 2*time.Second) {
+		err := check(timeout)
+		if err == nil {
+			l.totals.checked(a)
+			return nil
+		}
+		if time.Now().After(end) {
+			return &mismatch{p, a, err}
+		}
+		time.Sleep(timeout / 8)
+	}
+}
+
+// guard returns a function that fails the scenario if a probe reaches any other container than these. The userland proxy
+// retransmits for some seconds, so a later step may have allowed it by then.
+func (l *lab) guard(p model.Probe, may ...string) func(receiver string) {
+	excused := l.excused(p, forbidden)
+	return func(receiver string) {
+		now, sent := l.expected[p]
+		if !excused && sent && !slices.Contains(slices.Concat(may, now.May, l.previous[p].May), receiver) && l.leaked == nil {
+			l.leaked = &mismatch{p, forbidden, fmt.Errorf("%s received it", receiver)}
+		}
+	}
+}
+
+// check sends a probe in all its forms. Only receivers that were allowed before the step get time to stop receiving.
+func (l *lab) check(p model.Probe, before model.Expectation) error {
+	r, want := l.route(p), l.expected[p]
+	if p.DNS() {
+		return l.converge(p, names, func(timeout time.Duration) error { return l.checkNames(r, want, timeout) })
+	}
+	guard, sockets := l.guard(p, slices.Concat(want.May, before.May)...), []int{0}
+	if (p.Path == model.VIP || p.Path == model.Ingress) && len(l.world.Backends(p.Name)) > 1 {
+		sockets = make([]int, l.spread)
+	}
+	err := l.converge(p, forbidden, func(time.Duration) error {
+		var late atomic.Pointer[string]
+		t := l.ticket(func(receiver string) {
+			if guard(receiver); !slices.Contains(want.May, receiver) {
+				late.Store(&receiver)
+			}
+		})
+		_ = together(sockets, func(int) error { return l.send(r, t, ticketSize, silence) })
+		if receiver := late.Load(); receiver != nil {
+			return fmt.Errorf("%s received it", *receiver)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	size := []int{largeStream, largeDatagram}[digit(p.UDP)]
+	if !want.Must {
+		if p.UDP && !l.excused(p, longLived) { // no reply is due, but the servers report what they receive
+			_, _ = l.send(r, l.ticket(guard), size, silence/8), l.continueFlow(r, guard, silence/8)
+		}
+		return nil
+	}
+	answered := func(a aspect, size int) func() error {
+		return func() error {
+			return l.converge(p, a, func(timeout time.Duration) error {
+				return together(sockets, func(int) error { return l.send(r, l.ticket(guard), size, timeout) })
+			})
+		}
+	}
+	if err := inOrder(answered(small, ticketSize), answered(large, size)); err != nil || !p.UDP {
+		return err
+	}
+	return l.converge(p, longLived, func(timeout time.Duration) error { return l.continueFlow(r, guard, timeout) })
+}
+
+func (l *lab) continueFlow(r route, guard func(string), timeout time.Duration) error {
+	f, err := l.flow(r)
+	if err != nil {
+		return err
+	}
+	return echo(f, l.ticket(func(receiver string) {
+		if !f.established.Swap(true) {
+			guard(receiver)
+		}
+	}), ticketSize, timeout)
+}
+
+func (l *lab) checkNames(r route, want model.Expectation, timeout time.Duration) error {
+	var may []string
+	for _, name := range want.May {
+		may = append(may, l.address(name, r.Network, r.IPv6).String())
+	}
+	slices.Sort(may)
+	got, err := l.lookup(r, timeout)
+	if want.Must && !slices.Equal(got, may) || slices.ContainsFunc(got, func(a string) bool { return !slices.Contains(may, a) }) {
+		return errors.Join(fmt.Errorf("got %q, want %q", got, may), err)
+	}
+	return nil
+}
+
+// explainer returns the host on which a user would ask why, and the sender's name there; nil if no one daemon can know.
+func (l *lab) explainer(r route) (h *host, from string) {
+	number, from := cmp.Or(r.Host, r.From.Host), cmp.Or(r.From.Container, "host")
+	switch want := l.expected[r.Probe]; {
+	case r.DNS() || !want.Must && len(want.May) > 0 || !l.world.Linked(r.From.Host, number) || l.host(number).daemon == nil:
+		return nil, ""
+	case r.From.Host == 0:
+		from = r.source.String()
+	case r.From.Host != number && r.From.Container != "":
+		return nil, ""
+	case r.From.Host != number:
+		from = lanAddress(r.From.Host, r.IPv6).String()
+	}
+	return l.host(number), from
+}
+
+// checkWhy accepts "unknown" during an outage only: the receiver's host may be out of reach.
+func (l *lab) checkWhy(p model.Probe) error {
+	r := l.route(p)
+	h, from := l.explainer(r)
+	return l.converge(p, why, func(time.Duration) error {
+		e, err := h.api.Explain(l.ctx, from, r.to.Addr().String(), r.to.Port(), p.Protocol())
+		agrees := (e.Outcome == httpapi.OutcomeArrives) == l.expected[p].Must
+		if e.Outcome == httpapi.OutcomeUnknown {
+			agrees = l.world.Outage.Host != 0
+		}
+		if err != nil || agrees {
+			return err
+		}
+		var steps []string
+		for _, s := range e.Steps {
+			steps = append(steps, s.Where+": "+s.What)
+		}
+		return fmt.Errorf("%s$ dnet why %s %s/%s says %q:\n\t%s", h, from, r.to, p.Protocol(), e.Outcome, strings.Join(steps, "\n\t"))
+	})
+}
+
+// checkHealth wants no drift and no error from doctor on a host whose packets agree with the model.
+func (h *host) checkHealth() error {
+	return inOrder(h.awaitRepair, func() error {
+		findings, err := h.api.Doctor(h.lab.ctx)
+		for _, f := range findings {
+			if f.Level == "error" {
+				err = errors.Join(err, fmt.Errorf("%s$ dnet doctor: %s: %s", h, f.Check, f.Message))
+			}
+		}
+		return err
+	})
+}

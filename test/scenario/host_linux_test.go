@@ -1,0 +1,200 @@
+package scenario
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/scenario/model"
+)
+
+// host is a machine with its own network, mount, PID and UTS namespaces. Only its /var/lib survives a reboot.
+type host struct {
+	model.Host
+	lab    *lab
+	number int
+	init   *exec.Cmd
+	power  io.Closer // init ends when this is closed, also if the test is killed
+	daemon *exec.Cmd
+	api    *client.Client
+}
+
+func (h *host) String() string { return fmt.Sprint("h", h.number) }
+func (h *host) dir() string    { return filepath.Join(h.lab.dir, h.String()) }
+func (h *host) path(own string) string {
+	return fmt.Sprintf("/proc/%d/root%s", h.init.Process.Pid, own)
+}
+func (h *host) namespace() string { return fmt.Sprintf("/proc/%d/ns/net", h.init.Process.Pid) }
+func (h *host) socket() string    { return "unix://" + h.path("/run/libnetwork/dnet.sock") }
+
+func lanAddress(host int, ipv6 bool) netip.Addr {
+	if ipv6 {
+		return netip.MustParseAddr(fmt.Sprint("2001:db8::", host))
+	}
+	return netip.AddrFrom4([4]byte{192, 0, 2, byte(host)})
+}
+
+func digit(on bool) int {
+	if on {
+		return 1
+	}
+	return 0
+}
+
+// boot powers the host on and starts its daemon.
+func (h *host) boot() error {
+	script := fmt.Sprintf(`mkdir -p %[1]s; mount --bind %[1]s /var/lib; mount -t proc proc /proc
+		mkdir -p /run/libnetwork; mount -t tmpfs -o mode=755 run /run/libnetwork; echo %[2]s >/proc/sys/kernel/hostname
+		sysctl -qe net.bridge.bridge-nf-call-iptables=%[3]d net.bridge.bridge-nf-call-ip6tables=%[3]d \
+			net.ipv4.conf.all.rp_filter=%[4]d net.ipv4.conf.default.rp_filter=%[4]d net.ipv4.ip_forward=0`,
+		h.dir(), h, digit(h.BridgeNetfilter), digit(h.StrictRPFilter))
+	var err error
+	if h.init, h.power, err = machine(script); err != nil {
+		return err
+	}
+	if h.api, err = client.New(h.socket()); err != nil {
+		return err
+	}
+	return inOrder(
+		func() error {
+			return shell(h.lab.router, fmt.Sprintf("ip link add %s up master lan type veth peer name eth0 netns %s", h, h.namespace()))
+		},
+		func() error {
+			return shell(h.init, fmt.Sprintf(`sysctl -q net.ipv6.conf.eth0.accept_dad=0; ip -batch - <<-end
+				link set lo up
+				link set eth0 address 02:00:00:00:00:0%d up
+				addr add %s/24 dev eth0
+				addr add %s/64 dev eth0 nodad
+				route add default via 192.0.2.254
+				route add default via 2001:db8::254
+			end`, h.number, lanAddress(h.number, false), lanAddress(h.number, true)))
+		},
+		h.dropForward, h.start, h.followAdvice)
+}
+
+// machine starts the first process of new namespaces, and waits until it has run a script.
+func machine(script string) (*exec.Cmd, io.Closer, error) {
+	init := exec.Command("sh", "-ec", "exec 2>&1\n"+script+"\necho ready; cat; exit")
+	init.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS}
+	power, inErr := init.StdinPipe()
+	output, outErr := init.StdoutPipe()
+	if err := errors.Join(inErr, outErr, init.Start()); err != nil {
+		return nil, nil, err
+	}
+	if line, _ := bufio.NewReader(output).ReadString('\n'); line != "ready\n" {
+		return nil, nil, errors.Join(fmt.Errorf("boot: %s", line), power.Close(), init.Wait())
+	}
+	return init, power, nil
+}
+
+func enter(init *exec.Cmd, script string) *exec.Cmd {
+	return exec.Command("nsenter", "--target", fmt.Sprint(init.Process.Pid), "--net", "--mount", "--uts", "--pid", "sh", "-ec", script)
+}
+
+func shell(init *exec.Cmd, script string) error {
+	if out, err := enter(init, script).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", script, err, out)
+	}
+	return nil
+}
+
+func (h *host) dropForward() error {
+	if !h.ForwardDrop {
+		return nil
+	}
+	return shell(h.init, "iptables -P FORWARD DROP; ip6tables -P FORWARD DROP")
+}
+
+// followAdvice runs the commands that doctor prints for a firewall that drops forwarded packets.
+func (h *host) followAdvice() error {
+	if !h.ForwardDrop {
+		return nil
+	}
+	findings, err := h.api.Doctor(h.lab.ctx)
+	for _, f := range findings {
+		if strings.Contains(f.Message, `chain "FORWARD"`) {
+			err = errors.Join(err, shell(h.init, f.Fix))
+		}
+	}
+	return err
+}
+
+func (h *host) start() error {
+	backend := "nftables"
+	if h.IPTables {
+		backend = "iptables"
+	}
+	if err := os.WriteFile(filepath.Join(h.dir(), "settings"), fmt.Appendf(nil, "[daemon]\nfirewallbackend = %q\n", backend), 0o600); err != nil {
+		return err
+	}
+	h.daemon = enter(h.init, fmt.Sprintf("echo $$ >/var/lib/pid; exec '%s/dnetd' -c /var/lib/settings >>/var/lib/log 2>&1", h.lab.programs))
+	if err := h.daemon.Start(); err != nil {
+		return err
+	}
+	return h.lab.await(h.String()+" starts", func(ctx context.Context) error { _, err := h.api.Info(ctx); return err })
+}
+
+func (h *host) stop(kill bool) error {
+	signal := syscall.SIGTERM
+	if kill {
+		signal = syscall.SIGKILL
+	}
+	if err := shell(h.init, fmt.Sprintf("kill -%d $(cat /var/lib/pid)", signal)); err != nil {
+		return err
+	}
+	err := h.daemon.Wait()
+	if h.daemon = nil; err != nil && !kill {
+		return fmt.Errorf("%s: the daemon ended with %w", h, err)
+	}
+	return nil
+}
+
+// powerOff pulls the cable first, so that other hosts see no connection close.
+func (h *host) powerOff() error {
+	if h.init == nil {
+		return nil
+	}
+	err := errors.Join(shell(h.lab.router, "ip link delete "+h.String()), h.power.Close(), h.init.Wait())
+	if h.daemon != nil {
+		_ = h.daemon.Wait() // it was killed
+	}
+	h.api.Close()
+	h.init, h.daemon = nil, nil
+	h.lab.closeSockets(func(s model.Source) bool { return s.Host == h.number })
+	return err
+}
+
+// dnet runs a command on the host.
+func (h *host) dnet(arguments ...string) error {
+	h.lab.note("%s$ dnet %s", h, strings.Join(arguments, " "))
+	ctx, cancel := context.WithTimeout(h.lab.ctx, kerneltest.Limit)
+	defer cancel()
+	command := exec.CommandContext(ctx, filepath.Join(h.lab.programs, "dnet"), arguments...)
+	command.Dir, command.Env = h.lab.dir, append(os.Environ(), "DNET_HOST="+h.socket())
+	if out, err := command.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: dnet %s: %w: %s", h, strings.Join(arguments, " "), errors.Join(err, ctx.Err()), out)
+	}
+	return nil
+}
+
+// warnings returns the last warnings and errors of the daemon's log.
+func (h *host) warnings() string {
+	log, _ := os.ReadFile(filepath.Join(h.dir(), "log"))
+	var lines []string
+	for line := range strings.Lines(string(log)) {
+		if !strings.Contains(line, "INFO") && !strings.Contains(line, "forward") && !strings.Contains(line, "store says") {
+			lines = append(lines, h.String()+": "+line)
+		}
+	}
+	return strings.Join(lines[max(0, len(lines)-6):], "")
+}

@@ -1,0 +1,134 @@
+package scenario
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/docker/libnetwork/test/scenario/model"
+)
+
+// knownFailure is a fault of the product that is not fixed yet.
+type knownFailure struct {
+	name string
+	// Generated scenarios leave out these aspects of the probes that it affects.
+	aspects []aspect
+	affects func(*model.World, model.Probe) bool
+	// The reproduction must fail in its last step, at the probe.
+	hosts int
+	steps []model.Step
+	probe model.Probe
+}
+
+var (
+	delivery  = []aspect{small, large, longLived, why}
+	clearNet  = model.Network{Name: "app", Host: 1, Overlay: true}
+	secretNet = model.Network{Name: "app", Host: 1, Overlay: true, Encrypted: true}
+	web       = model.Service{Name: "web", Network: "app", Host: 1, Port: 8080}
+	webAtOne  = model.Target{Path: model.Ingress, Name: "web", Network: "app", Host: 1, Port: 8080}
+)
+
+// backend starts a backend of the service web. Its label "app" is its name.
+func backend(name string, host int) model.Start {
+	return model.Start{
+		Container: model.Container{Name: name, Host: host},
+		Endpoints: []model.Endpoint{{Container: name, Network: "app", App: name, Service: "web"}},
+	}
+}
+
+// anyReceiver reports whether the probe's container, or one of its service's backends, fits.
+func anyReceiver(w *model.World, p model.Probe, fits func(model.Container) bool) bool {
+	if c := w.Container(p.Name); c.Name != "" {
+		return fits(c)
+	}
+	return p.Name != "" && slices.ContainsFunc(w.Backends(p.Name), func(e model.Endpoint) bool { return fits(w.Container(e.Container)) })
+}
+
+var knownFailures = []knownFailure{
+	{
+		name: "no hairpin NAT on the gateway network", aspects: delivery,
+		affects: func(w *model.World, p model.Probe) bool {
+			return p.Host == p.From.Host && w.DefaultRoute(p.From.Container, p.IPv6) == model.Gateway && anyReceiver(w, p, func(c model.Container) bool {
+				return c.Host == p.Host && w.Entry(p, c.Name) == model.Gateway && w.DefaultRoute(c.Name, true) == w.DefaultRoute(p.From.Container, true)
+			})
+		},
+		hosts: 1, steps: []model.Step{clearNet, web, backend("a", 1)},
+		probe: model.Probe{From: model.Source{Container: "a", Host: 1}, Target: webAtOne},
+	},
+	{
+		name: "ingress does not lead back to the host of the client", aspects: delivery,
+		affects: func(w *model.World, p model.Probe) bool {
+			return p.Path == model.Ingress && p.Host != p.From.Host && anyReceiver(w, p, func(c model.Container) bool { return c.Host == p.From.Host })
+		},
+		hosts: 2, steps: []model.Step{clearNet, web, backend("a", 2)},
+		probe: model.Probe{From: model.Source{Host: 2}, Target: webAtOne},
+	},
+	{
+		name: "encrypted ingress drops large datagrams", aspects: []aspect{large},
+		affects: func(w *model.World, p model.Probe) bool {
+			return p.Path == model.Ingress && p.UDP && w.Network(p.Network).Encrypted && anyReceiver(w, p, func(c model.Container) bool { return c.Host != p.Host })
+		},
+		hosts: 2, steps: []model.Step{secretNet, web, backend("a", 2)},
+		probe: model.Probe{From: model.Source{Outside: model.Office}, Target: webAtOne, UDP: true},
+	},
+	{
+		name: "a host without quorum keeps unreachable backends", aspects: append([]aspect{names}, delivery...),
+		affects: func(w *model.World, p model.Probe) bool {
+			balancer := cmp.Or(p.Host, p.From.Host)
+			return (p.Path == model.VIP || p.Path == model.Ingress || p.Path == model.Tasks) && !w.Quorum(balancer) &&
+				(w.Released(p.Network) || anyReceiver(w, p, func(c model.Container) bool { return !w.Linked(balancer, c.Host) }))
+		},
+		hosts: 2, steps: []model.Step{clearNet, web, backend("a", 1), backend("b", 2), model.Outage{Host: 2, Fault: model.Partitioned}},
+		probe: model.Probe{From: model.Source{Container: "b", Host: 2}, Target: model.Target{Path: model.VIP, Name: "web", Network: "app"}},
+	},
+	{
+		name: "a UDP flow to a VIP stays with a backend whose host is down", aspects: []aspect{longLived},
+		affects: func(w *model.World, p model.Probe) bool {
+			return p.Path == model.VIP && anyReceiver(w, p, func(c model.Container) bool { return !w.Linked(p.From.Host, c.Host) })
+		},
+		hosts: 2, steps: []model.Step{
+			clearNet, web, backend("a", 2), model.Start{Container: model.Container{Name: "client", Host: 1}},
+			model.Endpoint{Container: "client", Network: "app", App: "client"}, backend("b", 1), model.Outage{Host: 2, Fault: model.PoweredOff},
+		},
+		probe: model.Probe{From: model.Source{Container: "client", Host: 1}, Target: model.Target{Path: model.VIP, Name: "web", Network: "app"}, UDP: true},
+	},
+	{
+		name: "rights pass with an address while a daemon is stopped", aspects: []aspect{forbidden},
+		affects: func(w *model.World, p model.Probe) bool {
+			stopped := func(c model.Container) bool { return w.Has(c.Host, model.Stopped) }
+			return (p.Path == model.Direct || p.Path == model.VIP) && w.Network(p.Network).Overlay && w.Released(p.Network) &&
+				(w.Has(p.From.Host, model.Stopped) && p.Path == model.VIP || !w.Has(p.From.Host, model.Stopped) && anyReceiver(w, p, stopped))
+		},
+		hosts: 2, steps: []model.Step{
+			clearNet, web, model.Policy{Name: "db", Network: "app", Host: 1, App: "db", From: []string{"app=friend"}}, backend("db", 2), backend("friend", 1),
+			model.Outage{Host: 2, Fault: model.Stopped}, model.Remove{Step: backend("friend", 1)}, backend("stranger", 1),
+		},
+		probe: model.Probe{From: model.Source{Container: "stranger", Host: 1}, Target: model.Target{Path: model.Direct, Name: "db", Network: "app"}},
+	},
+}
+
+func (k knownFailure) covers(w *model.World, p model.Probe, a aspect) bool {
+	return slices.Contains(k.aspects, a) && k.affects(w, p)
+}
+
+func (l *lab) excused(p model.Probe, a aspect) bool {
+	return slices.ContainsFunc(knownFailures, func(k knownFailure) bool { return k.name != l.reproduces.name && k.covers(l.world, p, a) })
+}
+
+func TestKnownFailures(t *testing.T) {
+	t.Parallel()
+	common := newOptions(t)
+	subtests(t, knownFailures, func(k knownFailure) string { return k.name }, func(t *testing.T, k knownFailure) {
+		o := common
+		o.only, o.spread, o.reproduces = []model.Probe{k.probe}, 24, k
+		f := play(t.Context(), model.Scenario{Hosts: make([]model.Host, k.hosts), Steps: k.steps}, o)
+		if f == nil {
+			t.Fatal("this no longer fails: remove it from knownFailures")
+		}
+		if m, is := errors.AsType[*mismatch](f.cause); !is || !slices.Contains(k.aspects, m.aspect) || f.step != len(k.steps)-1 {
+			t.Fatalf("it fails in another way: %s", f)
+		}
+		t.Log("known failure:", f.cause)
+	})
+}

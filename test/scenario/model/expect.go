@@ -1,0 +1,200 @@
+package model
+
+import (
+	"slices"
+	"strings"
+)
+
+// Expectation is what the manual promises for a probe.
+type Expectation struct {
+	// May are the only containers that may receive it. For a DNS query they are those whose addresses the answer may have.
+	May []string
+	// Must says that it is answered. A DNS answer then has all of May.
+	Must bool
+	// Policy says that a policy keeps it from a container, and Detour that it enters a container by a second network.
+	Policy, Detour bool
+}
+
+// client is the source as a container sees it.
+type client struct {
+	// in is the address range, and subnet the network that the address is from, if any.
+	in, subnet string
+	// neighbour is the container, if it sends over that network from its own address.
+	neighbour string
+}
+
+func namedNetwork(from string) (name string, is bool) { return strings.CutPrefix(from, "network:") }
+
+// selecting returns the policies of a network that select a container. A host with an outage enforces its last known ones.
+func (w *World) selecting(container, network string) []Policy {
+	if network == Gateway {
+		return w.inherited(container, Gateway)
+	}
+	all, app := w.Policies, w.endpoint(container, network).App
+	if w.Container(container).Host == w.Outage.Host {
+		all = w.lastKnown
+	}
+	return where(all, func(p Policy) bool { return p.Network == network && (p.App == "" || p.App == app) })
+}
+
+// inherited returns the policies of a container's first external network and of its overlay networks, other than entry.
+func (w *World) inherited(container, entry string) (out []Policy) {
+	for i, e := range where(w.EndpointsOf(container), func(e Endpoint) bool { return !w.Network(e.Network).Internal }) {
+		if e.Network != entry && (i == 0 || w.Network(e.Network).Overlay) {
+			out = append(out, w.selecting(container, e.Network)...)
+		}
+	}
+	return out
+}
+
+// allows reports whether one of the policies allows a client, or there are none.
+func (w *World) allows(policies []Policy, c client, protocol string) bool {
+	return len(policies) == 0 || slices.ContainsFunc(policies, func(p Policy) bool {
+		neighbour := c.neighbour != "" && c.subnet == p.Network
+		return (len(p.Ports) == 0 || slices.Contains(p.Ports, "80/"+protocol)) && slices.ContainsFunc(p.From, func(from string) bool {
+			if name, is := namedNetwork(from); is {
+				return neighbour && w.connected(c.neighbour, name) || name == c.subnet && name != p.Network
+			}
+			return from == "all" || from == c.in || neighbour && from == "app="+w.endpoint(c.neighbour, p.Network).App
+		})
+	})
+}
+
+func judged(container string, allowed bool) Expectation {
+	if allowed {
+		return Expectation{May: []string{container}, Must: true}
+	}
+	return Expectation{Policy: true}
+}
+
+// stale reports whether one of the hosts has missed a change of an overlay network.
+func (w *World) stale(network string, hosts ...int) bool {
+	_, changed := w.changed[network]
+	return changed && w.Network(network).Overlay && slices.Contains(hosts, w.Outage.Host)
+}
+
+func (w *World) expect(p Probe) Expectation {
+	routed := p.From.Container == "" || w.DefaultRoute(p.From.Container, p.IPv6) != ""
+	switch {
+	case p.DNS():
+		return w.resolve(p)
+	case p.Path == Direct:
+		return w.direct(p, p.Name)
+	case p.Path == VIP && w.connected(p.From.Container, p.Network):
+		return w.balance(p, p.From.Host, func(backend string) (Expectation, bool) { return w.direct(p, backend), true })
+	case p.Path == VIP || !routed || !w.Linked(p.From.Host, p.Host):
+		return Expectation{}
+	case p.Path == Egress:
+		return judged(string(Egress), true)
+	case p.Path == Published:
+		return w.published(p)
+	}
+	return w.ingress(p)
+}
+
+// direct is for a container's own address: its network and its host reach it, but hosts have no address on overlay networks.
+func (w *World) direct(p Probe, container string) Expectation {
+	host, from := w.Container(container).Host, p.From.Container
+	if from != "" && !w.connected(from, p.Network) || from == "" && w.Network(p.Network).Overlay || !w.Linked(p.From.Host, host) {
+		return Expectation{}
+	}
+	out := judged(container, from == container || w.allows(w.selecting(container, p.Network), client{Private, p.Network, from}, p.Protocol()))
+	out.Must = out.Must && (host == p.From.Host || !w.stale(p.Network, host, p.From.Host))
+	return out
+}
+
+// balance combines the backends that a host can reach.
+func (w *World) balance(p Probe, host int, to func(backend string) (e Expectation, used bool)) Expectation {
+	out := Expectation{Must: true}
+	for _, b := range w.Backends(p.Name) {
+		there := w.Container(b.Container).Host
+		if one, used := to(b.Container); used && w.Linked(host, there) {
+			out.May, out.Must = append(out.May, one.May...), out.Must && one.Must && !w.stale(p.Network, host, there)
+			out.Policy, out.Detour = out.Policy || one.Policy, out.Detour || one.Detour
+		}
+	}
+	out.Must = out.Must && len(out.May) > 0
+	return out
+}
+
+// seen returns the client of a published port as a container on a host sees it, after SNAT.
+func seen(p Probe, host int, entry string) client {
+	switch {
+	case p.From.Host == 0:
+		return client{in: p.From.Outside}
+	case p.Loopback && p.Path == Published || p.From.Container != "" && p.From.Host == p.Host && p.Host == host:
+		return client{in: Private, subnet: entry}
+	case p.From.Container != "" && p.From.Host == p.Host && p.IPv6: // SNAT towards another host picks a unique local address
+		return client{in: Private}
+	}
+	return client{in: LAN}
+}
+
+// enter is for a published port that is forwarded to a container on the network entry. Other policies must allow it too.
+func (w *World) enter(p Probe, container, entry string, others []Policy) Expectation {
+	host := w.Container(container).Host
+	atBridge := seen(p, host, entry)
+	if atBridge.in == Private && w.Hosts[host-1].BridgeNetfilter && w.DefaultRoute(p.From.Container, p.IPv6) == entry {
+		atBridge.neighbour = p.From.Container
+	}
+	passes := w.allows(w.selecting(container, entry), atBridge, p.Protocol())
+	out := judged(container, passes && w.allows(others, seen(p, host, entry), p.Protocol()))
+	out.Detour = passes && len(others) > 0 && entry != Gateway
+	return out
+}
+
+// Proxied reports whether the userland proxy relays a probe: from ::1, from IPv6 to IPv4, and from the loopback to a service.
+func (w *World) Proxied(p Probe) bool {
+	if p.Path != Published {
+		return p.Loopback
+	}
+	entry := w.Entry(p, p.Name)
+	return p.IPv6 && (p.Loopback || !w.Network(entry).IPv6 && w.DefaultRoute(p.Name, true) != Gateway)
+}
+
+// Entry returns the network by which a published port enters a container; empty if there is none.
+func (w *World) Entry(p Probe, container string) string {
+	if p.Path == Published && p.Network != "" {
+		return p.Network
+	}
+	return w.DefaultRoute(container, p.IPv6 && p.Path == Ingress)
+}
+
+func (w *World) published(p Probe) Expectation {
+	entry, others := w.Entry(p, p.Name), []Policy(nil)
+	if p.Network == "" {
+		others = w.inherited(p.Name, entry)
+	}
+	switch {
+	case entry == "" || w.Proxied(p) && w.Has(p.Host, Stopped):
+		return Expectation{}
+	case w.Proxied(p) && p.From.Container != "" && p.From.Host == p.Host: // no SNAT comes before the proxy
+		c := client{in: Private, subnet: w.DefaultRoute(p.From.Container, true)}
+		return judged(p.Name, w.allows(w.selecting(p.Name, entry), c, p.Protocol()) && w.allows(others, c, p.Protocol()))
+	}
+	return w.enter(p, p.Name, entry, others)
+}
+
+func (w *World) ingress(p Probe) Expectation {
+	if !w.Network(p.Network).On(p.Host) || p.Loopback && (p.IPv6 || w.Has(p.Host, Stopped)) {
+		return Expectation{}
+	}
+	return w.balance(p, p.Host, func(backend string) (Expectation, bool) {
+		entry, others := w.Entry(p, backend), []Policy(nil)
+		if entry != p.Network {
+			others = w.selecting(backend, p.Network)
+		}
+		return w.enter(p, backend, entry, others), entry != ""
+	})
+}
+
+// resolve is for names, which the daemon answers within a network, whatever the policies are.
+func (w *World) resolve(p Probe) Expectation {
+	if !w.connected(p.From.Container, p.Network) || p.IPv6 && !w.Network(p.Network).IPv6 || w.Has(p.From.Host, Stopped) {
+		return Expectation{}
+	}
+	if p.Path == Tasks {
+		return w.balance(p, p.From.Host, func(backend string) (Expectation, bool) { return judged(backend, true), true })
+	}
+	return Expectation{May: []string{p.Name}, Must: !w.stale(p.Network, p.From.Host) && w.Linked(p.From.Host, w.Container(p.Name).Host)}
+}

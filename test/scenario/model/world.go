@@ -1,0 +1,190 @@
+// Package model is the reference model of the scenario test: which packets arrive, according to the manual.
+// It imports no product code and knows no addresses.
+package model
+
+import (
+	"maps"
+	"slices"
+)
+
+// Host is the setup of a host before its daemon starts.
+type Host struct {
+	BridgeNetfilter, IPTables, StrictRPFilter, ForwardDrop bool
+}
+
+// Network is a bridge network of Host, or an overlay network that was created there. Hosts count from 1.
+type Network struct {
+	Name                               string
+	Host                               int
+	Overlay, Encrypted, Internal, IPv6 bool
+}
+
+// On reports whether a host has the network.
+func (n Network) On(host int) bool { return n.Name != "" && (n.Overlay || n.Host == host) }
+
+// Endpoint connects a container to a network.
+type Endpoint struct {
+	Container, Network string
+	// App is the value of the label "app".
+	App string
+	// Service is the service that it is a backend of, if any.
+	Service string
+	// Port is a host port that is published on this network; zero for none.
+	Port int
+	// File names the declaration that owns it; empty for a command.
+	File string
+}
+
+// Container serves TCP and UDP at port 80.
+type Container struct {
+	Name string
+	Host int
+	// Port is a host port that is published for the whole container; zero for none.
+	Port int
+	// gateway6 says that its gateway network is the dual-stack one.
+	gateway6 bool
+}
+
+// Service has a VIP, and a published port unless Port is zero.
+type Service struct {
+	Name, Network string
+	Host, Port    int
+}
+
+// Policy selects the containers whose label "app" is App, or all if that is empty.
+type Policy struct {
+	Name, Network, App string
+	Host               int
+	// From has selectors as the command takes them, and address ranges by their names.
+	From, Ports []string
+}
+
+// Address ranges. Office and Stranger are also the two clients outside.
+const (
+	Office   = "office"
+	Stranger = "stranger"
+	LAN      = "lan"     // the hosts
+	Private  = "private" // all container subnets
+)
+
+// Gateway stands for the default gateway network of a host.
+const Gateway = "docker_gwbridge"
+
+// Fault is what is wrong with a host.
+type Fault string
+
+// Faults last until Recover.
+const (
+	Stopped     Fault = "daemon stopped"
+	PoweredOff  Fault = "power loss"
+	Partitioned Fault = "partition"
+)
+
+// World is the state of all hosts. At most one has an outage.
+type World struct {
+	Hosts      []Host
+	Networks   []Network
+	Containers []Container
+	Endpoints  []Endpoint // in the order of connection
+	Services   []Service
+	Policies   []Policy
+	Outage     Outage
+	// lastKnown are the policies at the start of the outage.
+	lastKnown []Policy
+	// changed has the networks whose endpoints changed during the outage; true if one was removed.
+	changed map[string]bool
+}
+
+// After returns the world after a step, or nil if the step is not possible.
+func (w *World) After(s Step) *World {
+	next := *w
+	next.Networks, next.Containers, next.Endpoints = slices.Clone(w.Networks), slices.Clone(w.Containers), slices.Clone(w.Endpoints)
+	next.Services, next.Policies, next.changed = slices.Clone(w.Services), slices.Clone(w.Policies), maps.Clone(w.changed)
+	if !s.apply(&next) {
+		return nil
+	}
+	return &next
+}
+
+func where[T any](all []T, is func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(one T) bool { return !is(one) })
+}
+
+func first[T any](all []T, is func(T) bool) (found T) {
+	if i := slices.IndexFunc(all, is); i >= 0 {
+		return all[i]
+	}
+	return found
+}
+
+// Network returns the network of that name, or the zero value.
+func (w *World) Network(name string) Network {
+	return first(w.Networks, func(n Network) bool { return n.Name == name })
+}
+
+// Container returns the container of that name, or the zero value.
+func (w *World) Container(name string) Container {
+	return first(w.Containers, func(c Container) bool { return c.Name == name })
+}
+
+// Service returns the service of that name, or the zero value.
+func (w *World) Service(name string) Service {
+	return first(w.Services, func(s Service) bool { return s.Name == name })
+}
+
+// EndpointsOf returns those of a container.
+func (w *World) EndpointsOf(container string) []Endpoint {
+	return where(w.Endpoints, func(e Endpoint) bool { return e.Container == container })
+}
+
+// Backends returns those of a service.
+func (w *World) Backends(service string) []Endpoint {
+	return where(w.Endpoints, func(e Endpoint) bool { return e.Service == service })
+}
+
+func (w *World) endpoint(container, network string) Endpoint {
+	return first(w.Endpoints, func(e Endpoint) bool { return e.Container == container && e.Network == network })
+}
+
+func (w *World) connected(container, network string) bool {
+	return w.endpoint(container, network) != Endpoint{}
+}
+
+// Has reports whether a host has a fault.
+func (w *World) Has(host int, fault Fault) bool { return w.Outage == Outage{host, fault} }
+
+// Quorum reports whether a host can change the cluster. With fewer than three hosts, etcd runs on the first only.
+func (w *World) Quorum(host int) bool {
+	return w.Outage.Host != host && (len(w.Hosts) >= 3 || w.Outage.Host != 1)
+}
+
+// Linked reports whether packets pass between two hosts. Zero is the outside, which a partition does not cut off.
+func (w *World) Linked(a, b int) bool {
+	cut := a != b && a != 0 && b != 0 && (w.Has(a, Partitioned) || w.Has(b, Partitioned))
+	return !cut && !w.Has(a, PoweredOff) && !w.Has(b, PoweredOff)
+}
+
+// Released reports whether a network has lost an endpoint during the outage.
+func (w *World) Released(network string) bool { return w.changed[network] }
+
+// DefaultRoute returns the network that gives a container its default route; empty if none does. It is the first bridge network by
+// name, or else the gateway network if the container is on an overlay network.
+func (w *World) DefaultRoute(container string, ipv6 bool) (network string) {
+	bridged, overlay := false, false
+	for _, e := range w.EndpointsOf(container) {
+		switch n := w.Network(e.Network); {
+		case n.Internal:
+		case n.Overlay:
+			overlay = true
+		default:
+			bridged = true
+			if (n.IPv6 || !ipv6) && (network == "" || n.Name < network) {
+				network = n.Name
+			}
+		}
+	}
+	if !bridged && overlay && (!ipv6 || w.Container(container).gateway6) {
+		return Gateway
+	}
+	return network
+}

@@ -1,0 +1,178 @@
+package scenario
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/docker/libnetwork/test/scenario/model"
+)
+
+// How many probes are repeated during a step, and how many are sent for each that is explained.
+const watchedEachStep, probesEachWhy = 3, 16
+
+type options struct {
+	programs string
+	// patience is how long a change may take to reach all hosts.
+	patience time.Duration
+	// probes is how many are sent after each step.
+	probes int
+	// spread is how many sockets probe a service with several backends.
+	spread int
+	// only replaces the sample of probes, if it is set.
+	only []model.Probe
+	// reproduces is the known failure that is not excused, if any.
+	reproduces knownFailure
+	totals     *totals
+}
+
+// failure is the first thing that went wrong in a scenario.
+type failure struct {
+	cause error
+	// step is the index of the step, or -1 if the hosts did not come up.
+	step           int
+	commands, logs string
+}
+
+func (f *failure) String() string { return fmt.Sprintf("%v\n\n%s\n\n%s", f.cause, f.commands, f.logs) }
+
+// play runs a scenario and returns nil if all went well. It skips steps that are not possible.
+func play(ctx context.Context, s model.Scenario, o options) *failure {
+	l := &lab{options: o, ctx: ctx}
+	f := &failure{cause: l.open(s.Hosts), step: -1}
+	for f.cause == nil && f.step+1 < len(s.Steps) {
+		f.step++
+		f.cause = l.step(f.step, s.Steps[f.step])
+	}
+	if f.cause == nil && l.world.Outage.Host == 0 && o.only == nil {
+		f.cause = together(l.hosts, (*host).checkHealth)
+	}
+	for _, h := range l.hosts {
+		f.logs += h.warnings()
+		if f.cause != nil && *inspect != "" && h.init != nil {
+			out, _ := enter(h.init, fmt.Sprintf("set +e; PATH='%s':$PATH; %s", l.programs, *inspect)).CombinedOutput()
+			f.logs += fmt.Sprintf("%s$ %s\n%s", h, *inspect, out)
+		}
+	}
+	closeErr := l.close()
+	if f.cause = errors.Join(cmp.Or(f.cause, l.leaked), closeErr); f.cause == nil {
+		return nil
+	}
+	f.commands = strings.Join(l.journal, "\n")
+	return f
+}
+
+func (l *lab) step(index int, step model.Step) error {
+	before, was := l.world, l.expected
+	after := before.After(step)
+	if after == nil {
+		return nil
+	}
+	expected := after.Probes()
+	stop := l.watch(index, step, after, expected)
+	l.mu.Lock()
+	l.world, l.expected, l.previous = after, expected, was
+	l.mu.Unlock()
+	err := inOrder(func() error { return l.do(step, before) }, l.awaitRecords, l.readAddresses)
+	if stop(); err != nil {
+		return err
+	}
+	probes := l.sample(index, l.probes, slices.Collect(maps.Keys(expected)), was)
+	err = together(probes, func(p model.Probe) error { return l.check(p, was[p]) })
+	probes = slices.DeleteFunc(probes, func(p model.Probe) bool { h, _ := l.explainer(l.route(p)); return h == nil })
+	for _, p := range l.sample(-index, l.probes/probesEachWhy, probes, was) {
+		if err == nil {
+			err = l.checkWhy(p)
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return cmp.Or(l.leaked, err)
+}
+
+// sample picks probes evenly from classes, so that rare paths are sent as often as common ones. It depends on the scenario alone.
+func (l *lab) sample(salt, count int, all []model.Probe, was map[model.Probe]model.Expectation) (out []model.Probe) {
+	if l.only != nil {
+		return slices.DeleteFunc(slices.Clone(l.only), func(p model.Probe) bool { return !slices.Contains(all, p) })
+	}
+	type class struct {
+		path                                       model.Path
+		must, policy, detour, changed, open, local bool
+	}
+	type ranked struct {
+		model.Probe
+		round int
+		hash  uint64
+	}
+	var order []ranked
+	for _, p := range all {
+		hash := fnv.New64a()
+		_, _ = fmt.Fprint(hash, p, salt, "mix")
+		order = append(order, ranked{Probe: p, hash: hash.Sum64() * 0x9e3779b97f4a7c15})
+	}
+	slices.SortFunc(order, func(a, b ranked) int { return cmp.Compare(a.hash, b.hash) })
+	rounds := make(map[class]int)
+	for i, p := range order {
+		e := l.expected[p.Probe]
+		c := class{path: p.Path, changed: !slices.Equal(e.May, was[p.Probe].May)}
+		if e.Must || e.Policy {
+			c.must, c.policy, c.detour, c.open = e.Must, e.Policy, e.Detour, e.Must && l.flows[p.Probe] != nil
+			c.local = p.From.Container != ""
+		}
+		order[i].round = rounds[c]
+		rounds[c]++
+	}
+	slices.SortStableFunc(order, func(a, b ranked) int { return cmp.Compare(a.round, b.round) })
+	for _, p := range order[:min(count, len(order))] {
+		out = append(out, p.Probe)
+	}
+	return out
+}
+
+// watch sends probes that a policy forbids before and after a step, until stop is called. After a flush they measure the time
+// until the repair instead.
+func (l *lab) watch(index int, step model.Step, after *model.World, expected map[model.Probe]model.Expectation) (stop func()) {
+	reboot, reboots := step.(model.Reboot)
+	_, flushes := step.(model.Flush)
+	var candidates []model.Probe
+	for p, was := range l.expected {
+		is, stays := expected[p]
+		// A reboot ends the source, or may give the target's address to another container.
+		moves := reboots && p.From.Host != 0 && (reboot.Host == 0 || reboot.Host == p.From.Host || p.Path == model.Direct && reboot.Host == after.Container(p.Name).Host)
+		if stays && was.Policy && len(was.May)+len(is.May) == 0 && !moves && p.Network != model.Gateway && (p.UDP || !flushes) {
+			candidates = append(candidates, p)
+		}
+	}
+	ctx, cancel := context.WithCancel(l.ctx)
+	var group sync.WaitGroup
+	var first, last time.Time
+	for _, p := range l.sample(index, watchedEachStep, candidates, l.expected) {
+		r, interval, t := l.route(p), 25*time.Millisecond, l.ticket(l.guard(p))
+		if flushes {
+			interval, t = 5*time.Millisecond, l.ticket(func(string) { last = time.Now(); first = cmp.Or(first, last) })
+		}
+		group.Go(func() {
+			for ctx.Err() == nil {
+				next := time.After(interval)
+				_ = l.send(r, t, ticketSize, interval)
+				<-next
+			}
+		})
+	}
+	return func() {
+		cancel()
+		group.Wait()
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if !first.IsZero() {
+			l.totals.exposed(last.Sub(first))
+		}
+	}
+}

@@ -1,0 +1,96 @@
+package scenario
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/binaries"
+	"github.com/docker/libnetwork/test/scenario/model"
+)
+
+var (
+	seeds      = flag.Uint64("seeds", 0, "run the seeds from 1 to this instead of the fixed ones")
+	labs       = flag.Int("labs", 6, "how many scenarios run at a time")
+	shrinkTime = flag.Duration("shrink", 3*time.Minute, "how long to shrink a failed scenario")
+	patience   = flag.Duration("patience", kerneltest.Limit, "how long a change may take to reach all hosts")
+	inspect    = flag.String("inspect", "", "a shell command to run on each host after a failure")
+)
+
+// fixedSeeds cover every kind of step and host: see TestFixedSeedsCoverEverything.
+var fixedSeeds = []uint64{19, 108, 165}
+
+func TestMain(m *testing.M) { kerneltest.Main(m) }
+
+func newOptions(t *testing.T) options {
+	kerneltest.RequireRoot(t)
+	return options{programs: binaries.Dir(t), patience: *patience, probes: 32, spread: 4, totals: new(totals)}
+}
+
+// subtests runs several at a time. They mostly wait, so the number of CPUs, which bounds t.Parallel, is too low a limit.
+func subtests[T any](t *testing.T, all []T, name func(T) string, run func(*testing.T, T)) {
+	slots := make(chan bool, *labs)
+	var group sync.WaitGroup
+	for _, one := range all {
+		slots <- true
+		group.Go(func() {
+			defer func() { <-slots }()
+			t.Run(name(one), func(t *testing.T) { run(t, one) })
+		})
+	}
+	group.Wait()
+}
+
+func TestGenerated(t *testing.T) {
+	t.Parallel()
+	o, all := newOptions(t), fixedSeeds
+	if *seeds > 0 {
+		all = nil
+		for seed := range *seeds {
+			all = append(all, seed+1)
+		}
+	}
+	subtests(t, all, func(seed uint64) string { return fmt.Sprint("seed=", seed) }, func(t *testing.T, seed uint64) {
+		s := model.Generate(seed)
+		if f := play(t.Context(), s, o); f != nil {
+			t.Errorf("seed %d, step %d: %s\nrepeat: go test ./test/scenario -run 'Generated/seed=%[1]d$' -args -seeds %[1]d",
+				seed, f.step, shrink(t.Context(), s, o, f, *shrinkTime))
+		}
+	})
+	t.Log(o.totals)
+}
+
+// totals count what scenarios have checked.
+type totals struct {
+	mu        sync.Mutex
+	checks    map[aspect]int
+	exposures []time.Duration
+}
+
+func (s *totals) checked(a aspect) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.checks == nil {
+		s.checks = make(map[aspect]int)
+	}
+	s.checks[a]++
+}
+
+func (s *totals) exposed(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.exposures = append(s.exposures, d.Round(time.Millisecond))
+}
+
+func (s *totals) String() string {
+	text := fmt.Sprint("checks: ", s.checks)
+	if n := len(s.exposures); n > 0 {
+		slices.Sort(s.exposures)
+		text += fmt.Sprintf("\nforbidden packets passed after %d flushes: for %s (median), %s (longest)", n, s.exposures[n/2], s.exposures[n-1])
+	}
+	return text
+}

@@ -1,0 +1,163 @@
+package scenario
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/scenario/model"
+)
+
+// Payloads that need fragments, and many segments.
+const largeDatagram, largeStream = 4000, 64 << 10
+
+// route is a probe with its addresses.
+type route struct {
+	model.Probe
+	namespace string
+	source    netip.Addr // of a client outside
+	to        netip.AddrPort
+}
+
+func (l *lab) route(p model.Probe) route {
+	r, address, port := route{Probe: p}, l.address(p.Name, p.Network, p.IPv6), 80
+	switch {
+	case p.From.Container != "":
+		r.namespace = l.servers[p.From].namespace
+	case p.From.Host != 0:
+		r.namespace = l.host(p.From.Host).namespace()
+	default:
+		r.namespace, r.source = l.servers[model.Source{}].namespace, outsideAddress(p.From.Outside, p.IPv6)
+	}
+	switch {
+	case p.DNS():
+		address, port = netip.MustParseAddr("127.0.0.11"), 53
+	case p.Path == model.Egress:
+		address = outsideAddress(model.Office, p.IPv6)
+	case p.Loopback:
+		address, port = netip.MustParseAddr([]string{"127.0.0.1", "::1"}[digit(p.IPv6)]), p.Port
+	case p.Host != 0:
+		address, port = lanAddress(p.Host, p.IPv6), p.Port
+	}
+	r.to = netip.AddrPortFrom(address, uint16(port))
+	return r
+}
+
+// dial gives each UDP socket a port that the lab has not used: conntrack would take it for an earlier flow.
+func (l *lab) dial(r route, limit time.Duration) (conn net.Conn, err error) {
+	if !r.to.IsValid() {
+		return nil, errors.New("the target has no address")
+	}
+	dialer := net.Dialer{Timeout: limit, LocalAddr: &net.TCPAddr{IP: r.source.AsSlice()}}
+	if r.UDP {
+		dialer.LocalAddr = &net.UDPAddr{IP: r.source.AsSlice(), Port: 10000 + int(l.sockets.Add(1)%22000)}
+	}
+	err = kerneltest.Do(r.namespace, func() (err error) {
+		conn, err = dialer.Dial(r.Protocol(), r.to.String())
+		return err
+	})
+	return conn, err
+}
+
+// ticket identifies the messages of one attempt, so that a server can say who sent them.
+type ticket struct {
+	number uint32
+	// arrived is called with the lab's lock held, however late that is.
+	arrived func(receiver string)
+}
+
+func (l *lab) ticket(arrived func(receiver string)) *ticket {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := &ticket{uint32(len(l.tickets)), arrived}
+	l.tickets = append(l.tickets, t)
+	return t
+}
+
+func (l *lab) arrived(number uint32, receiver string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.tickets[number].arrived(receiver)
+}
+
+// echo sends a message and reads it back. It skips late replies to earlier datagrams.
+func echo(conn net.Conn, t *ticket, size int, limit time.Duration) error {
+	message, reply := bytes.Repeat([]byte{'x'}, size), make([]byte, size)
+	binary.BigEndian.PutUint32(message, t.number)
+	if err := conn.SetDeadline(time.Now().Add(limit)); err != nil {
+		return err
+	}
+	_, err := conn.Write(message)
+	for err == nil && !bytes.Equal(message, reply) {
+		_, err = io.ReadFull(conn, reply)
+	}
+	return err
+}
+
+// send sends a message from a new socket.
+func (l *lab) send(r route, t *ticket, size int, limit time.Duration) error {
+	conn, err := l.dial(r, limit)
+	if err != nil {
+		return err
+	}
+	return errors.Join(echo(conn, t, size, limit), conn.Close())
+}
+
+// flow is a UDP socket that stays open across steps.
+type flow struct {
+	net.Conn
+	// established says that a server has received from it. Policies leave such a flow open.
+	established atomic.Bool
+}
+
+// flow returns the long-lived socket of a route. It is replaced when the address at either end changes.
+func (l *lab) flow(r route) (*flow, error) {
+	conn, err := l.dial(r, time.Second)
+	if err != nil {
+		return nil, err
+	}
+	ends := func(c net.Conn) string { return fmt.Sprint(c.LocalAddr().(*net.UDPAddr).IP, c.RemoteAddr()) }
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	old := l.flows[r.Probe]
+	if old != nil && ends(old) == ends(conn) {
+		return old, conn.Close()
+	}
+	if old != nil {
+		err = old.Close()
+	}
+	l.flows[r.Probe] = &flow{Conn: conn}
+	return l.flows[r.Probe], err
+}
+
+// lookup returns the addresses that a container's resolver has for the target.
+func (l *lab) lookup(r route, limit time.Duration) (addresses []string, err error) {
+	name := r.Name + "." + r.Network + "."
+	if r.Path == model.Tasks {
+		name = "tasks." + name
+	}
+	conn, err := l.dial(r, limit)
+	if err != nil {
+		return nil, err
+	}
+	query := new(dns.Msg).SetQuestion(name, []uint16{dns.TypeA, dns.TypeAAAA}[digit(r.IPv6)])
+	reply, _, err := (&dns.Client{Timeout: limit}).ExchangeWithConn(query, &dns.Conn{Conn: conn})
+	if err = errors.Join(err, conn.Close()); err != nil {
+		return nil, err
+	}
+	for _, record := range reply.Answer {
+		addresses = append(addresses, dns.Field(record, 1))
+	}
+	slices.Sort(addresses)
+	return addresses, nil
+}
