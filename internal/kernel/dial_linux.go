@@ -45,7 +45,10 @@ func dial(ctx context.Context, namespace *netns.Namespace, network string, to ne
 		return conn, err
 	}
 	var socket *os.File
-	if err = namespace.Do(func() (err error) { socket, err = beginConnecting(unix.Socket, unix.SOCK_STREAM, to, priority); return err }); err == nil {
+	if err = namespace.Do(func() (err error) {
+		socket, err = beginConnecting(unix.Socket, unix.SOCK_STREAM, to, priority)
+		return err
+	}); err == nil {
 		defer socket.Close() //nolint:errcheck // the connection has a descriptor of its own
 		if err = awaitConnection(ctx, socket); err == nil {
 			conn, err = net.FileConn(socket)

@@ -37,7 +37,7 @@ func admissionOf(certificate *x509.Certificate, name string) (*cluster.Admission
 		return nil, err
 	}
 	sum := sha256.Sum256(certificate.RawSubjectPublicKeyInfo)
-	return &cluster.Admission{Schema: cnm.SchemaVersion, ID: owner.ID, Name: name, Address: owner.Address, KeySum: sum[:]}, nil
+	return &cluster.Admission{Schema: cluster.RecordVersion, ID: owner.ID, Name: name, Address: owner.Address, KeySum: sum[:]}, nil
 }
 
 // Admits reports whether the record that the store has of a certificate's owner is of the same key. The value is empty if
