@@ -22,10 +22,15 @@ const (
 	Limit = 500 * time.Millisecond
 	// tries is how often a request is sent: one packet may be lost without that something is wrong.
 	tries = 2
+	// steps divide the wait after each try. A stall of this process then uses up one step, not the whole
+	// limit, and answers that arrived meanwhile are still read.
+	steps = 5
 	// What is before the data of a request, in bytes: the headers of IP and ICMP.
 	headers4, headers6 = 28, 48
 	// longestPacket is what IP can carry.
 	longestPacket = 1<<16 - 1
+	// readBuffer holds the answers that arrive before the reader gets to run, in bytes.
+	readBuffer = 1 << 20
 )
 
 // Request is one to be answered.
@@ -61,7 +66,7 @@ type asking struct {
 	requests []Request
 	is6      bool
 	id       int
-	conn     *icmp.PacketConn
+	conn     *net.IPConn
 
 	mu sync.Mutex // guards what follows
 	// sent has the time of each try, by the number that is in the packet.
@@ -71,22 +76,22 @@ type asking struct {
 }
 
 func (a *asking) run(ctx context.Context, namespace string) error {
-	network, local := "ip4:icmp", "0.0.0.0"
+	network, local := "ip4:icmp", net.IPv4zero
 	if a.is6 {
-		network, local = "ip6:ipv6-icmp", "::"
+		network, local = "ip6:ipv6-icmp", net.IPv6unspecified
 	}
 	inside, err := netns.Open(namespace)
 	if err != nil {
 		return err
 	}
 	defer inside.Close() //nolint:errcheck // read only
-	if err = inside.Do(func() (err error) { a.conn, err = icmp.ListenPacket(network, local); return err }); err != nil {
+	if err = inside.Do(func() (err error) { a.conn, err = net.ListenIP(network, &net.IPAddr{IP: local}); return err }); err != nil {
 		return err
 	}
-	defer a.conn.Close() //nolint:errcheck // nothing to lose
+	defer a.conn.Close()                 //nolint:errcheck // nothing to lose
+	_ = a.conn.SetReadBuffer(readBuffer) // the default works for fewer requests
 	stop := context.AfterFunc(ctx, func() { _ = a.conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
-	_ = a.conn.SetDeadline(time.Now().Add(Limit)) // it is open
 	a.sent = make(map[int]time.Time)
 	done := make(chan struct{})
 	go func() {
@@ -95,12 +100,15 @@ func (a *asking) run(ctx context.Context, namespace string) error {
 	}()
 	for try := range tries {
 		a.send(try)
-		select {
-		case <-done:
-			return nil
-		case <-time.After(Limit / tries):
+		for range steps {
+			select {
+			case <-done:
+				return nil
+			case <-time.After(Limit / tries / steps):
+			}
 		}
 	}
+	_ = a.conn.SetDeadline(time.Now()) // it is open
 	<-done
 	return nil
 }

@@ -29,7 +29,7 @@ func TestAsk(t *testing.T) {
 	}
 	t.Logf("%d requests took %v", len(requests), time.Since(start))
 	for i, trip := range trips {
-		if trip <= 0 || trip > echo.Limit {
+		if trip <= 0 || trip > time.Since(start) {
 			t.Errorf("%+v: answered after %v", requests[i], trip)
 		}
 	}
@@ -43,7 +43,7 @@ func TestAsk(t *testing.T) {
 	if trips, err = echo.Ask(t.Context(), lan.Host, requests); err != nil {
 		t.Fatal(err)
 	}
-	if took := time.Since(start); took < echo.Limit || took > 4*echo.Limit {
+	if took := time.Since(start); took < echo.Limit || took > kerneltest.Limit {
 		t.Errorf("two that are silent took %v", took)
 	}
 	for i, trip := range trips {
