@@ -286,11 +286,11 @@ func (f *Feature) refresh(ctx context.Context) error {
 	if err == nil && !reflect.DeepEqual(tunnels, f.Handovers()) {
 		err = f.Connect(ctx, tunnels)
 	}
-	if err != nil {
-		return err
+	if err != nil { // backends and policies must still follow their changes
+		tunnels = f.Handovers()
 	}
 	ports, doubled := published(all)
-	taken := errors.Join(doubled, f.reserve(ctx, ports))
+	taken := errors.Join(err, doubled, f.reserve(ctx, ports))
 	want := f.plan(ports, tunnels)
 	f.mu.Lock()
 	f.published = ports
