@@ -6,7 +6,7 @@ import (
 )
 
 func (d *differ) updateLinks(namespace string) {
-	for _, key := range d.to.links.keys {
+	for _, key := range d.to.links.near(namespace) {
 		if row := d.to.links.rows[key]; row.namespace == namespace && !d.regainsIPv6(key) {
 			d.updateLink(key, row)
 		}
