@@ -25,7 +25,7 @@ type generator struct {
 // Generate returns the scenario of a seed.
 func Generate(seed uint64) Scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), world: &World{}}
-	for range pick(g, 1, 2, 2, 2, 3, 3, 4) {
+	for range pick(g, 1, 1, 2, 2, 2, 3, 4) {
 		g.world.Hosts = append(g.world.Hosts, Host{BridgeNetfilter: g.percent(60), IPTables: g.percent(30), StrictRPFilter: g.percent(30), ForwardDrop: g.percent(25)})
 	}
 	if g.percent(50) {
