@@ -88,7 +88,11 @@ func (s started) scripts() {
 	s.script("Makefile", fromMake(s.t, append(verbs, "--dry-run")...))
 	interpreter := regexp.MustCompile(`^#! *(\S+)(?: (.*))?`)
 	blocks, scenarios := regexp.MustCompile("(?s)```sh\n(.*?)```"), regexp.MustCompile(`(?m)^!? *exec (.*)$`)
-	err := filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
+	steps, err := os.ReadFile(root + "/scripts/steps")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	err = filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -106,7 +110,7 @@ func (s started) scripts() {
 		case first != nil:
 			s.command(name, strings.Fields(string(first[1])+" "+string(first[2])))
 			if isShell(string(first[1])) || bytes.HasSuffix(first[2], []byte("bash")) {
-				s.script(name, string(text))
+				s.script(name, strings.Replace(string(text), ". ./scripts/steps", string(steps), 1))
 			}
 		case filepath.Ext(name) == ".md":
 			for _, block := range blocks.FindAllSubmatch(text, -1) {

@@ -43,11 +43,12 @@ type value struct {
 }
 
 // parameter is a parameter's function and place. With each, the elements of a variadic one are
-// meant, one by one; with within, it is not what a text begins with.
+// meant, one by one; with within, it is not what a text begins with. With argument, no shell
+// command can start where it stands.
 type parameter struct {
-	function     token.Pos
-	index        int
-	each, within bool
+	function               token.Pos
+	index                  int
+	each, within, argument bool
 }
 
 // load reads all packages of a module, as they are on Linux.
@@ -191,6 +192,14 @@ func (s *source) noteParameters(function token.Pos, of *ast.FuncType) {
 	}
 }
 
+var separator = regexp.MustCompile(`(^|[\n;&|(\x00]|exec)\s*$`)
+
+// beforeCommand reports whether a shell command can start after the text.
+func beforeCommand(text string) bool {
+	lastLine := text[strings.LastIndexByte(text, '\n')+1:]
+	return separator.MatchString(text) && strings.Count(lastLine, "'")%2 == 0
+}
+
 // texts returns what a string may be, or the first string of a list, with unknown for parts that
 // are not in the source; and the parameters that it may come from.
 func (s *source) texts(v value, seen ...token.Pos) (out []string, from []parameter) {
@@ -218,6 +227,7 @@ func (s *source) texts(v value, seen ...token.Pos) (out []string, from []paramet
 		}
 		for i := range fromRight {
 			fromRight[i].within = true
+			fromRight[i].argument = fromRight[i].argument || !slices.ContainsFunc(left, beforeCommand)
 		}
 		from = slices.Concat(fromLeft, fromRight)
 	case *ast.CompositeLit:
@@ -247,7 +257,9 @@ func (s *source) texts(v value, seen ...token.Pos) (out []string, from []paramet
 		if at.IsValid() && !slices.Contains(seen, at) {
 			seen = append(seen, at)
 			for _, given := range s.values[at] {
-				add(value{given.expr, v.each || given.each})
+				if _, ok := s.counts(given.expr); ok {
+					add(value{given.expr, v.each || given.each})
+				}
 			}
 		}
 	}

@@ -133,8 +133,8 @@ func (s started) goCode(code *source) {
 
 // counts reports whether code is for tests only. The library itself works without the programs that it
 // looks for.
-func (f *follower) counts(e ast.Expr) (where string, ok bool) {
-	at := f.set.Position(e.Pos())
+func (s *source) counts(e ast.Expr) (where string, ok bool) {
+	at := s.set.Position(e.Pos())
 	name := filepath.ToSlash(at.Filename)
 	return at.String(), strings.HasSuffix(name, "_test.go") || strings.Contains(name, "/test/") || strings.Contains(name, "/kerneltest/")
 }
@@ -221,8 +221,10 @@ func (f *follower) text(e ast.Expr) {
 		}
 	}
 	for _, p := range from {
-		p.within = false
-		f.from(p, true)
+		if !p.argument {
+			p.within = false
+			f.from(p, true)
+		}
 	}
 }
 

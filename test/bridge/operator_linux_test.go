@@ -28,7 +28,7 @@ func TestOperatorRules(t *testing.T) {
 				// The controller polls for a new chain.
 				if language == "iptables" {
 					fixture.Eventually(t, "a jump to the operator's chain", func() bool {
-						return strings.Contains(fixture.Run(t, l.Host, backend+"-save"), "-j DOCKER-USER")
+						return strings.Contains(fixture.Run(t, l.Host, backend, "--list-rules"), "-j DOCKER-USER")
 					})
 				}
 				for _, network := range []string{"tcp", "udp"} {

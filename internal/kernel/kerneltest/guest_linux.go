@@ -19,11 +19,12 @@ const (
 func NeedGuest(t testing.TB) {
 	t.Helper()
 	RequireRoot(t)
-	line, err := os.ReadFile("/proc/cmdline")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !slices.Contains(strings.Fields(string(line)), GuestMark) {
+	if !inGuest() {
 		t.Skip(NeedsGuest)
 	}
+}
+
+func inGuest() bool {
+	line, err := os.ReadFile("/proc/cmdline")
+	return err == nil && slices.Contains(strings.Fields(string(line)), GuestMark)
 }

@@ -149,6 +149,10 @@ func StartPings(t testing.TB, namespace string, to netip.Addr, text string) *Pin
 	if err := Do(namespace, func() (err error) { conn, err = listenAnswers(); return err }); err != nil {
 		t.Fatal(err)
 	}
+	pause := pingEach
+	if inGuest() { // or the pings take its whole CPU
+		pause *= 10
+	}
 	p, done := &Pings{t: t}, make(chan struct{})
 	var group sync.WaitGroup
 	group.Go(func() {
@@ -177,7 +181,7 @@ func StartPings(t testing.TB, namespace string, to netip.Addr, text string) *Pin
 					time.Sleep(pingEach)
 				}
 				return
-			case <-time.After(pingEach):
+			case <-time.After(pause):
 			}
 			number := int(p.sent.Add(1))
 			m := icmp.Message{Type: ipv4.ICMPTypeEcho, Body: &icmp.Echo{ID: number >> 16, Seq: number & 0xffff, Data: []byte(text)}}
