@@ -112,7 +112,7 @@ func (l *lab) open(hosts []model.Host) (err error) {
 		ip link set lo up; ip link add lan up address 02:00:00:00:00:fe type bridge
 		ip addr add 192.0.2.254/24 dev lan; ip addr add 2001:db8::254/64 dev lan nodad`
 	for _, name := range []string{model.Office, model.Stranger} {
-		script += fmt.Sprintf("; ip addr add %s dev lo; ip addr add %s dev lo", outsideAddress(name, false), outsideAddress(name, true))
+		script += fmt.Sprintf("\nip addr add %s dev lo; ip addr add %s dev lo", outsideAddress(name, false), outsideAddress(name, true))
 	}
 	if l.router, l.routerPower, err = machine(script); err != nil {
 		return err
