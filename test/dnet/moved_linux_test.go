@@ -46,6 +46,10 @@ func TestMulticast(t *testing.T) {
 		m.connect("group", name)
 		keys = append(keys, m.dnet("sandbox", "key", name))
 	}
+	// Each datagram is sent once, and an attachment waits only briefly for slow hosts.
+	for i, m := range hosts {
+		m.await("the next host", func() error { return m.ping(fmt.Sprint("member", i), fmt.Sprint("member", (i+1)%len(hosts))) }, m.daemon.log)
+	}
 	wantHeardOnce(t, keys[0], keys[1:]...)
 	wantHeardOnce(t, keys[2], keys[:2]...)
 }

@@ -147,6 +147,7 @@ func TestAllocationsOfAKilledProcess(t *testing.T) {
 				t.Fatal("the process was not killed")
 			}
 			c.Stop()
+			m.Restart() // drops a request of the dead process that the plugin has not read yet
 
 			store.before, store.after = "", ""
 			store.dead.Store(false)
