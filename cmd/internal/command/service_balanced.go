@@ -34,7 +34,9 @@ func (a *app) listBalanced(ctx context.Context, c *client.Client, flags *listFla
 	for _, e := range v.keep(endpoints, flags.filters) {
 		rows = append(rows, byID[e.ID])
 	}
-	a.printf("%s", balancedTable(rows, flags.whole))
+	for line := range strings.Lines(balancedTable(rows, flags.whole)) {
+		a.printf("%s\n", strings.TrimSuffix(line, "\n"))
+	}
 	return nil
 }
 
