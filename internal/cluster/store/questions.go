@@ -74,6 +74,9 @@ func (t *Table) Answer(answerer func(context.Context, cluster.Question) any) {
 	t.questions.answerer = answerer
 }
 
+// readTime bounds one read of the answers. It outlasts an election in the store.
+const readTime = 5 * time.Second
+
 // Ask returns the answers of hosts to a question, by their ids, when all that are expected have answered, or ctx is done.
 // With to empty it asks all hosts. A host that has left a question unanswered is not waited for until it answers one.
 func (t *Table) Ask(ctx context.Context, to []string, text any, expected []string) (map[string]json.RawMessage, error) {
@@ -107,7 +110,7 @@ func (t *Table) Ask(ctx context.Context, to []string, text any, expected []strin
 		case <-time.After(pause):
 		}
 		// The last look is at what came in time.
-		look, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
+		look, cancel := context.WithTimeout(context.WithoutCancel(ctx), readTime)
 		answers, err := t.answers(look, own.Serial)
 		cancel()
 		if err != nil {
