@@ -64,10 +64,13 @@ func TestClusterTop(t *testing.T) {
 		m.await("the network", func() error { _, err := m.try("network", "inspect", "app"); return err }, m.daemon.log)
 	}
 	const drop = "table inet closed { chain in { type filter hook prerouting priority -500; ip saddr 192.0.2.1 udp dport 4787 drop; }; }"
+	one.await("all hosts to know each other", func() error {
+		if r := one.reach(); len(r.Pairs) != 6 {
+			return fmt.Errorf("without containers: %+v", r)
+		}
+		return nil
+	}, one.daemon.log)
 	one.complains()
-	if r := one.reach(); len(r.Pairs) != 6 {
-		t.Errorf("without containers: %+v", r)
-	}
 	run(t, two.host, "nft", drop)
 	three.complains("rack1 -> rack2: no answer: UDP port 4787 of rack2 gets nothing from rack1")
 	t.Logf("\n%s", three.dnet("cluster", "top", "--once"))
