@@ -84,6 +84,10 @@ linters:
       # internal/importrules holds functions of tests to 120 lines.
       - path: _test\.go
         linters: [funlen, cyclop]
+      # Its aliases are documented by group.
+      - path: ^dockertypes/dockertypes\.go
+        linters: [revive]
+        text: comment on exported type
       # A suite is a list of tests.
       - path: ^internal/(kernel/kerneltest|datastore/storetest)/
         linters: [cyclop]
