@@ -33,7 +33,7 @@ func (s *Store) wrap(err error) error {
 	case errors.Is(err, rpctypes.ErrAuthFailed), errors.Is(err, rpctypes.ErrPermissionDenied), errors.Is(err, rpctypes.ErrUserEmpty),
 		errors.Is(err, rpctypes.ErrAuthNotEnabled):
 		return cnm.E(s.name, cnm.Forbidden, fmt.Errorf("%w; check the user name, the password and the user's roles", err))
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled), isDeadline(err):
 		return cnm.E(s.name, cnm.Unavailable, errors.New("no answer; check that its servers run and can be reached"))
 	}
 	return s.byCode(err)
@@ -59,6 +59,11 @@ func (s *Store) byCode(err error) error {
 		return cnm.E(s.name, cnm.Unavailable, err)
 	}
 	return cnm.E(s.name, cnm.Internal, err)
+}
+
+// isDeadline reports whether the server noticed the end of the request's time before this process did.
+func isDeadline(err error) bool {
+	return code(err) == codes.DeadlineExceeded && status.Convert(err).Message() == context.DeadlineExceeded.Error()
 }
 
 func code(err error) codes.Code {
