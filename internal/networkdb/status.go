@@ -58,6 +58,8 @@ type NodeStatus struct {
 	// Standing is "active", "failed" or "left", since Since.
 	Standing string    `json:"standing"`
 	Since    time.Time `json:"since"`
+	// Condition equals Standing: releases have used both names.
+	Condition string `json:"condition"`
 	// Compares is true if the node compares sums.
 	Compares bool `json:"compares"`
 }
@@ -118,7 +120,8 @@ func (s *state) status(now time.Time) Status {
 	}
 	for _, n := range s.nodes {
 		out.Nodes = append(out.Nodes, NodeStatus{
-			Name: n.name, Address: n.member.Address(), Standing: n.condition().String(), Since: n.since, Compares: n.digests,
+			Name: n.name, Address: n.member.Address(), Standing: n.condition().String(), Condition: n.condition().String(),
+			Since: n.since, Compares: n.digests,
 		})
 	}
 	for _, n := range s.networks {
