@@ -16,6 +16,9 @@ type Intervals struct {
 	Members, MembersChanging time.Duration
 	// Underlay is how often the host's address and MTU are read.
 	Underlay time.Duration
+	// Raft is the heartbeat of the etcd leader, and how often a member commits what is already in its log. Idle members
+	// spend most of their CPU time on it, so tests make it longer.
+	Raft time.Duration
 }
 
 // Shorten is the linker flag that selects the short intervals.
@@ -29,11 +32,11 @@ func Get() Intervals {
 	if profile == "short" {
 		return Intervals{
 			Heartbeat: 3 * time.Second, Overdue: 5 * time.Second, Probe: 500 * time.Millisecond,
-			Members: 2 * time.Second, MembersChanging: 500 * time.Millisecond, Underlay: time.Second,
+			Members: 2 * time.Second, MembersChanging: 500 * time.Millisecond, Underlay: time.Second, Raft: 200 * time.Millisecond,
 		}
 	}
 	return Intervals{
 		Heartbeat: 10 * time.Second, Overdue: 15 * time.Second, Probe: 2 * time.Second,
-		Members: 5 * time.Second, MembersChanging: time.Second, Underlay: 2 * time.Second,
+		Members: 5 * time.Second, MembersChanging: time.Second, Underlay: 2 * time.Second, Raft: 100 * time.Millisecond,
 	}
 }
