@@ -59,14 +59,14 @@ func TestEvents(t *testing.T) {
 }
 
 func TestRepairReports(t *testing.T) {
-	s, c, n, web := inspected(t)
+	s, c, _, web := inspected(t)
 	defer fixture.Empty(t, c)
 	inspector := c.(libnetwork.Inspector)
 	if found := fixture.Must[[]libnetwork.Difference](t)(inspector.RepairWith(t.Context(), libnetwork.RepairOptions{DryRun: true})); len(found) != 0 {
 		t.Fatalf("nothing is wrong, and this was found: %+v", found)
 	}
-	// The controller would restore a deleted link before the test sees it missing.
-	fixture.Run(t, s.Host, "ip", "link", "set", "br-"+n.ID()[:12], "address", "02:00:00:00:00:01")
+	// The controller would restore a link of the host before the test sees the change.
+	fixture.Run(t, web.Key(), "ip", "link", "set", "eth0", "address", "02:00:00:00:00:01")
 	before := s.Picture(t, web.Key())
 	steps, subjects := 0, make(map[string]bool)
 	dry := fixture.Must[[]libnetwork.Difference](t)(inspector.RepairWith(t.Context(), libnetwork.RepairOptions{
@@ -81,8 +81,8 @@ func TestRepairReports(t *testing.T) {
 	if !subjects[`network "shared"`] || !subjects[`sandbox of container "web"`] || steps != 3 {
 		t.Errorf("progress named %v in %d steps", subjects, steps)
 	}
-	if len(dry) == 0 || dry[0].Subject != `network "shared"` || len(dry[0].Changes) == 0 {
-		t.Errorf("the bridge has another address, and this was found: %+v", dry)
+	if len(dry) == 0 || dry[0].Subject != `sandbox of container "web"` || len(dry[0].Changes) == 0 {
+		t.Errorf("the interface has another address, and this was found: %+v", dry)
 	}
 	if after := s.Picture(t, web.Key()); after != before {
 		t.Errorf("the dry run changed something:\n%s", cmp.Diff(before, after))

@@ -90,7 +90,10 @@ func TestBridge(t *testing.T) {
 			if !onHost {
 				l.tell(t, "ip", "link", "set", "eth0", "master", "virbr0")
 			}
-			before := l.tell(t, "ip", "-o", "addr", "show", "dev", "virbr0")
+			addresses := func() string { // duplicate address detection may end meanwhile
+				return strings.ReplaceAll(l.tell(t, "ip", "-o", "addr", "show", "dev", "virbr0"), "tentative ", "")
+			}
+			before := addresses()
 			dnsmasq(t, at, link, leaseFile(t), "--no-ping")
 			e := l.open(t)
 			n := must[*engine.Network](t)(e.EnsureNetwork(ctx, "lan", engine.WithOption("com.docker.network.bridge.name", "virbr0"), engine.WithIPAM("dhcp")))
@@ -99,7 +102,7 @@ func TestBridge(t *testing.T) {
 			ok(t, kerneltest.Ping(at, c.Addresses()[0]))
 			ok(t, c.Delete(ctx))
 			ok(t, e.DeleteNetwork(ctx, n))
-			if after := l.tell(t, "ip", "-o", "addr", "show", "dev", "virbr0"); after != before {
+			if after := addresses(); after != before {
 				t.Errorf("the bridge was\n%s\nand is\n%s", before, after)
 			}
 		})

@@ -73,7 +73,8 @@ func TestOffersOfManyNetworks(t *testing.T) {
 		n.joined, n.holdings, n.slots, n.queue = true, map[string]*holding{}, map[entryID]*slot{}, newQueue()
 		l.networkEvent(message.NetworkEvent{Presence: message.Join, Time: 1, Node: "a", Network: n.id}, false, l.now)
 	}
-	for range 100 {
+	// Each offer is a random sample, so a hundred of them sometimes miss a network.
+	for i := 0; i < 100 || i < 2000 && len(offered) < 1000; i++ {
 		out := l.offer("a")
 		if len(out) != offerPackets {
 			t.Fatalf("%d packets", len(out))

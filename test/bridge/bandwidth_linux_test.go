@@ -91,7 +91,8 @@ func testBandwidth(t *testing.T, driver string, options ...string) {
 	for _, place := range [][2]string{{a.Key(), "eth0"}, {w.Host, hostEnd(epA)}, {a.Key(), "ifb" + epA.ID()[:12]}} {
 		_ = exec.Command("nsenter", "--net="+place[0], "tc", "qdisc", "del", "dev", place[1], "root").Run()
 	}
-	if free := w.Picture(t, a.Key()); strings.Contains(free, " limit dev ") {
+	// The host's end gets its limit back by itself.
+	if free := w.Picture(t, a.Key()); strings.Count(free, " limit dev ") > strings.Count(free, " limit dev "+hostEnd(epA)) {
 		t.Errorf("still limited:\n%s", free)
 	}
 	fixture.OK(t, fixture.Repair(t.Context(), c))

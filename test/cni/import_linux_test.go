@@ -11,19 +11,20 @@ import (
 const importNetworks = `
 $P network create --subnet 10.71.0.0/24 --ip-range 10.71.0.128/25 --label a=b --opt mtu=1400 one
 $P network create --internal --ipv6 --subnet 10.72.0.0/24 --subnet fd72::/64 two
-$P network create --driver macvlan --opt parent=lo leased
+ip link add parent0 up type veth peer name parent1
+$P network create --driver macvlan --opt parent=parent0 leased
 $P network inspect one two leased >$LAB/inspected
 want() { [ "$2" = "$3" ] || { echo "$1: got '$2', want '$3'"; cat $LAB/said $LAB/dnet.log; exit 1; }; }
 rm -f $LAB/net.d/blue.conflist
 for from in $LAB/inspected $LAB/net.d; do
-	$DNET import $from 2>$LAB/said
-	want "what is left out of $from" "$(grep -c 'network "leased": left out: its addresses come from "dhcp"' $LAB/said)" 1
-	want "what is said of $from" "$(grep -vc 'dns_enabled is false' $LAB/said)" 1
+	$DNET import $from 2>$LAB/said || want "import of $from" failed done
+	want "leased of $from" "$($DNET network inspect -f '{{.IPAM.Driver}}' leased)" dhcp
+	want "what is said of $from" "$(grep -vc 'dns_enabled is false' $LAB/said)" 0
 	want "one of $from" "$($DNET network inspect -f '{{.Labels.a}} {{range .IPAM.Config}}{{.Subnet}} {{.IPRange}} {{.Gateway}}{{end}}' one)" "b 10.71.0.0/24 10.71.0.128/25 10.71.0.1"
 	want "two of $from" "$($DNET network inspect -f '{{.Internal}}{{range .IPAM.Config}} {{.Subnet}}{{end}}' two)" "true 10.72.0.0/24 fd72::/64"
 	want "addresses in one of $from" "$($DNET run --network one -- ip -o -4 addr show dev eth0 | grep -c '10.71.0.128/24')" 1
 	want "MTU in one of $from" "$($DNET run --network one -- cat /sys/class/net/eth0/mtu)" 1400
-	$DNET network rm one two
+	$DNET network rm one two leased
 done
 echo done
 `

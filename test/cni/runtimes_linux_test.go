@@ -232,7 +232,8 @@ func typed(commands, join string) string {
 	commands = strings.ReplaceAll(commands, "dnet cluster join 192.0.2.1:2386 dnet-1-...", join)
 	commands = regexp.MustCompile(`(?m)^dnet daemon .*$`).ReplaceAllString(commands, fmt.Sprintf(until, "dnet version"))
 	commands = regexp.MustCompile(`(?m)^dnet run .*--name (\w+) .*&$`).ReplaceAllString(commands, fmt.Sprintf(until, "dnet endpoint inspect $1"))
-	return regexp.MustCompile(`(?m)busybox:latest (\w+) .*&$`).ReplaceAllString(commands, fmt.Sprintf(until, "ctr task exec --exec-id try $1 true"))
+	// ctr calls CNI between creating the task and starting it, and exec works before that.
+	return regexp.MustCompile(`(?m)busybox:latest (\w+) .*&$`).ReplaceAllString(commands, fmt.Sprintf(until, "ctr task exec --exec-id try $1 sh -c 'test -e index.html'"))
 }
 
 // greeting is how each container answers by HTTP, and not received what is said of one that does not.

@@ -106,11 +106,9 @@ func TestRepair(t *testing.T) {
 	m.dnet("network", "create", "web")
 	m.dnet("container", "create", "c1")
 	m.dnet("network", "connect", "web", "c1")
-	out := run(t, m.host, "ip", "-brief", "link")
-	bridge := regexp.MustCompile(`br-[0-9a-f]+`).FindString(out)
-	// The daemon would restore a deleted link before the test sees it missing.
-	run(t, m.host, "ip", "link", "set", bridge, "address", "02:00:00:00:00:01")
-	if out := m.dnet("repair", "--dry-run"); !strings.Contains(out, "update link "+bridge) {
+	// The daemon would restore a link of the host before the test sees the change.
+	run(t, m.dnet("sandbox", "key", "c1"), "ip", "link", "set", "eth0", "address", "02:00:00:00:00:01")
+	if out := m.dnet("repair", "--dry-run"); !strings.Contains(out, "update link eth0") {
 		t.Errorf("the dry run prints\n%s", out)
 	}
 	m.dnet("repair")

@@ -141,6 +141,13 @@ func TestServiceDrain(t *testing.T) {
 		t.Errorf("why says %s", why)
 	}
 	m.dnet("service", "drain", "--stop", "two")
+	m.await("the backend in the client's rules", func() error {
+		c, err := dialEcho(client, "10.9.0.200:80")
+		if err != nil {
+			return err
+		}
+		return c.Close()
+	}, m.daemon.log)
 	if c := dial(); c.by != "two" {
 		t.Errorf("%s answers", c.by)
 	}

@@ -42,10 +42,10 @@ func (l *lab) converge(p model.Probe, a aspect, check func(timeout time.Duration
 	if l.excused(p, a) {
 		return nil
 	}
-	end := time.Now().Add(l.patience)
 	if l.reproduces.covers(l.world, p, a) {
-		end = time.Now().Add(l.patience / 5)
+		return l.keepsHolding(p, a, check)
 	}
+	end := time.Now().Add(l.patience)
 	for timeout := 4 * silence; ; timeout = min(2*timeout, 2*time.Second) {
 		err := check(timeout)
 		if err == nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/docker/libnetwork/test/scenario/model"
 )
@@ -114,6 +115,19 @@ func (k knownFailure) covers(w *model.World, p model.Probe, a aspect) bool {
 
 func (l *lab) excused(p model.Probe, a aspect) bool {
 	return slices.ContainsFunc(knownFailures, func(k knownFailure) bool { return k.name != l.reproduces.name && k.covers(l.world, p, a) })
+}
+
+// keepsHolding replaces converge in a reproduction. A fix must make the check hold within a few seconds and from then on: some
+// faults set in only when a host notices that it has no quorum.
+func (l *lab) keepsHolding(p model.Probe, a aspect, check func(timeout time.Duration) error) error {
+	const grace = 4 * time.Second
+	for start := time.Now(); time.Since(start) < 2*l.patience; time.Sleep(time.Second / 2) {
+		due := time.Since(start) > grace
+		if err := check(2 * time.Second); err != nil && due {
+			return &mismatch{p, a, err}
+		}
+	}
+	return nil
 }
 
 func TestKnownFailures(t *testing.T) {
