@@ -11,7 +11,11 @@ import (
 const importNetworks = `
 $P network create --subnet 10.71.0.0/24 --ip-range 10.71.0.128/25 --label a=b --opt mtu=1400 one
 $P network create --internal --ipv6 --subnet 10.72.0.0/24 --subnet fd72::/64 two
-ip link add parent0 up type veth peer name parent1
+ip netns add lan
+ip link add parent0 up type veth peer name eth0 netns lan
+ip -n lan addr add 198.51.100.1/24 dev eth0
+ip -n lan link set eth0 up
+ip netns exec lan dnsmasq --conf-file=/dev/null --user=root --pid-file= --port=0 --leasefile-ro --no-ping --dhcp-range=198.51.100.10,198.51.100.20
 $P network create --driver macvlan --opt parent=parent0 leased
 $P network inspect one two leased >$LAB/inspected
 want() { [ "$2" = "$3" ] || { echo "$1: got '$2', want '$3'"; cat $LAB/said $LAB/dnet.log; exit 1; }; }
@@ -26,6 +30,7 @@ for from in $LAB/inspected $LAB/net.d; do
 	want "MTU in one of $from" "$($DNET run --network one -- cat /sys/class/net/eth0/mtu)" 1400
 	$DNET network rm one two leased
 done
+ip link delete parent0
 echo done
 `
 
