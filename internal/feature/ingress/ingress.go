@@ -108,16 +108,9 @@ func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { retur
 
 // Follow implements cnm.Feature.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
-	if slices.ContainsFunc(policy.Changed(v, c), f.publishes) {
-		c.Later(f.await) // a policy is in force when its command returns
-	}
-	// A backend's other networks decide which address the port is forwarded to, and its labels which policies apply.
-	for _, id := range c.SandboxIDs() {
-		for _, ep := range v.Members(id) {
-			if !c.Repair && len(ep.MemberOf()) > 0 && f.publishes(ep.NetworkID) {
-				f.Changed(ep.NetworkID)
-			}
-		}
+	// When a command returns, its policy is in force, and no port is forwarded to an address that a remaining backend has given up.
+	if f.followBackends(v, c) && slices.ContainsFunc(c.Endpoints, cnm.Leaves) || slices.ContainsFunc(policy.Changed(v, c), f.publishes) {
+		c.Later(f.await)
 	}
 	for _, p := range c.Endpoints {
 		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
@@ -131,6 +124,20 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 			f.Changed(p.Was.ID)
 		}
 	}
+}
+
+// followBackends looks again at the services of a change's containers, and reports whether there are any. A backend's other networks
+// decide which address the port is forwarded to, and its labels which policies apply.
+func (f *Feature) followBackends(v *cnm.View, c *cnm.Change) (found bool) {
+	for _, id := range c.SandboxIDs() {
+		for _, ep := range v.Members(id) {
+			if !c.Repair && len(ep.MemberOf()) > 0 && f.publishes(ep.NetworkID) {
+				f.Changed(ep.NetworkID)
+				found = true
+			}
+		}
+	}
+	return found
 }
 
 // await waits for a refresh that starts after the call. The time limit is for a Run that has ended.
