@@ -154,7 +154,52 @@ func (c *Core) repairAll(ctx context.Context, r *Repair, s *observation, network
 		})
 	})
 	r.Differences = append(r.Differences, slices.Concat(differences...)...)
+	c.repairBlocked(ctx, r, sandboxes, errs[len(networks):])
 	return joinKinds(errs)
+}
+
+// repairBlocked repairs again the sandboxes that found something of theirs taken, and clears their errors. A process that is
+// killed while a published port moves between containers leaves it with the old one. They are first repaired in one
+// change, since two of them may have exchanged ports.
+func (c *Core) repairBlocked(ctx context.Context, r *Repair, sandboxes []*cnm.Sandbox, errs []error) {
+	var blocked []int
+	for i, err := range errs {
+		if errors.Is(err, cnm.Exists) {
+			blocked = append(blocked, i)
+		}
+	}
+	again := func(some ...int) bool {
+		locks := func(v *cnm.View) (all []Lock) {
+			for _, i := range some {
+				all = append(all, lockSandbox(sandboxes[i].ID)(v)...)
+			}
+			return all
+		}
+		err := c.repairOne(ctx, r, &observation{}, locks, func(v *cnm.View) *cnm.Change {
+			all := &cnm.Change{}
+			for _, i := range some {
+				if one := Whole(v, sandboxes[i].ID); one != nil {
+					all.Sandboxes, all.Endpoints = append(all.Sandboxes, one.Sandboxes...), append(all.Endpoints, one.Endpoints...)
+				}
+			}
+			if len(all.Sandboxes) == 0 {
+				return nil
+			}
+			return all
+		})
+		for _, i := range some {
+			if err == nil {
+				errs[i] = nil
+			}
+		}
+		return err == nil
+	}
+	if len(blocked) > 1 && again(blocked...) {
+		return
+	}
+	for _, i := range blocked {
+		again(i)
+	}
 }
 
 // Whole returns the change that leaves a sandbox and the endpoints in it as they are; nil if it
