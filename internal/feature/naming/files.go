@@ -54,7 +54,7 @@ func (b *box) write(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	ipv6 := b.hasIPv6(ctx, sb)
-	return errors.Join(b.writeHosts(v, sb, ipv6), b.writeResolvConf(v, sb, ipv6))
+	return errors.Join(b.writeHosts(v, sb, ipv6), b.writeResolvConf(v, sb, ipv6, b.server.Load() != nil))
 }
 
 // writeDue writes the files if they are due, and waits for another goroutine that does. The change
@@ -78,7 +78,7 @@ func (b *box) writeDue(ctx context.Context) {
 
 // followRecord writes the files as the records say now. The caller holds the lock of the files.
 func (b *box) followRecord(ctx context.Context) {
-	v, served := b.f.View(), b.server.Load() != nil
+	v, served := b.f.View(), b.serves()
 	sb := v.Sandbox(b.id)
 	if sb == nil || sb.HostsPath == "" && sb.ResolvConfPath == "" && !served {
 		return
@@ -86,7 +86,7 @@ func (b *box) followRecord(ctx context.Context) {
 	ipv6 := b.hasIPv6(ctx, sb)
 	errs := []error{b.writeHosts(v, sb, ipv6)}
 	if served {
-		errs = append(errs, b.writeResolvConf(v, sb, ipv6))
+		errs = append(errs, b.writeResolvConf(v, sb, ipv6, served))
 	}
 	b.report(sb, errs...)
 	if b.gone.Load() { // meanwhile, and what was removed then may be back
@@ -282,8 +282,7 @@ func (b *box) writeHosts(v *cnm.View, sb *cnm.Sandbox, ipv6 bool) error {
 
 // writeResolvConf names the embedded DNS server, if there is one, and tells that which servers to
 // ask. A file that the user has changed is left alone.
-func (b *box) writeResolvConf(v *cnm.View, sb *cnm.Sandbox, ipv6 bool) error {
-	served := b.server.Load() != nil
+func (b *box) writeResolvConf(v *cnm.View, sb *cnm.Sandbox, ipv6, served bool) error {
 	if sb.ResolvConfPath == "" && !served {
 		return nil
 	}

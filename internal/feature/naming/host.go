@@ -64,7 +64,7 @@ func (b *box) readHost(ctx context.Context) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	v := b.f.View()
-	if sb := v.Sandbox(b.id); sb != nil && !b.gone.Load() {
-		b.report(sb, b.writeResolvConf(v, sb, b.hasIPv6(ctx, sb)))
+	if sb := v.Sandbox(b.id); sb != nil && !b.gone.Load() && !b.provisional.Load() {
+		b.report(sb, b.writeResolvConf(v, sb, b.hasIPv6(ctx, sb), b.serves()))
 	}
 }

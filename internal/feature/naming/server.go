@@ -36,6 +36,8 @@ type box struct {
 	gone atomic.Bool
 	// server is the DNS server, or nil; operations that hold the sandbox's lock change it.
 	server atomic.Pointer[resolver.Server]
+	// provisional is set while the change that starts the server may still be rolled back.
+	provisional atomic.Bool
 	// surroundings is what the server answers from, and upstreams are the servers that it asks.
 	surroundings atomic.Pointer[surroundings]
 	upstreams    atomic.Pointer[[]resolver.Upstream]
@@ -50,6 +52,8 @@ func (b *box) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, sb, was 
 	}
 	ctx = context.WithoutCancel(ctx)
 	done := make(chan struct{})
+	b.provisional.Store(true)
+	c.Done(func() { b.provisional.Store(false) })
 	go func() { // the change waits for it, or what takes the change back
 		defer close(done)
 		if was == nil || was.Namespace.Kind != sb.Namespace.Kind {
@@ -65,9 +69,16 @@ func (b *box) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, sb, was 
 			b.serve(sb, packets, streams)
 		}
 	}()
-	u.Push("stop the DNS server", func(context.Context) error { <-done; b.end(); return nil })
+	u.Push("stop the DNS server", func(context.Context) error { <-done; b.end(); b.provisional.Store(false); return nil })
 	c.Then(func(context.Context) error { <-done; return nil })
 	return done
+}
+
+// serves reports whether the sandbox has a DNS server that no rollback will stop. Writers outside a change ask this, or
+// resolv.conf could name a server that is gone.
+func (b *box) serves() bool {
+	server := b.server.Load()
+	return server != nil && !b.provisional.Load() && b.server.Load() == server
 }
 
 // open makes the sockets of the sandbox's DNS server. Without them, which the log says, the container has its
