@@ -1,0 +1,218 @@
+package core
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Scope names work that follows from what the host has learned, such as the forwarding entries of one network.
+type Scope struct {
+	// Kind selects the handler. ID is that of a network or sandbox, or empty for the whole host.
+	Kind, ID string
+}
+
+// ErrPending, from a handler, says that its input is not known yet. The scope is tried again and does not count as failed.
+var ErrPending = errors.New("waiting for the cluster")
+
+// Failure is a scope whose last attempt failed.
+type Failure struct {
+	Scope
+	Err   error
+	Since time.Time
+}
+
+// The pause before a retry doubles from firstRetry to lastRetry.
+const (
+	firstRetry = 250 * time.Millisecond
+	lastRetry  = 5 * time.Second
+)
+
+// Queue applies what no caller waits for: other hosts' changes, health and drift. Scopes that are added while they are
+// being applied run again, and failed ones are retried with a backoff. It is safe for concurrent use.
+type Queue struct {
+	log   *slog.Logger
+	group sync.WaitGroup
+
+	mu       sync.Mutex // guards what follows
+	handlers map[string]handler
+	lanes    map[Scope]*lane
+	retries  map[Scope]*retry
+	// running is the context of Start; nil before and after it.
+	running context.Context
+}
+
+type handler struct {
+	apply func(ctx context.Context, ids []string) map[string]error
+	// apart gives each ID a goroutine of its own.
+	apart bool
+}
+
+// lane is the work of one goroutine.
+type lane struct {
+	// due maps IDs to a channel that is closed when they have been applied.
+	due  map[string]chan struct{}
+	busy bool
+}
+
+type retry struct {
+	err   error
+	since time.Time
+	pause time.Duration
+	timer *time.Timer
+}
+
+// NewQueue returns a queue that collects scopes until Start.
+func NewQueue(log *slog.Logger) *Queue {
+	return &Queue{log: log, handlers: make(map[string]handler), lanes: make(map[Scope]*lane), retries: make(map[Scope]*retry)}
+}
+
+// HandleTogether applies all due scopes of a kind in one call, which returns the errors by ID.
+func (q *Queue) HandleTogether(kind string, apply func(ctx context.Context, ids []string) map[string]error) {
+	q.handle(kind, handler{apply: apply})
+}
+
+// Handle applies the scopes of a kind concurrently, so that one that stalls delays no other.
+func (q *Queue) Handle(kind string, apply func(ctx context.Context, id string) error) {
+	q.handle(kind, handler{apart: true, apply: func(ctx context.Context, ids []string) map[string]error {
+		return map[string]error{ids[0]: apply(ctx, ids[0])}
+	}})
+}
+
+func (q *Queue) handle(kind string, h handler) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.handlers[kind] = h
+}
+
+// Add queues a scope, and does not wait. A kind without a handler is ignored.
+func (q *Queue) Add(kind, id string) { q.add(Scope{kind, id}) }
+
+// Wait queues a scope and waits for an attempt that starts after the call, or until ctx is done. Before Start it does not wait.
+func (q *Queue) Wait(ctx context.Context, kind, id string) {
+	if done, running := q.add(Scope{kind, id}); running != nil {
+		select {
+		case <-done:
+		case <-running.Done():
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (q *Queue) laneOf(s Scope) Scope {
+	if !q.handlers[s.Kind].apart {
+		s.ID = ""
+	}
+	return s
+}
+
+func (q *Queue) add(s Scope) (done <-chan struct{}, running context.Context) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if _, handled := q.handlers[s.Kind]; !handled {
+		return nil, nil
+	}
+	key := q.laneOf(s)
+	l := q.lanes[key]
+	if l == nil {
+		l = &lane{due: make(map[string]chan struct{})}
+		q.lanes[key] = l
+	}
+	if l.due[s.ID] == nil {
+		l.due[s.ID] = make(chan struct{})
+	}
+	q.start(key, l)
+	return l.due[s.ID], q.running
+}
+
+// Busy reports whether a scope is queued or being applied.
+func (q *Queue) Busy(kind, id string) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.lanes[q.laneOf(Scope{kind, id})] != nil
+}
+
+func (q *Queue) start(key Scope, l *lane) {
+	if ctx := q.running; ctx != nil && !l.busy {
+		l.busy = true
+		q.group.Go(func() { q.work(ctx, key, l) })
+	}
+}
+
+func (q *Queue) work(ctx context.Context, key Scope, l *lane) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for len(l.due) > 0 && ctx.Err() == nil {
+		due, apply := l.due, q.handlers[key.Kind].apply
+		l.due = make(map[string]chan struct{})
+		q.mu.Unlock()
+		errs := apply(ctx, slices.Sorted(maps.Keys(due)))
+		q.mu.Lock()
+		for id, done := range due {
+			if ctx.Err() == nil {
+				q.note(Scope{key.Kind, id}, errs[id])
+			}
+			close(done)
+		}
+	}
+	delete(q.lanes, key)
+}
+
+// note records the result of an attempt, and schedules the next one after a failure. An error that repeats is logged once.
+func (q *Queue) note(s Scope, err error) {
+	r := q.retries[s]
+	if r != nil {
+		r.timer.Stop()
+	}
+	if err == nil {
+		delete(q.retries, s)
+		return
+	}
+	if r == nil {
+		r = &retry{since: time.Now()}
+		q.retries[s] = r
+	}
+	if !errors.Is(err, ErrPending) && (r.err == nil || r.err.Error() != err.Error()) {
+		q.log.Error("apply "+s.Kind+"; it is tried again", "id", s.ID, "error", err)
+	}
+	r.err, r.pause = err, min(max(2*r.pause, firstRetry), lastRetry)
+	r.timer = time.AfterFunc(r.pause, func() { q.add(s) })
+}
+
+// Failures returns the scopes whose last attempt failed, sorted.
+func (q *Queue) Failures() (out []Failure) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for s, r := range q.retries {
+		if !errors.Is(r.err, ErrPending) {
+			out = append(out, Failure{s, r.err, r.since})
+		}
+	}
+	slices.SortFunc(out, func(a, b Failure) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.ID, b.ID)) })
+	return out
+}
+
+// Start begins to apply scopes, and goes on until ctx is done. The returned function waits for that, and for the handlers.
+func (q *Queue) Start(ctx context.Context) (wait func()) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.running = ctx
+	for key, l := range q.lanes {
+		q.start(key, l)
+	}
+	return func() {
+		<-ctx.Done()
+		q.mu.Lock()
+		q.running = nil
+		for _, r := range q.retries {
+			r.timer.Stop()
+		}
+		q.mu.Unlock()
+		q.group.Wait()
+	}
+}
