@@ -113,8 +113,21 @@ type Ports interface {
 	Dial(ctx context.Context, network, address string) (net.Conn, error)
 	// DialChecked is Dial for a client that policies allow: the firewall does not apply them to the host's address again.
 	DialChecked(ctx context.Context, network, address string) (net.Conn, error)
+	// Probes opens a socket on a tunnel to other hosts.
+	Probes(ctx context.Context, link string) (ProbeSocket, error)
 	// ClientSockets are for DHCP. A link that is down is Unavailable.
 	cnm.ClientSockets
+}
+
+// ProbeSocket sends liveness probes through a tunnel. The kernel of a host whose end has netstate.ProbeAddress answers them,
+// without a daemon. It is for one goroutine.
+type ProbeSocket interface {
+	// Send probes a host. Synced tells its daemon that this one reaches the cluster store. An error says that the link is
+	// gone or down.
+	Send(to netstate.MAC, synced bool) error
+	// Receive returns, without waiting, the hosts that have answered and those that have sent a probe with synced.
+	Receive() (answered, synced []netstate.MAC)
+	Close() error
 }
 
 // Namespaces makes and removes network namespaces, each pinned at a path.
@@ -172,6 +185,10 @@ type Container interface {
 	Balance(ctx context.Context, namespace string, services Services) error
 	// Balanced returns the services of the namespace that lead to one address only, with that. Without services there are none.
 	Balanced(ctx context.Context, namespace string) (map[netip.Addr]netip.Addr, error)
+	// Redirects reports whether the rules that lead to the sockets of Listen are in the namespace, where the container may delete
+	// them, and Balances whether those of Balance are.
+	Redirects(ctx context.Context, namespace string, packets, streams net.Addr) (bool, error)
+	Balances(ctx context.Context, namespace string) (bool, error)
 	// Mesh replaces what the namespace translates for a swarm's load balancers, and forgets its connections to the addresses
 	// that are gone.
 	Mesh(ctx context.Context, namespace string, want netstate.Mesh, gone []netip.Addr) error
@@ -202,6 +219,8 @@ type Services struct {
 	// Gone are addresses to which connections are forgotten, like those to services that led nowhere before: what is sent by
 	// them goes to those that are there.
 	Gone []netip.Addr
+	// Unreachable are backends whose UDP flows are forgotten. TCP connections stay, and survive a short outage.
+	Unreachable []netip.Addr
 }
 
 // Statistics are a link's counters since it was made.

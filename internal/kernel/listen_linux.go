@@ -108,6 +108,18 @@ func (c container) Resume(ctx context.Context, namespace string, address netip.A
 	return cnm.Wrap(op, s.namespace.Do(func() error { return c.redirect(ctx, backend, address, packets, streams) }))
 }
 
+// Redirects implements Container. Reading iptables takes a process, so its rules count as there.
+func (c container) Redirects(ctx context.Context, namespace string, packets, streams net.Addr) (there bool, err error) {
+	if backend, err := c.redirecting(ctx); backend != NFTables {
+		return true, err
+	}
+	err = c.within("look for the redirect of DNS", namespace, func() (err error) {
+		there, err = nft.Redirect{Table: redirectTable, UDP: localPort(packets), TCP: localPort(streams)}.Present()
+		return err
+	})
+	return there, err
+}
+
 // namespaceOf identifies the network namespace of a socket.
 func namespaceOf(socket any) (is identity, err error) {
 	conn, ok := socket.(syscall.Conn)

@@ -45,8 +45,30 @@ func (c container) Balance(ctx context.Context, namespace string, services Servi
 		if err != nil {
 			return err
 		}
-		return forgetFlows(ctx, append(fresh, services.Gone...))
+		return errors.Join(forgetFlows(ctx, append(fresh, services.Gone...)), forgetDatagrams(ctx, services.Unreachable))
 	})
+}
+
+// forgetDatagrams deletes the UDP flows to addresses in the calling thread's namespace.
+func forgetDatagrams(ctx context.Context, to []netip.Addr) error {
+	if len(to) == 0 {
+		return nil
+	}
+	connections, err := conntrack.Dial()
+	if err != nil {
+		return err
+	}
+	_, err = connections.Stranded(ctx, to)
+	return errors.Join(err, connections.Close())
+}
+
+// Balances implements Container.
+func (c container) Balances(_ context.Context, namespace string) (there bool, err error) {
+	err = c.within("look for the rules of services", namespace, func() (err error) {
+		there, err = nft.Balance{Table: balanceTable}.Present()
+		return err
+	})
+	return there, err
 }
 
 // Mesh implements Container.

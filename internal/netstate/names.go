@@ -1,6 +1,7 @@
 package netstate
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 )
@@ -17,6 +18,9 @@ const (
 	DummyPrefix          = "dm-"
 	ShimPrefix           = "ms-"
 )
+
+// ProbeAddress is on each host's end of the ingress tunnels, and is the target of liveness probes. No IP packet has it.
+func ProbeAddress() netip.Addr { return netip.AddrFrom4([4]byte{247, 90, 0, 1}) }
 
 // LinkName describes the names of one kind of host link.
 type LinkName struct {

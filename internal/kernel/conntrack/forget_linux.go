@@ -77,6 +77,22 @@ func (c *Conn) Released(ctx context.Context, addresses []netip.Addr) (deleted in
 	return deleted, cnm.Wrap("conntrack: forget connections of released addresses", err)
 }
 
+// Stranded deletes the UDP flows that were translated to one of the addresses.
+func (c *Conn) Stranded(ctx context.Context, addresses []netip.Addr) (deleted int, err error) {
+	const udp = 17 // IANA protocol number
+	all, err := byFamily(addresses, normalAddress)
+	if err == nil {
+		deleted, err = forget(ctx, c, all, func(addresses []netip.Addr, _ int) job {
+			to := releasedMatcher(addresses)
+			return job{
+				rough: filter{ipv6: addresses[0].Is6()},
+				match: func(e *entry) bool { return e.translated && e.original.protocol == udp && to(e) },
+			}
+		})
+	}
+	return deleted, cnm.Wrap("conntrack: forget UDP flows to unreachable backends", err)
+}
+
 // Costs of an entry in a dump, relative to a deletion with a filter: the kernel compares
 // it, or sends it to this process, which compares it.
 const (

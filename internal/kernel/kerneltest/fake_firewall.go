@@ -2,6 +2,7 @@ package kerneltest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -126,4 +127,8 @@ func (fakeFirewall) Ingress(context.Context, *netstate.Ingress) error { return n
 
 func (p fakePorts) DialChecked(ctx context.Context, network, address string) (net.Conn, error) {
 	return p.Dial(ctx, network, address)
+}
+
+func (fakePorts) Probes(context.Context, string) (kernel.ProbeSocket, error) {
+	return nil, cnm.E("", cnm.Unsupported, errors.New("the fake host sends no packets"))
 }

@@ -183,6 +183,12 @@ func (fakeContainer) Balanced(context.Context, string) (map[netip.Addr]netip.Add
 	return nil, nil
 }
 
+func (fakeContainer) Redirects(context.Context, string, net.Addr, net.Addr) (bool, error) {
+	return true, nil
+}
+
+func (fakeContainer) Balances(context.Context, string) (bool, error) { return true, nil }
+
 func (fakeContainer) Mesh(context.Context, string, netstate.Mesh, []netip.Addr) error { return nil }
 
 func (fakeContainer) Connections(context.Context, string, []netip.Addr) (int, error) { return 0, nil }

@@ -113,6 +113,12 @@ func (b Balance) replace(conn *nftables.Conn) (fresh []netip.Addr, err error) {
 	return slices.Collect(maps.Keys(unknown)), errno.Wrap("nftables: services", conn.Flush())
 }
 
+// Present reports whether the namespace of the calling thread has the table.
+func (b Balance) Present() (bool, error) {
+	there, err := hasChain(unix.NFPROTO_INET, b.Table, chainBalance)
+	return there, errno.Wrap("nftables: look for services", err)
+}
+
 // Single returns the services of the calling thread's namespace that lead to one address only, with that.
 func (b Balance) Single() (map[netip.Addr]netip.Addr, error) {
 	there, err := hasChain(unix.NFPROTO_INET, b.Table, chainBalance)

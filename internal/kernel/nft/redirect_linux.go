@@ -35,8 +35,7 @@ type Redirect struct {
 // Newer kernels let no rule write into packets in a namespace that belongs to another user
 // namespace than the first. There the connections are tracked and translated.
 func (r Redirect) Apply() (closeSocket func() error, err error) {
-	// The chain's name says where the server is.
-	chain := fmt.Sprintf("udp-%d-tcp-%d", r.UDP, r.TCP)
+	chain := r.chain()
 	if there, err := hasChain(unix.NFPROTO_IPV4, r.Table, chain); there || err != nil {
 		return nil, errno.Wrap("nftables: look for a redirect", err)
 	}
@@ -45,6 +44,15 @@ func (r Redirect) Apply() (closeSocket func() error, err error) {
 		closeSocket, err = r.make(chain, nftables.ChainTypeNAT, nftables.ChainPriorityNATDest, r.translation())
 	}
 	return closeSocket, errno.Wrap("nftables: redirect "+r.Address.String(), err)
+}
+
+// chain is named after the server's ports.
+func (r Redirect) chain() string { return fmt.Sprintf("udp-%d-tcp-%d", r.UDP, r.TCP) }
+
+// Present reports whether the namespace of the calling thread has the redirect.
+func (r Redirect) Present() (bool, error) {
+	there, err := hasChain(unix.NFPROTO_IPV4, r.Table, r.chain())
+	return there, errno.Wrap("nftables: look for a redirect", err)
 }
 
 // hasChain looks for a chain in the namespace of the calling thread.

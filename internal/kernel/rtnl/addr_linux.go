@@ -44,6 +44,9 @@ func addrRequest(kind, flags, link int, prefix netip.Prefix) *nl.NetlinkRequest 
 	if prefix.Addr().Is6() {
 		header.Flags = unix.IFA_F_NODAD
 	}
+	if prefix.Addr() == netstate.ProbeAddress() { // masquerading must not choose it
+		header.Scope = unix.RT_SCOPE_LINK
+	}
 	r.AddData(header)
 	address := prefix.Addr().AsSlice()
 	r.AddData(nl.NewRtAttr(unix.IFA_LOCAL, address))

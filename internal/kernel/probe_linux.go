@@ -1,0 +1,107 @@
+package kernel
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/errno"
+	"github.com/docker/libnetwork/internal/kernel/rtnl"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// An ARP message for Ethernet and IPv4 (RFC 826): its length, operations, and the offsets of its fields.
+const (
+	arpLength                  = 28
+	arpRequest, arpReply       = 1, 2
+	arpOperation               = 7
+	arpSenderMAC, arpSenderIP  = 8, 14
+	arpTargetMAC, arpTargetIP  = 18, 24
+	mostProbeFrames, probeRoom = 4096, 1 << 20 // frames read at once, and bytes of the socket's buffer
+)
+
+// probeSocket implements ProbeSocket. It is bound to one tunnel, so ARP traffic of containers cannot fill it.
+type probeSocket struct {
+	fd, link int
+	mac      netstate.MAC
+}
+
+func arpProtocol() uint16 {
+	return binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_ARP))
+}
+
+// Probes implements Ports.
+func (p ports) Probes(ctx context.Context, link string) (ProbeSocket, error) {
+	op := fmt.Sprintf("probe hosts by link %q", link)
+	host, err := p.h.space("")
+	if err != nil {
+		return nil, cnm.Wrap(op, err)
+	}
+	defer host.release()
+	var found rtnl.Link
+	if err := host.conn.Execute(ctx, rtnl.GetLink(link, &found)); err != nil {
+		return nil, errno.Wrap(op, err)
+	}
+	s := &probeSocket{link: found.Index}
+	if s.mac, err = netstate.MACFrom(found.MAC); err != nil {
+		return nil, cnm.E(op, cnm.Unsupported, err)
+	}
+	err = p.h.resident.do(func() (err error) {
+		s.fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+		return err
+	})
+	if err != nil {
+		return nil, errno.Wrap(op, err)
+	}
+	_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, probeRoom) // the default holds fewer hosts
+	if err := unix.Bind(s.fd, &unix.SockaddrLinklayer{Protocol: arpProtocol(), Ifindex: s.link}); err != nil {
+		return nil, errors.Join(errno.Wrap(op, err), s.Close())
+	}
+	return s, nil
+}
+
+// Send implements ProbeSocket. The request is an ARP probe (RFC 5227 section 2.1.1), which leaves no neighbour entry. Receivers
+// ignore its target MAC address, which carries the flag.
+func (s *probeSocket) Send(to netstate.MAC, synced bool) error {
+	message := make([]byte, arpLength)
+	copy(message, []byte{0, 1, 0x08, 0x00, 6, 4, 0, arpRequest})
+	copy(message[arpSenderMAC:], s.mac[:])
+	copy(message[arpTargetIP:], netstate.ProbeAddress().AsSlice())
+	if synced {
+		copy(message[arpTargetMAC:], to[:])
+	}
+	address := &unix.SockaddrLinklayer{Protocol: arpProtocol(), Ifindex: s.link, Halen: uint8(len(to))}
+	copy(address.Addr[:], to[:])
+	if err := unix.Sendto(s.fd, message, 0, address); errors.Is(err, unix.ENXIO) || errors.Is(err, unix.ENETDOWN) || errors.Is(err, unix.ENODEV) {
+		return errno.Wrap("send a probe", err)
+	}
+	return nil // other errors are those of the path
+}
+
+// Receive implements ProbeSocket.
+func (s *probeSocket) Receive() (answered, synced []netstate.MAC) {
+	message, probe := make([]byte, arpLength), netstate.ProbeAddress().AsSlice()
+	for range mostProbeFrames {
+		n, err := unix.Read(s.fd, message)
+		if err != nil {
+			break
+		}
+		from := netstate.MAC(message[arpSenderMAC:arpSenderIP])
+		switch {
+		case n < arpLength:
+		case message[arpOperation] == arpReply && slices.Equal(message[arpSenderIP:arpTargetMAC], probe):
+			answered = append(answered, from)
+		case message[arpOperation] == arpRequest && netstate.MAC(message[arpTargetMAC:arpTargetIP]) == s.mac:
+			synced = append(synced, from)
+		}
+	}
+	return answered, synced
+}
+
+// Close implements ProbeSocket.
+func (s *probeSocket) Close() error { return unix.Close(s.fd) }
