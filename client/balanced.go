@@ -22,6 +22,11 @@ func (c *Client) CreateBalancedService(ctx context.Context, service httpapi.Bala
 	return ask[string](ctx, c, post(service, "balanced-services"))
 }
 
+// UpdateBalancedService changes a service, which keeps its addresses.
+func (c *Client) UpdateBalancedService(ctx context.Context, service string, update httpapi.BalancedServiceUpdate) error {
+	return c.execute(ctx, post(update, "balanced-services", service, "update"))
+}
+
 // DeleteBalancedService deletes a service. Its members go on.
 func (c *Client) DeleteBalancedService(ctx context.Context, service string) error {
 	return c.execute(ctx, remove("balanced-services", service))

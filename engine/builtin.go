@@ -3,7 +3,6 @@ package engine
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -30,7 +29,6 @@ import (
 	"github.com/docker/libnetwork/internal/feature/service"
 	"github.com/docker/libnetwork/internal/ipams/builtin"
 	"github.com/docker/libnetwork/internal/ipams/null"
-	"github.com/docker/libnetwork/internal/ipams/shared"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/portmap"
 	"github.com/docker/libnetwork/internal/registry"
@@ -70,11 +68,11 @@ func (e opening) setFeatures() {
 	})
 	hosts := cluster.New(cluster.Options{
 		Node: e.id, Host: e.tunnelAddress, Named: func(v *cnm.View, ep *cnm.Endpoint) (naming.Named, bool) { return e.naming.Named(v, ep) },
-		View: e.View, Reached: e.reached, Gone: e.isGone, Log: e.log,
+		View: e.View, Reached: e.reached, Down: e.isDown,
 	})
 	e.overlay = overlay.New(overlay.Options{
-		Core: e.core, Places: hosts.Places, Permits: policy.Elsewhere, Connect: e.connect, Sources: e.sources, Applying: e.applying,
-		Protect: e.protect, Log: e.log,
+		Core: e.core, Places: e.reachable, Permits: policy.Elsewhere, Connect: e.connect, Sources: e.sources, Applying: e.applying,
+		Protect: e.protect, Live: func() bool { return e.shared == nil || e.shared.Live() },
 		Plan:    func(n *cnm.Network) (cnm.Plan, error) { return e.providers.driver(n.Driver).Plan(n) },
 		Network: func(n *cnm.Network) ([]netstate.Part, error) { return e.providers.driver(n.Driver).Network(n) },
 	})
@@ -90,7 +88,7 @@ func (e opening) setFeatures() {
 		Silent: e.config.Transient, Sockets: e.config.Sockets, Log: e.log,
 	})
 	e.service = service.New(service.Options{
-		View: e.View, Known: e.naming.Known, Named: e.naming.Named, Container: e.host.Container(), Log: e.log,
+		View: e.View, Known: e.naming.Known, Named: e.naming.Named, Container: e.host.Container(), Queue: e.core.Queue, Settled: e.settled, Log: e.log,
 		Create: func(ctx context.Context, draft cnm.Endpoint) error {
 			ep, err := e.Inside().DraftEndpoint(draft)
 			if err != nil {
@@ -103,7 +101,8 @@ func (e opening) setFeatures() {
 		Renamed: func(networkID string) { e.naming.Changed(networkID); hosts.Renamed(); e.ingress.Changed(networkID) },
 	})
 	e.setIngress()
-	e.connectHosts(hosts)
+	e.hosts = hosts
+	e.core.Queue.Handle(kindRules, e.restoreRules)
 	e.core.Use(
 		e.events,
 		e.identity,
@@ -159,12 +158,11 @@ func (e opening) setIPAMs() error {
 	if e.config.Shared == nil {
 		return nil
 	}
-	replica := func() (cnm.IPAM, error) { return builtin.New(settings) }
-	if e.sharedIPAM, err = shared.New(e.config.Shared, replica, shared.Options{Node: e.id, Log: e.log}); err != nil {
+	if err := e.openAgent(func() (cnm.IPAM, error) { return builtin.New(settings) }); err != nil {
 		return err
 	}
 	_, space, err := local.AddressSpaces(context.Background())
-	e.providers.ipams[address.Default] = &scopedIPAM{IPAM: local, shared: e.sharedIPAM, space: space, away: func() bool { return e.shared.Away() }}
+	e.providers.ipams[address.Default] = &scopedIPAM{IPAM: local, shared: e.agent.IPAM, space: space}
 	return err
 }
 
@@ -172,11 +170,9 @@ func (e opening) setIPAMs() error {
 // they share.
 type scopedIPAM struct {
 	*builtin.IPAM
-	shared *shared.IPAM
+	shared cnm.IPAM
 	// space is the address space of all hosts; ids of pools begin with that of theirs.
 	space string
-	// away reports whether the store is known not to answer.
-	away func() bool
 }
 
 func (m *scopedIPAM) of(poolID string) cnm.IPAM {
@@ -204,13 +200,9 @@ func (m *scopedIPAM) RequestAddress(ctx context.Context, r cnm.AddressRequest) (
 	return m.of(r.PoolID).RequestAddress(ctx, r)
 }
 
-// ReleaseAddress implements cnm.IPAM. Nothing waits for a store that is known not to answer.
+// ReleaseAddress implements cnm.IPAM.
 func (m *scopedIPAM) ReleaseAddress(ctx context.Context, poolID string, address netip.Addr) error {
-	manager := m.of(poolID)
-	if manager == cnm.IPAM(m.shared) && m.away() {
-		return cnm.E("", cnm.Unavailable, fmt.Errorf("address %s: the store of the global scope does not answer", address))
-	}
-	return manager.ReleaseAddress(ctx, poolID, address)
+	return m.of(poolID).ReleaseAddress(ctx, poolID, address)
 }
 
 // isShared reports whether a network's addresses are claimed in the store that hosts share.

@@ -58,7 +58,7 @@ func (e Cluster) Matched(ctx context.Context) error {
 		return nil
 	}
 	select {
-	case <-e.matched:
+	case <-e.agent.Matched():
 		return nil
 	case <-e.background.ctx.Done():
 		return cnm.E("", cnm.Unavailable, errors.New("the engine is being closed"))
@@ -74,23 +74,6 @@ func (e *Engine) clusterAddress() netip.Addr {
 		return netip.Addr{}
 	}
 	return e.member.Address()
-}
-
-// sources returns the addresses by which a host may send that takes frames at this one.
-func (e *Engine) sources(host netip.Addr) []netip.Addr {
-	if e.shared == nil {
-		return []netip.Addr{host}
-	}
-	return e.shared.Sources(host)
-}
-
-// applying returns a function that tells other hosts that this one leads frames to all endpoints that it knows of now. Without
-// a store nobody waits for that.
-func (e *Engine) applying(networkID string) (applied func()) {
-	if e.shared == nil {
-		return func() {}
-	}
-	return e.shared.Applying(networkID)
 }
 
 // ClusterHost is a host that shares a store with others.
@@ -111,35 +94,9 @@ func (e Cluster) Hosts(ctx context.Context) ([]ClusterHost, error) {
 func (e Cluster) RemoveHost(ctx context.Context, h ClusterHost, force bool) error {
 	err := e.MayRemove(h, force)
 	if err == nil {
-		services := e.servicesOf(h.ID)
-		if err = e.shared.RemoveHost(ctx, h, force, e.sharedIPAM.ReleaseNode); err == nil {
-			err = e.adopt(ctx, services)
-		}
+		err = e.agent.RemoveHost(ctx, h, force)
 	}
 	return cnm.Wrap(fmt.Sprintf("remove host %q", cmp.Or(h.Name, ShortID(h.ID))), err)
-}
-
-// servicesOf returns drafts of the services that another host has made.
-func (e Cluster) servicesOf(host string) (out []Endpoint) {
-	for _, n := range e.View().Networks() {
-		for _, p := range e.hosts.Places(n.ID) {
-			if !p.Service || p.Node != host || len(p.Names) == 0 {
-				continue
-			}
-			draft := Endpoint{Name: p.Name, NetworkID: n.ID, MyAliases: p.Names[1:], Balanced: true, Implied: p.Implied, ServiceOptions: p.ServiceOptions, IngressPorts: p.IngressPorts}
-			var ipv4, ipv6 netip.Addr
-			for _, address := range p.Addresses {
-				if address.Is4() {
-					ipv4 = address
-				} else {
-					ipv6 = address
-				}
-			}
-			draft.SetAddresses(ipv4, ipv6, nil)
-			out = append(out, draft)
-		}
-	}
-	return out
 }
 
 // takeTime is how long this host may take to learn that another one's names and addresses are free.
@@ -154,25 +111,6 @@ func (Inside) WhileTaken(ctx context.Context, do func() error) error {
 	}
 }
 
-// adopt makes the services of a host that is no more this host's.
-func (e Cluster) adopt(ctx context.Context, services []Endpoint) error {
-	var errs []error
-	for _, draft := range services {
-		create := func() error { _, err := e.Inside().CreateEndpoint(ctx, draft); return err }
-		var err error
-		if draft.Implied {
-			err = create()
-		} else {
-			err = e.Inside().WhileTaken(ctx, create)
-		}
-		// Another host may have made one again for members that it has.
-		if err != nil && (!draft.Implied || !errors.Is(err, cnm.Exists)) {
-			errs = append(errs, fmt.Errorf("the host is removed, but its service %q is lost; make it again: %w", draft.Name, err))
-		}
-	}
-	return errors.Join(errs...)
-}
-
 // MayRemove returns the error that RemoveHost would begin with; nil if it would try.
 func (e Cluster) MayRemove(h ClusterHost, force bool) error {
 	if e.shared == nil {
@@ -181,43 +119,22 @@ func (e Cluster) MayRemove(h ClusterHost, force bool) error {
 	return e.shared.MayRemove(h, force)
 }
 
-// MayLeave returns an error while endpoints of this host are on networks that all hosts have.
+// MayLeave returns an error while endpoints of this host are on networks that all hosts have. Services do not count if another host
+// can take them over.
 func (e Cluster) MayLeave() error {
-	if _, endpoints := e.common(); len(endpoints) > 0 {
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("%d endpoints of this host are on networks of all hosts, such as %q; delete them first",
-			len(endpoints), endpoints[0].Name))
+	if e.agent == nil {
+		return nil
 	}
-	return nil
+	return e.agent.MayLeave()
 }
 
-// common returns the networks that all hosts have, and this host's endpoints there.
-func (e Cluster) common() (networks []*Network, endpoints []*Endpoint) {
-	v := e.View()
-	for _, n := range v.Networks() {
-		if n.Scope == cnm.Global {
-			networks, endpoints = append(networks, n), append(endpoints, v.EndpointsOf(n.ID)...)
-		}
-	}
-	return networks, endpoints
-}
-
-// Leave deletes what this host has of the networks that all hosts have: its endpoints there, and its copies of the
-// networks. Other hosts keep theirs. The engine must be closed after it, and opened again without the store; ForgetHost does
-// the rest.
-func (e Cluster) Leave(ctx context.Context) (err error) {
-	e.following.Lock()
-	defer e.following.Unlock()
-	e.left = true
-	defer func() { e.left = err == nil }()
-	networks, endpoints := e.common()
-	for _, ep := range endpoints {
-		if err := e.Inside().DeleteEndpoint(ctx, ep, true); err != nil && !errors.Is(err, cnm.NotFound) {
+// Leave hands this host's services to another host, and deletes what else it has of the networks that all hosts have: its endpoints
+// there, and its copies of the networks. Other hosts keep theirs. The engine must be closed after it, and opened again without the
+// store; ForgetHost does the rest.
+func (e Cluster) Leave(ctx context.Context) error {
+	if e.agent != nil {
+		if err := e.agent.Leave(ctx); err != nil {
 			return err
-		}
-	}
-	for _, n := range networks {
-		if err := e.core.DeleteNetwork(ctx, n.ID, true); err != nil && !errors.Is(err, cnm.NotFound) {
-			return cnm.Wrap(fmt.Sprintf("forget network %q", n.Name), err)
 		}
 	}
 	// The next cluster gets to know this host by another key.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -38,7 +39,7 @@ func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []Decla
 		return nil, err
 	}
 	// Most declarations are as they were: that needs no lock.
-	v := e.View()
+	v := e.WithServices()
 	steps, change, err := d.Plan(v)
 	if err == nil && d.Warn != nil {
 		e.warnOfSelectors(&d, v.With(change))
@@ -46,8 +47,30 @@ func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []Decla
 	if err != nil || dryRun || core.Unchanged(change) {
 		return steps, err
 	}
+	if err := e.takeServices(ctx, &d, v, change); err != nil {
+		return nil, err
+	}
 	d.Warn = nil // the plan is computed again under locks
 	return e.core.Declare(ctx, &d)
+}
+
+// takeServices takes over the services of other hosts that a planned change concerns, and leaves the rest out of the declaration.
+func (e Inside) takeServices(ctx context.Context, d *Declared, v *cnm.View, change *cnm.Change) error {
+	for _, p := range change.Endpoints {
+		if p.Was != nil && p.Was.Balanced {
+			if _, err := e.OwnService(ctx, v.Network(p.Was.NetworkID), p.Was.ID); err != nil {
+				return cnm.Wrap(fmt.Sprintf("service %q", p.Was.Name), err)
+			}
+		}
+	}
+	elsewhere := make(map[[2]string]bool)
+	for _, ep := range v.Endpoints() {
+		if ep.Balanced && e.View().Endpoint(ep.ID) == nil {
+			elsewhere[[2]string{v.Network(ep.NetworkID).Name, ep.Name}] = true
+		}
+	}
+	d.Endpoints = slices.DeleteFunc(slices.Clone(d.Endpoints), func(ep DeclaredEndpoint) bool { return ep.Balanced && elsewhere[[2]string{ep.Network, ep.Name}] })
+	return nil
 }
 
 // draftNetworks checks the declared networks, and gives them what single ones are given.

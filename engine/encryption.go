@@ -14,6 +14,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
 	overlaydriver "github.com/docker/libnetwork/internal/drivers/overlay"
 	"github.com/docker/libnetwork/internal/registry"
 )
@@ -155,12 +156,35 @@ func (e *Engine) tunnelAddress(n *cnm.Network) netip.Addr {
 
 // connect gives the links that encrypt the keys of all hosts, if the network is encrypted. It returns these hosts.
 func (e *Engine) connect(ctx context.Context, n *cnm.Network) (map[netip.Addr]bool, error) {
-	if !e.Plan(n).Encrypted {
+	if !e.Plan(n).Encrypted || e.shared == nil {
 		return nil, nil
 	}
 	e.encryption.links.Lock()
 	defer e.encryption.links.Unlock()
 	return e.greet(ctx)
+}
+
+// repairPeers notes the hosts whose keys a link that encrypts has lost, and gives it these again.
+func (e *Engine) repairPeers(ctx context.Context, r *core.Repair) error {
+	n, keys := e.anyEncrypted(e.View()), e.encryption.keys.Load()
+	if n == nil || keys == nil || e.shared == nil || r.Sandbox != "" || keys.Changing() || e.overlay.Busy() {
+		return nil
+	}
+	peers := e.shared.Peers()
+	there, err := e.encryption.Met(ctx, keys.Own.Link())
+	if err != nil {
+		return nil //nolint:nilerr // a link that is missing is noted with its network
+	}
+	lost := false
+	for _, address := range slices.SortedFunc(maps.Keys(peers), netip.Addr.Compare) {
+		if _, has := there[peers[address].Key]; !has && !peers[address].Greet {
+			lost = r.Note(core.OfNetwork(n).Subject, fmt.Sprintf("add WireGuard peer %q to %s", e.shared.NameOf(peers[address].Node), keys.Own.Link()))
+		}
+	}
+	if lost {
+		_, err = e.connect(ctx, n)
+	}
+	return err
 }
 
 // greet is connect for who holds encryption.links.
@@ -188,18 +212,6 @@ func (e *Engine) greet(ctx context.Context) (map[netip.Addr]bool, error) {
 		}
 	}
 	return reached, nil
-}
-
-// hostsChanged has all networks look at the hosts again.
-func (e *Engine) hostsChanged() {
-	for _, n := range e.View().Networks() {
-		if n.TunnelID != 0 {
-			e.overlay.Changed(n.ID)
-		}
-	}
-	e.encryption.look()
-	e.reach.look()
-	e.ingress.HostsChanged()
 }
 
 // look has the change of keys go on, if it can.

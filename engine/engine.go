@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
@@ -39,7 +40,6 @@ import (
 	"github.com/docker/libnetwork/internal/feature/publish"
 	"github.com/docker/libnetwork/internal/feature/service"
 	"github.com/docker/libnetwork/internal/feature/swarm"
-	"github.com/docker/libnetwork/internal/ipams/shared"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/opstats"
 	"github.com/docker/libnetwork/internal/outbox"
@@ -105,11 +105,11 @@ type Engine struct {
 	paths  paths
 
 	providers *providers
-	// shared and sharedIPAM are nil without a store in common, member without gossip.
-	shared     *store.Table
-	sharedIPAM *shared.IPAM
-	member     cluster.Member
-	hosts      *hosts.Feature
+	// agent and its table shared are nil without a store in common, member without gossip.
+	agent  *agent.Agent
+	shared *store.Table
+	member cluster.Member
+	hosts  *hosts.Feature
 	// managed is nil unless another program has brought this host into a cluster with a manager; managing is held to change it.
 	managed    atomic.Pointer[Managed]
 	managing   sync.Mutex
@@ -118,11 +118,6 @@ type Engine struct {
 	reach      underlay
 	ingress    *ingress.Feature
 	swarm      *swarm.Feature
-	// left says that networks of other hosts are not wanted here any more; following guards it.
-	following sync.Mutex
-	left      bool
-	// matched is closed when this host has had the networks of all hosts once.
-	matched chan struct{}
 
 	// What the features have to tell besides.
 	claims    *identity.Claims
@@ -226,6 +221,7 @@ func (e *Engine) Close() {
 	closing("the connections to plugins", e.providers.registry.Close)
 	e.events.Close()
 	e.publish.Stop()
+	e.ingress.Stop()
 	e.naming.Stop()
 	closing("the kernel's sockets", e.host.Close)
 	closing("the store", e.store.Close)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -41,7 +42,6 @@ func (e opening) setIngress() {
 		Known:     e.naming.Known,
 		Reached:   e.reached,
 		Places:    places,
-		Gone:      e.isGone,
 		Swarm:     e.swarm.Published,
 		Rootless:  rootless.Active(),
 		Encrypted: func(n *cnm.Network) bool { return e.Plan(n).Encrypted },
@@ -71,7 +71,9 @@ func (e Inside) IngressPorts(networkID, service string) []PortBinding {
 func (e Inside) IngressTrouble() error { return e.ingress.Trouble() }
 
 // HandsOver reports whether this host hands connections to published services over to other hosts.
-func (e Inside) HandsOver() bool { return len(e.handovers()) > 0 }
+func (e Inside) HandsOver() bool {
+	return slices.ContainsFunc(e.handovers(), func(h cluster.Handover) bool { return !h.Idle })
+}
 
 // PublishedService is what this host does with connections to a port of its own that is published for a service.
 type PublishedService = ingress.Answer
@@ -132,6 +134,8 @@ func (e opening) openHandovers(ctx context.Context) {
 
 // setHandovers makes the tunnels what they are to be. All networks on several hosts have them in common.
 func (e *Engine) setHandovers(ctx context.Context, now []cluster.Handover) error {
+	e.encryption.links.Lock() // the repair also concerns the links that encrypt
+	defer e.encryption.links.Unlock()
 	before := e.underlay()
 	value, err := json.Marshal(now)
 	if err == nil {
@@ -141,8 +145,13 @@ func (e *Engine) setHandovers(ctx context.Context, now []cluster.Handover) error
 		return err
 	}
 	e.reach.handovers.Store(&now)
-	networks := slices.DeleteFunc(e.View().Networks(), func(n *cnm.Network) bool { return n.TunnelID == 0 })
-	if err := e.core.RepairSome(ctx, &core.Repair{}, networks, nil); err != nil {
+	oneEach := make(map[bool]*cnm.Network) // by whether it is encrypted
+	for _, n := range e.View().Networks() {
+		if n.TunnelID != 0 && !n.Dynamic {
+			oneEach[e.Plan(n).Encrypted] = n
+		}
+	}
+	if err := e.core.RepairSome(ctx, &core.Repair{}, slices.Collect(maps.Values(oneEach)), nil); err != nil {
 		return err
 	}
 	return e.dropHandovers(ctx, before)

@@ -10,10 +10,12 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/identity"
+	"github.com/docker/libnetwork/internal/feature/ingress"
 	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/outbox"
@@ -28,6 +30,7 @@ type Inside struct {
 	Outbox *outbox.Outbox
 	Naming *naming.Feature
 	Shared *store.Table // nil without a store in common
+	Agent  *agent.Agent // likewise
 	Store  Store
 	// Config has its defaults filled in.
 	Config Config
@@ -35,7 +38,7 @@ type Inside struct {
 
 // Inside returns what the engine consists of. It is for this module alone, and may change any day.
 func (e *Engine) Inside() Inside {
-	return Inside{Engine: e, Claims: e.claims, Outbox: e.outbox, Naming: e.naming, Shared: e.shared, Store: e.store, Config: e.config}
+	return Inside{Engine: e, Claims: e.claims, Outbox: e.outbox, Naming: e.naming, Shared: e.shared, Agent: e.agent, Store: e.store, Config: e.config}
 }
 
 // Records are all that an engine has at one moment, each list sorted by id. They are shared, and must not
@@ -82,6 +85,11 @@ func (e Inside) Address(ctx context.Context) netip.Addr {
 	}
 	defer conn.Close() //nolint:errcheck // nothing was sent
 	return ownAddress(conn)
+}
+
+// Failures returns the background work whose last attempt failed, but for what IngressTrouble reports.
+func (e Inside) Failures() []core.Failure {
+	return slices.DeleteFunc(e.core.Queue.Failures(), func(f core.Failure) bool { return f.Kind == ingress.Kind })
 }
 
 // Self returns what this host tells the others of a cluster of itself.

@@ -203,7 +203,10 @@ func (e *Engine) Repair(ctx context.Context, options RepairOptions) (_ []Differe
 		return differences, named("remove what a controller has left", err)
 	}
 	r := &core.Repair{DryRun: options.DryRun, Sandbox: options.Sandbox, Progress: options.Progress}
-	err = e.repair(ctx, r)
+	if err = e.repair(ctx, r); e.core.Running() == nil {
+		e.repairRules(ctx, r)
+		err = errors.Join(err, e.repairPeers(ctx, r))
+	}
 	slices.SortStableFunc(r.Differences, func(a, b Difference) int { return strings.Compare(a.Subject, b.Subject) })
 	return r.Differences, named("repair", err)
 }

@@ -5,22 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
-	hosts "github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/datastore/bolt"
 	"github.com/docker/libnetwork/internal/discovery"
 	"github.com/docker/libnetwork/internal/drivers/bridge"
-	"github.com/docker/libnetwork/internal/feature/cluster"
 	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/rootless"
 	"github.com/docker/libnetwork/internal/outbox"
 	"github.com/docker/libnetwork/internal/plugin"
-	"github.com/docker/libnetwork/internal/registry"
 	"github.com/docker/libnetwork/internal/setkey"
 )
 
@@ -46,7 +41,7 @@ func Open(ctx context.Context, config Config) (*Engine, error) {
 	if config.Firewall == kernel.NoFirewall {
 		settings.NoFilter4, settings.NoFilter6 = true, true
 	}
-	e := opening{&Engine{config: config, store: config.Store, id: config.ID, host: config.Machine, matched: make(chan struct{})}}
+	e := opening{&Engine{config: config, store: config.Store, id: config.ID, host: config.Machine}}
 	e.background.ctx, e.background.cancel = context.WithCancel(context.Background())
 	if err := e.open(ctx, settings); err != nil {
 		if config.Shared != nil {
@@ -111,9 +106,13 @@ func (e opening) assemble(ctx context.Context) error {
 	if err := e.setIPAMs(); err != nil {
 		return err
 	}
+	e.connectHosts()
 	messages, err := e.core.Load(ctx)
 	if err != nil {
 		return err
+	}
+	if e.agent != nil {
+		e.agent.Load(ctx, messages, e.isShared)
 	}
 	e.naming.Resume(ctx) // programs in containers wait for answers
 	e.outbox.Load(messages)
@@ -154,7 +153,7 @@ func (e opening) start(ctx context.Context) {
 		e.background.run(func(ctx context.Context) { e.naming.ServeOutside(ctx, address) })
 	}
 	e.background.run(e.service.Run)
-	e.background.run(e.ingress.Run)
+	e.background.run(e.watchRules)
 	watcher(e).watchFilter()
 	watcher(e).watchLinks()
 	e.background.run(e.outbox.Run)
@@ -162,7 +161,7 @@ func (e opening) start(ctx context.Context) {
 		e.background.run(e.addresses.KeepLeases)
 	}
 	e.replayPlugins()
-	e.followHosts()
+	e.followHosts(ctx)
 	if nodes := e.config.Nodes; nodes != nil {
 		e.background.run(func(ctx context.Context) {
 			nodes.Follow(ctx, func(change discovery.Change) { e.nodesChanged(ctx, nodes.Self, change) })
@@ -207,75 +206,6 @@ func (e opening) takeKeys() {
 		return cnm.E(fmt.Sprintf("set key of sandbox of container %q", r.ContainerID), cnm.NotFound, errors.New("there is no such sandbox"))
 	}
 	e.background.run(func(ctx context.Context) { setkey.Serve(ctx, listener, set, e.log) })
-}
-
-// connectHosts gives the cluster's feature what hosts tell each other by.
-func (e opening) connectHosts(f *cluster.Feature) {
-	options := hosts.Options{Node: e.id, Self: e.self, HostsChanged: e.hostsChanged, Own: f.Own, Changed: func(networkID string) {
-		e.naming.Changed(networkID)
-		e.overlay.Changed(networkID)
-		e.service.Changed(networkID)
-		e.swarm.Changed(networkID)
-		e.ingress.Changed(networkID)
-	}}
-	var claims cluster.Claims
-	var tables []hosts.Table
-	if e.config.Shared != nil {
-		e.shared = store.New(e.config.Shared, options, e.log)
-		claims, tables = e.shared, append(tables, e.shared)
-	}
-	if open := registry.Gossip(); open != nil && !e.config.Transient {
-		options.MTU = e.config.GossipMTU
-		e.member = open(options, e.host.Ports(), e.log)
-		tables = append(tables, e.member)
-	}
-	f.Use(claims, tables...)
-	e.hosts = f
-}
-
-// followHosts keeps this host's copies of shared networks as the store has them, and others informed.
-func (e opening) followHosts() {
-	if e.member != nil {
-		e.background.run(e.member.Run)
-		e.background.run(e.swarm.Run)
-	}
-	if e.member != nil || e.shared != nil {
-		e.background.run(e.overlay.Run)
-	}
-	if e.shared == nil {
-		return
-	}
-	e.background.run(e.shared.Run)
-	e.background.run(e.followUnderlay)
-	e.background.run(e.followGone)
-	if e.encryption.keys.Load() != nil {
-		e.background.run((&rotation{Engine: e.Engine}).run)
-	}
-	e.background.run(func(ctx context.Context) {
-		matched := sync.OnceFunc(func() { close(e.matched) })
-		e.shared.FollowNetworks(ctx, func(there map[string]*cnm.Network) {
-			e.following.Lock()
-			defer e.following.Unlock()
-			if e.left {
-				return
-			}
-			e.hosts.Match(ctx, there,
-				func(ctx context.Context, n *cnm.Network) error { return e.core.CreateNetwork(ctx, n, true) },
-				func(ctx context.Context, n *cnm.Network) error { return e.core.DeleteNetwork(ctx, n.ID, true) },
-				e.core.TakePolicies)
-			matched()
-		})
-	})
-	// What a process had claimed that was killed before it had recorded that goes back.
-	before, claimed := e.View(), make(map[string]bool)
-	e.background.run(func(ctx context.Context) {
-		e.untilDone(ctx, "claim this host's shared addresses again", func(ctx context.Context) error {
-			if err := e.addresses.ReplayShared(ctx, e.sharedIPAM, before, claimed); err != nil {
-				return err
-			}
-			return e.sharedIPAM.Sweep(ctx)
-		})
-	})
 }
 
 func invalid(format string, args ...any) error {

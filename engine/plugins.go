@@ -121,7 +121,12 @@ func names[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) 
 
 // deliver sends a message of the outbox.
 func (e opening) deliver(ctx context.Context, m *cnm.Message) error {
-	if m.IPAM != "" {
+	switch {
+	case m.Claim != "" && e.agent == nil:
+		return nil // this host has left that cluster
+	case m.Claim != "":
+		return e.agent.Deliver(ctx, m)
+	case m.IPAM != "":
 		return e.addresses.Deliver(ctx, m)
 	}
 	return e.calls.Deliver(ctx, m)

@@ -104,7 +104,7 @@ var errNotDue = errors.New("the key is not due")
 // due returns what the next step waits for; empty if it can be taken.
 func (r *rotation) due(ctx context.Context, keys *cluster.Keys) (waits string, err error) {
 	hosts := r.shared.Others()
-	if hosts == nil {
+	if !r.shared.Live() {
 		return "", errNotDue // until the store has answered
 	}
 	switch {
@@ -298,7 +298,7 @@ func (e Cluster) RotateKeys(ctx context.Context) (number int, err error) {
 		return 0, cnm.Wrap(op, e.encryption.refused)
 	}
 	hosts, keys := e.shared.Others(), e.encryption.keys.Load()
-	if hosts == nil || keys == nil || keys.Rotation == 0 {
+	if !e.shared.Live() || keys == nil || keys.Rotation == 0 {
 		return 0, cnm.E(op, cnm.Unavailable, errors.New("the store that the hosts share has not answered yet; try again in a moment"))
 	}
 	number = max(e.asked(hosts), keys.Rotation) + 1

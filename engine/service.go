@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -80,5 +81,63 @@ func (e *Engine) editMember(ctx context.Context, ep *Endpoint, edit func(*cnm.En
 			edit(change.EditEndpoint(now))
 		}
 		return change, nil
+	})
+}
+
+// WithServices returns the records, with the services that other hosts keep as if they were this host's.
+func (e Inside) WithServices() *View {
+	v := e.View()
+	if e.agent == nil {
+		return v
+	}
+	services := e.agent.Services()
+	if len(services) == 0 {
+		return v
+	}
+	all := &cnm.Change{}
+	for _, n := range v.Networks() {
+		all.Networks = append(all.Networks, cnm.Pair[cnm.Network]{Is: n})
+	}
+	for _, sb := range v.Sandboxes() {
+		all.Sandboxes = append(all.Sandboxes, cnm.Pair[cnm.Sandbox]{Is: sb})
+	}
+	for _, ep := range append(services, v.Endpoints()...) {
+		if slices.ContainsFunc(all.Networks, func(p cnm.Pair[cnm.Network]) bool { return p.Is.ID == ep.NetworkID }) {
+			all.Endpoints = append(all.Endpoints, cnm.Pair[cnm.Endpoint]{Is: ep})
+		}
+	}
+	records := cnm.NewRecords()
+	records.Put(all)
+	return records.View()
+}
+
+// OwnService returns the record of a network's service. If another host keeps that, this one takes it over first.
+func (e Inside) OwnService(ctx context.Context, n *Network, id string) (*Endpoint, error) {
+	if e.agent != nil && e.shared.Places(n.ID)[id] != nil {
+		if err := e.shared.ForgetTaken(ctx); err != nil { // this host may still have an earlier record
+			return nil, err
+		}
+	}
+	if ep := e.View().Endpoint(id); ep != nil {
+		return ep, nil
+	}
+	if e.agent == nil || n.Dynamic {
+		return nil, cnm.E("", cnm.Forbidden, errors.New("it was created on another host or by a swarm's manager; change it there"))
+	}
+	return e.agent.TakeService(ctx, n, id)
+}
+
+// UpdateService has edit change a service, which keeps its VIPs and its open connections.
+func (e Inside) UpdateService(ctx context.Context, n *Network, id string, edit func(*Endpoint) error) (err error) {
+	defer e.begin("update service")(&err)
+	if _, err := e.OwnService(ctx, n, id); err != nil {
+		return err
+	}
+	return e.core.EditEndpoint(ctx, id, func(draft *cnm.Endpoint) error {
+		draft.Implied = false // it is the user's now, and outlives its backends
+		if err := edit(draft); err != nil {
+			return err
+		}
+		return draft.Check()
 	})
 }

@@ -40,8 +40,6 @@ type underlay struct {
 	way atomic.Pointer[way]
 	// handovers are the tunnels by which hosts hand over packets for services.
 	handovers atomic.Pointer[[]cluster.Handover]
-	// gone are the names of other hosts that are gone without a word, by the ids of their engines.
-	gone atomic.Pointer[map[string]string]
 	// wake has room for one.
 	wake chan struct{}
 }

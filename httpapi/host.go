@@ -12,7 +12,7 @@ type Host struct {
 	Name string `json:"name"`
 	// Address is where other hosts send to containers of overlay networks.
 	Address netip.Addr `json:"address,omitzero"`
-	// Seen is when the daemon reported last; it does so every 30 seconds.
+	// Seen is when its daemon was last heard, by a heartbeat or a probe. One that runs is heard every 10 seconds at least.
 	Seen time.Time `json:"seen,omitzero"`
 	// Endpoints counts those on networks that the hosts have in common.
 	Endpoints int `json:"endpoints"`
@@ -25,7 +25,19 @@ type Host struct {
 	Store bool `json:"store"`
 	// Self says that it is the host that answers.
 	Self bool `json:"self"`
+	// Status is one of the constants below, as the host that answers sees it; empty if that is not known, as without an overlay network.
+	Status string `json:"status,omitempty"`
+	// Format is the highest version of shared records that the host reads.
+	Format int `json:"format,omitempty"`
 }
+
+// Values of Host.Status.
+const (
+	HostUp   = "up"
+	HostDown = "down"
+	// HostNoQuorum is for the host that answers: it does not reach the cluster store, and the list is its last view.
+	HostNoQuorum = "no quorum"
+)
 
 // ClusterReach says which hosts of a cluster reach each other's containers, as they have just measured it.
 type ClusterReach struct {

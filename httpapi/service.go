@@ -11,7 +11,7 @@ type BalancedService struct {
 	EndpointSummary
 
 	NetworkID string `json:"network_id"`
-	// Host is the id of the host that the service was made on; empty for this one.
+	// Host is the id of the host that created or last changed the service; empty for this one.
 	Host string `json:"host,omitempty"`
 	// Aliases are further names of the service.
 	Aliases     []string     `json:"aliases,omitempty"`
@@ -102,6 +102,17 @@ type BalancedServiceCreate struct {
 	// IngressPorts are as in EndpointCreate. IngressHosts are the names of the hosts that publish them; none stands for all.
 	IngressPorts []PortMapping `json:"ingress_ports,omitempty"`
 	IngressHosts []string      `json:"ingress_hosts,omitempty"`
+}
+
+// BalancedServiceUpdate is the body of POST /balanced-services/{service}/update. Each field that is given replaces that of
+// BalancedServiceCreate.
+type BalancedServiceUpdate struct {
+	Aliases         *[]string      `json:"aliases,omitempty"`
+	HealthCheck     *string        `json:"health_check,omitempty"`
+	SessionAffinity *string        `json:"session_affinity,omitempty"`
+	Ports           *[]string      `json:"ports,omitempty"`
+	IngressPorts    *[]PortMapping `json:"ingress_ports,omitempty"`
+	IngressHosts    *[]string      `json:"ingress_hosts,omitempty"`
 }
 
 // MemberDrain is the body of POST /endpoints/{id}/drain.

@@ -17,9 +17,17 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// RecordVersion is the version of the records that hosts share. It is separate from that of local records because hosts of release
-// bd2ecaa take any record above 3 for deleted.
-const RecordVersion = 3
+// Versions of the records that hosts share, which are separate from those of local records. A record is written with the lowest
+// version that expresses it.
+const (
+	// FirstVersion is what release 5e3af66 reads.
+	FirstVersion = 1
+	// RecordVersion is the highest that is written: hosts of release bd2ecaa take any record above it for deleted.
+	RecordVersion = 3
+	// Reads is the highest version that this release reads. Hosts that publish it answer probes, acknowledge released addresses
+	// and policies, and give up names and services that another host has taken.
+	Reads = 4
+)
 
 // Place is an endpoint as other hosts know it.
 type Place struct {
@@ -63,6 +71,52 @@ type Place struct {
 	Withheld map[string]string `json:"withheld,omitempty"`
 	// Ended says that open connections to the endpoint by services are to end.
 	Ended bool `json:"ended,omitempty"`
+	// Backend says that it has aliases or a service, so that others need to know quickly when its host is down.
+	Backend bool `json:"backend,omitempty"`
+	// Rights is its cnm.RightsOf.
+	Rights string `json:"rights,omitempty"`
+	// Declared has what else a host needs to take a service over.
+	Declared Declared `json:"declared,omitzero"`
+	// HandedOver says that Node has been given the service, and may have no record of it yet.
+	HandedOver bool `json:"handedOver,omitempty"`
+}
+
+// Declared is what the user gave a service, beside its options.
+type Declared struct {
+	Created time.Time         `json:"created,omitzero"`
+	Labels  map[string]string `json:"labels,omitempty"`
+	Source  string            `json:"source,omitempty"`
+}
+
+// YieldedName is what an endpoint is listed as after another has taken its name.
+func YieldedName(name, id string) string { return name + "-" + id[:min(12, len(id))] }
+
+// ServiceRecord returns the endpoint of a service, as the host that it is on has it.
+func (p *Place) ServiceRecord(n *cnm.Network, id string) *cnm.Endpoint {
+	ep := &cnm.Endpoint{
+		Schema: cnm.SchemaVersion, ID: id, Name: p.Name, NetworkID: n.ID, Created: p.Declared.Created, Labels: p.Declared.Labels, Source: p.Declared.Source,
+		MyAliases: p.Names[min(1, len(p.Names)):], Balanced: true, Implied: p.Implied, ServiceOptions: p.ServiceOptions, IngressPorts: p.IngressPorts,
+	}
+	for _, address := range p.Addresses {
+		switch pool := PoolOf(n, address); {
+		case pool.ID == "":
+		case address.Is4():
+			ep.IPv4, ep.Pool4 = netip.PrefixFrom(address, pool.Prefix.Bits()), pool.ID
+		default:
+			ep.IPv6, ep.Pool6 = netip.PrefixFrom(address, pool.Prefix.Bits()), pool.ID
+		}
+	}
+	return ep
+}
+
+// PoolOf returns the network's pool that has an address; the zero Pool if none does.
+func PoolOf(n *cnm.Network, address netip.Addr) cnm.Pool {
+	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
+		if subnet.Pool.Prefix.Contains(address) {
+			return subnet.Pool
+		}
+	}
+	return cnm.Pool{}
 }
 
 // ShortNode returns the Node of a place as it is shown: the beginning of an id, or all of an address, by which gossip names hosts.
@@ -78,7 +132,9 @@ func (p *Place) Equal(o *Place) bool {
 	return p.Node == o.Node && p.Name == o.Name && p.Service == o.Service && p.MAC == o.MAC && p.Host == o.Host && p.Container == o.Container &&
 		maps.Equal(p.Labels, o.Labels) && slices.Equal(p.Networks, o.Networks) && slices.Equal(p.Names, o.Names) && slices.Equal(p.Addresses, o.Addresses) &&
 		p.ServiceOptions.Equal(o.ServiceOptions) && maps.Equal(p.Withheld, o.Withheld) && p.Ended == o.Ended &&
-		slices.Equal(p.IngressPorts, o.IngressPorts) && p.MemberOf == o.MemberOf && p.Reached4 == o.Reached4 && p.Reached6 == o.Reached6
+		slices.Equal(p.IngressPorts, o.IngressPorts) && p.MemberOf == o.MemberOf && p.Reached4 == o.Reached4 && p.Reached6 == o.Reached6 &&
+		p.Backend == o.Backend && p.Rights == o.Rights && p.HandedOver == o.HandedOver && p.Implied == o.Implied &&
+		p.Declared.Source == o.Declared.Source && maps.Equal(p.Declared.Labels, o.Declared.Labels)
 }
 
 // Host is a host as others know it.
@@ -100,12 +156,19 @@ type Host struct {
 	Waits    string `json:"waits,omitempty"`
 	// Seen is when the host reported last, by its own clock.
 	Seen time.Time `json:"seen"`
+	// Reads is the highest version of shared records that the host reads; zero stands for RecordVersion or less.
+	Reads int `json:"reads,omitempty"`
+	// Quiet says that no heartbeats follow: its probes show that its daemon runs.
+	Quiet bool `json:"quiet,omitempty"`
 	// Questions are those that the host waits for answers to.
 	Questions []Question `json:"questions,omitempty"`
 	// Endpoints counts those on networks of all hosts, and Networks has the ids of these, sorted.
 	Endpoints int      `json:"-"`
 	Networks  []string `json:"-"`
 }
+
+// Current reports whether the host has all features of this release.
+func (h Host) Current() bool { return h.Reads >= Reads }
 
 // Question is what a host asks others by the store that they share.
 type Question struct {
@@ -115,6 +178,8 @@ type Question struct {
 	To []string `json:"to,omitempty"`
 	// Text is for those who answer. The table passes it on.
 	Text json.RawMessage `json:"text,omitempty"`
+	// Once says that it asks for a change, which must not be made after the question was withdrawn.
+	Once bool `json:"once,omitempty"`
 }
 
 // Admission is the record of a host that may use the store that the daemons run themselves. A host without one was

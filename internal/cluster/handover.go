@@ -13,9 +13,11 @@ const LastNetworkTunnelID = netstate.LastTunnelID - 2
 
 // Handover is a tunnel by which hosts hand packets for published ports of services over to hosts with members. There is one
 // for networks that are encrypted, and one for others: what is sent to a service is as safe on the way as what its members
-// send each other.
+// send each other. Liveness probes take it too.
 type Handover struct {
 	Encrypted bool `json:"encrypted,omitempty"`
+	// Idle says that no service is published by it, so that it carries only probes.
+	Idle bool `json:"idle,omitempty"`
 	// IPv6 says that some members can be reached by it from outside.
 	IPv6 bool `json:"ipv6,omitempty"`
 	// Hosts are the others.
@@ -27,6 +29,7 @@ type HandoverHost struct {
 	// ID is that of its engine.
 	ID string `json:"id"`
 	// Number stands for it here, from 1 on: connections are marked with it, so that it stays the same as long as there are some.
+	// It is zero in an idle tunnel.
 	Number int `json:"number"`
 	// Address is where it takes frames, and Sources are the addresses that it may send from.
 	Address netip.Addr   `json:"address"`

@@ -32,7 +32,7 @@ type Change struct {
 	Messages []Pair[Message]
 	// Source is the path of the namespace that a sandbox is bound to by the change.
 	Source string
-	// Here says of networks of global scope that only this host's copies come or go.
+	// Here says of networks of global scope, and of their services, that only this host's copies come or go.
 	Here bool
 	// Repair says that the records stay, and that the machine is made to match them, as after
 	// a restart. What fails is logged and tried again at the next repair; the rest goes on.

@@ -2,8 +2,10 @@ package cnm
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/undo"
@@ -81,6 +83,20 @@ type PoolRequest struct {
 	Options map[string]string
 }
 
+// RequestFor returns the request that gets one of a network's subnets again.
+func RequestFor(n *Network, subnet Subnet) PoolRequest {
+	request := PoolRequest{
+		AddressSpace: n.IPAM.AddressSpace, Pool: subnet.Pool.Prefix, IPv6: subnet.Pool.Prefix.Addr().Is6(),
+		Holder: fmt.Sprintf("network %q", n.Name), Options: n.IPAM.Options,
+	}
+	for _, conf := range slices.Concat(n.IPAM.IPv4, n.IPAM.IPv6) {
+		if conf.Pool == subnet.Pool.Prefix {
+			request.SubPool = conf.SubPool
+		}
+	}
+	return request
+}
+
 // Pool is a pool that an IPAM allocated.
 type Pool struct {
 	ID     string       `json:"id"`
@@ -100,6 +116,8 @@ type AddressRequest struct {
 	Serial  bool
 	MAC     netstate.MAC
 	Options map[string]string
+	// Endpoint is the id of the endpoint that the address is for, if any, and Rights is its RightsOf.
+	Endpoint, Rights string
 }
 
 // Address is an address that an IPAM allocated, with its subnet's length.

@@ -20,6 +20,10 @@ type Message struct {
 	// Ended says that the endpoint, or the network if there is none, has ended.
 	Ended bool `json:"ended,omitempty"`
 
+	// Claim, in a message to the cluster store, is the change of Network that may have reached only the store, or only this
+	// host's records.
+	Claim Claim `json:"claim,omitempty"`
+
 	// IPAM is the address manager that Address of Pool goes back to; an Address that is not
 	// valid stands for the pool.
 	IPAM    string     `json:"ipam,omitempty"`
@@ -27,10 +31,22 @@ type Message struct {
 	Address netip.Addr `json:"address,omitzero"`
 }
 
+// Claim is a change of a network in the cluster store.
+type Claim string
+
+// The records of the host decide: a creation or deletion that they lack is rolled back, and policies that they have are published.
+const (
+	ClaimCreate   Claim = "create"
+	ClaimDelete   Claim = "delete"
+	ClaimPolicies Claim = "policies"
+)
+
 // Key names the message among all: a newer one takes the place of an older one. Sorted by their keys,
 // messages about addresses come before those about their pools, and endpoints before networks.
 func (m *Message) Key() string {
 	switch {
+	case m.Claim != "":
+		return "cluster/" + string(m.Claim) + "/" + m.Network.ID
 	case m.IPAM != "" && !m.Address.IsValid():
 		return "ipam/" + m.IPAM + "/pool/" + m.Pool
 	case m.IPAM != "":
@@ -43,6 +59,9 @@ func (m *Message) Key() string {
 
 // To names the process that gets the message.
 func (m *Message) To() string {
+	if m.Claim != "" {
+		return "the cluster store"
+	}
 	if m.IPAM != "" {
 		return "address manager " + m.IPAM
 	}

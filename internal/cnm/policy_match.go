@@ -1,7 +1,13 @@
 package cnm
 
 import (
+	"bytes"
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -34,4 +40,31 @@ func InheritedFrom(members []*Endpoint, entry *Endpoint) (out []*Endpoint) {
 		first = false
 	}
 	return out
+}
+
+// RightsOf returns a digest of all that policies and services know an endpoint by: its names and labels. Two endpoints with the
+// same digest may have the same address, one after the other. It is empty for an endpoint that is in no sandbox.
+func RightsOf(ep *Endpoint, sb *Sandbox) string {
+	if sb == nil {
+		return ""
+	}
+	labels, sum := LabelsOf(ep, sb), sha256.New()
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
+		_, _ = fmt.Fprintf(sum, "%q=%q,", key, labels[key])
+	}
+	if ep.Anonymous {
+		_, _ = fmt.Fprintf(sum, "%q", sb.ContainerID)
+	}
+	return hex.EncodeToString(sum.Sum(nil)[:16])
+}
+
+// SamePolicies reports whether two records of a network have the same policies at the same revision. Each host numbers policies
+// by itself, so their numbers do not count.
+func SamePolicies(a, b *Network) bool {
+	return a.PolicyRevision == b.PolicyRevision && a.Source == b.Source && slices.EqualFunc(a.Policies, b.Policies, func(p, q Policy) bool {
+		p.Number, q.Number = 0, 0
+		one, _ := json.Marshal(p) // records have a form in JSON, where empty and missing lists are equal
+		other, _ := json.Marshal(q)
+		return bytes.Equal(one, other)
+	})
 }

@@ -183,6 +183,8 @@ type Endpoint struct {
 
 	// Anonymous endpoints have no name in name resolution.
 	Anonymous bool `json:"anonymous,omitempty"`
+	// Yielded says that an endpoint on another host has taken the name, which this one no longer answers to.
+	Yielded bool `json:"yielded,omitempty"`
 	// DisableResolution keeps the sandbox without the embedded resolver.
 	DisableResolution bool `json:"disableResolution,omitempty"`
 	// Aliases map what this sandbox calls another endpoint to that one's name.

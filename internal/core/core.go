@@ -38,11 +38,13 @@ type Core struct {
 	// RecordFirst has the kernel's work wait for every commit. It is for processes that end with one
 	// operation: when one is killed, no restart follows that would find what has no record.
 	RecordFirst bool
+	// Queue applies what follows from facts that no operation of this host has caused.
+	Queue *Queue
 }
 
 // New returns a core without records. Use sets its features before the first change.
 func New(host kernel.Host, store cnm.Store, log *slog.Logger) *Core {
-	return &Core{host: host, store: store, log: log, records: cnm.NewRecords(), locks: newLocks()}
+	return &Core{host: host, store: store, log: log, records: cnm.NewRecords(), locks: newLocks(), Queue: NewQueue(log)}
 }
 
 // Use sets the features, in the order in which they see changes.

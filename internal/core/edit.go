@@ -57,13 +57,15 @@ func sortPolicies(all []cnm.Policy) {
 	slices.SortFunc(all, func(a, b cnm.Policy) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// TakePolicies gives this host's copy of a network the policies that another host has made, unless it has later ones.
-func (c *Core) TakePolicies(ctx context.Context, there *cnm.Network) error {
-	return c.setPolicies(ctx, there.ID, true, func(draft *cnm.Network) error {
-		if there.PolicyRevision > draft.PolicyRevision {
+// TakePolicies gives this host's copy of a network the policies of the record that read returns; nil changes nothing. It calls read
+// with the network locked, so that the record is not older than a change by this host.
+func (c *Core) TakePolicies(ctx context.Context, id string, read func(own *cnm.Network) (*cnm.Network, error)) error {
+	return c.setPolicies(ctx, id, true, func(draft *cnm.Network) error {
+		there, err := read(draft)
+		if there != nil {
 			draft.Policies, draft.Source, draft.PolicyRevision = there.Policies, there.Source, there.PolicyRevision
 		}
-		return nil
+		return err
 	})
 }
 
@@ -74,7 +76,7 @@ func (c *Core) setPolicies(ctx context.Context, id string, here bool, edit func(
 			return nil, cnm.ErrNoSuchNetwork(id)
 		}
 		draft := *n
-		if err := edit(&draft); err != nil || draft.PolicyRevision == n.PolicyRevision {
+		if err := edit(&draft); err != nil || cnm.SamePolicies(&draft, n) {
 			return nil, err
 		}
 		draft.NumberPolicies(v)
@@ -316,6 +318,40 @@ func (c *Core) EditEndpoint(ctx context.Context, id string, edit func(*cnm.Endpo
 	return err
 }
 
+// CopyService records a service that the cluster store already has as this host's.
+func (c *Core) CopyService(ctx context.Context, draft *cnm.Endpoint) error {
+	_, err := c.Do(ctx, Operation{Locks: lock(OfEndpoint(draft)), Edit: func(v *cnm.View) (*cnm.Change, error) {
+		if v.Endpoint(draft.ID) != nil {
+			return nil, nil
+		}
+		return &cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: draft}}, Here: true}, nil
+	}})
+	return err
+}
+
+// ForgetService deletes this host's record of a service that another host has taken over.
+func (c *Core) ForgetService(ctx context.Context, id string) error {
+	_, err := c.Do(ctx, Operation{Locks: lockMember(id), Edit: func(v *cnm.View) (*cnm.Change, error) {
+		if ep := v.Endpoint(id); ep != nil && ep.Balanced {
+			return &cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Was: ep}}, Here: true}, nil
+		}
+		return nil, nil
+	}})
+	return err
+}
+
+// WithNetwork runs do while the network stays as it is, unless it has no record. If an operation is under way for it, that is a
+// Conflict.
+func (c *Core) WithNetwork(ctx context.Context, id string, do func(*cnm.Network) error) error {
+	_, err := c.Do(ctx, Operation{Locks: lockNetwork(id), Try: true, Edit: func(v *cnm.View) (*cnm.Change, error) {
+		if n := v.Network(id); n != nil {
+			return nil, do(n)
+		}
+		return nil, nil
+	}})
+	return err
+}
+
 // WithEndpoint runs do while the endpoint stays as it is. If an operation is under way for it, that is
 // a Conflict.
 func (c *Core) WithEndpoint(ctx context.Context, ep *cnm.Endpoint, do func() error) error {
@@ -376,7 +412,8 @@ func (c *Core) Rename(ctx context.Context, sandboxID, name string) error {
 		change := &cnm.Change{}
 		for _, ep := range v.Members(sandboxID) {
 			if !ep.Anonymous && ep.Name != name {
-				change.EditEndpoint(ep).Name = name
+				draft := change.EditEndpoint(ep)
+				draft.Name, draft.Yielded = name, false
 			}
 		}
 		return change, nil

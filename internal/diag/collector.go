@@ -64,6 +64,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	s.countRecords()
 	s.addresses()
 	s.services()
+	s.cluster()
 	s.operations(statistics.Operations)
 	s.forwarder(statistics)
 	s.put(metricProxied, float64(statistics.Proxies.Clients))

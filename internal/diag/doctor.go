@@ -33,6 +33,7 @@ type examination struct {
 	// unmatched describes the selectors of policies that match no container.
 	unmatched []string
 	dropped   []complaint
+	cluster   clusterHealth
 }
 
 // complaint is what a check finds wrong, without the check's name.
@@ -72,6 +73,9 @@ func checks() []examine {
 		{"bridge-ports", "the bridges have room for more ports", (*examination).checkBridgePorts},
 		{"mtu", "no network has packets that are too long for the way out", (*examination).checkMTU},
 		{"other-hosts", "containers of other hosts answer, also to long packets", (*examination).checkTunnels},
+		{"quorum", "the cluster store answers, if there is one", (*examination).checkQuorum},
+		{"peers", "no other host is down or behind", (*examination).checkPeers},
+		{"background-work", "all that follows from other hosts and health checks is applied", (*examination).checkQueue},
 		{"encryption", "what containers send to other hosts is encrypted", (*examination).checkEncryption},
 		{"policy-selectors", "every selector of a policy matches a container", (*examination).checkSelectors},
 		{"source-check", "containers have no address that the source check drops", func(x *examination) []complaint { return x.dropped }},
@@ -107,6 +111,8 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 		out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error()})
 	}
 	x.unmatched = unmatchedSelectors(o.Engine)
+	x.cluster = healthOf(o.Engine.Inside())
+	x.cluster.findLagging(ctx, o.Engine.Inside())
 	x.dropped = x.droppedSources(ctx, o.Engine)
 	x.crossings = crossings(o.Engine)
 	x.crossings = x.crossings[:min(len(x.crossings), crossedAtMost)]

@@ -38,6 +38,11 @@ const (
 	metricFailures   = prefix + "operation_failures_total"
 	metricRepaired   = prefix + "repaired_total"
 	metricMended     = prefix + "mended_total"
+	metricFailed     = prefix + "background_failures"
+	metricQuorum     = prefix + "cluster_quorum"
+	metricPeerUp     = prefix + "cluster_peer_up"
+	metricPeerSeen   = prefix + "cluster_peer_seen_seconds"
+	metricPeerReads  = prefix + "cluster_peer_format"
 	metricQueries    = prefix + "dns_queries_total"
 	metricWaiting    = prefix + "dns_queries_waiting"
 	metricStreams    = prefix + "dns_connections"
@@ -80,6 +85,11 @@ func metrics(perContainer bool) []metric {
 		{metricFailures, counter, []string{"operation", "kind"}, "Failed operations, by error kind."},
 		{metricRepaired, counter, nil, "Repairs of state that differed from the records."},
 		{metricMended, counter, nil, "Deprecated: use libnetwork_repaired_total, which has the same value."},
+		{metricFailed, gauge, nil, "Background tasks whose last attempt failed; doctor names them."},
+		{metricQuorum, gauge, nil, "1 if this host reaches a cluster store with quorum; omitted outside a cluster."},
+		{metricPeerUp, gauge, []string{"host", "id"}, "0 if another host answers no probes through one of its tunnels, otherwise 1."},
+		{metricPeerSeen, gauge, []string{"host", "id"}, "Time since another host's daemon was last heard, in seconds."},
+		{metricPeerReads, gauge, []string{"host", "id"}, "Highest version of shared records that another host reads."},
 		{metricQueries, counter, []string{"result"}, "DNS queries from containers, by result."},
 		{metricWaiting, gauge, nil, "DNS queries waiting for an upstream server."},
 		{metricStreams, gauge, nil, "Open TCP connections to container DNS servers."},

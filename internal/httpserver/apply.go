@@ -91,6 +91,9 @@ func (s *Server) declare(ctx context.Context, in *httpapi.Apply, mode applyMode)
 	}
 	report.Steps = []httpapi.ApplyStep{}
 	for _, step := range steps {
+		if n := s.engine.View().NetworkByName(step.Name); n != nil && step.Kind == "network" && mode != preview {
+			report.Warnings = append(report.Warnings, s.lagging(ctx, n)...)
+		}
 		report.Steps = append(report.Steps, httpapi.ApplyStep{
 			Action: string(step.Verb), Kind: step.Kind, Name: step.Name, Network: step.Network, Details: step.Details, Disruptive: step.Disruptive,
 		})
@@ -204,7 +207,7 @@ func portsOfText(ports []string) ([]engine.PortBinding, error) {
 }
 
 func (s *Server) getDeclaration(r *request) (any, error) {
-	return declarationOf(s.engine.View(), r.query.Get("owner")), nil
+	return declarationOf(s.engine.WithServices(), r.query.Get("owner")), nil
 }
 
 // declarationOf returns what an owner has declared, or all if the owner is empty, but for what the engine makes by itself.

@@ -29,6 +29,10 @@ func balancedRoutes() []route {
 			method: "POST", path: of, summary: "make a service for several containers; the answer is its id",
 			in: body[httpapi.BalancedServiceCreate], out: "", status: 201, handle: (*Server).createBalanced,
 		},
+		{
+			method: "POST", path: of + "/{service}/update", summary: "change a service; it keeps its addresses",
+			in: body[httpapi.BalancedServiceUpdate], status: 200, handle: (*Server).updateBalanced,
+		},
 		{method: "DELETE", path: of + "/{service}", summary: "delete a service; its members go on", status: 200, handle: (*Server).deleteBalanced},
 		{
 			method: "POST", path: member + "/drain", summary: "keep new connections of services away, and end open ones after a time",
@@ -108,11 +112,20 @@ func (s *Server) deleteBalanced(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	ep := s.engine.View().Endpoint(one.ID)
-	if ep == nil {
-		return nil, cnm.E("delete "+quote("service", one.Names[0]+"."+n.Name), cnm.Forbidden, invalid("it was made on another host; delete it there: %s", one.Host))
+	return nil, s.deleteAnywhere(r.Context(), n, one.ID, one.Names[0])
+}
+
+// deleteAnywhere deletes a service, whichever host keeps its record. One of an earlier release has to be asked.
+func (s *Server) deleteAnywhere(ctx context.Context, n *engine.Network, id, name string) error {
+	ep, err := s.engine.OwnService(ctx, n, id)
+	if there := s.engine.Places(n.ID)[id]; there != nil && errors.Is(err, cnm.Unsupported) {
+		_, askErr := s.askHost(ctx, service{id: id, name: name, networkID: n.ID, there: there}, serviceRequest{Action: actionDelete})
+		return askErr
 	}
-	return nil, s.engine.DeleteEndpoint(r.Context(), ep, false)
+	if err != nil {
+		return cnm.Wrap("delete "+quote("service", name+"."+n.Name), err)
+	}
+	return s.engine.DeleteEndpoint(ctx, ep, false)
 }
 
 func (s *Server) createBalanced(r *request) (any, error) {

@@ -212,6 +212,9 @@ func (s *Server) deleteService(r *request) (any, error) {
 	if in.Name != "" && in.Name != x.name {
 		return nil, invalid("service: the body says %q and the path %q", in.Name, x.name)
 	}
+	if n := s.engine.View().Network(x.networkID); n != nil && !n.Dynamic && (x.here != nil && x.here.Balanced || x.here == nil && x.there.Service) {
+		return nil, s.deleteAnywhere(r.Context(), n, x.id, x.name)
+	}
 	if x.here == nil {
 		_, err := s.askHost(r.Context(), x, serviceRequest{Action: actionDelete, Force: in.Force})
 		return nil, err

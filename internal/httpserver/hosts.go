@@ -1,7 +1,9 @@
 package httpserver
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"net/netip"
 	"slices"
 	"sync"
@@ -9,10 +11,12 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 func (s *Server) listHosts(r *request) (any, error) {
-	hosts, err := s.reachHosts(r)
+	hosts, err := s.reachHosts(r, true)
 	out := []httpapi.Host{}
 	for _, h := range hosts {
 		out = append(out, h.Host)
@@ -22,7 +26,7 @@ func (s *Server) listHosts(r *request) (any, error) {
 
 // clusterReach shows which hosts reach each other.
 func (s *Server) clusterReach(r *request) (any, error) {
-	hosts, err := s.reachHosts(r)
+	hosts, err := s.reachHosts(r, false)
 	if err != nil {
 		return nil, err
 	}
@@ -52,12 +56,42 @@ type reached struct {
 	at   time.Time
 }
 
+// readHosts returns the hosts in the store. With lastView, those of this host's last view stand in while the store does not answer.
+func (s *Server) readHosts(ctx context.Context, lastView bool) (hosts []engine.ClusterHost, stale bool, err error) {
+	if shared := s.engine.Shared; !lastView || shared == nil || !shared.Offline() {
+		if hosts, err = s.engine.Cluster().Hosts(ctx); !lastView || !errors.Is(err, cnm.Unavailable) {
+			return hosts, false, err
+		}
+	}
+	if hosts = s.engine.Shared.LastHosts(); hosts == nil {
+		return s.readHosts(ctx, false)
+	}
+	return hosts, true, nil
+}
+
+// statusOfHosts returns the Status of hosts, by id.
+func (s *Server) statusOfHosts(stale bool) map[string]string {
+	status := map[string]string{s.engine.ID(): httpapi.HostUp}
+	if stale {
+		status[s.engine.ID()] = httpapi.HostNoQuorum
+	}
+	for _, p := range s.engine.Agent.Peers() {
+		if p.Down() {
+			status[p.ID] = httpapi.HostDown
+		} else if p.Up() {
+			status[p.ID] = httpapi.HostUp
+		}
+	}
+	return status
+}
+
 // reachHosts returns the hosts with their networks.
-func (s *Server) reachHosts(r *request) ([]httpapi.ReachHost, error) {
-	hosts, err := s.engine.Cluster().Hosts(r.Context())
+func (s *Server) reachHosts(r *request, lastView bool) ([]httpapi.ReachHost, error) {
+	hosts, stale, err := s.readHosts(r.Context(), lastView)
 	if err != nil {
 		return nil, err
 	}
+	status := s.statusOfHosts(stale)
 	var keepers []netip.Addr
 	if s.Membership != nil {
 		keepers = s.Membership.Keepers()
@@ -74,10 +108,18 @@ func (s *Server) reachHosts(r *request) ([]httpapi.ReachHost, error) {
 		out = append(out, httpapi.ReachHost{Networks: networks, Host: httpapi.Host{
 			ID: h.ID, Name: h.Name, Address: h.Address, Seen: h.Seen, Endpoints: h.Endpoints,
 			Rotation: h.Rotation, Keys: len(h.Keys), Waits: h.Waits,
-			Store: slices.Contains(keepers, h.Address), Self: h.ID == s.engine.ID(),
+			Store: slices.Contains(keepers, h.Address), Self: h.ID == s.engine.ID(), Status: status[h.ID], Format: formatOf(h),
 		}})
 	}
 	return out, nil
+}
+
+// formatOf returns the highest version of shared records that a host reads. Those of the first release have no record.
+func formatOf(h engine.ClusterHost) int {
+	if h.Schema == 0 && h.Reads == 0 {
+		return cluster.FirstVersion
+	}
+	return cmp.Or(h.Reads, cluster.RecordVersion)
 }
 
 func (s *Server) rotateKeys(r *request) (any, error) {

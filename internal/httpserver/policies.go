@@ -1,11 +1,13 @@
 package httpserver
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
@@ -65,7 +67,29 @@ func (s *Server) getPolicy(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.policyView(n, p), nil
+	view := s.policyView(n, p)
+	view.Warnings = append(view.Warnings, s.lagging(r.Context(), n)...)
+	return view, nil
+}
+
+// laggingTime bounds the look at what other hosts have acknowledged.
+const laggingTime = 2 * time.Second
+
+// lagging warns of the hosts that do not enforce a network's current policies yet.
+func (s *Server) lagging(ctx context.Context, n *engine.Network) (warnings []string) {
+	if s.engine.Shared == nil || s.engine.Shared.Away() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, laggingTime)
+	defer cancel()
+	nodes, err := s.engine.Shared.Lagging(ctx, n)
+	if err != nil {
+		return nil // doctor reports a store that does not answer
+	}
+	for _, node := range nodes {
+		warnings = append(warnings, fmt.Sprintf("host %q does not enforce the current policies of network %q yet; it will when its daemon reaches the cluster store", s.hostName(node), n.Name))
+	}
+	return warnings
 }
 
 func (s *Server) createPolicy(r *request) (any, error) {

@@ -135,7 +135,7 @@ func (o *Outbox) Send(ctx context.Context, m *cnm.Message) {
 }
 
 func (o *Outbox) later(m *cnm.Message, err error) {
-	o.log.Warn("a plugin cannot be reached; the call is tried again", "to", m.To(), "about", m.Subject(), "error", err)
+	o.log.Warn("a message cannot be delivered; it is tried again", "to", m.To(), "about", m.Subject(), "error", err)
 	o.add(m, true)
 }
 
@@ -216,7 +216,7 @@ func (o *Outbox) result(ctx context.Context, m *cnm.Message, err error) error {
 	case IsAway(err) || errors.Is(err, cnm.Conflict):
 		return err
 	case err != nil:
-		o.log.Error("a plugin refuses a call; it is not tried again", "to", m.To(), "about", m.Subject(), "error", err)
+		o.log.Error("a message is refused; it is not tried again", "to", m.To(), "about", m.Subject(), "error", err)
 	}
 	o.drop(ctx, m)
 	return nil

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -24,6 +25,13 @@ const (
 	quietAfter = 3 * compareEach
 )
 
+// reported is what this host wrote as its record last.
+type reported struct {
+	value []byte
+	// final says that no heartbeat needs to follow.
+	final bool
+}
+
 // report tells other hosts that this one is there.
 func (t *Table) report(ctx context.Context) error {
 	name, err := os.Hostname()
@@ -32,10 +40,48 @@ func (t *Table) report(ctx context.Context) error {
 	}
 	own := t.Self()
 	own.Schema, own.ID, own.Name, own.Seen = cluster.RecordVersion, t.Node, name, time.Now().UTC().Truncate(time.Second)
+	own.Reads, own.Quiet = cluster.Reads, t.quiet()
 	t.questions.reporting.Lock()
 	defer t.questions.reporting.Unlock()
 	own.Questions = t.questions.pending()
-	return t.store.Update(ctx, func(tx cnm.Tx) error { return put(tx, keyHost+t.Node, own) })
+	value, err := json.Marshal(own)
+	if err != nil {
+		return cnm.E("", cnm.Internal, err)
+	}
+	t.questions.reported.Store(nil)
+	if err := t.store.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyHost+t.Node, value) }); err != nil {
+		return err
+	}
+	t.questions.reported.Store(&reported{value: value, final: own.Quiet && len(own.Questions) == 0})
+	return nil
+}
+
+// quiet reports whether all other hosts get this one's probes, which tell them that its daemon runs. Heartbeats then add nothing
+// but history to the store.
+func (t *Table) quiet() bool {
+	return t.local.Quiet != nil && t.Live() && len(t.Legacy()) == 0 && t.local.Quiet()
+}
+
+func (t *Table) needsHeartbeat() bool {
+	last := t.questions.reported.Load()
+	return last == nil || !last.final || !t.quiet()
+}
+
+// Heard notes that the daemon of another host runs, and reaches the store.
+func (t *Table) Heard(node string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if h, known := t.others[keyHost+node]; known {
+		h.Seen = time.Now()
+		t.others[keyHost+node], t.heard[keyHost+node] = h, h.Seen
+	}
+}
+
+// NameOf returns the name of another host, or its short id if it has not reported.
+func (t *Table) NameOf(node string) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return cmp.Or(t.others[keyHost+node].Name, cluster.ShortNode(node))
 }
 
 // Others returns the other hosts, with the time when this host read their latest reports; nil as long as
@@ -49,18 +95,14 @@ func (t *Table) Others() []cluster.Host {
 	return slices.AppendSeq(make([]cluster.Host, 0, len(t.others)), maps.Values(t.others))
 }
 
-// Silent returns those of Others that have not reported when they should have. As long as the store does not answer, nobody can.
-func (t *Table) Silent() []cluster.Host {
-	if t.Away() {
-		return nil
-	}
-	return slices.DeleteFunc(t.Others(), func(h cluster.Host) bool { return time.Since(h.Seen) < intervals.Get().Overdue })
-}
-
-// Peers returns the other hosts that encrypt, by their addresses for that; nil as long as they are not known.
+// Peers returns the other hosts that encrypt, by their addresses for that; nil as long as they are not known. The last
+// view does not count at another address than it was saved at: this may be a clone, which would take the original's tunnels.
 func (t *Table) Peers() map[netip.Addr]cluster.Peer {
-	hosts := t.Others()
-	if hosts == nil {
+	hosts, own := t.Others(), t.Self().Address
+	t.mu.Lock()
+	moved := !t.hostsLive && t.recorded != own
+	t.mu.Unlock()
+	if hosts == nil || moved {
 		return nil
 	}
 	out := make(map[netip.Addr]cluster.Peer, len(hosts))
@@ -83,9 +125,34 @@ func (t *Table) Sources(host netip.Addr) []netip.Addr {
 	return []netip.Addr{host}
 }
 
-// noteHosts updates the other hosts. Reports that say nothing new are the most.
-func (t *Table) noteHosts(first bool, changes []cnm.StoreChange, asked func(cluster.Host)) {
+// noteHosts updates the other hosts, and returns the records that it has read. Reports that say nothing new are the most. Others are
+// on disk before they take effect: a restart must not bring back a key that has been replaced.
+func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreChange) []cluster.Host {
 	t.mu.Lock()
+	before, address, dirty := t.others, t.recorded, make(map[string][]byte)
+	read := t.setHosts(first, t.remember(keyHost, first, changes), dirty)
+	t.hostsLive = true
+	changed := first || address != t.recorded || !maps.EqualFunc(before, t.others, func(a, b cluster.Host) bool {
+		return a.Address == b.Address && a.MTU == b.MTU && a.Rotation == b.Rotation && a.Reads == b.Reads && a.Name == b.Name && slices.Equal(a.Keys, b.Keys)
+	})
+	if changed {
+		maps.Copy(t.dirty, dirty)
+	}
+	t.mu.Unlock()
+	if changed {
+		if t.Save(ctx) != nil {
+			notify(t.unsaved) // which logs it
+		}
+		t.HostsChanged()
+	}
+	if first {
+		t.resync()
+	}
+	return read
+}
+
+// setHosts applies changes, and adds those that it could read to dirty. The caller holds mu.
+func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string][]byte) (read []cluster.Host) {
 	before, now := t.others, time.Now()
 	if first {
 		t.listening, t.heard = now, make(map[string]time.Time)
@@ -98,6 +165,7 @@ func (t *Table) noteHosts(first bool, changes []cnm.StoreChange, asked func(clus
 	for _, change := range changes {
 		delete(t.others, change.Key)
 		if delete(t.heard, change.Key); change.Deleted {
+			dirty[change.Key] = nil
 			continue
 		}
 		if !first {
@@ -112,13 +180,15 @@ func (t *Table) noteHosts(first bool, changes []cnm.StoreChange, asked func(clus
 			t.log.Error("the record of another host cannot be read", "key", change.Key, "error", err)
 			continue
 		}
-		asked(*h)
+		read, dirty[change.Key] = append(read, *h), change.Value
 		// A copy of this host's machine has its keys, too.
-		h.Keys = slices.DeleteFunc(h.Keys, func(p cluster.Peer) bool {
+		h.Keys = slices.DeleteFunc(slices.Clone(h.Keys), func(p cluster.Peer) bool {
 			return !p.Endpoint.IsValid() || p.Key == cluster.PublicKey{} || slices.ContainsFunc(own, func(o cluster.Peer) bool { return o.Key == p.Key })
 		})
-		if h.Seen = time.Now(); h.ID != t.Node {
+		if h.Seen = now; h.ID != t.Node {
 			t.others[change.Key] = *h
+		} else {
+			t.recorded = h.Address
 		}
 	}
 	t.sources = make(map[netip.Addr][]netip.Addr)
@@ -134,13 +204,7 @@ func (t *Table) noteHosts(first bool, changes []cnm.StoreChange, asked func(clus
 			t.sources[address] = all
 		}
 	}
-	changed := before == nil || !maps.EqualFunc(before, t.others, func(a, b cluster.Host) bool {
-		return a.Address == b.Address && a.MTU == b.MTU && a.Rotation == b.Rotation && slices.Equal(a.Keys, b.Keys)
-	})
-	t.mu.Unlock()
-	if changed {
-		t.HostsChanged()
-	}
+	return read
 }
 
 // Hosts returns the hosts that share the store, sorted by name, with the number of their endpoints. Those that
@@ -163,20 +227,55 @@ func (t *Table) Hosts(ctx context.Context) ([]cluster.Host, error) {
 		if err := json.Unmarshal(entry.Value, &h); err != nil {
 			return nil, cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", entry.Key, err))
 		}
-		t.mu.Lock()
-		if heard, is := t.heard[entry.Key]; is {
-			h.Seen = heard
-		} else if !t.listening.IsZero() && h.Seen.After(t.listening) {
-			h.Seen = t.listening
-		}
-		t.mu.Unlock()
 		out = append(out, h)
 	}
+	var all []*cluster.Place
 	for _, entry := range places {
-		var p cluster.Place
-		if err := json.Unmarshal(entry.Value, &p); err != nil {
+		p := new(cluster.Place)
+		if err := json.Unmarshal(entry.Value, p); err != nil {
 			return nil, cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", entry.Key, err))
 		}
+		all = append(all, p)
+	}
+	return t.complete(out, all), nil
+}
+
+// LastHosts is Hosts by the last view, for when the store does not answer; nil if there is none.
+func (t *Table) LastHosts() []cluster.Host {
+	out := t.Others()
+	if out == nil {
+		return nil
+	}
+	own := t.Self()
+	own.ID, own.Reads = t.Node, cluster.Reads
+	own.Name, _ = os.Hostname() // it stays without one
+	var all []*cluster.Place
+	t.mu.Lock()
+	for _, places := range t.places {
+		all = slices.AppendSeq(all, maps.Values(places))
+	}
+	t.mu.Unlock()
+	return t.complete(append(out, own), all)
+}
+
+// complete sorts hosts, and gives them their endpoints and the time when they were seen.
+func (t *Table) complete(out []cluster.Host, places []*cluster.Place) []cluster.Host {
+	t.mu.Lock()
+	for i := range out {
+		h := &out[i]
+		heard, is := t.heard[keyHost+h.ID]
+		switch {
+		case h.ID == t.Node:
+			h.Seen = time.Now()
+		case is:
+			h.Seen = heard
+		case t.listening.IsZero():
+		case h.Seen.After(t.listening), h.Quiet && time.Since(t.listening) < intervals.Get().Overdue: // its probes are yet to come
+			h.Seen = t.listening
+		}
+	}
+	t.mu.Unlock()
+	for _, p := range places {
 		i := slices.IndexFunc(out, func(h cluster.Host) bool { return h.ID == p.Node })
 		if i < 0 {
 			i = len(out)
@@ -188,7 +287,7 @@ func (t *Table) Hosts(ctx context.Context) ([]cluster.Host, error) {
 		}
 	}
 	slices.SortFunc(out, func(a, b cluster.Host) int { return strings.Compare(a.Name+" "+a.ID, b.Name+" "+b.ID) })
-	return out, nil
+	return out
 }
 
 // MayRemove returns an error for this host, and without force for one that has reported lately.
@@ -222,11 +321,7 @@ func (t *Table) RemoveHost(ctx context.Context, h cluster.Host, force bool, free
 
 // ForgetHost does the same for a host that leaves, and needs the store until the end.
 func (t *Table) ForgetHost(ctx context.Context, id string, free func(ctx context.Context, id string) error) error {
-	var places []cnm.KeyValue
-	err := t.store.View(ctx, func(tx cnm.Tx) (err error) {
-		places, err = tx.List(keyPlace)
-		return err
-	})
+	places, err := t.list(ctx, keyPlace)
 	if err != nil {
 		return err
 	}
@@ -248,6 +343,10 @@ func (t *Table) ForgetHost(ctx context.Context, id string, free func(ctx context
 		acknowledged[network] = nil
 	}
 	if err := errors.Join(t.writeKnown(ctx, id, acknowledged), t.deleteAnswers(ctx, id), free(ctx, id)); err != nil {
+		return err
+	}
+	// What it was told of its services stays: a host that returns must not publish them again.
+	if err := t.deleteAll(ctx, keyReleased, "/"+id); err != nil {
 		return err
 	}
 	return t.store.Update(ctx, func(tx cnm.Tx) error {

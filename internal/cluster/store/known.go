@@ -30,27 +30,40 @@ const (
 // cluster.Place.
 type known map[string]int64
 
-// advances reports whether there is something in k that is not in before.
+// advances reports whether there is something in k that is not in before. Counts and revisions also go back, with a restored store.
 func (k known) advances(before known) bool {
-	for node, published := range k {
-		if published > before[node] {
+	for key, value := range k {
+		if value > before[key] || value != before[key] && strings.Contains(key, "/") {
 			return true
 		}
 	}
 	return false
 }
 
-// Applying returns a function to call when frames are led to all endpoints that the table has in a network now.
-func (t *Table) Applying(networkID string) (applied func()) {
+// Applying returns a function to call when frames are led to all endpoints that the table has in a network now, under the policies of
+// that revision.
+func (t *Table) Applying(networkID string, policies int) (applied func()) {
 	newest := make(known)
+	if policies > 0 {
+		newest[knownPolicies] = int64(policies)
+	}
 	t.mu.Lock()
-	for _, p := range t.places {
-		if p.NetworkID == networkID && p.Node != t.Node && !p.MAC.IsZero() {
+	for _, p := range t.places[networkID] {
+		if p.Node != t.Node && !p.MAC.IsZero() {
 			newest[p.Node] = max(newest[p.Node], p.Published)
 		}
 	}
+	for key, count := range t.released {
+		if node, is := strings.CutPrefix(key, networkID+"/"); is && node != t.Node {
+			newest[knownReleased+node] = count
+		}
+	}
+	live := t.placesLive
 	t.mu.Unlock()
 	return func() {
+		if !live {
+			return
+		}
 		t.mu.Lock()
 		t.applied[networkID] = newest
 		t.mu.Unlock()
@@ -58,19 +71,38 @@ func (t *Table) Applying(networkID string) (applied func()) {
 	}
 }
 
-// acknowledge writes what this host knows of networks that it has containers in. Only such hosts are waited for.
-func (t *Table) acknowledge(ctx context.Context) error {
-	wanted := make(map[string]known)
+// toAcknowledge returns what this host knows of the networks that it has containers in; nil before the store has answered.
+func (t *Table) toAcknowledge() map[string]known {
 	t.mu.Lock()
-	for _, p := range t.places {
-		if p.Node == t.Node && !p.MAC.IsZero() {
-			wanted[p.NetworkID] = t.applied[p.NetworkID]
+	defer t.mu.Unlock()
+	if !t.placesLive {
+		return nil
+	}
+	wanted := make(map[string]known)
+	for networkID, places := range t.places {
+		for _, p := range places {
+			if p.Node == t.Node && !p.MAC.IsZero() {
+				wanted[networkID] = maps.Clone(t.applied[networkID])
+				break
+			}
+		}
+		for key, count := range wanted[networkID] {
+			if node, is := strings.CutPrefix(key, knownReleased); is {
+				wanted[networkID][key] = min(count, t.savedReleased[networkID+"/"+node])
+			}
 		}
 	}
-	read := t.places != nil
-	t.mu.Unlock()
-	if !read {
+	return wanted
+}
+
+// acknowledge writes what this host knows of networks that it has containers in. Only such hosts are waited for.
+func (t *Table) acknowledge(ctx context.Context) error {
+	wanted := t.toAcknowledge()
+	if wanted == nil {
 		return nil
+	}
+	if t.reread.Swap(false) {
+		t.acknowledged = nil
 	}
 	if t.acknowledged == nil {
 		acknowledged, err := t.acknowledgedBy(ctx, t.Node)
@@ -135,20 +167,25 @@ func (t *Table) acknowledgedBy(ctx context.Context, node string) (map[string]kno
 	return out, err
 }
 
-// readKnown returns what is below a prefix, by the rest of the keys. What cannot be read counts as nothing.
-func (t *Table) readKnown(ctx context.Context, prefix string) (map[string]known, error) {
-	out := make(map[string]known)
-	err := t.store.View(ctx, func(tx cnm.Tx) error {
-		entries, err := tx.List(prefix)
-		for _, entry := range entries {
-			var k known
-			if json.Unmarshal(entry.Value, &k) != nil {
-				k = nil
-			}
-			out[strings.TrimPrefix(entry.Key, prefix)] = k
-		}
+func (t *Table) readKnown(ctx context.Context, prefix string) (out map[string]known, err error) {
+	err = t.store.View(ctx, func(tx cnm.Tx) (err error) {
+		out, err = listKnown(tx, prefix)
 		return err
 	})
+	return out, err
+}
+
+// listKnown returns what is below a prefix, by the rest of the keys. What cannot be read counts as nothing.
+func listKnown(tx cnm.Tx, prefix string) (map[string]known, error) {
+	entries, err := tx.List(prefix)
+	out := make(map[string]known)
+	for _, entry := range entries {
+		var k known
+		if json.Unmarshal(entry.Value, &k) != nil {
+			k = nil
+		}
+		out[strings.TrimPrefix(entry.Key, prefix)] = k
+	}
 	return out, err
 }
 
@@ -180,12 +217,12 @@ func (t *Table) unaware(ctx context.Context, networkID, id string) (known, error
 	var published int64
 	hosts := make(map[string]bool)
 	t.mu.Lock()
-	for key, p := range t.places {
+	for key, p := range t.places[networkID] {
 		switch {
-		case p.NetworkID != networkID || p.MAC.IsZero():
+		case p.MAC.IsZero():
 		case p.Node != t.Node:
 			hosts[p.Node] = true
-		case key == placeKey(networkID, id):
+		case key == id:
 			published = p.Published
 		}
 	}
@@ -217,24 +254,26 @@ func (t *Table) unaware(ctx context.Context, networkID, id string) (known, error
 // none any more. This host is among them until it has published others.
 func (t *Table) Behind(ctx context.Context, address netip.Addr) (map[string]bool, error) {
 	there, err := t.readKnown(ctx, keyKnown)
-	out, newest := make(map[string]bool), make(map[string]int64)
+	out := make(map[string]bool)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.places == nil {
+	if !t.placesLive {
 		out[t.Node] = true
 	}
-	for _, p := range t.places {
-		if p.Node != t.Node || p.MAC.IsZero() {
-			continue
+	for networkID, places := range t.places {
+		var newest int64
+		for _, p := range places {
+			if p.Node != t.Node || p.MAC.IsZero() {
+				continue
+			}
+			if newest = max(newest, p.Published); p.Host == address {
+				out[t.Node] = true
+			}
 		}
-		newest[p.NetworkID] = max(newest[p.NetworkID], p.Published)
-		if p.Host == address {
-			out[t.Node] = true
-		}
-	}
-	for _, p := range t.places {
-		if p.Node != t.Node && !p.MAC.IsZero() && there[p.NetworkID+"/"+p.Node][t.Node] < newest[p.NetworkID] {
-			out[p.Node] = true
+		for _, p := range places {
+			if p.Node != t.Node && !p.MAC.IsZero() && there[networkID+"/"+p.Node][t.Node] < newest {
+				out[p.Node] = true
+			}
 		}
 	}
 	return out, err

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
@@ -30,13 +31,15 @@ const (
 // reply is a host's answer in the store.
 type reply struct {
 	Serial int64           `json:"serial"`
-	Text   json.RawMessage `json:"text"`
+	Text   json.RawMessage `json:"text,omitempty"`
 }
 
 // questions are those of this host, and those of others.
 type questions struct {
 	// reporting is held while this host's record is written, which has the questions.
 	reporting sync.Mutex
+	// reported is nil while it is not known what the store has.
+	reported atomic.Pointer[reported]
 
 	mu     sync.Mutex // guards what follows
 	own    []cluster.Question
@@ -80,6 +83,11 @@ const readTime = 5 * time.Second
 // Ask returns the answers of hosts to a question, by their ids, when all that are expected have answered, or ctx is done.
 // With to empty it asks all hosts. A host that has left a question unanswered is not waited for until it answers one.
 func (t *Table) Ask(ctx context.Context, to []string, text any, expected []string) (map[string]json.RawMessage, error) {
+	return t.ask(ctx, &cluster.Question{To: to}, text, expected)
+}
+
+// ask completes the question, and asks it.
+func (t *Table) ask(ctx context.Context, own *cluster.Question, text any, expected []string) (map[string]json.RawMessage, error) {
 	if t.Away() {
 		return nil, cnm.E("", cnm.Unavailable, errors.New("the store by which hosts ask each other does not answer; try again when it does"))
 	}
@@ -90,8 +98,8 @@ func (t *Table) Ask(ctx context.Context, to []string, text any, expected []strin
 	q := t.questions
 	q.mu.Lock()
 	q.serial = max(q.serial+1, time.Now().UnixNano())
-	own := cluster.Question{Serial: q.serial, To: to, Text: body}
-	q.own = append(q.own, own)
+	own.Serial, own.Text = q.serial, body
+	q.own = append(q.own, *own)
 	q.mu.Unlock()
 	defer func() {
 		q.mu.Lock()
@@ -122,14 +130,51 @@ func (t *Table) Ask(ctx context.Context, to []string, text any, expected []strin
 	}
 }
 
-// AskOne returns the answer of one host, and waits for it also if the host was silent before; nil if there is none when ctx
-// is done.
+// AskOne asks a host for a change, and waits for it also if the host was silent before. It returns nil if there is no answer when ctx
+// is done: the question is withdrawn then, and the host never acts on it. An error says if that is not certain.
 func (t *Table) AskOne(ctx context.Context, host string, text any) (json.RawMessage, error) {
 	t.questions.mu.Lock()
 	delete(t.questions.silent, host)
 	t.questions.mu.Unlock()
-	answers, err := t.Ask(ctx, []string{host}, text, []string{host})
-	return answers[host], err
+	own := &cluster.Question{To: []string{host}, Once: true}
+	answers, err := t.ask(ctx, own, text, own.To)
+	if answers[host] != nil || own.Serial == 0 {
+		return answers[host], err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readTime)
+	defer cancel()
+	accepted := errors.New("its host has accepted the request and not answered; check whether it was carried out")
+	unsure := t.report(ctx)
+	if unsure == nil {
+		unsure = t.store.View(ctx, func(tx cnm.Tx) error { return absent(tx, acceptedKey(t.Node, host, own.Serial), accepted) })
+	} else {
+		t.Report()
+		unsure = fmt.Errorf("the request could not be withdrawn, and may still be carried out: %w", unsure)
+	}
+	if unsure != nil {
+		return nil, cnm.E("", cnm.Unavailable, unsure)
+	}
+	return nil, err
+}
+
+// acceptedKey is written by a host before it acts on a question that may be withdrawn.
+func acceptedKey(asker, host string, serial int64) string {
+	return fmt.Sprintf("%s%s/%s/%d", keyAnswer, asker, host, serial)
+}
+
+// accept reports whether a question is still asked, and tells the asker so in the same commit. A watch also delivers records that
+// have long been replaced.
+func (t *Table) accept(ctx context.Context, asker string, serial int64) (asked bool, err error) {
+	err = t.store.Update(ctx, func(tx cnm.Tx) error {
+		value, err := get(tx, keyHost+asker)
+		var h cluster.Host
+		asked = json.Unmarshal(value, &h) == nil && slices.ContainsFunc(h.Questions, func(q cluster.Question) bool { return q.Serial == serial })
+		if !asked {
+			return err
+		}
+		return put(tx, acceptedKey(asker, t.Node, serial), reply{})
+	})
+	return asked && err == nil, err
 }
 
 // awaits reports whether answers are missing that are worth waiting for. In the end, those that are missing are noted.
@@ -196,6 +241,11 @@ func (t *Table) answer(ctx context.Context, first bool, h cluster.Host, run func
 		}
 		run(func() {
 			defer func() { <-q.busy }()
+			if question.Once {
+				if asked, _ := t.accept(ctx, h.ID, question.Serial); !asked {
+					return
+				}
+			}
 			text, err := json.Marshal(answerer(ctx, question))
 			if err == nil {
 				err = t.store.Update(ctx, func(tx cnm.Tx) error {
@@ -227,11 +277,13 @@ func (t *Table) sweepAnswers(ctx context.Context) error {
 
 // deleteAnswers deletes what was answered to a host.
 func (t *Table) deleteAnswers(ctx context.Context, node string) error {
-	var there []cnm.KeyValue
-	err := t.store.View(ctx, func(tx cnm.Tx) (err error) {
-		there, err = tx.List(keyAnswer + node + "/")
-		return err
-	})
+	return cnm.Wrap("delete answers", t.deleteAll(ctx, keyAnswer+node+"/", ""))
+}
+
+// deleteAll deletes the keys with a prefix and a suffix.
+func (t *Table) deleteAll(ctx context.Context, prefix, suffix string) error {
+	there, err := t.list(ctx, prefix)
+	there = slices.DeleteFunc(there, func(entry cnm.KeyValue) bool { return !strings.HasSuffix(entry.Key, suffix) })
 	for some := range slices.Chunk(there, together) {
 		if err != nil {
 			break
@@ -245,8 +297,5 @@ func (t *Table) deleteAnswers(ctx context.Context, node string) error {
 			return nil
 		})
 	}
-	if err != nil {
-		return fmt.Errorf("delete answers: %w", err)
-	}
-	return nil
+	return err
 }

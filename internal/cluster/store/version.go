@@ -19,8 +19,8 @@ func decode[R cnm.Network | cluster.Place | cluster.Host](value []byte) (*R, err
 	if err := json.Unmarshal(value, &head); err != nil {
 		return nil, cnm.E("", cnm.Internal, err)
 	}
-	if head.Schema < 1 || head.Schema > cluster.RecordVersion {
-		return nil, cnm.E("", cnm.Unsupported, fmt.Errorf("its version is %d, and this host reads 1 to %d; upgrade this host", head.Schema, cluster.RecordVersion))
+	if head.Schema < 1 || head.Schema > cluster.Reads {
+		return nil, cnm.E("", cnm.Unsupported, fmt.Errorf("its version is %d, and this host reads 1 to %d; upgrade this host", head.Schema, cluster.Reads))
 	}
 	record := new(R)
 	if err := json.Unmarshal(value, record); err != nil {
@@ -32,8 +32,8 @@ func decode[R cnm.Network | cluster.Place | cluster.Host](value []byte) (*R, err
 // fields is a JSON object.
 type fields map[string]json.RawMessage
 
-func fieldsOf(n *cnm.Network) (out fields, err error) {
-	value, err := json.Marshal(n)
+func fieldsOf[R cnm.Network | cluster.Place](record *R) (out fields, err error) {
+	value, err := json.Marshal(record)
 	if err == nil {
 		err = json.Unmarshal(value, &out)
 	}
@@ -68,11 +68,27 @@ func rewrite(stored []byte, was, is *cnm.Network) (out fields, err error) {
 			return nil, err
 		}
 	}
-	maps.DeleteFunc(out, func(key string, _ json.RawMessage) bool { return before[key] != nil && after[key] == nil })
+	out.change(before, after)
+	return out, nil
+}
+
+// rewriteFields is rewrite for an endpoint.
+func rewriteFields(stored []byte, was, is *cluster.Place) (out fields, err error) {
+	before, beforeErr := fieldsOf(was)
+	after, afterErr := fieldsOf(is)
+	if err := errors.Join(beforeErr, afterErr, json.Unmarshal(stored, &out)); err != nil {
+		return nil, err
+	}
+	out.change(before, after)
+	return out, nil
+}
+
+// change applies what differs between two other objects.
+func (f fields) change(before, after fields) {
+	maps.DeleteFunc(f, func(key string, _ json.RawMessage) bool { return before[key] != nil && after[key] == nil })
 	for key, value := range after {
 		if !bytes.Equal(value, before[key]) {
-			out[key] = value
+			f[key] = value
 		}
 	}
-	return out, nil
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
-	"github.com/docker/libnetwork/internal/undo"
 )
 
 func newTable() *Table {
@@ -18,18 +17,18 @@ func newTable() *Table {
 }
 
 func TestUnreadableRecordsAreNotDeleted(t *testing.T) {
-	table, networks := newTable(), make(map[string]*cnm.Network)
-	for i, value := range []string{`{"schema":3,"id":"a","networkID":"a","node":"a"}`, `{"schema":4,"id":["a"]}`, `{"schema":3,"name":7}`, `{"sch`, ""} {
+	table := newTable()
+	for i, value := range []string{`{"schema":3,"id":"a","networkID":"a","node":"a"}`, `{"schema":5,"id":["a"]}`, `{"schema":3,"name":7}`, `{"sch`, ""} {
 		change := func(key string) []cnm.StoreChange {
 			var c cnm.StoreChange
 			c.Key, c.Value, c.Deleted = key, []byte(value), value == ""
 			return []cnm.StoreChange{c}
 		}
-		table.note(change(placeKey("a", "e")))
-		table.noteHosts(i == 0, change(keyHost+"a"), func(cluster.Host) {})
-		table.noteNetworks(networks, i == 0, change(keyNetwork+"a"))
+		table.note(i == 0, change(placeKey("a", "e")))
+		table.noteHosts(t.Context(), i == 0, change(keyHost+"a"))
+		table.noteNetworks(change(keyNetwork + "a"))
 		want := min(len(value), 1)
-		if got := [3]int{len(table.Places("a")), len(table.Others()), len(networks)}; got != [3]int{want, want, want} {
+		if got := [3]int{len(table.Places("a")), len(table.Others()), len(table.Networks())}; got != [3]int{want, want, want} {
 			t.Errorf("after %q: %v endpoints, hosts and networks, want %d each", value, got, want)
 		}
 	}
@@ -48,14 +47,14 @@ func TestPolicyChangeKeepsUnknownFields(t *testing.T) {
 		var value []byte
 		err := errors.Join(
 			table.store.Update(t.Context(), func(tx cnm.Tx) error { return tx.Put(keyNetwork+"a", []byte(stored)) }),
-			table.ChangePolicies(t.Context(), &undo.Stack{}, was, &is),
+			table.ChangePolicies(t.Context(), was.PolicyRevision, &is),
 			table.store.View(t.Context(), func(tx cnm.Tx) (err error) { value, err = tx.Get(keyNetwork + "a"); return err }))
 		return string(value), err
 	}
 	if got, err := change(stored); err != nil || strings.Count(got, "future") != 3 || !strings.Contains(got, `"new"`) || strings.Contains(got, "gone") {
 		t.Errorf("got %s, %v", got, err)
 	}
-	newer := strings.Replace(stored, `"schema":3`, `"schema":4`, 1)
+	newer := strings.Replace(stored, `"schema":3`, `"schema":5`, 1)
 	if got, err := change(newer); !errors.Is(err, cnm.Unsupported) || got != newer {
 		t.Errorf("a newer record became %s, error %v", got, err)
 	}

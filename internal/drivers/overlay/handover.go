@@ -38,22 +38,39 @@ func (c Config) HandoverPart(h cluster.Handover) netstate.Part {
 	if h.Encrypted {
 		local = netip.IPv6Unspecified()
 	}
-	four, six := h.Prefixes()
 	part := netstate.Part{
 		Owner: cnm.ParentOwner(link),
 		Links: []netstate.Link{{
 			Name: link, Kind: netstate.VXLAN, MAC: h.MAC(c.Host), MTU: c.pathMTU(), NoIPv6: !h.IPv6,
 			Tunnel: netstate.Tunnel{ID: h.TunnelID(), Port: UDPPort, Local: local},
 		}},
-		Routes:  []netstate.Route{{Destination: four, Link: link}},
-		Sysctls: append(linkoption.HostSysctls(link, h.IPv6), netstate.Sysctl{Key: "net/netfilter/nf_conntrack_tcp_be_liberal", Value: "1", Optional: true, Warning: warnLiberal}),
-		Intents: []netstate.Intent{
-			{Kind: netstate.Tunneled, TunnelID: h.TunnelID(), Port: UDPPort, Encrypted: h.Encrypted},
-			// Rules of other programs may drop what they do not know.
-			{Kind: netstate.Inbound, Link: link, Policy: netstate.Everything},
-			{Kind: netstate.Inbound, Link: link, Policy: netstate.Everything, IPv6: true},
-		},
+		Addrs:   []netstate.Addr{{Link: link, Prefix: netip.PrefixFrom(netstate.ProbeAddress(), netstate.ProbeAddress().BitLen())}},
+		Sysctls: linkoption.HostSysctls(link, h.IPv6),
+		Intents: []netstate.Intent{{Kind: netstate.Tunneled, TunnelID: h.TunnelID(), Port: UDPPort, Encrypted: h.Encrypted}},
 	}
+	for _, host := range h.Hosts {
+		part.Forwards = append(part.Forwards, netstate.Forward{Link: link, MAC: h.MAC(host.ID), Host: host.Address})
+		for _, source := range host.Sources {
+			part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Admit, Source: source, TunnelID: h.TunnelID()})
+		}
+	}
+	if h.Idle { // a bound link without senders passes no IP packet to the host, and probes are ARP
+		part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Bound, Link: link})
+		return part
+	}
+	return c.routed(part, h)
+}
+
+// routed adds to a tunnel's part what published services need.
+func (c Config) routed(part netstate.Part, h cluster.Handover) netstate.Part {
+	link := h.Link()
+	four, six := h.Prefixes()
+	part.Routes = []netstate.Route{{Destination: four, Link: link}}
+	part.Sysctls = append(part.Sysctls, netstate.Sysctl{Key: "net/netfilter/nf_conntrack_tcp_be_liberal", Value: "1", Optional: true, Warning: warnLiberal})
+	// Rules of other programs may drop what they do not know.
+	part.Intents = append(part.Intents,
+		netstate.Intent{Kind: netstate.Inbound, Link: link, Policy: netstate.Everything},
+		netstate.Intent{Kind: netstate.Inbound, Link: link, Policy: netstate.Everything, IPv6: true})
 	if h.IPv6 {
 		part.Routes = append(part.Routes, netstate.Route{Destination: six, Link: link})
 	}
@@ -65,10 +82,6 @@ func (c Config) HandoverPart(h cluster.Handover) netstate.Part {
 	}
 	for _, host := range h.Hosts {
 		mac := h.MAC(host.ID)
-		part.Forwards = append(part.Forwards, netstate.Forward{Link: link, MAC: mac, Host: host.Address})
-		for _, source := range host.Sources {
-			part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Admit, Source: source, TunnelID: h.TunnelID()})
-		}
 		four, six := h.Addresses(host)
 		for _, address := range []netip.Addr{four, six} {
 			if address.Is6() && !h.IPv6 {

@@ -59,8 +59,6 @@ type Feature struct {
 
 	mu   sync.Mutex // guards what follows
 	held map[string]bool
-	// lost are addresses of records here that are another host's now, by allocationKey.
-	lost map[string]bool
 
 	pending pendingSubnets
 	leases  *leases
@@ -69,7 +67,7 @@ type Feature struct {
 
 // New returns the feature. It holds nothing yet.
 func New(options Options) *Feature {
-	return &Feature{Options: options, held: make(map[string]bool), lost: make(map[string]bool), leases: newLeases(), now: time.Now}
+	return &Feature{Options: options, held: make(map[string]bool), leases: newLeases(), now: time.Now}
 }
 
 // hold notes that an owner's addresses are allocated, and reports whether that was noted
@@ -114,13 +112,16 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		n := after.Network(cmp.Or(p.Is, p.Was).NetworkID)
 		switch {
 		case p.Is == nil:
-			f.announce(c, f.ofEndpoint(cmp.Or(n, v.Network(p.Was.NetworkID)), p.Was))
+			if !c.Here {
+				f.announce(c, f.ofEndpoint(cmp.Or(n, v.Network(p.Was.NetworkID)), p.Was))
+			}
 		case n == nil:
 		case p.Was != nil && p.Is.Lease != nil:
 			if err := f.rejoin(ctx, n, p); err != nil {
 				return err
 			}
 		case f.hold(u, p.Is.Owner()):
+		case c.Here: // a service comes from another host with its addresses
 		case c.Repair:
 			f.replay(ctx, p.Is.Owner(), func(ctx context.Context) error { return f.restoreEndpoint(ctx, n, p.Is) })
 		default:
@@ -171,7 +172,9 @@ func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 				}
 			}
 			f.dropLease(v, p.Was)
-			f.release(ctx, f.ofEndpoint(n, p.Was), n != nil && n.Dynamic)
+			if !c.Here || f.Shared(n) { // a plugin's addresses go with the service to another host
+				f.release(ctx, f.ofEndpoint(n, p.Was), n != nil && n.Dynamic)
+			}
 			f.drop(p.Was.Owner())
 		}
 	}
@@ -187,9 +190,6 @@ func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 // message later. If soon is true a plugin gets it in the background: containers of a cluster's manager do not wait for that to go.
 func (f *Feature) release(ctx context.Context, allocations []*cnm.Message, soon bool) {
 	for _, m := range allocations {
-		if f.lose(allocationKey(m.Pool, m.Address), false) {
-			continue
-		}
 		manager, plugin, err := f.Manager(m.IPAM)
 		if plugin != nil && soon {
 			f.Outbox.Load([]*cnm.Message{m})
@@ -207,19 +207,6 @@ func (f *Feature) release(ctx context.Context, allocations []*cnm.Message, soon 
 			f.Log.Error("release addresses", "subject", m.Subject(), "error", err)
 		}
 	}
-}
-
-func allocationKey(pool string, address netip.Addr) string { return pool + " " + address.String() }
-
-// lose notes whether an address of a record here is another host's, and returns what was noted before.
-func (f *Feature) lose(key string, lost bool) (before bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	before = f.lost[key]
-	if delete(f.lost, key); lost {
-		f.lost[key] = true
-	}
-	return before
 }
 
 func giveBack(ctx context.Context, manager cnm.IPAM, m *cnm.Message) error {
@@ -321,6 +308,9 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n 
 		return f.borrow(ctx, u, f.View().With(c), lender, plan.Segment, n, ep)
 	}
 	a := &allocator{f: f, undo: u, change: c, network: n, manager: manager, plugin: plugin != nil}
+	if f.Shared(n) {
+		a.rights = cnm.RightsOf(ep, f.View().With(c).Sandbox(ep.SandboxID))
+	}
 	if ep.IPv4, ep.Pool4, err = a.endpointAddress(ctx, n.Subnets4, ep.IPv4.Addr(), ep); err != nil {
 		return err
 	}

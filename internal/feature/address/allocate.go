@@ -35,6 +35,7 @@ type allocator struct {
 	manager cnm.IPAM
 	plugin  bool // the manager is one
 	plan    cnm.Plan
+	rights  string // of the endpoint, on a network whose addresses hosts share
 	// avoid are what automatic subnets must not overlap, once it has been read.
 	avoid    []netip.Prefix
 	observed bool
@@ -241,7 +242,7 @@ func (a *allocator) endpointAddress(ctx context.Context, subnets []cnm.Subnet, w
 	var lastErr error
 	for _, subnet := range subnets {
 		allocated, err := a.address(ctx, cnm.AddressRequest{
-			PoolID: subnet.Pool.ID, Address: want, Serial: serial, MAC: ep.MAC, Options: ep.IPAMOptions,
+			PoolID: subnet.Pool.ID, Address: want, Serial: serial, MAC: ep.MAC, Options: ep.IPAMOptions, Endpoint: ep.ID, Rights: a.rights,
 		})
 		if err == nil {
 			return allocated.Prefix, subnet.Pool.ID, nil

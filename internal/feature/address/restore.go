@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // An address manager of this build keeps nothing: after a restart it gets its allocations
@@ -59,49 +58,6 @@ func (f *Feature) Replay(ctx context.Context, manager cnm.IPAM, networks []*cnm.
 	return joined(errs)
 }
 
-// ReplayShared claims again, in the store of several hosts, what this host's records had when the process started. After an
-// error it can be called again with the same set of addresses that were claimed, which is empty at first. An address that
-// another host has given to a container meanwhile stays that one's, and is no error: no other try would change it.
-func (f *Feature) ReplayShared(ctx context.Context, manager cnm.IPAM, v *cnm.View, claimed map[string]bool) error {
-	var errs []error
-	claim := func(owner, pool string, address netip.Addr, mac netstate.MAC, options map[string]string) {
-		key := allocationKey(pool, address)
-		if claimed[key] {
-			return
-		}
-		_, err := manager.RequestAddress(ctx, cnm.AddressRequest{PoolID: pool, Address: address, MAC: mac, Options: options})
-		if errors.Is(err, cnm.Exists) {
-			f.Log.Error("another host has the address of a container here, which does not get all that is sent to it; disconnect it from the network, and connect it again",
-				"endpoint", owner, "address", address)
-			f.lose(key, true)
-			err = nil
-		}
-		claimed[key] = err == nil
-		errs = append(errs, err)
-	}
-	for _, n := range v.Networks() {
-		if !f.Shared(n) {
-			continue
-		}
-		for _, ep := range v.EndpointsOf(n.ID) {
-			if f.View().Endpoint(ep.ID) == nil {
-				continue
-			}
-			for pool, prefix := range map[string]netip.Prefix{ep.Pool4: ep.IPv4, ep.Pool6: ep.IPv6} {
-				if prefix.IsValid() && pool != "" { // the latter is an address that the driver chose
-					claim(ep.Name, pool, prefix.Addr(), ep.MAC, ep.IPAMOptions)
-				}
-			}
-		}
-		for _, s := range slices.Concat(n.Subnets4, n.Subnets6) {
-			if s.Host.IsValid() {
-				claim("host", s.Pool.ID, s.Host.Addr(), netstate.MAC{}, nil)
-			}
-		}
-	}
-	return joined(errs)
-}
-
 // joined is errors.Join that keeps the kind of the first.
 func joined(errs []error) error {
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
@@ -112,18 +68,8 @@ func joined(errs []error) error {
 }
 
 func replayNetwork(ctx context.Context, manager cnm.IPAM, n *cnm.Network) error {
-	confs := slices.Concat(n.IPAM.IPv4, n.IPAM.IPv6)
 	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
-		request := cnm.PoolRequest{
-			AddressSpace: n.IPAM.AddressSpace, Pool: subnet.Pool.Prefix, IPv6: subnet.Pool.Prefix.Addr().Is6(),
-			Holder: holder(n), Options: n.IPAM.Options,
-		}
-		for _, conf := range confs {
-			if conf.Pool == subnet.Pool.Prefix {
-				request.SubPool = conf.SubPool
-			}
-		}
-		pool, err := manager.RequestPool(ctx, request)
+		pool, err := manager.RequestPool(ctx, cnm.RequestFor(n, subnet))
 		if err != nil {
 			return err
 		}

@@ -5,34 +5,16 @@ package cluster
 
 import (
 	"context"
-	"errors"
-	"log/slog"
-	"maps"
 	"net/netip"
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/outbox"
 )
-
-// Claims are names and ids that must be unique on all hosts. The table over a store implements it.
-type Claims interface {
-	ClaimNetwork(context.Context, *undo.Stack, *cnm.Network) error
-	// ReleaseNetwork is for a network without endpoints but those that go with it, all of this host.
-	ReleaseNetwork(ctx context.Context, u *undo.Stack, n *cnm.Network, gone []*cnm.Endpoint) error
-	// ChangePolicies gives other hosts a network's policies, in place of those that this host has known.
-	ChangePolicies(ctx context.Context, u *undo.Stack, was, is *cnm.Network) error
-	// ClaimEndpoint returns a function to call when the endpoint has a record.
-	ClaimEndpoint(context.Context, *undo.Stack, *cnm.Network, *cnm.Endpoint) (release func(), err error)
-	Rename(ctx context.Context, u *undo.Stack, networkID, id, from, to string) error
-	// ReleaseEndpoints waits a little for a store that does not answer, and never fails.
-	ReleaseEndpoints(ctx context.Context, gone []*cnm.Endpoint)
-	// Await waits a little until other hosts lead frames to an endpoint.
-	Await(ctx context.Context, networkID, id string)
-}
 
 // Options are what the feature works with.
 type Options struct {
@@ -45,78 +27,26 @@ type Options struct {
 	Named func(*cnm.View, *cnm.Endpoint) (naming.Named, bool)
 	// Reached returns the addresses by which the host reaches a sandbox from outside; the zero Addr for a family without.
 	Reached func(v *cnm.View, sandboxID string) (four, six netip.Addr)
-	// Gone reports whether another host is gone without a word, by the id of its engine.
-	Gone func(host string) bool
-	Log  *slog.Logger
+	// Down reports whether the containers of another host cannot be reached in a network, by the id of its engine.
+	Down func(n *cnm.Network, host string) bool
 }
 
 // Feature implements cnm.Feature.
 type Feature struct {
 	Options
 	// claims is nil without a store in common.
-	claims Claims
+	claims *store.Table
+	outbox *outbox.Outbox
 	tables []cluster.Table
 }
 
 // New returns the feature. Use gives it its tables.
 func New(options Options) *Feature { return &Feature{Options: options} }
 
-// Use sets the claims, nil for none, and the tables by which hosts publish endpoints. If two tables
-// have the same endpoint, the first one counts.
-func (f *Feature) Use(claims Claims, tables ...cluster.Table) { f.claims, f.tables = claims, tables }
-
-// Reserve implements cnm.Feature.
-func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
-	if f.claims == nil || c.Repair {
-		return nil
-	}
-	for _, p := range c.Networks {
-		var err error
-		switch {
-		case c.Here || p.Is != nil && p.Is.Scope != cnm.Global || p.Was != nil && p.Was.Scope != cnm.Global:
-		case p.Was == nil:
-			err = f.claims.ClaimNetwork(ctx, u, p.Is)
-		case p.Is == nil:
-			err = f.claims.ReleaseNetwork(ctx, u, p.Was, c.DeletedFrom(p.Was.ID))
-		case p.Was.PolicyRevision != p.Is.PolicyRevision:
-			// Other features number them, and refuse some.
-			c.Then(func(ctx context.Context) error { return f.claims.ChangePolicies(ctx, u, p.Was, p.Is) })
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return f.reserveEndpoints(ctx, u, v.With(c), c)
-}
-
-func (f *Feature) reserveEndpoints(ctx context.Context, u *undo.Stack, after *cnm.View, c *cnm.Change) error {
-	var gone []*cnm.Endpoint
-	for _, p := range c.Endpoints {
-		if p.Is == nil {
-			if n := after.Network(p.Was.NetworkID); n != nil && n.Scope == cnm.Global {
-				gone = append(gone, p.Was)
-			}
-			continue
-		}
-		n := after.Network(p.Is.NetworkID)
-		switch {
-		case n.Scope != cnm.Global:
-		case p.Was == nil:
-			release, err := f.claims.ClaimEndpoint(ctx, u, n, p.Is)
-			if err != nil {
-				return err
-			}
-			c.Done(release)
-		case p.Was.Name != p.Is.Name:
-			if err := f.claims.Rename(ctx, u, n.ID, p.Is.ID, p.Was.Name, p.Is.Name); err != nil {
-				return err
-			}
-		}
-	}
-	if len(gone) > 0 {
-		c.Later(func(ctx context.Context) { f.claims.ReleaseEndpoints(ctx, gone) })
-	}
-	return nil
+// Use sets the store for claims, nil for none, the outbox that completes them after a crash, and the tables by which hosts publish
+// endpoints. If two tables have the same endpoint, the first one counts.
+func (f *Feature) Use(claims *store.Table, messages *outbox.Outbox, tables ...cluster.Table) {
+	f.claims, f.outbox, f.tables = claims, messages, tables
 }
 
 // Parts implements cnm.Feature.
@@ -127,6 +57,11 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	global := slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool {
 		return isGlobal(p.Is) || isGlobal(p.Was)
 	})
+	for _, p := range c.Networks {
+		if f.claims != nil && !c.Here && isGlobal(p.Was) && p.Is != nil && p.Was.PolicyRevision != p.Is.PolicyRevision {
+			c.Later(func(ctx context.Context) { f.claims.AwaitPolicies(ctx, p.Is) })
+		}
+	}
 	for _, p := range c.Endpoints {
 		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
 			if ep != nil {
@@ -166,7 +101,14 @@ func (f *Feature) Own() cluster.Places {
 		out[n.ID] = make(map[string]*cluster.Place)
 		for _, ep := range v.EndpointsOf(n.ID) {
 			p := &cluster.Place{Schema: cluster.RecordVersion, Node: f.Node, NetworkID: n.ID, Name: ep.Name}
+			if ep.Yielded {
+				p.Name = cluster.YieldedName(ep.Name, ep.ID)
+			}
+			if ep.Balanced {
+				p.Declared = cluster.Declared{Created: ep.Created, Labels: ep.Labels, Source: ep.Source}
+			}
 			if one, is := f.Named(v, ep); is {
+				p.Backend, p.Rights = !one.Service && len(ep.MemberOf()) > 0, cnm.RightsOf(ep, v.Sandbox(ep.SandboxID))
 				p.Names, p.Addresses, p.Service, p.ServiceOptions, p.Withheld, p.Ended = one.Names, one.Addresses, one.Service, one.ServiceOptions, one.Withheld, one.Ended
 				p.Implied, p.Task = ep.Implied, ep.Task
 				if n.TunnelID != 0 && !one.Service {
@@ -205,57 +147,20 @@ func (f *Feature) Places(networkID string) map[string]*cluster.Place {
 
 // Others returns the endpoints of other hosts in a network, for the names of containers.
 func (f *Feature) Others(networkID string) []naming.Named {
+	v := f.View()
+	n, down := v.Network(networkID), make(map[string]bool)
 	var out []naming.Named
 	for id, p := range f.Places(networkID) {
-		if len(p.Names) == 0 {
-			continue // it is in no sandbox
+		if len(p.Names) == 0 || p.Service && v.Endpoint(id) != nil {
+			continue // it is in no sandbox, or is a service that is changing hosts
 		}
-		one := naming.Named{
+		if _, known := down[p.Node]; !known {
+			down[p.Node] = n != nil && f.Down(n, p.Node)
+		}
+		out = append(out, naming.Named{
 			ID: id, Host: p.Node, Names: p.Names, Addresses: p.Addresses, Service: p.Service, ServiceOptions: p.ServiceOptions, Withheld: p.Withheld, Ended: p.Ended,
-		}
-		if !p.Service && f.Gone(p.Node) {
-			one.Names, one.Withheld = p.Names[:1], maps.Clone(p.Withheld)
-			for _, name := range p.Names[1:] {
-				if one.Withheld == nil {
-					one.Withheld = make(map[string]string)
-				}
-				one.Withheld[name] = "its host does not answer"
-			}
-		}
-		out = append(out, one)
+			Down: !p.Service && down[p.Node],
+		})
 	}
 	return out
-}
-
-// Match makes this host's copies of networks that other hosts have made, deletes those that are
-// gone there, and gives the others the policies that they have there. Create, remove and change are for this host's copy.
-func (f *Feature) Match(ctx context.Context, there map[string]*cnm.Network, create, remove, change func(context.Context, *cnm.Network) error) {
-	v := f.View()
-	for id, n := range there {
-		if n == nil { // its record cannot be read, so this host's copy stays as it is
-			continue
-		}
-		if own := v.Network(id); own != nil {
-			if n.PolicyRevision > own.PolicyRevision {
-				if err := change(ctx, n); err != nil && !errors.Is(err, cnm.NotFound) && ctx.Err() == nil {
-					f.Log.Error("policies of other hosts are not in force here; it is tried again", "network", n.Name, "error", err)
-				}
-			}
-			continue
-		}
-		draft := *n
-		draft.Subnets4, draft.Subnets6 = slices.Clone(n.Subnets4), slices.Clone(n.Subnets6)
-		// A network that is being created here at the moment gets its record from that operation.
-		if err := create(ctx, &draft); err != nil && !errors.Is(err, cnm.Conflict) && ctx.Err() == nil {
-			f.Log.Error("a network of other hosts cannot be had here; it is tried again", "network", n.Name, "error", err)
-		}
-	}
-	for _, n := range v.Networks() {
-		if _, exists := there[n.ID]; n.Scope != cnm.Global || exists {
-			continue
-		}
-		if err := remove(ctx, n); err != nil && !errors.Is(err, cnm.NotFound) && ctx.Err() == nil {
-			f.Log.Error("a network that other hosts have deleted stays here; it is tried again", "network", n.Name, "error", err)
-		}
-	}
 }

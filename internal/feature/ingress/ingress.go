@@ -5,6 +5,7 @@
 package ingress
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -42,8 +43,6 @@ type Options struct {
 	Encrypted func(*cnm.Network) bool
 	// Others returns the other hosts; nil as long as they are not known, or if this host has no part in a cluster.
 	Others func() []cluster.Host
-	// Gone reports whether another host is down, by the id of its engine.
-	Gone func(host string) bool
 	// Handovers returns the tunnels that there are, and Connect makes them others.
 	Handovers func() []cluster.Handover
 	Connect   func(context.Context, []cluster.Handover) error
@@ -64,7 +63,6 @@ type Options struct {
 // Feature implements cnm.Feature.
 type Feature struct {
 	Options
-	changed chan struct{} // has room for one
 
 	mu sync.Mutex // guards what follows
 	// due are the ids of networks whose services have changed.
@@ -72,25 +70,25 @@ type Feature struct {
 	// services are those with published ports, by network, and published is what is behind each port.
 	services  map[string][]service
 	published map[portKey]publication
-	// trouble is what the last look ended with.
-	trouble error
-	// refreshed is closed when the next refresh has ended.
-	refreshed chan struct{}
 
-	// held are the ports of this host that are reserved; the goroutine of Run alone uses them.
+	// held are the ports of this host that are reserved; only refresh uses them, and what follows.
 	held map[portKey]*portmap.Reservation
 	// applied is what the packet filter does.
 	applied *netstate.Ingress
+	// disconnected says that the last change of the tunnels has failed.
+	disconnected bool
 	// cleaned is done when the rules of an earlier process are removed.
 	cleaned sync.Once
 }
 
-// New returns the feature. Run does what there is to do.
+// Kind is that of the feature's one scope in the core's queue.
+const Kind = "the published ports of services"
+
+// New returns the feature, and registers it with the core's queue.
 func New(options Options) *Feature {
-	return &Feature{
-		Options: options, changed: make(chan struct{}, 1), refreshed: make(chan struct{}),
-		due: make(map[string]bool), services: make(map[string][]service), held: make(map[portKey]*portmap.Reservation),
-	}
+	f := &Feature{Options: options, due: make(map[string]bool), services: make(map[string][]service), held: make(map[portKey]*portmap.Reservation)}
+	f.Core.Queue.Handle(Kind, func(ctx context.Context, _ string) error { return f.refresh(ctx) })
+	return f
 }
 
 // Reserve implements cnm.Feature.
@@ -110,7 +108,7 @@ func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { retur
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	// When a command returns, its policy is in force, and no port is forwarded to an address that a remaining backend has given up.
 	if f.followBackends(v, c) && slices.ContainsFunc(c.Endpoints, cnm.Leaves) || slices.ContainsFunc(policy.Changed(v, c), f.publishes) {
-		c.Later(f.await)
+		c.Later(f.Await)
 	}
 	for _, p := range c.Endpoints {
 		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
@@ -122,6 +120,10 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Networks {
 		if p.Is == nil && f.publishes(p.Was.ID) {
 			f.Changed(p.Was.ID)
+		}
+		// The tunnels come with the first overlay network, and go with the last.
+		if (p.Was == nil || p.Is == nil) && needsTunnel(cmp.Or(p.Was, p.Is)) {
+			c.Later(f.Await)
 		}
 	}
 }
@@ -140,16 +142,14 @@ func (f *Feature) followBackends(v *cnm.View, c *cnm.Change) (found bool) {
 	return found
 }
 
-// await waits for a refresh that starts after the call. The time limit is for a Run that has ended.
-func (f *Feature) await(context.Context) {
-	f.mu.Lock()
-	refreshed := f.refreshed
-	f.mu.Unlock()
-	f.HostsChanged()
-	select {
-	case <-refreshed:
-	case <-time.After(retryAfter):
-	}
+// awaitTime bounds the wait for a refresh.
+const awaitTime = 10 * time.Second
+
+// Await waits for a refresh that starts after the call.
+func (f *Feature) Await(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, awaitTime)
+	defer cancel()
+	f.Core.Queue.Wait(ctx, Kind, "")
 }
 
 func (f *Feature) publishes(networkID string) bool {
@@ -172,9 +172,12 @@ func (f *Feature) Published(networkID, name string) []cnm.PortBinding {
 
 // Trouble returns why ports of services are not published as they should be; nil if they are.
 func (f *Feature) Trouble() error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.trouble
+	for _, failure := range f.Core.Queue.Failures() {
+		if failure.Kind == Kind {
+			return failure.Err
+		}
+	}
+	return nil
 }
 
 // Answer is what this host does with connections to a port of its own that is published for a service.
@@ -221,61 +224,18 @@ func (f *Feature) Changed(networkID string) {
 }
 
 // HostsChanged has it look at the other hosts again.
-func (f *Feature) HostsChanged() {
-	select {
-	case f.changed <- struct{}{}:
-	default: // a run is due already
-	}
-}
+func (f *Feature) HostsChanged() { f.Core.Queue.Add(Kind, "") }
 
-// retryAfter is when something is tried again that failed: a port that another program has may be free by then.
-const retryAfter = 5 * time.Second
-
-// Run publishes what there is to publish until ctx is done. What the packet filter does goes on after it.
-func (f *Feature) Run(ctx context.Context) {
-	defer func() {
-		for _, reservation := range f.held {
-			reservation.Release()
-		}
-	}()
-	for _, n := range f.Core.View().Networks() {
-		f.Changed(n.ID)
-	}
-	retry := time.NewTimer(0)
-	defer retry.Stop()
-	said := ""
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-f.changed:
-		case <-retry.C:
-		}
-		f.mu.Lock()
-		refreshed := f.refreshed
-		f.refreshed = make(chan struct{})
-		f.mu.Unlock()
-		err := f.refresh(ctx)
-		close(refreshed)
-		f.mu.Lock()
-		f.trouble = err
-		f.mu.Unlock()
-		if err == nil || ctx.Err() != nil {
-			said = ""
-			continue
-		}
-		if said != err.Error() {
-			said = err.Error()
-			f.Log.Error("ports of services are not published as they should be; it is tried again", "error", err)
-		}
-		retry.Reset(retryAfter)
+// Stop releases the ports, when the queue has ended. What the packet filter does goes on.
+func (f *Feature) Stop() {
+	for _, reservation := range f.held {
+		reservation.Release()
 	}
 }
 
 // refresh makes true what follows from the services and hosts that there are now.
 func (f *Feature) refresh(ctx context.Context) error {
 	all, complete := f.look()
-	others := f.Others()
 	if len(all) == 0 && f.applied == nil {
 		if !complete {
 			return nil // what an earlier process has published goes on until the services of other hosts are known
@@ -285,13 +245,11 @@ func (f *Feature) refresh(ctx context.Context) error {
 				f.Log.Debug("close the ports of services that ended while no process ran", "error", err)
 			}
 		})
-		if len(f.Handovers()) == 0 {
-			return nil // as on most hosts
-		}
 	}
-	tunnels, err := f.tunnels(all, others)
-	if err == nil && !reflect.DeepEqual(tunnels, f.Handovers()) {
+	tunnels, err := f.tunnels(all, f.Others())
+	if err == nil && (f.disconnected || len(tunnels)+len(f.Handovers()) > 0 && !reflect.DeepEqual(tunnels, f.Handovers())) {
 		err = f.Connect(ctx, tunnels)
+		f.disconnected = err != nil
 	}
 	if err != nil { // backends and policies must still follow their changes
 		tunnels = f.Handovers()

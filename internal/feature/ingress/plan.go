@@ -20,20 +20,22 @@ import (
 	"github.com/docker/libnetwork/internal/portmap"
 )
 
-// tunnels returns those by which this host hands packets over, or gets some.
+// needsTunnel reports whether a network's hosts hand over packets and probe each other. Those of a swarm do neither.
+func needsTunnel(n *cnm.Network) bool { return n.TunnelID != 0 && !n.Dynamic }
+
+// tunnels returns those by which this host hands packets over, or gets some. One that no published service needs is there for probes.
 func (f *Feature) tunnels(all []service, others []cluster.Host) ([]cluster.Handover, error) {
 	var out []cluster.Handover
-	numbers := f.numbers()
+	numbers, networks := f.numbers(), f.Core.View().Networks()
 	for _, encrypted := range []bool{false, true} {
-		h, needed := cluster.Handover{Encrypted: encrypted}, false
+		h := cluster.Handover{Encrypted: encrypted, Idle: true}
 		for _, s := range all {
-			if s.network.TunnelID == 0 || f.Encrypted(s.network) != encrypted {
-				continue
+			if s.network.TunnelID != 0 && f.Encrypted(s.network) == encrypted {
+				h.Idle = false
+				h.IPv6 = h.IPv6 || slices.ContainsFunc(slices.Concat(s.members, s.withheld, s.down), func(m member) bool { return m.reached[six] })
 			}
-			needed = true
-			h.IPv6 = h.IPv6 || slices.ContainsFunc(s.members, func(m member) bool { return m.reached[six] })
 		}
-		if !needed {
+		if h.Idle && !slices.ContainsFunc(networks, func(n *cnm.Network) bool { return needsTunnel(n) && f.Encrypted(n) == encrypted }) {
 			continue
 		}
 		if others == nil {
@@ -44,13 +46,17 @@ func (f *Feature) tunnels(all []service, others []cluster.Host) ([]cluster.Hando
 			if !takes {
 				continue
 			}
-			var err error
-			if host.Number, err = numbers.of(end{encrypted, o.ID}); err != nil {
-				return nil, err
+			if !h.Idle {
+				var err error
+				if host.Number, err = numbers.of(end{encrypted, o.ID}); err != nil {
+					return nil, err
+				}
 			}
 			h.Hosts = append(h.Hosts, host)
 		}
-		out = append(out, h)
+		if !h.Idle || len(h.Hosts) > 0 {
+			out = append(out, h)
+		}
 	}
 	return out, nil
 }
@@ -179,6 +185,9 @@ func (f *Feature) plan(wanted map[portKey]publication, tunnels []cluster.Handove
 	out := &netstate.Ingress{MTU: f.MTU(), Mask: f.Mask}
 	numbers := make(map[end]int)
 	for _, h := range tunnels {
+		if h.Idle {
+			continue
+		}
 		out.Links = append(out.Links, h.Link())
 		for _, host := range h.Hosts {
 			four, six := h.Addresses(host)

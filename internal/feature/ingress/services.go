@@ -22,6 +22,8 @@ type service struct {
 	members []member
 	// withheld are backends that get no new connections, and keep those that they have.
 	withheld []member
+	// down are those that get neither, since their hosts cannot be reached.
+	down []member
 }
 
 func (s service) compare(o service) int {
@@ -89,8 +91,10 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 		for _, one := range all {
 			if serves, withheld := called.ServedBy(one); serves && withheld == "" {
 				s.members = append(s.members, f.member(v, one, places[one.ID]))
-			} else if serves && !f.Gone(one.Host) {
+			} else if serves && !one.Down {
 				s.withheld = append(s.withheld, f.member(v, one, places[one.ID]))
+			} else if serves {
+				s.down = append(s.down, f.member(v, one, places[one.ID]))
 			}
 		}
 		slices.SortFunc(s.members, func(a, b member) int { return cmp.Compare(a.id, b.id) })

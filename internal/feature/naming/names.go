@@ -1,6 +1,7 @@
 package naming
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -76,7 +78,41 @@ func (f *Feature) Known(v *cnm.View, networkID string) (out []Named) {
 			out = append(out, one)
 		}
 	}
-	return append(out, f.Others(networkID)...)
+	return bypass(append(out, f.Others(networkID)...))
+}
+
+// HostDown is the reason why a backend on a host that is down gets no new connections.
+const HostDown = "its host does not answer"
+
+// bypass withholds the aliases and services of endpoints whose hosts are down. A name that no other endpoint has stays: if probes
+// would remove every backend, they are more likely wrong than right, and there is nothing to gain.
+func bypass(all []Named) []Named {
+	if !slices.ContainsFunc(all, func(one Named) bool { return one.Down }) {
+		return all
+	}
+	served := make(map[string]bool)
+	for _, one := range all {
+		for _, name := range one.Names {
+			served[name] = served[name] || !one.Down && !one.Service
+		}
+	}
+	for i := range all {
+		one := &all[i]
+		if !one.Down || !slices.ContainsFunc(one.Names[1:], func(name string) bool { return served[name] }) {
+			continue
+		}
+		names, withheld := one.Names[:1:1], make(map[string]string)
+		maps.Copy(withheld, one.Withheld)
+		for _, name := range one.Names[1:] {
+			if served[name] {
+				withheld[name] = HostDown
+			} else {
+				names = append(names, name)
+			}
+		}
+		one.Names, one.Withheld, one.Bypassed = names, withheld, true
+	}
+	return all
 }
 
 // Named returns what one of this host's endpoints is called; false if it is in no sandbox and no service.
@@ -90,7 +126,9 @@ func (f *Feature) Named(v *cnm.View, ep *cnm.Endpoint) (out Named, is bool) {
 	if sb == nil {
 		return out, false
 	}
-	if !ep.Anonymous {
+	if ep.Yielded {
+		out.Names = append(out.Names, cluster.YieldedName(ep.Name, ep.ID))
+	} else if !ep.Anonymous {
 		out.Names = append(out.Names, ep.Name)
 	}
 	for _, name := range ep.MemberOf() {
@@ -105,7 +143,9 @@ func (f *Feature) Named(v *cnm.View, ep *cnm.Endpoint) (out Named, is bool) {
 		out.Withheld[name] = reason
 	}
 	// What the container is called by its id comes last.
-	out.Names = append(out.Names, cnm.NameOfContainer(sb.ContainerID))
+	if name := cnm.NameOfContainer(sb.ContainerID); !ep.Yielded || name != ep.Name {
+		out.Names = append(out.Names, name)
+	}
 	out.Ended = ep.Disabled && !ep.DrainUntil.IsZero() && !time.Now().Before(ep.DrainUntil)
 	return out, true
 }

@@ -79,11 +79,13 @@ type Named struct {
 	Withheld map[string]string
 	// Ended says that open connections to the endpoint by services are to end.
 	Ended bool
+	// Down says that its host cannot be reached, and Bypassed that names are withheld for that reason.
+	Down, Bypassed bool
 }
 
 // Equal reports whether two are the same.
 func (n Named) Equal(o Named) bool {
-	return n.ID == o.ID && n.Host == o.Host && n.Service == o.Service && n.Ended == o.Ended && slices.Equal(n.Names, o.Names) &&
+	return n.ID == o.ID && n.Host == o.Host && n.Service == o.Service && n.Ended == o.Ended && n.Down == o.Down && n.Bypassed == o.Bypassed && slices.Equal(n.Names, o.Names) &&
 		slices.Equal(n.Addresses, o.Addresses) && n.ServiceOptions.Equal(o.ServiceOptions) && maps.Equal(n.Withheld, o.Withheld)
 }
 

@@ -36,6 +36,8 @@ type box struct {
 	gone atomic.Bool
 	// server is the DNS server, or nil; operations that hold the sandbox's lock change it.
 	server atomic.Pointer[resolver.Server]
+	// sockets are those of the server.
+	sockets atomic.Pointer[sockets]
 	// provisional is set while the change that starts the server may still be rolled back.
 	provisional atomic.Bool
 	// surroundings is what the server answers from, and upstreams are the servers that it asks.
@@ -98,6 +100,7 @@ func (b *box) open(ctx context.Context, sb *cnm.Sandbox) (net.PacketConn, net.Li
 }
 
 func (b *box) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.Listener) {
+	b.sockets.Store(&sockets{packets, streams})
 	b.server.Store(resolver.Serve(datagram.New(packets), streams, resolver.Options{
 		View: b.look, Upstreams: b.nameServers, Forwarder: b.f.forwarder, Log: b.f.Log.With("container", sb.ContainerID),
 	}))

@@ -13,7 +13,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"net/netip"
 	"reflect"
@@ -40,27 +39,28 @@ type Options struct {
 	Permits func(n *cnm.Network, places map[string]*cluster.Place) []netstate.Intent
 	// Sources returns the addresses by which a host may send that takes frames at this one; nil before they are known.
 	Sources func(host netip.Addr) []netip.Addr
-	// Applying returns a function to call when there are entries for all endpoints that Places returns now.
-	Applying func(networkID string) (applied func())
+	// Live reports whether Places is up to date, and not the last view of an earlier process.
+	Live func() bool
+	// Applying returns a function to call when there are entries for all endpoints that Places returns now, under the policies of
+	// that revision.
+	Applying func(networkID string, policies int) (applied func())
 	// Connect makes the other hosts of a network reachable, and returns which ones are; nil are all, as where nothing has
 	// to be done for that.
 	Connect func(context.Context, *cnm.Network) (map[netip.Addr]bool, error)
 	// Protect has all that this host sends to others in Channeled networks, and gets from there, encrypted. It is called before
 	// entries lead to these hosts.
 	Protect func(context.Context, []netip.Addr) error
-	Log     *slog.Logger
 }
 
 // Feature implements cnm.Feature.
 type Feature struct {
 	Options
-	changed chan struct{} // has room for one
 
 	refreshing sync.Mutex // held from when entries are computed until they are applied
 
 	mu sync.Mutex // guards what follows
-	// due are the ids of networks whose endpoints on other hosts have changed.
-	due map[string]bool
+	// created are the ids of networks whose tunnel this process has created.
+	created map[string]bool
 	// entries are what the records of other hosts came to when they were last applied, by network.
 	entries map[string]entries
 	// left has the hosts that have endpoints in a network, by network; those that have none any more with the time
@@ -80,9 +80,9 @@ type entries struct {
 // relayTime is how long hosts take frames from one that has no endpoints any more.
 const relayTime = 30 * time.Second
 
-// New returns the feature. Run keeps the machine up to date with other hosts.
+// New returns the feature. After Start it keeps the machine up to date with other hosts.
 func New(options Options) *Feature {
-	return &Feature{Options: options, changed: make(chan struct{}, 1), due: make(map[string]bool), entries: make(map[string]entries), left: make(map[string]map[netip.Addr]time.Time)}
+	return &Feature{Options: options, created: make(map[string]bool), entries: make(map[string]entries), left: make(map[string]map[netip.Addr]time.Time)}
 }
 
 // Numbers below firstID are left to networks that are made by hand.
@@ -240,84 +240,65 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 			f.mu.Lock()
 			delete(f.entries, p.Was.ID)
 			delete(f.left, p.Was.ID)
+			delete(f.created, p.Was.ID)
 			f.mu.Unlock()
-		case (p.Was == nil || c.Repair) && p.Is.TunnelID != 0: // a link that was made anew knows no hosts
+		case p.Is.TunnelID == 0:
+		case p.Was == nil || c.Repair: // a link that was made anew knows no hosts
+			f.mu.Lock()
+			f.created[p.Is.ID] = f.created[p.Is.ID] || slices.ContainsFunc(c.Applied, func(a netstate.Change) bool {
+				link, is := a.Object.(netstate.Link)
+				return is && a.Verb == netstate.Create && link.Tunnel.ID == p.Is.TunnelID
+			})
+			f.mu.Unlock()
+			f.Changed(p.Is.ID)
+		case p.Was.PolicyRevision != p.Is.PolicyRevision: // for other hosts to learn that they are in force
 			f.Changed(p.Is.ID)
 		}
 	}
 }
 
+// kind is that of a network's scope in the core's queue.
+const kind = "the entries for other hosts"
+
+// Start has the core's queue apply what other hosts change.
+func (f *Feature) Start() { f.Core.Queue.HandleTogether(kind, f.apply) }
+
 // Changed is called when other hosts have changed endpoints of a network. It does not wait.
-func (f *Feature) Changed(networkID string) {
-	f.mu.Lock()
-	f.due[networkID] = true
-	f.mu.Unlock()
-	select {
-	case f.changed <- struct{}{}:
-	default: // a run is due already
+func (f *Feature) Changed(networkID string) { f.Core.Queue.Add(kind, networkID) }
+
+// Busy reports whether a change of other hosts is being applied.
+func (f *Feature) Busy() bool { return f.Core.Queue.Busy(kind, "") }
+
+// Applied applies the entries of a network, and returns when the kernel has them.
+func (f *Feature) Applied(ctx context.Context, networkID string) error {
+	if err := f.refresh(ctx, networkID); !errors.Is(err, errUnknown) {
+		return err
 	}
+	return cnm.E("", cnm.Unavailable, errors.New("the endpoints of other hosts are not known yet"))
 }
 
-const (
-	// burst is how long changes are gathered: those of many endpoints are one change.
-	burst = 2 * time.Millisecond
-	// retryAfter is when a network is tried again whose entries could not be applied.
-	retryAfter = time.Second
-)
-
-// Run applies what other hosts change until ctx is done.
-func (f *Feature) Run(ctx context.Context) {
-	for _, n := range f.Core.View().Networks() {
-		if n.TunnelID != 0 {
-			f.Changed(n.ID)
+func (f *Feature) apply(ctx context.Context, ids []string) map[string]error {
+	due := make(map[string]bool)
+	for _, id := range ids {
+		due[id] = true
+	}
+	// A host that reaches this one takes it for ready: so all networks have their entries before that.
+	applied, errs := make(map[string]func()), f.protect(ctx, due)
+	for _, id := range ids {
+		n := f.Core.View().Network(id)
+		if n == nil || n.TunnelID == 0 {
+			continue
+		}
+		if applied[id] = f.Applying(id, n.PolicyRevision); errs[id] == nil {
+			errs[id] = f.refresh(ctx, id)
 		}
 	}
-	retry := time.NewTimer(0)
-	defer retry.Stop()
-	failed := make(map[string]string) // errors, which are logged once, by network
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-f.changed:
-		case <-retry.C:
-		}
-		wait(ctx, burst)
-		f.mu.Lock()
-		due := f.due
-		f.due = make(map[string]bool)
-		f.mu.Unlock()
-		for id := range failed {
-			due[id] = true
-		}
-		// A host that reaches this one takes it for ready: so all networks have their entries before that.
-		applied, entered := make(map[string]func()), make(map[string]error)
-		unprotected := f.protect(ctx, due)
-		for id := range due {
-			applied[id] = f.Applying(id)
-			if entered[id] = unprotected[id]; entered[id] == nil {
-				entered[id] = f.refresh(ctx, id)
-			}
-		}
-		for id := range due {
-			err := f.connect(ctx, id)
-			if err == nil {
-				err = entered[id]
-			}
-			if err == nil {
-				applied[id]()
-			}
-			if err == nil || ctx.Err() != nil {
-				delete(failed, id)
-				continue
-			}
-			if failed[id] != err.Error() && !errors.Is(err, errUnknown) {
-				f.Log.Error("reach the containers of other hosts; it is tried again", "network", id, "error", err)
-			}
-			failed[id] = err.Error()
-			retry.Reset(retryAfter)
+	for id, acknowledge := range applied {
+		if errs[id] = cmp.Or(f.connect(ctx, id), errs[id]); errs[id] == nil {
+			acknowledge()
 		}
 	}
+	return errs
 }
 
 // protect calls Protect with the hosts of all Channeled networks, and returns its error by the networks that are due.
@@ -340,7 +321,7 @@ func (f *Feature) protect(ctx context.Context, due map[string]bool) map[string]e
 		f.mu.Unlock()
 	}
 	if !protects && !f.protected {
-		return nil
+		return errs
 	}
 	f.protected = protects
 	err := f.Protect(ctx, slices.SortedFunc(maps.Keys(hosts), netip.Addr.Compare))
@@ -350,14 +331,7 @@ func (f *Feature) protect(ctx context.Context, due map[string]bool) map[string]e
 	return errs
 }
 
-func wait(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
-
-var errUnknown = errors.New("the endpoints of other hosts are not known yet")
+var errUnknown = fmt.Errorf("the endpoints of other hosts are not known yet: %w", core.ErrPending)
 
 // connect makes the hosts reachable that have endpoints in a network.
 func (f *Feature) connect(ctx context.Context, id string) error {
@@ -378,7 +352,7 @@ func (f *Feature) connect(ctx context.Context, id string) error {
 }
 
 // Admit brings the entries of all encrypted networks up to date, so that they take frames from all keys that other hosts have
-// now. It returns false as long as their endpoints are not known; Run calls Connect when they are.
+// now. It returns false as long as their endpoints are not known; Connect is called when they are.
 func (f *Feature) Admit(ctx context.Context) (known bool, err error) {
 	for _, n := range f.Core.View().Networks() {
 		if plan, err := f.Plan(n); err != nil || !plan.Encrypted {
@@ -433,8 +407,15 @@ func (f *Feature) refresh(ctx context.Context, id string) error {
 	return err
 }
 
-// begin compares the entries with those that an earlier process has left.
+// begin compares the entries with those that an earlier process has left. These may be newer than its last view on disk, which so
+// counts only for a new tunnel, as after a boot.
 func (f *Feature) begin(ctx context.Context, n *cnm.Network) error {
+	f.mu.Lock()
+	created := f.created[n.ID]
+	f.mu.Unlock()
+	if !created && !f.Live() {
+		return errUnknown
+	}
 	part, known := f.compute(n)
 	if !known {
 		return errUnknown

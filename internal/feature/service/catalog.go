@@ -24,6 +24,8 @@ type catalog struct {
 	holders map[netip.Addr]int
 	// behind are the members behind each address of a service.
 	behind map[netip.Addr]behind
+	// down counts the endpoints whose hosts are down. Whether they stay backends depends on all others.
+	down int
 	// version counts the changes of behind, and recent has the last ones, the latest last.
 	version int
 	recent  []difference
@@ -71,8 +73,8 @@ type update struct {
 	// names are those of endpoints that have changed, and addresses those of services that have gone or changed.
 	names     map[string]bool
 	addresses map[netip.Addr]bool
-	// left are addresses that an endpoint has no longer.
-	left []netip.Addr
+	// left are addresses that an endpoint has no longer, and bypassed those of backends whose hosts have gone down.
+	left, bypassed []netip.Addr
 }
 
 func (c *catalog) update() *update {
@@ -105,6 +107,15 @@ func (u *update) put(id string, is naming.Named) {
 	was, known := u.named[id]
 	if known && was.Equal(is) || !known && is.ID == "" {
 		return
+	}
+	if was.Down {
+		u.down--
+	}
+	if is.Down {
+		u.down++
+	}
+	if is.Bypassed {
+		u.bypassed = append(u.bypassed, is.Addresses...)
 	}
 	for _, name := range allNames(was) {
 		u.names[name] = true
@@ -254,7 +265,7 @@ func (f *Feature) look(networkID string, due *pending) {
 	if c == nil {
 		f.hasServices(networkID, true) // what changes from now on is noted
 	}
-	if due.all || c == nil {
+	if due.all || c == nil || c.down > 0 {
 		all = append([]naming.Named{}, f.Known(v, networkID)...) // not nil
 		if c == nil && !slices.ContainsFunc(all, func(one naming.Named) bool { return one.Service }) {
 			f.hasServices(networkID, false)
@@ -291,7 +302,7 @@ func (f *Feature) look(networkID string, due *pending) {
 	before := c.version
 	gone := u.finish()
 	if c.version != before || len(gone) > 0 {
-		f.wake(slices.Collect(maps.Keys(c.sandboxes)), gone)
+		f.wake(slices.Collect(maps.Keys(c.sandboxes)), gone, u.bypassed)
 	}
 	if len(c.services) == 0 {
 		delete(f.catalogs, networkID)

@@ -38,7 +38,7 @@ func TestAsk(t *testing.T) {
 		}
 	}()
 	to := server.Listener.Addr().String()
-	f := New(Options{Container: dialer{to: &to}})
+	f := &Feature{Options: Options{Container: dialer{to: &to}}}
 	ask := func(check string) error {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		defer cancel()

@@ -5,9 +5,11 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
@@ -16,13 +18,14 @@ import (
 
 // client is a sandbox that has been given services.
 type client struct {
-	// waiting and busy are of the goroutine that tells it of changes, and gone are the addresses to which it is to forget connections.
-	// The feature's mu guards them.
-	waiting, busy bool
-	gone          []netip.Addr
+	// gone are the addresses to which it is to forget connections, and unreachable those to which it is to forget UDP flows. The
+	// feature's mu guards them.
+	gone, unreachable []netip.Addr
 	// told has the versions of the catalogs that it knows, by the ids of networks; nil if it is not known what it has. Who holds the
 	// sandbox's lock in telling may use it.
 	told map[string]int
+	// balances says that its namespace was given rules.
+	balances atomic.Bool
 	// chosen are the members that it stays with, by the addresses of services.
 	chosen map[netip.Addr]netip.Addr
 }
@@ -31,67 +34,44 @@ type client struct {
 // then keeps one of the places.
 const tellers = 32
 
-// wake has sandboxes learn of changed services, and forget connections to what is gone. It does not wait.
-func (f *Feature) wake(sandboxes []string, gone []netip.Addr) {
+// wake has sandboxes learn of changed services, and forget connections. It does not wait.
+func (f *Feature) wake(sandboxes []string, gone, unreachable []netip.Addr) {
 	f.mu.Lock()
+	defer f.mu.Unlock()
 	for _, id := range sandboxes {
 		c := f.clients[id]
 		if c == nil {
 			c = &client{}
 			f.clients[id] = c
 		}
-		c.waiting, c.gone = true, append(c.gone, gone...)
-		f.stale[id] = true
+		c.gone, c.unreachable = append(c.gone, gone...), append(c.unreachable, unreachable...)
+		f.Queue.Add(kindClient, id)
 	}
-	f.mu.Unlock()
-	f.signal()
 }
 
-// tellStale begins to tell the sandboxes that wait for it, but for those that are just being told.
-func (f *Feature) tellStale(ctx context.Context) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for id := range f.stale {
-		if c := f.clients[id]; c != nil && !c.busy {
-			c.busy = true
-			f.group.Go(func() { f.tellAgain(ctx, id, c) })
-		}
+// tellInTurn is tell, for no more than tellers sandboxes at a time.
+func (f *Feature) tellInTurn(ctx context.Context, sandboxID string) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case f.places <- struct{}{}:
 	}
-	clear(f.stale)
-}
-
-// tellAgain tells a sandbox until it waits for nothing more.
-func (f *Feature) tellAgain(ctx context.Context, id string, c *client) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case f.places <- struct{}{}:
-		}
-		f.tell(ctx, id)
-		<-f.places
-		f.mu.Lock()
-		if !c.waiting {
-			c.busy = false
-			f.mu.Unlock()
-			return
-		}
-		f.mu.Unlock()
-	}
+	defer func() { <-f.places }()
+	return f.tell(ctx, sandboxID)
 }
 
 // tell gives a sandbox the services of its networks.
-func (f *Feature) tell(ctx context.Context, sandboxID string) {
+func (f *Feature) tell(ctx context.Context, sandboxID string) error {
 	release, err := f.telling.Acquire(ctx, sandboxID)
 	if err != nil {
-		return
+		return err
 	}
 	defer release()
 	f.mu.Lock()
 	c := f.clients[sandboxID]
-	var gone []netip.Addr
+	var forget kernel.Services
 	if c != nil {
-		gone, c.gone, c.waiting = c.gone, nil, false
+		forget.Gone, forget.Unreachable, c.gone, c.unreachable = c.gone, c.unreachable, nil, nil
 	}
 	f.mu.Unlock()
 	v := f.View()
@@ -100,30 +80,59 @@ func (f *Feature) tell(ctx context.Context, sandboxID string) {
 		f.mu.Lock()
 		delete(f.clients, sandboxID) // it was woken while it went
 		f.mu.Unlock()
-		return
+		return nil
 	}
 	if !sb.Namespace.Entered() {
-		return
+		return nil
 	}
 	if c == nil {
 		if !f.reaches(v.Members(sandboxID)) {
-			return // as most containers, which wait for this
+			return nil // as most containers, which wait for this
 		}
 		c = &client{}
 		f.mu.Lock()
 		f.clients[sandboxID] = c
 		f.mu.Unlock()
 	}
-	err = f.give(ctx, v, sb, c, gone)
+	err = f.give(ctx, v, sb, c, forget)
 	if errors.Is(err, cnm.Conflict) { // the container has changed its own packet filter
 		c.told = nil
-		err = f.give(ctx, v, sb, c, gone)
+		err = f.give(ctx, v, sb, c, forget)
 	}
+	if err == nil {
+		return nil
+	}
+	if c.told = nil; f.View().Sandbox(sandboxID) == nil || errors.Is(err, cnm.NotFound) {
+		return nil // the container has just ended
+	}
+	return cnm.Wrap(fmt.Sprintf("container %q", sb.ContainerID), err)
+}
+
+// LacksRules reports whether a container has deleted its rules for VIPs.
+func (f *Feature) LacksRules(ctx context.Context, sb *cnm.Sandbox) (lacks bool, err error) {
+	f.mu.Lock()
+	c := f.clients[sb.ID]
+	f.mu.Unlock()
+	if c == nil || !c.balances.Load() {
+		return false, nil
+	}
+	there, err := f.Container.Balances(ctx, sb.Namespace.Path)
+	return !there && err == nil, err
+}
+
+// RestoreRules writes these rules again.
+func (f *Feature) RestoreRules(ctx context.Context, sb *cnm.Sandbox) error {
+	release, err := f.telling.Acquire(ctx, sb.ID)
 	if err != nil {
-		if c.told = nil; f.View().Sandbox(sandboxID) != nil && ctx.Err() == nil {
-			f.Log.Error("a container cannot reach services", "container", sb.ContainerID, "error", err)
-		}
+		return err
 	}
+	f.mu.Lock()
+	if c := f.clients[sb.ID]; c != nil {
+		c.told = nil
+	}
+	f.mu.Unlock()
+	release()
+	return f.tell(ctx, sb.ID)
 }
 
 // reaches reports whether one of the endpoints is in a network with services.
@@ -134,9 +143,9 @@ func (f *Feature) reaches(own []*cnm.Endpoint) bool {
 }
 
 // give writes what a sandbox does not know yet, or all that it is to have.
-func (f *Feature) give(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c *client, gone []netip.Addr) error {
+func (f *Feature) give(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c *client, services kernel.Services) error {
 	own := v.Members(sb.ID)
-	gone = slices.DeleteFunc(slices.Clone(gone), func(a netip.Addr) bool {
+	services.Gone = slices.DeleteFunc(slices.Clone(services.Gone), func(a netip.Addr) bool {
 		return slices.ContainsFunc(own, func(ep *cnm.Endpoint) bool { return slices.Contains(core.Addresses(ep), a) })
 	})
 	if c.chosen == nil {
@@ -148,8 +157,7 @@ func (f *Feature) give(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c *cli
 			c.chosen = make(map[netip.Addr]netip.Addr)
 		}
 	}
-	services, versions := kernel.Services{Gone: gone}, make(map[string]int)
-	chosen := make(map[netip.Addr]netip.Addr)
+	versions, chosen := make(map[string]int), make(map[netip.Addr]netip.Addr)
 	f.looking.Lock()
 	if part, was, is := f.missed(own, c, versions); part {
 		services.Was, services.Targets = f.slotsOf(own, was, c.chosen, nil), f.slotsOf(own, is, c.chosen, chosen)
@@ -162,7 +170,7 @@ func (f *Feature) give(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c *cli
 		c.chosen = chosen
 	}
 	f.looking.Unlock()
-	if services.Was != nil && len(services.Was)+len(services.Targets)+len(gone) == 0 {
+	if services.Was != nil && len(services.Was)+len(services.Targets)+len(services.Gone)+len(services.Unreachable) == 0 {
 		c.told = versions
 		return nil
 	}
@@ -170,6 +178,7 @@ func (f *Feature) give(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c *cli
 		return err
 	}
 	c.told = versions
+	c.balances.Store(len(services.Targets) > 0 || services.Was != nil && c.balances.Load())
 	return nil
 }
 

@@ -2,6 +2,8 @@ package service
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -117,19 +119,8 @@ func (f *Feature) quietTime(networkID string) time.Duration {
 // told reports whether all containers of this host know the services of a network as they are.
 func (f *Feature) told(networkID string) (all bool) {
 	f.with(networkID, func(c *catalog) {
-		all = true
-		if c == nil {
-			return
-		}
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		for id := range c.sandboxes {
-			if client := f.clients[id]; client != nil && (client.waiting || client.busy) {
-				all = false
-			}
-		}
+		all = c == nil || !slices.ContainsFunc(slices.Collect(maps.Keys(c.sandboxes)), func(id string) bool { return f.Queue.Busy(kindClient, id) })
 	})
-	f.signal() // for those that were found to be late just now
 	return all
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
@@ -53,7 +54,8 @@ func changeAmong(t testing.TB, count int) time.Duration {
 		View: records.View, Others: func(string) []naming.Named { return nil }, Log: slog.New(slog.DiscardHandler),
 		Withheld: func(ep *cnm.Endpoint, name string) string { return f.Withheld(ep, name) },
 	})
-	f = New(Options{View: records.View, Known: names.Known, Named: names.Named, Renamed: func(string) {}, Container: container, Log: slog.New(slog.DiscardHandler)})
+	queue := core.NewQueue(slog.New(slog.DiscardHandler))
+	f = New(Options{View: records.View, Queue: queue, Settled: func(*cnm.Network) bool { return true }, Known: names.Known, Named: names.Named, Renamed: func(string) {}, Container: container, Log: slog.New(slog.DiscardHandler)})
 	commit := func(c *cnm.Change) {
 		records.Put(c)
 		f.Follow(t.Context(), records.View(), c)
@@ -61,9 +63,8 @@ func changeAmong(t testing.TB, count int) time.Duration {
 	}
 	commit(manyServices(count, kerneltest.NewNamespace(t)))
 	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan struct{})
-	go func() { defer close(done); f.Run(ctx) }()
-	defer func() { cancel(); <-done }()
+	wait := queue.Start(ctx)
+	defer func() { cancel(); wait() }()
 	address := netip.MustParseAddr("10.0.0.1")
 	if first := <-container.given; len(first.Targets) != count || len(first.Targets[address]) == 1 {
 		t.Fatalf("the client is told %d services, the first with %d slots", len(first.Targets), len(first.Targets[address]))

@@ -6,17 +6,17 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/keylock"
@@ -26,7 +26,11 @@ import (
 
 // Options are what the feature works with.
 type Options struct {
-	View func() *cnm.View
+	View  func() *cnm.View
+	Queue *core.Queue
+	// Settled reports whether services can be created and deleted in a network now. Without quorum they stay as they are, so that
+	// one whose last backend restarts keeps its VIP.
+	Settled func(*cnm.Network) bool
 	// Create makes an endpoint of a draft, and Delete deletes one.
 	Create func(context.Context, cnm.Endpoint) error
 	Delete func(context.Context, *cnm.Endpoint) error
@@ -46,7 +50,6 @@ type Feature struct {
 	Options
 	settling sync.Mutex    // held while services come or go
 	telling  keylock.Locks // by sandbox: what is told last must be the newest
-	changed  chan struct{}
 	places   chan struct{} // of those who tell containers
 	group    sync.WaitGroup
 
@@ -54,9 +57,8 @@ type Feature struct {
 	catalogs map[string]*catalog
 
 	mu sync.Mutex // guards what follows; it may be taken while looking is held
-	// due are the networks to look at, by their ids, and stale the ids of sandboxes that are to learn of changed services.
-	due   map[string]*pending
-	stale map[string]bool
+	// due are the networks to look at, by their ids.
+	due map[string]*pending
 	// networks are the ids of those that have services, on whatever host: in others nothing is to be done when containers come
 	// and go. Served are the names of services, with what members must pass.
 	networks map[string]bool
@@ -70,13 +72,24 @@ type Feature struct {
 
 type key struct{ networkID, name string }
 
-// New returns the feature. Run tells containers of services that change.
+// Kinds of scope in the core's queue: two for a network, and one for a sandbox.
+const (
+	kindCatalog = "the services of a network"
+	kindImplied = "the services that backends name"
+	kindClient  = "the VIPs of a container"
+)
+
+// New returns the feature, and registers it with the core's queue. Run checks and drains backends.
 func New(options Options) *Feature {
-	return &Feature{
-		Options: options, changed: make(chan struct{}, 1), places: make(chan struct{}, tellers), catalogs: make(map[string]*catalog),
-		due: make(map[string]*pending), stale: make(map[string]bool), networks: make(map[string]bool), served: make(map[key]string),
+	f := &Feature{
+		Options: options, places: make(chan struct{}, tellers), catalogs: make(map[string]*catalog),
+		due: make(map[string]*pending), networks: make(map[string]bool), served: make(map[key]string),
 		members: make(map[member]*health), clients: make(map[string]*client),
 	}
+	f.Queue.Handle(kindCatalog, func(_ context.Context, id string) error { f.with(id, func(*catalog) {}); return nil })
+	f.Queue.Handle(kindImplied, f.settleAll)
+	f.Queue.Handle(kindClient, f.tellInTurn)
+	return f
 }
 
 // Reserve implements cnm.Feature: the names of services must not be those of containers.
@@ -90,8 +103,8 @@ func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.
 		switch {
 		case p.Is == nil:
 		case p.Is.Balanced:
-			if p.Was == nil {
-				err = f.checkNew(after, p.Is)
+			if !c.Here && p.Is != p.Was {
+				err = f.check(after, p)
 			}
 		case p.Was == nil && f.isService(p.Is.NetworkID, p.Is.Name):
 			err = cnm.E("", cnm.Exists, errors.New("a service of the network has the name; choose another, or connect with it as --service"))
@@ -105,17 +118,19 @@ func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.
 	return nil
 }
 
-// checkNew refuses a service that is made by its name, if it cannot be.
-func (f *Feature) checkNew(after *cnm.View, service *cnm.Endpoint) error {
-	if strings.HasPrefix(service.HealthCheck, cnm.CheckByProgram) && after.Network(service.NetworkID).Scope == cnm.Global {
+// check refuses a service that is created or changed, if it cannot be.
+func (f *Feature) check(after *cnm.View, p cnm.Pair[cnm.Endpoint]) error {
+	service, was := p.Is, cmp.Or(p.Was, &cnm.Endpoint{})
+	if service.HealthCheck != was.HealthCheck && strings.HasPrefix(service.HealthCheck, cnm.CheckByProgram) && after.Network(service.NetworkID).Scope == cnm.Global {
 		return cnm.E("", cnm.Unsupported, fmt.Errorf("health check %q: one host must not have others run programs; in a network of several hosts use tcp:PORT or http:PORT/PATH", service.HealthCheck))
 	}
-	for _, alias := range service.MyAliases {
+	added := slices.DeleteFunc(slices.Clone(service.MyAliases), func(alias string) bool { return slices.Contains(was.MyAliases, alias) })
+	for _, alias := range added {
 		if f.isService(service.NetworkID, alias) {
 			return cnm.E("", cnm.Exists, fmt.Errorf("alias %q: another service of the network has the name; choose another", alias))
 		}
 	}
-	return notContainers(after, service.NetworkID, service.MyAliases...)
+	return notContainers(after, service.NetworkID, added...)
 }
 
 // notContainers returns an error if one of the names of a service is that of a container.
@@ -170,14 +185,22 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 				continue
 			}
 			if ep.Service != "" {
-				c.Later(func(ctx context.Context) { f.settle(ctx, ep.NetworkID, ep.Service) })
+				c.Later(func(ctx context.Context) {
+					if f.settle(ctx, ep.NetworkID, ep.Service) != nil {
+						f.Queue.Add(kindImplied, ep.NetworkID)
+					}
+				})
 			}
 			f.note(ep)
 		}
 		f.followDrain(p.Was, p.Is)
 	}
 	for id := range told {
-		c.Later(func(ctx context.Context) { f.tell(ctx, id) })
+		c.Later(func(ctx context.Context) {
+			if f.tell(ctx, id) != nil {
+				f.Queue.Add(kindClient, id)
+			}
+		})
 	}
 }
 
@@ -192,7 +215,7 @@ func (f *Feature) note(ep *cnm.Endpoint) {
 		f.due[ep.NetworkID] = &pending{endpoints: make(map[string]bool)}
 	}
 	f.due[ep.NetworkID].endpoints[ep.ID] = true
-	f.signal()
+	f.Queue.Add(kindCatalog, ep.NetworkID)
 }
 
 // Changed has all endpoints of a network looked at again, those of other hosts too. It does not wait.
@@ -203,18 +226,15 @@ func (f *Feature) Changed(networkID string) {
 		f.due[networkID] = &pending{endpoints: make(map[string]bool)}
 	}
 	f.due[networkID].all = true
-	f.signal()
-}
-
-func (f *Feature) signal() {
-	select {
-	case f.changed <- struct{}{}:
-	default: // a run is due already
-	}
+	f.Queue.Add(kindCatalog, networkID)
+	f.Queue.Add(kindImplied, networkID)
 }
 
 // settle makes the service that has members, or deletes the one that has none and came with its first.
-func (f *Feature) settle(ctx context.Context, networkID, name string) {
+func (f *Feature) settle(ctx context.Context, networkID, name string) error {
+	if n := f.View().Network(networkID); n != nil && !f.Settled(n) {
+		return core.ErrPending
+	}
 	f.settling.Lock()
 	defer f.settling.Unlock()
 	v, there, members := f.View(), false, false
@@ -247,23 +267,19 @@ func (f *Feature) settle(ctx context.Context, networkID, name string) {
 	case !members && own != nil && own.Implied:
 		err = f.Delete(ctx, own)
 	}
-	if err == nil || errors.Is(err, cnm.NotFound) || ctx.Err() != nil {
-		return
-	}
 	if errors.Is(err, cnm.Exists) {
 		f.Log.Debug("another host makes the service", "service", name, "network", networkID, "error", err)
-		return
+		return nil
 	}
-	f.Log.Error("a service cannot be made or deleted; it is tried again", "service", name, "network", networkID, "error", err)
-	time.AfterFunc(retryAfter, func() { f.Changed(networkID) })
+	if errors.Is(err, cnm.NotFound) {
+		return nil
+	}
+	return cnm.Wrap(fmt.Sprintf("service %q", name), err)
 }
-
-// retryAfter is when a service is tried again that could not be made or deleted, as when the store of all hosts is away.
-const retryAfter = 5 * time.Second
 
 // settleAll settles the services of a network that came with members and have none, and those that this host has members of but are
 // missing.
-func (f *Feature) settleAll(ctx context.Context, networkID string) {
+func (f *Feature) settleAll(ctx context.Context, networkID string) (err error) {
 	there, wanted := make(map[string]bool), make(map[string]bool)
 	all := f.View().EndpointsOf(networkID)
 	f.with(networkID, func(c *catalog) {
@@ -281,46 +297,23 @@ func (f *Feature) settleAll(ctx context.Context, networkID string) {
 	})
 	for name := range wanted {
 		if !there[name] {
-			f.settle(ctx, networkID, name)
+			err = errors.Join(err, f.settle(ctx, networkID, name))
 		}
 	}
+	return err
 }
 
-// Run tells containers of services that change, until ctx is done. It begins with all: a process may have ended before
-// it had told them.
+// Run checks and drains backends until ctx is done.
 func (f *Feature) Run(ctx context.Context) {
-	defer func() {
-		f.mu.Lock()
-		f.running = nil
-		f.mu.Unlock()
-		f.group.Wait()
-	}()
-	f.group.Go(func() { f.checkMembers(ctx) })
 	f.mu.Lock()
 	f.running = ctx
 	f.mu.Unlock()
 	for _, ep := range f.View().Endpoints() {
 		f.followDrain(nil, ep)
 	}
-	for _, n := range f.View().Networks() {
-		f.Changed(n.ID)
-	}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-f.changed:
-		}
-		f.mu.Lock()
-		due := maps.Clone(f.due)
-		f.mu.Unlock()
-		for id, what := range due {
-			f.with(id, func(*catalog) {})
-			f.tellStale(ctx)
-			if what.all {
-				f.settleAll(ctx, id)
-			}
-		}
-		f.tellStale(ctx)
-	}
+	f.checkMembers(ctx)
+	f.mu.Lock()
+	f.running = nil
+	f.mu.Unlock()
+	f.group.Wait()
 }

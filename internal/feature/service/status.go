@@ -81,7 +81,6 @@ func (f *Feature) Services(ctx context.Context, networkID, id string) (out []Sta
 			}
 		}
 	})
-	f.signal() // for containers that were found to be late just now
 	slices.SortFunc(out, func(a, b Status) int { return strings.Compare(a.Names[0], b.Names[0]) })
 	f.count(ctx, out)
 	return out

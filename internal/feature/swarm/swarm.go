@@ -11,7 +11,6 @@ import (
 	"net/netip"
 	"reflect"
 	"sync"
-	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -39,23 +38,17 @@ type Options struct {
 // Feature implements cnm.Feature.
 type Feature struct {
 	Options
-	changed chan struct{} // has room for one
 
 	balancing sync.Mutex // held while a load balancer is made, changed or deleted
 
 	mu sync.Mutex // guards what follows
-	// due are the ids of networks whose tasks have changed, and busy those that a goroutine works on.
-	due, busy map[string]bool
 	// balancers are as they were applied last, by the ids of ingress networks.
 	balancers map[string]balancer
 }
 
-// New returns the feature. Run follows the tasks of all hosts.
+// New returns the feature. After Start it follows the tasks of all hosts.
 func New(options Options) *Feature {
-	return &Feature{
-		Options: options, changed: make(chan struct{}, 1),
-		due: make(map[string]bool), busy: make(map[string]bool), balancers: make(map[string]balancer),
-	}
+	return &Feature{Options: options, balancers: make(map[string]balancer)}
 }
 
 // Reserve implements cnm.Feature. The rules of a task are part of its join: without them all its ports would be open to the
@@ -145,64 +138,18 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 }
 
+// kind is that of a network's scope in the core's queue.
+const kind = "the swarm's services"
+
+// Start has the core's queue follow the tasks of all hosts. Networks do not wait for each other: a container can make changes of its
+// own packet filter take long.
+func (f *Feature) Start() { f.Core.Queue.Handle(kind, f.reconcile) }
+
 // Changed has the feature look at the tasks of a network again. It does not wait.
 func (f *Feature) Changed(networkID string) {
-	if n := f.Core.View().Network(networkID); n == nil || !n.Dynamic {
-		return
+	if n := f.Core.View().Network(networkID); n != nil && n.Dynamic {
+		f.Core.Queue.Add(kind, networkID)
 	}
-	f.mu.Lock()
-	f.due[networkID] = true
-	f.mu.Unlock()
-	select {
-	case f.changed <- struct{}{}:
-	default: // a run is due already
-	}
-}
-
-// retryAfter is when a network is tried again that has failed.
-const retryAfter = 2 * time.Second
-
-// Run follows the tasks of all hosts until ctx is done. Connections go on after it. Networks do not wait for each other: a
-// container can make changes of its own packet filter take long.
-func (f *Feature) Run(ctx context.Context) {
-	var group sync.WaitGroup
-	defer group.Wait()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-f.changed:
-		}
-		f.mu.Lock()
-		for id := range f.due {
-			if !f.busy[id] {
-				f.busy[id] = true
-				group.Go(func() { f.work(ctx, id) })
-			}
-		}
-		f.mu.Unlock()
-	}
-}
-
-// work reconciles a network as long as it is due.
-func (f *Feature) work(ctx context.Context, networkID string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for f.due[networkID] && ctx.Err() == nil {
-		delete(f.due, networkID)
-		f.mu.Unlock()
-		err := f.reconcile(ctx, networkID)
-		if err != nil && ctx.Err() == nil {
-			f.Log.Error("this host does not serve the swarm's services as it should; it is tried again", "network", networkID, "error", err)
-			select {
-			case <-ctx.Done():
-			case <-time.After(retryAfter):
-				f.Changed(networkID)
-			}
-		}
-		f.mu.Lock()
-	}
-	delete(f.busy, networkID)
 }
 
 func (f *Feature) reconcile(ctx context.Context, networkID string) error {

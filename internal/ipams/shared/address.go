@@ -93,7 +93,7 @@ func (m *IPAM) load(ctx context.Context, poolID string) (*pool, error) {
 		if _, err := replica.RequestAddress(ctx, cnm.AddressRequest{PoolID: poolID, Address: address}); err != nil {
 			return nil, cnm.E("", cnm.Internal, fmt.Errorf("key %q: cannot be: %w", e.Key, err))
 		}
-		if claimed.Node == m.node && !claimed.Gateway {
+		if m.replays && claimed.Node == m.node && !claimed.Gateway {
 			p.earlier[address] = true
 		}
 	}

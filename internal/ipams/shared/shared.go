@@ -51,6 +51,8 @@ type Options struct {
 	// the host starts again, and no two address managers may have it at a time. It is
 	// required.
 	Node string
+	// NoReplay says that the caller keeps track of this host's claims: one of an earlier process is not allocated again.
+	NoReplay bool
 	// Log gets errors of deleting entries in the background; nil means no log.
 	Log *slog.Logger
 }
@@ -61,6 +63,7 @@ type IPAM struct {
 	store   cnm.Store
 	replica func() (cnm.IPAM, error)
 	node    string
+	replays bool
 	log     *slog.Logger
 	// global is the address space that is served; local is named for completeness.
 	local, global string
@@ -89,7 +92,7 @@ func New(store cnm.Store, replica func() (cnm.IPAM, error), options Options) (*I
 		options.Log = slog.New(slog.DiscardHandler)
 	}
 	return &IPAM{
-		store: store, replica: replica, node: options.Node, log: options.Log, local: local, global: global,
+		store: store, replica: replica, node: options.Node, replays: !options.NoReplay, log: options.Log, local: local, global: global,
 		pools: make(map[string]*pool),
 	}, nil
 }
@@ -122,6 +125,7 @@ type addressRecord struct {
 	// Gateway says that it is a network's gateway, which all hosts have.
 	Gateway bool   `json:"gateway,omitempty"`
 	MAC     string `json:"mac,omitempty"`
+	Idle
 }
 
 func decode(key string, value []byte, record any, schema *int) error {

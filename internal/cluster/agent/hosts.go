@@ -1,0 +1,89 @@
+package agent
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/liveness"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// peers returns the hosts that answer probes; true for those with backends.
+func (a *Agent) peers() map[string]bool {
+	backends := a.backends.Load()
+	if backends == nil {
+		// A change meanwhile clears the placeholder, and the result is not kept.
+		placeholder, found := new(map[string]bool), make(map[string]bool)
+		a.backends.Store(placeholder)
+		for _, n := range a.core.View().Networks() {
+			for _, p := range a.Table.Places(n.ID) {
+				found[p.Node] = found[p.Node] || p.Backend
+			}
+		}
+		backends = &found
+		a.backends.CompareAndSwap(placeholder, backends)
+	}
+	out := make(map[string]bool)
+	for _, h := range a.Table.Others() {
+		if h.Current() {
+			out[h.ID] = (*backends)[h.ID]
+		}
+	}
+	return out
+}
+
+func (a *Agent) allUp() bool {
+	return !slices.ContainsFunc(a.Table.Others(), func(h cluster.Host) bool { return !a.monitor.Up(h.ID) })
+}
+
+// hostChanged has all networks looked at. That also repairs a tunnel that has lost the host's key.
+func (a *Agent) hostChanged(string) {
+	networks, _ := a.common()
+	for _, n := range networks {
+		a.options.Changed(n.ID)
+	}
+}
+
+// Down reports whether the containers of a host cannot be reached in a network.
+func (a *Agent) Down(n *cnm.Network, node string) bool {
+	if n.TunnelID == 0 {
+		return a.monitor.Down(node)
+	}
+	return a.Fences(n.ID, node) || a.monitor.State(liveness.Path{Node: node, Encrypted: a.options.Plan(n).Encrypted}) == liveness.Down
+}
+
+// Fences reports whether a host is cut off from a network here, because addresses that it knows have been used again.
+func (a *Agent) Fences(networkID, node string) bool { return a.claims.Fences(networkID, node) }
+
+// Peer is another host as this one sees it.
+type Peer struct {
+	cluster.Host
+	// Plain and Encrypted are the states of its tunnels.
+	Plain, Encrypted liveness.State
+	// Fenced has the names of the networks that it is cut off from.
+	Fenced []string
+}
+
+// Down reports whether one of the host's tunnels is down.
+func (p Peer) Down() bool { return p.Plain == liveness.Down || p.Encrypted == liveness.Down }
+
+// Up reports whether the host answers, and none of its tunnels is down.
+func (p Peer) Up() bool { return !p.Down() && (p.Plain == liveness.Up || p.Encrypted == liveness.Up) }
+
+// Peers returns the other hosts of the last view, sorted by name. It does not ask the store.
+func (a *Agent) Peers() (out []Peer) {
+	networks, _ := a.common()
+	for _, h := range a.Table.Others() {
+		p := Peer{Host: h, Plain: a.monitor.State(liveness.Path{Node: h.ID}), Encrypted: a.monitor.State(liveness.Path{Node: h.ID, Encrypted: true})}
+		p.Name = cmp.Or(p.Name, cluster.ShortNode(p.ID))
+		for _, n := range networks {
+			if a.Fences(n.ID, h.ID) {
+				p.Fenced = append(p.Fenced, n.Name)
+			}
+		}
+		out = append(out, p)
+	}
+	slices.SortFunc(out, func(p, q Peer) int { return cmp.Or(cmp.Compare(p.Name, q.Name), cmp.Compare(p.ID, q.ID)) })
+	return out
+}

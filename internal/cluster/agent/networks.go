@@ -1,0 +1,195 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+)
+
+const kindNetworks = "the cluster's networks"
+
+// matchNetworks makes this host's copies of networks what the store has. It compares by content, since a restored store goes back in
+// time, and reads a record again before it acts on it: the watch may be behind an operation of this host.
+func (a *Agent) matchNetworks(ctx context.Context) error {
+	a.following.Lock()
+	defer a.following.Unlock()
+	there := a.Table.Networks()
+	if a.left || there == nil || a.Table.Away() {
+		return nil // the table calls again when the store answers
+	}
+	defer a.markMatched()
+	for len(a.unsettled) > 0 {
+		if err := a.settle(ctx, a.unsettled[0]); errors.Is(err, cnm.Conflict) || a.Table.Away() {
+			return core.ErrPending
+		}
+		a.unsettled = a.unsettled[1:] // the outbox reports other errors
+	}
+	var errs []error
+	var pending error
+	note := func(name string, err error) {
+		if errors.Is(err, cnm.Conflict) || err != nil && a.Table.Away() {
+			pending = core.ErrPending
+		} else {
+			errs = append(errs, cnm.Wrap(fmt.Sprintf("network %q", name), err))
+		}
+	}
+	own, _ := a.common()
+	for _, n := range own { // first, since a new network may have the name or the subnet of a deleted one
+		if _, exists := there[n.ID]; !exists {
+			note(n.Name, a.missing(ctx, n.ID))
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(there)) {
+		switch n, copied := there[id], a.core.View().Network(id); {
+		case copied == nil:
+			note(cmp.Or(n, &cnm.Network{Name: id}).Name, a.copyNetwork(ctx, id))
+		case n == nil || !cnm.SamePolicies(n, copied):
+			note(copied.Name, a.takePolicies(ctx, id))
+		}
+	}
+	a.claims.Changed()
+	return cmp.Or(errors.Join(errs...), pending)
+}
+
+func (a *Agent) copyNetwork(ctx context.Context, id string) error {
+	n, err := a.Table.ReadNetwork(ctx, id)
+	if n == nil {
+		return err
+	}
+	n.Schema = cnm.SchemaVersion
+	return a.core.CreateNetwork(ctx, n, true)
+}
+
+func (a *Agent) takePolicies(ctx context.Context, id string) error {
+	err := a.core.TakePolicies(ctx, id, func(own *cnm.Network) (*cnm.Network, error) {
+		n, err := a.Table.ReadNetwork(ctx, id)
+		if n != nil && n.PolicyRevision < own.PolicyRevision {
+			a.options.Log.Warn("the cluster store has earlier policies than this host, as after a restore; they are in force again", "network", n.Name)
+		}
+		return n, err
+	})
+	return unlessDeleted(id, err)
+}
+
+func unlessDeleted(id string, err error) error {
+	if errors.Is(err, cnm.ErrNoSuchNetwork(id)) {
+		return nil
+	}
+	return err
+}
+
+// missing deletes this host's copy of a network that the store lacks. One that is in use here is claimed again: the store has been
+// restored, or a container has started without quorum.
+func (a *Agent) missing(ctx context.Context, id string) error {
+	if len(a.core.View().EndpointsOf(id)) > 0 {
+		if err := a.Table.ForgetTaken(ctx); err != nil { // another host may have deleted its services
+			return err
+		}
+	}
+	unused := false
+	err := a.core.WithNetwork(ctx, id, func(n *cnm.Network) error {
+		if stored, err := a.Table.ReadNetwork(ctx, id); stored != nil || err != nil {
+			return err
+		}
+		if unused = len(a.core.View().EndpointsOf(id)) == 0; unused {
+			return nil
+		}
+		return a.reclaim(ctx, n)
+	})
+	if unused {
+		err = a.core.DeleteNetwork(ctx, id, true)
+	}
+	return unlessDeleted(id, err)
+}
+
+// reclaim writes a network and its pools to the store again.
+func (a *Agent) reclaim(ctx context.Context, n *cnm.Network) error {
+	err := a.eachPool(ctx, n, func(subnet cnm.Subnet) error {
+		requests := []cnm.AddressRequest{{PoolID: subnet.Pool.ID, Address: subnet.Gateway.Addr(), Gateway: true}}
+		for _, address := range subnet.Aux {
+			requests = append(requests, cnm.AddressRequest{PoolID: subnet.Pool.ID, Address: address})
+		}
+		for _, r := range requests {
+			if !r.Address.IsValid() || r.Address.IsUnspecified() {
+				continue
+			}
+			if _, err := a.pools.RequestAddress(ctx, r); err != nil && !errors.Is(err, cnm.Exists) {
+				return err
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		err = a.Table.ClaimNetwork(ctx, n)
+	}
+	if err != nil {
+		return fmt.Errorf("the cluster store has lost it, and does not take it back; disconnect its containers here: %w", err)
+	}
+	a.options.Log.Warn("the cluster store lacked a network of this host, which has claimed it again", "network", n.Name)
+	a.claims.Verify()
+	a.Table.Look()
+	return nil
+}
+
+// eachPool claims a network's shared pools, unless it has them, and calls do for each. It fails at a pool that is another's.
+func (a *Agent) eachPool(ctx context.Context, n *cnm.Network, do func(cnm.Subnet) error) error {
+	_, space, err := a.pools.AddressSpaces(ctx)
+	if err != nil || n.IPAM.Driver != "default" || n.IPAM.AddressSpace != space {
+		return err
+	}
+	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
+		if _, err := a.pools.RequestPool(ctx, cnm.RequestFor(n, subnet)); err != nil {
+			return err
+		}
+		if err := do(subnet); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Deliver completes or rolls back, by this host's records, a change of a network that may have reached only one of the two stores.
+func (a *Agent) Deliver(ctx context.Context, m *cnm.Message) error {
+	if o := a.Table.Outage(); o != nil {
+		return cnm.E("", cnm.Unavailable, o.Err)
+	}
+	a.following.Lock()
+	defer a.following.Unlock()
+	return a.settle(ctx, m)
+}
+
+func (a *Agent) settle(ctx context.Context, m *cnm.Message) error {
+	id := m.Network.ID
+	if m.Claim == cnm.ClaimCreate {
+		return a.withdraw(ctx, m.Network)
+	}
+	return a.core.WithNetwork(ctx, id, func(n *cnm.Network) error {
+		stored, err := a.Table.ReadNetwork(ctx, id)
+		switch {
+		case err != nil:
+		case m.Claim == cnm.ClaimDelete && stored == nil:
+			err = a.reclaim(ctx, n)
+		case m.Claim == cnm.ClaimPolicies && stored != nil && n.PolicyRevision == m.Network.PolicyRevision && stored.PolicyRevision == n.PolicyRevision-1:
+			err = a.Table.ChangePolicies(ctx, stored.PolicyRevision, n)
+		}
+		return err
+	})
+}
+
+// withdraw deletes a network whose creation has failed from the store, unless a host has begun to use it.
+func (a *Agent) withdraw(ctx context.Context, n *cnm.Network) error {
+	stored, err := a.Table.ReadNetwork(ctx, n.ID)
+	if stored == nil || !stored.Created.Equal(n.Created) || len(a.core.View().EndpointsOf(n.ID)) > 0 {
+		return err
+	}
+	if err := a.Table.ReleaseNetwork(ctx, n); err != nil {
+		return err
+	}
+	return a.eachPool(ctx, n, func(subnet cnm.Subnet) error { return a.IPAM.ReleasePool(ctx, subnet.Pool.ID) })
+}

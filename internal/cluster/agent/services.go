@@ -1,0 +1,120 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/ipams/shared"
+)
+
+// Services returns the services whose records other hosts keep, as this host would have them.
+func (a *Agent) Services() (out []*cnm.Endpoint) {
+	v := a.core.View()
+	networks, _ := a.common()
+	for _, n := range networks {
+		for id, p := range a.Table.Places(n.ID) {
+			if p.Service && v.Endpoint(id) == nil {
+				out = append(out, p.ServiceRecord(n, id))
+			}
+		}
+	}
+	return out
+}
+
+// TakeService makes this host the one that keeps a service's record, so that it can change the service. The other host need not run.
+func (a *Agent) TakeService(ctx context.Context, n *cnm.Network, id string) (*cnm.Endpoint, error) {
+	if err := a.takeService(ctx, n, id, false); err != nil {
+		return nil, err
+	}
+	ep := a.core.View().Endpoint(id)
+	if ep == nil {
+		return nil, cnm.E("", cnm.Conflict, errors.New("another host is changing the service; try again"))
+	}
+	return ep, nil
+}
+
+func (a *Agent) takeService(ctx context.Context, n *cnm.Network, id string, removed bool) error {
+	if err := a.handOver(ctx, n, id, a.options.Node, removed); err != nil {
+		return err
+	}
+	return a.adopt(ctx, n.ID, id)
+}
+
+func (a *Agent) handOver(ctx context.Context, n *cnm.Network, id, to string, removed bool) error {
+	return a.Table.HandOver(ctx, n.ID, id, to, removed, func(tx cnm.Tx, p *cluster.Place) error {
+		for _, address := range p.Addresses {
+			// Pools of IPAM plugins are not in the store.
+			if err := shared.Transfer(tx, cluster.PoolOf(n, address).ID, address, to); err != nil && !errors.Is(err, cnm.NotFound) {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// adopt records a service that was handed to this host, and publishes it as its own.
+func (a *Agent) adopt(ctx context.Context, networkID, id string) error {
+	a.adopting.Lock()
+	defer a.adopting.Unlock()
+	n := a.core.View().Network(networkID)
+	if n == nil {
+		return nil // the next comparison finds it again
+	}
+	// A record from before another host had the service must go first.
+	if err := a.Table.ForgetTaken(ctx); err != nil {
+		return err
+	}
+	p, err := a.Table.HandedOver(ctx, networkID, id)
+	if p == nil {
+		return err
+	}
+	ep := p.ServiceRecord(n, id)
+	if err := a.core.CopyService(ctx, ep); err != nil {
+		return cnm.Wrap(fmt.Sprintf("service %q", p.Name), err)
+	}
+	if n.IPAM.Driver == "default" {
+		a.claims.Adopt(ep)
+	}
+	return a.Table.Flush(ctx)
+}
+
+// heir returns the host that gets this one's services when it leaves; empty if there is none.
+func (a *Agent) heir() string {
+	if a.Table.Away() {
+		return ""
+	}
+	peers := slices.DeleteFunc(a.Peers(), func(p Peer) bool { return !p.Current() })
+	if len(peers) == 0 {
+		return ""
+	}
+	return slices.MaxFunc(peers, func(p, q Peer) int { return cmp.Compare(p.Seen.UnixNano(), q.Seen.UnixNano()) }).ID
+}
+
+// bequeath hands this host's services to its heir. Without quorum they are deleted with its other endpoints.
+func (a *Agent) bequeath(ctx context.Context) error {
+	heir := a.heir()
+	_, endpoints := a.common()
+	for _, ep := range endpoints {
+		if !ep.Balanced || heir == "" {
+			continue
+		}
+		err := a.Table.Flush(ctx)
+		if err == nil {
+			err = a.handOver(ctx, a.core.View().Network(ep.NetworkID), ep.ID, heir, false)
+		}
+		if errors.Is(err, cnm.Unavailable) || errors.Is(err, cnm.Forbidden) {
+			return nil
+		} else if err == nil || errors.Is(err, cnm.NotFound) {
+			err = a.core.ForgetService(ctx, ep.ID)
+		}
+		if err != nil {
+			return cnm.Wrap(fmt.Sprintf("hand service %q to another host", ep.Name), err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,110 @@
+package liveness
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"testing"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/intervals"
+	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// wire is a tunnel to one host, which answers a probe by the next tick unless lose says otherwise.
+type wire struct {
+	*Monitor
+	sent     int
+	lose     func(probe int) bool
+	missing  bool
+	answered []netstate.MAC
+	changes  []string
+}
+
+var far = Path{Node: "ffffffffffffffff"}
+
+func newWire(peers map[string]bool) *wire {
+	w := &wire{lose: func(int) bool { return false }}
+	w.Monitor = New(Options{
+		Node: "0000000000000000", Peers: func() map[string]bool { return peers }, Synced: func() bool { return true }, Log: slog.New(slog.DiscardHandler),
+		Tunnels: func() []cluster.Handover { return []cluster.Handover{{Hosts: []cluster.HandoverHost{{ID: far.Node}}}} },
+		Changed: func(node string) { w.changes = append(w.changes, node) },
+		Open: func(context.Context, string) (kernel.ProbeSocket, error) {
+			if w.missing {
+				return nil, errors.New("no such link")
+			}
+			return w, nil
+		},
+	})
+	return w
+}
+
+func (w *wire) Send(to netstate.MAC, _ bool) error {
+	if w.missing {
+		return errors.New("no such link")
+	}
+	if w.sent++; !w.lose(w.sent) {
+		w.answered = append(w.answered, to)
+	}
+	return nil
+}
+
+func (w *wire) Receive() (answered, synced []netstate.MAC) {
+	answered, w.answered = w.answered, nil
+	return answered, nil
+}
+
+func (*wire) Close() error { return nil }
+
+func (w *wire) want(t *testing.T, ticks int, state State, changes int) {
+	t.Helper()
+	for range ticks {
+		w.tick(t.Context())
+	}
+	if got := w.State(far); got != state || !slices.Equal(w.changes, slices.Repeat([]string{far.Node}, changes)) {
+		t.Fatalf("after %d more ticks the state is %d with changes %q; want %d with %d", ticks, got, w.changes, state, changes)
+	}
+}
+
+func TestHostGoesDownAndComesUp(t *testing.T) {
+	w := newWire(map[string]bool{far.Node: true})
+	w.want(t, 1, Unknown, 0)
+	w.want(t, 10, Up, 0)
+	w.lose = func(int) bool { return true }
+	w.want(t, intervals.Get().Misses, Up, 0)
+	w.want(t, 1, Down, 1)
+	w.want(t, 100, Down, 1)
+	w.lose = func(int) bool { return false }
+	w.want(t, 2, Up, 2)
+}
+
+func TestLossTakesNoHostDown(t *testing.T) {
+	w := newWire(map[string]bool{far.Node: true})
+	w.lose = func(probe int) bool { return probe%intervals.Get().Misses != 0 }
+	w.want(t, 1000, Up, 0)
+}
+
+func TestMissingLinkTakesNoHostDown(t *testing.T) {
+	w := newWire(map[string]bool{far.Node: true})
+	w.want(t, 10, Up, 0)
+	w.missing = true
+	w.want(t, 100, Up, 0)
+}
+
+func TestHostWithoutBackendsIsProbedRarely(t *testing.T) {
+	w := newWire(map[string]bool{far.Node: false})
+	if w.want(t, 1000, Up, 0); w.sent > 1000/idleTicks {
+		t.Errorf("%d probes in 1000 ticks", w.sent)
+	}
+	w.lose = func(int) bool { return true }
+	w.want(t, idleTicks+intervals.Get().Misses+1, Down, 1)
+}
+
+func TestHostOfEarlierReleaseIsNotProbed(t *testing.T) {
+	w := newWire(nil)
+	if w.want(t, 100, Unknown, 0); w.sent > 0 {
+		t.Errorf("%d probes", w.sent)
+	}
+}

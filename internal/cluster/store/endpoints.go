@@ -1,0 +1,284 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/undo"
+)
+
+func placeKey(networkID, id string) string { return keyPlace + networkID + "/" + id }
+
+func idOf(key string) string { return key[strings.LastIndexByte(key, '/')+1:] }
+
+func endNameKey(networkID, name string) string {
+	return keyEndName + networkID + "/" + url.PathEscape(name)
+}
+
+// hold keeps Compare away from a key until the returned function is called.
+func (t *Table) hold(key string) (release func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.claimed[key]++
+	return sync.OnceFunc(func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if t.claimed[key]--; t.claimed[key] == 0 {
+			delete(t.claimed, key)
+		}
+		t.Look()
+	})
+}
+
+// storedPlace is an endpoint's record with its text, which may have fields of a later release.
+type storedPlace struct {
+	cluster.Place
+	key   string
+	value []byte
+}
+
+// getPlace returns nil if there is no such endpoint.
+func getPlace(tx cnm.Tx, key string) (*storedPlace, error) {
+	value, err := get(tx, key)
+	if value == nil {
+		return nil, err
+	}
+	p, err := decode[cluster.Place](value)
+	if err != nil {
+		return nil, cnm.Wrap(fmt.Sprintf("record %q", key), err)
+	}
+	return &storedPlace{*p, key, value}, nil
+}
+
+// edit writes the record with the changes of a function.
+func (s *storedPlace) edit(tx cnm.Tx, change func(*cluster.Place)) error {
+	is := s.Place
+	change(&is)
+	edited, err := rewriteFields(s.value, &s.Place, &is)
+	if err != nil {
+		return cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", s.key, err))
+	}
+	return put(tx, s.key, edited)
+}
+
+// nameOwner returns the id of the endpoint that has claimed a name; empty if none has.
+func nameOwner(tx cnm.Tx, networkID, name string) (id string, err error) {
+	value, err := get(tx, endNameKey(networkID, name))
+	if value != nil && json.Unmarshal(value, &id) != nil {
+		return "", cnm.E("", cnm.Internal, fmt.Errorf("record %q: is damaged", endNameKey(networkID, name)))
+	}
+	return id, err
+}
+
+// rival returns the endpoint that owns a name; nil if the claim is a leftover. This host's own endpoints count as leftovers,
+// since its records keep their names apart.
+func (t *Table) rival(tx cnm.Tx, networkID, name, owner string) (*storedPlace, error) {
+	if owner == "" {
+		return nil, nil
+	}
+	p, err := getPlace(tx, placeKey(networkID, owner))
+	if p == nil || p.Name != name || p.Node == t.Node && !p.HandedOver {
+		return nil, err
+	}
+	return p, nil
+}
+
+// claimName gives a name to an endpoint. It takes the name from a container whose host is down.
+func (t *Table) claimName(tx cnm.Tx, networkID, name, id string) error {
+	owner, err := nameOwner(tx, networkID, name)
+	if err != nil {
+		return err
+	}
+	p, err := t.rival(tx, networkID, name, owner)
+	switch {
+	case err != nil:
+	case p == nil:
+	case p.Service || t.local.Down == nil || !t.local.Down(p.Node):
+		err = errNameTaken()
+	default:
+		if err = t.needsCurrent(p.Node, "give up the name of its endpoint"); err != nil {
+			return cnm.E("", cnm.Exists, fmt.Errorf("a host that is down has an endpoint of that name: %w", err))
+		}
+		err = p.edit(tx, func(p *cluster.Place) { yield(p, owner) })
+	}
+	if err != nil {
+		return err
+	}
+	return put(tx, endNameKey(networkID, name), id)
+}
+
+// yield changes a place as its host does when it learns that it has lost the name.
+func yield(p *cluster.Place, id string) {
+	name := p.Name
+	p.Name = cluster.YieldedName(name, id)
+	if len(p.Names) > 0 {
+		p.Names = append([]string{p.Name}, slices.DeleteFunc(slices.Clone(p.Names), func(n string) bool { return n == name })...)
+	}
+}
+
+func errNameTaken() error {
+	return cnm.E("", cnm.Exists, errors.New("the network has an endpoint of that name, here or on another host; choose another or delete it"))
+}
+
+// ClaimEndpoint makes the endpoint's name its own on all hosts, on a network that is still there. Without quorum a container gets a
+// name that is free in the last view, and Compare claims it later. Release is called when the endpoint has a record, or will have none.
+func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network, ep *cnm.Endpoint) (release func(), err error) {
+	key := placeKey(n.ID, ep.ID)
+	release = t.hold(key)
+	place := &cluster.Place{Node: t.Node, NetworkID: n.ID, Name: ep.Name}
+	place.Schema = placeVersion(place)
+	offline := t.Offline() && !ep.Balanced && t.Places(n.ID) != nil
+	if !offline {
+		err = t.store.Update(ctx, func(tx cnm.Tx) error {
+			if value, err := get(tx, keyNetwork+n.ID); err != nil {
+				return err
+			} else if value == nil {
+				return &cnm.UnknownNetworkError{Name: n.Name, ID: n.ID}
+			}
+			if err := t.claimName(tx, n.ID, ep.Name, ep.ID); err != nil {
+				return err
+			}
+			return put(tx, key, place)
+		})
+		offline = errors.Is(err, cnm.Unavailable) && !ep.Balanced && t.Places(n.ID) != nil
+	}
+	if offline {
+		err = t.nameFree(n.ID, ep.Name)
+	}
+	if err != nil {
+		release()
+		return nil, err
+	}
+	u.Push("take the endpoint from other hosts", func(ctx context.Context) error {
+		defer release()
+		if t.Away() {
+			return nil // Compare does it
+		}
+		return t.remove(ctx, map[string]*cluster.Place{key: place})
+	})
+	return release, nil
+}
+
+// nameFree is claimName by the last view.
+func (t *Table) nameFree(networkID, name string) error {
+	for _, p := range t.Places(networkID) {
+		if p.Name == name {
+			return errNameTaken()
+		}
+	}
+	return nil
+}
+
+// Rename makes another name that of an endpoint on all hosts, and gives back the one it had. Release is as for ClaimEndpoint.
+func (t *Table) Rename(ctx context.Context, u *undo.Stack, networkID, id, from, to string) (release func(), err error) {
+	key := placeKey(networkID, id)
+	release = t.hold(key)
+	u.Push("publish the endpoint again", func(context.Context) error { release(); return nil })
+	move := func(ctx context.Context, from, to string) error {
+		return t.store.Update(ctx, func(tx cnm.Tx) error {
+			if err := t.claimName(tx, networkID, to, id); err != nil {
+				return err
+			}
+			p, err := getPlace(tx, key)
+			if p == nil {
+				return err
+			}
+			return errors.Join(dropName(tx, key, &p.Place), p.edit(tx, func(p *cluster.Place) { p.Name = to }))
+		})
+	}
+	if err := move(ctx, from, to); err != nil {
+		return nil, err
+	}
+	u.Push("take the name back on all hosts", func(ctx context.Context) error { return move(ctx, to, from) })
+	return release, nil
+}
+
+// ReleaseEndpoints takes endpoints that were deleted from other hosts, if the store answers; else
+// Run does so when it does.
+func (t *Table) ReleaseEndpoints(ctx context.Context, gone []*cnm.Endpoint) {
+	places := make(map[string]*cluster.Place)
+	for _, ep := range gone {
+		places[placeKey(ep.NetworkID, ep.ID)] = &cluster.Place{Node: t.Node, NetworkID: ep.NetworkID, Name: ep.Name}
+	}
+	defer t.Look()
+	if t.Away() || len(places) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, releaseTime)
+	defer cancel()
+	if err := t.remove(ctx, places); err != nil {
+		t.log.Warn("take endpoints from other hosts; it is tried again", "error", err)
+	}
+}
+
+// remove takes endpoints from other hosts, unless another host has taken them over meanwhile. The same commit counts the release,
+// for others to acknowledge.
+func (t *Table) remove(ctx context.Context, gone map[string]*cluster.Place) error {
+	byNetwork := make(map[string][]string)
+	for _, key := range slices.Sorted(maps.Keys(gone)) {
+		byNetwork[gone[key].NetworkID] = append(byNetwork[gone[key].NetworkID], key)
+	}
+	for networkID, all := range byNetwork {
+		for keys := range slices.Chunk(all, together) {
+			err := t.store.Update(ctx, func(tx cnm.Tx) error {
+				removed := false
+				for _, key := range keys {
+					done, err := removePlace(tx, key, gone[key])
+					if removed = removed || done; err != nil {
+						return err
+					}
+				}
+				if !removed || gone[keys[0]].Node != t.Node || t.local.Tunneled == nil || !t.local.Tunneled(networkID) {
+					return nil
+				}
+				value, err := get(tx, releasedKey(networkID, t.Node))
+				if err != nil {
+					return err
+				}
+				return put(tx, releasedKey(networkID, t.Node), count{Schema: cluster.FirstVersion, Count: decodeCount(value) + 1})
+			})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// removePlace deletes an endpoint with its name, unless it is now another host's than the one that had the place.
+func removePlace(tx cnm.Tx, key string, had *cluster.Place) (removed bool, err error) {
+	value, err := get(tx, key)
+	if err != nil {
+		return false, err
+	}
+	now := *had
+	if value != nil && json.Unmarshal(value, &now) != nil {
+		now = *had // nobody can read it
+	}
+	if now.Node != had.Node {
+		return false, nil
+	}
+	if err := dropName(tx, key, &now); err != nil || value == nil {
+		return false, err
+	}
+	return true, tx.Delete(key)
+}
+
+// dropName gives an endpoint's name back, unless another endpoint has it meanwhile.
+func dropName(tx cnm.Tx, key string, p *cluster.Place) error {
+	value, err := get(tx, endNameKey(p.NetworkID, p.Name))
+	var owner string
+	if value == nil || json.Unmarshal(value, &owner) != nil || placeKey(p.NetworkID, owner) != key {
+		return err // what cannot be read is not ours
+	}
+	return tx.Delete(endNameKey(p.NetworkID, p.Name))
+}

@@ -1,0 +1,86 @@
+package store
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/intervals"
+)
+
+// This file has what is needed only while hosts of releases bd2ecaa and 5e3af66 are members. They answer no probes, acknowledge no
+// releases or policies, and need heartbeats. Hosts of 5e3af66 have no record of their own.
+
+// Legacy returns the names of the hosts that lack features of this release, sorted.
+func (t *Table) Legacy() (names []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, h := range t.others {
+		if !h.Current() {
+			names = append(names, cmp.Or(h.Name, cluster.ShortNode(h.ID)))
+		}
+	}
+	for _, places := range t.places {
+		for _, p := range places {
+			if _, reports := t.others[keyHost+p.Node]; !reports && p.Node != t.Node && p.Schema == cluster.FirstVersion {
+				names = append(names, cluster.ShortNode(p.Node))
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func (t *Table) isLegacy(node string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return node != t.Node && !t.others[keyHost+node].Current()
+}
+
+// needsCurrent refuses what a legacy host cannot do.
+func (t *Table) needsCurrent(node, what string) error {
+	if !t.isLegacy(node) {
+		return nil
+	}
+	return cnm.E("", cnm.Unsupported, fmt.Errorf("host %q runs an earlier release, which cannot %s; upgrade or remove it", t.NameOf(node), what))
+}
+
+// legacyKnows guesses whether a legacy host has learned of a change: it has sent a heartbeat since. If that is too long to wait, a
+// second is enough for a host whose heartbeat is not overdue.
+func (t *Table) legacyKnows(node string, changed time.Time, urgent bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if urgent && time.Since(changed) > awaitTime && time.Since(t.others[keyHost+node].Seen) < intervals.Get().Overdue {
+		return true
+	}
+	return !changed.IsZero() && t.heard[keyHost+node].After(changed)
+}
+
+// Silent returns the legacy hosts whose heartbeats are overdue. As long as the store does not answer, that cannot be told.
+func (t *Table) Silent() []cluster.Host {
+	if t.Away() || !t.Live() {
+		return nil
+	}
+	return slices.DeleteFunc(t.Others(), func(h cluster.Host) bool { return h.Current() || time.Since(h.Seen) < intervals.Get().Overdue })
+}
+
+// placeVersion returns the lowest version that expresses an endpoint. Hosts of 5e3af66 know names and addresses.
+func placeVersion(p *cluster.Place) int {
+	if p.Service || !p.MAC.IsZero() || len(p.IngressPorts) > 0 {
+		return cluster.RecordVersion
+	}
+	return cluster.FirstVersion
+}
+
+// networkVersion returns the lowest version that expresses a network.
+func networkVersion(n *cnm.Network) int {
+	later := n.TunnelID != 0 || n.PolicyRevision > 0 || len(n.Policies) > 0 || n.ConfigOnly || n.ConfigFrom != "" || n.IPv6FromMAC || n.Temporary ||
+		n.BalancerIP.IsValid() || n.IPAM.Driver == cnm.DHCP
+	if later {
+		return cluster.RecordVersion
+	}
+	return cluster.FirstVersion
+}

@@ -1,0 +1,184 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// ClaimNetwork makes a network one of all hosts, if no other has its name or id.
+func (t *Table) ClaimNetwork(ctx context.Context, n *cnm.Network) error {
+	common := *n
+	common.Schema = networkVersion(n)
+	common.Subnets4, common.Subnets6 = slices.Clone(n.Subnets4), slices.Clone(n.Subnets6)
+	for _, subnets := range [][]cnm.Subnet{common.Subnets4, common.Subnets6} {
+		for i := range subnets {
+			subnets[i].Host = netip.Prefix{} // each host has its own
+		}
+	}
+	return t.store.Update(ctx, func(tx cnm.Tx) error {
+		if err := absent(tx, keyName+url.PathEscape(n.Name), cnm.NetworkNameError(n.Name)); err != nil {
+			return err
+		}
+		if err := absent(tx, keyNetwork+n.ID, cnm.E("", cnm.Exists, fmt.Errorf("id %q: a network has it already; choose another or none", n.ID))); err != nil {
+			return err
+		}
+		if err := put(tx, keyName+url.PathEscape(n.Name), n.ID); err != nil {
+			return err
+		}
+		return put(tx, keyNetwork+n.ID, &common)
+	})
+}
+
+// ReleaseNetwork takes a network from all hosts, with this host's endpoints in it. One with endpoints of others is refused. If it fails
+// halfway, Compare publishes the endpoints again.
+func (t *Table) ReleaseNetwork(ctx context.Context, n *cnm.Network) error {
+	unlock, err := t.lockPublishing(ctx)
+	if err != nil {
+		return err
+	}
+	defer t.Look()
+	defer unlock()
+	for { // the last commit deletes the network; those before it make room
+		var own map[string]*cluster.Place
+		err := t.store.Update(ctx, func(tx cnm.Tx) (err error) {
+			if own, err = t.onlyOwn(tx, n); err != nil || len(own) > together {
+				return err
+			}
+			for key, p := range own {
+				if _, err := removePlace(tx, key, p); err != nil {
+					return err
+				}
+			}
+			if value, err := get(tx, keyNetwork+n.ID); value == nil {
+				return err // the name may be another network's by now
+			}
+			return errors.Join(tx.Delete(keyName+url.PathEscape(n.Name)), tx.Delete(releasedKey(n.ID, t.Node)), tx.Delete(keyNetwork+n.ID))
+		})
+		if err != nil || len(own) <= together {
+			return err
+		}
+		if err := t.remove(ctx, own); err != nil {
+			return err
+		}
+	}
+}
+
+// onlyOwn returns this host's endpoints in a network, by key, or an error that names the hosts that have others.
+func (t *Table) onlyOwn(tx cnm.Tx, n *cnm.Network) (map[string]*cluster.Place, error) {
+	entries, err := tx.List(keyPlace + n.ID + "/")
+	if err != nil {
+		return nil, err
+	}
+	own, hosts := make(map[string]*cluster.Place), make(map[string]int)
+	for _, entry := range entries {
+		p := new(cluster.Place)
+		if err := json.Unmarshal(entry.Value, p); err != nil {
+			return nil, cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", entry.Key, err))
+		}
+		if p.Node == t.Node && !p.HandedOver {
+			own[entry.Key] = p
+		} else {
+			hosts[p.Node]++
+		}
+	}
+	if len(hosts) == 0 {
+		return own, nil
+	}
+	var text string
+	for _, node := range slices.Sorted(maps.Keys(hosts)) {
+		text += fmt.Sprintf(", %d of host %q", hosts[node], node[:min(12, len(node))])
+	}
+	return nil, cnm.E("", cnm.Forbidden, fmt.Errorf("network %q: has endpoints%s; remove these first", n.Name, text))
+}
+
+// ChangePolicies gives a network in the store the policies of another record, if its revision is from. Otherwise another host has
+// changed them meanwhile, which is a Conflict.
+func (t *Table) ChangePolicies(ctx context.Context, from int, to *cnm.Network) error {
+	return t.store.Update(ctx, func(tx cnm.Tx) error {
+		value, err := tx.Get(keyNetwork + to.ID)
+		if errors.Is(err, cnm.NotFound) {
+			return &cnm.UnknownNetworkError{Name: to.Name, ID: to.ID}
+		}
+		if err != nil {
+			return err
+		}
+		stored, err := decode[cnm.Network](value)
+		if err != nil {
+			return cnm.Wrap(fmt.Sprintf("record %q", keyNetwork+to.ID), err)
+		}
+		common := *stored
+		if common.PolicyRevision != from {
+			return cnm.E("", cnm.Conflict, errors.New("another host has changed the network's policies at the same time; try again"))
+		}
+		common.Schema, common.Policies, common.Source, common.PolicyRevision = max(stored.Schema, cluster.RecordVersion), to.Policies, to.Source, from+1
+		edited, err := rewrite(value, stored, &common)
+		if err != nil {
+			return cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", keyNetwork+to.ID, err))
+		}
+		return put(tx, keyNetwork+to.ID, edited)
+	})
+}
+
+// ReadNetwork returns a network as the store has it now; nil if it has none.
+func (t *Table) ReadNetwork(ctx context.Context, id string) (n *cnm.Network, err error) {
+	err = t.store.View(ctx, func(tx cnm.Tx) error {
+		value, err := get(tx, keyNetwork+id)
+		if value != nil {
+			n, err = decodeNetwork(id, value)
+		}
+		return err
+	})
+	return n, err
+}
+
+func decodeNetwork(id string, value []byte) (*cnm.Network, error) {
+	n, err := decode[cnm.Network](value)
+	if err == nil && n.ID != id {
+		err = cnm.E("", cnm.Internal, fmt.Errorf("it has the id %q", n.ID))
+	}
+	if err != nil {
+		return nil, cnm.Wrap(fmt.Sprintf("record %q", keyNetwork+id), err)
+	}
+	return n, nil
+}
+
+// Networks returns the networks that were last seen in the store, by id; nil before it has answered. One whose record cannot be read
+// is nil.
+func (t *Table) Networks() map[string]*cnm.Network {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return maps.Clone(t.networks)
+}
+
+// FollowNetworks calls changed when the networks were first read, and after each change, until ctx is done.
+func (t *Table) FollowNetworks(ctx context.Context, changed func()) {
+	t.watch(ctx, keyNetwork, func(_ bool, changes []cnm.StoreChange) {
+		t.noteNetworks(changes)
+		changed()
+		t.Look()
+	})
+}
+
+func (t *Table) noteNetworks(changes []cnm.StoreChange) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.networks == nil {
+		t.networks = make(map[string]*cnm.Network)
+	}
+	for _, change := range changes {
+		id := strings.TrimPrefix(change.Key, keyNetwork)
+		if delete(t.networks, id); !change.Deleted {
+			t.networks[id], _ = decodeNetwork(id, change.Value) // ReadNetwork returns the error
+		}
+	}
+}

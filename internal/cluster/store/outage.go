@@ -1,0 +1,118 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/intervals"
+)
+
+// Outage says why, and since when, the store does not answer this host.
+type Outage struct {
+	Err   error
+	Since time.Time
+}
+
+// Outage returns nil while the store answers.
+func (t *Table) Outage() *Outage { return t.outage.Load() }
+
+// Away reports whether the store did not answer when it was asked last.
+func (t *Table) Away() bool { return t.Outage() != nil }
+
+// Offline reports whether the store is unreachable or has no quorum, so that this host works from its last view. A host that the
+// store refuses is not offline.
+func (t *Table) Offline() bool {
+	o := t.Outage()
+	return o != nil && (errors.Is(o.Err, cnm.Unavailable) || errors.Is(o.Err, cnm.Timeout))
+}
+
+// Trouble returns why this host's records could not be published; nil if they are.
+func (t *Table) Trouble() error {
+	if err := t.trouble.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Store returns the shared store, whose failures the table takes note of.
+func (t *Table) Store() cnm.Store { return t.store }
+
+// watched is a store that tells the table when it is unavailable.
+type watched struct {
+	cnm.Store
+	t *Table
+}
+
+// View implements cnm.Store.
+func (w watched) View(ctx context.Context, fn func(cnm.Tx) error) error {
+	return w.note(ctx, w.Store.View(ctx, fn))
+}
+
+// Update implements cnm.Store.
+func (w watched) Update(ctx context.Context, fn func(cnm.Tx) error) error {
+	return w.note(ctx, w.Store.Update(ctx, fn))
+}
+
+func (w watched) note(ctx context.Context, err error) error {
+	if errors.Is(err, cnm.Unavailable) && ctx.Err() == nil {
+		w.t.disconnected(err)
+	}
+	return err
+}
+
+func (t *Table) disconnected(err error) {
+	now := &Outage{err, time.Now()}
+	if before := t.outage.Load(); before != nil {
+		now.Since = before.Since
+	}
+	if t.outage.Swap(now) == nil {
+		t.log.Warn("the cluster store does not answer; this host works from its last view", "error", err)
+		notify(t.recheck)
+	}
+}
+
+func (t *Table) connected() {
+	if t.outage.Swap(nil) != nil {
+		t.log.Info("the cluster store answers again")
+		t.resync()
+		t.Report()
+	}
+}
+
+// recheckTime is the pause between two reads during an outage.
+const recheckTime = 500 * time.Millisecond
+
+// followQuorum reads this host's record now and then. A watch alone stays silent when its connection breaks.
+func (t *Table) followQuorum(ctx context.Context) {
+	for {
+		pause := intervals.Get().Quorum
+		if t.Away() {
+			pause = recheckTime
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-t.recheck:
+		case <-time.After(pause):
+		}
+		written := t.questions.reported.Load()
+		var stored []byte
+		err := t.store.View(ctx, func(tx cnm.Tx) (err error) {
+			stored, err = get(tx, keyHost+t.Node)
+			return err
+		})
+		if ctx.Err() != nil {
+			return
+		} else if err != nil {
+			t.disconnected(err)
+			continue
+		}
+		t.connected()
+		if written != nil && written == t.questions.reported.Load() && !bytes.Equal(stored, written.value) {
+			t.outdated.Store(true)
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// findings are what a comparison has found that this host's records must follow.
+type findings struct {
+	// outnamed are this host's endpoints whose names another host has, and handed the services that were handed to it, by key.
+	outnamed, handed map[string]*cluster.Place
+	// taken says that another host has taken one of its services over.
+	taken bool
+	// lacking says that the store had lost a claim, or never got it.
+	lacking bool
+}
+
+// Compare publishes the differences between this host's endpoints and what the store has of them, once. It also settles conflicts:
+// a name belongs to the endpoint that has it in the store.
+func (t *Table) Compare(ctx context.Context) error {
+	found, err := t.compare(ctx)
+	if found.lacking {
+		t.resync()
+	}
+	if t.local.Yield == nil {
+		return err
+	}
+	if found.taken {
+		err = errors.Join(err, t.ForgetTaken(ctx))
+	}
+	for key, p := range found.outnamed {
+		if p.Service {
+			t.log.Error("another host has created an endpoint with the name of this service, which is deleted", "service", p.Name, "network", p.NetworkID)
+			err = errors.Join(err, t.local.Forget(ctx, idOf(key)))
+			continue
+		}
+		t.log.Warn("another host has taken the name of an endpoint, which keeps its addresses", "endpoint", p.Name, "network", p.NetworkID)
+		err = errors.Join(err, t.local.Yield(ctx, idOf(key)))
+	}
+	for key, p := range found.handed {
+		err = errors.Join(err, t.local.Adopt(ctx, p.NetworkID, idOf(key)))
+	}
+	return err
+}
+
+// Flush is Compare without changes to this host's records.
+func (t *Table) Flush(ctx context.Context) error {
+	if !t.Live() {
+		return cnm.E("", cnm.Unavailable, errors.New("the cluster store has not answered yet; try again"))
+	}
+	_, err := t.compare(ctx)
+	return err
+}
+
+func (t *Table) compare(ctx context.Context) (found findings, err error) {
+	unlock, err := t.lockPublishing(ctx)
+	if err != nil {
+		return found, err
+	}
+	defer unlock()
+	there, held := t.snapshot()
+	if there == nil {
+		return found, nil // the store was not read yet
+	}
+	found.outnamed, found.handed = make(map[string]*cluster.Place), make(map[string]*cluster.Place)
+	// Our own records are read last: an endpoint without a pending operation has its record by now,
+	// or none any more.
+	changed := make(map[string]*cluster.Place)
+	for networkID, places := range t.Own() {
+		for id, p := range places {
+			key := placeKey(networkID, id)
+			stored := there[key]
+			if delete(there, key); !held[key] && (stored == nil || !stored.Equal(p)) {
+				// A clock that was set back makes others seem to know what they do not, and nothing is waited for.
+				t.published = max(t.published+1, time.Now().UnixNano())
+				p.Schema, p.Published, changed[key] = placeVersion(p), t.published, p
+			}
+		}
+	}
+	maps.DeleteFunc(there, func(key string, p *cluster.Place) bool {
+		if p.HandedOver {
+			found.handed[key] = p
+		}
+		return p.HandedOver || held[key]
+	})
+	if err := t.remove(ctx, there); err != nil {
+		return found, err
+	}
+	for keys := range slices.Chunk(slices.Sorted(maps.Keys(changed)), together) {
+		err := t.store.Update(ctx, func(tx cnm.Tx) error {
+			for _, key := range keys {
+				delete(found.outnamed, key) // of an earlier try
+				if err := t.write(tx, key, changed[key], &found); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return found, err
+		}
+	}
+	return found, nil
+}
+
+// snapshot returns this host's endpoints as the store has them, and the keys that operations hold.
+func (t *Table) snapshot() (there map[string]*cluster.Place, held map[string]bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.placesLive {
+		return nil, nil
+	}
+	there, held = make(map[string]*cluster.Place), make(map[string]bool)
+	for networkID, places := range t.places {
+		for id, p := range places {
+			if p.Node == t.Node {
+				there[placeKey(networkID, id)] = p
+			}
+		}
+	}
+	for key := range t.claimed {
+		held[key] = true
+	}
+	return there, held
+}
+
+// write writes an endpoint, and claims its name if the store lacks that.
+func (t *Table) write(tx cnm.Tx, key string, p *cluster.Place, found *findings) error {
+	id := idOf(key)
+	if p.Service {
+		if value, err := get(tx, takenKey(t.Node, id)); value != nil || err != nil {
+			found.taken = true
+			return err
+		}
+	}
+	owner, err := nameOwner(tx, p.NetworkID, p.Name)
+	if err != nil {
+		return err
+	}
+	if owner == id {
+		return put(tx, key, p)
+	}
+	found.lacking = true
+	if value, err := get(tx, keyNetwork+p.NetworkID); value == nil {
+		return err // the network is being deleted, or must be claimed again first
+	}
+	if rival, err := t.rival(tx, p.NetworkID, p.Name, owner); rival != nil {
+		found.outnamed[key] = p
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return errors.Join(put(tx, endNameKey(p.NetworkID, p.Name), id), put(tx, key, p))
+}

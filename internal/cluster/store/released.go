@@ -1,0 +1,156 @@
+package store
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Besides the ids of hosts, the keys of what a host knows are these.
+const (
+	// knownReleased, with the id of a host, is that host's count of keyReleased. It is acknowledged only when it is on disk, too.
+	knownReleased = "released/"
+	// knownPolicies is the revision of the network's policies.
+	knownPolicies = "policies/"
+)
+
+func releasedKey(networkID, node string) string { return keyReleased + networkID + "/" + node }
+
+// Release is the deletion of an endpoint, as other hosts acknowledge it.
+type Release struct {
+	NetworkID string `json:"networkID"`
+	// Node had the endpoint, and Count is its count of deletions in the network after that.
+	Node  string `json:"node"`
+	Count int64  `json:"count"`
+	// At is when this host learned of it.
+	At time.Time `json:"at"`
+}
+
+// Released returns the release of an address of this host; false while the store still has an endpoint with it. The id is that of
+// its last endpoint, if that is known.
+func (t *Table) Released(ctx context.Context, networkID, id string, address netip.Addr) (r Release, done bool, err error) {
+	if p := t.Holder(networkID, address); !t.Live() || p != nil && p.Node == t.Node {
+		return r, false, nil
+	}
+	unlock, err := t.lockPublishing(ctx)
+	if err != nil {
+		return r, false, err
+	}
+	defer unlock()
+	err = t.store.View(ctx, func(tx cnm.Tx) error {
+		if id != "" {
+			if p, err := getPlace(tx, placeKey(networkID, id)); err != nil || p != nil && p.Node == t.Node {
+				return err
+			}
+		}
+		value, err := get(tx, releasedKey(networkID, t.Node))
+		r, done = Release{NetworkID: networkID, Node: t.Node, Count: decodeCount(value), At: time.Now()}, true
+		return err
+	})
+	return r, done && err == nil, err
+}
+
+// withContainers returns the hosts that have containers in an overlay network, but for one.
+func (t *Table) withContainers(networkID, except string) []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	nodes := make(map[string]bool)
+	for _, p := range t.places[networkID] {
+		if p.Node != except && !p.MAC.IsZero() {
+			nodes[p.Node] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(nodes))
+}
+
+// Unaware returns the hosts that may still give a released address the rights of its last endpoint. Urgent is for an address that
+// somebody waits for.
+func (t *Table) Unaware(ctx context.Context, r Release, urgent bool) ([]string, error) {
+	nodes := t.withContainers(r.NetworkID, r.Node)
+	if len(nodes) == 0 {
+		return nil, nil
+	}
+	var there map[string]known
+	err := t.store.View(ctx, func(tx cnm.Tx) error {
+		value, err := get(tx, releasedKey(r.NetworkID, r.Node))
+		if err == nil {
+			r.Count = min(r.Count, decodeCount(value)) // the store may have been restored, or the host removed
+			there, err = listKnown(tx, knownKey(r.NetworkID, ""))
+		}
+		return err
+	})
+	return slices.DeleteFunc(nodes, func(node string) bool {
+		if t.isLegacy(node) {
+			return t.legacyKnows(node, r.At, urgent)
+		}
+		return there[node][knownReleased+r.Node] >= r.Count
+	}), err
+}
+
+// Lagging returns the other hosts that have containers in a network and do not enforce its current policies yet.
+func (t *Table) Lagging(ctx context.Context, n *cnm.Network) ([]string, error) {
+	nodes := t.withContainers(n.ID, t.Node)
+	if len(nodes) == 0 || n.PolicyRevision == 0 {
+		return nil, nil
+	}
+	there, err := t.readKnown(ctx, knownKey(n.ID, ""))
+	return slices.DeleteFunc(nodes, func(node string) bool {
+		if t.isLegacy(node) {
+			return t.legacyKnows(node, time.Time{}, true)
+		}
+		return there[node][knownPolicies] >= int64(n.PolicyRevision)
+	}), err
+}
+
+// policiesTime is how long a change of policies waits for other hosts.
+const policiesTime = 3 * time.Second
+
+// AwaitPolicies waits a little until the hosts that are up enforce a network's policies.
+func (t *Table) AwaitPolicies(ctx context.Context, n *cnm.Network) {
+	ctx, cancel := context.WithTimeout(ctx, policiesTime)
+	defer cancel()
+	for pause := firstPause; ; pause = min(2*pause, lastLook) {
+		left, err := t.Lagging(ctx, n)
+		if t.local.Down != nil {
+			left = slices.DeleteFunc(left, t.local.Down)
+		}
+		if err != nil || len(left) == 0 {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+	}
+}
+
+// sweepReleased deletes this host's counts in networks that no longer exist.
+func (t *Table) sweepReleased(ctx context.Context) error {
+	var stale []string
+	t.mu.Lock()
+	for key := range t.released {
+		networkID, own := strings.CutSuffix(key, "/"+t.Node)
+		if _, exists := t.networks[networkID]; own && t.networks != nil && !exists {
+			stale = append(stale, networkID)
+		}
+	}
+	t.mu.Unlock()
+	for _, networkID := range stale {
+		err := t.store.Update(ctx, func(tx cnm.Tx) error {
+			if value, err := get(tx, keyNetwork+networkID); value != nil || err != nil {
+				return err
+			}
+			return tx.Delete(releasedKey(networkID, t.Node))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,324 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+const (
+	// keyView, in this host's own records, has the version of the last view. The view's entries are below it, by their keys in the
+	// shared store, with the same values.
+	keyView     = "view"
+	viewVersion = 1
+	// saveTime is how long changes are gathered for one commit to disk.
+	saveTime = 250 * time.Millisecond
+)
+
+// view is what this host knows of all hosts' endpoints.
+type view struct {
+	// places are by the ids of their networks and their own; nil until they were read, from the store or from disk.
+	places map[string]map[string]*cluster.Place
+	// released has the counts of keyReleased by the rest of their keys, and savedReleased those that are on disk.
+	released, savedReleased map[string]int64
+	// placesLive and hostsLive say that the store has answered.
+	placesLive, hostsLive bool
+	// dirty has the entries that are not on disk yet; nil stands for a deletion.
+	dirty map[string][]byte
+	// onDisk has the keys that were loaded, until the store has answered for them.
+	onDisk map[string]bool
+}
+
+func newView() view {
+	return view{released: make(map[string]int64), savedReleased: make(map[string]int64), dirty: make(map[string][]byte), onDisk: make(map[string]bool)}
+}
+
+// count is the value of keyReleased, and without Count of keyView and keyTaken.
+type count struct {
+	Schema int   `json:"schema"`
+	Count  int64 `json:"count,omitempty"`
+}
+
+func decodeCount(value []byte) int64 {
+	var c count
+	if json.Unmarshal(value, &c) != nil {
+		return 0
+	}
+	return c.Count
+}
+
+// Live reports whether the view comes from the store, and not from disk.
+func (t *Table) Live() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.placesLive && t.hostsLive
+}
+
+// Places implements cluster.Table.
+func (t *Table) Places(networkID string) map[string]*cluster.Place {
+	return t.placesOf(networkID, false)
+}
+
+// OwnPlaces returns this host's endpoints in a network as the store has them.
+func (t *Table) OwnPlaces(networkID string) map[string]*cluster.Place {
+	return t.placesOf(networkID, true)
+}
+
+func (t *Table) placesOf(networkID string, own bool) map[string]*cluster.Place {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.places == nil {
+		return nil
+	}
+	out := make(map[string]*cluster.Place)
+	for id, p := range t.places[networkID] {
+		if (p.Node == t.Node) == own {
+			out[id] = p
+		}
+	}
+	return out
+}
+
+// Holder returns the endpoint that has an address, on any host; nil if none is known.
+func (t *Table) Holder(networkID string, address netip.Addr) *cluster.Place {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, p := range t.places[networkID] {
+		if slices.Contains(p.Addresses, address) {
+			return p
+		}
+	}
+	return nil
+}
+
+// Count returns how many endpoints all hosts have in a network.
+func (t *Table) Count(networkID string) int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.places[networkID])
+}
+
+// Known returns how many endpoints of all hosts are in the store.
+func (t *Table) Known() (total int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, places := range t.places {
+		total += len(places)
+	}
+	return total
+}
+
+// remember completes the first changes from the store with the deletion of what only the disk has.
+// The caller holds mu.
+func (t *Table) remember(prefix string, first bool, changes []cnm.StoreChange) []cnm.StoreChange {
+	if first {
+		for _, c := range changes {
+			delete(t.onDisk, c.Key)
+		}
+		for key := range t.onDisk {
+			if strings.HasPrefix(key, prefix) {
+				changes = append(changes, cnm.StoreChange{Key: key, Deleted: true})
+				delete(t.onDisk, key)
+			}
+		}
+	}
+	return changes
+}
+
+// note updates the endpoints of all hosts.
+func (t *Table) note(first bool, changes []cnm.StoreChange) {
+	t.mu.Lock()
+	changes = t.remember(keyEndpoints, first, changes)
+	t.placesLive = true
+	touched := t.notePlaces(changes, t.dirty)
+	t.mu.Unlock()
+	for id := range touched {
+		t.Changed(id)
+	}
+	if first {
+		t.HostsChanged() // networks without endpoints are known now, too
+		t.resync()
+	}
+	notify(t.unsaved)
+	t.Look()
+}
+
+// notePlaces applies changes, adds those that it could read to dirty, and returns the networks concerned. The caller holds mu.
+func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) (touched map[string]bool) {
+	touched = make(map[string]bool)
+	if t.places == nil {
+		t.places = make(map[string]map[string]*cluster.Place)
+	}
+	for _, change := range changes {
+		rest, counts := strings.CutPrefix(change.Key, keyReleased)
+		networkID, id, _ := strings.Cut(strings.TrimPrefix(rest, keyPlace), "/")
+		switch {
+		case counts && change.Deleted:
+			delete(t.released, rest)
+		case counts:
+			t.released[rest] = decodeCount(change.Value)
+		case !strings.HasPrefix(change.Key, keyPlace):
+			continue // of a later release
+		case change.Deleted:
+			t.setPlace(networkID, id, nil)
+		default:
+			p, err := decode[cluster.Place](change.Value)
+			if err != nil {
+				if last := t.places[networkID][id]; last != nil && last.Node == t.Node {
+					t.setPlace(networkID, id, nil) // so that Compare writes it again
+				}
+				t.log.Error("an endpoint of another host cannot be read", "key", change.Key, "error", err)
+				continue
+			}
+			t.setPlace(networkID, id, p)
+		}
+		touched[networkID], dirty[change.Key] = true, change.Value
+	}
+	return touched
+}
+
+func (v *view) setPlace(networkID, id string, p *cluster.Place) {
+	if p == nil {
+		if delete(v.places[networkID], id); len(v.places[networkID]) == 0 {
+			delete(v.places, networkID)
+		}
+		return
+	}
+	if v.places[networkID] == nil {
+		v.places[networkID] = make(map[string]*cluster.Place)
+	}
+	v.places[networkID][id] = p
+}
+
+// Load reads the last view from disk, if there is one. It calls no function of Options but Self.
+func (t *Table) Load(ctx context.Context) error {
+	if t.local.Disk == nil {
+		return nil
+	}
+	var entries []cnm.KeyValue
+	var head []byte
+	err := t.local.Disk.View(ctx, func(tx cnm.Tx) (err error) {
+		if head, err = get(tx, keyView); head != nil {
+			entries, err = tx.List(keyView + "/")
+		}
+		return err
+	})
+	if err != nil || head == nil {
+		return err
+	}
+	var version count
+	if err := errors.Join(json.Unmarshal(head, &version), cnm.CheckVersion(version.Schema, viewVersion)); err != nil {
+		return cnm.Wrap(fmt.Sprintf("record %q", keyView), err)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var places, hosts []cnm.StoreChange
+	for _, entry := range entries {
+		c := cnm.StoreChange{Key: strings.TrimPrefix(entry.Key, keyView+"/"), Value: entry.Value}
+		if t.onDisk[c.Key] = true; strings.HasPrefix(c.Key, keyHost) {
+			hosts = append(hosts, c)
+		} else {
+			places = append(places, c)
+		}
+	}
+	t.notePlaces(places, make(map[string][]byte))
+	t.setHosts(true, hosts, make(map[string][]byte))
+	t.savedReleased = maps.Clone(t.released)
+	return nil
+}
+
+// Save writes what has changed of the view to disk.
+func (t *Table) Save(ctx context.Context) error {
+	t.saving.Lock()
+	defer t.saving.Unlock()
+	t.mu.Lock()
+	dirty, released, whole := t.dirty, maps.Clone(t.released), t.placesLive && t.hostsLive
+	t.dirty = make(map[string][]byte)
+	t.mu.Unlock()
+	var err error
+	if t.local.Disk != nil && len(dirty) > 0 {
+		err = t.local.Disk.Update(ctx, func(tx cnm.Tx) error { return saveView(tx, dirty, whole) })
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err != nil {
+		maps.Copy(dirty, t.dirty)
+		t.dirty = dirty
+		return cnm.Wrap("save the view of the cluster", err)
+	}
+	if !maps.Equal(t.savedReleased, released) {
+		t.savedReleased = released
+		t.Look() // they can be acknowledged now
+	}
+	return nil
+}
+
+// saveView writes entries. The version is written once the view is whole: without it, nothing is loaded.
+func saveView(tx cnm.Tx, dirty map[string][]byte, whole bool) error {
+	for _, key := range slices.Sorted(maps.Keys(dirty)) {
+		before, err := get(tx, keyView+"/"+key)
+		switch value := dirty[key]; {
+		case err != nil || bytes.Equal(before, value):
+		case value == nil:
+			err = tx.Delete(keyView + "/" + key)
+		default:
+			err = tx.Put(keyView+"/"+key, value)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !whole {
+		return nil
+	}
+	return put(tx, keyView, count{Schema: viewVersion})
+}
+
+// keepSaved saves the view soon after each change, and when ctx is done.
+func (t *Table) keepSaved(ctx context.Context) {
+	for failing := false; ctx.Err() == nil; {
+		select {
+		case <-ctx.Done():
+		case <-t.unsaved:
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(saveTime):
+		}
+		err := t.Save(context.WithoutCancel(ctx))
+		if err != nil && !failing {
+			t.log.Error("after a restart without quorum, this host would know other hosts as they were earlier", "error", err)
+		}
+		if failing = err != nil; failing {
+			time.AfterFunc(compareEach, func() { notify(t.unsaved) })
+		}
+	}
+}
+
+// Discard deletes the last view from disk, and saves none again. It is for a host that leaves the cluster.
+func (t *Table) Discard(ctx context.Context) error {
+	t.saving.Lock()
+	defer t.saving.Unlock()
+	disk := t.local.Disk
+	if disk == nil {
+		return nil
+	}
+	t.local.Disk = nil
+	return disk.Update(ctx, func(tx cnm.Tx) error {
+		entries, err := tx.List(keyView + "/")
+		for _, entry := range entries {
+			err = errors.Join(err, tx.Delete(entry.Key))
+		}
+		return errors.Join(err, tx.Delete(keyView))
+	})
+}

@@ -1,0 +1,69 @@
+package httpserver
+
+import (
+	"slices"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+func (s *Server) updateBalanced(r *request) (any, error) {
+	in := r.body.(*httpapi.BalancedServiceUpdate)
+	n, one, err := s.balanced(r.Context(), r.PathValue("service"))
+	if err != nil {
+		return nil, err
+	}
+	edit, err := s.serviceEdit(in)
+	if err == nil {
+		err = s.engine.UpdateService(r.Context(), n, one.ID, edit)
+	}
+	return nil, cnm.Wrap("update "+quote("service", one.Names[0]+"."+n.Name), err)
+}
+
+// serviceEdit checks an update, and returns what makes it.
+func (s *Server) serviceEdit(in *httpapi.BalancedServiceUpdate) (func(*engine.Endpoint) error, error) {
+	if *in == (httpapi.BalancedServiceUpdate{}) {
+		return nil, invalid("the request changes nothing; name a field")
+	}
+	options, err := serviceOptions(&httpapi.BalancedServiceCreate{SessionAffinity: given(in.SessionAffinity), Ports: given(in.Ports)})
+	if err != nil {
+		return nil, err
+	}
+	ports, err := bindings(given(in.IngressPorts))
+	if err != nil {
+		return nil, err
+	}
+	if err := s.checkHosts(given(in.IngressHosts)); err != nil {
+		return nil, err
+	}
+	return func(draft *engine.Endpoint) error {
+		for _, alias := range given(in.Aliases) {
+			if err := cnm.CheckNewName("alias", alias); err != nil && !slices.Contains(draft.MyAliases, alias) {
+				return err
+			}
+		}
+		replace(&draft.MyAliases, in.Aliases, given(in.Aliases))
+		replace(&draft.HealthCheck, in.HealthCheck, given(in.HealthCheck))
+		replace(&draft.Affinity, in.SessionAffinity, options.Affinity)
+		replace(&draft.ServicePorts, in.Ports, options.ServicePorts)
+		replace(&draft.IngressPorts, in.IngressPorts, ports)
+		replace(&draft.IngressHosts, in.IngressHosts, given(in.IngressHosts))
+		return nil
+	}, nil
+}
+
+// given returns the value of an optional field, or zero.
+func given[T any](field *T) (value T) {
+	if field != nil {
+		return *field
+	}
+	return value
+}
+
+// replace sets a value if the request has the field that it comes from.
+func replace[T, F any](to *T, field *F, value T) {
+	if field != nil {
+		*to = value
+	}
+}

@@ -1,0 +1,130 @@
+package shared
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Idle says why a host has claimed an address that no endpoint has. The zero Idle is for one in use. Hosts that do not know these
+// fields take the address for used.
+type Idle struct {
+	// Spare addresses are for containers that start without quorum.
+	Spare bool `json:"spare,omitempty"`
+	// Resting addresses wait until other hosts have acknowledged the host's release with this Count.
+	Resting bool  `json:"resting,omitempty"`
+	Count   int64 `json:"count,omitempty"`
+	// Rights is the cnm.RightsOf of the last endpoint.
+	Rights string `json:"rights,omitempty"`
+}
+
+// Claim is an address in the store. An empty Node says that it is free.
+type Claim struct {
+	Pool    string
+	Address netip.Addr
+	Node    string
+	Idle
+}
+
+// Claims returns the claims of all hosts in a pool, but for its gateway.
+func (m *IPAM) Claims(ctx context.Context, poolID string) (out []Claim, err error) {
+	err = m.store.View(ctx, func(tx cnm.Tx) error {
+		record, err := getPool(tx, poolID)
+		if err != nil {
+			return err
+		}
+		prefix := addressKeys + record.Instance + "/"
+		entries, err := tx.List(prefix)
+		for _, e := range entries {
+			address, parseErr := netip.ParseAddr(strings.TrimPrefix(e.Key, prefix))
+			claimed, decodeErr := decodeAddress(e.Key, e.Value)
+			if parseErr == nil && decodeErr == nil && !claimed.Gateway {
+				out = append(out, Claim{poolID, address, claimed.Node, claimed.Idle})
+			}
+		}
+		return err
+	})
+	return out, cnm.Wrap(fmt.Sprintf("read pool %q", poolID), err)
+}
+
+// Swap changes the claim of an address in one commit, and returns what it was. Change edits it, or returns false to leave it.
+func (m *IPAM) Swap(ctx context.Context, poolID string, address netip.Addr, change func(*Claim) bool) (was Claim, changed bool, err error) {
+	var is Claim
+	err = m.store.Update(ctx, func(tx cnm.Tx) (err error) {
+		was, err = swap(tx, poolID, address, func(c *Claim) bool { changed = change(c); is = *c; return changed })
+		return err
+	})
+	if err != nil {
+		return was, false, err
+	}
+	m.mu.Lock()
+	p := m.pools[poolID]
+	m.mu.Unlock()
+	if p != nil && is.Node == "" {
+		_ = p.untake(ctx, address) // at worst the address is offered later
+	} else if p != nil {
+		_, _ = p.suggest(ctx, cnm.AddressRequest{PoolID: poolID, Address: address}) // at worst a claim of it collides
+	}
+	return was, changed, nil
+}
+
+// Transfer gives an address to a host, within a commit of the caller.
+func Transfer(tx cnm.Tx, poolID string, address netip.Addr, node string) error {
+	_, err := swap(tx, poolID, address, func(c *Claim) bool { c.Node, c.Idle = node, Idle{}; return true })
+	return err
+}
+
+func swap(tx cnm.Tx, poolID string, address netip.Addr, change func(*Claim) bool) (was Claim, err error) {
+	record, err := getPool(tx, poolID)
+	if err != nil {
+		return was, err
+	}
+	key, stored := addressKeys+record.Instance+"/"+address.String(), addressRecord{Schema: schemaVersion}
+	value, err := tx.Get(key)
+	if err == nil {
+		stored, err = decodeAddress(key, value)
+	}
+	if err != nil && !errors.Is(err, cnm.NotFound) {
+		return was, err
+	}
+	was = Claim{poolID, address, stored.Node, stored.Idle}
+	is := was
+	switch {
+	case !change(&is) || is == was:
+		return was, nil
+	case is.Node == "":
+		return was, tx.Delete(key)
+	}
+	stored.Node, stored.Idle = is.Node, is.Idle
+	return was, put(tx, key, stored)
+}
+
+// SweepPools deletes the entries of pools that were released.
+func (m *IPAM) SweepPools(ctx context.Context) error {
+	stale := make(map[string]bool)
+	err := m.store.View(ctx, func(tx cnm.Tx) error {
+		records, err := listPools(tx)
+		if err != nil {
+			return err
+		}
+		addresses, err := tx.List(addressKeys)
+		for _, e := range addresses {
+			instance, _, _ := strings.Cut(strings.TrimPrefix(e.Key, addressKeys), "/")
+			stale[instance] = true
+		}
+		for _, r := range records {
+			delete(stale, r.Instance)
+		}
+		return err
+	})
+	for instance := range stale {
+		if err == nil {
+			err = m.deleteAddresses(ctx, addressKeys+instance+"/", nil)
+		}
+	}
+	return cnm.Wrap("delete the addresses of released pools", err)
+}
