@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"time"
 
@@ -54,6 +55,13 @@ func hostView() view[httpapi.Host] {
 				}
 				return max(time.Since(h.Seen), 0).Round(time.Second).String() + " ago"
 			}},
+			{"STATUS", func(h httpapi.Host, _ bool) string { return h.Status }},
+			{"FORMAT", func(h httpapi.Host, _ bool) string {
+				if h.Format == 0 {
+					return ""
+				}
+				return strconv.Itoa(h.Format)
+			}},
 		},
 		filters: map[string]func(httpapi.Host, string) bool{
 			"name": func(h httpapi.Host, v string) bool { return h.Name == v },
@@ -67,7 +75,10 @@ func (a *app) clusterListCommand() *cobra.Command {
 	v := hostView()
 	cmd := &cobra.Command{
 		Use: "ls", Aliases: []string{"list", "status"}, Short: "List the hosts of the cluster",
-		Long: `List the hosts of the cluster. Each daemon sends a heartbeat every 10 seconds.
+		Long: `List the hosts of the cluster. Without quorum, this is the host's last view.
+
+SEEN is when a host's daemon was last heard, STATUS whether the host answers probes through its
+tunnels, and FORMAT the highest version of shared records that it reads.
 
 In a cluster created by "dnet cluster init", STORE shows which hosts are etcd members.`,
 		Example: "  dnet cluster ls",
@@ -81,6 +92,9 @@ In a cluster created by "dnet cluster init", STORE shows which hosts are etcd me
 		hosts, err := c.Hosts(ctx)
 		if err != nil {
 			return outsideCluster(err)
+		}
+		if slices.ContainsFunc(hosts, func(h httpapi.Host) bool { return h.Status == httpapi.HostNoQuorum }) {
+			a.warn([]string{"the cluster store is unreachable or has no quorum; this is the last view of this host"})
 		}
 		return v.show(a, &flags, hosts)
 	})

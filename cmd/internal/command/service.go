@@ -25,7 +25,7 @@ to the default network.
 For compatibility with the legacy CLI, publish, attach, detach and ls also treat every endpoint as a
 service. Use "ls --balanced" to list only load-balanced services.`,
 	},
-		a.serviceCreateCommand(), a.servicePublishCommand(), a.serviceUnpublishCommand(), a.serviceAttachCommand(), a.serviceDetachCommand(),
+		a.serviceCreateCommand(), a.serviceUpdateCommand(), a.servicePublishCommand(), a.serviceUnpublishCommand(), a.serviceAttachCommand(), a.serviceDetachCommand(),
 		a.serviceDrainCommand(), a.serviceEnableCommand(), a.serviceDisableCommand(),
 		a.serviceListCommand(), a.serviceInfoCommand(), a.serviceInspectCommand())
 }
