@@ -59,7 +59,10 @@ func (p ports) Probes(ctx context.Context, link string) (ProbeSocket, error) {
 		return nil, errno.Wrap(op, err)
 	}
 	_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, probeRoom) // the default holds fewer hosts
-	if err := unix.Bind(s.fd, &unix.SockaddrLinklayer{Protocol: arpProtocol(), Ifindex: s.link}); err != nil {
+	if err = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_PRIORITY, netstate.TunnelPriority); err == nil {
+		err = unix.Bind(s.fd, &unix.SockaddrLinklayer{Protocol: arpProtocol(), Ifindex: s.link})
+	}
+	if err != nil {
 		return nil, errors.Join(errno.Wrap(op, err), s.Close())
 	}
 	return s, nil

@@ -22,6 +22,10 @@ const (
 // ProbeAddress is on each host's end of the ingress tunnels, and is the target of liveness probes. No IP packet has it.
 func ProbeAddress() netip.Addr { return netip.AddrFrom4([4]byte{247, 90, 0, 1}) }
 
+// TunnelPriority marks packets of the host's own processes that may enter a tunnel, until they are encapsulated: probes, and
+// connections to published services. Setting it needs CAP_NET_ADMIN.
+const TunnelPriority = 0x7ffc << 16
+
 // LinkName describes the names of one kind of host link.
 type LinkName struct {
 	// Prefix is followed by Digits hexadecimal digits.

@@ -67,7 +67,7 @@ func (o Options) replies() layout {
 		base("answers", nftables.ChainHookPrerouting, nftables.ChainPriorityNATSource, nftables.ChainTypeFilter),
 		base("sent", nftables.ChainHookOutput, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
 			static("frames that would not leave encrypted", inClear(expr.MetaKeyOIFNAME), drop()),
-			static("the host's own connections to published services", meta(expr.MetaKeyPRIORITY, register1), equals(native(ingressPriority)...),
+			static("the host's own connections to published services", meta(expr.MetaKeyPRIORITY, register1), equals(native(netstate.TunnelPriority)...),
 				toTunnel(), setPriority(0), match{&expr.Notrack{}}, accept()),
 			static("no program of the host makes frames", toTunnel(), ofProcess(), drop()),
 			// The frame inside is tracked where it matters.

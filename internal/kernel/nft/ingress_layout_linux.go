@@ -25,9 +25,6 @@ type ingressLayout struct {
 	mark  markFields
 }
 
-// ingressPriority marks packets from the host's own processes to a published service, until they are encapsulated.
-const ingressPriority = 0x7ffc << 16
-
 const (
 	chainCame   = "came"
 	chainDecide = "decide"
@@ -127,7 +124,7 @@ func (l ingressLayout) routing() []chain {
 	}
 	in := append([]rule{static("what another host hands over", l.over(expr.MetaKeyIIFNAME), goTo(chainCame))}, to...)
 	in = append(in, static("what another host has handed over, until its address came here", l.mark.is(0, l.mark.value(1)), isOriginal(), l.mark.set(hereUnits)))
-	out := slices.Insert(to, 1, static("encapsulated packets keep the client's socket, which the guard table would drop", setPriority(ingressPriority)))
+	out := slices.Insert(to, 1, static("encapsulated packets keep the client's socket, which the guard table would drop", setPriority(netstate.TunnelPriority)))
 	return []chain{
 		base("route-in", nftables.ChainHookPrerouting, beside(nftables.ChainPriorityNATDest, 1), nftables.ChainTypeFilter, in...),
 		base("route-out", nftables.ChainHookOutput, beside(nftables.ChainPriorityNATDest, 1), nftables.ChainTypeRoute, out...),
