@@ -82,7 +82,7 @@ func (t *Table) placesOf(networkID string, own bool) map[string]*cluster.Place {
 	}
 	out := make(map[string]*cluster.Place)
 	for id, p := range t.places[networkID] {
-		if (p.Node == t.Node) == own {
+		if (p.Node == t.Node && !p.HandedOver) == own { // a service that was handed over has no record here yet
 			out[id] = p
 		}
 	}
