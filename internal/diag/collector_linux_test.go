@@ -140,8 +140,8 @@ func TestEachMetricIsThere(t *testing.T) {
 	for d := range descriptions {
 		_, name, _ := strings.Cut(d.String(), `fqName: "`)
 		name, _, _ = strings.Cut(name, `"`)
-		if !there[name] {
-			t.Errorf("%s: has no value", name)
+		if there[name] == strings.HasPrefix(name, "libnetwork_cluster_") { // this host is in no cluster
+			t.Errorf("%s: has a value: %v", name, there[name])
 		}
 		delete(there, name)
 	}

@@ -87,9 +87,12 @@ func TestHostIsCutOff(t *testing.T) {
 
 	run(t, three.host, "ip", "link", "set", "eth0", "down")
 	three.refuse("no answer", "network", "create", "--driver", "overlay", "refused") // members may be choosing a leader
-	three.soon("no answer", "network", "connect", "app", "lonely")
-	if err := three.fetch("web", "db"); err != nil {
-		t.Errorf("containers of a host that is cut off: %v", err)
+	three.soon("no answer", "service", "create", "shop.app")
+	three.dnet("network", "connect", "app", "lonely")
+	for _, client := range []string{"web", "lonely"} {
+		if err := three.fetch(client, "db"); err != nil {
+			t.Errorf("containers of a host that is cut off: %v", err)
+		}
 	}
 	three.dnet("network", "create", "local")
 	three.serve("local", "new")

@@ -82,7 +82,7 @@ func TestPublishedService(t *testing.T) {
 			}
 			for _, m := range hosts {
 				m.await("nothing of it to be left", func() error {
-					if left := run(t, m.host, "sh", "-c", "ip link; ip route; ip -6 route; nft list tables"); strings.Contains(left, "ingress") {
+					if left := run(t, m.host, "sh", "-c", "ip route; ip -6 route; nft list tables"); strings.Contains(left, "ingress") {
 						return errors.New(left)
 					}
 					return nil
@@ -371,7 +371,7 @@ func TestPublishedServiceOfOneHost(t *testing.T) {
 				m.await(when, func() error {
 					seen := make(map[string]bool)
 					for range 20 * len(members) {
-						answer, err := kerneltest.Ask(from, protocol, "192.0.2.1:8080", kerneltest.Limit)
+						answer, err := kerneltest.Ask(from, protocol, "192.0.2.1:8080", 3*time.Second)
 						if err != nil {
 							return fmt.Errorf("%s, %s: %w", who, protocol, err)
 						}

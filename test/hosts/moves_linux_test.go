@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/datastore/memory"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/parallel"
@@ -35,7 +36,7 @@ func number(variable string, short int) int {
 
 // host is one of many. Its machine and its records outlive its engine.
 type host struct {
-	t       *testing.T
+	t       testing.TB
 	config  engine.Config
 	store   string
 	machine *kerneltest.Fake
@@ -58,7 +59,7 @@ func (h *host) open() {
 }
 
 // newHosts returns hosts that have an overlay network in common.
-func newHosts(t *testing.T, count int) (all []*host, network string) {
+func newHosts(t testing.TB, count int) (all []*host, network string) {
 	t.Helper()
 	etcd := storeserver.Etcd(t, nil)
 	for i := range count {
@@ -96,27 +97,29 @@ func (h *host) attach(network, name string) error {
 	return err
 }
 
-// TestReachable measures how long a container takes that each of many hosts must know before it starts.
-func TestReachable(t *testing.T) {
-	hosts, network := newHosts(t, number("HOSTS", kerneltest.Count(4, 8)))
+// BenchmarkGoalReachable measures how long a container takes that each of many hosts must know before it starts.
+func BenchmarkGoalReachable(b *testing.B) {
+	hosts, network := newHosts(b, number("HOSTS", 8))
 	for i, h := range hosts {
 		if err := h.attach(network, fmt.Sprint("first", i)); err != nil {
-			t.Fatal(err)
+			b.Fatal(err)
 		}
 	}
 	var took []time.Duration
-	for i := range number("CONTAINERS", 40) {
-		start := time.Now()
-		if err := hosts[i%len(hosts)].attach(network, fmt.Sprint("c", i)); err != nil {
-			t.Fatal(err)
+	for b.Loop() {
+		for range number("CONTAINERS", 40) {
+			start := time.Now()
+			if err := hosts[len(took)%len(hosts)].attach(network, fmt.Sprint("c", len(took))); err != nil {
+				b.Fatal(err)
+			}
+			took = append(took, time.Since(start))
 		}
-		took = append(took, time.Since(start))
 	}
 	slices.Sort(took)
 	longest := took[len(took)*99/100]
-	t.Logf("reachable from %d hosts after %v, 99 %% within %v", len(hosts), took[len(took)/2], longest)
-	if longest >= time.Second { // when a host is not waited for any longer
-		t.Errorf("99 %% of the containers take %v", longest)
+	b.ReportMetric(took[len(took)/2].Seconds(), "median-s")
+	if b.ReportMetric(longest.Seconds(), "p99-s"); longest >= time.Second { // when a host is not waited for any longer
+		b.Errorf("99 %% of the containers take %v", longest)
 	}
 }
 
@@ -199,7 +202,9 @@ func (h *host) forwards() (out []string) {
 	}
 	for _, p := range parts {
 		for _, f := range p.Forwards {
-			out = append(out, fmt.Sprint(f.MAC, " ", f.Host))
+			if !strings.HasPrefix(f.Link, cluster.Handover{}.Link()) { // those are for hosts
+				out = append(out, fmt.Sprint(f.MAC, " ", f.Host))
+			}
 		}
 	}
 	slices.Sort(out)

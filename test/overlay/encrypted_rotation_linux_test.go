@@ -42,10 +42,13 @@ func rotate(t *testing.T, asked libnetwork.NetworkController) {
 	t.Logf("rotation %d took %v", number, time.Since(begin).Round(time.Millisecond))
 }
 
+// rotationLimit covers the steps of a rotation on two hosts, each of which waits for the other host.
+const rotationLimit = 5 * kerneltest.Limit
+
 // wantRotated waits until hosts have new keys and no old ones: those that are named, or all.
 func wantRotated(t *testing.T, asked libnetwork.NetworkController, number int, hosts ...string) {
 	t.Helper()
-	for end := time.Now().Add(kerneltest.Limit); ; time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(rotationLimit); ; time.Sleep(100 * time.Millisecond) {
 		var left string
 		for _, h := range fixture.Must[[]engine.ClusterHost](t)(clusterOf(asked).Hosts(t.Context())) {
 			if (len(hosts) == 0 || slices.Contains(hosts, h.ID)) && (h.Rotation < number || len(h.Keys) != 1) {

@@ -71,8 +71,7 @@ func TestNetworkOfSeveralHosts(t *testing.T) {
 	h.WantEmpty()
 }
 
-// While the store is away what there is works on, what is of one host can be made, and what
-// is of all is refused in time; afterwards all is as before.
+// Without the store, containers and local networks work, and changes to shared networks are refused in time.
 func TestStoreAway(t *testing.T) {
 	h := fixture.NewHosts(t, 2)
 	h.StoreTimeout = 2 * time.Second
@@ -93,9 +92,8 @@ func TestStoreAway(t *testing.T) {
 	start := time.Now()
 	there := fixture.Must[libnetwork.Network](t)(b.NetworkByName("web"))
 	for what, err := range map[string]error{
-		"network":  second(b.NewNetwork("macvlan", "more", "", fixture.GlobalOption("198.51.100.0/24")...)),
-		"endpoint": second(there.CreateEndpoint("third")),
-		"delete":   web.Delete(),
+		"network": second(b.NewNetwork("macvlan", "more", "", fixture.GlobalOption("198.51.100.0/24")...)),
+		"delete":  web.Delete(),
 	} {
 		if what == "delete" && err != nil {
 			continue // it has endpoints
@@ -107,6 +105,8 @@ func TestStoreAway(t *testing.T) {
 	if took := time.Since(start); took > 10*time.Second {
 		t.Errorf("refused after %s", took)
 	}
+	sbThird, epThird := fixture.Place(t, b, there, "third")
+	fixture.Ping(t, sbA, fixture.Address(epThird))
 	h.Etcd.Start()
 	var more libnetwork.Network
 	fixture.Eventually(t, "a network when the store is back", func() bool {
@@ -115,7 +115,7 @@ func TestStoreAway(t *testing.T) {
 		return err == nil
 	})
 	h.Network(a, "more")
-	for _, sb := range []libnetwork.Sandbox{sbA, sbB, sbLocal} {
+	for _, sb := range []libnetwork.Sandbox{sbA, sbB, sbThird, sbLocal} {
 		fixture.OK(t, sb.Delete())
 	}
 	for _, n := range []libnetwork.Network{local, more, web} {

@@ -136,7 +136,7 @@ func (l *lab) checkNames(r route, want model.Expectation, timeout time.Duration)
 	}
 	slices.Sort(may)
 	got, err := l.lookup(r, timeout)
-	if want.Must && !slices.Equal(got, may) || slices.ContainsFunc(got, func(a string) bool { return !slices.Contains(may, a) }) {
+	if want.Must && !slices.Equal(got, may) || !want.Outdated && slices.ContainsFunc(got, func(a string) bool { return !slices.Contains(may, a) }) {
 		return errors.Join(fmt.Errorf("got %q, want %q", got, may), err)
 	}
 	return nil

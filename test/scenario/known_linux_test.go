@@ -1,7 +1,6 @@
 package scenario
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"testing"
@@ -72,40 +71,6 @@ var knownFailures = []knownFailure{
 		},
 		hosts: 2, steps: []model.Step{secretNet, web, backend("a", 2)},
 		probe: model.Probe{From: model.Source{Outside: model.Office}, Target: webAtOne, UDP: true},
-	},
-	{
-		name: "a host without quorum keeps unreachable backends", aspects: append([]aspect{names}, delivery...),
-		affects: func(w *model.World, p model.Probe) bool {
-			balancer := cmp.Or(p.Host, p.From.Host)
-			return (p.Path == model.VIP || p.Path == model.Ingress || p.Path == model.Tasks) && !w.Quorum(balancer) &&
-				(w.Released(p.Network) || anyReceiver(w, p, func(c model.Container) bool { return !w.Linked(balancer, c.Host) }))
-		},
-		hosts: 2, steps: []model.Step{clearNet, web, backend("a", 1), backend("b", 2), model.Outage{Host: 2, Fault: model.Partitioned}},
-		probe: model.Probe{From: model.Source{Container: "b", Host: 2}, Target: model.Target{Path: model.VIP, Name: "web", Network: "app"}},
-	},
-	{
-		name: "a UDP flow to a VIP stays with a backend whose host is down", aspects: []aspect{longLived},
-		affects: func(w *model.World, p model.Probe) bool {
-			return p.Path == model.VIP && anyReceiver(w, p, func(c model.Container) bool { return !w.Linked(p.From.Host, c.Host) })
-		},
-		hosts: 2, steps: []model.Step{
-			clearNet, web, backend("a", 2), model.Start{Container: model.Container{Name: "client", Host: 1}},
-			model.Endpoint{Container: "client", Network: "app", App: "client"}, backend("b", 1), model.Outage{Host: 2, Fault: model.PoweredOff},
-		},
-		probe: model.Probe{From: model.Source{Container: "client", Host: 1}, Target: model.Target{Path: model.VIP, Name: "web", Network: "app"}, UDP: true},
-	},
-	{
-		name: "rights pass with an address while a daemon is stopped", aspects: []aspect{forbidden},
-		affects: func(w *model.World, p model.Probe) bool {
-			stopped := func(c model.Container) bool { return w.Has(c.Host, model.Stopped) }
-			return (p.Path == model.Direct || p.Path == model.VIP) && w.Network(p.Network).Overlay && w.Released(p.Network) &&
-				(w.Has(p.From.Host, model.Stopped) && p.Path == model.VIP || !w.Has(p.From.Host, model.Stopped) && anyReceiver(w, p, stopped))
-		},
-		hosts: 2, steps: []model.Step{
-			clearNet, web, model.Policy{Name: "db", Network: "app", Host: 1, App: "db", From: []string{"app=friend"}}, backend("db", 2), backend("friend", 1),
-			model.Outage{Host: 2, Fault: model.Stopped}, model.Remove{Step: backend("friend", 1)}, backend("stranger", 1),
-		},
-		probe: model.Probe{From: model.Source{Container: "stranger", Host: 1}, Target: model.Target{Path: model.Direct, Name: "db", Network: "app"}},
 	},
 }
 

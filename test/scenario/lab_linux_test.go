@@ -164,6 +164,9 @@ func (l *lab) awaitQuorum() error {
 			if err == nil && (len(all) != len(l.hosts) || len(all) >= 3 && len(members) < 3) {
 				err = fmt.Errorf("%d hosts, %d etcd members", len(all), len(members))
 			}
+			if slices.ContainsFunc(all, func(h httpapi.Host) bool { return h.Status == httpapi.HostNoQuorum }) {
+				err = errors.New("it lists its last view")
+			}
 			return err
 		})
 	})

@@ -13,6 +13,8 @@ type Expectation struct {
 	Must bool
 	// Policy says that a policy keeps it from a container, and Detour that it enters a container by a second network.
 	Policy, Detour bool
+	// Outdated says that a DNS answer may also have backends that were removed during the outage.
+	Outdated bool
 }
 
 // client is the source as a container sees it.
@@ -194,7 +196,19 @@ func (w *World) resolve(p Probe) Expectation {
 		return Expectation{}
 	}
 	if p.Path == Tasks {
-		return w.balance(p, p.From.Host, func(backend string) (Expectation, bool) { return judged(backend, true), true })
+		return w.tasks(p)
 	}
 	return Expectation{May: []string{p.Name}, Must: !w.stale(p.Network, p.From.Host) && w.Linked(p.From.Host, w.Container(p.Name).Host)}
+}
+
+// tasks is for the names of a service's backends: those that the host reaches, or all if it reaches none.
+func (w *World) tasks(p Probe) Expectation {
+	out := w.balance(p, p.From.Host, func(backend string) (Expectation, bool) { return judged(backend, true), true })
+	if len(out.May) == 0 {
+		for _, b := range w.Backends(p.Name) {
+			out.May = append(out.May, b.Container)
+		}
+	}
+	out.Outdated = w.changed[p.Network] && w.stale(p.Network, p.From.Host)
+	return out
 }

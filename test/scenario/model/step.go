@@ -88,8 +88,9 @@ func (p Policy) apply(w *World) bool {
 }
 
 func (e Endpoint) apply(w *World) bool {
-	c := w.Container(e.Container)
-	if c.Name == "" || !w.editable(w.Network(e.Network), c.Host) || w.connected(e.Container, e.Network) || w.Service(e.Service).Name != e.Service {
+	c, n := w.Container(e.Container), w.Network(e.Network)
+	possible := w.editable(n, c.Host) || e.Spare && n.Overlay && w.Outage.Host != c.Host
+	if c.Name == "" || !possible || w.connected(e.Container, e.Network) || w.Service(e.Service).Name != e.Service {
 		return false
 	}
 	w.Endpoints = append(w.Endpoints, e)

@@ -33,6 +33,8 @@ type Endpoint struct {
 	Port int
 	// File names the declaration that owns it; empty for a command.
 	File string
+	// Spare lets it connect without quorum, with one of the few addresses that its host has claimed ahead.
+	Spare bool
 }
 
 // Container serves TCP and UDP at port 80.
@@ -163,9 +165,6 @@ func (w *World) Linked(a, b int) bool {
 	cut := a != b && a != 0 && b != 0 && (w.Has(a, Partitioned) || w.Has(b, Partitioned))
 	return !cut && !w.Has(a, PoweredOff) && !w.Has(b, PoweredOff)
 }
-
-// Released reports whether a network has lost an endpoint during the outage.
-func (w *World) Released(network string) bool { return w.changed[network] }
 
 // DefaultRoute returns the network that gives a container its default route; empty if none does. It is the first bridge network by
 // name, or else the gateway network if the container is on an overlay network.
