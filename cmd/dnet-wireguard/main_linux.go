@@ -96,14 +96,15 @@ func openSocket(name string) (file *os.File, err error) {
 
 // open returns the interface, which takes its keys and peers at the socket that programs for WireGuard ask.
 func open(name string) (*device.Device, error) {
-	link, err := tun.CreateTUN(name, device.DefaultMTU)
+	plain, err := tun.CreateTUN(name, device.DefaultMTU)
 	if err != nil {
 		return nil, fmt.Errorf("make interface %q: %w", name, err)
 	}
-	if link, err = batch(link); err != nil {
+	link, err := newLink(plain, tunnelOffloads)
+	if err != nil {
 		return nil, fmt.Errorf("interface %q: %w", name, err)
 	}
-	d := device.NewDevice(link, conn.NewDefaultBind(), device.NewLogger(device.LogLevelSilent, ""))
+	d := device.NewDevice(link, fragmenting{conn.NewDefaultBind()}, device.NewLogger(device.LogLevelSilent, ""))
 	file, err := openSocket(name)
 	if err != nil {
 		d.Close()

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os/exec"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.zx2c4.com/wireguard/conn"
+	"golang.zx2c4.com/wireguard/device"
+	"golang.zx2c4.com/wireguard/tun"
+	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+)
+
+func TestMain(m *testing.M) { kerneltest.Main(m) }
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// unknownOffload makes every kernel refuse the offloads, as old ones do.
+const unknownOffload = tunnelOffloads | 1<<30
+
+// startHost runs host 1 or 2: VXLAN in WireGuard over the link. Keys are derived from the hosts' numbers.
+func startHost(t *testing.T, namespace, underlay, peer string, number, mtu int, offloads uintptr) {
+	t.Helper()
+	other := 3 - number
+	check(t, kerneltest.Do(namespace, func() error {
+		plain, err := tun.CreateTUN("wg", device.DefaultMTU)
+		if err != nil {
+			return err
+		}
+		l, err := newLink(plain, offloads)
+		if err != nil {
+			return err
+		}
+		if l.offload && offloads == unknownOffload {
+			t.Error("the kernel's refusal went unnoticed")
+		}
+		d := device.NewDevice(l, fragmenting{inNamespace{conn.NewDefaultBind(), namespace}}, device.NewLogger(device.LogLevelSilent, ""))
+		t.Cleanup(d.Close)
+		own, public := wgtypes.Key{1: byte(number)}, wgtypes.Key{1: byte(other)}.PublicKey()
+		err = d.IpcSet(fmt.Sprintf("private_key=%x\nlisten_port=4787\npublic_key=%x\nendpoint=%s\nallowed_ip=fd01::%d/128\n",
+			own[:], public[:], net.JoinHostPort(peer, "4787"), other))
+		out, scriptErr := exec.Command("sh", "-ec", strings.NewReplacer("OWN", fmt.Sprint(number), "OTHER", fmt.Sprint(other)).Replace(fmt.Sprintf(`
+			ip link set %s mtu %d
+			ip address add fd01::OWN/64 dev wg nodad; ip link set wg up
+			ip link add vx mtu 1350 type vxlan id 7 local fd01::OWN remote fd01::OTHER dstport 4788 udp6zerocsumtx udp6zerocsumrx
+			sysctl -qw net.ipv6.conf.vx.addr_gen_mode=1
+			ip address add 10.0.0.OWN/24 dev vx; ip address add fd02::OWN/64 dev vx nodad; ip link set vx up`, underlay, mtu))).CombinedOutput()
+		if scriptErr != nil {
+			return fmt.Errorf("%w: %s", scriptErr, out)
+		}
+		return errors.Join(err, d.Up())
+	}))
+}
+
+// inNamespace opens the sockets in a namespace, whichever goroutine asks.
+type inNamespace struct {
+	conn.Bind
+	namespace string
+}
+
+func (b inNamespace) Open(port uint16) (receivers []conn.ReceiveFunc, actual uint16, err error) {
+	err = kerneltest.Do(b.namespace, func() (err error) {
+		receivers, actual, err = b.Bind.Open(port)
+		return err
+	})
+	return receivers, actual, err
+}
+
+// echo sends data from one namespace to an address in the other, and wants it back.
+func echo(t *testing.T, from, to, address string, data []byte) {
+	t.Helper()
+	var listener net.Listener
+	var client net.Conn
+	address = net.JoinHostPort(address, "7")
+	check(t, kerneltest.Do(to, func() (err error) { listener, err = net.Listen("tcp", address); return err }))
+	defer listener.Close() //nolint:errcheck // nothing is written
+	check(t, kerneltest.Do(from, func() (err error) { client, err = net.DialTimeout("tcp", address, 2*kerneltest.Limit); return err }))
+	server, err := listener.Accept()
+	check(t, errors.Join(err, client.SetDeadline(time.Now().Add(4*kerneltest.Limit))))
+	var both sync.WaitGroup
+	both.Go(func() { _, _ = io.Copy(server, server) })
+	both.Go(func() { _, _ = client.Write(data) })
+	got := make([]byte, len(data))
+	if n, err := io.ReadFull(client, got); err != nil || !bytes.Equal(got, data) {
+		t.Errorf("%s: got %d of %d bytes, or others: %v", address, n, len(data), err)
+	}
+	check(t, errors.Join(client.Close(), server.Close()))
+	both.Wait()
+}
+
+func TestTransfers(t *testing.T) {
+	for name, c := range map[string]struct {
+		second uintptr
+		mtu    int
+		ipv6   bool
+	}{
+		"offloads":                 {tunnelOffloads, 1500, false},
+		"a peer without, MTU 1280": {unknownOffload, 1280, false},
+		"IPv6 hosts, MTU 1280":     {tunnelOffloads, 1280, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			lan, first, second := kerneltest.NewLan(t), kerneltest.HostIPv4, kerneltest.NeighborIPv4
+			if c.ipv6 {
+				first, second = kerneltest.HostIPv6, kerneltest.NeighborIPv6
+			}
+			startHost(t, lan.Host, kerneltest.LanLink, second, 1, c.mtu, tunnelOffloads)
+			startHost(t, lan.Neighbor, "eth0", first, 2, c.mtu, c.second)
+			for _, address := range []string{"10.0.0.2", "fd02::2"} {
+				echo(t, lan.Host, lan.Neighbor, address, random(1<<20))
+			}
+		})
+	}
+}

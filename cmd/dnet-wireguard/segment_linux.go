@@ -1,0 +1,80 @@
+package main
+
+import (
+	"cmp"
+	"encoding/binary"
+)
+
+// segmenter turns a packet from the kernel into those for the wire, as a network card does. The zero value has none.
+type segmenter struct {
+	header
+	packet []byte
+	// done counts the segments that next has returned.
+	done int
+}
+
+// newSegmenter drops packets that do not fit their header. A container with CAP_NET_RAW chooses most of both.
+func newSegmenter(h header, packet []byte) segmenter {
+	if h.gsoType == 0 {
+		if h.flags&needsChecksum != 0 {
+			at := h.checksumStart + h.checksumOffset
+			if at+2 > len(packet) {
+				return segmenter{}
+			}
+			put16(packet[at:], cmp.Or(^sum(packet[h.checksumStart:], 0), 0xffff)) // to UDP, zero means none
+		}
+		return segmenter{header: h, packet: packet}
+	}
+	tcp, kind := h.checksumStart, h.gsoType&^gsoInTunnel
+	if kind != gsoTCP4 && kind != gsoTCP6 || h.flags&needsChecksum == 0 || h.segmentSize == 0 ||
+		tcp+tcpSize > len(packet) || h.innerIP > tcp || ipHeaderSize(packet[h.innerIP:tcp]) == 0 {
+		return segmenter{}
+	}
+	if h.gsoType&gsoInTunnel != 0 && (h.outerUDP+udpSize > h.innerIP || ipHeaderSize(packet[:h.outerUDP]) == 0) {
+		return segmenter{}
+	}
+	// The kernel's own value may include payload.
+	if h.headers = tcp + int(packet[tcp+tcpOffset]>>4)*4; h.headers < tcp+tcpSize || h.headers > len(packet) {
+		return segmenter{}
+	}
+	return segmenter{header: h, packet: packet}
+}
+
+// next writes one packet and returns its size, or 0 when there is none left.
+func (s *segmenter) next(to []byte) int {
+	whole := s.packet
+	if s.gsoType == 0 || whole == nil {
+		if s.packet = nil; len(whole) > len(to) {
+			return 0
+		}
+		return copy(to, whole)
+	}
+	start := s.headers + s.done*s.segmentSize
+	end := min(start+s.segmentSize, len(whole))
+	size := s.headers + end - start
+	if size > len(to) {
+		s.packet = nil
+		return 0
+	}
+	to = to[:size]
+	copy(to[copy(to, whole[:s.headers]):], whole[start:end])
+	if s.gsoType&gsoInTunnel != 0 {
+		resizeIP(to, s.done)
+		put16(to[s.outerUDP+4:], uint16(size-s.outerUDP))
+	}
+	resizeIP(to[s.innerIP:], s.done)
+
+	tcp := to[s.checksumStart:]
+	binary.BigEndian.PutUint32(tcp[tcpSequence:], binary.BigEndian.Uint32(tcp[tcpSequence:])+uint32(start-s.headers))
+	if s.done > 0 {
+		tcp[tcpFlags] &^= flagCWR
+	}
+	if s.done++; end < len(whole) {
+		tcp[tcpFlags] &^= flagFIN | flagPSH
+	} else {
+		s.packet = nil
+	}
+	// The field holds the sum of the pseudo-header, with the length of the whole, which is replaced here.
+	put16(tcp[tcpChecksum:], ^sum(tcp, uint32(^uint16(len(whole)-s.checksumStart))+uint32(len(tcp))))
+	return size
+}
