@@ -26,8 +26,10 @@ type rule struct {
 	expressions match
 }
 
-// userData is the comment as the nft program keeps it.
-func (r rule) userData() []byte { return userdata.AppendString(nil, userdata.TypeComment, r.comment) }
+// userData is the comment as the nft program keeps it, and our seal.
+func (r rule) userData() []byte {
+	return userdata.Append(userdata.AppendString(nil, userdata.TypeComment, r.comment), sealType, []byte{1})
+}
 
 func static(comment string, pieces ...match) rule { return rule{comment, all(pieces...)} }
 
@@ -54,9 +56,9 @@ func publishing() chain {
 			nat := &expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(f.protocol), RegAddrMin: register1, RegProtoMin: port}
 			c.rules = append(c.rules, static(comment, f.is(), key, inMap(set+f.suffix), match{nat}))
 		}
-		to("ports published at this address of the host, before those at any", setPort, f.service(f.destination), f.afterAddress)
+		to("ports published at this address of the host, before those at any", setPort, f.service(), f.afterAddress)
 		to("ports published at any address of the host", setAnyPort, all(transport(), destinationPort(behindOne)), f.afterAddress)
-		to("ranges of ports that keep their numbers", setRange, f.service(f.destination), 0)
+		to("ranges of ports that keep their numbers", setRange, f.serviceBy(trackedProtocol()), 0)
 	}
 	return c
 }
@@ -65,8 +67,21 @@ func publishing() chain {
 func transport() match { return meta(expr.MetaKeyL4PROTO, register1) }
 
 // service loads protocol, address and destination port.
-func (f family) service(offset uint32) match {
-	return all(transport(), f.address(offset, behindOne), destinationPort(f.afterProtocolAddress))
+func (f family) service() match { return f.serviceBy(transport()) }
+
+// trackedProtocol loads the protocol of the connection. Keys of interval sets use it, or the IP header's field, in place of
+// transport: for that, nft 1.0.6 compiles a byte swap that newer kernels refuse, and a saved ruleset would not load.
+func trackedProtocol() match { return match{&expr.Ct{Key: expr.CtKeyPROTOCOL, Register: register1}} }
+
+// serviceBy loads the protocol in the given way, the destination address and the destination port.
+func (f family) serviceBy(protocol match) match {
+	return all(protocol, f.address(f.destination, behindOne), destinationPort(f.afterProtocolAddress))
+}
+
+// nextHeader loads the protocol field of the IP header, which in IPv6 may name an extension header.
+func (f family) nextHeader() match {
+	offset := map[string]uint32{ipv4: 9, ipv6: 6}[f.suffix]
+	return match{&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: 1, DestRegister: register1}}
 }
 
 func links() match {
@@ -126,9 +141,11 @@ func (o Options) policies() []chain {
 	for _, f := range families() {
 		opened = append(opened,
 			static("ping, and errors", f.is(), transport(), equals(f.ping), accept()),
-			static("ports that were opened", f.is(), f.service(f.destination), inSet(setOpen+f.suffix), accept()),
-			static("ranges of ports that were opened", f.is(), f.service(f.destination), inSet(setOpenRange+f.suffix), accept()))
+			static("ports that were opened", f.is(), f.service(), inSet(setOpen+f.suffix), accept()),
+			static("ranges of ports that were opened", f.is(), f.serviceBy(f.nextHeader()), inSet(setOpenRange+f.suffix), accept()))
 	}
+	v6 := families()[1]
+	opened = append(opened, static("the same behind extension headers", v6.is(), v6.serviceBy(trackedProtocol()), inSet(setOpenRange+ipv6), accept()))
 	return []chain{
 		policy(netstate.Published, static("what came for a published port", translated(), accept())),
 		policy(netstate.Opened, opened...),

@@ -30,7 +30,7 @@ func (l *layout) addClientFilter(of ...family) {
 		if l.table.Family == tableFamily {
 			inFamily = f.is()
 		}
-		published := all(transport(), f.address(f.destination, behindOne),
+		published := all(trackedProtocol(), f.address(f.destination, behindOne),
 			match{&expr.Ct{Key: expr.CtKeyPROTODST, Direction: original, Register: f.afterProtocolAddress}})
 		// The nft program needs the protocol to know the type of the port.
 		for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {

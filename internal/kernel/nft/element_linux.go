@@ -32,6 +32,8 @@ func elementsOf(i netstate.Intent) ([]element, error) {
 	switch {
 	case i.Kind == netstate.Bound:
 		return []element{e, {set: setBridgePort, item: e.item}}, err
+	case i.Kind == netstate.Sender && i.Is6():
+		return []element{e, {set: setTarget, item: e.item}}, err
 	case i.Encrypted || i.Channeled:
 		secret := element{set: setEncrypted}
 		if i.Channeled {

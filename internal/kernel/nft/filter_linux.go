@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/google/nftables"
-	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -48,15 +47,6 @@ type Filter struct {
 	changed map[entry]bool
 }
 
-// socket leads to the packet filter of a namespace.
-type socket struct {
-	conn *nftables.Conn
-	// raw is the one below conn, for what the library cannot ask.
-	raw *netlink.Conn
-	// portID is the socket's address, which notifications bear that it caused.
-	portID uint32
-}
-
 // entry is an intent with its owner.
 type entry struct {
 	owner  string
@@ -64,9 +54,6 @@ type entry struct {
 }
 
 func (e entry) split() (owner string, intent netstate.Intent) { return e.owner, e.intent }
-
-// comment is what an element says of itself.
-func (e entry) comment() string { return e.owner + ": " + e.intent.String() }
 
 // maxComment is the longest comment, in bytes: NFT_USERDATA_MAXLEN, less the head and the
 // closing zero of its one field.
@@ -91,24 +78,6 @@ func Open(options Options) (*Filter, error) {
 		return nil, errors.Join(err, f.conn.CloseLasting())
 	}
 	return f, nil
-}
-
-func dial(options Options) (s socket, err error) {
-	s.conn, err = nftables.New(nftables.WithNetNSFd(options.Namespace), nftables.AsLasting(), nftables.WithSockOptions(func(conn *netlink.Conn) error {
-		s.raw = conn
-		raw, err := conn.SyscallConn()
-		if err != nil {
-			return err
-		}
-		controlErr := raw.Control(func(fd uintptr) {
-			var address unix.Sockaddr
-			if address, err = unix.Getsockname(int(fd)); err == nil {
-				s.portID = address.(*unix.SockaddrNetlink).Pid
-			}
-		})
-		return errors.Join(controlErr, err, conn.SetReadBuffer(socketBuffer), conn.SetWriteBuffer(socketBuffer))
-	}))
-	return s, errno.Wrap("nftables socket", err)
 }
 
 // Close closes the socket; the tables stay.

@@ -14,6 +14,7 @@ const (
 	setBound      = "bound"      // ports of bridges that use their own addresses only
 	setBridgePort = "bridgeport" // the same, in the table for packets
 	setSender     = "sender"     // port, MAC address and IP address that go together
+	setTarget     = "target6"    // the same for IPv6, typed as ndTarget loads it
 	setTunnel     = "tunnel"     // port of UDP and number of a tunnel
 	setAdmit      = "admit"      // host that may send by a tunnel, and the tunnel's number
 	setEncrypted  = "encrypted"  // numbers of tunnels that lead through links that encrypt
@@ -51,11 +52,11 @@ func (o Options) replies() layout {
 		if f.suffix == ipv6 {
 			address = nftables.TypeIP6Addr
 		}
-		l.shapes = append(l.shapes, setShape{name: setAdmit + f.suffix, key: types(address, nftables.TypeMark)})
+		l.shapes = append(l.shapes, setShape{name: setAdmit + f.suffix, key: types(address, typeTunnelID)})
 	}
-	l.shapes = append(l.shapes, setShape{name: setTunnel, key: types(nftables.TypeInetService, nftables.TypeMark)},
-		setShape{name: setEncrypted, key: types(nftables.TypeMark)},
-		setShape{name: setChanneled, key: types(nftables.TypeMark)}, setShape{name: setEncrypting, key: types(nftables.TypeIFName)})
+	l.shapes = append(l.shapes, setShape{name: setTunnel, key: types(nftables.TypeInetService, typeTunnelID)},
+		setShape{name: setEncrypted, key: types(typeTunnelID)},
+		setShape{name: setChanneled, key: types(typeTunnelID)}, setShape{name: setEncrypting, key: types(nftables.TypeIFName)})
 	fromBridge := all(meta(expr.MetaKeyIIFNAME, register1), inSet(setGuard))
 	l.chains = []chain{
 		base("raw", nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
@@ -140,6 +141,7 @@ func (o Options) senders() layout {
 		}
 		l.shapes = append(l.shapes, setShape{name: setSender + f.suffix, key: types(nftables.TypeIFName, nftables.TypeEtherAddr, address)})
 	}
+	l.shapes = append(l.shapes, setShape{name: setTarget, key: types(nftables.TypeIFName, nftables.TypeEtherAddr, typeHalfAddress, typeHalfAddress)})
 	fromPort := all(meta(expr.MetaKeyIIFNAME, register1), inSet(setBound))
 	l.chains = []chain{
 		checkedIPv4(), checkedIPv6(), bound(),
@@ -203,7 +205,7 @@ func bound() chain {
 		static("ARP that says where the port's own addresses are", etherType(unix.ETH_P_ARP),
 			sender(etherSource, arpAddress()), inSet(setSender+ipv4), sender(arpEther, arpAddress()), inSet(setSender+ipv4), accept()),
 		static("is this IPv6 address of the port's own in use?", etherType(unix.ETH_P_IPV6), unspecifiedSource(),
-			icmp6(icmp6Solicit), sender(etherSource, ndTarget()), inSet(setSender+ipv6), accept()),
+			icmp6(icmp6Solicit), sender(etherSource, ndTarget()), inSet(setTarget), accept()),
 		static("all other sources, and other protocols", drop()),
 	}}
 }
@@ -220,7 +222,7 @@ func checkedIPv6() chain {
 		static("no container is a DHCP server", transport(), equals(byte(netstate.UDP)), fromTransportPort(portDHCPv6Server), drop()),
 		static("no container is a router", icmp6(icmp6Router), drop()),
 		static("no container sends redirects", icmp6(icmp6Redirect), drop()),
-		static("a neighbour's address is not the port's to tell", icmp6(icmp6Neighbour), sender(etherSource, ndTarget()), notInSet(setSender+ipv6), drop()),
+		static("a neighbour's address is not the port's to tell", icmp6(icmp6Neighbour), sender(etherSource, ndTarget()), notInSet(setTarget), drop()),
 	}}
 }
 
@@ -247,9 +249,12 @@ func arpAddress() match {
 }
 
 // ndTarget is the address that a neighbour solicitation or advertisement is about (RFC 4861
-// sections 4.3 and 4.4).
+// sections 4.3 and 4.4). It is loaded in halves, which are integers to every nft program: only some know the whole as an address.
 func ndTarget() match {
-	return match{&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 8, Len: 16, DestRegister: afterEther}}
+	return match{
+		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 8, Len: 8, DestRegister: afterEther},
+		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 16, Len: 8, DestRegister: afterEther + 2},
+	}
 }
 
 func etherType(protocol uint16) match {

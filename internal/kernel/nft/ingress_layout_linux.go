@@ -42,12 +42,12 @@ func newIngressLayout(f family, name string, want *netstate.Ingress) ingressLayo
 	if l.table = (&nftables.Table{Name: name, Family: nftables.TableFamilyIPv4}); f.suffix == ipv6 {
 		address, l.table.Family = nftables.TypeIP6Addr, nftables.TableFamilyIPv6
 	}
-	proto, service, slot := nftables.TypeInetProto, nftables.TypeInetService, nftables.TypeMark
+	proto, service, slot := nftables.TypeInetProto, nftables.TypeInetService, typeNumber
 	l.shapes = []setShape{
 		{name: setMesh, key: types(nftables.TypeIFName)},
 		{name: setFrom, key: types(nftables.TypeEtherAddr), data: types(nftables.TypeVerdict)},
 		{name: setFromAs, key: types(nftables.TypeEtherAddr), data: types(address)},
-		{name: setTo, key: types(nftables.TypeCTDir, nftables.TypeMark), data: types(address)},
+		{name: setTo, key: types(nftables.TypeMark, nftables.TypeCTDir), data: types(address)},
 		{name: setServices, key: types(proto, service)},
 		{name: setFront, key: types(proto, service, slot), data: types(nftables.TypeVerdict)},
 		{name: setBack, key: types(proto, service, slot), data: types(address, service)},
@@ -122,7 +122,8 @@ func (l ingressLayout) routing() []chain {
 	to := []rule{
 		static("what no other host gets", l.mark.is(0, l.mark.mask), accept()),
 		static("to the host that is to have it",
-			match{&expr.Ct{Key: expr.CtKeyDIRECTION, Register: register1}, &expr.Ct{Key: expr.CtKeyMARK, Register: behindOne}, and(behindOne, l.mark.mask)},
+			// The nft program loads a mask in a statement only on the first field.
+			match{&expr.Ct{Key: expr.CtKeyMARK, Register: register1}, and(register1, l.mark.mask), &expr.Ct{Key: expr.CtKeyDIRECTION, Register: behindOne}},
 			inMap(setTo), l.lend(l.destination), accept()),
 	}
 	in := append([]rule{static("what another host hands over", l.over(expr.MetaKeyIIFNAME), goTo(chainCame))}, to...)

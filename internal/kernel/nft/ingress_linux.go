@@ -33,7 +33,7 @@ const (
 	setMesh     = "mesh"     // tunnels by which hosts hand packets over
 	setFrom     = "from"     // a host's MAC address to the chain that notes the host
 	setFromAs   = "fromas"   // the same to the address that its packets are routed as
-	setTo       = "to"       // direction and mark of a connection to the address that it is routed to
+	setTo       = "to"       // mark and direction of a connection to the address that it is routed to
 	setServices = "services" // published ports
 	setFront    = "front"    // port and slot to the chain that notes whom the connection is handed to
 	setBack     = "back"     // port and slot to the member of this host
@@ -136,8 +136,8 @@ func (l ingressLayout) elements(want *netstate.Ingress) map[string]elements {
 		}
 		out[setFrom].lead(expr.VerdictJump, chainFrom(h.Number), h.MAC[:])
 		out[setFromAs].put(address, h.MAC[:])
-		out[setTo].put(address, []byte{original}, native(l.mark.value(toUnits(h.Number))))
-		out[setTo].put(address, []byte{reply}, native(l.mark.value(fromUnits(h.Number))))
+		out[setTo].put(address, native(l.mark.value(toUnits(h.Number))), []byte{original})
+		out[setTo].put(address, native(l.mark.value(fromUnits(h.Number))), []byte{reply})
 	}
 	for _, i := range want.Filters {
 		if e := clientElement(i); out[e.set] != nil { // or it is of the other family

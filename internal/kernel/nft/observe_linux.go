@@ -5,7 +5,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/google/nftables"
 	"golang.org/x/sys/unix"
@@ -134,10 +133,8 @@ func (f *Filter) read(s socket, present map[entry]bool) error {
 func (s socket) count(set *nftables.Set, found map[entry]int) error {
 	elements, err := s.conn.GetSetElements(set)
 	for _, e := range elements {
-		owner, text, _ := strings.Cut(e.Comment, ": ")
-		// An element without a comment of ours ends an interval, or is another program's.
-		if intent, err := netstate.ParseIntent(text); err == nil {
-			found[entry{owner, intent}]++
+		if ours, ok := parseComment(e.Comment); ok {
+			found[ours]++
 		}
 	}
 	return err

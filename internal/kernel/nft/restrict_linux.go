@@ -1,7 +1,6 @@
 package nft
 
 import (
-	"math"
 	"time"
 
 	"github.com/google/nftables"
@@ -16,12 +15,15 @@ const policySuffix = "-policy"
 
 // Sets of that table.
 const (
-	setRestricted  = "restricted" // port of a bridge, with the place of one of its policies
+	setRestricted  = "restricted" // place of a policy, and its port of a bridge
 	setPolicies    = "policies"   // the same, to the number of the policy
 	setNeighbour   = "neighbour"  // policy, and an address on the same bridge that may send by it
 	setPermitted   = "permitted"  // policy, and addresses that may, wherever they are
-	setDestination = "allowports" // policy, protocols and ports
+	setDestination = "allowports" // policy and ports, of TCP; see destinations for the others
+	setAllowICMP   = "allowicmp"  // policies that permit ICMP
+	setAllowAll    = "allowall"   // policies that permit every protocol
 	setAsked       = "asked"      // port of a bridge, and whom it has sent to: address, protocol, port there, port here
+	setAskedBare   = "askedbare"  // the same, for protocols without ports
 	setAsking      = "asking"     // port of a bridge, with how fast it begins to send to others
 )
 
@@ -34,6 +36,7 @@ const (
 	chainAnswers   = "answers"
 	chainForwarded = "forwarded"
 	chainPermitted = "permitted"
+	chainPorts     = "ports"
 )
 
 const (
@@ -71,11 +74,14 @@ func (o Options) restrictions() layout {
 	l := layout{
 		table: &nftables.Table{Name: o.Table + policySuffix, Family: nftables.TableFamilyBridge}, optional: true,
 		shapes: []setShape{
-			{name: setRestricted, key: types(name, nftables.TypeMark)},
-			{name: setPolicies, key: types(name, nftables.TypeMark), data: number},
-			{name: setDestination, key: append(number[:1:1], nftables.TypeInetProto, nftables.TypeInetService), interval: true},
-			{name: setAsking, key: types(nftables.TypeIFIndex), learned: mostAsked},
+			{name: setRestricted, key: types(nftables.TypeMark, name)},
+			{name: setPolicies, key: types(nftables.TypeMark, name), data: number},
+			{name: setAllowICMP, key: number}, {name: setAllowAll, key: number},
+			{name: setAsking, key: types(name), learned: mostAsked},
 		},
+	}
+	for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
+		l.shapes = append(l.shapes, setShape{name: destinations(protocol), key: append(number[:1:1], nftables.TypeInetService), interval: true})
 	}
 	for _, f := range families() {
 		address := nftables.TypeIPAddr
@@ -85,14 +91,15 @@ func (o Options) restrictions() layout {
 		l.shapes = append(l.shapes,
 			setShape{name: setNeighbour + f.suffix, key: append(number[:1:1], address)},
 			setShape{name: setPermitted + f.suffix, key: append(number[:1:1], address), interval: true},
-			setShape{name: setAsked + f.suffix, key: types(nftables.TypeIFIndex, address, nftables.TypeInetProto, nftables.TypeInetService, nftables.TypeInetService), learned: mostAsked})
+			setShape{name: setAsked + f.suffix, key: types(name, address, nftables.TypeInetProto, nftables.TypeInetService, nftables.TypeInetService), learned: mostAsked},
+			setShape{name: setAskedBare + f.suffix, key: types(name, address, nftables.TypeInetProto), learned: mostAsked})
 	}
 	restricted := func(link expr.MetaKey) match { return all(policyAt(link, 0), inSet(setRestricted)) }
 	arrives := func(name, judge string) chain {
 		return chain{name: name, rules: []rule{static("what needs no policy", jump(chainAnswers)), static("and the rest", goTo(judge))}}
 	}
 	l.chains = []chain{
-		asksPorts(), asks(), answersToPort(), permitted(), forwarded(), arrives(chainArrives, chainForwarded), arrives(chainRouted, chainPermitted),
+		asksPorts(), asks(), answersToPort(), permittedPorts(), permitted(), forwarded(), arrives(chainArrives, chainForwarded), arrives(chainRouted, chainPermitted),
 		base("prerouting", nftables.ChainHookPrerouting, beside(bridgeFilter(), 1), nftables.ChainTypeFilter,
 			static("whom do containers with policies send to? Answers by TCP say what they are", noTCP(), restricted(expr.MetaKeyIIFNAME), jump(chainAsks))),
 		base("forward", nftables.ChainHookForward, bridgeFilter(), nftables.ChainTypeFilter,
@@ -129,9 +136,12 @@ func setPriority(value uint32) match {
 	return match{&expr.Immediate{Register: register1, Data: native(value)}, &expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1}}
 }
 
-// policyAt loads a link and the place of one of its policies.
+// policyAt loads the place of a policy, and its link. The nft program cannot load a constant in a key, so the place is
+// written over the packet's mark, in the register. That is valid in a statement only as the first field.
 func policyAt(link expr.MetaKey, place int) match {
-	return append(meta(link, register1), &expr.Immediate{Register: behindName, Data: native(uint32(place))})
+	return all(meta(expr.MetaKeyMARK, register1), match{
+		&expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 4, Mask: native(0), Xor: native(uint32(place))},
+	}, meta(link, behindOne))
 }
 
 // choose makes the policy at a place of a port the one that byPolicy is about. It is known by the packet's priority, as
@@ -142,12 +152,32 @@ func choose(place int) rule {
 	})
 }
 
-// byPolicy accepts packets that the chosen policy permits to an address in one of the sets.
+// byPolicy accepts packets that the chosen policy permits from an address in one of the sets.
 func (f family) byPolicy(comment, set string) rule {
 	return static(comment, etherType(f.etherType()),
-		meta(expr.MetaKeyPRIORITY, register1), f.address(f.source, behindOne), inSet(set+f.suffix),
-		meta(expr.MetaKeyPRIORITY, register1), meta(expr.MetaKeyL4PROTO, behindOne), destinationPort(behindTwo), inSet(setDestination),
-		setPriority(0), accept())
+		meta(expr.MetaKeyPRIORITY, register1), f.address(f.source, behindOne), inSet(set+f.suffix), jump(chainPorts))
+}
+
+// destinations names the set with the ports of a protocol. The protocol cannot be in the key: see
+// trackedProtocol, which bridges lack.
+func destinations(protocol netstate.Protocol) string {
+	if protocol == netstate.TCP {
+		return setDestination
+	}
+	return setDestination + "-" + protocol.String()
+}
+
+// permittedPorts accepts the protocols and ports of the chosen policy.
+func permittedPorts() chain {
+	policy, permit := meta(expr.MetaKeyPRIORITY, register1), all(setPriority(0), accept())
+	c := chain{name: chainPorts, rules: []rule{static("every protocol", policy, inSet(setAllowAll), permit)}}
+	for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
+		c.rules = append(c.rules, static("this port", transport(), equals(byte(protocol)), policy, destinationPort(behindOne), inSet(destinations(protocol)), permit))
+	}
+	for _, protocol := range []byte{unix.IPPROTO_ICMP, unix.IPPROTO_ICMPV6} {
+		c.rules = append(c.rules, static("ping", transport(), equals(protocol), policy, inSet(setAllowICMP), permit))
+	}
+	return c
 }
 
 func (f family) etherType() uint16 {
@@ -188,7 +218,7 @@ func answersToPort() chain {
 	}}
 	for _, f := range families() {
 		c.rules = append(c.rules, static("answers from a port", etherType(f.etherType()),
-			f.conversation(expr.MetaKeyOIF, f.source, offsetSourcePort, offsetDestinationPort), inSet(setAsked+f.suffix), accept()))
+			f.conversation(expr.MetaKeyOIFNAME, f.source, offsetSourcePort, offsetDestinationPort), inSet(setAsked+f.suffix), accept()))
 	}
 	c.rules = append(c.rules,
 		static("answers from published ports of neighbours", meta(expr.MetaKeyPRIORITY, register1), equals(native(answerPriority)...), setPriority(0), accept()),
@@ -206,7 +236,7 @@ func answersToPort() chain {
 		c.rules = append(c.rules, static("errors and answers to pings", etherType(unix.ETH_P_IP), transport(), equals(unix.IPPROTO_ICMP), transportByte(0), equals(kind), accept()))
 	}
 	for _, f := range families() {
-		c.rules = append(c.rules, static("answers without ports", etherType(f.etherType()), f.portless(expr.MetaKeyOIF, f.source), inSet(setAsked+f.suffix), accept()))
+		c.rules = append(c.rules, static("answers without ports", etherType(f.etherType()), f.portless(expr.MetaKeyOIFNAME, f.source), inSet(setAskedBare+f.suffix), accept()))
 	}
 	return c
 }
@@ -225,49 +255,45 @@ func asks() chain {
 	for _, protocol := range []byte{unix.IPPROTO_ICMP, unix.IPPROTO_ICMPV6} {
 		c.rules = append(c.rules, static("answers say what they are", transport(), equals(protocol), leave()))
 	}
-	c.rules = append(c.rules, remember(func(f family) match { return f.portless(expr.MetaKeyIIF, f.destination) })...)
+	c.rules = append(c.rules, remember(setAskedBare, func(f family) match { return f.portless(expr.MetaKeyIIFNAME, f.destination) })...)
 	return c
 }
 
 func asksPorts() chain {
-	return chain{name: chainAsksPorts, rules: remember(func(f family) match {
-		return f.conversation(expr.MetaKeyIIF, f.destination, offsetDestinationPort, offsetSourcePort)
+	return chain{name: chainAsksPorts, rules: remember(setAsked, func(f family) match {
+		return f.conversation(expr.MetaKeyIIFNAME, f.destination, offsetDestinationPort, offsetSourcePort)
 	})}
 }
 
 // remember keeps what is known longer, and adds what is new unless the container begins too much at a time: so it takes
 // no room from others.
-func remember(load func(family) match) []rule {
+func remember(asked string, load func(family) match) []rule {
 	update := func(set string, expressions ...expr.Any) match {
 		const update = unix.NFT_DYNSET_OP_UPDATE
 		return match{&expr.Dynset{SrcRegKey: register1, SetName: set, Operation: update, Timeout: answerTime, Exprs: expressions}}
 	}
 	var known, fresh []rule
 	for _, f := range families() {
-		known = append(known, static("it has sent there before", etherType(f.etherType()), load(f), inSet(setAsked+f.suffix), update(setAsked+f.suffix), leave()))
-		fresh = append(fresh, static("it may be answered", etherType(f.etherType()), load(f), update(setAsked+f.suffix)))
+		known = append(known, static("it has sent there before", etherType(f.etherType()), load(f), inSet(asked+f.suffix), update(asked+f.suffix), leave()))
+		fresh = append(fresh, static("it may be answered", etherType(f.etherType()), load(f), update(asked+f.suffix)))
 	}
 	tooFast := &expr.Limit{Type: expr.LimitTypePkts, Rate: askedEach, Unit: expr.LimitTimeSecond, Burst: askedAtOnce, Over: true}
-	known = append(known, static("it sends to too many others", meta(expr.MetaKeyIIF, register1), update(setAsking, tooFast), leave()))
+	known = append(known, static("it sends to too many others", meta(expr.MetaKeyIIFNAME, register1), update(setAsking, tooFast), leave()))
 	return append(known, fresh...)
 }
 
 // conversation loads a link, the other side's address, the protocol and both ports, that of the other side first.
 func (f family) conversation(link expr.MetaKey, address, there, here uint32) match {
-	protocol := behindOne + f.bytes/4
+	protocol := behindName + f.bytes/4
 	load := func(offset, register uint32) *expr.Payload {
 		return &expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offset, Len: 2, DestRegister: register}
 	}
-	return all(meta(link, register1), f.address(address, behindOne), meta(expr.MetaKeyL4PROTO, protocol),
-		match{load(there, protocol+1), load(here, protocol+2)})
+	return append(f.portless(link, address), load(there, protocol+1), load(here, protocol+2))
 }
 
-// portless loads the same with ports of zero.
+// portless loads the same without ports. Links go by name: a saved ruleset with an index loads only while the link exists.
 func (f family) portless(link expr.MetaKey, address uint32) match {
-	protocol := behindOne + f.bytes/4
-	return all(meta(link, register1), f.address(address, behindOne), meta(expr.MetaKeyL4PROTO, protocol), match{
-		&expr.Immediate{Register: protocol + 1, Data: port(0)}, &expr.Immediate{Register: protocol + 2, Data: port(0)},
-	})
+	return all(meta(link, register1), f.address(address, behindName), meta(expr.MetaKeyL4PROTO, behindName+f.bytes/4))
 }
 
 // masked loads bits of a byte behind the header of IP.
@@ -297,7 +323,7 @@ func restriction(i netstate.Intent) []element {
 	case netstate.FilterClients, netstate.AllowClients:
 		return []element{clientElement(i)}
 	case netstate.Restrict:
-		key := join(linkName(i.Link), native(uint32(i.Place)))
+		key := join(native(uint32(i.Place)), linkName(i.Link))
 		add(setRestricted, nftables.SetElement{Key: key})
 		add(setPolicies, nftables.SetElement{Key: key, Val: number})
 	case netstate.Permit:
@@ -307,17 +333,13 @@ func restriction(i netstate.Intent) []element {
 		}
 		add(setPermitted+suffix, nftables.SetElement{Key: join(number, i.Prefix.Masked().Addr().AsSlice()), KeyEnd: join(number, last(i.Prefix).AsSlice())})
 	case netstate.PermitPorts:
-		ports := func(from, to byte, first, last uint16) {
-			add(setDestination, nftables.SetElement{Key: join(number, []byte{from}, port(first)), KeyEnd: join(number, []byte{to}, port(last))})
-		}
 		switch i.Protocol {
 		case 0:
-			ports(0, math.MaxUint8, 0, math.MaxUint16)
+			add(setAllowAll, nftables.SetElement{Key: number})
 		case netstate.ICMP:
-			ports(unix.IPPROTO_ICMP, unix.IPPROTO_ICMP, 0, math.MaxUint16)
-			ports(unix.IPPROTO_ICMPV6, unix.IPPROTO_ICMPV6, 0, math.MaxUint16)
+			add(setAllowICMP, nftables.SetElement{Key: number})
 		default:
-			ports(byte(i.Protocol), byte(i.Protocol), i.Port, i.PortEnd)
+			add(destinations(i.Protocol), nftables.SetElement{Key: join(number, port(i.Port)), KeyEnd: join(number, port(i.PortEnd))})
 		}
 	}
 	return out

@@ -79,6 +79,9 @@ func (s setShape) set(table *nftables.Table, id uint32) *nftables.Set {
 	if s.key[0].Name == nftables.TypeIFName.Name && !s.interval {
 		out.KeyByteOrder = binaryutil.NativeEndian
 	}
+	if declaration := s.typeof(); declaration != nil {
+		out.Comment = verbatim + string(declaration)
+	}
 	return out
 }
 

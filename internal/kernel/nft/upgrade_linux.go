@@ -8,7 +8,7 @@ import (
 	"github.com/google/nftables"
 )
 
-// upgrade rebuilds tables that another version, or other options, created. It carries their intents over in the same batch:
+// upgrade rebuilds tables that another version, other options or a saved ruleset created. It carries their intents over in the same batch:
 // a repair adds them owner by owner, and containers would be unfiltered until it reached them.
 func (f *Filter) upgrade() error {
 	tables, outdated, err := f.existing()
@@ -37,13 +37,17 @@ func (f *Filter) upgrade() error {
 	return f.send(false, nil, slices.Collect(maps.Keys(found)))
 }
 
-// existing returns those of our tables that the kernel has, and whether one of them has another layout.
+// existing returns those of our tables that the kernel has, and whether one of them has another layout or was reloaded.
 func (f *Filter) existing() (tables []*nftables.Table, outdated bool, err error) {
 	chains, err := f.conn.ListChains()
 	for _, l := range f.layouts {
 		for _, c := range chains {
 			if c.Table.Name == l.table.Name && c.Table.Family == l.table.Family && strings.HasPrefix(c.Name, markPrefix) {
-				tables, outdated = append(tables, l.table), outdated || c.Name != l.mark()
+				reloaded, err := l.reloaded(f.raw)
+				if err != nil {
+					return nil, false, err
+				}
+				tables, outdated = append(tables, l.table), outdated || reloaded || c.Name != l.mark()
 			}
 		}
 	}

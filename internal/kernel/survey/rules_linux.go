@@ -102,7 +102,7 @@ func writeSets(out *strings.Builder, conn *nftables.Conn, table *nftables.Table)
 		fmt.Fprintf(out, "  set %s\n", set.Name)
 		for _, e := range elements {
 			if e.Comment != "" {
-				fmt.Fprintf(out, "    %s\n", strings.TrimRight(e.Comment, "\x00"))
+				fmt.Fprintf(out, "    %s\n", strings.ReplaceAll(strings.TrimRight(e.Comment, "\x00"), "\x00", " ~"))
 			}
 		}
 	}

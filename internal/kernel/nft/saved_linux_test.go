@@ -1,0 +1,126 @@
+package nft_test
+
+import (
+	"errors"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/internal/kernel/nft"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+const longAddress = "fd00:1111:2222:3333:4444:5555:6666:7777"
+
+// everyFeature fills every set of the host's tables, those too that packets fill.
+func everyFeature(t *testing.T, options nft.Options) *scratch {
+	b := newScratch(t, options).bridge(3)
+	b.apply(onlyFromSecond(t))
+	b.want(b.containers[0], 2, "udp", 80, true)
+	if err := kerneltest.Do(b.containers[0], func() error { return sendProtocol("10.0.0.2", "fd00::2") }); err != nil {
+		t.Fatal(err)
+	}
+	b.apply(changes(netstate.Add, "endpoint/"+strings.Repeat("0123456789abcdef", 4), slices.DeleteFunc(slices.Concat(all(t), parse(t,
+		"separate br-2", "tunneled 4097 port 4788 encrypted", "tunneled 16777215 port 4789 channeled", "encrypting wg-1",
+		"admit 192.0.2.2 to 4097", "admit 2001:db8::2 to 4097", "masquerade 10.9.0.0/24 as 192.0.2.1", "masquerade fd09::/64",
+		"open tcp 172.18.0.2:81", "open udp [fd00::2]:70-80", "publish tcp ["+longAddress+"]:65535 to ["+longAddress+"]:65535",
+		"sender veth0123456789a 02:00:00:00:00:02 "+longAddress, "restrict veth7 place 0 by 00000007", "restrict veth7 place 1 by 80000002",
+		"permit 10.1.0.0/16 by 80000002", "permit fd01::/64 by 80000002", "ports tcp:80-90 by 80000002", "ports icmp by 80000002",
+		"ports udp:53 by 80000002", "ports sctp:7-9 by 80000002",
+		"filter tcp 172.18.0.2:8080", "clients tcp 172.18.0.2:8080 from 192.0.2.0/24",
+		"filter udp [fd00::2]:8080-8090", "clients udp [fd00::2]:8080-8090 from 2001:db8::/64",
+	)), func(i netstate.Intent) bool { return i.Link == "veth1" })...))
+	m := &mesh{hosts: []*scratch{nil, b.scratch, nil}}
+	for table, links := range map[string][]string{"libnetwork-one": {"mesh"}, "libnetwork-two": {"mesh", "mesh-enc"}} {
+		want := m.ingress(1)
+		want.Links, want.Filters = links, parse(t, "filter tcp 172.18.0.2:8080", "clients tcp 172.18.0.2:8080 from 192.0.2.0/24", "filter udp [fd00::2]:8080")
+		m.apply(t, 1, &nft.Ingress{Table: table}, want)
+	}
+	return b.scratch
+}
+
+func TestSavedRulesetLoads(t *testing.T) {
+	kerneltest.RequireRoot(t)
+	savedRulesetLoads(t)
+	for range kerneltest.Count(0, 1) {
+		t.Run("stock kernels", func(t *testing.T) {
+			kerneltest.NeedGuest(t)
+			savedRulesetLoads(t)
+		})
+	}
+}
+
+func savedRulesetLoads(t *testing.T) {
+	_, noIPsec := os.Stat("/proc/sys/net/core/xfrm_acq_expires")
+	options := nft.Options{Table: "libnetwork-test", AcceptMark: 0x10, AcceptMask: 0xf0, LoopbackProxied: true, IPsec: noIPsec == nil}
+	running := everyFeature(t, options)
+	running.run("nft", "table inet operator { chain input { type filter hook input priority 0; tcp dport 23 drop; }; }")
+	saved, file := running.run("nft", "list", "ruleset"), filepath.Join(t.TempDir(), "nftables.conf")
+	if err := os.WriteFile(file, []byte(saved), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	booted := newScratch(t, options)
+	booted.run("nft", "-f", file)
+	rules := func(listing string) []string {
+		return regexp.MustCompile(`(?m)^\t\t\S.* comment "[^:"]*"$`).FindAllString(listing, -1)
+	}
+	if diff := cmp.Diff(rules(saved), rules(booted.run("nft", "list", "ruleset"))); diff != "" || len(rules(saved)) < 100 {
+		t.Errorf("of %d rules, some have changed (-saved +loaded):\n%s", len(rules(saved)), diff)
+	}
+
+	// A repair finds the stale intents and removes them, which leaves no table of the filter.
+	parts, err := booted.filter.Observe(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	applied := running.observed()
+	for _, stale := range booted.observed() {
+		if !slices.Contains(applied, stale) {
+			t.Errorf("%q was never applied", stale)
+		}
+	}
+	booted.apply(netstate.Diff(parts, nil))
+	if left := booted.run("nft", "list", "tables"); strings.Contains(left, "libnetwork-test") || !strings.Contains(left, "operator") {
+		t.Errorf("tables after the repair:\n%s", left)
+	}
+
+	// A running process notices a reload, too.
+	running.run("nft", "flush ruleset; include \""+file+"\"")
+	if got := running.observed(); len(got) != 0 {
+		t.Errorf("the reloaded tables pass for the original: %q", got)
+	}
+}
+
+func TestLongCommentsKeepTheirOwner(t *testing.T) {
+	s, owner := newScratch(t, nft.Options{}), "endpoint/"+strings.Repeat("0123456789abcdef", 4)
+	intent := netstate.Intent{Kind: netstate.Sender, Link: "veth0123456789a", MAC: netstate.MAC{2}, Source: netip.MustParseAddr(longAddress)}
+	s.apply(changes(netstate.Add, owner, intent))
+	if got := s.observed(); !slices.Equal(got, []string{owner + " " + intent.String()}) {
+		t.Errorf("observed %q", got)
+	}
+}
+
+// sendProtocol sends a packet without ports (RFC 3692), and one with them, to each address.
+func sendProtocol(addresses ...string) error {
+	for _, address := range addresses {
+		for network, to := range map[string]string{"ip:253": address, "udp": net.JoinHostPort(address, "80")} {
+			conn, err := net.Dial(network, to)
+			if err != nil {
+				return err
+			}
+			_, err = conn.Write([]byte("some data"))
+			if err := errors.Join(err, conn.Close()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
