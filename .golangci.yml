@@ -57,6 +57,7 @@ linters:
             - "!${config-path}/netutils/**"
             - "!${config-path}/ns/**"
             - "!${config-path}/osl/**"
+            - "!${config-path}/testutils/**"
           deny:
             - {pkg: golang.org/x/sys/unix, desc: "system calls belong below kernel/"}
             - {pkg: github.com/vishvananda, desc: "netlink belongs below kernel/"}

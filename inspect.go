@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/feature/event"
 )
 
@@ -91,7 +92,15 @@ type Transient interface {
 	CloseStore() error
 }
 
-func (c *controller) Records() Records { return c.Inside().Records() }
+func (c *controller) Records() Records {
+	records := c.Inside().Records()
+	for i, shared := range records.Sandboxes {
+		sb := *shared
+		sb.FlatNamespace = cnm.Flatten(sb.Namespace)
+		records.Sandboxes[i] = &sb
+	}
+	return records
+}
 
 func (c *controller) RepairWith(ctx context.Context, options RepairOptions) ([]Difference, error) {
 	differences, err := c.Repair(ctx, options)

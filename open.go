@@ -1,6 +1,7 @@
 package libnetwork
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"log/slog"
@@ -18,6 +19,7 @@ import (
 	"github.com/docker/libnetwork/internal/label"
 	"github.com/docker/libnetwork/internal/plugin"
 	"github.com/docker/libnetwork/internal/substitute"
+	"github.com/docker/libnetwork/internal/testns"
 	"github.com/docker/libnetwork/types"
 )
 
@@ -26,6 +28,7 @@ func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+	cfg.Daemon.HostNamespace = cmp.Or(cfg.Daemon.HostNamespace, testns.Path())
 	bridge, err := label.Texts(cfg.Daemon.DriverCfg["bridge"])
 	if err != nil {
 		return nil, cnm.Wrap(quote("driver", "bridge"), err)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/testns"
 )
 
 // NetlinkSocketsTimeout is how long the sockets of NlHandle wait for the kernel. It counts if it is set before Init.
@@ -21,7 +23,15 @@ type initial struct {
 	handle    *netlink.Handle
 }
 
-var start = sync.OnceValue(func() initial {
+// start returns the namespace of the running test, if package testutils has created one, and otherwise the program's.
+func start() initial {
+	if test := testns.Current(); test != nil {
+		return initial{test.File, test.Handle.(*netlink.Handle)}
+	}
+	return program()
+}
+
+var program = sync.OnceValue(func() initial {
 	runtime.LockOSThread() // both are to be of one namespace
 	defer runtime.UnlockOSThread()
 	namespace, err := os.Open("/proc/thread-self/ns/net")

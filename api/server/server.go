@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork"
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/httpserver"
+	"github.com/docker/libnetwork/internal/unwrap"
 )
 
 // Options configure a Server. Routes whose function or handler is nil return an error.
@@ -62,16 +62,12 @@ type Server struct {
 
 // New returns a server. Without a controller of libnetwork.New, it answers every request with status 501.
 func New(o Options) *Server {
-	type controller interface{ Inside() engine.Inside }
-	c, ok := o.Controller.(controller)
-	if !ok {
-		c, ok = o.Inspector.(controller)
-	}
-	if !ok || o.Controller == nil {
+	e, err := unwrap.Engine(o.Controller, o.Inspector)
+	if err != nil || o.Controller == nil {
 		return &Server{Options: o}
 	}
 	return &Server{Options: o, server: httpserver.New(httpserver.Options{
-		Engine: c.Inside().Engine, Labels: func() []string { return o.Controller.Config().Daemon.Labels },
+		Engine: e, Labels: func() []string { return o.Controller.Config().Daemon.Labels },
 		Version: o.Version, Kernel: o.Kernel, Started: o.Started, DefaultNetwork: o.DefaultNetwork, Lifetimes: o.Lifetimes,
 		Doctor: o.Doctor, Explain: o.Explain, Dump: o.Dump, State: o.State, Metrics: o.Metrics, Health: o.Health, Log: o.Log,
 	})}

@@ -296,6 +296,8 @@ type Sandbox struct {
 	ContainerID string    `json:"containerID"`
 	Created     time.Time `json:"created"`
 	Namespace   Namespace `json:"namespace,omitzero"`
+	// FlatNamespace is for programs of the first release. Use Namespace.
+	FlatNamespace `json:"-"`
 	// Ingress says that the sandbox is the host's load balancer in an Ingress network.
 	Ingress bool `json:"ingress,omitempty"`
 

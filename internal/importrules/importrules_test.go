@@ -28,7 +28,8 @@ var public = []string{
 var beside = []string{
 	"api/...", "bitseq", "drivers/...", "drvregistry", "etchosts", "hostdiscovery", "idm", "ipam", "ipams/...", "ipamutils",
 	"iptables", "ipvs", "netutils", "ns", "osl/...", "portallocator", "portmapper", "resolvconf/...",
-	"datastore/bolt", "datastore/memory", "discovery", "networkdb/diagnostic", "plugin/...", "resolver",
+	"cnm", "diag", "discovery", "networkdb/diagnostic", "plugin/...", "resolver", "testutils",
+	"datastore/bolt", "datastore/memory", "datastore/etcd", "datastore/consul", "datastore/zookeeper", "datastore/storetest", "datastore/internal/...",
 }
 
 // aboveRoot use the library as programs of 2017 do. Our own programs use the engine.
@@ -48,7 +49,7 @@ var kernelLibraries = []string{
 var contracts = []string{"internal/drivers", "internal/ipams", "internal/datastore"}
 
 // suites are imported by tests alone, with the programs below test/.
-var suites = []string{"internal/faketime", "internal/datastore/storetest", "internal/kernel/kerneltest", "internal/plugin/plugintest", "plugin/plugintest", "test/storeserver", "test/binaries", "test/fixture"}
+var suites = []string{"internal/faketime", "internal/datastore/storetest", "datastore/storetest", "testutils", "internal/kernel/kerneltest", "internal/plugin/plugintest", "plugin/plugintest", "test/storeserver", "test/binaries", "test/fixture"}
 
 // rules are checked for each file of the packages in of that are not in except. An
 // import must match one of only, if there are any, and none of never.
@@ -95,7 +96,7 @@ var rules = []rule{
 	},
 	{
 		// The API of 2017 has types of these libraries in some signatures.
-		of: []string{"..."}, except: []string{"internal/kernel/...", "test/...", "netutils", "ns", "ipvs", "iptables", "osl"}, never: kernelLibraries,
+		of: []string{"..."}, except: []string{"internal/kernel/...", "test/...", "netutils", "ns", "ipvs", "iptables", "osl", "testutils"}, never: kernelLibraries,
 		why: "system calls belong below kernel/",
 	},
 	{
@@ -126,12 +127,12 @@ var rules = []rule{
 		why: "features are used by the engine, and by each other where one is built on another",
 	},
 	{
-		of: []string{"..."}, except: []string{"stores/...", "gossip", "networkdb", "encryption", "dhcp", "internal/datastore/...", "internal/cluster/gossip", "internal/cluster/wireguard", "internal/networkdb/...", "test/..."}, notInTests: true,
+		of: []string{"..."}, except: []string{"stores/...", "datastore/etcd", "datastore/consul", "datastore/zookeeper", "gossip", "networkdb", "encryption", "dhcp", "internal/datastore/...", "internal/cluster/gossip", "internal/cluster/wireguard", "internal/networkdb/...", "test/..."}, notInTests: true,
 		never: []string{"internal/datastore/etcd", "internal/datastore/consul", "internal/datastore/zookeeper", "internal/cluster/gossip", "internal/cluster/wireguard", "internal/networkdb", "internal/ipams/dhcp"},
 		why:   "a program links stores on servers, gossip, encryption and the client of DHCP if it imports their packages below stores, gossip, encryption, and dhcp",
 	},
 	{
-		of: []string{"..."}, except: slices.Concat(aboveRoot, []string{".", "api/..."}), never: []string{"."},
+		of: []string{"..."}, except: slices.Concat(aboveRoot, []string{".", "api/...", "diag", "plugin/server"}), never: []string{"."},
 		why: "only programs of 2017 import the root: ours use the engine",
 	},
 	{

@@ -225,8 +225,8 @@ func (api goAPI) breaks(recorded []string) (out []string) {
 			if target, ok := aliases[reference]; ok {
 				return target
 			}
-			// Package cnm is a break of its own. Signatures that mention its types must still hold.
-			return strings.Replace(reference, "<cnm.", "<internal/cnm.", 1)
+			// Package netstate is a break of its own. Fields of its types must still exist.
+			return strings.Replace(reference, "<netstate.", "<internal/netstate.", 1)
 		})
 		if got, ok := declarations[name]; !ok {
 			out = append(out, name+" is missing, was "+was)

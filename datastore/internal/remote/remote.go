@@ -1,0 +1,75 @@
+// Package remote has the types that the deprecated etcd, Consul and ZooKeeper packages share.
+package remote
+
+import (
+	"context"
+	"crypto/tls"
+	"log/slog"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/remotestore"
+)
+
+// Options are engine.StoreOptions in the form of the first release, which was comparable.
+type Options struct {
+	// TLS nil means no TLS.
+	TLS                *tls.Config
+	Username, Password string
+	// Timeout bounds how long an operation waits for the servers. Zero means 10 seconds.
+	Timeout time.Duration
+	// Log may be nil.
+	Log *slog.Logger
+}
+
+func (o Options) convert() remotestore.Options {
+	return remotestore.Options{TLS: o.TLS, Username: o.Username, Password: o.Password, Timeout: o.Timeout, Log: o.Log}
+}
+
+// Complete checks the options and fills in the defaults.
+func (o Options) Complete() (Options, error) {
+	complete, err := o.convert().Complete()
+	o.TLS, o.Timeout, o.Log = complete.TLS, complete.Timeout, complete.Log
+	return o, err
+}
+
+// CheckLogin refuses a password without a user name.
+func (o Options) CheckLogin() error { return o.convert().CheckLogin() }
+
+// Share is the part of Timeout that one request may take.
+func (o Options) Share() time.Duration { return o.convert().AttemptTimeout() }
+
+// Ask retries request while it is Unavailable, until Timeout has passed.
+func (o Options) Ask(ctx context.Context, store string, request func(context.Context) error) error {
+	complete, err := o.convert().Complete()
+	if err != nil {
+		return err
+	}
+	return complete.Ask(ctx, store, request)
+}
+
+// Race retries attempt while it is a Conflict, until ctx is done.
+func (o Options) Race(ctx context.Context, store string, attempt func(context.Context) error) error {
+	complete, err := o.convert().Complete()
+	if err != nil {
+		return err
+	}
+	return complete.Race(ctx, store, attempt)
+}
+
+type watchable interface {
+	cnm.Store
+	cnm.Watcher
+}
+
+// Store has the methods of cnm.Store and cnm.Watcher, and no others.
+type Store struct{ watchable }
+
+// Open opens a store with the function of its internal package.
+func Open[S watchable](open func(string, remotestore.Options) (S, error), address string, options Options) (*Store, error) {
+	store, err := open(address, options.convert())
+	if err != nil {
+		return nil, err
+	}
+	return &Store{store}, nil
+}

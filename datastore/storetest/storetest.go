@@ -1,0 +1,51 @@
+// Package storetest is the conformance suite for implementations of engine.Store.
+//
+// Deprecated: It is kept for tests written against the first release.
+package storetest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/datastore/storetest"
+)
+
+// A Factory opens the stores under test. The other two wrap a store.
+//
+//nolint:revive // each type is documented where it is defined
+type (
+	Factory       = storetest.Factory
+	CountingStore = storetest.CountingStore
+	FailingStore  = storetest.FailingStore
+)
+
+// Run tests what every store must do.
+func Run(t *testing.T, f Factory) { storetest.Run(t, f) }
+
+// RunShared tests a store that several clients use at once.
+func RunShared(t *testing.T, f Factory) { storetest.RunShared(t, f) }
+
+// NoLeaks checks that Close ends the goroutines of a store.
+func NoLeaks(t *testing.T, open func() cnm.Store) { storetest.NoLeaks(t, open) }
+
+// Disturbed checks that no update is lost or repeated while disturb breaks connections.
+func Disturbed(t *testing.T, s cnm.Store, rounds int, disturb func(done <-chan struct{})) {
+	storetest.Disturbed(t, s, rounds, disturb)
+}
+
+// Outage checks a store whose servers stop with gone and return with back.
+func Outage(t *testing.T, s cnm.Store, timeout time.Duration, gone, back func()) {
+	storetest.Outage(t, s, timeout, gone, back)
+}
+
+// Follow watches the keys below prefix until done accepts them, and returns them.
+func Follow(t testing.TB, s cnm.Store, prefix string, done func(map[string]string) bool) map[string]string {
+	return storetest.Follow(t, s, prefix, done)
+}
+
+// Counting wraps a store to count its updates.
+func Counting(store cnm.Store) *CountingStore { return storetest.Counting(store) }
+
+// Failing wraps a store to fail a chosen update.
+func Failing(store cnm.Store) *FailingStore { return storetest.Failing(store) }

@@ -1,0 +1,99 @@
+// Package diag gives the metrics, the doctor, the packet explanations and the support bundle of a controller.
+//
+// Deprecated: Run dnetd, and use client.Client or GET /metrics.
+package diag
+
+import (
+	"context"
+	"io"
+	"net/http"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/docker/libnetwork"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/unwrap"
+)
+
+// Options select the controller.
+type Options struct {
+	// Controller or Inspector must come from libnetwork.New.
+	Controller libnetwork.NetworkController
+	Inspector  libnetwork.Inspector
+	// Version is the program's, and may be empty.
+	Version string
+	// Bus is the D-Bus address of firewalld. Empty means the system bus.
+	Bus string
+	// ResolvConf is the host's file. Empty means /etc/resolv.conf.
+	ResolvConf string
+	// PerContainer adds traffic metrics for each container.
+	PerContainer bool
+}
+
+func (o Options) convert() (diag.Options, error) {
+	e, err := unwrap.Engine(o.Controller, o.Inspector)
+	return diag.Options{Engine: e, Version: o.Version, Bus: o.Bus, ResolvConf: o.ResolvConf, PerContainer: o.PerContainer}, err
+}
+
+// Doctor checks the host and the controller's networks.
+func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
+	options, err := o.convert()
+	if err != nil {
+		return nil, err
+	}
+	return diag.Doctor(ctx, options)
+}
+
+// Explain says whether a packet arrives, and why.
+func Explain(ctx context.Context, o Options, from, to string, port int, protocol string) (httpapi.Explanation, error) {
+	options, err := o.convert()
+	if err != nil {
+		return httpapi.Explanation{}, err
+	}
+	return diag.Explain(ctx, options, from, to, port, protocol)
+}
+
+// Dump writes a support bundle.
+func Dump(ctx context.Context, o Options, to io.Writer) error {
+	options, err := o.convert()
+	if err != nil {
+		return err
+	}
+	return diag.Dump(ctx, options, to)
+}
+
+// State returns the controller's state, to be encoded as JSON. For any other inspector it returns its records.
+func State(inspector libnetwork.Inspector) any {
+	e, err := unwrap.Engine(nil, inspector)
+	if err != nil {
+		return inspector.Records()
+	}
+	return diag.State(e)
+}
+
+// Handler serves the metrics. With invalid options it answers with status 501.
+func Handler(o Options) http.Handler {
+	options, err := o.convert()
+	if err != nil {
+		return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, err.Error(), http.StatusNotImplemented) })
+	}
+	return diag.Handler(options)
+}
+
+// NewCollector returns the metrics for a Prometheus registry. With invalid options, registering it fails.
+func NewCollector(o Options) prometheus.Collector {
+	options, err := o.convert()
+	if err != nil {
+		return invalid{err}
+	}
+	return diag.NewCollector(options)
+}
+
+type invalid struct{ err error }
+
+func (i invalid) Describe(to chan<- *prometheus.Desc) { to <- prometheus.NewInvalidDesc(i.err) }
+
+func (i invalid) Collect(to chan<- prometheus.Metric) {
+	to <- prometheus.NewInvalidMetric(prometheus.NewInvalidDesc(i.err), i.err)
+}

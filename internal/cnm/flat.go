@@ -1,0 +1,24 @@
+package cnm
+
+// FlatNamespace is Sandbox.Namespace as the fields that the first release had. It is a read-only copy: only
+// libnetwork.Inspector.Records fills it in, and it is neither stored nor read.
+type FlatNamespace struct {
+	// Key and Identity are Namespace.Path and Namespace.Identity.
+	Key, Identity string
+	// Host, Handover and Foreign stand for the kinds HostNamespace, Handover and Given, and External for Awaited and
+	// Bound. Ready is false while the namespace is awaited.
+	Host, Handover, Foreign, External, Ready bool
+}
+
+// Flatten returns the namespace in the form of the first release.
+func Flatten(n Namespace) FlatNamespace {
+	return FlatNamespace{
+		Key: n.Path, Identity: n.Identity, Host: n.Kind == HostNamespace, Handover: n.Kind == Handover, Foreign: n.Kind == Given,
+		External: n.Kind == Awaited || n.Kind == Bound, Ready: n.Kind != Awaited,
+	}
+}
+
+// Own reports whether the sandbox has, or awaits, a namespace of its own.
+func (s *Sandbox) Own() bool {
+	return s.Namespace.Kind != HostNamespace && s.Namespace.Kind != Handover
+}

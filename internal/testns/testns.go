@@ -1,0 +1,66 @@
+// Package testns tells the legacy API which network namespace package testutils has created for a test, so that the test
+// leaves the machine's own alone. Outside such tests it holds nothing.
+package testns
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+)
+
+// Namespace is the namespace of one test.
+type Namespace struct {
+	File *os.File
+	// Handle is a *netlink.Handle. Naming the type would link its library into every user of the root package.
+	Handle interface{ Close() }
+	thread string
+}
+
+// The legacy signatures have no parameter that could carry the namespace.
+var active struct {
+	sync.Mutex
+	list []*Namespace
+}
+
+func thread() string {
+	name, _ := os.Readlink("/proc/thread-self") // without a name, Current returns the newest namespace
+	return name
+}
+
+// Add registers the namespace of the calling goroutine, which must be locked to its thread.
+func Add(n *Namespace) (remove func()) {
+	n.thread = thread()
+	active.Lock()
+	defer active.Unlock()
+	active.list = append(active.list, n)
+	return func() {
+		active.Lock()
+		defer active.Unlock()
+		active.list = slices.DeleteFunc(active.list, func(other *Namespace) bool { return other == n })
+	}
+}
+
+// Current returns the calling thread's namespace. Other threads get the newest, or nil if there is none.
+func Current() *Namespace {
+	active.Lock()
+	defer active.Unlock()
+	if len(active.list) == 0 {
+		return nil
+	}
+	own := thread()
+	for _, n := range slices.Backward(active.list) {
+		if n.thread == own {
+			return n
+		}
+	}
+	return active.list[len(active.list)-1]
+}
+
+// Path returns the path of Current, or "" if there is none.
+func Path() string {
+	if n := Current(); n != nil {
+		return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), n.File.Fd())
+	}
+	return ""
+}

@@ -1,0 +1,26 @@
+package remote
+
+import (
+	"github.com/docker/libnetwork/internal/ipams/remote"
+	"github.com/docker/libnetwork/internal/plugin"
+)
+
+// Type is the interface that an IPAM plugin implements.
+//
+// Deprecated: Use ipamapi.PluginEndpointType.
+const Type = remote.Type
+
+// An IPAM calls a plugin, and Needs are the plugin's capabilities.
+//
+// Deprecated: Use Init.
+//
+//nolint:revive // each type is documented where it is defined
+type (
+	IPAM  = remote.IPAM
+	Needs = remote.Needs
+)
+
+// New returns the IPAM of a plugin, which need not be running yet.
+//
+// Deprecated: Use Init, or name the plugin as a network's IPAM driver.
+func New(registry *plugin.Registry, name string) *IPAM { return remote.New(registry, name) }

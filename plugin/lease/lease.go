@@ -1,0 +1,77 @@
+// Package lease stores the subnets and addresses that an IPAM plugin has given to a container engine.
+//
+// Deprecated: Run "dnet plugin serve".
+package lease
+
+import (
+	"context"
+	"net/netip"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/plugin/lease"
+)
+
+const (
+	// ReplayTime is how long a request that a crash left unanswered can be repeated.
+	ReplayTime = lease.ReplayTime
+	// OptionSerial asks for addresses in sequence.
+	OptionSerial = lease.OptionSerial
+)
+
+// Options configure Open. A Pool lists each Address that is in use.
+//
+//nolint:revive // each type is documented where it is defined
+type (
+	Options = lease.Options
+	Pool    = lease.Pool
+	Address = lease.Address
+)
+
+// Book implements cnm.IPAM, and stores what it allocates.
+type Book lease.Book
+
+func (b *Book) inner() *lease.Book { return (*lease.Book)(b) }
+
+// Open reads the leases from a store.
+func Open(ctx context.Context, store cnm.Store, o Options) (*Book, error) {
+	b, err := lease.Open(ctx, store, o)
+	return (*Book)(b), err
+}
+
+// AddressSpaces returns the default address spaces.
+func (b *Book) AddressSpaces(ctx context.Context) (local, global string, err error) {
+	return b.inner().AddressSpaces(ctx)
+}
+
+// RequestPool allocates a subnet.
+func (b *Book) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, error) {
+	return b.inner().RequestPool(ctx, r)
+}
+
+// PoolAnswered records that the engine was told of a subnet.
+func (b *Book) PoolAnswered(ctx context.Context, poolID string) error {
+	return b.inner().PoolAnswered(ctx, poolID)
+}
+
+// ReleasePool releases a subnet with its addresses.
+func (b *Book) ReleasePool(ctx context.Context, poolID string) error {
+	return b.inner().ReleasePool(ctx, poolID)
+}
+
+// RequestAddress allocates an address.
+func (b *Book) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
+	return b.inner().RequestAddress(ctx, r)
+}
+
+// AddressAnswered records that the engine was told of an address.
+func (b *Book) AddressAnswered(ctx context.Context, poolID string, address netip.Addr) error {
+	return b.inner().AddressAnswered(ctx, poolID, address)
+}
+
+// ReleaseAddress releases an address.
+func (b *Book) ReleaseAddress(ctx context.Context, poolID string, address netip.Addr) error {
+	return b.inner().ReleaseAddress(ctx, poolID, address)
+}
+
+// List returns all subnets.
+func (b *Book) List(ctx context.Context) ([]Pool, error) { return b.inner().List(ctx) }

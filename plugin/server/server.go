@@ -1,0 +1,77 @@
+// Package server serves a controller's networks as a Docker network and IPAM plugin.
+//
+// Deprecated: Run "dnet plugin serve".
+package server
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/docker/libnetwork"
+	"github.com/docker/libnetwork/internal/cnm"
+	leases "github.com/docker/libnetwork/internal/plugin/lease"
+	"github.com/docker/libnetwork/internal/plugin/server"
+	"github.com/docker/libnetwork/internal/plugin/socket"
+	"github.com/docker/libnetwork/internal/unwrap"
+	"github.com/docker/libnetwork/plugin/lease" //nolint:staticcheck // it is deprecated together with this package
+)
+
+// Labels of the objects that are created for a container engine.
+const (
+	LabelPlugin  = server.LabelPlugin
+	LabelRequest = server.LabelRequest
+	LabelKey     = server.LabelKey
+)
+
+// Options configure a Server.
+type Options struct {
+	// Name is the driver's name in the container engine. It is required.
+	Name string
+	// Controller or Inspector must come from libnetwork.New.
+	Controller libnetwork.NetworkController
+	Inspector  libnetwork.Inspector
+	// Leases nil means that the plugin is no IPAM driver.
+	Leases *lease.Book
+	// HostNamespace, if set, must be the controller's.
+	HostNamespace string
+	// Log may be nil.
+	Log *slog.Logger
+}
+
+// Server is an http.Handler for the plugin protocol.
+type Server struct {
+	Options
+	server *server.Server
+}
+
+// New returns a server.
+func New(o Options) (*Server, error) {
+	const op = "create plugin server"
+	e, err := unwrap.Engine(o.Controller, o.Inspector)
+	if err != nil {
+		return nil, cnm.Wrap(op, err)
+	}
+	if o.HostNamespace != "" && o.HostNamespace != e.HostNamespace() {
+		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("host namespace %q: the controller uses %q", o.HostNamespace, e.HostNamespace()))
+	}
+	inner, err := server.New(server.Options{Name: o.Name, Controller: e, Leases: (*leases.Book)(o.Leases), Log: o.Log})
+	if err != nil {
+		return nil, err
+	}
+	return &Server{Options: o, server: inner}, nil
+}
+
+// ServeHTTP implements http.Handler.
+func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) { s.server.ServeHTTP(w, req) }
+
+// Listen opens a plugin's Unix socket.
+func Listen(path string) (net.Listener, error) { return socket.Listen(path) }
+
+// Serve answers requests until ctx is done, and then waits up to grace for those in progress.
+func Serve(ctx context.Context, l net.Listener, handler http.Handler, grace time.Duration, log *slog.Logger) error {
+	return server.Serve(ctx, l, handler, grace, log)
+}
