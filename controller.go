@@ -86,6 +86,11 @@ func (c *controller) NewNetworkContext(ctx context.Context, networkType, name, i
 	if spec.record.ConfigOnly {
 		spec.record.Driver = "null"
 	}
+	if inEngine {
+		if err := checkDefaultBridge(&spec.record); err != nil {
+			return nil, err
+		}
+	}
 	rec, err := c.CreateNetwork(ctx, spec.record)
 	if err != nil {
 		return nil, published(err)
