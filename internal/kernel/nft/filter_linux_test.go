@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -193,10 +192,6 @@ func TestRulesSayWhatTheyAreFor(t *testing.T) {
 	if rules < 40 {
 		t.Errorf("only %d rules were looked at:\n%s", rules, shown)
 	}
-	if !nftLoadsRanges(t) {
-		t.Log("this nft cannot give this kernel rules with ranges: the other rules are read back")
-		shown = regexp.MustCompile(`(?m)^.* @(open)?range[46] .*\n`).ReplaceAllString(shown, "")
-	}
 	file := filepath.Join(t.TempDir(), "shown")
 	if err := os.WriteFile(file, []byte(shown), 0o600); err != nil {
 		t.Fatal(err)
@@ -206,19 +201,6 @@ func TestRulesSayWhatTheyAreFor(t *testing.T) {
 	if diff := cmp.Diff(shown, s.run("nft", "list", "table", "inet", "libnetwork-test")); diff != "" {
 		t.Errorf("read by nft, it is another table (-shown +read):\n%s", diff)
 	}
-}
-
-// nftLoadsRanges reports whether the nft program can load a rule that looks a protocol up in a set with ranges. Version 1.0.6
-// asks the kernel to swap the bytes of that one byte, which Linux 7.3 refuses.
-func nftLoadsRanges(t *testing.T) bool {
-	t.Helper()
-	const rules = "table ip t { set s { type inet_proto . inet_service; flags interval; }; chain c { meta l4proto . th dport @s; }; }"
-	var out []byte
-	err := kerneltest.Do(kerneltest.NewNamespace(t), func() (err error) { out, err = exec.Command("nft", rules).CombinedOutput(); return err })
-	if err != nil && !strings.Contains(string(out), "not supported") {
-		t.Fatalf("nft: %v: %s", err, out)
-	}
-	return err == nil
 }
 
 func TestWhatSomebodyTookIsMadeAgain(t *testing.T) {

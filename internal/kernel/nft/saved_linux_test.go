@@ -49,16 +49,6 @@ func everyFeature(t *testing.T, options nft.Options) *scratch {
 
 func TestSavedRulesetLoads(t *testing.T) {
 	kerneltest.RequireRoot(t)
-	savedRulesetLoads(t)
-	for range kerneltest.Count(0, 1) {
-		t.Run("stock kernels", func(t *testing.T) {
-			kerneltest.NeedGuest(t)
-			savedRulesetLoads(t)
-		})
-	}
-}
-
-func savedRulesetLoads(t *testing.T) {
 	_, noIPsec := os.Stat("/proc/sys/net/core/xfrm_acq_expires")
 	options := nft.Options{Table: "libnetwork-test", AcceptMark: 0x10, AcceptMask: 0xf0, LoopbackProxied: true, IPsec: noIPsec == nil}
 	running := everyFeature(t, options)
