@@ -11,8 +11,22 @@ import (
 // datagram, which the kernel refuses to fragment: with EMSGSIZE, or EINVAL in older versions.
 type fragmenting struct{ conn.Bind }
 
-// Send implements conn.Bind. The peer's replay filter drops what the first attempt has already sent.
+// Send implements conn.Bind. An endpoint remembers the local address and interface that the peer last sent to. wireguard-go
+// follows route changes only for its own type of Bind, so these are ignored here once the kernel refuses them.
 func (b fragmenting) Send(packets [][]byte, to conn.Endpoint) error {
+	err := b.send(packets, to)
+	if err == nil {
+		return nil
+	}
+	unpinned, parseErr := b.ParseEndpoint(to.DstToString())
+	if parseErr != nil || errors.As(err, new(conn.ErrUDPGSODisabled)) { // which reports a retry, not a failure
+		return err
+	}
+	return b.send(packets, unpinned)
+}
+
+// send may repeat packets of a batch that was sent in part. The peer's replay filter drops these.
+func (b fragmenting) send(packets [][]byte, to conn.Endpoint) error {
 	err := b.Bind.Send(packets, to)
 	if len(packets) == 1 || !errors.Is(err, syscall.EMSGSIZE) && !errors.Is(err, syscall.EINVAL) {
 		return err

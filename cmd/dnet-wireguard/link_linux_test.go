@@ -33,6 +33,7 @@ func check(t *testing.T, err error) {
 const unknownOffload = tunnelOffloads | 1<<30
 
 // startHost runs host 1 or 2: VXLAN in WireGuard over the link. Keys are derived from the hosts' numbers.
+// Neighbours are static, because ARP gives up sooner than WireGuard repeats a handshake.
 func startHost(t *testing.T, namespace, underlay, peer string, number, mtu int, offloads uintptr) {
 	t.Helper()
 	other := 3 - number
@@ -56,9 +57,10 @@ func startHost(t *testing.T, namespace, underlay, peer string, number, mtu int, 
 		out, scriptErr := exec.Command("sh", "-ec", strings.NewReplacer("OWN", fmt.Sprint(number), "OTHER", fmt.Sprint(other)).Replace(fmt.Sprintf(`
 			ip link set %s mtu %d
 			ip address add fd01::OWN/64 dev wg nodad; ip link set wg up
-			ip link add vx mtu 1350 type vxlan id 7 local fd01::OWN remote fd01::OTHER dstport 4788 udp6zerocsumtx udp6zerocsumrx
+			ip link add vx address 02:00:00:00:00:0OWN mtu 1350 multicast off type vxlan id 7 local fd01::OWN remote fd01::OTHER dstport 4788 udp6zerocsumtx udp6zerocsumrx
 			sysctl -qw net.ipv6.conf.vx.addr_gen_mode=1
-			ip address add 10.0.0.OWN/24 dev vx; ip address add fd02::OWN/64 dev vx nodad; ip link set vx up`, underlay, mtu))).CombinedOutput()
+			ip address add 10.0.0.OWN/24 dev vx; ip address add fd02::OWN/64 dev vx nodad; ip link set vx up
+			ip neighbour add 10.0.0.OTHER dev vx lladdr 02:00:00:00:00:0OTHER; ip neighbour add fd02::OTHER dev vx lladdr 02:00:00:00:00:0OTHER`, underlay, mtu))).CombinedOutput()
 		if scriptErr != nil {
 			return fmt.Errorf("%w: %s", scriptErr, out)
 		}
@@ -120,8 +122,35 @@ func TestTransfers(t *testing.T) {
 			startHost(t, lan.Host, kerneltest.LanLink, second, 1, c.mtu, tunnelOffloads)
 			startHost(t, lan.Neighbor, "eth0", first, 2, c.mtu, c.second)
 			for _, address := range []string{"10.0.0.2", "fd02::2"} {
-				echo(t, lan.Host, lan.Neighbor, address, random(1<<20))
+				echo(t, lan.Host, lan.Neighbor, address, random(kerneltest.Count(1<<18, 1<<24)))
 			}
 		})
+	}
+}
+
+func TestRepliesSurviveAnAddressChange(t *testing.T) {
+	lan := kerneltest.NewLan(t)
+	bind := fragmenting{inNamespace{conn.NewDefaultBind(), lan.Host}}
+	receivers, port, err := bind.Open(0)
+	check(t, err)
+	defer bind.Close() //nolint:errcheck // datagrams are not buffered
+	var peer *net.UDPConn
+	check(t, kerneltest.Do(lan.Neighbor, func() (err error) { peer, err = net.ListenUDP("udp4", nil); return err }))
+	defer peer.Close() //nolint:errcheck // as above
+	_, err = peer.WriteToUDP([]byte("request"), &net.UDPAddr{IP: net.ParseIP(kerneltest.HostIPv4), Port: int(port)})
+	check(t, err)
+
+	buffers, from := make([][]byte, bind.BatchSize()), make([]conn.Endpoint, bind.BatchSize())
+	for i := range buffers {
+		buffers[i] = make([]byte, 100)
+	}
+	_, err = receivers[0](buffers, make([]int, len(buffers)), from)
+	check(t, err)
+	check(t, kerneltest.Do(lan.Host, func() error {
+		return exec.Command("sh", "-ec", `ip -4 address flush dev $0; ip address add 192.0.2.9/24 dev $0`, kerneltest.LanLink).Run()
+	}))
+	check(t, errors.Join(bind.Send([][]byte{[]byte("reply")}, from[0]), peer.SetDeadline(time.Now().Add(kerneltest.Limit))))
+	if _, sender, err := peer.ReadFromUDP(buffers[0]); err != nil || sender.IP.String() != "192.0.2.9" {
+		t.Errorf("reply from %v: %v", sender, err)
 	}
 }
