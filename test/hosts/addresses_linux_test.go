@@ -45,13 +45,6 @@ func TestReleasedAddressRests(t *testing.T) {
 	await(t, "all endpoints", func() bool { return len(here.Places(network)) == 1 && len(third.Places(network)) == 2 })
 	stopped.Close()
 	remove()
-	here.Close()
-	here.open()
-	for _, h := range []*host{here, third} {
-		if is, _ := h.start(network, "stranger"+h.ID(), "stranger"); is == was {
-			t.Errorf("a stranger has %s", is)
-		}
-	}
 	is, remove := here.start(network, "friend", "stranger")
 	if remove(); is == was {
 		t.Errorf("a container of the same name with other labels has %s", is)
@@ -59,6 +52,13 @@ func TestReleasedAddressRests(t *testing.T) {
 	is, remove = here.start(network, "friend", "friend")
 	if remove(); is != was {
 		t.Errorf("the same container had %s and has %s", was, is)
+	}
+	here.Close()
+	here.open()
+	for _, h := range []*host{here, third} {
+		if is, _ := h.start(network, "stranger"+h.ID(), "stranger"); is == was {
+			t.Errorf("a stranger has %s", is)
+		}
 	}
 
 	request := func() error {

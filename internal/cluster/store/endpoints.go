@@ -178,10 +178,10 @@ func (t *Table) nameFree(networkID, name string) error {
 	return nil
 }
 
-// Rename makes another name that of an endpoint on all hosts, and gives back the one it had. Release is as for ClaimEndpoint.
-func (t *Table) Rename(ctx context.Context, u *undo.Stack, networkID, id, from, to string) (release func(), err error) {
+// Rename makes another name that of an endpoint on all hosts, and gives back the one it had. Its result is as for ClaimEndpoint.
+func (t *Table) Rename(ctx context.Context, u *undo.Stack, networkID, id, from, to string) (func(), error) {
 	key := placeKey(networkID, id)
-	release = t.hold(key)
+	release := t.hold(key)
 	u.Push("publish the endpoint again", func(context.Context) error { release(); return nil })
 	move := func(ctx context.Context, from, to string) error {
 		return t.store.Update(ctx, func(tx cnm.Tx) error {

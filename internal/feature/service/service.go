@@ -193,6 +193,9 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 			}
 			f.note(ep)
 		}
+		if c.Here && p.Is == nil && p.Was.Balanced { // another host has it now, under the same id
+			f.Changed(p.Was.NetworkID)
+		}
 		f.followDrain(p.Was, p.Is)
 	}
 	for id := range told {
