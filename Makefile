@@ -6,7 +6,7 @@ GO ?= go
 export GOFLAGS := $(GOFLAGS) -buildvcs=false
 
 .DEFAULT_GOAL := help
-.PHONY: help build dnet dnet-cni dnet-swarm install deb packages check test long engine engine-suite lint bench bench-page fuzz demo
+.PHONY: help build dnet dnet-cni dnet-swarm install uninstall deb packages check test long engine engine-suite lint bench bench-page fuzz demo
 
 help: ## list the verbs
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -19,7 +19,7 @@ build: ## compile everything, for this system and for the others
 
 # Where programs go.
 OUT ?= bin
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo development)
+VERSION ?= $(shell ./scripts/version)
 PREFIX ?= /usr/local
 
 # The second program is the daemon, which the first one finds beside itself, as the daemon does the others.
@@ -37,13 +37,17 @@ dnet-swarm: ## build the program dnet-swarm, static, into bin/, which brings a h
 	@mkdir -p bin
 	cd swarm && CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o ../bin/dnet-swarm .
 
-install: dnet ## install the programs, their units, man pages and completions (PREFIX=/usr/local, DESTDIR=)
+PROGRAMS = dnet dnetd dnet-compose dnet-store dnet-wireguard dnet-hook
+UNITS = dnet.service dnet.socket dnet-plugin.service
+
+install: dnet dnet-cni ## install the programs, CNI plugins, units, man pages and completions (PREFIX=/usr/local, DESTDIR=)
 	install -d '$(DESTDIR)$(PREFIX)/bin'
-	install -m 755 bin/dnet bin/dnetd bin/dnet-compose bin/dnet-store bin/dnet-wireguard bin/dnet-hook '$(DESTDIR)$(PREFIX)/bin'
+	install -m 755 $(addprefix $(OUT)/,$(PROGRAMS)) '$(DESTDIR)$(PREFIX)/bin'
 	ln -sf dnet-hook '$(DESTDIR)$(PREFIX)/bin/libnetwork-setkey'
-	install -D -m 755 bin/dnet-netavark '$(DESTDIR)$(PREFIX)/libexec/netavark/dnet'
+	install -D -m 755 $(OUT)/dnet-netavark '$(DESTDIR)$(PREFIX)/libexec/netavark/dnet'
+	install -D -m 755 -t '$(DESTDIR)$(PREFIX)/lib/cni' $(OUT)/dnet-cni $(OUT)/dnet-cni-client
 	install -d '$(DESTDIR)$(PREFIX)/lib/systemd/system' '$(DESTDIR)$(PREFIX)/share/man/man8' '$(DESTDIR)$(PREFIX)/share/bash-completion/completions'
-	for unit in dnet.service dnet.socket dnet-plugin.service; do sed 's,/usr/libexec/dnet/dnetd,$(PREFIX)/bin/dnetd,' packaging/$$unit >'$(DESTDIR)$(PREFIX)/lib/systemd/system/'$$unit; done
+	for unit in $(UNITS); do sed 's,/usr/libexec/dnet/dnetd,$(PREFIX)/bin/dnetd,' packaging/$$unit >'$(DESTDIR)$(PREFIX)/lib/systemd/system/'$$unit; done
 	install -d '$(DESTDIR)$(PREFIX)/lib/systemd/network' '$(DESTDIR)/etc/NetworkManager/conf.d'
 	install -m 644 packaging/10-dnet.network '$(DESTDIR)$(PREFIX)/lib/systemd/network'
 	install -m 644 packaging/10-dnet.conf '$(DESTDIR)/etc/NetworkManager/conf.d'
@@ -52,7 +56,13 @@ install: dnet ## install the programs, their units, man pages and completions (P
 		sed 's,/usr/libexec/dnet/,$(PREFIX)/bin/,' packaging/dnet-swarm.service >'$(DESTDIR)$(PREFIX)/lib/systemd/system/dnet-swarm.service'; \
 	fi
 	$(GO) run ./cmd/dnet/internal/manpages -version '$(VERSION)' '$(DESTDIR)$(PREFIX)/share/man/man8'
-	bin/dnet completion bash >'$(DESTDIR)$(PREFIX)/share/bash-completion/completions/dnet'
+	$(OUT)/dnet completion bash >'$(DESTDIR)$(PREFIX)/share/bash-completion/completions/dnet'
+
+uninstall: ## delete the files that make install wrote; data and networks stay (PREFIX=, DESTDIR=)
+	cd '$(DESTDIR)$(PREFIX)' && rm -f $(addprefix bin/,$(PROGRAMS) dnet-swarm libnetwork-setkey) libexec/netavark/dnet lib/cni/dnet-cni lib/cni/dnet-cni-client \
+		$(addprefix lib/systemd/system/,$(UNITS) dnet-swarm.service) lib/systemd/network/10-dnet.network \
+		share/man/man8/dnet.8 share/man/man8/dnet-*.8 share/bash-completion/completions/dnet
+	rm -f '$(DESTDIR)/etc/NetworkManager/conf.d/10-dnet.conf'
 
 deb: ## build a Debian package, and a tarball of static programs, into bin/ (VERSION=, ARCHITECTURE=arm64 for another machine's)
 	@VERSION='$(VERSION)' ./scripts/deb
