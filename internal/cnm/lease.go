@@ -38,6 +38,10 @@ type Lease struct {
 	// Address has the length of the subnet. Gateway is the router that the server has named; zero if none.
 	Address netip.Prefix `json:"address,omitzero"`
 	Gateway netip.Addr   `json:"gateway,omitzero"`
+	// Routes are those of option 121 (RFC 3442), except the default route, which is Gateway.
+	Routes []StaticRoute `json:"routes,omitempty"`
+	// MTU is that of option 26 (RFC 2132 section 5.1), in bytes, if it is below that of the host's link; otherwise zero.
+	MTU int `json:"mtu,omitempty"`
 	// Server is the address that the server identifies itself by.
 	Server netip.Addr `json:"server,omitzero"`
 	// The server is asked again from Renew on, and any server from Rebind on. From End on the address may be another
@@ -78,7 +82,11 @@ type ClientSockets interface {
 type ClientSocket interface {
 	// MAC returns the address of the host's link.
 	MAC() netstate.MAC
-	// Send sends a message to port 67 of all machines on the segment, the host included.
+	// MTU returns that of the host's link, in bytes.
+	MTU() int
+	// Probe asks by ARP who has an IPv4 address. It returns the zero MAC if nobody answers within the time.
+	Probe(ctx context.Context, address netip.Addr, wait time.Duration) (netstate.MAC, error)
+	// Send sends a message to port 67 of its server, or of all machines on the segment, the host included.
 	Send(ClientMessage) error
 	// Receive returns the next message to port 68, or Timeout if there is none until then. Once ctx was done, it is of no
 	// use any more.
@@ -93,4 +101,7 @@ type ClientMessage struct {
 	MAC netstate.MAC
 	// Source is the client's IPv4 address; zero if it has none yet.
 	Source netip.Addr
+	// Server, with the MAC address of the NextHop to it, makes it a unicast. Both are zero in a broadcast.
+	Server  netip.Addr
+	NextHop netstate.MAC
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/net/bpf"
@@ -43,6 +44,8 @@ type clientSocket struct {
 	// server on the host. Served are the links that it does so on.
 	byHost *os.File
 	served []int
+	// onHost runs a function on a thread in the host's namespace.
+	onHost func(func() error) error
 }
 
 // DHCP implements Ports.
@@ -53,7 +56,7 @@ func (p ports) DHCP(ctx context.Context, link string, transaction uint32) (cnm.C
 		return nil, cnm.Wrap(op, err)
 	}
 	defer host.release()
-	s := &clientSocket{}
+	s := &clientSocket{onHost: p.h.resident.do}
 	if err := host.conn.Execute(ctx, rtnl.GetLink(link, &s.link)); err != nil {
 		return nil, errno.Wrap(op, err)
 	}
@@ -66,7 +69,7 @@ func (p ports) DHCP(ctx context.Context, link string, transaction uint32) (cnm.C
 	if err := s.findServed(ctx, host.conn, p); err != nil {
 		return nil, cnm.Wrap(op, err)
 	}
-	if err := p.h.resident.do(func() error { return s.open(transaction) }); err != nil {
+	if err := s.onHost(func() error { return s.open(transaction) }); err != nil {
 		return nil, errors.Join(errno.Wrap(op, err), s.Close())
 	}
 	return s, nil
@@ -89,31 +92,40 @@ func (s *clientSocket) findServed(ctx context.Context, conn *rtnl.Conn, p ports)
 	return err
 }
 
-// open makes the sockets on a thread in the host's namespace.
-func (s *clientSocket) open(transaction uint32) error {
+// listen returns a packet socket at the link. It is called on a thread in the host's namespace.
+func (s *clientSocket) listen(program []bpf.Instruction) (*os.File, error) {
+	raw, err := bpf.Assemble(program)
+	if err != nil {
+		return nil, err
+	}
+	filter := make([]unix.SockFilter, len(raw))
+	for i, r := range raw {
+		filter[i] = unix.SockFilter{Code: r.Op, Jt: r.Jt, Jf: r.Jf, K: r.K}
+	}
 	// Without a protocol it takes in nothing before it has its filter.
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
-		return fmt.Errorf("packet socket: %w", err)
+		return nil, fmt.Errorf("packet socket: %w", err)
 	}
-	s.packets = os.NewFile(uintptr(fd), "DHCP client on "+s.link.Name)
-	filter, err := dhcpAnswers(transaction)
-	if err != nil {
-		return err
-	}
-	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
-	if err := unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &program); err != nil {
-		return fmt.Errorf("filter of the packet socket: %w", err)
+	file := os.NewFile(uintptr(fd), "DHCP client on "+s.link.Name)
+	if err := unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}); err != nil {
+		return nil, errors.Join(fmt.Errorf("filter of the packet socket: %w", err), file.Close())
 	}
 	// All protocols: what a server on the host sends passes the link on its way out, and is shown to such sockets only.
 	const all = unix.ETH_P_ALL<<8&0xff00 | unix.ETH_P_ALL>>8 // in network byte order
 	if err := unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: all, Ifindex: s.link.Index}); err != nil {
-		return fmt.Errorf("bind the packet socket: %w", err)
+		return nil, errors.Join(fmt.Errorf("bind the packet socket: %w", err), file.Close())
 	}
-	if len(s.served) == 0 {
-		return nil
+	return file, nil
+}
+
+// open makes the sockets on a thread in the host's namespace.
+func (s *clientSocket) open(transaction uint32) (err error) {
+	if s.packets, err = s.listen(dhcpAnswers(transaction)); err != nil || len(s.served) == 0 {
+		return err
 	}
-	if fd, err = unix.Socket(unix.AF_INET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.IPPROTO_RAW); err != nil {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.IPPROTO_RAW)
+	if err != nil {
 		return fmt.Errorf("raw socket: %w", err)
 	}
 	s.byHost = os.NewFile(uintptr(fd), "DHCP client of "+s.link.Name)
@@ -122,14 +134,14 @@ func (s *clientSocket) open(transaction uint32) error {
 
 // dhcpAnswers is a filter for the answers to one transaction: containers and neighbours cannot fill the socket with
 // anything else.
-func dhcpAnswers(transaction uint32) ([]unix.SockFilter, error) {
+func dhcpAnswers(transaction uint32) []bpf.Instruction {
 	const (
 		etherType, ipv4              = 12, 0x0800
 		fragment, protocol           = ethernetHeader + 6, ethernetHeader + 9
 		port                         = ethernetHeader + 2 // and those behind it: from the end of the IPv4 header on
 		message, reply, idOfExchange = ethernetHeader + udpHeader, 2, ethernetHeader + udpHeader + 4
 	)
-	program := []bpf.Instruction{
+	return []bpf.Instruction{
 		bpf.LoadExtension{Num: bpf.ExtVLANTagPresent}, bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: 0, SkipTrue: 14},
 		bpf.LoadAbsolute{Off: etherType, Size: 2}, bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: ipv4, SkipTrue: 12},
 		bpf.LoadAbsolute{Off: protocol, Size: 1}, bpf.JumpIf{Cond: bpf.JumpNotEqual, Val: unix.IPPROTO_UDP, SkipTrue: 10},
@@ -141,32 +153,31 @@ func dhcpAnswers(transaction uint32) ([]unix.SockFilter, error) {
 		bpf.RetConstant{Val: longestFrame},
 		bpf.RetConstant{Val: 0},
 	}
-	raw, err := bpf.Assemble(program)
-	if err != nil {
-		return nil, err
-	}
-	filter := make([]unix.SockFilter, len(raw))
-	for i, r := range raw {
-		filter[i] = unix.SockFilter{Code: r.Op, Jt: r.Jt, Jf: r.Jf, K: r.K}
-	}
-	return filter, nil
 }
 
 // MAC implements cnm.ClientSocket.
 func (s *clientSocket) MAC() netstate.MAC { return s.mac }
+
+// MTU implements cnm.ClientSocket.
+func (s *clientSocket) MTU() int { return s.link.MTU }
+
+func (s *clientSocket) sendFrame(frame []byte) error {
+	return control(s.packets, func(fd int) error {
+		return unix.Sendto(fd, frame, 0, &unix.SockaddrLinklayer{Ifindex: s.link.Index})
+	})
+}
 
 // Send implements cnm.ClientSocket.
 func (s *clientSocket) Send(m cnm.ClientMessage) error {
 	if m.MAC.IsZero() {
 		m.MAC = s.mac
 	}
-	frame := append([]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, m.MAC[:]...)
-	frame = append(append(frame, 0x08, 0x00), toServers(m)...) // EtherType IPv4
-	err := control(s.packets, func(fd int) error {
-		return unix.Sendto(fd, frame, 0, &unix.SockaddrLinklayer{Ifindex: s.link.Index})
-	})
+	to := cmp.Or(m.NextHop, netstate.MAC{0xff, 0xff, 0xff, 0xff, 0xff, 0xff})
+	err := s.sendFrame(slices.Concat(to[:], m.MAC[:], []byte{0x08, 0x00}, toServers(m))) // EtherType IPv4
 	for _, link := range s.served {
-		err = errors.Join(err, s.sendByHost(m, link))
+		if !m.Server.IsValid() {
+			err = errors.Join(err, s.sendByHost(m, link))
+		}
 	}
 	return errno.Wrap(fmt.Sprintf("send to DHCP servers by link %q", s.link.Name), err)
 }
@@ -196,7 +207,7 @@ func control(file *os.File, do func(fd int) error) error {
 	return errors.Join(err, failed)
 }
 
-// toServers returns a packet to all servers. Its UDP has no checksum, which RFC 768 leaves open.
+// toServers returns a packet to one server or to all. Its UDP has no checksum, which RFC 768 leaves open.
 func toServers(m cnm.ClientMessage) []byte {
 	packet := make([]byte, ipv4Header+udpHeader, ipv4Header+udpHeader+len(m.Data))
 	packet[0] = 4<<4 | ipv4Header/4
@@ -205,7 +216,7 @@ func toServers(m cnm.ClientMessage) []byte {
 	if m.Source.Is4() {
 		copy(packet[12:], m.Source.AsSlice())
 	}
-	copy(packet[16:], []byte{255, 255, 255, 255})
+	copy(packet[16:], cmp.Or(m.Server, netip.AddrFrom4([4]byte{255, 255, 255, 255})).AsSlice())
 	binary.BigEndian.PutUint16(packet[10:], internetChecksum(packet[:ipv4Header]))
 	udp := packet[ipv4Header:]
 	binary.BigEndian.PutUint16(udp, dhcpClientPort)

@@ -17,6 +17,9 @@ const forever = 1<<32 - 1
 // shortest is the least time between two requests for a lease that a server can have us send.
 const shortest = time.Second
 
+// leastMTU is what every host must accept (RFC 791), and mostRoutes bounds what a server can add to a record.
+const leastMTU, mostRoutes = 576, 256
+
 // granted reads an offer or a lease. Of all that a server may say, only this is heard.
 func (c *client) granted(answer *dhcpv4.DHCPv4) (cnm.Lease, error) {
 	address, server := ipv4(answer.YourIPAddr), ipv4(answer.ServerIdentifier())
@@ -36,6 +39,11 @@ func (c *client) granted(answer *dhcpv4.DHCPv4) (cnm.Lease, error) {
 			break
 		}
 	}
+	lease.Routes, lease.MTU = nil, 0
+	classless(&lease, answer.ClasslessStaticRoute())
+	if mtu, err := dhcpv4.GetUint16(dhcpv4.OptionInterfaceMTU, answer.Options); err == nil && mtu >= leastMTU && int(mtu) < c.linkMTU {
+		lease.MTU = int(mtu)
+	}
 	length := answer.IPAddressLeaseTime(0)
 	if length == forever*time.Second {
 		return lease, nil
@@ -51,6 +59,27 @@ func (c *client) granted(answer *dhcpv4.DHCPv4) (cnm.Lease, error) {
 	now := time.Now().Round(0) // the wall clock: the lease goes on while the host sleeps
 	lease.Renew, lease.Rebind, lease.End = now.Add(max(renew, shortest)), now.Add(rebind), now.Add(length)
 	return lease, nil
+}
+
+// classless adds the routes of option 121 to a lease. Its default route takes precedence over the router option (RFC 3442).
+func classless(lease *cnm.Lease, routes []*dhcpv4.Route) {
+	subnet := lease.Address.Masked()
+	for _, r := range routes {
+		bits, _ := r.Dest.Mask.Size()
+		route := cnm.StaticRoute{Destination: netip.PrefixFrom(ipv4(r.Dest.IP), bits).Masked(), NextHop: ipv4(r.Router)}
+		switch usable := subnet.Contains(route.NextHop) && route.NextHop != lease.Address.Addr() && route.NextHop != subnet.Addr() && subnet.Contains(route.NextHop.Next()); {
+		case !route.Destination.IsValid() || len(lease.Routes) == mostRoutes:
+		case bits == 0:
+			if usable {
+				lease.Gateway = route.NextHop
+			}
+		case route.Destination.Addr().IsLoopback():
+		case route.NextHop.IsUnspecified(): // on the link
+			lease.Routes = append(lease.Routes, cnm.StaticRoute{Destination: route.Destination})
+		case usable:
+			lease.Routes = append(lease.Routes, route)
+		}
+	}
 }
 
 func ipv4(ip net.IP) netip.Addr {

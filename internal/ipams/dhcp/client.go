@@ -23,12 +23,20 @@ var (
 	brief   = []time.Duration{time.Second, 2 * time.Second}
 )
 
+const (
+	// probeTime is how long a machine on the segment has to claim an address. Each new lease waits for it.
+	probeTime = 150 * time.Millisecond
+	// mostDeclined is how many addresses in use a client declines before it gives up.
+	mostDeclined = 3
+)
+
 // client is one that asks for one lease, with its transaction.
 type client struct {
 	socket      cnm.ClientSocket
 	lease       cnm.Lease
 	transaction dhcpv4.TransactionID
 	began       time.Time
+	linkMTU     int
 }
 
 func (m *IPAM) open(ctx context.Context, lease cnm.Lease) (*client, error) {
@@ -38,6 +46,9 @@ func (m *IPAM) open(ctx context.Context, lease cnm.Lease) (*client, error) {
 	}
 	var err error
 	c.socket, err = m.sockets.DHCP(ctx, lease.Segment.Link, binary.BigEndian.Uint32(c.transaction[:]))
+	if err == nil {
+		c.linkMTU = c.socket.MTU()
+	}
 	return c, err
 }
 
@@ -48,19 +59,76 @@ func (m *IPAM) Lease(ctx context.Context, lease cnm.Lease) (cnm.Lease, error) {
 		return cnm.Lease{}, err
 	}
 	defer c.socket.Close() //nolint:errcheck // the answer is there
-	known := lease.Server.IsValid()
-	if known {
-		again, err := c.request(ctx, lease.Address.Addr(), netip.Addr{}, brief)
+	if lease.Server.IsValid() {
+		rebinding := !lease.Rebind.IsZero() && !time.Now().Before(lease.Rebind)
+		again, err := c.renew(ctx, rebinding)
 		// A server that has lost its records says nothing (RFC 2131 section 4.3.2).
-		if !errors.Is(err, cnm.Timeout) || lease.Rebind.IsZero() || time.Now().Before(lease.Rebind) {
+		if !errors.Is(err, cnm.Timeout) || !rebinding {
 			return again, err
 		}
 	}
-	offer, err := c.discover(ctx, lease.Address.Addr(), !known)
-	if err != nil {
-		return cnm.Lease{}, err
+	return c.acquire(ctx)
+}
+
+// renew extends the lease. Until it is rebinding, only the server that granted it counts (RFC 2131 section 4.4.5).
+func (c *client) renew(ctx context.Context, rebinding bool) (cnm.Lease, error) {
+	address, from := c.lease.Address.Addr(), c.lease.Server
+	if rebinding {
+		from = netip.Addr{}
+	} else if c.lease.Due(time.Now()) {
+		if lease, err := c.renewByUnicast(ctx); !errors.Is(err, cnm.Timeout) {
+			return lease, err
+		}
 	}
-	return c.request(ctx, offer.Address.Addr(), offer.Server, patient)
+	// The reply to a unicast goes to the container, which may have ended, or be on a bridge that does not show it to the host.
+	// The request of a rebooted client is answered by broadcast.
+	return c.request(ctx, cnm.ClientMessage{}, address, from, brief, wanted(address))
+}
+
+func (c *client) renewByUnicast(ctx context.Context) (cnm.Lease, error) {
+	address, hop := c.lease.Address.Addr(), c.lease.Server
+	if !c.lease.Address.Contains(hop) {
+		hop = c.lease.Gateway
+	}
+	if !hop.IsValid() {
+		return cnm.Lease{}, cnm.Timeout
+	}
+	mac, err := c.socket.Probe(ctx, hop, probeTime)
+	if err != nil || mac.IsZero() {
+		return cnm.Lease{}, cmp.Or(err, error(cnm.Timeout))
+	}
+	to := cnm.ClientMessage{Source: address, Server: c.lease.Server, NextHop: mac}
+	return c.request(ctx, to, address, c.lease.Server, brief[:1], dhcpv4.WithClientIP(address.AsSlice()), dhcpv4.WithBroadcast(false))
+}
+
+// acquire gets a new lease, and declines addresses that another machine has (RFC 2131 section 3.1).
+func (c *client) acquire(ctx context.Context) (cnm.Lease, error) {
+	want, held := c.lease.Address.Addr(), c.lease.Server.IsValid()
+	for declined := 1; ; declined++ {
+		offer, err := c.discover(ctx, want, !held)
+		if err != nil {
+			return cnm.Lease{}, err
+		}
+		address := offer.Address.Addr()
+		lease, err := c.request(ctx, cnm.ClientMessage{}, address, offer.Server, patient, wanted(address), server(offer.Server))
+		if err != nil || held && address == want {
+			return lease, err
+		}
+		holder, err := c.socket.Probe(ctx, address, probeTime)
+		if err != nil || holder.IsZero() || holder == cmp.Or(c.lease.MAC, c.socket.MAC()) {
+			return lease, err
+		}
+		message, err := c.message(dhcpv4.MessageTypeDecline, wanted(address), server(offer.Server))
+		if err == nil {
+			err = c.send(message, cnm.ClientMessage{})
+		}
+		if err != nil {
+			return cnm.Lease{}, err
+		}
+		if declined == mostDeclined || address == want {
+			return cnm.Lease{}, cnm.E("", cnm.Exists, fmt.Errorf("address %s of DHCP server %s: machine %s has it; take it out of the server's range", address, offer.Server, holder))
+		}
+	}
 }
 
 // Return implements cnm.Lender. The message goes to all servers, and names the one that it is for: the way to that one
@@ -79,7 +147,7 @@ func (m *IPAM) Return(ctx context.Context, lease cnm.Lease) error {
 		return err
 	}
 	message.SetUnicast()
-	return c.send(message, lease.Address.Addr())
+	return c.send(message, cnm.ClientMessage{Source: lease.Address.Addr()})
 }
 
 func server(address netip.Addr) dhcpv4.Modifier {
@@ -101,24 +169,27 @@ func (c *client) message(kind dhcpv4.MessageType, with ...dhcpv4.Modifier) (*dhc
 	if err != nil {
 		return nil, cnm.E("message to DHCP servers", cnm.Internal, err)
 	}
-	if kind != dhcpv4.MessageTypeRelease {
-		out.UpdateOption(dhcpv4.OptParameterRequestList(dhcpv4.OptionSubnetMask, dhcpv4.OptionRouter))
-		if c.lease.HostName != "" {
-			out.UpdateOption(dhcpv4.OptHostName(c.lease.HostName))
-		}
+	if kind != dhcpv4.MessageTypeRelease && kind != dhcpv4.MessageTypeDecline {
+		out.UpdateOption(dhcpv4.OptParameterRequestList(dhcpv4.OptionSubnetMask, dhcpv4.OptionClasslessStaticRoute, dhcpv4.OptionRouter, dhcpv4.OptionInterfaceMTU))
+	}
+	// dnsmasq offers a reserved address again unless the decline has the name that it is reserved for.
+	if kind != dhcpv4.MessageTypeRelease && c.lease.HostName != "" {
+		out.UpdateOption(dhcpv4.OptHostName(c.lease.HostName))
 	}
 	return out, nil
 }
 
-func (c *client) send(message *dhcpv4.DHCPv4, source netip.Addr) error {
+// send sends a message with the addresses of an envelope.
+func (c *client) send(message *dhcpv4.DHCPv4, envelope cnm.ClientMessage) error {
 	message.NumSeconds = uint16(min(time.Since(c.began)/time.Second, 1<<16-1))
-	return c.socket.Send(cnm.ClientMessage{Data: message.ToBytes(), MAC: c.lease.MAC, Source: source})
+	envelope.Data, envelope.MAC = message.ToBytes(), c.lease.MAC
+	return c.socket.Send(envelope)
 }
 
 // exchange sends a message until take is satisfied with an answer.
-func (c *client) exchange(ctx context.Context, message *dhcpv4.DHCPv4, waits []time.Duration, take func(*dhcpv4.DHCPv4) (done bool, err error)) error {
+func (c *client) exchange(ctx context.Context, message *dhcpv4.DHCPv4, envelope cnm.ClientMessage, waits []time.Duration, take func(*dhcpv4.DHCPv4) (done bool, err error)) error {
 	for _, wait := range waits {
-		if err := c.send(message, netip.Addr{}); err != nil {
+		if err := c.send(message, envelope); err != nil {
 			return err
 		}
 		for until := time.Now().Add(wait); ; {
@@ -152,7 +223,7 @@ func (c *client) discover(ctx context.Context, want netip.Addr, only bool) (offe
 		return offer, err
 	}
 	var other netip.Addr
-	err = c.exchange(ctx, message, patient, func(answer *dhcpv4.DHCPv4) (bool, error) {
+	err = c.exchange(ctx, message, cnm.ClientMessage{}, patient, func(answer *dhcpv4.DHCPv4) (bool, error) {
 		if answer.MessageType() != dhcpv4.MessageTypeOffer {
 			return false, nil
 		}
@@ -172,17 +243,13 @@ func (c *client) discover(ctx context.Context, want netip.Addr, only bool) (offe
 	return offer, err
 }
 
-// request asks for an address: one that a server has offered, or, without a server, one that the client has had before.
-func (c *client) request(ctx context.Context, address, from netip.Addr, waits []time.Duration) (lease cnm.Lease, err error) {
-	with := []dhcpv4.Modifier{wanted(address)}
-	if from.IsValid() {
-		with = append(with, server(from))
-	}
+// request asks for an address, and takes the answer of one server, or of any if from is zero.
+func (c *client) request(ctx context.Context, envelope cnm.ClientMessage, address, from netip.Addr, waits []time.Duration, with ...dhcpv4.Modifier) (lease cnm.Lease, err error) {
 	message, err := c.message(dhcpv4.MessageTypeRequest, with...)
 	if err != nil {
 		return lease, err
 	}
-	err = c.exchange(ctx, message, waits, func(answer *dhcpv4.DHCPv4) (bool, error) {
+	err = c.exchange(ctx, message, envelope, waits, func(answer *dhcpv4.DHCPv4) (bool, error) {
 		by, _ := netip.AddrFromSlice(answer.ServerIdentifier().To4())
 		if from.IsValid() && by != from {
 			return false, nil

@@ -21,6 +21,9 @@ type segment struct {
 	machines []func(asked *dhcpv4.DHCPv4) []byte
 	sent     []*dhcpv4.DHCPv4
 	answers  chan []byte
+	// holders answer ARP.
+	holders  map[string]netstate.MAC
+	unicasts []cnm.ClientMessage
 }
 
 func (s *segment) DHCP(_ context.Context, link string, transaction uint32) (cnm.ClientSocket, error) {
@@ -31,12 +34,21 @@ func (s *segment) DHCP(_ context.Context, link string, transaction uint32) (cnm.
 func (s *segment) MAC() netstate.MAC { return netstate.MAC{2, 0, 0, 0, 0, 1} }
 func (s *segment) Close() error      { return nil }
 
+func (s *segment) MTU() int { return 1500 }
+
+func (s *segment) Probe(_ context.Context, address netip.Addr, _ time.Duration) (netstate.MAC, error) {
+	return s.holders[address.String()], nil
+}
+
 func (s *segment) Send(m cnm.ClientMessage) error {
 	message, err := dhcpv4.FromBytes(m.Data)
 	if err != nil {
 		return err
 	}
 	s.sent = append(s.sent, message)
+	if m.Server.IsValid() {
+		s.unicasts = append(s.unicasts, m)
+	}
 	for _, machine := range s.machines {
 		if answer := machine(message); answer != nil {
 			s.answers <- answer
@@ -63,7 +75,7 @@ func answering(address string, edit ...dhcpv4.Modifier) func(*dhcpv4.DHCPv4) []b
 		switch asked.MessageType() {
 		case dhcpv4.MessageTypeRequest:
 			kind = dhcpv4.MessageTypeAck
-		case dhcpv4.MessageTypeRelease:
+		case dhcpv4.MessageTypeRelease, dhcpv4.MessageTypeDecline:
 			return nil
 		}
 		answer, err := dhcpv4.NewReplyFromRequest(asked, append([]dhcpv4.Modifier{
@@ -122,6 +134,7 @@ func TestNeighbours(t *testing.T) {
 		"refused":                          {fresh, []func(*dhcpv4.DHCPv4) []byte{refusing("192.0.2.1"), good}, "refuses it"},
 		"silence":                          {fresh, nil, "no DHCP server that link \"eth0\" leads to has answered for 15s"},
 		"prolonged":                        {had, []func(*dhcpv4.DHCPv4) []byte{good}, "192.0.2.50/24"},
+		"refused by another before T2":     {had, []func(*dhcpv4.DHCPv4) []byte{refusing("192.0.2.9"), good}, "192.0.2.50/24"},
 		"prolonged with another":           {had, []func(*dhcpv4.DHCPv4) []byte{answering("192.0.2.66")}, "has answered for 3s"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -160,6 +173,30 @@ func TestLostRecords(t *testing.T) {
 		}}}
 		if lease, err := New(s).Lease(t.Context(), late); err != nil || lease.Address != had.Address || !lease.End.After(time.Now()) {
 			t.Errorf("got %+v, %v", lease, err)
+		}
+	})
+}
+
+func TestRenewalIsUnicast(t *testing.T) {
+	faketime.Test(t, func(t *testing.T) {
+		due, mac := had, netstate.MAC{2, 0, 0, 0, 0, 7}
+		due.Renew = time.Now()
+		s := &segment{machines: []func(*dhcpv4.DHCPv4) []byte{answering("192.0.2.50")}, holders: map[string]netstate.MAC{"192.0.2.1": mac}}
+		if _, err := New(s).Lease(t.Context(), due); err != nil || len(s.sent) != 1 || len(s.unicasts) != 1 {
+			t.Fatalf("%d messages, %d unicasts: %v", len(s.sent), len(s.unicasts), err)
+		}
+		if m, to := s.sent[0], s.unicasts[0]; m.ClientIPAddr.String() != "192.0.2.50" || m.RequestedIPAddress() != nil || m.ServerIdentifier() != nil || to.NextHop != mac || to.Server != had.Server {
+			t.Errorf("sent to %s by %s: %s", to.Server, to.NextHop, m.Summary())
+		}
+	})
+}
+
+func TestServerInsistsOnUsedAddress(t *testing.T) {
+	faketime.Test(t, func(t *testing.T) {
+		s := &segment{machines: []func(*dhcpv4.DHCPv4) []byte{answering("192.0.2.50")}, holders: map[string]netstate.MAC{"192.0.2.50": {2, 0, 0, 0, 0, 7}}}
+		_, err := New(s).Lease(t.Context(), fresh)
+		if !errors.Is(err, cnm.Exists) || len(s.sent) != 3*mostDeclined || s.sent[2].MessageType() != dhcpv4.MessageTypeDecline {
+			t.Errorf("after %d messages: %v", len(s.sent), err)
 		}
 	})
 }
