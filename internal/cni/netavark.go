@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 
@@ -33,7 +34,7 @@ type NetavarkCall struct {
 const netavarkAPI = "1.0.0"
 
 // labelPodman has the name that podman gives to a container or a network.
-const labelPodman = "podman.name"
+const labelPodman = cnm.LabelPodmanName
 
 // labelServer marks the endpoint by which podman has learned of the container's DNS server.
 const labelServer = "podman.dns"
@@ -241,6 +242,10 @@ func (in *netavarkContainer) status(made httpapi.Endpoint) netavarkStatus {
 // only one does.
 func (a *attachment) forPodman(want *httpapi.NetworkConnect, sb *httpapi.Sandbox) {
 	want.Labels[labelPodman], want.DNS, want.DisableResolution = a.podman, a.servers, a.nameless
+	want.Labels[cnm.LabelRuntimeLabels] = cnm.LabelsPending // the daemon asks podman
+	if _, err := os.Stat(cnm.PodmanSocket); errors.Is(err, os.ErrNotExist) {
+		want.Labels[cnm.LabelRuntimeLabels] = cnm.LabelsUnavailable
+	}
 	want.Ports = nil
 	if want.Sandbox != nil {
 		want.Sandbox.Ports = a.ports

@@ -11,6 +11,7 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 	types100 "github.com/containernetworking/cni/pkg/types/100"
 
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/netns"
 )
 
@@ -37,7 +38,7 @@ type key struct{ container, ifname string }
 
 // Labels of what is made here.
 const (
-	labelContainer = "cni.container"
+	labelContainer = cnm.LabelCNIContainer
 	labelInterface = "cni.interface"
 	// labelNetwork has the network's configuration as it was when the network was made.
 	labelNetwork = "cni.network"

@@ -299,11 +299,18 @@ func (e *Endpoint) names() string {
 	return strings.Join(append(names, e.MemberOf()...), "\n")
 }
 
-// LabelsOf returns the labels by which policies know an endpoint: its own, and those of its sandbox that are text. Of two
-// with the same key, that of the endpoint counts.
+// LabelsOf returns the labels by which policies know an endpoint: its own, those of its sandbox that are text, and those
+// that its runtime reports, in this order of precedence.
 func LabelsOf(ep *Endpoint, sb *Sandbox) map[string]string {
 	out := map[string]string{LabelName: ep.names()}
+	if ep.Labels[LabelCNIContainer] != "" && ep.Labels[LabelPodmanName] == "" {
+		out[LabelRuntimeLabels] = LabelsUnavailable // CNI passes none
+	}
 	if sb != nil {
+		if name := sb.Runtime.Name; name != "" && !slices.Contains(ep.MyAliases, name) {
+			out[LabelName] = strings.TrimPrefix(out[LabelName]+"\n"+name, "\n")
+		}
+		maps.Copy(out, sb.Runtime.Labels)
 		for key, value := range sb.Labels {
 			if text, is := value.(string); is {
 				out[key] = text

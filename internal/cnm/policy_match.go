@@ -5,12 +5,16 @@ import (
 	"slices"
 )
 
-// Selecting returns the network's policies that select a container with these labels.
+// Selecting returns the network's policies that select a container with these labels. While the labels are pending,
+// any policy may turn out to select it. So if none does yet, it gets one with Number zero that allows nothing.
 func Selecting(n *Network, labels map[string]string) (out []*Policy) {
 	for i := range n.Policies {
 		if Selected(n.Policies[i].To, labels) {
 			out = append(out, &n.Policies[i])
 		}
+	}
+	if len(out) == 0 && len(n.Policies) > 0 && labels[LabelRuntimeLabels] == LabelsPending {
+		return []*Policy{{}}
 	}
 	return out
 }

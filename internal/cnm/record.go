@@ -317,6 +317,8 @@ type Sandbox struct {
 	Labels map[string]any `json:"labels,omitempty"`
 	// Additions say which of Labels and PortBindings come from declarations.
 	Additions []Addition `json:"additions,omitempty"`
+	// Runtime is what Docker or podman reports about the container.
+	Runtime Runtime `json:"runtime,omitzero"`
 }
 
 // Namespace is the network namespace of a sandbox. The zero Namespace is one that is to be made.

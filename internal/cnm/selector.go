@@ -76,6 +76,10 @@ func (n *Network) PolicyWarnings(p *Policy, containers []map[string]string) (out
 		}
 		out = append(out, text)
 	}
+	if unknown := unlabelled(p.To, containers); unknown > 0 {
+		out = append(out, fmt.Sprintf("policy %q: the runtime does not report the labels of %d of the network's containers, so to %q leaves them open; select them with name=, or see dnet doctor",
+			name, unknown, FormatSelector(p.To)))
+	}
 	var sources []PolicyPeer
 	for _, peer := range p.From {
 		if unmatched(peer.Labels) {
@@ -90,4 +94,19 @@ func (n *Network) PolicyWarnings(p *Policy, containers []map[string]string) (out
 		out = append(out, fmt.Sprintf("policy %q: %d more sources select no container", name, len(sources)-listed))
 	}
 	return out
+}
+
+// unlabelled counts the containers that a selector misses, perhaps only because their labels are unavailable.
+func unlabelled(selector map[string]string, containers []map[string]string) (count int) {
+	for _, has := range containers {
+		if has[LabelRuntimeLabels] != LabelsUnavailable || Selected(selector, has) {
+			continue
+		}
+		known := maps.Clone(selector)
+		maps.DeleteFunc(known, func(key, _ string) bool { _, is := has[key]; return !is })
+		if Selected(known, has) {
+			count++
+		}
+	}
+	return count
 }

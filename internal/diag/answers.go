@@ -205,5 +205,5 @@ func microseconds(d time.Duration) int64 {
 // inSandbox reports whether an endpoint has a namespace to send from.
 func inSandbox(v *cnm.View, ep *cnm.Endpoint) bool {
 	sb := v.Sandbox(ep.SandboxID)
-	return sb != nil && sb.Namespace.Entered()
+	return sb != nil && sb.NamespacePath() != ""
 }

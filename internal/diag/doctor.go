@@ -32,7 +32,9 @@ type examination struct {
 	handsOver bool
 	// unmatched describes the selectors of policies that match no container.
 	unmatched []string
-	dropped   []complaint
+	// runtimes is what Docker or podman keeps from working.
+	runtimes []complaint
+	dropped  []complaint
 }
 
 // complaint is what a check finds wrong, without the check's name.
@@ -74,6 +76,7 @@ func checks() []examine {
 		{"other-hosts", "containers of other hosts answer, also to long packets", (*examination).checkTunnels},
 		{"encryption", "what containers send to other hosts is encrypted", (*examination).checkEncryption},
 		{"policy-selectors", "every selector of a policy matches a container", (*examination).checkSelectors},
+		{"runtimes", "labels, health checks and services work for Docker and podman containers", func(x *examination) []complaint { return x.runtimes }},
 		{"source-check", "containers have no address that the source check drops", func(x *examination) []complaint { return x.dropped }},
 		{"leases", "DHCP servers lend containers the addresses that they have", (*examination).checkLeases},
 		{"neighbours", "the neighbour tables have room", (*examination).checkNeighbors},
@@ -106,7 +109,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	if x.differences, err = o.Engine.Repair(ctx, engine.RepairOptions{DryRun: true}); err != nil {
 		out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error()})
 	}
-	x.unmatched = unmatchedSelectors(o.Engine)
+	x.unmatched, x.runtimes = unmatchedSelectors(o.Engine), runtimeComplaints(o.Engine)
 	x.dropped = x.droppedSources(ctx, o.Engine)
 	x.crossings = crossings(o.Engine)
 	x.crossings = x.crossings[:min(len(x.crossings), crossedAtMost)]

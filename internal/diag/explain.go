@@ -195,7 +195,7 @@ func (w *walk) target(to string) (known bool, err error) {
 		for _, prefix := range addressesOf(ep) {
 			if !prefix.Addr().IsLinkLocalUnicast() && w.fits(prefix.Addr()) {
 				w.destination = prefix.Addr()
-				w.step(w.place(), fmt.Sprintf("container %q has the address %s in network %q", sb.ContainerID, w.destination, w.networkName(ep.NetworkID)), "", "")
+				w.step(w.place(), fmt.Sprintf("container %q has the address %s in network %q", sb.Called(), w.destination, w.networkName(ep.NetworkID)), "", "")
 				return true, nil
 			}
 		}
@@ -282,7 +282,7 @@ func (w *walk) ask(name string) (known bool, err error) {
 	if !answer.Known {
 		w.unknown = true
 		w.step(where, fmt.Sprintf("no container in its networks is called %q, and the name servers outside are not asked here", name), "", "")
-		w.next = fmt.Sprintf("ask for an address of that name, which this prints: dnet exec %s -- getent ahosts %s", w.container.ContainerID, name)
+		w.next = fmt.Sprintf("ask for an address of that name, which this prints: dnet exec %s -- getent ahosts %s", w.container.Called(), name)
 		return false, nil
 	}
 	var texts []string
@@ -294,7 +294,7 @@ func (w *walk) ask(name string) (known bool, err error) {
 		}
 	}
 	if !w.destination.IsValid() {
-		w.drop(where, fmt.Sprintf("%q is known, and has no address that the sender could use", name), "", "connect both to a network that has the same version of IP for both: dnet network connect NETWORK "+w.container.ContainerID)
+		w.drop(where, fmt.Sprintf("%q is known, and has no address that the sender could use", name), "", "connect both to a network that has the same version of IP for both: dnet network connect NETWORK "+w.container.Called())
 		return false, nil
 	}
 	w.step(where, fmt.Sprintf("its DNS server answers %q with %s, from network %s", name, strings.Join(texts, ", "), strings.Join(answer.Networks, ", ")), "", "")

@@ -52,7 +52,7 @@ func (w *walk) deliver() {
 	}
 	at := netip.AddrPortFrom(w.destination, w.port)
 	if b, ep := w.binding(false); b != nil {
-		w.drop(placeHost, fmt.Sprintf("%s is published for endpoint %q, but not to be reached in this way: nobody answers", at, ep.Name), "", "see at which addresses it is published: dnet port "+w.sandboxes[ep.SandboxID].ContainerID)
+		w.drop(placeHost, fmt.Sprintf("%s is published for endpoint %q, but not to be reached in this way: nobody answers", at, ep.Name), "", "see at which addresses it is published: dnet port "+w.sandboxes[ep.SandboxID].Called())
 		return
 	}
 	if !slices.ContainsFunc(w.machine.Sockets, w.takes) {
@@ -184,7 +184,7 @@ func (w *walk) publishedAs() string {
 			to = b.HostIP.String()
 		}
 		if w.container != nil {
-			from = w.container.ContainerID
+			from = w.container.Called()
 		}
 		ask := fmt.Sprintf("dnet why %s %s", from, net.JoinHostPort(to, strconv.Itoa(int(b.HostPort+w.port-b.Port))))
 		if w.protocol != netstate.TCP {
@@ -206,7 +206,7 @@ func (w *walk) letIn(policy netstate.Policy) string {
 	case n == nil || to == nil:
 		return ""
 	case w.container != nil:
-		return fmt.Sprintf("connect both to one network: dnet network connect %s %s", n.Name, w.container.ContainerID)
+		return fmt.Sprintf("connect both to one network: dnet network connect %s %s", n.Name, w.container.Called())
 	case policy == netstate.Nothing:
 		return "containers of an internal network are reached by others in it"
 	}
@@ -278,7 +278,7 @@ func (w *walk) reach(ep *cnm.Endpoint, from sender) {
 	if w.port != 0 {
 		at = netip.AddrPortFrom(w.destination, w.port).String()
 	}
-	w.arrive(fmt.Sprintf("container %q", w.reached.ContainerID), fmt.Sprintf("it is reached at %s, and sees %s", at, w.seen()))
+	w.arrive(fmt.Sprintf("container %q", w.reached.Called()), fmt.Sprintf("it is reached at %s, and sees %s", at, w.seen()))
 }
 
 // listening adds a remark if no program of the container takes the packet. It decides
@@ -287,12 +287,12 @@ func (w *walk) listening(ctx context.Context) {
 	if w.reached == nil || w.protocol != netstate.TCP && w.protocol != netstate.UDP {
 		return
 	}
-	sockets, err := survey.Sockets(ctx, w.reached.Namespace.Path)
+	sockets, err := survey.Sockets(ctx, w.reached.NamespacePath())
 	if err == nil && !slices.ContainsFunc(sockets, w.takes) {
 		w.unheard = true
-		w.step(fmt.Sprintf("container %q", w.reached.ContainerID),
+		w.step(fmt.Sprintf("container %q", w.reached.Called()),
 			fmt.Sprintf("no program in it listens at %s now", netip.AddrPortFrom(w.destination, w.port)), "", "")
-		w.next = fmt.Sprintf("see at which addresses and ports its programs listen: dnet exec %s -- %s", w.reached.ContainerID, w.listeners())
+		w.next = fmt.Sprintf("see at which addresses and ports its programs listen: dnet exec %s -- %s", w.reached.Called(), w.listeners())
 	}
 }
 

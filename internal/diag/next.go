@@ -22,7 +22,7 @@ func asContainer(network string) string {
 func (w *walk) wayOutside() string {
 	name := "CONTAINER"
 	if w.container != nil {
-		name = w.container.ContainerID
+		name = w.container.Called()
 	}
 	return "connect it to a network that has a way there: dnet network connect NETWORK " + name
 }

@@ -72,7 +72,7 @@ func (w *walk) allowedBy(selecting []uint32, ep *cnm.Endpoint, from sender) bool
 	if len(selecting) == 0 || !w.filtered {
 		return true
 	}
-	where, sends := fmt.Sprintf("container %q", w.sandboxes[ep.SandboxID].ContainerID), []string(nil)
+	where, sends := fmt.Sprintf("container %q", w.sandboxes[ep.SandboxID].Called()), []string(nil)
 	for _, number := range selecting {
 		mayPort := w.permits(number, func(i netstate.Intent) bool { return i.Kind == netstate.PermitPorts && w.isFor(i) })
 		maySend := w.permits(number, func(i netstate.Intent) bool { return i.Kind == netstate.Permit && from.isNamed(i) })
@@ -83,6 +83,11 @@ func (w *walk) allowedBy(selecting []uint32, ep *cnm.Endpoint, from sender) bool
 		if maySend {
 			sends = append(sends, w.policyName(number))
 		}
+	}
+	if selecting[0] == 0 {
+		w.step(where, "it accepts no connections until its runtime reports its labels", "", drop)
+		w.next = "if this lasts, find out why: dnet doctor"
+		return false
 	}
 	var names []string
 	for _, number := range selecting {

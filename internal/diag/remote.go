@@ -69,8 +69,8 @@ func receive(ctx context.Context, o Options, p packet) arrival {
 		w.drop(placeHost, fmt.Sprintf("no container here has the address %s any more", p.Address), "", askAgain)
 		return arrival{Steps: w.steps, Gone: true}
 	}
-	where := fmt.Sprintf("container %q", w.reached.ContainerID)
-	inside, err := survey.Chains(ctx, w.reached.Namespace.Path)
+	where := fmt.Sprintf("container %q", w.reached.Called())
+	inside, err := survey.Chains(ctx, w.reached.NamespacePath())
 	if err != nil {
 		w.drop(where, "it cannot be looked into, as when it has ended: "+err.Error(), "", askAgain)
 		return arrival{Steps: w.steps, Gone: true}
@@ -113,7 +113,7 @@ func (w *walk) follow(ctx context.Context, o Options) {
 	go func() {
 		ctx, cancel := context.WithTimeout(ctx, pingTime)
 		defer cancel()
-		one := []crossing{{from: w.container.Namespace.Path, asked: []netip.Addr{p.Address}, size: size}}
+		one := []crossing{{from: w.container.NamespacePath(), asked: []netip.Addr{p.Address}, size: size}}
 		cross(ctx, one)
 		pings <- one[0]
 	}()

@@ -135,7 +135,7 @@ func (s *scene) holder(address netip.Addr) *cnm.Endpoint {
 // of its endpoints; several that fit are all returned.
 func (s *scene) containers(name string) []*cnm.Sandbox {
 	for _, fits := range []func(*cnm.Sandbox) bool{
-		func(sb *cnm.Sandbox) bool { return sb.ContainerID == name || sb.ID == name },
+		func(sb *cnm.Sandbox) bool { return sb.ContainerID == name || sb.ID == name || sb.Runtime.Name == name },
 		func(sb *cnm.Sandbox) bool {
 			return slices.ContainsFunc(s.members[sb.ID], func(ep *cnm.Endpoint) bool {
 				return strings.EqualFold(ep.Name, name) || slices.Contains(ep.MyAliases, name)

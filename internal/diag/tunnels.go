@@ -63,9 +63,9 @@ func crossings(e *engine.Engine) []crossing {
 			continue
 		}
 		own := core.Addresses(members[0])
-		way := crossing{network: n, from: v.Sandbox(members[0].SandboxID).Namespace.Path, size: longest(e, members[0]), port: tunnelPort(e, n)}
+		way := crossing{network: n, from: v.Sandbox(members[0].SandboxID).NamespacePath(), size: longest(e, members[0]), port: tunnelPort(e, n)}
 		if len(members) > 1 {
-			way.otherwise = v.Sandbox(members[1].SandboxID).Namespace.Path
+			way.otherwise = v.Sandbox(members[1].SandboxID).NamespacePath()
 		}
 		places := e.Inside().Elsewhere(n.ID)
 		slices.SortFunc(places, func(a, b *cluster.Place) int { return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Name, b.Name)) })

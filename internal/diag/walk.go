@@ -65,7 +65,7 @@ func (w *walk) step(where, what, rule, verdict string) {
 
 func (w *walk) place() string {
 	if w.from == placeContainer {
-		return fmt.Sprintf("container %q", w.container.ContainerID)
+		return fmt.Sprintf("container %q", w.container.Called())
 	}
 	return w.from
 }

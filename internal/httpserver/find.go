@@ -73,9 +73,17 @@ func (s *Server) network(key string) (*engine.Network, error) {
 	return find("network", key, s.engine.View().Networks(), func(n *engine.Network) string { return n.ID }, func(n *engine.Network) []string { return []string{n.Name} })
 }
 
-// sandbox finds one by its id or by that of its container.
+// sandbox finds one by its id, by that of its container, or else by the container's name in Docker or podman.
 func (s *Server) sandbox(key string) (*engine.Sandbox, error) {
-	return find("sandbox", key, s.engine.View().Sandboxes(), func(sb *engine.Sandbox) string { return sb.ID }, func(sb *engine.Sandbox) []string { return []string{sb.ContainerID} })
+	v, id := s.engine.View(), func(sb *engine.Sandbox) string { return sb.ID }
+	all := v.Sandboxes()
+	found, err := find("sandbox", key, all, id, func(sb *engine.Sandbox) []string { return []string{sb.ContainerID} })
+	if !errors.Is(err, cnm.NotFound) {
+		return found, err
+	}
+	return find("sandbox", key, all, id, func(sb *engine.Sandbox) []string {
+		return []string{cmp.Or(cnm.RuntimeName(sb, v.Members(sb.ID)), sb.ContainerID)}
+	})
 }
 
 // endpoint finds one of a network, or with an empty network's id one of all; then its name or

@@ -1,6 +1,7 @@
 package httpserver
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -116,7 +117,7 @@ func (s *Server) policyView(n *engine.Network, p *engine.Policy) httpapi.Policy 
 	out.Warnings = n.PolicyWarnings(p, cluster.ContainerLabels(v, n.ID, s.engine.Elsewhere(n.ID)))
 	for _, ep := range v.EndpointsOf(n.ID) {
 		if ep.SandboxID != "" && cnm.Selected(p.To, cnm.LabelsOf(ep, v.Sandbox(ep.SandboxID))) {
-			out.Containers = append(out.Containers, ep.Name)
+			out.Containers = append(out.Containers, cmp.Or(v.Sandbox(ep.SandboxID).Runtime.Name, ep.Name))
 		}
 	}
 	return out

@@ -18,6 +18,7 @@ func (s *Server) listSandboxes(r *request) (any, error) {
 	out := []httpapi.Sandbox{}
 	for _, sb := range s.engine.View().Sandboxes() {
 		labels := make(map[string]string)
+		maps.Copy(labels, sb.Runtime.Labels)
 		for key, value := range sb.Labels {
 			if text, ok := value.(string); ok {
 				labels[key] = text

@@ -152,7 +152,17 @@ func (s *Server) sandboxView(sb *engine.Sandbox) httpapi.Sandbox {
 		NamespaceIdentity: sb.Namespace.Identity, Hostname: sb.Hostname, Domainname: sb.Domainname,
 		HostsPath: sb.HostsPath, ResolvConfPath: sb.ResolvConfPath, DNS: sb.DNS, DNSSearch: sb.DNSSearch,
 		DNSOptions: sb.DNSOptions, ExposedPorts: portNames(sb.ExposedPorts), Ports: mappings(sb.PortBindings),
-		Labels: sb.Labels,
+		Labels: sb.Labels, Name: cnm.RuntimeName(sb, s.engine.View().Members(sb.ID)),
+	}
+	if sb.Runtime.Namespace != "" {
+		out.Key = sb.Runtime.Namespace
+	}
+	if len(sb.Runtime.Labels) > 0 {
+		out.Labels = make(map[string]any)
+		for key, value := range sb.Runtime.Labels {
+			out.Labels[key] = value
+		}
+		maps.Copy(out.Labels, sb.Labels)
 	}
 	for _, host := range sb.ExtraHosts {
 		out.ExtraHosts = append(out.ExtraHosts, httpapi.ExtraHost{Name: host.Name, Address: host.IP})

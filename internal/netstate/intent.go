@@ -85,7 +85,7 @@ const (
 	Masquerade IntentKind = "masquerade"
 	// Publish sends what comes for ports of the host to Target.
 	Publish IntentKind = "publish"
-	// Open lets ports of Target be reached where Inbound is Opened.
+	// Open lets ports of Target be reached where Inbound is Opened, and after DNAT on bridges of other programs.
 	Open IntentKind = "open"
 	// Guard keeps what comes from Link from using an address of the host as its source.
 	// Answers of published ports are routed by the address that was asked, as those of the

@@ -13,7 +13,14 @@ type Backend interface {
 // answerLocally answers from the view or the backend, or reports that the query is not for them.
 func (s *Server) answerLocally(out []byte, q *query, ra uint16, limit int) ([]byte, bool) {
 	if s.options.Backend == nil {
-		return localAnswer(out, q, s.options.View(), s.ttl, ra, limit)
+		var view *View
+		if s.options.ViewOf != nil {
+			view = s.options.ViewOf(q.client.Unmap())
+		}
+		if view == nil {
+			view = s.options.View()
+		}
+		return localAnswer(out, q, view, s.ttl, ra, limit)
 	}
 	var reply dns.Msg
 	if err := reply.Unpack(refusal(nil, q, bitAA|ra, dns.RcodeSuccess, nil)); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,6 +24,8 @@ type Options struct {
 	// View returns what the container sees. It is called once for each query, from
 	// several goroutines, and must not block: it is meant to read an atomic pointer.
 	View func() *View
+	// ViewOf, if set, returns what a client with this address sees in place of View; nil for clients that see View.
+	ViewOf func(client netip.Addr) *View
 	// Backend, if set, replaces View.
 	Backend Backend
 	// TTL is the time to live of answers from the view, in whole seconds, rounded up; 0

@@ -48,6 +48,7 @@ func (s *Server) serveUDP() {
 	defer s.udp.Close() //nolint:errcheck // nothing is lost
 	var q query
 	answer := func(out, msg []byte, from netip.AddrPort) []byte {
+		q.client = from.Addr()
 		answer, wait := s.handle(out, msg, &q, false)
 		if wait != nil {
 			s.group.Go(func() { s.answerLater(wait, from) })
@@ -126,6 +127,9 @@ func (c *connection) serve() {
 	in := make([]byte, maxQuery)
 	reader := bufio.NewReader(c.conn)
 	var q query
+	if from, is := c.conn.RemoteAddr().(*net.TCPAddr); is {
+		q.client = from.AddrPort().Addr()
+	}
 	for {
 		msg, err := c.read(reader, in)
 		if err != nil {

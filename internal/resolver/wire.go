@@ -3,6 +3,7 @@ package resolver
 import (
 	"encoding/binary"
 	"errors"
+	"net/netip"
 	"strings"
 
 	"github.com/miekg/dns"
@@ -141,6 +142,7 @@ func setFlags(msg []byte, f uint16) { binary.BigEndian.PutUint16(msg[2:], f) }
 
 // query is a question that a client asks. It holds copies, and is used again.
 type query struct {
+	client   netip.Addr // set by the transport
 	id       uint16
 	flags    uint16
 	kind     uint16 // of the records asked for

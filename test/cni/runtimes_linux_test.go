@@ -119,6 +119,11 @@ func TestRuntimes(t *testing.T) {
 		if i == 0 {
 			join = regexp.MustCompile(`(?m)^dnet cluster join \S+ dnet-1-\S+$`).FindString(said)
 		}
+		if h.title == "Docker" { // its names are learned after its start
+			for _, other := range hosts[:i] {
+				other.do(fmt.Sprintf("until %s ping -c 1 -W 5 %s >/dev/null 2>&1; do sleep 0.2; done", other.inside, h.container))
+			}
+		}
 		h.ask(pings, hosts[:i]...)
 		for _, other := range hosts[:i] {
 			other.ask(pings, h)

@@ -33,7 +33,7 @@ import (
 // program returns the path of dnet.
 func program(t testing.TB) string {
 	t.Helper()
-	return filepath.Join(binaries.Dir(t, "dnet", "dnetd", "dnet-compose", "dnet-wireguard"), "dnet")
+	return filepath.Join(binaries.Dir(t, "dnet", "dnetd", "dnet-compose", "dnet-store", "dnet-wireguard"), "dnet")
 }
 
 // mountProc makes /proc that of the process numbers in here.

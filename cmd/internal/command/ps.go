@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -15,7 +16,7 @@ import (
 func containerView() view[httpapi.Sandbox] {
 	v := sandboxView()
 	v.columns = []column[httpapi.Sandbox]{
-		{"CONTAINER", func(s httpapi.Sandbox, whole bool) string { return cutName(s.ContainerID, whole) }},
+		{"CONTAINER", func(s httpapi.Sandbox, whole bool) string { return cutName(cmp.Or(s.Name, s.ContainerID), whole) }},
 		{"NETWORKS", func(s httpapi.Sandbox, _ bool) string { return strings.Join(networksOf(s), " ") }},
 		{"ADDRESSES", func(s httpapi.Sandbox, _ bool) string {
 			var out []string
@@ -29,7 +30,9 @@ func containerView() view[httpapi.Sandbox] {
 		{"PORTS", func(s httpapi.Sandbox, _ bool) string { return portsOf(s) }},
 	}
 	v.id = func(s httpapi.Sandbox) string { return s.ContainerID }
-	v.filters["name"] = func(s httpapi.Sandbox, v string) bool { return strings.Contains(s.ContainerID, v) }
+	v.filters["name"] = func(s httpapi.Sandbox, v string) bool {
+		return strings.Contains(s.ContainerID, v) || strings.Contains(s.Name, v)
+	}
 	return v
 }
 

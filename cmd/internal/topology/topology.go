@@ -304,6 +304,7 @@ const (
 )
 
 func isID(name string) bool {
+	name = strings.TrimPrefix(name, "docker-") // the plugin's sandboxes
 	return len(name) >= longID && strings.Trim(name, "0123456789abcdef") == ""
 }
 

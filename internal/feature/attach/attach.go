@@ -138,6 +138,9 @@ func (f *Feature) sandbox(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		if p.Was.Namespace.Entered() {
 			c.Then(func(ctx context.Context) error { return f.leaveNamespace(ctx, p.Was.Namespace) })
 		}
+		if host, ok := namespaces.(forgetter); ok && p.Was.Runtime.Namespace != "" {
+			c.Later(func(context.Context) { host.Forget(p.Was.Runtime.Namespace) })
+		}
 		return nil
 	case p.Was != nil && p.Was.Namespace.Kind == p.Is.Namespace.Kind:
 		return nil

@@ -1,6 +1,7 @@
 package attach
 
 import (
+	"math"
 	"net/netip"
 	"slices"
 
@@ -95,6 +96,7 @@ func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error)
 		if err != nil {
 			return nil, err
 		}
+		lowerMTU(parts, ep, sb.Namespace.Path)
 		out = append(out, parts...)
 		if across := sendersAcross(ep, parts, members); len(across) > 0 {
 			out = append(out, netstate.Part{Owner: ep.Owner(), Intents: across})
@@ -104,7 +106,7 @@ func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error)
 	case cnm.HostNamespace:
 		return out, nil
 	case cnm.Handover:
-		return waiting(out, sb.Namespace.Path), nil
+		return append(waiting(out, sb.Namespace.Path), throughUplink(sb)...), nil
 	}
 	own := netstate.Part{
 		Owner: sb.Owner(), Namespace: sb.Namespace.Path,
@@ -121,6 +123,7 @@ func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error)
 			})
 		}
 	}
+	own.Routes = append(own.Routes, leasedRoutes(v, ranked)...)
 	return append(out, own), nil
 }
 
@@ -165,6 +168,18 @@ func waiting(parts []netstate.Part, namespace string) []netstate.Part {
 		}
 		part.Links = links
 		out[i] = part
+	}
+	return out
+}
+
+// throughUplink lets the ports of services reach a container on its runtime's bridge, where the runtime's own rules drop them.
+func throughUplink(sb *cnm.Sandbox) (out []netstate.Part) {
+	for _, address := range sb.Runtime.Uplink.Addresses() {
+		part := netstate.Part{Owner: sb.Owner()}
+		for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP} {
+			part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Open, Protocol: protocol, Target: address, Port: 1, PortEnd: math.MaxUint16})
+		}
+		out = append(out, part)
 	}
 	return out
 }

@@ -59,7 +59,10 @@ type Feature struct {
 }
 
 // New returns the feature. Use gives it its tables.
-func New(options Options) *Feature { return &Feature{Options: options} }
+func New(options Options) *Feature {
+	options.Reached = cnm.ByUplink(options.Reached)
+	return &Feature{Options: options}
+}
 
 // Use sets the claims, nil for none, and the tables by which hosts publish endpoints. If two tables
 // have the same endpoint, the first one counts.

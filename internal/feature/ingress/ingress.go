@@ -87,6 +87,7 @@ type Feature struct {
 
 // New returns the feature. Run does what there is to do.
 func New(options Options) *Feature {
+	options.Reached = cnm.ByUplink(options.Reached)
 	return &Feature{
 		Options: options, changed: make(chan struct{}, 1), refreshed: make(chan struct{}),
 		due: make(map[string]bool), services: make(map[string][]service), held: make(map[portKey]*portmap.Reservation),

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/filewatch"
 	"github.com/docker/libnetwork/internal/kernel/datagram"
 	"github.com/docker/libnetwork/internal/resolver"
@@ -40,7 +41,7 @@ func (f *Feature) ServeOutside(ctx context.Context, address netip.Addr) {
 	read()
 	all := &everything{f: f}
 	server := resolver.Serve(datagram.New(packets), streams, resolver.Options{
-		View: all.look, Upstreams: func() []resolver.Upstream { return *servers.Load() }, Forwarder: f.forwarder, Log: f.Log.With("address", address),
+		View: all.look, ViewOf: all.lookAs, Upstreams: func() []resolver.Upstream { return *servers.Load() }, Forwarder: f.forwarder, Log: f.Log.With("address", address),
 	})
 	f.Log.Info("answering for the names of containers", "address", address)
 	filewatch.Watch(ctx, hostResolvConf, read)
@@ -86,12 +87,49 @@ type everything struct {
 type moment struct {
 	view *cnm.View
 	box  box
+	// clients are the IDs of Docker containers' sandboxes, by the addresses that their queries come from.
+	clients map[netip.Addr]string
 }
 
-func (e *everything) look() *resolver.View {
+func (e *everything) look() *resolver.View { return e.moment().box.look() }
+
+// lookAs returns nil unless the client is a Docker container that can use VIPs. Its own networks come first.
+func (e *everything) lookAs(client netip.Addr) *resolver.View {
+	m := e.moment()
+	id, is := m.clients[client]
+	if !is {
+		return nil
+	}
+	var own, others []*resolver.Names
+	members := m.view.Members(id)
+	for _, n := range m.box.surroundings.Load().networks {
+		if slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.NetworkID == n.id }) {
+			own = append(own, e.f.current(n, false))
+		} else {
+			others = append(others, e.f.current(n, true))
+		}
+	}
+	return resolver.NewView(nil, append(own, others...)...)
+}
+
+func (e *everything) moment() *moment {
 	m := e.now.Load()
 	if v := e.f.View(); m == nil || m.view != v {
-		m = &moment{view: v, box: box{f: e.f, outside: true}}
+		m = &moment{view: v, box: box{f: e.f, outside: true}, clients: make(map[netip.Addr]string)}
+		for _, sb := range v.Sandboxes() {
+			if sb.Runtime.Namespace == "" {
+				continue
+			}
+			sources := sb.Runtime.Uplink.Addresses()
+			for _, ep := range v.Members(sb.ID) {
+				if !ep.SeeksGateway {
+					sources = append(sources, core.Addresses(ep)...)
+				}
+			}
+			for _, address := range sources {
+				m.clients[address] = sb.ID
+			}
+		}
 		s := &surroundings{}
 		for _, n := range slices.SortedFunc(slices.Values(v.Networks()), func(a, b *cnm.Network) int { return strings.Compare(a.Name, b.Name) }) {
 			s.networks = append(s.networks, e.f.network(n.ID))
@@ -99,5 +137,5 @@ func (e *everything) look() *resolver.View {
 		m.box.surroundings.Store(s)
 		e.now.Store(m) // another question may store an older one, which the next question notices
 	}
-	return m.box.look()
+	return m
 }

@@ -103,24 +103,49 @@ func inherited(v *cnm.View, entry *cnm.Endpoint) rules {
 }
 
 // portFilter returns the intents that enforce the inherited policies of an endpoint.
-func (f *Feature) portFilter(v *cnm.View, entry *cnm.Endpoint) (out []netstate.Intent) {
+func (f *Feature) portFilter(v *cnm.View, entry *cnm.Endpoint) []netstate.Intent {
 	all := inherited(v, entry)
 	if len(all) == 0 || f.IsGateway(v, entry) { // where the bridge enforces them
 		return nil
 	}
+	return all.filterPorts(v, entry.Published)
+}
+
+// atUplink returns the intents that enforce a container's policies on the interface by which its runtime publishes its ports.
+func atUplink(v *cnm.View, sb *cnm.Sandbox) []netstate.Intent {
+	uplink, all := sb.Runtime.Uplink, selecting(v, v.Members(sb.ID)...)
+	if uplink.Gateway != "" {
+		return port{link: uplink.Gateway, by: all.numbers()}.intents()
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	// The bridge belongs to another network of the container, whose neighbours these policies do not concern.
+	var published []cnm.PortBinding
+	for _, address := range uplink.Addresses() {
+		for _, b := range uplink.Ports {
+			b.IP, b.Sandbox = address, true
+			published = append(published, b)
+		}
+	}
+	return all.filterPorts(v, published)
+}
+
+// filterPorts returns the intents that limit a sandbox's published ports to the sources of the rules.
+func (r rules) filterPorts(v *cnm.View, published []cnm.PortBinding) (out []netstate.Intent) {
 	open := make(map[hostPort]rules)
-	for _, b := range entry.Published {
+	for _, b := range published {
 		if !b.Sandbox || b.HostPort == 0 {
 			continue
 		}
 		for i := range uint16(b.Count()) {
 			key := hostPort{b.Protocol, b.IP, b.HostPort + i}
 			// Two host addresses may forward one port number to two container ports. A rule must then cover both.
-			r, twice := open[key]
+			left, twice := open[key]
 			if !twice {
-				r = all
+				left = r
 			}
-			open[key] = r.opening(b.Protocol, b.Port+i)
+			open[key] = left.opening(b.Protocol, b.Port+i)
 		}
 	}
 	for keys := slices.SortedFunc(maps.Keys(open), hostPort.compare); len(keys) > 0; {

@@ -45,6 +45,9 @@ func (f *Feature) Withheld(ep *cnm.Endpoint, name string) string {
 	if ep.Disabled && (is || ep.Service == name || ep.Task.Serves(name)) {
 		return stateOf(ep)
 	}
+	if sb := f.View().Sandbox(ep.SandboxID); sb != nil && sb.Runtime.Health != "" && (is || ep.Service == name) {
+		return "its runtime reports it as " + sb.Runtime.Health
+	}
 	if h := f.members[member{ep.ID, name}]; check != "" && h != nil && !h.ready {
 		return cmp.Or(h.cause, "it is not checked yet")
 	}
@@ -79,7 +82,7 @@ func (f *Feature) checkDue(ctx context.Context, now time.Time) {
 			continue // it is just leaving
 		}
 		sb, check := v.Sandbox(ep.SandboxID), f.served[key{ep.NetworkID, m.service}]
-		if sb != nil && sb.Namespace.Entered() && check != "" {
+		if sb != nil && sb.NamespacePath() != "" && check != "" {
 			h.checking = true
 			f.group.Go(func() { f.checkOne(ctx, ep, sb, m, check) })
 		}
@@ -89,7 +92,7 @@ func (f *Feature) checkDue(ctx context.Context, now time.Time) {
 // checkOne checks a member, and has all know if it is ready and was not, or the other way round.
 func (f *Feature) checkOne(ctx context.Context, ep *cnm.Endpoint, sb *cnm.Sandbox, m member, check string) {
 	limited, cancel := context.WithTimeout(ctx, checkEach)
-	err := f.ask(limited, sb.Namespace.Path, core.Addresses(ep), check)
+	err := f.ask(limited, sb.NamespacePath(), core.Addresses(ep), check)
 	cancel()
 	f.mu.Lock()
 	h := f.members[m]

@@ -102,7 +102,7 @@ func (f *Feature) tell(ctx context.Context, sandboxID string) {
 		f.mu.Unlock()
 		return
 	}
-	if !sb.Namespace.Entered() {
+	if sb.NamespacePath() == "" {
 		return
 	}
 	if c == nil {
@@ -140,7 +140,7 @@ func (f *Feature) give(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c *cli
 		return slices.ContainsFunc(own, func(ep *cnm.Endpoint) bool { return slices.Contains(core.Addresses(ep), a) })
 	})
 	if c.chosen == nil {
-		there, err := f.Container.Balanced(ctx, sb.Namespace.Path)
+		there, err := f.Container.Balanced(ctx, sb.NamespacePath())
 		if err != nil {
 			return err
 		}
@@ -166,7 +166,7 @@ func (f *Feature) give(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c *cli
 		c.told = versions
 		return nil
 	}
-	if err := f.Container.Balance(ctx, sb.Namespace.Path, services); err != nil {
+	if err := f.Container.Balance(ctx, sb.NamespacePath(), services); err != nil {
 		return err
 	}
 	c.told = versions

@@ -99,10 +99,10 @@ func (f *Feature) endNow(ctx context.Context, drained *cnm.Endpoint) error {
 // reset ends the connections that others have open to an endpoint.
 func (f *Feature) reset(ctx context.Context, ep *cnm.Endpoint) {
 	sb := f.View().Sandbox(ep.SandboxID)
-	if sb == nil || !sb.Namespace.Entered() {
+	if sb == nil || sb.NamespacePath() == "" {
 		return
 	}
-	if err := f.Container.Reset(ctx, sb.Namespace.Path, core.Addresses(ep)); err != nil && ctx.Err() == nil {
+	if err := f.Container.Reset(ctx, sb.NamespacePath(), core.Addresses(ep)); err != nil && ctx.Err() == nil {
 		f.Log.Warn("connections to a member that is drained end when something is sent by them", "endpoint", ep.Name, "error", err)
 	}
 }
@@ -136,8 +136,8 @@ func (f *Feature) told(networkID string) (all bool) {
 // connections counts those that others have open to an endpoint.
 func (f *Feature) connections(ctx context.Context, ep *cnm.Endpoint) (int, error) {
 	sb := f.View().Sandbox(ep.SandboxID)
-	if sb == nil || !sb.Namespace.Entered() {
+	if sb == nil || sb.NamespacePath() == "" {
 		return 0, nil
 	}
-	return f.Container.Connections(ctx, sb.Namespace.Path, core.Addresses(ep))
+	return f.Container.Connections(ctx, sb.NamespacePath(), core.Addresses(ep))
 }

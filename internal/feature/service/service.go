@@ -150,7 +150,7 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 			f.mu.Lock()
 			delete(f.clients, p.Was.ID)
 			f.mu.Unlock()
-		case p.Was != nil && p.Was.Namespace.Kind != p.Is.Namespace.Kind: // a runtime has handed it in
+		case p.Was != nil && p.Was.NamespacePath() != p.Is.NamespacePath(): // a runtime has handed it in
 			told[p.Is.ID] = true
 		}
 	}

@@ -41,6 +41,8 @@ func (o Options) filtering(f family) []rule {
 		to(tableFilter, chainForward, matchInvalid, chainUnknown),
 		to(tableFilter, chainForward, "", chainInbound),
 		to(tableFilter, chainForward, "", chainOutbound),
+		// Only what goes to another program's bridge gets here.
+		to(tableFilter, chainForward, matchTranslated, chainOpen),
 		does(tableFilter, chainConfined, "", "DROP"),
 		// A segment outside of the window is not translated, so that the host gets it, knows
 		// no such connection, and would end that of the container.

@@ -220,3 +220,13 @@ func (s *Space) Way(address netip.Addr) (Route, bool) {
 	}
 	return best, found
 }
+
+// BridgedLink is a container's interface on a bridge of the host.
+type BridgedLink struct {
+	// Port is the host's end of the veth pair.
+	Port, Bridge string
+	// Addresses are the container's, in the bridge's subnets.
+	Addresses []netip.Addr
+	// Default says that it has a default route.
+	Default bool
+}

@@ -28,3 +28,6 @@ func Rules(context.Context, string) (string, error) { return "", errUnsupported 
 
 // Chains returns Unsupported.
 func Chains(context.Context, string) ([]Chain, error) { return nil, errUnsupported }
+
+// Bridged returns Unsupported.
+func Bridged(context.Context, string, string) ([]BridgedLink, error) { return nil, errUnsupported }

@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
+	"os"
+	"slices"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -125,9 +128,9 @@ func (s *Server) deleteEndpoint(ctx context.Context, r *protocol.EndpointRequest
 	return &protocol.Empty{}, nil
 }
 
-// removeEndpoint takes the endpoint away, and the sandbox that it may be in.
+// removeEndpoint takes the endpoint away, and its sandbox if no other endpoint is in it.
 func (s *Server) removeEndpoint(ctx context.Context, ep *engine.Endpoint) error {
-	if sb := s.sandboxOf(ep); sb != nil {
+	if sb := s.sandboxOf(ep); sb != nil && len(s.controller.View().Members(sb.ID)) == 1 {
 		// It takes its endpoint with it.
 		if err := ignoreNotFound(s.controller.DeleteSandbox(ctx, sb)); err != nil {
 			return err
@@ -162,8 +165,7 @@ func (s *Server) endpointInfo(ctx context.Context, r *protocol.EndpointRequest) 
 	return out, nil
 }
 
-// sandboxName is what the container of an endpoint is called here: an engine does not say
-// which container it is, and each endpoint has a sandbox of its own.
+// sandboxName is the container ID of the sandbox that an endpoint creates: an engine does not say which container it is.
 func sandboxName(endpointID string) string { return "docker-" + endpointID }
 
 func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.JoinReply, error) {
@@ -177,16 +179,12 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 		if err := s.leaveSandbox(context.WithoutCancel(ctx), ep); err != nil {
 			return err
 		}
-		sb, err := s.newSandbox(ctx, r)
+		sb, err := s.sandboxFor(ctx, ep, r)
 		if err != nil {
 			return err
 		}
-		attachment := engine.Attachment{Endpoint: ep, Sandbox: sb}
-		if n.ID != r.NetworkID && s.EngineSocket != "" {
-			attachment.Edit = s.nameJoining(ctx, r.NetworkID, ep)
-		}
-		if err := s.controller.Join(ctx, attachment); err != nil {
-			return errors.Join(err, s.controller.DeleteSandbox(context.WithoutCancel(ctx), sb))
+		if err := s.controller.Join(ctx, engine.Attachment{Endpoint: ep, Sandbox: sb, Edit: s.awaitLabels}); err != nil {
+			return errors.Join(err, s.deleteIfEmpty(context.WithoutCancel(ctx), sb))
 		}
 		if joined := s.controller.View().Endpoint(ep.ID); joined != nil {
 			ep = joined
@@ -195,6 +193,39 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 		return nil
 	})
 	return out, err
+}
+
+// awaitLabels marks an endpoint until the engine has reported its container's labels.
+func (s *Server) awaitLabels(ep *engine.Endpoint) {
+	if s.EngineSocket == "" {
+		return
+	}
+	ep.Labels = maps.Clone(ep.Labels)
+	ep.Labels[cnm.LabelRuntimeLabels] = cnm.LabelsPending
+	if _, err := os.Stat(s.EngineSocket); errors.Is(err, os.ErrNotExist) {
+		ep.Labels[cnm.LabelRuntimeLabels] = cnm.LabelsUnavailable
+	}
+}
+
+// sandboxFor returns the sandbox that an endpoint joins. A container's endpoints on joined networks share one, because they share
+// its load balancer and its gateway. Each other endpoint has its own.
+func (s *Server) sandboxFor(ctx context.Context, ep *engine.Endpoint, r *protocol.JoinRequest) (*engine.Sandbox, error) {
+	joined := func(ep *engine.Endpoint) bool { return ep.Labels[LabelNetwork] != "" }
+	if v := s.controller.View(); joined(ep) && r.SandboxKey != "" {
+		for _, sb := range v.Sandboxes() {
+			if sb.Labels[LabelPlugin] == s.Name && sb.Labels[LabelKey] == r.SandboxKey && slices.ContainsFunc(v.Members(sb.ID), joined) {
+				return sb, nil
+			}
+		}
+	}
+	return s.newSandbox(ctx, r)
+}
+
+func (s *Server) deleteIfEmpty(ctx context.Context, sb *engine.Sandbox) error {
+	if len(s.controller.View().Members(sb.ID)) > 0 {
+		return nil
+	}
+	return ignoreNotFound(s.controller.DeleteSandbox(ctx, sb))
 }
 
 func (s *Server) newSandbox(ctx context.Context, r *protocol.JoinRequest) (*engine.Sandbox, error) {
@@ -281,7 +312,7 @@ func (s *Server) leave(ctx context.Context, r *protocol.EndpointRequest) (*proto
 	return &protocol.Empty{}, nil
 }
 
-// leaveSandbox takes the endpoint out of its sandbox, if it is in one, and deletes that.
+// leaveSandbox takes the endpoint out of its sandbox, if it is in one, and deletes that if it is empty then.
 func (s *Server) leaveSandbox(ctx context.Context, ep *engine.Endpoint) error {
 	sb := s.sandboxOf(ep)
 	if sb == nil {
@@ -290,7 +321,7 @@ func (s *Server) leaveSandbox(ctx context.Context, ep *engine.Endpoint) error {
 	if err := s.controller.Leave(ctx, ep, sb); err != nil {
 		return err
 	}
-	return ignoreNotFound(s.controller.DeleteSandbox(ctx, sb))
+	return s.deleteIfEmpty(ctx, sb)
 }
 
 func (s *Server) programConnectivity(ctx context.Context, r *protocol.ConnectivityRequest) (*protocol.Empty, error) {
@@ -307,7 +338,14 @@ func (s *Server) programConnectivity(ctx context.Context, r *protocol.Connectivi
 			ports = onlyIPv4(ports)
 		}
 		return s.sweeping(ctx, func() error {
-			return s.controller.UpdateSandbox(ctx, sb, engine.Sandbox{Labels: sb.Labels, PortBindings: ports})
+			return s.controller.EditContainer(ctx, sb, func(sb *engine.Sandbox, members []*engine.Endpoint) {
+				sb.PortBindings = ports
+				for _, member := range members { // in a shared sandbox, the engine's choice of the default route counts
+					if member.Priority = 0; member.ID == ep.ID && member.Labels[LabelNetwork] != "" {
+						member.Priority = 1
+					}
+				}
+			})
 		})
 	})
 	if err != nil {
@@ -322,7 +360,11 @@ func (s *Server) revokeConnectivity(ctx context.Context, r *protocol.EndpointReq
 		if sb == nil {
 			return nil
 		}
-		return s.controller.UpdateSandbox(ctx, sb, engine.Sandbox{Labels: sb.Labels})
+		return s.controller.EditContainer(ctx, sb, func(sb *engine.Sandbox, members []*engine.Endpoint) {
+			if !slices.ContainsFunc(members, func(other *engine.Endpoint) bool { return other.ID != ep.ID && other.Priority > 0 }) {
+				sb.PortBindings = nil
+			}
+		})
 	})
 	if err := ignoreNotFound(err); err != nil {
 		return nil, err

@@ -1,14 +1,7 @@
 package server
 
 import (
-	"context"
-	"fmt"
-	"net"
-	"net/http"
 	"net/netip"
-	"path/filepath"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -17,65 +10,6 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/manage"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
-
-// TestNamesInJoinedNetwork: a container has its name there when it starts, and what else its user calls it after that.
-func TestNamesInJoinedNetwork(t *testing.T) {
-	s := newSite(t)
-	n, err := s.controller.CreateNetwork(t.Context(), engine.Network{Name: "app", Driver: "bridge", EnableIPv4: true})
-	ok(t, err)
-	ctx, cancel := context.WithCancel(t.Context())
-	var following sync.WaitGroup
-	following.Go(func() { s.server.FollowNames(ctx) })
-	defer following.Wait()
-	defer cancel()
-	s.server.EngineSocket = filepath.Join(t.TempDir(), "s")
-	listener, err := net.Listen("unix", s.server.EngineSocket)
-	ok(t, err)
-	started := make(chan struct{})
-	engineAPI := http.NewServeMux()
-	engineAPI.HandleFunc("GET /networks/"+networkID(1), func(w http.ResponseWriter, _ *http.Request) {
-		late := "none" // what the engine does not tell at first
-		select {
-		case <-started:
-			late = endpointID(2)
-		default:
-		}
-		_, _ = fmt.Fprintf(w, `{"Containers": {"ep-1": {"Name": "shop-web-1", "EndpointID": %q}, "2": {"Name": "late", "EndpointID": %q}}}`, endpointID(1), late)
-	})
-	engineAPI.HandleFunc("GET /containers/late/json", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("{}")) })
-	engineAPI.HandleFunc("GET /containers/shop-web-1/json", func(w http.ResponseWriter, _ *http.Request) {
-		<-started
-		_, _ = fmt.Fprintf(w, `{"NetworkSettings": {"Networks": {"app": {"EndpointID": %q, "Aliases": ["web", "shop-web-1"]}, "x": {"Aliases": ["no"]}}}}`, endpointID(1))
-	})
-	server := &http.Server{Handler: engineAPI, ReadHeaderTimeout: time.Second}
-	go func() { _ = server.Serve(listener) }()
-	defer server.Close() //nolint:errcheck // nothing is left to be served
-
-	var none protocol.Empty
-	s.call(protocol.CreateNetwork, &protocol.CreateNetworkRequest{
-		NetworkID: networkID(1), Options: map[string]any{"com.docker.network.generic": map[string]any{"network": "app"}},
-		IPv4Data: []protocol.IPAMData{{AddressSpace: "null", Pool: "0.0.0.0/0"}},
-	}, &none)
-	names := func(i int) string {
-		ep := s.server.endpoint(n, endpointID(i))
-		return strings.Join(ep.MyAliases, " ")
-	}
-	for i := 1; i <= 2; i++ {
-		s.call(protocol.CreateEndpoint, &protocol.CreateEndpointRequest{NetworkID: networkID(1), EndpointID: endpointID(i)}, new(protocol.CreateEndpointReply))
-		s.call(protocol.Join, joinRequest(1, i, kerneltest.NewNamespace(t)), new(protocol.JoinReply))
-	}
-	if names(1) != "shop-web-1" || names(2) != "" {
-		t.Errorf("the containers that start are called %q and %q", names(1), names(2))
-	}
-	close(started)
-	for end := time.Now().Add(kerneltest.Limit); names(1) != "shop-web-1 web" || names(2) != "late"; time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("the containers that have started are called %q and %q", names(1), names(2))
-		}
-	}
-	s.call(protocol.DeleteNetwork, &protocol.DeleteNetworkRequest{NetworkID: networkID(1)}, &none)
-	ok(t, s.controller.DeleteNetwork(t.Context(), n))
-}
 
 // TestJoinedNetwork: containers of an engine are in a network that the engine has not made, by an id of its own,
 // with addresses of that network.

@@ -59,9 +59,7 @@ type Options struct {
 	// Leases has the addresses that are managed for the engine. Nil means that there is no
 	// address manager.
 	Leases *lease.Book
-	// EngineSocket is the path at which the engine answers its users. It is asked for the names of containers in networks that
-	// others than this engine are in; if it is empty, they have only the names that are given as an option. FollowNames does
-	// a part of that.
+	// EngineSocket is the path of the engine's API socket, if package runtimes asks it about containers; otherwise empty.
 	EngineSocket string
 	// Log takes what the engine cannot be told; nil drops it.
 	Log *slog.Logger
@@ -75,8 +73,6 @@ type Server struct {
 	// places has one element for each request under way.
 	places chan struct{}
 	locks  keylock.Locks
-	// starting are containers whose further names are not known yet.
-	starting chan starting
 }
 
 // New returns a handler. Invalid is for a name that no plugin can have.
@@ -91,7 +87,7 @@ func New(o Options) (*Server, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	s := &Server{Options: o, controller: o.Controller.Inside(), places: make(chan struct{}, maxRequests), starting: make(chan starting, mostStarting)}
+	s := &Server{Options: o, controller: o.Controller.Inside(), places: make(chan struct{}, maxRequests)}
 	s.methods = map[string]method{
 		protocol.Activate: answer(s.activate),
 		manage.List:       answer(s.list),

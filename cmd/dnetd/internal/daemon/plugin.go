@@ -5,18 +5,39 @@ import (
 	"sync"
 
 	"github.com/docker/libnetwork/cmd/dnetd/internal/plugin"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/runtimes"
 )
 
-// startPlugin serves a container engine beside the daemon's own clients, if the
+// startPlugin serves Docker and follows the containers of Docker and podman, until stop is called.
+func (d *daemon) startPlugin(ctx context.Context) (stop func(), err error) {
+	stopServing, err := d.servePlugin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	options := runtimes.Options{
+		Engine: d.engine().Engine, Plugin: d.config.Dnet.Plugin, Docker: runtimes.DockerSocket(), Podman: cnm.PodmanSocket, Log: d.log,
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var group sync.WaitGroup
+	group.Go(func() { runtimes.Follow(ctx, options) })
+	return func() {
+		stopServing()
+		cancel()
+		group.Wait()
+	}, nil
+}
+
+// servePlugin serves a container engine beside the daemon's own clients, if the
 // configuration says so, until stop is called. An engine asks again for half a minute if
 // it gets no answer, so that a restart of the daemon does not show.
-func (d *daemon) startPlugin(ctx context.Context) (stop func(), err error) {
+func (d *daemon) servePlugin(ctx context.Context) (stop func(), err error) {
 	name := d.config.Dnet.Plugin
 	if name == "" {
 		return func() {}, nil
 	}
 	p, err := plugin.Open(ctx, plugin.Setup{
-		Name: name, Socket: d.options.PluginSocket, Engine: d.engine().Engine, Log: d.log,
+		Name: name, Socket: d.options.PluginSocket, Engine: d.engine().Engine, EngineSocket: runtimes.DockerSocket(), Log: d.log,
 	})
 	if err != nil {
 		return nil, err

@@ -9,11 +9,8 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/docker/libnetwork/engine"
@@ -36,7 +33,9 @@ type Setup struct {
 	// Engine is this library's, which has the networks. Its data dir has the file of the
 	// addresses that are managed for the container engine, too.
 	Engine *engine.Engine
-	Log    *slog.Logger
+	// EngineSocket is as in server.Options.
+	EngineSocket string
+	Log          *slog.Logger
 }
 
 // Plugin answers an engine. Open makes one.
@@ -75,20 +74,12 @@ func (p *Plugin) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p.handler, err = server.New(server.Options{Name: s.Name, Controller: s.Engine, Leases: book, EngineSocket: engineSocket(), Log: s.Log})
+	p.handler, err = server.New(server.Options{Name: s.Name, Controller: s.Engine, Leases: book, EngineSocket: s.EngineSocket, Log: s.Log})
 	if err != nil {
 		return err
 	}
 	p.listener, err = socket.Listen(s.Socket)
 	return err
-}
-
-// engineSocket is where the engine answers its users on this host.
-func engineSocket() string {
-	if path, is := strings.CutPrefix(os.Getenv("DOCKER_HOST"), "unix://"); is {
-		return path
-	}
-	return "/var/run/docker.sock"
 }
 
 // pools are those of the engine: only one of the two gives a subnet to a network.
@@ -122,11 +113,6 @@ func (p *Plugin) avoid(ctx context.Context) ([]netip.Prefix, error) {
 // Serve answers until ctx is done, and then gives requests under way the time to end.
 func (p *Plugin) Serve(ctx context.Context, grace time.Duration) error {
 	p.setup.Log.Info("serving a container engine", "plugin", p.setup.Name, "at", "unix://"+p.setup.Socket)
-	ctx, cancel := context.WithCancel(ctx)
-	var names sync.WaitGroup
-	names.Go(func() { p.handler.FollowNames(ctx) })
-	defer names.Wait()
-	defer cancel()
 	return server.Serve(ctx, p.listener, p.handler, grace, p.setup.Log)
 }
 

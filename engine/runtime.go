@@ -1,0 +1,40 @@
+package engine
+
+import (
+	"context"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+)
+
+// EditContainer changes a sandbox and its endpoints in one commit, or in none if edit changes nothing. Edit gets shallow copies,
+// except for the endpoints' Labels and MyAliases, which it may modify.
+func (e Inside) EditContainer(ctx context.Context, sb *Sandbox, edit func(*Sandbox, []*Endpoint)) (err error) {
+	defer e.begin("refresh sandbox")(&err)
+	err = e.core.EditSandbox(ctx, sb.ID, func(v *cnm.View, was *cnm.Sandbox) (*cnm.Change, error) {
+		is, members := *was, v.Members(was.ID)
+		change := &cnm.Change{Sandboxes: []cnm.Pair[cnm.Sandbox]{{Was: was, Is: &is}}}
+		drafts := make([]*Endpoint, len(members))
+		for i, ep := range members {
+			drafts[i] = change.EditEndpoint(ep)
+			drafts[i].Labels, drafts[i].MyAliases = maps.Clone(ep.Labels), slices.Clone(ep.MyAliases)
+		}
+		edit(&is, drafts)
+		if err := is.Check(); err != nil {
+			return nil, err
+		}
+		for _, draft := range drafts {
+			if err := draft.Check(); err != nil {
+				return nil, err
+			}
+		}
+		if reflect.DeepEqual(&is, was) && slices.EqualFunc(drafts, members, func(a, b *Endpoint) bool { return reflect.DeepEqual(a, b) }) {
+			return nil, nil
+		}
+		return change, nil
+	})
+	return named("refresh "+subject(core.OfSandbox(sb)), err)
+}

@@ -1,0 +1,95 @@
+package cnm
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+)
+
+// Runtime is what Docker or podman reports about a container after it has joined a network. The zero Runtime is a container
+// of which nothing was reported.
+type Runtime struct {
+	// ID and Name are the runtime's own.
+	ID   string `json:"id,omitempty"`
+	Name string `json:"name,omitempty"`
+	// Labels are those of the container that a selector can match.
+	Labels map[string]string `json:"labels,omitempty"`
+	// Health is "starting" or "unhealthy" while the runtime's health check does not pass; otherwise empty.
+	Health string `json:"health,omitempty"`
+	// Namespace is the path of the running container's network namespace, for a Handover sandbox.
+	Namespace string `json:"namespace,omitempty"`
+	// Uplink is the interface that the runtime gave a Handover sandbox for its default route.
+	Uplink Uplink `json:"uplink,omitzero"`
+	// Problem says what could not be learned or applied, and what to do about it.
+	Problem string `json:"problem,omitempty"`
+}
+
+// Uplink is a container's interface on a bridge of its runtime.
+type Uplink struct {
+	// Gateway is the host's end of the veth pair, if the bridge only provides external access. Policies are enforced there.
+	Gateway string `json:"gateway,omitempty"`
+	// IPv4 and IPv6 are the container's addresses on the bridge; zero for a family without one.
+	IPv4 netip.Addr `json:"ipv4,omitzero"`
+	IPv6 netip.Addr `json:"ipv6,omitzero"`
+	// Ports are those that the runtime publishes.
+	Ports []PortBinding `json:"ports,omitempty"`
+}
+
+// Addresses returns the valid ones, IPv4 first.
+func (u Uplink) Addresses() []netip.Addr {
+	return slices.DeleteFunc([]netip.Addr{u.IPv4, u.IPv6}, func(a netip.Addr) bool { return !a.IsValid() })
+}
+
+// LabelRuntimeLabels marks an endpoint whose container's labels are not known. It is removed when they are.
+const LabelRuntimeLabels = "dnet.labels"
+
+// Values of LabelRuntimeLabels.
+const (
+	// LabelsPending says that the runtime is being asked. See Selecting.
+	LabelsPending = "pending"
+	// LabelsUnavailable says that the runtime has no API socket to ask.
+	LabelsUnavailable = "unavailable"
+)
+
+// Labels of endpoints that the CNI and netavark plugins create.
+const (
+	// LabelCNIContainer has the container's ID.
+	LabelCNIContainer = "cni.container"
+	// LabelPodmanName has the name that podman gives to a container or a network.
+	LabelPodmanName = "podman.name"
+)
+
+// PodmanSocket is where podman.socket listens.
+const PodmanSocket = "/run/podman/podman.sock"
+
+// NamespacePath returns the path of the container's network namespace; empty if it has none that can be entered. For a Handover
+// sandbox it is the runtime's, in which links and routes are not ours.
+func (s *Sandbox) NamespacePath() string {
+	if s.Namespace.Entered() {
+		return s.Namespace.Path
+	}
+	return s.Runtime.Namespace
+}
+
+// RuntimeName returns the name that a container has in Docker or podman; empty if none is known.
+func RuntimeName(sb *Sandbox, members []*Endpoint) string {
+	name := sb.Runtime.Name
+	for i := 0; name == "" && i < len(members); i++ {
+		name = members[i].Labels[LabelPodmanName]
+	}
+	return name
+}
+
+// ByUplink wraps a function that returns the addresses at which the host reaches a sandbox. An Uplink takes precedence, because
+// replies leave by it.
+func ByUplink(reached func(*View, string) (four, six netip.Addr)) func(*View, string) (four, six netip.Addr) {
+	return func(v *View, sandboxID string) (four, six netip.Addr) {
+		if sb := v.Sandbox(sandboxID); sb != nil && len(sb.Runtime.Uplink.Addresses()) > 0 {
+			return sb.Runtime.Uplink.IPv4, sb.Runtime.Uplink.IPv6
+		}
+		return reached(v, sandboxID)
+	}
+}
+
+// Called returns what messages call the container.
+func (s *Sandbox) Called() string { return cmp.Or(s.Runtime.Name, s.ContainerID) }

@@ -1,0 +1,55 @@
+package diag
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// runtimeComplaints reports what Docker or podman keeps from working.
+func runtimeComplaints(e *engine.Engine) (out []complaint) {
+	v := e.View()
+	services := make(map[[2]string]bool) // by network ID and name
+	for _, n := range v.Networks() {
+		for _, one := range e.Inside().Naming.Known(v, n.ID) {
+			for _, name := range one.Names {
+				if one.Service {
+					services[[2]string{n.ID, name}] = true
+				}
+			}
+		}
+	}
+	for _, sb := range v.Sandboxes() {
+		members := v.Members(sb.ID)
+		name := cmp.Or(cnm.RuntimeName(sb, members), sb.ContainerID)
+		unavailable := slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.Labels[cnm.LabelRuntimeLabels] == cnm.LabelsUnavailable })
+		switch problem := sb.Runtime.Problem; {
+		case problem != "" && unavailable: // the check of selectors warns if a policy needs the labels
+			out = append(out, inform("", "container %q: %s", name, problem))
+		case problem != "":
+			out = append(out, warn("correct the container's labels or the runtime's API socket, and restart the container", "container %q: %s", name, problem))
+		}
+		if sb.Namespace.Kind != cnm.Handover {
+			continue
+		}
+		for _, ep := range members {
+			n := v.Network(ep.NetworkID)
+			if n == nil {
+				continue
+			}
+			if len(sb.Runtime.Uplink.Ports) > 0 && len(cnm.Selecting(n, cnm.LabelsOf(ep, sb))) > 0 {
+				out = append(out, warn("publish the ports on 0.0.0.0 only, or disconnect the container from Docker's own networks",
+					"container %q: policies of network %q do not cover clients that docker-proxy relays to its published ports", name, n.Name))
+			}
+			for _, alias := range ep.MyAliases {
+				if services[[2]string{n.ID, alias}] {
+					out = append(out, warn("rename the container or its alias, and give it the label dnet.service="+alias,
+						"container %q: Docker resolves %q itself, so Docker clients on this host bypass service %q and reach only local containers, healthy or not", name, alias, alias+"."+n.Name))
+				}
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,82 @@
+package survey
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/netns"
+	"github.com/docker/libnetwork/internal/kernel/rtnl"
+)
+
+// Bridged returns the veth interfaces of a container whose other ends are ports of the host's bridges.
+func Bridged(ctx context.Context, host, container string) (out []BridgedLink, err error) {
+	var links []rtnl.Link
+	var addresses []rtnl.Addr
+	var routes []rtnl.Route
+	err = withConn(container, func(conn *rtnl.Conn) error {
+		var errs [3]error
+		links, errs[0] = conn.Links(ctx)
+		addresses, errs[1] = conn.Addrs(ctx)
+		routes, errs[2] = conn.Routes(ctx)
+		return errors.Join(errs[:]...)
+	})
+	if err != nil {
+		return nil, cnm.Wrap("look at namespace", err)
+	}
+	err = withConn(host, func(conn *rtnl.Conn) error {
+		subnets, err := conn.Addrs(ctx)
+		if err != nil {
+			return err
+		}
+		for _, link := range links {
+			var port, bridge rtnl.Link
+			if link.Kind != "veth" || !link.HasPeerNamespace {
+				continue
+			}
+			// The peer may be in a third namespace, where its index means another link or none.
+			if conn.Execute(ctx, rtnl.GetLinkByIndex(link.Peer, &port)) != nil || port.Kind != "veth" || port.Peer != link.Index || port.Master == 0 {
+				continue
+			}
+			if err := conn.Execute(ctx, rtnl.GetLinkByIndex(port.Master, &bridge)); err != nil {
+				return err
+			}
+			out = append(out, BridgedLink{
+				Port: port.Name, Bridge: bridge.Name, Addresses: within(addresses, link.Index, subnets, bridge.Index),
+				Default: slices.ContainsFunc(routes, func(r rtnl.Route) bool { return r.Link == link.Index && r.Destination.Bits() == 0 }),
+			})
+		}
+		return ctx.Err()
+	})
+	return out, cnm.Wrap("look at the host's bridges", err)
+}
+
+// within returns the addresses of a link that are in the subnets of a bridge.
+func within(addresses []rtnl.Addr, link int, subnets []rtnl.Addr, bridge int) (out []netip.Addr) {
+	for _, a := range addresses {
+		address := a.Prefix.Addr()
+		if a.Link == link && !address.IsLinkLocalUnicast() && slices.ContainsFunc(subnets, func(s rtnl.Addr) bool {
+			return s.Link == bridge && s.Prefix.Contains(address) && s.Prefix.Addr() != address
+		}) {
+			out = append(out, address)
+		}
+	}
+	return out
+}
+
+func withConn(path string, do func(*rtnl.Conn) error) error {
+	namespace, err := netns.Open(path)
+	if err != nil {
+		return err
+	}
+	defer namespace.Close() //nolint:errcheck // read only
+	return namespace.Do(func() error {
+		conn, err := rtnl.Dial()
+		if err != nil {
+			return err
+		}
+		return errors.Join(do(conn), conn.Close())
+	})
+}

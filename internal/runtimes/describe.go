@@ -1,0 +1,210 @@
+package runtimes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/plugin/server"
+)
+
+// largestLabels bounds the labels of a container, in bytes. Every host of a cluster stores them.
+const largestLabels = 32 << 10
+
+// describe asks a runtime about a container once, and records the answer.
+func (f *follower) describe(ctx context.Context, r *runtime, sb *cnm.Sandbox) error {
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	// Only these are described: the answer may be older than an endpoint that joins meanwhile.
+	members := f.Engine.View().Members(sb.ID)
+	if len(members) == 0 {
+		return nil
+	}
+	c, err := f.inspect(ctx, r, sb, members)
+	if err != nil {
+		return err
+	}
+	if r == &f.docker && !c.State.Running {
+		return errors.New("the container is not running")
+	}
+	d := description{members: members, aliases: make(map[string][]string), Runtime: cnm.Runtime{ID: c.ID, Name: strings.TrimPrefix(c.Name, "/")}}
+	if status := c.State.Health.Status; status == "starting" || status == "unhealthy" {
+		d.Health = status
+	}
+	if d.Labels, err = selectable(c.Config.Labels); err != nil {
+		return err
+	}
+	for _, n := range c.NetworkSettings.Networks {
+		d.aliases[n.EndpointID] = n.Aliases
+	}
+	if r == &f.docker {
+		if err := f.locate(ctx, sb, c, &d); err != nil {
+			return err
+		}
+	}
+	if err := f.readService(ctx, r, sb, c, &d); err != nil {
+		return err
+	}
+	err = f.record(ctx, sb, d)
+	if d.service.name != "" && (errors.Is(err, cnm.Exists) || errors.Is(err, cnm.Invalid) || errors.Is(err, cnm.Unsupported)) {
+		d.service, d.Problem = service{}, fmt.Sprintf("label %s is not applied: %v", labelService, err)
+		err = f.record(ctx, sb, d)
+	}
+	return err
+}
+
+// inspect finds a sandbox's container. While Docker starts it, what is known already is recorded.
+func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, members []*cnm.Endpoint) (container, error) {
+	if r == &f.podman || sb.Runtime.ID != "" {
+		return r.inspect(ctx, cmp.Or(sb.Runtime.ID, sb.ContainerID))
+	}
+	restricted := slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool {
+		n := f.Engine.View().Network(ep.NetworkID)
+		return n != nil && len(n.Policies) > 0
+	})
+	if restricted && joined(members[0]) && !absent(r) {
+		starting, started := context.WithCancel(ctx)
+		var group sync.WaitGroup
+		group.Go(func() { f.awaitGateway(starting, sb) })
+		defer group.Wait()
+		defer started()
+	}
+	name, err := r.nameOf(ctx, cmp.Or(members[0].Labels[server.LabelNetwork], members[0].NetworkID), members[0].Name)
+	if err != nil {
+		return container{}, err
+	}
+	var labels map[string]string
+	if restricted { // so that policies allow the container's first connections
+		if labels, err = r.labelsOf(ctx, name); err != nil {
+			return container{}, err
+		}
+		if labels, err = selectable(labels); err != nil {
+			return container{}, err
+		}
+	}
+	if joined(members[0]) {
+		err = f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, members []*cnm.Endpoint) {
+			rename(members, sb.Runtime.Name, name)
+			sb.Runtime.Name, sb.Runtime.Labels = name, labels
+		})
+		if err != nil {
+			return container{}, err
+		}
+	}
+	return r.inspect(ctx, name)
+}
+
+// joined reports whether a Docker container's endpoint is on a network of the daemon. On its own networks, Docker resolves names.
+func joined(ep *cnm.Endpoint) bool { return ep.Labels[server.LabelNetwork] != "" }
+
+// selectable returns the labels that a selector can match. An image cannot claim a name, or the daemon's own labels.
+func selectable(all map[string]string) (out map[string]string, _ error) {
+	size := 0
+	for key, value := range all {
+		own := strings.HasPrefix(key, "dnet.") && key != labelService
+		if own || key == cnm.LabelName || cnm.CheckSelector(map[string]string{key: value}) != nil {
+			continue
+		}
+		if out == nil {
+			out = make(map[string]string)
+		}
+		out[key], size = value, size+len(key)+len(value)
+	}
+	if size > largestLabels {
+		return nil, fmt.Errorf("the labels take %d bytes, and the limit is %d", size, largestLabels)
+	}
+	return out, nil
+}
+
+// description is what is to be recorded of a container.
+type description struct {
+	cnm.Runtime
+	members []*cnm.Endpoint
+	// aliases are by Docker's endpoint IDs.
+	aliases map[string][]string
+	service service
+}
+
+func (f *follower) record(ctx context.Context, sb *cnm.Sandbox, d description) error {
+	if err := f.takeUplink(ctx, sb, d.Uplink); err != nil {
+		return err
+	}
+	err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, members []*cnm.Endpoint) {
+		members = slices.DeleteFunc(slices.Clone(members), func(ep *cnm.Endpoint) bool {
+			return !slices.ContainsFunc(d.members, func(asked *cnm.Endpoint) bool { return asked.ID == ep.ID })
+		})
+		rename(members, sb.Runtime.Name, d.Name)
+		sb.Runtime = d.Runtime
+		for _, ep := range members {
+			aliases, listed := d.aliases[ep.Name]
+			if joined(ep) {
+				ep.AddNames(aliases...)
+			}
+			if listed || !joined(ep) {
+				delete(ep.Labels, cnm.LabelRuntimeLabels)
+			}
+		}
+		d.service.apply(f.Engine.View(), members)
+	})
+	if err != nil {
+		return err
+	}
+	if d.Problem != "" && d.Problem != sb.Runtime.Problem {
+		f.Log.Warn("a container's settings are not all in force", "container", d.Name, "problem", d.Problem)
+	}
+	for _, ep := range d.members {
+		if _, listed := d.aliases[ep.Name]; joined(ep) && !listed {
+			return fmt.Errorf("the container has no endpoint %.12s", ep.Name)
+		}
+	}
+	return nil
+}
+
+// rename replaces the container's name among the aliases of its endpoints.
+func rename(members []*cnm.Endpoint, was, is string) {
+	for _, ep := range members {
+		if !joined(ep) && ep.Labels[cnm.LabelPodmanName] == "" {
+			continue
+		}
+		if i := slices.Index(ep.MyAliases, cmp.Or(was, ep.Labels[cnm.LabelPodmanName])); i >= 0 && !slices.Contains(ep.MyAliases, is) {
+			ep.MyAliases[i] = is
+		}
+		ep.AddNames(is)
+	}
+}
+
+// failed records why a container is not described. What was learned before stays in force.
+func (f *follower) failed(ctx context.Context, r *runtime, sb *cnm.Sandbox, cause error) {
+	problem, missing := fmt.Sprintf("cannot learn its labels and health from %s: %v", r.name, cause), absent(r)
+	if missing {
+		problem = fmt.Sprintf("cannot learn its labels and health: %s has no API socket at %s; %s", r.name, r.api, r.advice)
+	}
+	if ctx.Err() != nil {
+		return
+	}
+	err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, members []*cnm.Endpoint) {
+		sb.Runtime.Problem = problem
+		for _, ep := range members {
+			if missing && sb.Runtime.ID == "" {
+				ep.Labels = merge(ep.Labels, map[string]string{cnm.LabelRuntimeLabels: cnm.LabelsUnavailable})
+			}
+		}
+	})
+	if problem != sb.Runtime.Problem && !errors.Is(err, cnm.NotFound) && (!missing || r == &f.docker) { // podman's socket is optional
+		f.Log.Warn("a container's settings are not all in force", "container", sb.ContainerID, "problem", problem, "error", err)
+	}
+}
+
+func merge(into, more map[string]string) map[string]string {
+	if into == nil {
+		return more
+	}
+	maps.Copy(into, more)
+	return into
+}

@@ -1,0 +1,205 @@
+// Package runtimes asks Docker and podman for what their plugin protocols omit: a container's name, aliases, labels and health.
+// It keeps the answers in the records of the container's sandbox and endpoints.
+//
+// A runtime holds a container's lock while it calls a plugin, so it is asked afterwards, in the background. Until it answers,
+// the endpoint is marked as cnm.LabelsPending.
+package runtimes
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/netns"
+	"github.com/docker/libnetwork/internal/plugin/server"
+)
+
+const (
+	// askTime bounds one attempt. An inspection waits for the container's start, and after a boot for that of all containers.
+	askTime = time.Minute
+	// startTime is how long a container may be without a namespace before it counts as ended.
+	startTime = 5 * time.Minute
+	// Failed attempts are repeated after firstPause, and then twice as late each time, up to longestPause.
+	firstPause, longestPause = 50 * time.Millisecond, 2 * time.Second
+)
+
+// Options say whom to ask.
+type Options struct {
+	Engine *engine.Engine
+	// Plugin is the name of the plugin that Docker uses; empty if there is none.
+	Plugin string
+	// Docker and Podman are the paths of the API sockets. A socket is used only while its runtime has containers here.
+	Docker, Podman string
+	Log            *slog.Logger
+}
+
+// DockerSocket returns the path of Docker's API socket, as its CLI finds it.
+func DockerSocket() string {
+	if path, is := strings.CutPrefix(os.Getenv("DOCKER_HOST"), "unix://"); is {
+		return path
+	}
+	return "/var/run/docker.sock"
+}
+
+// runtime is Docker or podman.
+type runtime struct {
+	api
+	name string
+	// advice says how to make the API available.
+	advice string
+	// watching says that a goroutine follows its events. The follower's mu guards it.
+	watching bool
+}
+
+type follower struct {
+	Options
+	docker, podman runtime
+	group          sync.WaitGroup
+
+	mu sync.Mutex
+	// again has an entry for each sandbox that is being described; true if it has changed meanwhile.
+	again map[string]bool
+}
+
+// Follow keeps the records of Docker and podman containers current until ctx is done.
+func Follow(ctx context.Context, o Options) {
+	f := &follower{
+		Options: o, again: make(map[string]bool),
+		docker: runtime{api: api(o.Docker), name: "Docker", advice: "set DOCKER_HOST=unix://PATH in the daemon's environment"},
+		podman: runtime{api: api(o.Podman), name: "podman", advice: "run: systemctl enable --now podman.socket"},
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer f.group.Wait()
+	defer cancel()
+	all := func(*cnm.Sandbox) bool { return true }
+	f.wakeAll(ctx, all)
+	for event := range o.Engine.Events(ctx, 0) {
+		switch event.Action {
+		case engine.EventMissed:
+			f.wakeAll(ctx, all)
+		case engine.EventJoin, engine.EventLeave:
+			f.wake(ctx, event.SandboxID)
+		}
+	}
+}
+
+// runtimeOf returns nil for a sandbox that is neither Docker's nor podman's.
+func (f *follower) runtimeOf(sb *cnm.Sandbox) *runtime {
+	switch {
+	case sb == nil:
+	case f.Plugin != "" && sb.Labels[server.LabelPlugin] == f.Plugin:
+		return &f.docker
+	case slices.ContainsFunc(f.Engine.View().Members(sb.ID), func(ep *cnm.Endpoint) bool { return ep.Labels[cnm.LabelPodmanName] != "" }):
+		return &f.podman
+	}
+	return nil
+}
+
+// namespaceOf returns the path at which a container's namespace is, or will be once it runs.
+func namespaceOf(sb *cnm.Sandbox) string {
+	if key, is := sb.Labels[server.LabelKey].(string); is {
+		return key
+	}
+	return sb.Namespace.Path
+}
+
+// lives is false for a container that ended without notice. Asking about it could start its runtime by socket activation.
+func lives(sb *cnm.Sandbox) bool {
+	if time.Since(sb.Created) < startTime {
+		return true
+	}
+	alive, err := netns.Alive(namespaceOf(sb))
+	return alive || err != nil
+}
+
+func (f *follower) wakeAll(ctx context.Context, which func(*cnm.Sandbox) bool) {
+	for _, sb := range f.Engine.View().Sandboxes() {
+		if which(sb) {
+			f.wake(ctx, sb.ID)
+		}
+	}
+}
+
+// wake has a sandbox described by a request that starts after the call. It does not wait.
+func (f *follower) wake(ctx context.Context, id string) {
+	r := f.runtimeOf(f.Engine.View().Sandbox(id))
+	if r == nil {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	_, busy := f.again[id]
+	if f.again[id] = busy; !busy {
+		f.group.Go(func() { f.work(ctx, r, id) })
+	}
+	if !r.watching {
+		r.watching = true
+		f.group.Go(func() { f.watch(ctx, r) })
+	}
+}
+
+func (f *follower) work(ctx context.Context, r *runtime, id string) {
+	for pause := firstPause; ctx.Err() == nil; {
+		if sb := f.Engine.View().Sandbox(id); sb != nil && lives(sb) {
+			err := f.describe(ctx, r, sb)
+			// The first failures are usual: a start that fails, or a container that ends at once.
+			if err != nil && (pause == longestPause || absent(r)) {
+				f.failed(ctx, r, sb, err)
+			}
+			if err != nil && !absent(r) { // if it is, watch wakes the sandbox when the socket appears
+				sleep(ctx, pause)
+				pause = min(2*pause, longestPause)
+				continue
+			}
+		}
+		f.mu.Lock()
+		again := f.again[id]
+		if f.again[id] = false; !again {
+			delete(f.again, id)
+		}
+		f.mu.Unlock()
+		if !again {
+			return
+		}
+	}
+}
+
+func absent(r *runtime) bool {
+	_, err := os.Stat(string(r.api))
+	return errors.Is(err, os.ErrNotExist)
+}
+
+// watch follows a runtime's events, and reconnects as long as the runtime has containers here.
+func (f *follower) watch(ctx context.Context, r *runtime) {
+	its := func(sb *cnm.Sandbox) bool { return f.runtimeOf(sb) == r }
+	for ctx.Err() == nil {
+		f.mu.Lock()
+		wanted := slices.ContainsFunc(f.Engine.View().Sandboxes(), func(sb *cnm.Sandbox) bool { return its(sb) && lives(sb) })
+		r.watching = wanted
+		f.mu.Unlock()
+		if !wanted {
+			return
+		}
+		if !absent(r) {
+			err := r.events(ctx, func() { f.wakeAll(ctx, its) }, func(id string) {
+				f.wakeAll(ctx, func(sb *cnm.Sandbox) bool { return its(sb) && (sb.Runtime.ID == id || sb.Runtime.ID == "") })
+			})
+			f.Log.Debug("the events of a runtime have ended", "runtime", r.name, "error", err)
+		}
+		sleep(ctx, longestPause)
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}

@@ -1,0 +1,145 @@
+package runtimes
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+)
+
+func TestMain(m *testing.M) { kerneltest.Main(m) }
+
+func ok(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func await(t *testing.T, what string, done func() bool) {
+	t.Helper()
+	for range kerneltest.Poll(kerneltest.Limit) {
+		if done() {
+			return
+		}
+	}
+	t.Fatal("waited in vain for " + what)
+}
+
+// host has the network "app", on which only role=web may reach role=db, and follows a podman at socket.
+type host struct {
+	engine.Inside
+	t       *testing.T
+	network *engine.Network
+	socket  string
+}
+
+func newHost(t *testing.T) *host {
+	kerneltest.RequireRoot(t)
+	dir := t.TempDir()
+	e, err := engine.Open(t.Context(), engine.Config{HostNamespace: kerneltest.NewNamespace(t), DataDir: dir, ExecRoot: filepath.Join(dir, "run")})
+	ok(t, err)
+	h := &host{Inside: e.Inside(), t: t, socket: filepath.Join(dir, "s")}
+	h.network, err = h.CreateNetwork(t.Context(), engine.Network{Name: "app", Driver: "bridge", EnableIPv4: true})
+	ok(t, err)
+	ok(t, h.CreatePolicy(t.Context(), h.network, engine.Policy{
+		Name: "db", To: map[string]string{"role": "db"}, From: []cnm.PolicyPeer{{Labels: map[string]string{"role": "web"}}},
+	}))
+	ctx, cancel := context.WithCancel(t.Context())
+	var group sync.WaitGroup
+	group.Go(func() { Follow(ctx, Options{Engine: e, Podman: h.socket, Log: slog.New(slog.DiscardHandler)}) })
+	t.Cleanup(func() { cancel(); group.Wait(); e.Close() })
+	return h
+}
+
+type member struct{ namespace, address, endpoint string }
+
+// start connects a container as the netavark plugin does.
+func (h *host) start(name string) member {
+	sb, ep, err := h.Attach(h.t.Context(), engine.Sandbox{ContainerID: "id-" + name}, engine.Endpoint{
+		NetworkID: h.network.ID, Labels: map[string]string{cnm.LabelPodmanName: name, cnm.LabelRuntimeLabels: cnm.LabelsPending},
+	})
+	ok(h.t, err)
+	h.t.Cleanup(func() { ok(h.t, h.DeleteSandbox(context.Background(), sb)) })
+	kerneltest.Serve(h.t, sb.Namespace.Path, name, 80)
+	return member{sb.Namespace.Path, ep.IPv4.Addr().String() + ":80", ep.ID}
+}
+
+func (h *host) awaitMark(want string, members ...member) {
+	h.t.Helper()
+	for _, m := range members {
+		await(h.t, fmt.Sprintf("the mark %q", want), func() bool { return h.View().Endpoint(m.endpoint).Labels[cnm.LabelRuntimeLabels] == want })
+	}
+}
+
+func (h *host) wantReach(from, to member, want bool) {
+	h.t.Helper()
+	limit := kerneltest.Limit
+	if !want {
+		limit = 200 * time.Millisecond
+	}
+	if got, err := kerneltest.Ask(from.namespace, "tcp", to.address, limit); (err == nil) != want {
+		h.t.Errorf("%s to %s: %q, %v", from.address, to.address, got, err)
+	}
+}
+
+// serve plays a podman whose containers have their name as the label "role". Inspections wait until started is closed.
+func (h *host) serve(started <-chan struct{}) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /events", func(w http.ResponseWriter, r *http.Request) {
+		_ = http.NewResponseController(w).Flush()
+		<-r.Context().Done()
+	})
+	mux.HandleFunc("GET /containers/{id}/json", func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case <-started:
+		case <-r.Context().Done():
+		}
+		name := strings.TrimPrefix(r.PathValue("id"), "id-")
+		_, _ = fmt.Fprintf(w, `{"Id": %q, "Name": "/%s", "Config": {"Labels": {"role": %[2]q}}}`, r.PathValue("id"), name)
+	})
+	listener, err := net.Listen("unix", h.socket)
+	ok(h.t, err)
+	server := &http.Server{Handler: mux, ReadHeaderTimeout: kerneltest.Limit}
+	go func() { _ = server.Serve(listener) }()
+	h.t.Cleanup(func() { _ = server.Close() })
+}
+
+func TestClosedWhileLabelsArePending(t *testing.T) {
+	h, started := newHost(t), make(chan struct{})
+	h.serve(started)
+	db, web, other := h.start("db"), h.start("web"), h.start("other")
+	h.wantReach(other, db, false)
+	h.wantReach(web, other, false)
+	close(started)
+	h.awaitMark("", db, web, other)
+	h.wantReach(web, db, true)
+	h.wantReach(web, other, true)
+	h.wantReach(other, db, false)
+}
+
+func TestSocketAppearsLater(t *testing.T) {
+	h, started := newHost(t), make(chan struct{})
+	db, other := h.start("db"), h.start("other")
+	h.awaitMark(cnm.LabelsUnavailable, db, other)
+	h.wantReach(other, db, true)
+	n, ep := h.View().Network(h.network.ID), h.View().Endpoint(db.endpoint)
+	warnings := n.PolicyWarnings(&n.Policies[0], []map[string]string{cnm.LabelsOf(ep, h.View().Sandbox(ep.SandboxID))})
+	if !strings.Contains(strings.Join(warnings, "\n"), "does not report the labels of 1 ") {
+		t.Errorf("the warnings are %q", warnings)
+	}
+	close(started)
+	h.serve(started)
+	h.awaitMark("", db, other)
+	h.wantReach(other, db, false)
+}

@@ -1,0 +1,34 @@
+package runtimes
+
+import (
+	"maps"
+	"strings"
+	"testing"
+)
+
+func TestSelectable(t *testing.T) {
+	got, err := selectable(map[string]string{"app": "db", "name": "ubi", "dnet.labels": "pending", "dnet.service": "web", "list": "a,b"})
+	if want := map[string]string{"app": "db", "dnet.service": "web"}; err != nil || !maps.Equal(got, want) {
+		t.Errorf("got %v, %v; want %v", got, err, want)
+	}
+	if _, err := selectable(map[string]string{"app": strings.Repeat("x", largestLabels)}); err == nil {
+		t.Error("labels of any size are accepted")
+	}
+}
+
+func TestParseService(t *testing.T) {
+	got, err := parseService(map[string]string{labelService: "web", labelPublish: "8080:80, 53/udp"}, map[string]string{labelService: "base"})
+	if err != nil || got.name != "web" || len(got.ports) != 2 || got.ports[0].HostPort != 8080 {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	for want, c := range map[string]struct{ labels, image map[string]string }{
+		"is empty":             {labels: map[string]string{labelPublish: "80"}},
+		"is unknown":           {labels: map[string]string{labelService: "web", labelService + ".check": "tcp:80"}},
+		labelPublish:           {labels: map[string]string{labelService: "web", labelPublish: "http"}},
+		"comes from the image": {map[string]string{labelService: "web", labelPublish: "22"}, map[string]string{labelPublish: "22"}},
+	} {
+		if got, err := parseService(c.labels, c.image); err == nil || !strings.Contains(err.Error(), want) || got.name != "" {
+			t.Errorf("%v: got %+v, %v; want %q", c.labels, got, err, want)
+		}
+	}
+}

@@ -1,0 +1,95 @@
+package runtimes
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Container labels that declare a service.
+const (
+	// labelService is NAME for all of the container's networks, or NAME.NETWORK for one.
+	labelService = "dnet.service"
+	// labelPublish lists ports as --publish-service takes them, separated by commas.
+	labelPublish = labelService + ".publish"
+)
+
+// service is what a container's labels declare. The zero service is none.
+type service struct {
+	name  string
+	ports []cnm.PortBinding
+}
+
+// readService adds the declared service to a description, or the reason why there is none.
+func (f *follower) readService(ctx context.Context, r *runtime, sb *cnm.Sandbox, c container, d *description) error {
+	labels := maps.Clone(c.Config.Labels)
+	maps.DeleteFunc(labels, func(key, _ string) bool { return key != labelService && !strings.HasPrefix(key, labelService+".") })
+	if len(labels) == 0 {
+		return nil
+	}
+	if r == &f.docker && !joined(d.members[0]) {
+		if !slices.ContainsFunc(f.siblings(sb), joined) {
+			d.Problem = "label " + labelService + " needs a network that was created with -o network=NAME"
+		}
+		return nil
+	}
+	image, err := r.imageLabels(ctx, c.Image)
+	if err != nil {
+		return err
+	}
+	if d.service, err = parseService(labels, image); err != nil {
+		d.Problem = "its service labels are not applied: " + err.Error()
+	}
+	return nil
+}
+
+// parseService refuses labels that come from the image, which could otherwise open ports on every host.
+func parseService(labels, image map[string]string) (service, error) {
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
+		if key != labelService && key != labelPublish {
+			return service{}, fmt.Errorf("label %q is unknown; want %s or %s", key, labelService, labelPublish)
+		}
+		if value, is := image[key]; is && value == labels[key] {
+			return service{}, fmt.Errorf("label %q comes from the image; set it on the container only", key)
+		}
+	}
+	out := service{name: labels[labelService]}
+	if err := cnm.CheckHostName(out.name); err != nil {
+		return service{}, fmt.Errorf("label %q: %w", labelService, err)
+	}
+	if list, is := labels[labelPublish]; is {
+		for text := range strings.SplitSeq(list, ",") {
+			ports, err := engine.ParsePort(strings.TrimSpace(text))
+			if err != nil {
+				return service{}, fmt.Errorf("label %q: %w", labelPublish, err)
+			}
+			out.ports = append(out.ports, ports...)
+		}
+	}
+	return out, nil
+}
+
+// apply makes endpoints backends of the service. The one that joined first publishes the ports.
+func (s service) apply(v *cnm.View, members []*cnm.Endpoint) {
+	if s.name == "" {
+		return
+	}
+	name, networkID := s.name, ""
+	if dot := strings.LastIndexByte(name, '.'); dot > 0 {
+		if n := v.NetworkByName(name[dot+1:]); n != nil {
+			name, networkID = name[:dot], n.ID
+		}
+	}
+	ports := s.ports
+	for _, ep := range slices.SortedFunc(slices.Values(members), func(a, b *cnm.Endpoint) int { return cmp.Compare(a.Order, b.Order) }) {
+		if networkID == "" || networkID == ep.NetworkID {
+			ep.Service, ep.IngressPorts, ports = name, ports, nil
+		}
+	}
+}

@@ -1,0 +1,131 @@
+package runtimes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/kernel/netns"
+	"github.com/docker/libnetwork/internal/kernel/survey"
+)
+
+// gatewayBridge is where Docker connects containers whose networks have no default route.
+const gatewayBridge = "docker_gwbridge"
+
+// The namespace of a starting container is polled at this interval, plus a tenth of the time that has passed.
+const gatewayPoll = 5 * time.Millisecond
+
+// locate adds a Docker container's namespace and uplink to its description.
+func (f *follower) locate(ctx context.Context, sb *cnm.Sandbox, c container, d *description) (err error) {
+	if !joined(d.members[0]) {
+		return nil
+	}
+	if slices.ContainsFunc(f.siblings(sb), joined) { // earlier releases made a sandbox for each network
+		d.Problem = "was started by an earlier release on several networks; restart it to use health checks, VIPs and policies on its published ports"
+		return nil
+	}
+	if alive, err := netns.Alive(namespaceOf(sb)); err == nil && !alive {
+		d.Problem = "the daemon cannot see its namespace " + namespaceOf(sb) + ", so health checks, VIPs and policies on its published ports do not work; run both daemons in one mount namespace"
+		return nil
+	}
+	if d.Uplink, err = f.uplink(ctx, sb); err != nil {
+		return err
+	}
+	d.Namespace = namespaceOf(sb)
+	if d.Uplink.Gateway != "" || len(d.Uplink.Addresses()) == 0 {
+		return nil
+	}
+	for port, bindings := range c.NetworkSettings.Ports {
+		for _, b := range bindings {
+			parsed, err := engine.ParsePort(b.HostPort + ":" + port)
+			if err != nil {
+				return err
+			}
+			d.Uplink.Ports = append(d.Uplink.Ports, parsed...)
+		}
+	}
+	slices.SortFunc(d.Uplink.Ports, func(a, b cnm.PortBinding) int {
+		return cmp.Or(cmp.Compare(a.HostPort, b.HostPort), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port))
+	})
+	d.Uplink.Ports = slices.Compact(d.Uplink.Ports)
+	return nil
+}
+
+// siblings returns the endpoints that a Docker container has in other sandboxes.
+func (f *follower) siblings(sb *cnm.Sandbox) (out []*cnm.Endpoint) {
+	v := f.Engine.View()
+	for _, other := range v.Sandboxes() {
+		if other.ID != sb.ID && namespaceOf(other) == namespaceOf(sb) {
+			out = append(out, v.Members(other.ID)...)
+		}
+	}
+	return out
+}
+
+// uplink reads the namespace, because Docker does not list the gateway endpoint among a container's networks.
+func (f *follower) uplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Uplink, _ error) {
+	links, err := survey.Bridged(ctx, f.Engine.HostNamespace(), namespaceOf(sb))
+	if err != nil {
+		return out, err
+	}
+	var own []netip.Addr
+	for _, ep := range f.Engine.View().Members(sb.ID) {
+		own = append(own, core.Addresses(ep)...)
+	}
+	i := slices.IndexFunc(links, func(l survey.BridgedLink) bool { return l.Bridge == gatewayBridge })
+	if i >= 0 {
+		out.Gateway = links[i].Port
+	} else if i = slices.IndexFunc(links, func(l survey.BridgedLink) bool { return l.Default }); i < 0 {
+		return out, nil
+	}
+	for _, address := range slices.Backward(links[i].Addresses) {
+		switch {
+		case slices.Contains(own, address):
+			return cnm.Uplink{}, nil
+		case address.Is4():
+			out.IPv4 = address
+		default:
+			out.IPv6 = address
+		}
+	}
+	return out, nil
+}
+
+// awaitGateway records the gateway port as soon as a starting container has it, so that policies cover its published ports before
+// Docker answers.
+func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
+	for began := time.Now(); ctx.Err() == nil; sleep(ctx, gatewayPoll+time.Since(began)/10) {
+		uplink, err := f.uplink(ctx, sb)
+		if err != nil || uplink.Gateway == "" {
+			continue
+		}
+		err = f.Engine.Inside().EditContainer(context.WithoutCancel(ctx), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
+			sb.Runtime.Uplink.Gateway = uplink.Gateway
+		})
+		if err == nil || errors.Is(err, cnm.NotFound) {
+			return
+		}
+	}
+}
+
+// takeUplink removes an uplink's addresses from other sandboxes. Docker reuses them, and a crashed Docker leaves records behind.
+func (f *follower) takeUplink(ctx context.Context, sb *cnm.Sandbox, uplink cnm.Uplink) error {
+	for _, other := range f.Engine.View().Sandboxes() {
+		if other.ID == sb.ID || !slices.ContainsFunc(other.Runtime.Uplink.Addresses(), func(a netip.Addr) bool { return a == uplink.IPv4 || a == uplink.IPv6 }) {
+			continue
+		}
+		err := f.Engine.Inside().EditContainer(ctx, other, func(other *cnm.Sandbox, _ []*cnm.Endpoint) {
+			other.Runtime.Uplink = cnm.Uplink{Gateway: other.Runtime.Uplink.Gateway}
+		})
+		if err != nil && !errors.Is(err, cnm.NotFound) {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,157 @@
+package engine
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+)
+
+// clusterSite is a host whose Docker is on the overlay networks "app" and "two" of a daemon.
+type clusterSite struct {
+	*site
+	// client is the namespace of a container of the daemon's own, on "app".
+	client string
+}
+
+func TestDockerOnClusterNetworks(t *testing.T) {
+	kerneltest.RequireRoot(t)
+	path := program(t)
+	s := &clusterSite{site: newHost(t)}
+	s.dnet = path
+	t.Setenv("DNET_HOST", "unix://"+s.folder+"/dnet.sock")
+	s.startEngine()
+	s.importImage()
+	daemon := s.start("daemon", "env", "DOCKER_HOST=unix://"+s.folder+"/d.sock", s.dnet, "daemon", "--host", "unix://"+s.folder+"/dnet.sock",
+		"--data-dir", s.folder+"/daemon", "--exec-root", s.folder+"/run", "--no-default-network", "--plugin", "cluster", "--dns", "172.17.0.1", "--cfg-file", "/dev/null")
+	defer s.end(&daemon, syscall.SIGTERM)
+	s.await("the daemon", func() error { _, err := s.tryDnet("info"); return err })
+	s.dnetDo("cluster", "init")
+	for _, name := range []string{"app", "two"} {
+		s.dnetDo("network", "create", "--driver", "overlay", name)
+		s.dockerDo("network", "create", "-d", "cluster", "--ipam-driver", "null", "-o", "network="+name, name)
+	}
+	s.dnetDo("container", "create", "client")
+	s.dnetDo("network", "connect", "app", "client")
+	s.client = s.field("client", "{{.Key}}")
+	defer s.removeAll() // while the plugin answers
+
+	s.run("db", "--network", "app", "--dns", "172.17.0.1", "--label", "role=db", "--label", "name=other", "--publish", "8080:80")
+	s.await("the name", func() error { return s.says("db", "ps") })
+	s.policies()
+	s.services()
+}
+
+func (s *clusterSite) field(container, format string) string {
+	s.t.Helper()
+	return strings.TrimSpace(s.dnetDo("inspect", "--format", format, container))
+}
+
+func (s *clusterSite) says(text string, arguments ...string) error {
+	out, _ := s.tryDnet(arguments...)
+	if !strings.Contains(out, text) {
+		return fmt.Errorf("dnet %s does not say %q:\n%s", arguments, text, out)
+	}
+	return nil
+}
+
+func (s *clusterSite) awaitWeb(namespace, address, name string) {
+	s.t.Helper()
+	s.await(name+" at "+address, func() error {
+		if got, err := get(namespace, address); err != nil || got != name {
+			return fmt.Errorf("got %q, %w", got, err)
+		}
+		return nil
+	})
+}
+
+func connect(namespace, address string, limit time.Duration) (conn net.Conn, err error) {
+	err = kerneltest.Do(namespace, func() error {
+		conn, err = (&net.Dialer{Timeout: limit}).DialContext(context.Background(), "tcp", address)
+		return err
+	})
+	return conn, err
+}
+
+// closed returns an error if a server answers.
+func closed(namespace, address string) error {
+	const limit = 300 * time.Millisecond
+	conn, err := connect(namespace, address, limit)
+	if err != nil {
+		return nil //nolint:nilerr // which is what is wanted
+	}
+	defer conn.Close() //nolint:errcheck // only a probe
+	_ = conn.SetDeadline(time.Now().Add(limit))
+	_, _ = fmt.Fprint(conn, "GET / HTTP/1.0\r\n\r\n")
+	if line, _ := bufio.NewReader(conn).ReadString('\n'); line != "" {
+		return fmt.Errorf("%s answers %q", address, line)
+	}
+	return nil
+}
+
+func (s *clusterSite) policies() {
+	inside := s.addressOf("db", "app") + ":80"
+	s.await("the labels", func() error { return s.says(`"role": "db"`, "inspect", "db") })
+	s.await("the namespace", func() error { return s.says("/exec/netns/", "inspect", "--format", "{{.Key}}", "db") })
+	ways := map[string]string{s.client: inside, s.Neighbor: kerneltest.HostIPv4 + ":8080", s.Host: "127.0.0.1:8080"}
+	for namespace, address := range ways {
+		s.awaitWeb(namespace, address, "db")
+	}
+	for _, selector := range []string{"role=db", "name=db"} {
+		s.dnetDo("policy", "create", "shut.app", "--to", selector, "--from", "none")
+		for namespace, address := range ways {
+			ok(s.t, closed(namespace, address))
+		}
+		s.dnetDo("policy", "rm", "shut.app")
+	}
+	s.dnetDo("policy", "create", "lan.app", "--to", "role=db", "--from", kerneltest.NeighborIPv4)
+	s.awaitWeb(s.Neighbor, ways[s.Neighbor], "db")
+	ok(s.t, closed(s.client, inside))
+	s.dnetDo("policy", "rm", "lan.app")
+}
+
+func (s *clusterSite) services() {
+	s.dnetDo("service", "create", "--check", "tcp:80", "shop.app")
+	s.run("front", "--network", "app", "--label", "dnet.service=shop.app", "--label", "dnet.service.publish=8081:80",
+		"--health-cmd", "test ! -e /ill", "--health-interval", "500ms", "--health-retries", "1")
+	const published = kerneltest.HostIPv4 + ":8081"
+	s.awaitWeb(s.Neighbor, published, "front")
+
+	// A Docker client gets the VIP, and keeps it on a second network.
+	vip, _, _ := strings.Cut(s.field("shop.app", "{{index .Addresses 0}}"), "/")
+	s.dockerDo("network", "connect", "two", "db")
+	s.await("the VIP", func() error {
+		out, err := s.tryDocker("exec", "db", "wget", "-O", "-", "http://shop/")
+		if err == nil && out != "front" {
+			err = errors.New(out)
+		}
+		return err
+	})
+	if out, _ := s.tryDocker("exec", "db", "sh", "-c", "wget -O /dev/null http://shop/ 2>&1"); !strings.Contains(out, "("+vip+":80)") {
+		s.t.Errorf("the name does not resolve to the VIP %s:\n%s", vip, out)
+	}
+	s.dockerDo("network", "disconnect", "two", "db")
+
+	s.inside("front", "sh", "-c", ":>/ill")
+	s.await("Docker's health check", func() error { return s.says("unhealthy", "service", "inspect", "shop.app") })
+	s.await("the backend to be withheld", func() error { return errors.Join(closed(s.client, vip+":80"), closed(s.Neighbor, published)) })
+	s.inside("front", "/bin/busybox", "rm", "/ill")
+	s.awaitWeb(s.client, vip+":80", "front")
+
+	conn, err := connect(s.client, vip+":80", kerneltest.Limit)
+	ok(s.t, err)
+	s.dnetDo("service", "disable", "front")
+	s.await("the connection to be counted", func() error { return s.says(`"connections": 1`, "service", "inspect", "shop.app") })
+	ok(s.t, conn.Close())
+	ok(s.t, s.says("drained", "service", "drain", "--for", "1m", "front"))
+
+	s.dockerDo("rename", "front", "shop")
+	s.await("doctor to name the alias", func() error { return s.says(`Docker resolves "shop" itself`, "doctor") })
+}
