@@ -18,6 +18,7 @@ set -x
 await() { for _ in $(seq 1200); do "$@" >/dev/null 2>&1 && return; sleep 0.1; done; "$@"; }
 absent() { for path; do [ ! -e "$path" ] && [ ! -L "$path" ] || return 1; done; }
 ours() { readlink /proc/[0-9]*/exe 2>/dev/null | grep "$1"; }
+same_links() { [ "$(ip -brief link | cut -d ' ' -f 1)" = "$links" ]; }
 none() { ! "$@"; }
 package() { dpkg --no-triggers --force-unsafe-io --path-include='*' "$@"; }
 
@@ -54,13 +55,20 @@ stop* | restart*)
 esac
 END
 chmod +x /usr/bin/systemctl
-printf '[dnet]\nplugin = "dnet"\n' >/etc/default/libnetwork.toml # which selects iptables
+rm -f /etc/docker/daemon.json
+dnet setup docker --dns 192.0.2.1 # the plugin selects iptables
 systemctl restart dnet.service
 await dnet info
+await test -S /run/docker/plugins/dnet.sock
 dnet cluster init
 dnet network create --driver overlay app
+dnet setup containerd app
 dnet service create --publish 8080:80 web.app
 dnet policy create shut.app --from none
+ip netns add pod
+plugin=$(sed -n 's/.*"plugins": \[{//p' /etc/cni/net.d/dnet-app.conflist)
+echo "{\"cniVersion\": \"0.4.0\", \"name\": \"app\", ${plugin%,}}" |
+	CNI_COMMAND=ADD CNI_CONTAINERID=pod CNI_NETNS=/run/netns/pod CNI_IFNAME=eth0 CNI_PATH=/opt/cni/bin /opt/cni/bin/dnet-cni
 dnet run --detach --network app --service web --name www -- sleep 1000
 
 package --install /run/package.deb
@@ -74,7 +82,8 @@ package --remove libnetwork-dnet
 
 package --purge libnetwork-dnet
 await none ours dnet
-await test "$(ip -brief link | cut -d ' ' -f 1)" = "$links"
+await same_links
 none sh -c '{ nft list tables; iptables-save; ip6tables-save; } | grep -e libnetwork -e LN-'
 [ -z "$(ss -Hlntu)" ]
+absent /etc/docker/daemon.json /etc/cni/net.d/dnet-app.conflist /opt/cni/bin/dnet-cni
 absent /var/lib/libnetwork /run/libnetwork /etc/default/libnetwork.toml /usr/libexec/dnet /usr/libexec/dnet-purge $wants/dnet.service $wants/libnetwork-dnet.service

@@ -1,0 +1,139 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"os/exec"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/cmd/internal/settings"
+	"github.com/docker/libnetwork/cmd/internal/setup"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// setupFlags are those of every runtime.
+type setupFlags struct {
+	setup.Options
+	dryRun, restart bool
+}
+
+func (f *setupFlags) bind(cmd *cobra.Command) {
+	cmd.ValidArgsFunction = cobra.NoFileCompletions
+	cmd.Flags().BoolVar(&f.Undo, "undo", false, "remove what setup added")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "only show the changes")
+	cmd.Flags().StringVar(&f.Root, "root", "/", "change the files below this `directory`")
+}
+
+func (f *setupFlags) bindRestart(cmd *cobra.Command, usage string) {
+	cmd.Flags().BoolVar(&f.restart, "restart", false, usage)
+	cmd.MarkFlagsMutuallyExclusive("restart", "dry-run")
+	cmd.MarkFlagsMutuallyExclusive("restart", "root")
+}
+
+func (a *app) setupCommand() *cobra.Command {
+	return group(&cobra.Command{
+		Use: "setup", Short: "Configure this host for Docker, podman or containerd",
+		Long: "Show and make the changes that a runtime needs. Your own settings are kept, and nothing restarts without --restart.",
+	}, a.setupDockerCommand(), a.setupPodmanCommand(), a.setupContainerdCommand())
+}
+
+func (a *app) setupDockerCommand() *cobra.Command {
+	var f setupFlags
+	var dns string
+	cmd := &cobra.Command{Use: "docker", Short: "Enable the Docker plugin, and cluster DNS for Docker's containers", Args: exactly()}
+	f.bind(cmd)
+	f.bindRestart(cmd, "restart the daemon, and Docker with its containers")
+	cmd.Flags().StringVar(&dns, "dns", "", "host `address` for the DNS server (default: that of docker0)")
+	cmd.MarkFlagsMutuallyExclusive("dns", "undo")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
+		if dns != "" {
+			if f.DNS, err = netip.ParseAddr(dns); err != nil || !f.DNS.IsGlobalUnicast() {
+				return invalid("dns", dns, "want an address of this host that containers can reach")
+			}
+		}
+		f.Config = cmp.Or(a.configFile, a.Getenv(settings.ConfigVariable), settings.DefaultConfigFile)
+		plan, err := setup.Docker(f.Options)
+		return cnm.Wrap("set up Docker", a.carryOut(cmd.Context(), f, plan, err))
+	}
+	return cmd
+}
+
+func (a *app) setupPodmanCommand() *cobra.Command {
+	var f setupFlags
+	cmd := &cobra.Command{Use: "podman", Short: "Enable podman's API socket, and start Quadlet units after the daemon", Args: exactly()}
+	f.bind(cmd)
+	f.bindRestart(cmd, "reload systemd and start podman.socket")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		plan, err := setup.Podman(f.Options)
+		return cnm.Wrap("set up podman", a.carryOut(cmd.Context(), f, plan, err))
+	}
+	return cmd
+}
+
+func (a *app) setupContainerdCommand() *cobra.Command {
+	var f setupFlags
+	cmd := &cobra.Command{Use: "containerd NETWORK...", Short: "Install the CNI plugins, and a configuration for each network"}
+	f.bind(cmd)
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if f.Undo {
+			return exactly()(cmd, args)
+		}
+		return atLeast("NETWORK")(cmd, args)
+	}
+	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, names []string) error {
+		address := cmp.Or(a.host, a.Getenv("DNET_HOST"), client.DefaultAddress)
+		socket, local := strings.CutPrefix(address, "unix://")
+		if !local && !f.Undo {
+			return invalid("host", address, "the CNI plugin needs a unix:// address")
+		}
+		var networks []setup.Network
+		for _, name := range names {
+			n, err := c.Network(ctx, name)
+			if err != nil {
+				return err
+			}
+			networks = append(networks, setup.Network{Name: n.Name, Driver: n.Type, Socket: socket})
+		}
+		plan, err := setup.Containerd(f.Options, networks)
+		return cnm.Wrap("set up containerd", a.carryOut(ctx, f, plan, err))
+	})
+	return cmd
+}
+
+// carryOut shows a plan and applies it, unless making it has failed.
+func (a *app) carryOut(ctx context.Context, f setupFlags, plan *setup.Plan, failed error) error {
+	if failed != nil {
+		return failed
+	}
+	for _, change := range plan.Changes {
+		a.printf("%s", change)
+	}
+	for _, note := range plan.Notes {
+		a.notef("note: %s\n", note)
+	}
+	if len(plan.Changes) == 0 {
+		a.notef("nothing to change\n")
+	}
+	if f.dryRun {
+		return nil
+	}
+	if err := plan.Apply(); err != nil {
+		return err
+	}
+	for _, words := range plan.Activate {
+		line := strings.Join(words, " ")
+		if f.restart {
+			if out, err := exec.CommandContext(ctx, words[0], words[1:]...).CombinedOutput(); err != nil {
+				return fmt.Errorf("%s: %w: %s", line, err, strings.TrimSpace(string(out)))
+			}
+		} else if len(plan.Changes) > 0 {
+			a.notef("to take effect: %s\n", line)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,138 @@
+// Package setup configures a host for Docker, podman or containerd, and undoes that. It keeps no state: it recognises its own
+// files and lines by their content, and never replaces a setting of the user's.
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// marker is in each file or line that was written here and can have a comment.
+const marker = "# dnet setup"
+
+// Plan is what a setup or its undoing does. It has no changes if the host is as it should be.
+type Plan struct {
+	Changes []Change
+	// Notes say what is left to the user.
+	Notes []string
+	// Activate are the commands that put the changes into effect.
+	Activate [][]string
+}
+
+// Change replaces a file's content. Empty content stands for no file.
+type Change struct {
+	Path    string
+	Was, Is string
+	// Link says that the content is the target of a symbolic link.
+	Link bool
+}
+
+// String shows the lines that the change removes and adds.
+func (c Change) String() string {
+	out := c.Path + "\n"
+	was, is := strings.Split(c.Was, "\n"), strings.Split(c.Is, "\n")
+	for _, side := range []struct {
+		sign         string
+		lines, other []string
+	}{{"-", was, is}, {"+", is, was}} {
+		if c.Link {
+			side.sign += " link to"
+		}
+		for _, line := range side.lines {
+			if line != "" && !slices.Contains(side.other, line) {
+				out += fmt.Sprintf("  %s %s\n", side.sign, line)
+			}
+		}
+	}
+	return out
+}
+
+// Apply makes all changes, or none.
+func (p *Plan) Apply() error {
+	for i, c := range p.Changes {
+		err := c.write(c.Is)
+		if err == nil {
+			continue
+		}
+		for _, done := range p.Changes[:i] {
+			err = errors.Join(err, done.write(done.Was))
+		}
+		if errors.Is(err, fs.ErrPermission) {
+			return cnm.E("", cnm.Forbidden, fmt.Errorf("%w; run it as root", err))
+		}
+		return err
+	}
+	return nil
+}
+
+func (c Change) write(content string) error {
+	if content == "" {
+		return os.Remove(c.Path)
+	}
+	if err := os.MkdirAll(filepath.Dir(c.Path), 0o755); err != nil {
+		return err
+	}
+	if c.Link {
+		return os.Symlink(content, c.Path)
+	}
+	path, mode := c.Path, fs.FileMode(0o644)
+	if info, err := os.Stat(path); err == nil {
+		mode = info.Mode().Perm()
+		if path, err = filepath.EvalSymlinks(path); err != nil {
+			return err
+		}
+	}
+	file, err := os.CreateTemp(filepath.Dir(path), ".dnet-setup")
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteString(content)
+	if err = errors.Join(err, file.Chmod(mode), file.Sync(), file.Close()); err == nil {
+		err = os.Rename(file.Name(), path)
+	}
+	if err != nil {
+		_ = os.Remove(file.Name()) // the first error is the one that matters
+	}
+	return err
+}
+
+// edit plans what a function makes of a file's content.
+func (p *Plan) edit(path string, edit func(was string) (string, error)) error {
+	was, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	is, err := edit(string(was))
+	if err != nil {
+		return cnm.E("", cnm.Invalid, fmt.Errorf("%s: %w", path, err))
+	}
+	if is != string(was) {
+		p.Changes = append(p.Changes, Change{Path: path, Was: string(was), Is: is})
+	}
+	return nil
+}
+
+// file plans a whole file, or with undo its removal. One with other content is the user's.
+func (p *Plan) file(path, content string, undo bool) error {
+	return p.edit(path, func(was string) (string, error) {
+		switch {
+		case was != "" && was != content:
+			p.note("%s has other content, and is left as it is", path)
+			return was, nil
+		case undo:
+			return "", nil
+		}
+		return content, nil
+	})
+}
+
+func (p *Plan) note(format string, args ...any) {
+	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
+}

@@ -1,0 +1,105 @@
+package setup
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// Options say what to set up.
+type Options struct {
+	// Root is the directory that stands for "/".
+	Root string
+	Undo bool
+	// Config is the path of the daemon's configuration, below Root.
+	Config string
+	// DNS is where Docker's containers reach the daemon's DNS server; zero chooses the address of docker0.
+	DNS netip.Addr
+}
+
+// Docker has the daemon serve the plugin and DNS, and Docker's containers use that DNS server.
+func Docker(o Options) (*Plan, error) {
+	p := &Plan{Activate: [][]string{{"systemctl", "try-restart", "dnet.service"}, {"systemctl", "try-restart", "docker.service"}}}
+	dns := ""
+	err := p.edit(filepath.Join(o.Root, o.Config), func(text string) (string, error) {
+		table, err := readTable(text)
+		if err != nil {
+			return "", err
+		}
+		if dns = table.value("dns"); o.Undo {
+			return table.withoutOurs(), nil
+		}
+		switch {
+		case dns != "" && o.DNS.IsValid() && dns != o.DNS.String():
+			return "", fmt.Errorf("dns is %q already; change it there, or omit --dns", dns)
+		case dns == "":
+			address := cmp.Or(o.DNS, bridgeAddress())
+			if !address.IsValid() {
+				return "", errors.New("dns: docker0 has no IPv4 address; start Docker first, or give an address of this host with --dns")
+			}
+			dns = address.String()
+		}
+		if name := table.value("plugin"); name != "" && name != "dnet" {
+			p.note("the plugin is called %q: use that as the driver", name)
+		}
+		err = errors.Join(table.add("plugin", "dnet"), table.add("dns", dns))
+		return strings.Join(table.lines, "\n"), err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return p, p.edit(filepath.Join(o.Root, "/etc/docker/daemon.json"), func(text string) (string, error) { return p.daemonJSON(text, dns, o.Undo) })
+}
+
+func bridgeAddress() netip.Addr {
+	link, err := net.InterfaceByName("docker0")
+	if err != nil {
+		return netip.Addr{}
+	}
+	addresses, _ := link.Addrs() // without them the user is asked
+	for _, a := range addresses {
+		if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().Is4() {
+			return prefix.Addr()
+		}
+	}
+	return netip.Addr{}
+}
+
+func (p *Plan) daemonJSON(text, dns string, undo bool) (string, error) {
+	var settings map[string]json.RawMessage
+	if err := json.Unmarshal([]byte(cmp.Or(strings.TrimSpace(text), "{}")), &settings); err != nil || settings == nil {
+		return "", errors.Join(errors.New("is no JSON object"), err)
+	}
+	var servers []string
+	if raw := settings["dns"]; raw != nil {
+		if err := json.Unmarshal(raw, &servers); err != nil {
+			return "", fmt.Errorf("dns: %w", err)
+		}
+	}
+	switch {
+	case undo && slices.Equal(servers, []string{dns}):
+		delete(settings, "dns")
+	case !undo && len(servers) == 0:
+		settings["dns"] = fmt.Appendf(nil, "[%q]", dns)
+	case !undo && servers[0] != dns:
+		p.note("Docker has its own DNS servers, which are kept: give containers on dnet networks --dns %s", dns)
+		return text, nil
+	default:
+		return text, nil
+	}
+	if len(settings) == 0 {
+		return "", nil
+	}
+	var out strings.Builder
+	encoder := json.NewEncoder(&out)
+	encoder.SetEscapeHTML(false)
+	encoder.SetIndent("", "  ")
+	err := encoder.Encode(settings)
+	return out.String(), err
+}

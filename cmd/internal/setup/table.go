@@ -1,0 +1,95 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// table is the [dnet] table of the daemon's configuration. It is edited by lines, which keeps the user's comments.
+type table struct {
+	// lines are the whole file's.
+	lines []string
+	// header is the index of "[dnet]", or -1.
+	header int
+}
+
+// split returns a line's key in lower case, and its value without quotes. A table's header is a key.
+func split(line string) (key, value string) {
+	line, _, _ = strings.Cut(line, "#")
+	key, value, _ = strings.Cut(line, "=")
+	return strings.ToLower(strings.NewReplacer(" ", "", "\t", "", "\r", "", `"`, "", "'", "").Replace(key)), strings.Trim(value, " \t\r\"'")
+}
+
+func readTable(text string) (*table, error) {
+	t := &table{lines: strings.Split(text, "\n"), header: -1}
+	for i, line := range t.lines {
+		switch key, _ := split(line); {
+		case key == "[dnet]":
+			t.header = i
+		case key == "dnet" || strings.HasPrefix(key, "dnet."):
+			return nil, errors.New("has the table dnet inline or as dotted keys; write it under [dnet]")
+		}
+	}
+	return t, nil
+}
+
+// body returns the lines of the table behind its header.
+func (t *table) body() []string {
+	if t.header < 0 {
+		return nil
+	}
+	rest := t.lines[t.header+1:]
+	if end := slices.IndexFunc(rest, func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "[") }); end >= 0 {
+		return rest[:end]
+	}
+	return rest
+}
+
+func (t *table) find(key string) (value string, found bool) {
+	for _, line := range t.body() {
+		if has, value := split(line); has == key {
+			return value, true
+		}
+	}
+	return "", false
+}
+
+func (t *table) value(key string) string {
+	value, _ := t.find(key)
+	return value
+}
+
+// add sets a key that the table does not have.
+func (t *table) add(key, value string) error {
+	if has, found := t.find(key); found && has == "" {
+		return fmt.Errorf("%s is set to be empty; delete that line", key)
+	} else if found {
+		return nil
+	}
+	if t.header < 0 {
+		if t.lines[len(t.lines)-1] != "" {
+			t.lines = append(t.lines, "")
+		}
+		t.header = len(t.lines) - 1
+		t.lines = slices.Insert(t.lines, t.header, "[dnet] "+marker)
+	}
+	t.lines = slices.Insert(t.lines, t.header+1, fmt.Sprintf("%s = %q %s", key, value, marker))
+	return nil
+}
+
+// withoutOurs returns the file without the marked lines. The header stays if the user has added keys below it.
+func (t *table) withoutOurs() string {
+	used := slices.ContainsFunc(t.body(), func(line string) bool {
+		key, _ := split(line)
+		return key != "" && !strings.HasSuffix(line, marker)
+	})
+	var out []string
+	for i, line := range t.lines {
+		if !strings.HasSuffix(line, marker) || i == t.header && used {
+			out = append(out, line)
+		}
+	}
+	return strings.Join(out, "\n")
+}
