@@ -1,6 +1,7 @@
 package diag
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -13,6 +14,10 @@ func optional(a survey.Ability) bool { return a.Module == "br_netfilter" || a.Na
 
 func (x *examination) checkKernel() []complaint {
 	var out []complaint
+	var major, minor int
+	if _, err := fmt.Sscanf(x.machine.Release, "%d.%d", &major, &minor); err == nil && (major < 5 || major == 5 && minor < 6) {
+		out = append(out, warn("boot Linux 5.6 or later", "kernel %s is older than 5.6: without backports, the nftables backend, policies and dnet run fail", x.machine.Release))
+	}
 	for _, a := range x.machine.Abilities {
 		if a.Present || optional(a) {
 			continue

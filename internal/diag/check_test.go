@@ -31,6 +31,8 @@ func TestChecksOfTheWholeMachine(t *testing.T) {
 		{"connections", httpapi.LevelError, survey.Report{Connections: 95, MaxConnections: 100}},
 		{"connections", httpapi.LevelOK, survey.Report{}},
 		{"kernel", httpapi.LevelError, survey.Report{Abilities: able}},
+		{"kernel", httpapi.LevelWarning, survey.Report{Release: "5.4.0-216-generic"}},
+		{"kernel", httpapi.LevelOK, survey.Report{Release: "5.10.0-35-amd64"}},
 		{"kernel", httpapi.LevelOK, survey.Report{Abilities: able[:1]}},
 		{"other-firewalls", httpapi.LevelInfo, survey.Report{Firewalld: true}},
 		{"bridge-netfilter", httpapi.LevelInfo, survey.Report{Sysctls: map[string]string{keyBridged6: "1"}}},

@@ -34,6 +34,7 @@ func Kind(err error) cnm.Kind {
 		{syscall.EOPNOTSUPP, cnm.Unsupported},
 		{syscall.EAFNOSUPPORT, cnm.Unsupported},
 		{syscall.ENOSPC, cnm.Exhausted},
+		{syscall.ENOSYS, cnm.Unsupported},
 		{syscall.EMFILE, cnm.Exhausted},
 		{syscall.ENFILE, cnm.Exhausted},
 		{syscall.ENOMEM, cnm.Exhausted},
@@ -59,6 +60,8 @@ func Wrap(op string, err error) error {
 	switch {
 	case errors.Is(err, syscall.EPERM), errors.Is(err, syscall.EACCES):
 		err = fmt.Errorf("%w (this needs root, or the capabilities CAP_NET_ADMIN and CAP_SYS_ADMIN)", err)
+	case errors.Is(err, syscall.ENOSYS):
+		err = fmt.Errorf("%w (this needs Linux 5.6 or later)", err)
 	case errors.Is(err, syscall.EROFS):
 		err = fmt.Errorf("%w (mount it writable)", err)
 	}

@@ -30,6 +30,7 @@ func TestWrap(t *testing.T) {
 		{syscall.ELOOP, cnm.Invalid, ""},
 		{syscall.EOPNOTSUPP, cnm.Unsupported, ""},
 		{syscall.ENOSPC, cnm.Exhausted, ""},
+		{syscall.ENOSYS, cnm.Unsupported, "Linux 5.6"},
 		{syscall.EMFILE, cnm.Exhausted, ""},
 		{syscall.EIO, cnm.Internal, ""},
 		{errors.New("odd"), cnm.Internal, ""},
