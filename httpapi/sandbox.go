@@ -9,9 +9,9 @@ type Sandbox struct {
 	Key         string `json:"key"`
 	ContainerID string `json:"container_id"`
 
-	// Name is what Docker or podman calls the container.
-	Name    string    `json:"name,omitempty"`
-	Created time.Time `json:"created"`
+	// RuntimeName is what Docker or podman calls the container.
+	RuntimeName string    `json:"runtime_name,omitempty"`
+	Created     time.Time `json:"created"`
 	// NamespaceIdentity tells a namespace that another program has made from others that come
 	// to be at Key after it. It is text without a meaning, to be compared.
 	NamespaceIdentity string `json:"namespace_identity,omitempty"`

@@ -39,6 +39,10 @@ func runtimeComplaints(e *engine.Engine) (out []complaint) {
 			if n == nil {
 				continue
 			}
+			if n.Internal && n.TunnelID != 0 && sb.Runtime.Namespace != "" && len(sb.Runtime.Uplink.Addresses()) == 0 {
+				out = append(out, warn("connect it to a network that is not internal, too, or use addresses",
+					"container %q: has no route from internal network %q to the daemon's DNS server, so it resolves only this host's Docker containers", name, n.Name))
+			}
 			if len(sb.Runtime.Uplink.Ports) > 0 && len(cnm.Selecting(n, cnm.LabelsOf(ep, sb))) > 0 {
 				out = append(out, warn("publish the ports on 0.0.0.0 only, or disconnect the container from Docker's own networks",
 					"container %q: policies of network %q do not cover clients that docker-proxy relays to its published ports", name, n.Name))

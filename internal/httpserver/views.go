@@ -152,7 +152,7 @@ func (s *Server) sandboxView(sb *engine.Sandbox) httpapi.Sandbox {
 		NamespaceIdentity: sb.Namespace.Identity, Hostname: sb.Hostname, Domainname: sb.Domainname,
 		HostsPath: sb.HostsPath, ResolvConfPath: sb.ResolvConfPath, DNS: sb.DNS, DNSSearch: sb.DNSSearch,
 		DNSOptions: sb.DNSOptions, ExposedPorts: portNames(sb.ExposedPorts), Ports: mappings(sb.PortBindings),
-		Labels: sb.Labels, Name: cnm.RuntimeName(sb, s.engine.View().Members(sb.ID)),
+		Labels: sb.Labels, RuntimeName: cnm.RuntimeName(sb, s.engine.View().Members(sb.ID)),
 	}
 	if sb.Runtime.Namespace != "" {
 		out.Key = sb.Runtime.Namespace

@@ -101,6 +101,9 @@ func (a api) labelsOf(ctx context.Context, name string) (map[string]string, erro
 }
 
 func (a api) imageLabels(ctx context.Context, id string) (map[string]string, error) {
+	if id == "" || id == "sha256:" { // podman run --rootfs
+		return nil, nil
+	}
 	image, err := get[struct {
 		Config struct{ Labels map[string]string }
 	}](ctx, a, "/images/"+url.PathEscape(id)+"/json")

@@ -48,9 +48,7 @@ func (f *follower) describe(ctx context.Context, r *runtime, sb *cnm.Sandbox) er
 			return err
 		}
 	}
-	if err := f.readService(ctx, r, sb, c, &d); err != nil {
-		return err
-	}
+	f.readService(ctx, r, sb, c, &d)
 	err = f.record(ctx, sb, d)
 	if d.service.name != "" && (errors.Is(err, cnm.Exists) || errors.Is(err, cnm.Invalid) || errors.Is(err, cnm.Unsupported)) {
 		d.service, d.Problem = service{}, fmt.Sprintf("label %s is not applied: %v", labelService, err)

@@ -27,26 +27,25 @@ type service struct {
 }
 
 // readService adds the declared service to a description, or the reason why there is none.
-func (f *follower) readService(ctx context.Context, r *runtime, sb *cnm.Sandbox, c container, d *description) error {
+func (f *follower) readService(ctx context.Context, r *runtime, sb *cnm.Sandbox, c container, d *description) {
 	labels := maps.Clone(c.Config.Labels)
 	maps.DeleteFunc(labels, func(key, _ string) bool { return key != labelService && !strings.HasPrefix(key, labelService+".") })
 	if len(labels) == 0 {
-		return nil
+		return
 	}
 	if r == &f.docker && !joined(d.members[0]) {
 		if !slices.ContainsFunc(f.siblings(sb), joined) {
 			d.Problem = "label " + labelService + " needs a network that was created with -o network=NAME"
 		}
-		return nil
+		return
 	}
 	image, err := r.imageLabels(ctx, c.Image)
-	if err != nil {
-		return err
+	if err == nil {
+		d.service, err = parseService(labels, image)
 	}
-	if d.service, err = parseService(labels, image); err != nil {
+	if err != nil {
 		d.Problem = "its service labels are not applied: " + err.Error()
 	}
-	return nil
 }
 
 // parseService refuses labels that come from the image, which could otherwise open ports on every host.

@@ -98,3 +98,34 @@ func TestPodman5(t *testing.T) {
 		t.Error(out)
 	}
 }
+
+const podman5Labels = ownRun + podman5Ready + hostDaemon + `
+says() { text=$1; shift; $DNET "$@" 2>&1 | grep -q "$text"; }
+closed() { ! curl -s -m 1 http://127.0.0.1:8080/; }
+$P network create --driver dnet app
+run "-d --name db --network app -p 8080:80 --label role=db --label dnet.service=shop --health-cmd=false --health-interval=disable" sh -c "$serve"
+await curl -s -m 2 http://127.0.0.1:8080/
+says 'does not report the labels of 1 ' policy create shut.app --to role=db --from none
+
+mkdir -p /run/podman
+$P system service --time 0 unix:///run/podman/podman.sock >$LAB/podman.log 2>&1 &
+service=$!
+await closed
+await says '"role": "db"' inspect db
+await says 'its runtime reports it as starting' service inspect shop.app
+$P rename db main
+await says '^main ' ps
+$P rm -f -t 0 main
+kill $service
+await $DNET network rm app
+echo done
+`
+
+// The daemon reads labels, health and names from podman's API, also if that comes after the container.
+func TestPodman5Labels(t *testing.T) {
+	folder := kerneltest.Conda(t, "podman")
+	out := client(t, "busybox", "curl").script(podman5Labels, "PODMAN="+folder, "DNET="+program(t, buildDaemon))
+	if !strings.HasSuffix(out, "\ndone\n") {
+		t.Error(out)
+	}
+}

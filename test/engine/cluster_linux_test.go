@@ -114,6 +114,14 @@ func (s *clusterSite) policies() {
 	s.dnetDo("policy", "create", "lan.app", "--to", "role=db", "--from", kerneltest.NeighborIPv4)
 	s.awaitWeb(s.Neighbor, ways[s.Neighbor], "db")
 	ok(s.t, closed(s.client, inside))
+
+	// The policy is there before this container, whose port Docker publishes on its own bridge.
+	s.run("replica", "--network", "app", "--label", "role=db", "--publish", "8082:80")
+	s.dockerDo("network", "connect", "bridge", "replica")
+	s.awaitWeb(s.Neighbor, kerneltest.HostIPv4+":8082", "replica")
+	s.await("doctor to name docker-proxy", func() error { return s.says(`"replica": policies of network "app" do not cover`, "doctor") })
+	ok(s.t, closed(s.Host, kerneltest.HostIPv4+":8082"))
+	s.dockerDo("rm", "--force", "replica")
 	s.dnetDo("policy", "rm", "lan.app")
 }
 
@@ -152,6 +160,7 @@ func (s *clusterSite) services() {
 	ok(s.t, conn.Close())
 	ok(s.t, s.says("drained", "service", "drain", "--for", "1m", "front"))
 
+	s.dnetDo("repair", "--dry-run")
 	s.dockerDo("rename", "front", "shop")
 	s.await("doctor to name the alias", func() error { return s.says(`Docker resolves "shop" itself`, "doctor") })
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"net/netip"
 	"reflect"
 	"strconv"
@@ -31,8 +32,8 @@ func dockerFields() map[reflect.Type]map[string]any {
 			"IPRange": func(s httpapi.Subnet) string { return validPrefix(s.Range) },
 		},
 		reflect.TypeFor[httpapi.Sandbox](): {
-			"Id": func(s httpapi.Sandbox) string { return s.ContainerID }, "Name": func(s httpapi.Sandbox) string { return s.ContainerID },
-			"Names":           func(s httpapi.Sandbox) string { return s.ContainerID },
+			"Id": func(s httpapi.Sandbox) string { return s.ContainerID }, "Name": func(s httpapi.Sandbox) string { return cmp.Or(s.RuntimeName, s.ContainerID) },
+			"Names":           func(s httpapi.Sandbox) string { return cmp.Or(s.RuntimeName, s.ContainerID) },
 			"CreatedAt":       func(s httpapi.Sandbox) time.Time { return s.Created },
 			"Networks":        func(s httpapi.Sandbox) string { return strings.Join(networksOf(s), ",") },
 			"NetworkSettings": dockerSettingsOf,

@@ -16,7 +16,9 @@ import (
 func containerView() view[httpapi.Sandbox] {
 	v := sandboxView()
 	v.columns = []column[httpapi.Sandbox]{
-		{"CONTAINER", func(s httpapi.Sandbox, whole bool) string { return cutName(cmp.Or(s.Name, s.ContainerID), whole) }},
+		{"CONTAINER", func(s httpapi.Sandbox, whole bool) string {
+			return cutName(cmp.Or(s.RuntimeName, s.ContainerID), whole)
+		}},
 		{"NETWORKS", func(s httpapi.Sandbox, _ bool) string { return strings.Join(networksOf(s), " ") }},
 		{"ADDRESSES", func(s httpapi.Sandbox, _ bool) string {
 			var out []string
@@ -31,7 +33,7 @@ func containerView() view[httpapi.Sandbox] {
 	}
 	v.id = func(s httpapi.Sandbox) string { return s.ContainerID }
 	v.filters["name"] = func(s httpapi.Sandbox, v string) bool {
-		return strings.Contains(s.ContainerID, v) || strings.Contains(s.Name, v)
+		return strings.Contains(s.ContainerID, v) || strings.Contains(s.RuntimeName, v)
 	}
 	return v
 }
