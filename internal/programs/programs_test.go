@@ -29,6 +29,7 @@ var exempt = map[string]string{
 	"nftables":   "obey, in test/bridge/operator_linux_test.go, starts a back end by its name only where that is iptables",
 	"sudo":       "scripts/install-deps says what to do without it",
 	"micromamba": "scripts/install-conda says what is left out without it",
+	"systemctl":  "the package's scripts start it only where systemd runs",
 	"nerdctl":    "TestRuntimes, in test/cni, does without it",
 	"dnet-swarm": "is of this tree, in a module of its own",
 }

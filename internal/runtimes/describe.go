@@ -62,10 +62,8 @@ func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, mem
 	if r == &f.podman || sb.Runtime.ID != "" {
 		return r.inspect(ctx, cmp.Or(sb.Runtime.ID, sb.ContainerID))
 	}
-	restricted := slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool {
-		n := f.Engine.View().Network(ep.NetworkID)
-		return n != nil && len(n.Policies) > 0
-	})
+	// Any network counts, because the container may be about to join more.
+	restricted := slices.ContainsFunc(f.Engine.View().Networks(), func(n *cnm.Network) bool { return len(n.Policies) > 0 })
 	if restricted && joined(members[0]) && !absent(r) {
 		starting, started := context.WithCancel(ctx)
 		var group sync.WaitGroup
