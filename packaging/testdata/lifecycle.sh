@@ -15,7 +15,7 @@ if [ $# = 2 ]; then
 	exec chroot "$2/root" sh /run/lifecycle.sh
 fi
 set -x
-await() { for _ in $(seq 1200); do "$@" >/dev/null 2>&1 && return; sleep 0.1; done; "$@"; }
+await() { for _ in $(seq 1200); do "$@" && return; sleep 0.1; done >/dev/null 2>&1; "$@"; }
 absent() { for path; do [ ! -e "$path" ] && [ ! -L "$path" ] || return 1; done; }
 ours() { readlink /proc/[0-9]*/exe 2>/dev/null | grep "$1"; }
 same_links() { [ "$(ip -brief link | cut -d ' ' -f 1)" = "$links" ]; }
@@ -56,7 +56,7 @@ esac
 END
 chmod +x /usr/bin/systemctl
 rm -f /etc/docker/daemon.json
-dnet setup docker --dns 192.0.2.1 # the plugin selects iptables
+dnet setup docker --dns 10.99.0.1 # the plugin selects iptables
 systemctl restart dnet.service
 await dnet info
 await test -S /run/docker/plugins/dnet.sock

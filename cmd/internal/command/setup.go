@@ -52,8 +52,8 @@ func (a *app) setupDockerCommand() *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("dns", "undo")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		if dns != "" {
-			if f.DNS, err = netip.ParseAddr(dns); err != nil || !f.DNS.IsGlobalUnicast() {
-				return invalid("dns", dns, "want an address of this host that containers can reach")
+			if f.DNS, err = netip.ParseAddr(dns); err != nil || !f.DNS.IsPrivate() {
+				return invalid("dns", dns, "want a private address of this host that containers can reach")
 			}
 		}
 		f.Config = cmp.Or(a.configFile, a.Getenv(settings.ConfigVariable), settings.DefaultConfigFile)

@@ -41,7 +41,7 @@ func Docker(o Options) (*Plan, error) {
 		case dns == "":
 			address := cmp.Or(o.DNS, bridgeAddress())
 			if !address.IsValid() {
-				return "", errors.New("dns: docker0 has no IPv4 address; start Docker first, or give an address of this host with --dns")
+				return "", errors.New("dns: docker0 has no private IPv4 address; start Docker first, or give a private address of this host with --dns")
 			}
 			dns = address.String()
 		}
@@ -64,7 +64,7 @@ func bridgeAddress() netip.Addr {
 	}
 	addresses, _ := link.Addrs() // without them the user is asked
 	for _, a := range addresses {
-		if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().Is4() {
+		if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().Is4() && prefix.Addr().IsPrivate() {
 			return prefix.Addr()
 		}
 	}
