@@ -155,8 +155,8 @@ func TestRuntimes(t *testing.T) {
 	hosts[0].do("dnet service rm hello.app && dnet network rm app") // refused while a runtime has left something of a container
 }
 
-// wantOneService asks for the service that all containers are members of: from each container, and each host from outside. Only the engine
-// leads to a container of Docker's from outside, and to that one its own address comes first of all that are behind the name.
+// wantOneService asks for the service that all containers are members of: from each container, and each host from outside. Docker resolves
+// the name itself, to its own container.
 func wantOneService(t *testing.T, segment string, hosts []*shell) {
 	t.Helper()
 	run(t, segment, "ip", "address", "add", "192.0.2.200/24", "dev", "segment")
@@ -178,7 +178,7 @@ func wantOneService(t *testing.T, segment string, hosts []*shell) {
 			if !strings.Contains(inside, answer) && (h.title != "Docker" || other == h) {
 				t.Errorf("the service never says %q to %s", answer, h.container)
 			}
-			if !strings.Contains(outside, answer) && other.title != "Docker" {
+			if !strings.Contains(outside, answer) {
 				t.Errorf("the service never says %q at the host with %s", answer, h.title)
 			}
 		}

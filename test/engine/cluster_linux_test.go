@@ -153,14 +153,14 @@ func (s *clusterSite) services() {
 	s.inside("front", "/bin/busybox", "rm", "/ill")
 	s.awaitWeb(s.client, vip+":80", "front")
 
-	conn, err := connect(s.client, vip+":80", kerneltest.Limit)
-	ok(s.t, err)
+	var conn net.Conn
+	s.await("a connection", func() (err error) { conn, err = connect(s.client, vip+":80", kerneltest.Limit); return err })
 	s.dnetDo("service", "disable", "front")
 	s.await("the connection to be counted", func() error { return s.says(`"connections": 1`, "service", "inspect", "shop.app") })
 	ok(s.t, conn.Close())
 	ok(s.t, s.says("drained", "service", "drain", "--for", "1m", "front"))
 
-	s.dnetDo("repair", "--dry-run")
+	s.await("the kernel to match the records", func() error { _, err := s.tryDnet("repair", "--dry-run"); return err })
 	s.dockerDo("rename", "front", "shop")
 	s.await("doctor to name the alias", func() error { return s.says(`Docker resolves "shop" itself`, "doctor") })
 }

@@ -74,3 +74,39 @@ func TestJoinedNetwork(t *testing.T) {
 	}
 	ok(t, s.controller.DeleteNetwork(t.Context(), n))
 }
+
+// A container's endpoints on joined networks share a sandbox. Its ports enter by the endpoint that the engine chooses, and
+// outlast the other one.
+func TestJoinedNetworksShareSandbox(t *testing.T) {
+	s, container := newSite(t), kerneltest.NewNamespace(t)
+	var none protocol.Empty
+	for i, name := range []string{"a", "b"} {
+		n, err := s.controller.CreateNetwork(t.Context(), engine.Network{Name: name, Driver: "bridge", EnableIPv4: true})
+		ok(t, err)
+		defer func() { ok(t, s.controller.DeleteNetwork(t.Context(), n)) }()
+		s.call(protocol.CreateNetwork, &protocol.CreateNetworkRequest{
+			NetworkID: networkID(i), Options: map[string]any{"com.docker.network.generic": map[string]any{"network": name}},
+		}, &none)
+		var created protocol.CreateEndpointReply
+		var joined protocol.JoinReply
+		s.call(protocol.CreateEndpoint, &protocol.CreateEndpointRequest{NetworkID: networkID(i), EndpointID: endpointID(i)}, &created)
+		s.call(protocol.Join, joinRequest(i, i, container), &joined)
+		if name == "b" {
+			s.take(container, joined, created.Interface.Address)
+		}
+	}
+	if sandboxes := s.controller.View().Sandboxes(); len(sandboxes) != 1 {
+		t.Errorf("there are %d sandboxes", len(sandboxes))
+	}
+	kerneltest.Serve(t, container, "web", 80)
+	s.call(protocol.ProgramConnectivity, publish(1, 1, protocol.PortBinding{Proto: 6, Port: 80, HostPort: 8080}), &none)
+	s.wantAnswer(s.Neighbor, kerneltest.HostIPv4+":8080", true)
+	for _, method := range []string{protocol.RevokeConnectivity, protocol.Leave, protocol.DeleteEndpoint} {
+		s.call(method, name(0, 0), &none)
+	}
+	s.wantAnswer(s.Neighbor, kerneltest.HostIPv4+":8080", true)
+	s.call(protocol.DeleteEndpoint, name(1, 1), &none)
+	if sandboxes := s.controller.View().Sandboxes(); len(sandboxes) != 0 {
+		t.Errorf("%d sandboxes are left", len(sandboxes))
+	}
+}
