@@ -50,7 +50,7 @@ func (e *Engine) restoreRules(ctx context.Context, sandboxID string) error {
 // repairRules notes the rules that containers have deleted, and restores them.
 func (e *Engine) repairRules(ctx context.Context, r *core.Repair) {
 	for _, sb := range e.View().Sandboxes() {
-		if !sb.Namespace.Entered() || r.Sandbox != "" && r.Sandbox != sb.ID || ctx.Err() != nil {
+		if sb.NamespacePath() == "" || r.Sandbox != "" && r.Sandbox != sb.ID || ctx.Err() != nil {
 			continue
 		}
 		for what := range e.lackingRules(ctx, sb) {
@@ -73,7 +73,7 @@ func (e *Engine) watchRules(ctx context.Context) {
 		}
 		start := time.Now()
 		for _, sb := range e.View().Sandboxes() {
-			if sb.Namespace.Entered() && ctx.Err() == nil && len(e.lackingRules(ctx, sb)) > 0 {
+			if sb.NamespacePath() != "" && ctx.Err() == nil && len(e.lackingRules(ctx, sb)) > 0 {
 				e.core.Queue.Add(kindRules, sb.ID)
 			}
 		}

@@ -11,12 +11,16 @@ import (
 	"slices"
 )
 
-// Selecting returns the network's policies that select a container with these labels.
+// Selecting returns the network's policies that select a container with these labels. While the labels are pending,
+// any policy may turn out to select it. So if none does yet, it gets one with Number zero that allows nothing.
 func Selecting(n *Network, labels map[string]string) (out []*Policy) {
 	for i := range n.Policies {
 		if Selected(n.Policies[i].To, labels) {
 			out = append(out, &n.Policies[i])
 		}
+	}
+	if len(out) == 0 && len(n.Policies) > 0 && labels[LabelRuntimeLabels] == LabelsPending {
+		return []*Policy{{}}
 	}
 	return out
 }
@@ -49,6 +53,10 @@ func RightsOf(ep *Endpoint, sb *Sandbox) string {
 		return ""
 	}
 	labels, sum := LabelsOf(ep, sb), sha256.New()
+	if id := ep.Labels[LabelCNIContainer]; id != "" && ep.Labels[LabelPodmanName] != "" {
+		// podman's labels arrive after the address, and never change for one container.
+		labels = map[string]string{LabelCNIContainer: id, LabelPodmanName: ep.Labels[LabelPodmanName]}
+	}
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		_, _ = fmt.Fprintf(sum, "%q=%q,", key, labels[key])
 	}

@@ -32,8 +32,10 @@ type examination struct {
 	handsOver bool
 	// unmatched describes the selectors of policies that match no container.
 	unmatched []string
-	dropped   []complaint
-	cluster   clusterHealth
+	// runtimes is what Docker or podman keeps from working.
+	runtimes []complaint
+	dropped  []complaint
+	cluster  clusterHealth
 }
 
 // complaint is what a check finds wrong, without the check's name.
@@ -78,6 +80,7 @@ func checks() []examine {
 		{"background-work", "all that follows from other hosts and health checks is applied", (*examination).checkQueue},
 		{"encryption", "what containers send to other hosts is encrypted", (*examination).checkEncryption},
 		{"policy-selectors", "every selector of a policy matches a container", (*examination).checkSelectors},
+		{"runtimes", "labels, health checks and services work for Docker and podman containers", func(x *examination) []complaint { return x.runtimes }},
 		{"source-check", "containers have no address that the source check drops", func(x *examination) []complaint { return x.dropped }},
 		{"leases", "DHCP servers lend containers the addresses that they have", (*examination).checkLeases},
 		{"neighbours", "the neighbour tables have room", (*examination).checkNeighbors},
@@ -110,7 +113,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	if x.differences, err = o.Engine.Repair(ctx, engine.RepairOptions{DryRun: true}); err != nil {
 		out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error()})
 	}
-	x.unmatched = unmatchedSelectors(o.Engine)
+	x.unmatched, x.runtimes = unmatchedSelectors(o.Engine), runtimeComplaints(o.Engine)
 	x.cluster = healthOf(o.Engine.Inside())
 	x.cluster.findLagging(ctx, o.Engine.Inside())
 	x.dropped = x.droppedSources(ctx, o.Engine)

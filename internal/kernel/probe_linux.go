@@ -15,15 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// An ARP message for Ethernet and IPv4 (RFC 826): its length, operations, and the offsets of its fields.
-const (
-	arpLength                  = 28
-	arpRequest, arpReply       = 1, 2
-	arpOperation               = 7
-	arpSenderMAC, arpSenderIP  = 8, 14
-	arpTargetMAC, arpTargetIP  = 18, 24
-	mostProbeFrames, probeRoom = 4096, 1 << 20 // frames read at once, and bytes of the socket's buffer
-)
+// mostProbeFrames are read at once, and probeRoom is the size of the socket's buffer in bytes.
+const mostProbeFrames, probeRoom = 4096, 1 << 20
 
 // probeSocket implements ProbeSocket. It is bound to one tunnel, so ARP traffic of containers cannot fill it.
 type probeSocket struct {

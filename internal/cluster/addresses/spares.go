@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// baseSpares is how many new containers can start on a network without quorum. Each Docker container adds one, since it
-	// cannot be recognised when it restarts.
+	// baseSpares is how many new containers can start on a network without quorum. Each container of Docker, podman or CNI
+	// adds one, since it may not be recognised when it restarts.
 	baseSpares = 4
 	// Spares come from the end of a range, below the topGap addresses that people like to choose. Ranges count as having at most
 	// 2^mostBits addresses, and need 2^leastBits for spares.
@@ -34,7 +34,7 @@ func (k *Keeper) stock(ctx context.Context) error {
 		within := automatic(n, poolID)
 		bits, target := min(within.Addr().BitLen()-within.Bits(), mostBits), 0
 		if size := 1 << bits; wanted && !n.Dynamic && bits >= leastBits && k.Table.Count(n.ID) < size/2 {
-			target = min(baseSpares+k.handedOver(n), size/4/hosts)
+			target = min(baseSpares+k.ofRuntimes(n), size/4/hosts)
 		}
 		var err error
 		switch spares := k.spares(n, poolID); {
@@ -52,11 +52,11 @@ func (k *Keeper) stock(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// handedOver counts this host's containers in a network whose interfaces another engine manages.
-func (k *Keeper) handedOver(n *cnm.Network) (count int) {
+// ofRuntimes counts this host's containers in a network that came by Docker or by a CNI or netavark plugin.
+func (k *Keeper) ofRuntimes(n *cnm.Network) (count int) {
 	v := k.Core.View()
-	for _, sb := range v.Sandboxes() {
-		if sb.Namespace.Kind == cnm.Handover && slices.ContainsFunc(v.Members(sb.ID), func(ep *cnm.Endpoint) bool { return ep.NetworkID == n.ID }) {
+	for _, ep := range v.EndpointsOf(n.ID) {
+		if sb := v.Sandbox(ep.SandboxID); sb != nil && (sb.Namespace.Kind == cnm.Handover || ep.Labels[cnm.LabelCNIContainer] != "") {
 			count++
 		}
 	}

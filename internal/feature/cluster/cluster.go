@@ -41,7 +41,10 @@ type Feature struct {
 }
 
 // New returns the feature. Use gives it its tables.
-func New(options Options) *Feature { return &Feature{Options: options} }
+func New(options Options) *Feature {
+	options.Reached = cnm.ByUplink(options.Reached)
+	return &Feature{Options: options}
+}
 
 // Use sets the store for claims, nil for none, the outbox that completes them after a crash, and the tables by which hosts publish
 // endpoints. If two tables have the same endpoint, the first one counts.

@@ -86,6 +86,7 @@ const Kind = "the published ports of services"
 
 // New returns the feature, and registers it with the core's queue.
 func New(options Options) *Feature {
+	options.Reached = cnm.ByUplink(options.Reached)
 	f := &Feature{Options: options, due: make(map[string]bool), services: make(map[string][]service), held: make(map[portKey]*portmap.Reservation)}
 	f.Core.Queue.Handle(Kind, func(ctx context.Context, _ string) error { return f.refresh(ctx) })
 	return f

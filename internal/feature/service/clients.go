@@ -82,7 +82,7 @@ func (f *Feature) tell(ctx context.Context, sandboxID string) error {
 		f.mu.Unlock()
 		return nil
 	}
-	if !sb.Namespace.Entered() {
+	if sb.NamespacePath() == "" {
 		return nil
 	}
 	if c == nil {
@@ -116,7 +116,7 @@ func (f *Feature) LacksRules(ctx context.Context, sb *cnm.Sandbox) (lacks bool, 
 	if c == nil || !c.balances.Load() {
 		return false, nil
 	}
-	there, err := f.Container.Balances(ctx, sb.Namespace.Path)
+	there, err := f.Container.Balances(ctx, sb.NamespacePath())
 	return !there && err == nil, err
 }
 
@@ -149,7 +149,7 @@ func (f *Feature) give(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c *cli
 		return slices.ContainsFunc(own, func(ep *cnm.Endpoint) bool { return slices.Contains(core.Addresses(ep), a) })
 	})
 	if c.chosen == nil {
-		there, err := f.Container.Balanced(ctx, sb.Namespace.Path)
+		there, err := f.Container.Balanced(ctx, sb.NamespacePath())
 		if err != nil {
 			return err
 		}
@@ -174,7 +174,7 @@ func (f *Feature) give(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c *cli
 		c.told = versions
 		return nil
 	}
-	if err := f.Container.Balance(ctx, sb.Namespace.Path, services); err != nil {
+	if err := f.Container.Balance(ctx, sb.NamespacePath(), services); err != nil {
 		return err
 	}
 	c.told = versions
