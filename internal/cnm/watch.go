@@ -15,8 +15,10 @@ type Watcher interface {
 	// No change is lost, whatever happens to the connection: after a break the state is
 	// read again and what differs is yielded. If a key changes several times, only the
 	// last change may be yielded. An error is yielded when the store does not answer;
-	// the watch goes on trying, as long as the loop does. It ends with ctx, and when the
-	// store is closed; Close waits until the body of the loop is left.
+	// the watch goes on trying, as long as the loop does, and yields when the store answers
+	// again, even if nothing differs. A restore from a backup is yielded as the changes that
+	// lead to the restored content. The watch ends with ctx, and when the store is closed;
+	// Close waits until the body of the loop is left.
 	Watch(ctx context.Context, prefix string) iter.Seq2[[]StoreChange, error]
 }
 

@@ -159,6 +159,8 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 		return cnm.Wrap("write", err)
 	}
 	defer leave()
+	var failures int
+	var since time.Time
 	return s.options.Race(ctx, s.name, func(ctx context.Context) error {
 		st, err := s.current(ctx)
 		if err != nil {
@@ -171,12 +173,33 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 		if ctx.Err() != nil {
 			return remotestore.Interrupted(ctx, s.name)
 		}
-		return cnm.Wrap("write", s.commit(ctx, st, t.Writes()))
+		err = s.commit(ctx, st, t.Writes())
+		var failed *notMadeError
+		if !errors.As(err, &failed) {
+			failures = 0
+			return cnm.Wrap("write", err)
+		}
+		if failures++; failures == 1 {
+			since = time.Now()
+		}
+		if failures >= failureLimit && time.Since(since) > s.options.Timeout {
+			return cnm.Wrap("write", failed.cause)
+		}
+		return remotestore.ErrLost
 	})
 }
 
+// failureLimit is how often in a row a commit is sent at least to servers that answer, but fail it each time.
+const failureLimit = 8
+
+// notMadeError is a commit that failed as if the servers were down, and is known not to have been made.
+type notMadeError struct{ cause error }
+
+// Error implements error.
+func (e *notMadeError) Error() string { return e.cause.Error() }
+
 // commit makes the writes if the state is still the latest; otherwise it returns
-// remotestore.ErrLost.
+// remotestore.ErrLost. A *notMadeError is worth another try, too.
 func (s *Store) commit(ctx context.Context, st *state, writes []remotestore.Write) error {
 	if len(writes) == 0 {
 		return nil
@@ -191,6 +214,7 @@ func (s *Store) commit(ctx context.Context, st *state, writes []remotestore.Writ
 	unsure := errors.Is(err, cnm.Unavailable) || err != nil && short.Err() != nil && !errors.Is(err, remotestore.ErrLost)
 	cancel()
 	if unsure {
+		failure := &notMadeError{err}
 		made, err := s.findOutcome(ctx, st, id)
 		switch {
 		case err != nil:
@@ -200,7 +224,7 @@ func (s *Store) commit(ctx context.Context, st *state, writes []remotestore.Writ
 		case ctx.Err() != nil:
 			return remotestore.Interrupted(ctx, s.name)
 		}
-		return remotestore.ErrLost
+		return failure
 	}
 	if err != nil {
 		return err
@@ -272,20 +296,20 @@ func (s *Store) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreC
 		}
 		defer leave()
 		var known []cnm.KeyValue
-		for first := true; ; {
+		for current := false; ; {
 			st, err := s.current(ctx)
 			switch now := st.below(prefix); {
 			case ctx.Err() != nil:
 			case err != nil:
-				if !yield(nil, cnm.Wrap("watch", err)) {
+				if current = false; !yield(nil, cnm.Wrap("watch", err)) {
 					return
 				}
 			default:
 				found := changes(known, now)
-				if (first || len(found) > 0) && !yield(found, nil) {
+				if (!current || len(found) > 0) && !yield(found, nil) {
 					return
 				}
-				known, first = now, false
+				known, current = now, true
 				err = s.server.Wait(ctx, st.version)
 			}
 			if ctx.Err() != nil {

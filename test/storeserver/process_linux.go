@@ -160,6 +160,22 @@ func (s *Server) Kill() {
 	s.command = nil
 }
 
+// Backup copies the data of the server, which is down meanwhile. The returned function puts the copy back in the same way.
+func (s *Server) Backup() (restore func()) {
+	s.t.Helper()
+	data, backup := filepath.Join(s.folder, "data"), filepath.Join(s.folder, "backup")
+	whileDown := func(from, to string) {
+		s.t.Helper()
+		s.Kill()
+		if err := errors.Join(os.RemoveAll(to), os.CopyFS(to, os.DirFS(from))); err != nil {
+			s.t.Fatal(err)
+		}
+		s.Start()
+	}
+	whileDown(data, backup)
+	return func() { s.t.Helper(); whileDown(backup, data) }
+}
+
 // Pause makes the process stand still, with its connections open, and waits until all its
 // threads do.
 func (s *Server) Pause() {

@@ -1,15 +1,17 @@
 // Package consul is a store on the servers of Consul, in their key-value part.
 //
 // Consul commits up to 64 changes at once, and one Update writes no more than 62 keys and
-// 512 KiB together; what is larger is Exhausted. Updates of all processes are committed
+// 512 KiB together, in base64; what is larger is Exhausted. Updates of all processes are committed
 // one after the other: see package versioned, which also explains how little is read.
 // Other programs must not write below the prefix.
 package consul
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"strings"
@@ -89,7 +91,7 @@ type server struct {
 }
 
 func (s *server) newClient(agent string, options Options) (*api.Client, error) {
-	config := &api.Config{Address: agent, Scheme: "http", HttpClient: &http.Client{Transport: s.transport}}
+	config := &api.Config{Address: agent, Scheme: "http", HttpClient: &http.Client{Transport: refusals{s.transport}}}
 	if options.TLS != nil {
 		config.Scheme = "https"
 	}
@@ -99,6 +101,23 @@ func (s *server) newClient(agent string, options Options) (*api.Client, error) {
 		config.Token = options.Password
 	}
 	return api.NewClient(config)
+}
+
+// refusals turns a refused transaction into an api.StatusError. The client does that for other requests, but drops the status here.
+type refusals struct{ http.RoundTripper }
+
+// longestReason bounds what is read of a refusal, in bytes.
+const longestReason = 1 << 10
+
+// RoundTrip implements http.RoundTripper.
+func (t refusals) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := t.RoundTripper.RoundTrip(request)
+	if err != nil || request.URL.Path != "/v1/txn" || response.StatusCode < http.StatusBadRequest || response.StatusCode == http.StatusConflict {
+		return response, err
+	}
+	defer response.Body.Close() //nolint:errcheck // read only
+	reason, _ := io.ReadAll(io.LimitReader(response.Body, longestReason))
+	return nil, api.StatusError{Code: response.StatusCode, Body: strings.TrimSpace(string(reason))}
 }
 
 // ask sends a request to the agent that answered last; if it does not now, the next one
@@ -191,23 +210,25 @@ func (s *server) Fetch(ctx context.Context, keys []string) (map[string][]byte, e
 // Commit implements versioned.Server.
 func (s *server) Commit(ctx context.Context, version uint64, head []byte, writes []remotestore.Write) (uint64, error) {
 	operations := api.TxnOps{{KV: &api.KVTxnOp{Verb: api.KVCAS, Key: s.headKey(), Value: head, Index: version}}}
-	size := len(head)
 	for _, w := range writes {
 		op := &api.KVTxnOp{Verb: api.KVSet, Key: s.key(w.Key), Value: w.Value}
 		if w.Delete {
 			op = &api.KVTxnOp{Verb: api.KVDelete, Key: s.key(w.Key)}
 		}
 		operations = append(operations, &api.TxnOp{KV: op})
-		size += len(w.Value)
 	}
 	if len(operations) > mostOperations-1 {
 		return 0, cnm.E(s.name, cnm.Exhausted, fmt.Errorf("one transaction cannot write %d keys: Consul allows %d; write them in several", len(writes), mostOperations-2))
 	}
-	if size > mostBytes {
-		return 0, cnm.E(s.name, cnm.Exhausted, fmt.Errorf("one transaction cannot write %d bytes: Consul allows %d; write them in several", size, mostBytes))
+	body, err := json.Marshal(operations)
+	if err != nil {
+		return 0, cnm.E(s.name, cnm.Internal, err)
+	}
+	if size := len(body) + len("\n"); size > mostBytes {
+		return 0, cnm.E(s.name, cnm.Exhausted, fmt.Errorf("one transaction cannot write %d bytes, in base64: Consul allows %d; write them in several", size, mostBytes))
 	}
 	var next uint64
-	err := s.ask(func(client *api.Client) error {
+	err = s.ask(func(client *api.Client) error {
 		made, response, _, err := client.Txn().Txn(operations, consistent(ctx))
 		switch {
 		case err != nil:
@@ -216,15 +237,24 @@ func (s *server) Commit(ctx context.Context, version uint64, head []byte, writes
 			next = response.Results[0].KV.ModifyIndex
 			return nil
 		}
-		for _, e := range response.Errors {
-			if e.OpIndex == 0 {
-				return remotestore.ErrLost
-			}
-			err = errors.Join(err, errors.New(e.What))
-		}
-		return cnm.E(s.name, cnm.Internal, errors.Join(errors.New("the transaction was refused"), err))
+		return s.refusal(response.Errors)
 	})
 	return next, err
+}
+
+// refusal classifies why a transaction was rolled back. Consul tells the reasons apart by their text only.
+func (s *server) refusal(reasons api.TxnErrors) error {
+	if len(reasons) == 0 {
+		return cnm.E(s.name, cnm.Internal, errors.New("the transaction was refused without a reason"))
+	}
+	switch first := reasons[0]; {
+	case first.OpIndex == 0 && strings.Contains(first.What, "index is stale"):
+		return remotestore.ErrLost
+	case strings.Contains(first.What, "Permission denied"):
+		return api.StatusError{Code: http.StatusForbidden, Body: first.What}
+	default:
+		return cnm.E(s.name, cnm.Internal, fmt.Errorf("the transaction was refused: %s", first.What))
+	}
 }
 
 // Wait implements versioned.Server.

@@ -25,7 +25,7 @@ func TestLimits(t *testing.T) {
 			return nil
 		})
 	}
-	for name, err := range map[string]error{"keys": write(63, 1), "bytes": write(1, 600<<10)} {
+	for name, err := range map[string]error{"keys": write(63, 1), "bytes": write(1, 600<<10), "bytes in base64": write(1, 440<<10)} {
 		if !errors.Is(err, cnm.Exhausted) {
 			t.Errorf("too many %s: error %v, want %q", name, err, cnm.Exhausted)
 		}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/consul"
 	"github.com/docker/libnetwork/internal/datastore/storetest"
 	"github.com/docker/libnetwork/test/storeserver"
@@ -24,5 +25,8 @@ func TestOutage(t *testing.T) {
 	})
 	t.Run("paused", func(t *testing.T) {
 		storetest.Outage(t, open(t, server.Address+"/paused", consul.Options{Timeout: timeout}), timeout, server.Pause, server.Resume)
+	})
+	t.Run("restored", func(t *testing.T) {
+		storetest.Restored(t, func() cnm.Store { return open(t, server.Address+"/restored", consul.Options{}) }, 1, server.Backup)
 	})
 }

@@ -19,10 +19,13 @@ import (
 	"github.com/docker/libnetwork/internal/remotestore"
 )
 
-// Limits of a transaction. The servers take 128 comparisons and 128 operations unless
-// configured otherwise (etcd's --max-txn-ops), and nested ones count in addition to
-// those above them.
+// Limits of a transaction.
 const (
+	// serverLimit is the default of etcd's --max-txn-ops. It bounds the longest list of a transaction, comparisons included. A
+	// nested transaction gets what that list leaves over.
+	serverLimit = 128
+	// ownOperations are added to the writes: the slot, and the key that deletions write.
+	ownOperations   = 2
 	mostComparisons = 100
 	mostOperations  = 60
 	// mostWrites can be nested two deep.
@@ -104,8 +107,12 @@ func (s *Store) commit(ctx context.Context, r *reader, writes []remotestore.Writ
 	defer func() { <-s.committing }()
 	sl := s.takeSlot()
 	id := newCommitID()
-	comparisons := append(s.comparisons(r), clientv3.Compare(clientv3.ModRevision(sl.key), "=", sl.revision))
-	operations := append(s.operations(writes), clientv3.OpPut(sl.key, id))
+	comparisons := s.comparisons(r)
+	if _, room := nesting(len(comparisons) + 1); len(writes) > room {
+		comparisons = s.nothingChanged(r)
+	}
+	comparisons = append(comparisons, clientv3.Compare(clientv3.ModRevision(sl.key), "=", sl.revision))
+	operations := append(s.operations(writes, len(comparisons)), clientv3.OpPut(sl.key, id))
 	lost, err := s.send(ctx, sl, comparisons, operations)
 	if errors.Is(err, errUnsure) {
 		made, outcomeErr := s.findOutcome(ctx, sl, id)
@@ -206,6 +213,11 @@ func (s *Store) findOutcome(ctx context.Context, sl *slot, id string) (made bool
 			sl.revision = found.Kvs[0].ModRevision
 			return nil
 		}
+		// A restore took the slot back to before the commit.
+		if now := revisionOf(found); now < sl.revision && (now != 0 || response.Header.Revision < sl.revision) {
+			sl.revision = now
+			return nil
+		}
 		return cnm.E(s.name, cnm.Internal, fmt.Errorf("key %q: was changed by another program", sl.key))
 	})
 	return made, err
@@ -221,9 +233,7 @@ func (s *Store) comparisons(r *reader) []clientv3.Cmp {
 		return clientv3.Compare(clientv3.ModRevision(key), "<", r.revision+1)
 	}
 	if len(r.keys)+len(r.prefixes) > mostComparisons {
-		// There are too many reads to compare each: so nothing in the store may have
-		// changed.
-		return []clientv3.Cmp{notSince(s.root()).WithPrefix()}
+		return s.nothingChanged(r)
 	}
 	var out []clientv3.Cmp
 	for key, revision := range r.keys {
@@ -239,8 +249,19 @@ func (s *Store) comparisons(r *reader) []clientv3.Cmp {
 	return out
 }
 
+// nothingChanged replaces comparisons that are too many: nothing in the store may have changed.
+func (s *Store) nothingChanged(r *reader) []clientv3.Cmp {
+	return []clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(s.root()), "<", r.revision+1).WithPrefix()}
+}
+
+// nesting returns how many writes fit into one nested transaction below so many comparisons, and how many into all.
+func nesting(comparisons int) (each, all int) {
+	outer := max(comparisons, mostOperations+ownOperations)
+	return serverLimit - outer, (serverLimit - outer) * (outer - ownOperations)
+}
+
 // operations are the writes, nested if they are many.
-func (s *Store) operations(writes []remotestore.Write) []clientv3.Op {
+func (s *Store) operations(writes []remotestore.Write, comparisons int) []clientv3.Op {
 	var out []clientv3.Op
 	deletes := false
 	for _, w := range writes {
@@ -251,9 +272,10 @@ func (s *Store) operations(writes []remotestore.Write) []clientv3.Op {
 			out = append(out, clientv3.OpPut(s.root()+w.Key, string(w.Value)))
 		}
 	}
-	if len(out) > mostOperations {
+	if len(out)+ownOperations > serverLimit {
 		var nested []clientv3.Op
-		for part := range slices.Chunk(out, mostOperations) {
+		each, _ := nesting(comparisons)
+		for part := range slices.Chunk(out, each) {
 			nested = append(nested, clientv3.OpTxn(nil, part, nil))
 		}
 		out = nested

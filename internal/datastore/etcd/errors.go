@@ -24,12 +24,16 @@ func (s *Store) wrap(err error) error {
 		return err
 	case errors.Is(err, remotestore.ErrClosed):
 		return cnm.E(s.name, cnm.Unavailable, err)
-	case errors.Is(err, rpctypes.ErrCompacted):
+	case errors.Is(err, rpctypes.ErrCompacted), errors.Is(err, rpctypes.ErrFutureRev):
 		return cnm.E(s.name, cnm.Conflict, errForgotten)
 	case errors.Is(err, rpctypes.ErrRequestTooLarge), errors.Is(err, rpctypes.ErrTooManyOps):
 		return cnm.E(s.name, cnm.Exhausted, fmt.Errorf("%w: one transaction writes more than the servers allow", err))
+	case errors.Is(err, rpctypes.ErrTooManyRequests): // the member is behind with applying its log
+		return cnm.E(s.name, cnm.Unavailable, err)
+	case errors.Is(err, rpctypes.ErrNoSpace) && s.options.Servers != nil:
+		return cnm.E(s.name, cnm.Exhausted, fmt.Errorf("%w: the members are compacting their data; try again, or see: dnet doctor", err))
 	case errors.Is(err, rpctypes.ErrNoSpace):
-		return cnm.E(s.name, cnm.Exhausted, fmt.Errorf("%w: the servers take no writes; compact and defragment them", err))
+		return cnm.E(s.name, cnm.Exhausted, fmt.Errorf("%w: the servers take no writes; compact and defragment them, then run: etcdctl alarm disarm", err))
 	case errors.Is(err, rpctypes.ErrAuthFailed), errors.Is(err, rpctypes.ErrPermissionDenied), errors.Is(err, rpctypes.ErrUserEmpty),
 		errors.Is(err, rpctypes.ErrAuthNotEnabled):
 		return cnm.E(s.name, cnm.Forbidden, fmt.Errorf("%w; check the user name, the password and the user's roles", err))

@@ -2,29 +2,33 @@ package etcd
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"iter"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/remotestore"
 )
 
-// How long a watch waits after an error, and after one that only people can do something about.
+// How long a watch waits after a break, and after an error that needs the operator.
 const (
 	watchPause     = 100 * time.Millisecond
 	forbiddenPause = 5 * time.Second
 )
 
-// Watch implements cnm.Watcher. The client resumes the watch by itself after a break, at
-// the revision after the last one seen; if the servers no longer have that, or have no
-// leader, everything is listed again and compared by revisions.
+// Watch implements cnm.Watcher. After every break it lists the prefix again and compares by content. It never resumes at a
+// revision, as etcd's client would: a restored server gives the same revisions to other changes, and reports no error.
 func (s *Store) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreChange, error] {
 	return func(yield func([]cnm.StoreChange, error) bool) {
 		ctx, leave, err := s.gate.Enter(ctx, s.name)
@@ -36,29 +40,24 @@ func (s *Store) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreC
 		}
 		defer leave()
 		w := &watch{store: s, prefix: s.root() + prefix}
-		for first := true; ctx.Err() == nil; {
-			changes, err := w.list(ctx)
-			if err == nil {
-				if (first || len(changes) > 0) && !yield(changes, nil) {
-					return
-				}
-				first = false
-				var goOn bool
-				if goOn, err = w.follow(ctx, func(changes []cnm.StoreChange) bool { return yield(changes, nil) }); !goOn {
-					return
-				}
+		for ctx.Err() == nil {
+			goOn, err := w.follow(ctx, func(changes []cnm.StoreChange) bool { return yield(changes, nil) })
+			if !goOn {
+				return
 			}
 			if ctx.Err() != nil {
 				break
 			}
-			if err != nil && !yield(nil, cnm.Wrap("watch", err)) {
-				return
+			if err != nil {
+				if w.current = false; !yield(nil, cnm.Wrap("watch", err)) {
+					return
+				}
 			}
+			pause := watchPause
 			if errors.Is(err, cnm.Forbidden) {
-				_ = remotestore.Sleep(ctx, forbiddenPause)
-			} else if err != nil {
-				_ = remotestore.Sleep(ctx, watchPause)
+				pause = forbiddenPause
 			}
+			_ = remotestore.Sleep(ctx, pause)
 		}
 		if errors.Is(context.Cause(ctx), remotestore.ErrClosed) {
 			yield(nil, cnm.Wrap("watch", remotestore.Interrupted(ctx, s.name)))
@@ -70,32 +69,110 @@ func (s *Store) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreC
 type watch struct {
 	store  *Store
 	prefix string // with the root
-	// known has the revision of the last change of each key.
-	known map[string]int64
-	// revision is what known is of.
+	known  map[string]version
+	// cluster and revision are those of the known state.
+	cluster  uint64
 	revision int64
+	// current is false before the first yield and after an error. The next list is then yielded even if nothing differs.
+	current bool
 }
 
-// list reads everything and returns what differs from what is known.
-func (w *watch) list(ctx context.Context) ([]cnm.StoreChange, error) {
-	var response *clientv3.GetResponse
-	err := w.store.ask(ctx, func(ctx context.Context, client *clientv3.Client) (err error) {
-		response, err = client.Get(ctx, w.prefix, clientv3.WithPrefix())
+// version tells the writes of a key apart, also those that have the same revision before and after a restore.
+type version struct {
+	revision int64
+	sum      [sha256.Size]byte
+}
+
+func versionOf(entry *mvccpb.KeyValue) version {
+	return version{entry.ModRevision, sha256.Sum256(entry.Value)}
+}
+
+// follow yields what differs from the known state, and then changes until the stream breaks. If yield returns false, so does
+// goOn. The error is nil for a break that a new stream may mend.
+func (w *watch) follow(ctx context.Context, yield func([]cnm.StoreChange) bool) (goOn bool, err error) {
+	// A member without a leader ends the stream, instead of being silent.
+	streaming, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
+	defer cancel()
+	var stream pb.Watch_WatchClient
+	var listed *clientv3.GetResponse
+	err = w.store.ask(ctx, func(attempt context.Context, client *clientv3.Client) (err error) {
+		stream, listed, err = w.open(streaming, attempt, client)
 		return err
 	})
 	if err != nil {
-		return nil, err
+		return true, err
 	}
-	before := w.known
-	w.known, w.revision = make(map[string]int64, len(response.Kvs)), response.Header.Revision
+	if changes := w.compare(listed); (!w.current || len(changes) > 0) && !yield(changes) {
+		return false, nil
+	}
+	w.current = true
+	for {
+		response, err := stream.Recv()
+		if err != nil {
+			if err = rpctypes.Error(err); errors.Is(err, rpctypes.ErrNoLeader) {
+				return true, w.store.wrap(err)
+			}
+			return true, nil
+		}
+		if response.Canceled { // by compaction
+			return true, nil
+		}
+		if changes := w.changes(response.Events); len(changes) > 0 && !yield(changes) {
+			return false, nil
+		}
+	}
+}
+
+// open starts a stream that lasts as long as ctx, and lists the prefix, both within the attempt. The stream comes first, so that
+// a restore at any time after the list breaks it.
+func (w *watch) open(ctx, attempt context.Context, client *clientv3.Client) (_ pb.Watch_WatchClient, _ *clientv3.GetResponse, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	detach := context.AfterFunc(attempt, cancel)
+	defer func() {
+		if !detach() && err == nil {
+			err = attempt.Err()
+		}
+		if err != nil {
+			cancel()
+		}
+	}()
+	stream, err := pb.NewWatchClient(client.ActiveConnection()).Watch(ctx, grpc.MaxCallRecvMsgSize(math.MaxInt32))
+	if err != nil {
+		return nil, nil, rpctypes.Error(err)
+	}
+	create := &pb.WatchCreateRequest{Key: []byte(w.prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(w.prefix))}
+	_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}) // Recv returns the cause
+	created, err := stream.Recv()
+	if err != nil {
+		return nil, nil, rpctypes.Error(err)
+	}
+	// If the watch was denied, so is the list, and with an error that has a code.
+	listed, err := client.Get(attempt, w.prefix, clientv3.WithPrefix())
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case created.Canceled:
+		return nil, nil, cnm.E(w.store.name, cnm.Unavailable, errors.New("the watch was refused: "+created.CancelReason))
+	case created.Header.ClusterId != listed.Header.ClusterId || created.Header.Revision > listed.Header.Revision:
+		return nil, nil, cnm.E(w.store.name, cnm.Unavailable, errors.New("its servers have different histories; stop those that were not restored"))
+	}
+	return stream, listed, nil
+}
+
+// compare returns how a list differs from the known state, and makes it the known state.
+func (w *watch) compare(listed *clientv3.GetResponse) []cnm.StoreChange {
+	before, header := w.known, listed.Header
+	if before != nil && (header.ClusterId != w.cluster || header.Revision < w.revision) {
+		w.store.options.Log.Warn("store was restored or replaced; its content is read again", "store", w.store.name, "prefix", w.prefix)
+	}
+	w.known, w.cluster, w.revision = make(map[string]version, len(listed.Kvs)), header.ClusterId, header.Revision
 	var out []cnm.StoreChange
-	for _, entry := range response.Kvs {
+	for _, entry := range listed.Kvs {
 		key := w.key(entry)
 		if key == "" {
 			continue
 		}
-		w.known[key] = entry.ModRevision
-		if before[key] != entry.ModRevision {
+		if w.known[key] = versionOf(entry); before[key] != w.known[key] {
 			out = append(out, cnm.StoreChange{Key: key, Value: append([]byte{}, entry.Value...)})
 		}
 	}
@@ -104,48 +181,27 @@ func (w *watch) list(ctx context.Context) ([]cnm.StoreChange, error) {
 			out = append(out, cnm.StoreChange{Key: key, Deleted: true})
 		}
 	}
-	return out, nil
+	return out
 }
 
 func (w *watch) key(entry *mvccpb.KeyValue) string {
 	return strings.TrimPrefix(string(entry.Key), w.store.root())
 }
 
-// follow yields changes until the watch breaks, or until yield returns false: then
-// goOn is false. An error says why it broke, unless to list again is all that is needed.
-func (w *watch) follow(ctx context.Context, yield func([]cnm.StoreChange) bool) (goOn bool, err error) {
-	client, err := w.store.connect(ctx)
-	if err != nil {
-		return true, err
-	}
-	// A member without a leader ends the watch, instead of being silent.
-	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
-	defer cancel()
-	for response := range client.Watch(ctx, w.prefix, clientv3.WithPrefix(), clientv3.WithRev(w.revision+1)) {
-		if response.CompactRevision != 0 {
-			return true, nil
-		}
-		if err := response.Err(); err != nil {
-			return true, w.store.wrap(err)
-		}
-		if changes := w.changes(response.Events); len(changes) > 0 && !yield(changes) {
-			return false, nil
-		}
-	}
-	return true, nil
-}
-
-func (w *watch) changes(events []*clientv3.Event) []cnm.StoreChange {
+// changes applies the events that are newer than the known state. The events of one revision come together.
+func (w *watch) changes(events []*mvccpb.Event) []cnm.StoreChange {
 	var out []cnm.StoreChange
+	seen := w.revision
 	for _, event := range events {
 		key := w.key(event.Kv)
+		w.revision = max(w.revision, event.Kv.ModRevision)
 		switch {
-		case key == "":
+		case key == "", event.Kv.ModRevision <= seen:
 		case event.Type == clientv3.EventTypeDelete:
 			delete(w.known, key)
 			out = append(out, cnm.StoreChange{Key: key, Deleted: true})
 		default:
-			w.known[key] = event.Kv.ModRevision
+			w.known[key] = versionOf(event.Kv)
 			out = append(out, cnm.StoreChange{Key: key, Value: append([]byte{}, event.Kv.Value...)})
 		}
 	}

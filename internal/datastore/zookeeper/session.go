@@ -5,9 +5,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -26,6 +28,8 @@ type session struct {
 
 	mu      sync.Mutex // guards what follows
 	has     bool       // there is a connection with a session
+	had     bool       // there was one
+	refused bool       // since then, a server has closed a connection without an answer
 	changed chan struct{}
 	last    error // why the last connection did not become a session; nil if none was tried
 }
@@ -34,6 +38,15 @@ func (s *session) note(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.last = err
+	s.refused = s.refused || s.had && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET))
+}
+
+// worn reports whether the client must be replaced. A server that was restored from a backup turns away, without a word and for
+// ever, a client that has seen a later transaction.
+func (s *session) worn() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.refused && !s.has
 }
 
 // trouble returns the reason why there is no session.
@@ -54,11 +67,11 @@ func (silent) Printf(string, ...any) {}
 
 // connection returns the client once it has a session.
 func (s *server) connection(ctx context.Context) (*zk.Conn, error) {
-	current, err := s.open()
-	if err != nil {
-		return nil, err
-	}
 	for {
+		current, err := s.open()
+		if err != nil {
+			return nil, err
+		}
 		has, changed := current.state()
 		if has {
 			return current.conn, s.login(ctx, current)
@@ -71,11 +84,15 @@ func (s *server) connection(ctx context.Context) (*zk.Conn, error) {
 	}
 }
 
-// open returns the session, which is made at the first call. Names of servers are looked
+// open returns the session, which is made at the first call and when it is worn. Names of servers are looked
 // up then; the rest is done by the client's own goroutine.
 func (s *server) open() (*session, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.session != nil && s.session.worn() {
+		s.calls.Go(s.session.close)
+		s.session = nil
+	}
 	if s.session != nil {
 		return s.session, nil
 	}
@@ -188,7 +205,9 @@ func (s *session) event(e zk.Event) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.has = e.State == zk.StateHasSession
+	if s.has = e.State == zk.StateHasSession; s.has {
+		s.had, s.refused = true, false
+	}
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
