@@ -2,12 +2,14 @@ package client
 
 import (
 	"context"
+	"errors"
 	"io"
 	"math"
 	"net/http"
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // CreateCluster begins a cluster on the daemon's host. The answer lets other hosts join.
@@ -23,6 +25,21 @@ func (c *Client) JoinCluster(ctx context.Context, r httpapi.ClusterJoin) (httpap
 // InviteHosts makes a token that lets hosts join for some time, in whole seconds; zero means an hour.
 func (c *Client) InviteHosts(ctx context.Context, life time.Duration) (httpapi.ClusterInvitation, error) {
 	return ask[httpapi.ClusterInvitation](ctx, c, post(httpapi.ClusterInvite{Seconds: int(math.Ceil(life.Seconds()))}, "cluster", "tokens"))
+}
+
+// InviteWorkers is InviteHosts for hosts that may write only their own records.
+func (c *Client) InviteWorkers(ctx context.Context, life time.Duration) (httpapi.ClusterInvitation, error) {
+	asked := httpapi.ClusterInvite{Seconds: int(math.Ceil(life.Seconds())), Role: httpapi.RoleWorker}
+	out, err := ask[httpapi.ClusterInvitation](ctx, c, post(asked, "cluster", "tokens"))
+	if err == nil && out.Role != httpapi.RoleWorker {
+		return httpapi.ClusterInvitation{}, cnm.E("invite workers", cnm.Unsupported, errors.New("the daemon is too old for roles; upgrade it"))
+	}
+	return out, err
+}
+
+// RecoverCluster makes the daemon's host the only etcd member of a cluster that has lost quorum, with the data that it has.
+func (c *Client) RecoverCluster(ctx context.Context) (httpapi.ClusterRecovered, error) {
+	return ask[httpapi.ClusterRecovered](ctx, c, post(nil, "cluster", "recover"))
 }
 
 // RevokeTokens makes all tokens worthless. Hosts that are in the cluster stay.

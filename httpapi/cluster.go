@@ -18,6 +18,24 @@ type ClusterCreate struct {
 type ClusterInvite struct {
 	// Seconds is how long it is valid; 0 means an hour.
 	Seconds int `json:"seconds,omitempty"`
+	// Role is that of the hosts that join with it: "administrator", which empty means, or "worker".
+	Role string `json:"role,omitempty"`
+}
+
+// Roles of hosts in a cluster.
+const (
+	// RoleAdministrator may change everything, and may become an etcd member.
+	RoleAdministrator = "administrator"
+	// RoleWorker may write only its own host record, endpoints and claims.
+	RoleWorker = "worker"
+)
+
+// ClusterRecovered is a cluster that goes on with one etcd member.
+type ClusterRecovered struct {
+	// Dropped are the addresses of the hosts that are no longer etcd members. They remain hosts of the cluster.
+	Dropped []netip.Addr `json:"dropped"`
+	// Warning says what the cluster cannot do any more, if anything.
+	Warning string `json:"warning,omitempty"`
 }
 
 // ClusterInvitation is what another host needs to join.
@@ -27,6 +45,8 @@ type ClusterInvitation struct {
 	Token string `json:"token"`
 	// Expires is when the token is not valid any more.
 	Expires time.Time `json:"expires"`
+	// Role is "worker" for a token that admits workers. Older daemons ignore the role that is asked for, and omit it here.
+	Role string `json:"role,omitempty"`
 }
 
 // ClusterJoin makes the daemon's host part of a cluster.

@@ -14,13 +14,14 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"github.com/docker/libnetwork/internal/authority"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/membership"
-	"github.com/docker/libnetwork/internal/remotestore"
+	"github.com/docker/libnetwork/internal/membership/worker"
 )
 
 // gate lets only requests of hosts pass that are in the cluster: a certificate outlives that. It looks at each request and at
-// each message of a stream, since connections last as long as their hosts want.
+// each message of a stream, since connections last as long as their hosts want. It also holds workers to their rights.
 type gate struct {
 	// own is the host's certificate. Its key is admitted always: it writes the first records.
 	own *x509.Certificate
@@ -31,17 +32,21 @@ type gate struct {
 // options are for etcd's server.
 func (g *gate) options() []grpc.ServerOption {
 	return []grpc.ServerOption{
-		grpc.ChainUnaryInterceptor(func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
-			if err := g.check(ctx); err != nil {
+		grpc.ChainUnaryInterceptor(func(ctx context.Context, request any, call *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+			host, err := g.check(ctx)
+			if err != nil {
 				return nil, err
+			}
+			if host.Worker {
+				return g.serveWorker(ctx, worker.Worker{ID: host.ID, Address: host.Address}, call.FullMethod, request, handle)
 			}
 			return handle(ctx, request)
 		}),
-		grpc.ChainStreamInterceptor(func(service any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+		grpc.ChainStreamInterceptor(func(service any, stream grpc.ServerStream, call *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 			ctx, cancel := context.WithCancelCause(stream.Context())
 			defer cancel(nil)
-			err := handle(service, &gatedStream{ServerStream: stream, gate: g, ctx: ctx, end: cancel})
-			if refused := context.Cause(ctx); status.Code(refused) == codes.PermissionDenied {
+			err := handle(service, &gatedStream{ServerStream: stream, gate: g, method: call.FullMethod, ctx: ctx, end: cancel})
+			if refused := context.Cause(ctx); status.Code(refused) == codes.PermissionDenied || status.Code(refused) == codes.Unavailable {
 				return refused
 			}
 			return err
@@ -49,47 +54,52 @@ func (g *gate) options() []grpc.ServerOption {
 	}
 }
 
-// check returns an error if the request is of a host that was removed.
-func (g *gate) check(ctx context.Context) error {
+// check returns the host that a request is of, or an error if it was removed.
+func (g *gate) check(ctx context.Context) (host authority.Host, err error) {
 	from, ok := peer.FromContext(ctx)
 	if !ok {
-		return status.Error(codes.Unauthenticated, "the connection has no certificate")
+		return host, status.Error(codes.Unauthenticated, "the connection has no certificate")
 	}
 	secure, ok := from.AuthInfo.(credentials.TLSInfo)
 	if !ok || len(secure.State.VerifiedChains) == 0 {
-		return status.Error(codes.Unauthenticated, "the connection has no certificate")
-	}
-	certificate := secure.State.PeerCertificates[0]
-	if string(certificate.RawSubjectPublicKeyInfo) == string(g.own.RawSubjectPublicKeyInfo) {
-		return nil
+		return host, status.Error(codes.Unauthenticated, "the connection has no certificate")
 	}
 	member := g.member.Load()
 	if member == nil {
-		return status.Error(codes.Unavailable, "the member is starting")
+		return host, status.Error(codes.Unavailable, "the member is starting")
 	}
-	key := []byte(remotestore.DefaultPrefix + "/" + cluster.Admissions + certificate.Subject.CommonName)
-	if found, err := member.KV().Range(ctx, key, nil, mvcc.RangeOptions{}); err == nil && len(found.KVs) == 1 && membership.Admits(certificate, found.KVs[0].Value) {
-		return nil
+	certificate := secure.State.PeerCertificates[0]
+	if string(certificate.RawSubjectPublicKeyInfo) == string(g.own.RawSubjectPublicKeyInfo) {
+		return host, nil
+	}
+	key := []byte(root + cluster.Admissions + certificate.Subject.CommonName)
+	if found, err := member.KV().Range(ctx, key, nil, mvcc.RangeOptions{}); err == nil && len(found.KVs) == 1 {
+		if host, ok = membership.Identify(certificate, found.KVs[0].Value); ok {
+			return host, nil
+		}
 	}
 	// This member may be behind the others.
 	latest, err := member.Range(ctx, &pb.RangeRequest{Key: key})
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return err
+		return host, err
 	case err != nil:
-		return status.Error(codes.Unavailable, err.Error())
-	case len(latest.Kvs) == 1 && membership.Admits(certificate, latest.Kvs[0].Value):
-		return nil
+		return host, status.Error(codes.Unavailable, err.Error())
+	case len(latest.Kvs) == 1:
+		if host, ok = membership.Identify(certificate, latest.Kvs[0].Value); ok {
+			return host, nil
+		}
 	}
-	return status.Error(codes.PermissionDenied, membership.ErrRemoved.Error())
+	return host, status.Error(codes.PermissionDenied, membership.ErrRemoved.Error())
 }
 
 // gatedStream is one that ends when its host is removed.
 type gatedStream struct {
 	grpc.ServerStream
-	gate *gate
-	ctx  context.Context
-	end  context.CancelCauseFunc
+	gate   *gate
+	method string
+	ctx    context.Context
+	end    context.CancelCauseFunc
 }
 
 // Context implements grpc.ServerStream.
@@ -112,7 +122,10 @@ func (s *gatedStream) RecvMsg(message any) error {
 }
 
 func (s *gatedStream) check() error {
-	err := s.gate.check(s.ctx)
+	host, err := s.gate.check(s.ctx)
+	if err == nil && host.Worker && s.method != watchMethod {
+		err = errWorker
+	}
 	if err != nil {
 		s.end(err)
 	}

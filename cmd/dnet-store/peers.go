@@ -76,7 +76,7 @@ func (d *peerDoor) serve(raw net.Conn) {
 	if err != nil {
 		return
 	}
-	if !d.keeps(host.Address) {
+	if host.Worker || !d.keeps(host.Address) {
 		// This answer ends the other member, which only believes one of its own version.
 		if _, err := http.ReadRequest(bufio.NewReader(io.LimitReader(conn, peerBuffer))); err == nil {
 			_, _ = io.WriteString(conn, "HTTP/1.1 410 Gone\r\nX-Server-Version: "+version.Version+"\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")

@@ -16,6 +16,7 @@ import (
 	"math/big"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -40,7 +41,12 @@ type Host struct {
 	ID string
 	// Address is where other hosts reach it.
 	Address netip.Addr
+	// Worker says that the host may write only its own records. Its certificate is not valid for servers.
+	Worker bool
 }
+
+// workerUnit is the organizational unit of a worker's certificate.
+const workerUnit = "worker"
 
 // New makes the authority of a new cluster.
 func New() (*Authority, error) {
@@ -163,7 +169,8 @@ func Due(certificate *x509.Certificate, at time.Time) bool {
 func Owner(certificate *x509.Certificate) (Host, error) {
 	if len(certificate.IPAddresses) == 1 {
 		if address, ok := netip.AddrFromSlice(certificate.IPAddresses[0]); ok {
-			return Host{ID: certificate.Subject.CommonName, Address: address.Unmap()}, nil
+			worker := slices.Contains(certificate.Subject.OrganizationalUnit, workerUnit)
+			return Host{ID: certificate.Subject.CommonName, Address: address.Unmap(), Worker: worker}, nil
 		}
 	}
 	return Host{}, cnm.E("certificate", cnm.Invalid, errors.New("is not one of a host"))
@@ -188,10 +195,14 @@ func (a *Authority) Issue(request []byte, h Host) (certificate []byte, err error
 	if err := asked.CheckSignature(); err != nil {
 		return nil, cnm.E(op, cnm.Invalid, err)
 	}
-	signed, err := sign(&x509.Certificate{
+	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: h.ID}, IPAddresses: []net.IP{h.Address.AsSlice()}, KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}, BasicConstraintsValid: true,
-	}, a.certificate, public, a.key, hostLife)
+	}
+	if h.Worker {
+		template.Subject.OrganizationalUnit, template.ExtKeyUsage = []string{workerUnit}, []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+	}
+	signed, err := sign(template, a.certificate, public, a.key, hostLife)
 	if err != nil {
 		return nil, err
 	}

@@ -62,6 +62,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	s.put(metricRepaired, float64(statistics.Repaired))
 	s.put(metricMended, float64(statistics.Repaired))
 	s.countRecords()
+	s.etcd()
 	s.addresses()
 	s.services()
 	s.operations(statistics.Operations)

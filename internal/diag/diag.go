@@ -14,6 +14,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/membership"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -35,6 +36,8 @@ type Options struct {
 	// PerContainer tells the traffic of each container, and not only of each network. That
 	// is a series for each container there ever was, to whoever keeps them.
 	PerContainer bool
+	// Cluster returns the state of the built-in etcd, or nil outside a cluster that has one. It may be nil itself.
+	Cluster func(context.Context) *membership.Health
 }
 
 func (o Options) resolvConf() string { return cmp.Or(o.ResolvConf, "/etc/resolv.conf") }

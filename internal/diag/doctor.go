@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/membership"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -23,6 +24,8 @@ type examination struct {
 	// resolvConf is what the host's resolv.conf holds.
 	resolvConf string
 	dataDir    string
+	// etcd is nil outside a cluster with the built-in etcd.
+	etcd *membership.Health
 	// defaultNetwork is the name of the one that is configured; empty if none is.
 	defaultNetwork string
 	features       []kernel.FeatureStatus
@@ -79,6 +82,8 @@ func checks() []examine {
 		{"neighbours", "the neighbour tables have room", (*examination).checkNeighbors},
 		{"connections", "the table of connections has room", (*examination).checkConnections},
 		{"resolv-conf", "the host has name servers to ask", (*examination).checkResolvConf},
+		{"cluster-store", "the built-in etcd, if used, has all its members, free space and no alarm", (*examination).checkStore},
+		{"cluster-identity", "the host is not a clone, and its cluster certificate, if any, is current", (*examination).checkIdentity},
 		{"disk", "there is room for records", (*examination).checkDisk},
 		{"data-dir", "the records are where they stay, and only their owner may change them", (*examination).checkDataDir},
 	}
@@ -115,7 +120,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error()})
 	}
-	x.resolvConf = string(text)
+	x.resolvConf, x.etcd = string(text), o.etcd(ctx)
 	if x.features, err = kernel.Features(ctx); err != nil {
 		out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error()})
 	}

@@ -18,7 +18,9 @@ type Membership interface {
 	Create(ctx context.Context, asked httpapi.ClusterCreate) (httpapi.ClusterInvitation, error)
 	Join(ctx context.Context, asked httpapi.ClusterJoin) (httpapi.ClusterJoined, error)
 	// Invite makes a token; zero means the usual time.
-	Invite(life time.Duration) (httpapi.ClusterInvitation, error)
+	Invite(ctx context.Context, life time.Duration, worker bool) (httpapi.ClusterInvitation, error)
+	// Recover makes this host the only etcd member of a cluster without quorum.
+	Recover(ctx context.Context) (httpapi.ClusterRecovered, error)
 	// Revoke makes all tokens worthless.
 	Revoke() error
 	Leave(ctx context.Context, force bool) (httpapi.ClusterLeft, error)
@@ -51,6 +53,10 @@ func clusterRoutes() []route {
 		{
 			method: "POST", path: "/cluster/keys", summary: "have all hosts replace their keys for encrypted networks; /hosts tells how far they are",
 			out: httpapi.ClusterRotation{}, status: 202, handle: (*Server).rotateKeys,
+		},
+		{
+			method: "POST", path: "/cluster/recover", summary: "make this host the only etcd member of a cluster that has lost quorum",
+			out: httpapi.ClusterRecovered{}, status: 200, handle: (*Server).recoverCluster,
 		},
 		{method: "GET", path: "/cluster/reach", summary: "measure which hosts reach each other's containers", out: httpapi.ClusterReach{}, status: 200, handle: (*Server).clusterReach},
 		{method: "GET", path: "/cluster/backup", summary: "write what a cluster can begin with again, its secrets included", status: 200, stream: (*Server).backupCluster, content: "application/octet-stream"},
@@ -102,11 +108,23 @@ func (s *Server) inviteHost(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	seconds := r.body.(*httpapi.ClusterInvite).Seconds
+	asked := r.body.(*httpapi.ClusterInvite)
+	seconds := asked.Seconds
 	if seconds < 0 || seconds > math.MaxInt32 {
 		return nil, invalid("seconds %d: want how long the token is valid, or 0 for the usual time", seconds)
 	}
-	return reply(m.Invite(time.Duration(seconds) * time.Second))
+	if asked.Role != "" && asked.Role != httpapi.RoleAdministrator && asked.Role != httpapi.RoleWorker {
+		return nil, invalid("role %q: want %q or %q", asked.Role, httpapi.RoleAdministrator, httpapi.RoleWorker)
+	}
+	return reply(m.Invite(r.Context(), time.Duration(seconds)*time.Second, asked.Role == httpapi.RoleWorker))
+}
+
+func (s *Server) recoverCluster(r *request) (any, error) {
+	m, err := s.membership()
+	if err != nil {
+		return nil, err
+	}
+	return reply(m.Recover(r.Context()))
 }
 
 func (s *Server) revokeTokens(*request) (any, error) {

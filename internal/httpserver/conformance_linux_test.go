@@ -194,6 +194,8 @@ func systemStory() []step {
 		{"POST", "/cluster/join", `{"host":"192.0.2.1","token":"wrong"}`, 403, `not valid`, ""},
 		{"POST", "/cluster/tokens", `{"seconds":60}`, 201, `"expires":`, ""},
 		{"POST", "/cluster/tokens", `{"seconds":-1}`, 400, `want how long`, ""},
+		{"POST", "/cluster/tokens", `{"role":"guest"}`, 400, `role "guest": want`, ""},
+		{"POST", "/cluster/recover", "", 200, `"dropped":\["192.0.2.3"\]`, ""},
 		{"DELETE", "/cluster/tokens", "", 200, `^$`, ""},
 		{"GET", "/cluster/backup", "", 200, `^backup$`, ""},
 		{"PUT", "/cluster/manager", `{"plugin":"swarm","address":"192.0.2.1","managers":["192.0.2.2"]}`, 400, `keys: are none`, ""},

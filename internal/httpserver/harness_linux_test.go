@@ -108,8 +108,12 @@ func (membership) Join(_ context.Context, r httpapi.ClusterJoin) (httpapi.Cluste
 	return httpapi.ClusterJoined{Name: "first", Address: netip.MustParseAddr("192.0.2.2")}, nil
 }
 
-func (m membership) Invite(time.Duration) (httpapi.ClusterInvitation, error) {
+func (m membership) Invite(context.Context, time.Duration, bool) (httpapi.ClusterInvitation, error) {
 	return m.Create(context.Background(), httpapi.ClusterCreate{})
+}
+
+func (membership) Recover(context.Context) (httpapi.ClusterRecovered, error) {
+	return httpapi.ClusterRecovered{Dropped: []netip.Addr{netip.MustParseAddr("192.0.2.3")}}, nil
 }
 
 func (membership) Revoke() error { return nil }

@@ -30,22 +30,48 @@ const (
 var ErrRemoved = errors.New(`this host was removed from the cluster; to join it again, run here "dnet cluster leave --force", ` +
 	`and then the line that "dnet cluster token" prints on another host`)
 
+// Admission is the record of a host in the store, with its role.
+type Admission struct {
+	cluster.Admission
+	// Worker is also in the host's certificate, but a CA of an older release drops it there on renewal.
+	Worker bool `json:"worker,omitempty"`
+}
+
 // admissionOf is the record of a certificate's owner.
-func admissionOf(certificate *x509.Certificate, name string) (*cluster.Admission, error) {
+func admissionOf(certificate *x509.Certificate, name string) (*Admission, error) {
 	owner, err := authority.Owner(certificate)
 	if err != nil {
 		return nil, err
 	}
 	sum := sha256.Sum256(certificate.RawSubjectPublicKeyInfo)
-	return &cluster.Admission{Schema: cluster.RecordVersion, ID: owner.ID, Name: name, Address: owner.Address, KeySum: sum[:]}, nil
+	return &Admission{cluster.Admission{Schema: cluster.RecordVersion, ID: owner.ID, Name: name, Address: owner.Address, KeySum: sum[:]}, owner.Worker}, nil
 }
 
-// Admits reports whether the record that the store has of a certificate's owner is of the same key. The value is empty if
-// there is none.
-func Admits(certificate *x509.Certificate, value []byte) bool {
+// Identify returns the owner of a certificate, if its record in the store is of the same key. The value is empty if there is none.
+func Identify(certificate *x509.Certificate, value []byte) (owner authority.Host, admitted bool) {
 	own, err := admissionOf(certificate, "")
-	var there cluster.Admission
-	return err == nil && json.Unmarshal(value, &there) == nil && there.ID == own.ID && slices.Equal(there.KeySum, own.KeySum)
+	var there Admission
+	if err != nil || json.Unmarshal(value, &there) != nil || there.ID != own.ID || !slices.Equal(there.KeySum, own.KeySum) {
+		return owner, false
+	}
+	return authority.Host{ID: own.ID, Address: own.Address, Worker: own.Worker || there.Worker}, true
+}
+
+// Admissions returns the records of all hosts, by ID.
+func Admissions(ctx context.Context, store cnm.Store) (map[string]Admission, error) {
+	out := make(map[string]Admission)
+	err := store.View(ctx, func(tx cnm.Tx) error {
+		all, err := tx.List(cluster.Admissions)
+		for _, entry := range all {
+			var one Admission
+			if err := json.Unmarshal(entry.Value, &one); err != nil {
+				return cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", entry.Key, err))
+			}
+			out[one.ID] = one
+		}
+		return err
+	})
+	return out, err
 }
 
 // Admit lets the owner of a certificate use the store, under the name that people call it. A host that would take the place of
@@ -55,7 +81,7 @@ func Admit(ctx context.Context, store cnm.Store, certificate []byte, name string
 	if err != nil {
 		return err
 	}
-	return enter(ctx, store, parsed, name, func(own, other *cluster.Admission) (replaced bool, err error) {
+	return enter(ctx, store, parsed, name, func(own, other *Admission) (replaced bool, err error) {
 		if err = collision(own, other); begins {
 			return err != nil, nil
 		}
@@ -65,23 +91,21 @@ func Admit(ctx context.Context, store cnm.Store, certificate []byte, name string
 
 // Move notes the address that the owner of a certificate has now. An address of another host is refused.
 func Move(ctx context.Context, store cnm.Store, certificate *x509.Certificate, name string) error {
-	return enter(ctx, store, certificate, name, func(own, other *cluster.Admission) (replaced bool, err error) {
+	return enter(ctx, store, certificate, name, func(own, other *Admission) (replaced bool, err error) {
 		if own.ID != other.ID {
 			err = collision(own, other)
+		} else if other.Worker {
+			own.Worker = true
 		}
 		return false, err
 	})
 }
 
 // enter writes the record of a certificate's owner. It asks of each host that is there whether the new record replaces it.
-func enter(ctx context.Context, store cnm.Store, certificate *x509.Certificate, name string, meet func(own, other *cluster.Admission) (replaced bool, err error)) error {
+func enter(ctx context.Context, store cnm.Store, certificate *x509.Certificate, name string, meet func(own, other *Admission) (replaced bool, err error)) error {
 	own, err := admissionOf(certificate, name)
 	if err != nil {
 		return err
-	}
-	value, err := json.Marshal(own)
-	if err != nil {
-		return cnm.E("", cnm.Internal, err)
 	}
 	return store.Update(ctx, func(tx cnm.Tx) error {
 		all, err := tx.List(cluster.Admissions)
@@ -89,7 +113,7 @@ func enter(ctx context.Context, store cnm.Store, certificate *x509.Certificate, 
 			return err
 		}
 		for _, entry := range all {
-			var other cluster.Admission
+			var other Admission
 			if err := json.Unmarshal(entry.Value, &other); err != nil {
 				return cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", entry.Key, err))
 			}
@@ -101,13 +125,17 @@ func enter(ctx context.Context, store cnm.Store, certificate *x509.Certificate, 
 				return err
 			}
 		}
+		value, err := json.Marshal(own)
+		if err != nil {
+			return cnm.E("", cnm.Internal, err)
+		}
 		return tx.Put(cluster.Admissions+own.ID, value)
 	})
 }
 
 // collision refuses hosts of one identity, which would take each other's names and addresses away, and hosts of one address,
 // which would get each other's packets.
-func collision(own, other *cluster.Admission) error {
+func collision(own, other *Admission) error {
 	free := "dnet cluster rm " + other.ID[:min(12, len(other.ID))]
 	switch {
 	case own.ID == other.ID && own.Address != other.Address:
@@ -120,21 +148,28 @@ func collision(own, other *cluster.Admission) error {
 	return nil
 }
 
-// removed returns an error if the owner of a certificate is not in the cluster any more.
-func (d *Door) removed(ctx context.Context, certificate *x509.Certificate) error {
-	owner, err := authority.Owner(certificate)
-	if err != nil {
-		return err
+// admitted returns the owner of a certificate, with its role, and its address as the cluster has it. The error is Forbidden if it
+// is not in the cluster any more. After any other, the owner is what the certificate says.
+func (d *Door) admitted(ctx context.Context, certificate *x509.Certificate) (owner authority.Host, at netip.Addr, err error) {
+	if owner, err = authority.Owner(certificate); err != nil {
+		return owner, at, cnm.E("", cnm.Forbidden, err)
 	}
-	return d.withStore(ctx, func(ctx context.Context, store cnm.Store) error {
+	record := Admission{Admission: cluster.Admission{Address: owner.Address}}
+	err = d.withStore(ctx, func(ctx context.Context, store cnm.Store) error {
 		return store.View(ctx, func(tx cnm.Tx) error {
 			value, err := tx.Get(cluster.Admissions + owner.ID)
-			if errors.Is(err, cnm.NotFound) || err == nil && !Admits(certificate, value) {
+			if err != nil && !errors.Is(err, cnm.NotFound) {
+				return err
+			}
+			known, ok := Identify(certificate, value)
+			if !ok {
 				return cnm.E("", cnm.Forbidden, ErrRemoved)
 			}
-			return err
+			owner = known
+			return json.Unmarshal(value, &record)
 		})
 	})
+	return owner, record.Address, err
 }
 
 func (d *Door) withStore(ctx context.Context, do func(context.Context, cnm.Store) error) error {

@@ -8,7 +8,9 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -65,9 +67,17 @@ func ReadBackup(path string) (*Backup, error) {
 	return b, nil
 }
 
-// Restore writes the records into a store that is empty.
+// Restore writes the records into a store that is empty. Admissions come last, so that no other host reads half of the records.
 func (b *Backup) Restore(ctx context.Context, store cnm.Store) error {
-	for some := range slices.Chunk(b.Records, restoredAtOnce) {
+	var records, admissions []cnm.KeyValue
+	for _, record := range b.Records {
+		if strings.HasPrefix(record.Key, cluster.Admissions) {
+			admissions = append(admissions, record)
+		} else {
+			records = append(records, record)
+		}
+	}
+	for some := range slices.Chunk(append(records, admissions...), restoredAtOnce) {
 		err := store.Update(ctx, func(tx cnm.Tx) error {
 			for _, record := range some {
 				if err := tx.Put(record.Key, record.Value); err != nil {

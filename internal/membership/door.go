@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -31,11 +32,13 @@ const (
 	longestName = 255
 )
 
-// What hosts ask for: to be let in; and those that are in, for another certificate and for the authority's key.
+// What hosts ask for: to be let in; and those that are in, for another certificate, for the authority's key, and whether
+// they are clones.
 const (
 	joinPath  = "/join"
 	renewPath = "/renew"
 	keyPath   = "/key"
+	probePath = "/probe"
 )
 
 // knock is what a host sends that wants to be let in.
@@ -50,6 +53,8 @@ type knock struct {
 	Proof string `json:"proof,omitempty"`
 	// Request asks for a certificate, in PEM form.
 	Request []byte `json:"request"`
+	// Roles says that the host's release can be a worker.
+	Roles bool `json:"roles,omitempty"`
 }
 
 // welcome is the answer.
@@ -59,6 +64,7 @@ type welcome struct {
 	Authority   []byte           `json:"authority"`
 	Certificate []byte           `json:"certificate"`
 	Stores      []netip.AddrPort `json:"stores"`
+	Worker      bool             `json:"worker,omitempty"`
 }
 
 // renewal asks for another certificate. Whose it is, the one that the host has says.
@@ -76,6 +82,11 @@ type papers struct {
 
 // Door lets hosts into the cluster. It is safe for concurrent use.
 type Door struct {
+	// Tunnel reports whether the WireGuard link of a host answers, by the host's ID; nil means that none does. Enforced returns an
+	// error unless all etcd members enforce roles; nil admits no workers. Both are set before the door is used.
+	Tunnel   func(ctx context.Context, id string) bool
+	Enforced func(context.Context) error
+
 	folder    Folder
 	authority *authority.Authority
 	// store opens the cluster's, which says which hosts are in.
@@ -97,10 +108,17 @@ func OpenDoor(f Folder, store func() (cnm.Store, error), log *slog.Logger) (*Doo
 
 // Serve answers at the listener, which it closes, until ctx is done.
 func (d *Door) Serve(ctx context.Context, listener net.Listener) error {
+	configuration := d.authority.ServerTLS()
+	configuration.GetCertificate = d.folder.identify
+	return serve(ctx, listener, d, configuration, d.log)
+}
+
+func serve(ctx context.Context, listener net.Listener, handler http.Handler, configuration *tls.Config, log *slog.Logger) error {
+	defer listener.Close() //nolint:errcheck // a server that is closed before it serves leaves it open
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true) // the other one has more to attack, and nobody needs it
 	s := &http.Server{
-		Handler: d, Protocols: protocols, TLSConfig: d.authority.ServerTLS(), ErrorLog: slog.NewLogLogger(d.log.Handler(), slog.LevelDebug),
+		Handler: handler, Protocols: protocols, TLSConfig: configuration, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		ReadHeaderTimeout: knockTime, ReadTimeout: knockTime, WriteTimeout: knockTime, IdleTimeout: knockTime, MaxHeaderBytes: mostHead,
 	}
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
@@ -116,7 +134,7 @@ func (d *Door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.Method + r.URL.Path {
 	case http.MethodPost + joinPath:
 		d.join(w, r)
-	case http.MethodPost + renewPath, http.MethodPost + keyPath:
+	case http.MethodPost + renewPath, http.MethodPost + keyPath, http.MethodPost + probePath:
 		d.serveMember(w, r)
 	default:
 		http.Error(w, "hosts of a cluster are let in here; ask by: dnet cluster join", http.StatusNotFound)
@@ -129,7 +147,7 @@ func (d *Door) join(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the request cannot be read", http.StatusBadRequest)
 		return
 	}
-	ok, err := d.admits(k.Secret)
+	ok, worker, err := d.admits(k.Secret)
 	if err != nil {
 		d.log.Error("look for a token", "error", err)
 	}
@@ -138,13 +156,13 @@ func (d *Door) join(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, `the token is not valid, or not any more; make another there by "dnet cluster token"`, http.StatusForbidden)
 		return
 	}
-	answer, err := d.admit(r.Context(), r.RemoteAddr, &k)
+	answer, err := d.admit(r.Context(), r.RemoteAddr, &k, worker)
 	if err != nil {
 		d.log.Warn("a host was not let into the cluster", "host", k.Name, "from", r.RemoteAddr, "error", err)
 		refuse(w, err)
 		return
 	}
-	d.log.Info("a host was let into the cluster", "host", k.Name, "address", k.Address)
+	d.log.Info("a host was let into the cluster", "host", k.Name, "address", k.Address, "worker", worker)
 	reply(w, answer)
 }
 
@@ -171,20 +189,22 @@ func reply(w http.ResponseWriter, answer any) {
 
 // serveMember answers a host that has a certificate of the cluster, which the connection has verified.
 func (d *Door) serveMember(w http.ResponseWriter, r *http.Request) {
-	var owner authority.Host
-	err := cnm.E("", cnm.Forbidden, errors.New("only hosts of the cluster get an answer"))
-	if len(r.TLS.VerifiedChains) > 0 {
-		if owner, err = authority.Owner(r.TLS.PeerCertificates[0]); err == nil {
-			err = d.removed(r.Context(), r.TLS.PeerCertificates[0])
-		}
-	}
-	if err != nil {
-		refuse(w, err)
+	if len(r.TLS.VerifiedChains) == 0 {
+		refuse(w, cnm.E("", cnm.Forbidden, errors.New("only hosts of the cluster get an answer")))
 		return
 	}
 	var asked renewal
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, mostBody)).Decode(&asked); err != nil {
 		http.Error(w, "the request cannot be read", http.StatusBadRequest)
+		return
+	}
+	owner, at, err := d.admitted(r.Context(), r.TLS.PeerCertificates[0])
+	if r.URL.Path == probePath && !errors.Is(err, cnm.Forbidden) { // it needs no quorum
+		d.probe(w, r, authority.Host{ID: owner.ID, Address: at})
+		return
+	}
+	if err != nil {
+		refuse(w, err)
 		return
 	}
 	var out papers
@@ -213,7 +233,7 @@ func (d *Door) share(with authority.Host) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !slices.Contains(host.Stores, netip.AddrPortFrom(with.Address, StorePort)) {
+	if with.Worker || !slices.Contains(host.Stores, netip.AddrPortFrom(with.Address, StorePort)) {
 		return nil, cnm.E("", cnm.Forbidden, errors.New("only hosts that keep the store get the authority's key"))
 	}
 	_, key, err := d.authority.PEM()
@@ -221,14 +241,19 @@ func (d *Door) share(with authority.Host) ([]byte, error) {
 }
 
 // admit makes the papers of a host whose token is valid.
-func (d *Door) admit(ctx context.Context, from string, k *knock) (*welcome, error) {
+func (d *Door) admit(ctx context.Context, from string, k *knock, worker bool) (*welcome, error) {
 	if err := k.check(); err != nil {
 		return nil, err
+	}
+	if worker {
+		if err := d.checkWorker(ctx, k); err != nil {
+			return nil, err
+		}
 	}
 	if err := call(ctx, from, k); err != nil {
 		return nil, err
 	}
-	certificate, err := d.authority.Issue(k.Request, authority.Host{ID: k.ID, Address: k.Address})
+	certificate, err := d.authority.Issue(k.Request, authority.Host{ID: k.ID, Address: k.Address, Worker: worker})
 	if err != nil {
 		return nil, err
 	}
@@ -244,7 +269,19 @@ func (d *Door) admit(ctx context.Context, from string, k *knock) (*welcome, erro
 	if err != nil {
 		return nil, err
 	}
-	return &welcome{Name: host.Name, Authority: own, Certificate: certificate, Stores: host.Stores}, nil
+	return &welcome{Name: host.Name, Authority: own, Certificate: certificate, Stores: host.Stores, Worker: worker}, nil
+}
+
+// checkWorker refuses a host that could not be held to the rights of a worker.
+func (d *Door) checkWorker(ctx context.Context, k *knock) error {
+	if !k.Roles {
+		return cnm.E("", cnm.Forbidden, errors.New("the token is for workers, which the release of the joining host cannot be; upgrade it"))
+	}
+	// Rights are granted by key prefixes that end with the ID.
+	if strings.Contains(k.ID, "/") {
+		return cnm.E("", cnm.Invalid, errors.New("id of the host: must not contain a slash"))
+	}
+	return d.enforced(ctx)
 }
 
 func (k *knock) check() error {

@@ -27,6 +27,9 @@ const (
 	PeerPort  = 2388
 )
 
+// RecoverFlag follows the folder in the arguments of dnet-store to make its member the only one.
+const RecoverFlag = "--recover"
+
 // Folder is where a host keeps its membership. It is complete, or it is not there.
 type Folder string
 
@@ -57,6 +60,8 @@ type Host struct {
 	Address netip.Addr `json:"address"`
 	// Named says that the user has chosen the address. Any other one follows the way to the other hosts.
 	Named bool `json:"named,omitempty"`
+	// Worker says that the host joined with that role. The members of the store enforce it, whatever this says.
+	Worker bool `json:"worker,omitempty"`
 	// Door is where hosts are let in, and Stores where members of the store answer.
 	Door   netip.AddrPort   `json:"door"`
 	Stores []netip.AddrPort `json:"stores"`
@@ -177,7 +182,7 @@ func (f Folder) Remove() error {
 	return f.Tidy()
 }
 
-// Tidy removes what a host has left that was killed while it joined or left.
+// Tidy removes what a host has left that was killed while it joined, left or restored.
 func (f Folder) Tidy() error {
 	for _, left := range []Folder{f + coming, f + going} {
 		// On a disk that is read-only even what is not there cannot be removed.
@@ -188,7 +193,7 @@ func (f Folder) Tidy() error {
 			return cnm.E("remove what is left of a membership", cnm.Forbidden, err)
 		}
 	}
-	return nil
+	return f.undoRestore()
 }
 
 // Load returns what the folder says; the error is NotFound if there is none.
@@ -225,6 +230,19 @@ func (f Folder) Authority() (*authority.Authority, error) {
 		return nil, cnm.E("authority of the cluster", cnm.Forbidden, err)
 	}
 	return authority.Load(certificate, key)
+}
+
+// trusted returns the fingerprint of the cluster's authority.
+func (f Folder) trusted() (authority.Fingerprint, error) {
+	text, err := os.ReadFile(f.AuthorityFile())
+	if err != nil {
+		return authority.Fingerprint{}, cnm.E("", cnm.Forbidden, err)
+	}
+	certificate, err := authority.ParseCertificate(text)
+	if err != nil {
+		return authority.Fingerprint{}, err
+	}
+	return authority.FingerprintOf(certificate), nil
 }
 
 // TLS is for clients of the store.

@@ -71,7 +71,7 @@ func Join(ctx context.Context, a Asking) (*Admitted, error) {
 	if !named {
 		a.Address = own.Addr().Unmap()
 	}
-	k := knock{Secret: a.Token.Secret.String(), ID: a.ID, Name: a.Name, Address: a.Address, Request: request}
+	k := knock{Secret: a.Token.Secret.String(), ID: a.ID, Name: a.Name, Address: a.Address, Request: request, Roles: true}
 	if err := k.check(); err != nil {
 		return nil, cnm.Wrap(op, err)
 	}
@@ -84,7 +84,7 @@ func Join(ctx context.Context, a Asking) (*Admitted, error) {
 		return nil, cnm.Wrap(op, err)
 	}
 	w := new(welcome)
-	if err := ask(ctx, conn, joinPath, &k, w); err != nil {
+	if err := ask(ctx, conn, joinPath, reachTime, &k, w); err != nil {
 		return nil, cnm.Wrap(op, err)
 	}
 	if len(w.Stores) == 0 {
@@ -93,7 +93,7 @@ func Join(ctx context.Context, a Asking) (*Admitted, error) {
 	out := &Admitted{
 		By: w.Name, Papers: Papers{Authority: w.Authority, Certificate: w.Certificate, Key: key},
 		Host: Host{
-			ID: a.ID, Name: a.Name, Address: a.Address, Named: named, Stores: w.Stores,
+			ID: a.ID, Name: a.Name, Address: a.Address, Named: named, Worker: w.Worker, Stores: w.Stores,
 			Door: netip.AddrPortFrom(other.Addr().Unmap(), other.Port()),
 		},
 	}
@@ -148,7 +148,7 @@ func isTimeout(err error) bool {
 var errGarbled = cnm.E("", cnm.Unavailable, errors.New("the other host's answer cannot be read; install the same version of dnet on both"))
 
 // ask sends a request on a connection of which the other end is known, and decodes the answer.
-func ask(ctx context.Context, conn *tls.Conn, path string, in, out any) error {
+func ask(ctx context.Context, conn *tls.Conn, path string, limit time.Duration, in, out any) error {
 	body, err := json.Marshal(in)
 	if err != nil {
 		return cnm.E("", cnm.Internal, err)
@@ -157,7 +157,7 @@ func ask(ctx context.Context, conn *tls.Conn, path string, in, out any) error {
 	if err != nil {
 		return cnm.E("", cnm.Internal, err)
 	}
-	client := http.Client{Timeout: reachTime, Transport: &http.Transport{
+	client := http.Client{Timeout: limit, Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialTLSContext:    func(context.Context, string, string) (net.Conn, error) { return conn, nil },
 	}}
@@ -171,6 +171,8 @@ func ask(ctx context.Context, conn *tls.Conn, path string, in, out any) error {
 	switch {
 	case err != nil:
 		return cnm.E("", cnm.Unavailable, err)
+	case answer.StatusCode == http.StatusNotFound:
+		return cnm.E("", cnm.Unsupported, errors.New("the other host runs an older release"))
 	case answer.StatusCode != http.StatusOK:
 		for kind, status := range statuses() {
 			if answer.StatusCode == status {

@@ -98,11 +98,14 @@ type lasting struct{ *memory.Store }
 
 func (lasting) Close() error { return nil }
 
-func open(t *testing.T, folder membership.Folder, records lasting) founder {
+func open(t *testing.T, folder membership.Folder, records lasting, prepare ...func(*membership.Door)) founder {
 	t.Helper()
 	door, err := membership.OpenDoor(folder, func() (cnm.Store, error) { return records, nil }, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
+	}
+	for _, change := range prepare {
+		change(door)
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

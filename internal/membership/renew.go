@@ -43,8 +43,8 @@ func (f Folder) Renew(ctx context.Context, moved bool) error {
 		}
 		certificate, err = own.Issue(request, authority.Host{ID: host.ID, Address: host.Address})
 	} else if errors.Is(err, cnm.NotFound) {
-		var answer *papers
-		if answer, err = f.ask(ctx, renewPath, renewal{Request: request, Moved: moved}); err == nil {
+		var answer papers
+		if err = f.ask(ctx, renewPath, reachTime, renewal{Request: request, Moved: moved}, &answer); err == nil {
 			certificate = answer.Certificate
 		}
 	}
@@ -60,8 +60,8 @@ func (f Folder) Renew(ctx context.Context, moved bool) error {
 // TakeKey gets the authority's key, so that this host can let others in. Only hosts that keep the store get it.
 func (f Folder) TakeKey(ctx context.Context) error {
 	const op = "get the key of the cluster's authority"
-	answer, err := f.ask(ctx, keyPath, renewal{})
-	if err != nil {
+	var answer papers
+	if err := f.ask(ctx, keyPath, reachTime, renewal{}, &answer); err != nil {
 		return cnm.Wrap(op, err)
 	}
 	certificate, err := os.ReadFile(f.AuthorityFile())
@@ -74,44 +74,43 @@ func (f Folder) TakeKey(ctx context.Context) error {
 	return cnm.Wrap(op, f.write(authorityKeyFile, answer.AuthorityKey))
 }
 
-// ask asks the hosts that may have the authority's key, until one answers.
-func (f Folder) ask(ctx context.Context, path string, in any) (*papers, error) {
+// ask asks the other hosts that may have the authority's key, until one answers within the limit.
+func (f Folder) ask(ctx context.Context, path string, limit time.Duration, in renewal, out any) error {
 	host, err := f.Load()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	text, err := os.ReadFile(f.AuthorityFile())
+	trusted, err := f.trusted()
 	if err != nil {
-		return nil, cnm.E("", cnm.Forbidden, err)
-	}
-	trusted, err := authority.ParseCertificate(text)
-	if err != nil {
-		return nil, err
+		return err
 	}
 	pair, err := tls.LoadX509KeyPair(f.CertificateFile(), f.KeyFile())
 	if err != nil {
-		return nil, cnm.E("", cnm.Invalid, err)
+		return cnm.E("", cnm.Invalid, err)
 	}
-	configuration := authority.ClientTLS(authority.FingerprintOf(trusted))
+	configuration := authority.ClientTLS(trusted)
 	configuration.Certificates = []tls.Certificate{pair}
 	doors := []netip.AddrPort{host.Door}
 	for _, store := range host.Stores {
-		if at := netip.AddrPortFrom(store.Addr(), DoorPort); store.Addr() != host.Address && !slices.Contains(doors, at) {
+		if at := netip.AddrPortFrom(store.Addr(), DoorPort); !slices.Contains(doors, at) {
 			doors = append(doors, at)
 		}
+	}
+	doors = slices.DeleteFunc(doors, func(at netip.AddrPort) bool { return at.Addr() == host.Address })
+	if len(doors) == 0 {
+		return cnm.E("", cnm.Unavailable, errors.New("no other host is an etcd member"))
 	}
 	var errs []error
 	for _, door := range doors {
 		conn, err := reach(ctx, door.String(), configuration)
 		if err == nil {
-			out := new(papers)
-			err = ask(ctx, conn, path, in, out)
+			err = ask(ctx, conn, path, limit, in, out)
 			_ = conn.Close()
 			if err == nil {
-				return out, nil
+				return nil
 			}
 		}
 		errs = append(errs, cnm.Wrap("ask "+door.String(), err))
 	}
-	return nil, errors.Join(errs...)
+	return errors.Join(errs...)
 }

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"context"
 	"crypto/subtle"
 	"encoding/json"
 	"errors"
@@ -25,8 +26,10 @@ const (
 
 // invitation is what is kept of a token.
 type invitation struct {
-	Sum     []byte    `json:"sum"`
-	Expires time.Time `json:"expires"`
+	// One of the sums is empty. A worker's has a field of its own so that an older release does not take it for an administrator's.
+	Sum       []byte    `json:"sum"`
+	WorkerSum []byte    `json:"worker_sum,omitempty"`
+	Expires   time.Time `json:"expires"`
 }
 
 // invitations returns those that are still good.
@@ -53,8 +56,27 @@ func (f Folder) keep(all []invitation) error {
 	return cnm.Wrap("keep the cluster's tokens", f.write(tokenFile, text))
 }
 
-// Invite makes a token that lets hosts in for some time.
-func (d *Door) Invite(life time.Duration) (token authority.Token, expires time.Time, err error) {
+// Invite makes a token that lets hosts in as administrators for some time.
+func (d *Door) Invite(life time.Duration) (authority.Token, time.Time, error) {
+	return d.invite(life, false)
+}
+
+// InviteWorkers is Invite for workers.
+func (d *Door) InviteWorkers(ctx context.Context, life time.Duration) (authority.Token, time.Time, error) {
+	if err := d.enforced(ctx); err != nil {
+		return authority.Token{}, time.Time{}, err
+	}
+	return d.invite(life, true)
+}
+
+func (d *Door) enforced(ctx context.Context) error {
+	if d.Enforced == nil {
+		return cnm.E("", cnm.Forbidden, errors.New("this store does not enforce roles"))
+	}
+	return d.Enforced(ctx)
+}
+
+func (d *Door) invite(life time.Duration, worker bool) (token authority.Token, expires time.Time, err error) {
 	const op = "make a token"
 	if life <= 0 || life > longestLife {
 		return token, expires, cnm.E(op, cnm.Invalid, fmt.Errorf("time %s: want more than 0 and at most %s", life, longestLife))
@@ -70,7 +92,11 @@ func (d *Door) Invite(life time.Duration) (token authority.Token, expires time.T
 	}
 	token, expires = d.authority.Invite(), time.Now().Add(life).UTC()
 	sum := token.Secret.Sum()
-	return token, expires, d.folder.keep(append(all, invitation{Sum: sum[:], Expires: expires}))
+	made := invitation{Sum: sum[:], Expires: expires}
+	if worker {
+		made.Sum, made.WorkerSum = nil, made.Sum
+	}
+	return token, expires, d.folder.keep(append(all, made))
 }
 
 // Revoke makes all tokens worthless. Hosts that are in the cluster stay.
@@ -80,15 +106,16 @@ func (d *Door) Revoke() error {
 	return d.folder.keep([]invitation{})
 }
 
-// admits reports whether a secret is that of a valid token. How long it takes tells nothing of the others.
-func (d *Door) admits(text string) (bool, error) {
+// admits reports whether a secret is that of a valid token, and of one for workers. How long it takes tells nothing of the others.
+func (d *Door) admits(text string) (valid, worker bool, err error) {
 	secret, ok := authority.ParseSecret(text)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	all, err := d.folder.invitations()
-	sum, found := secret.Sum(), 0
+	sum, found, forWorkers := secret.Sum(), 0, 0
 	for _, i := range all {
 		found |= subtle.ConstantTimeCompare(i.Sum, sum[:])
+		forWorkers |= subtle.ConstantTimeCompare(i.WorkerSum, sum[:])
 	}
-	return ok && found == 1, err
+	return ok && found|forWorkers == 1, forWorkers == 1, err
 }

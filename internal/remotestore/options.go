@@ -36,6 +36,9 @@ type Options struct {
 	// Servers returns where the servers of etcd are at the moment, as host:port; nil means that they stay where the
 	// address says. It is called often, and must not wait.
 	Servers func() []string
+	// Client starts the names of the keys that etcd commits write besides their entries, so that servers can grant each
+	// client its own. It may be empty.
+	Client string
 	// Log gets a message when servers stop to answer, answer again, and when an
 	// operation keeps losing against others; nil means no log.
 	Log *slog.Logger

@@ -23,7 +23,7 @@ the join command that it prints on each other host.`,
   host2$ dnet cluster join 192.0.2.1:2386 dnet-1-...
   host1$ dnet network create --driver overlay app`,
 	}, a.clusterInitCommand(), a.clusterJoinCommand(), a.clusterTokenCommand(), a.clusterListCommand(), a.clusterTopCommand(), a.clusterLeaveCommand(), a.clusterRemoveCommand(),
-		a.clusterRotateCommand(), a.clusterBackupCommand(), a.clusterRestoreCommand())
+		a.clusterRotateCommand(), a.clusterBackupCommand(), a.clusterRestoreCommand(), a.clusterRecoverCommand())
 }
 
 func hostView() view[httpapi.Host] {

@@ -89,23 +89,35 @@ func (a *app) clusterJoinCommand() *cobra.Command {
 func (a *app) clusterTokenCommand() *cobra.Command {
 	var life time.Duration
 	var revoke bool
+	var role string
 	cmd := &cobra.Command{
 		Use: "token", Short: "Create a join token and print the join command",
 		Long: `Create a join token and print the join command. Run it on an etcd member. Earlier tokens stay valid
-until they expire.`,
-		Example: "  dnet cluster token --ttl 10m\n  dnet cluster token --revoke",
+until they expire. A worker runs containers, but cannot change networks, policies, services or
+other hosts, and never becomes an etcd member.`,
+		Example: "  dnet cluster token --ttl 10m\n  dnet cluster token --role worker\n  dnet cluster token --revoke",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	cmd.Flags().DurationVar(&life, "ttl", time.Hour, "lifetime of the token, such as 10m or 24h")
+	cmd.Flags().StringVar(&role, "role", httpapi.RoleAdministrator, "`role` of the joining hosts: administrator or worker")
 	cmd.Flags().BoolVar(&revoke, "revoke", false, "revoke the join tokens issued by this host; joined hosts are not affected")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
+		if revoke && cmd.Flags().Changed("role") {
+			return invalid("role", role, "--revoke revokes the tokens of all roles; omit --role")
+		}
 		if revoke {
 			return c.RevokeTokens(ctx)
 		}
 		if life < time.Second {
 			return invalid("time", life.String(), "want a second or more")
 		}
-		invitation, err := c.InviteHosts(ctx, life)
+		invite := c.InviteHosts
+		if role == httpapi.RoleWorker {
+			invite = c.InviteWorkers
+		} else if role != httpapi.RoleAdministrator {
+			return invalid("role", role, "want administrator or worker")
+		}
+		invitation, err := invite(ctx, life)
 		if err != nil {
 			return err
 		}

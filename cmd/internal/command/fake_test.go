@@ -160,6 +160,8 @@ func (f *fake) answer(r *http.Request, body []byte) (answer any, status int) {
 		return fakeEndpoints()[0], http.StatusCreated
 	case "POST /cluster", "POST /cluster/tokens":
 		return httpapi.ClusterInvitation{Host: "192.0.2.1:2386", Token: "dnet-1-x", Expires: instant(0)}, http.StatusCreated
+	case "POST /cluster/recover":
+		return httpapi.ClusterRecovered{Dropped: []netip.Addr{netip.MustParseAddr("192.0.2.3")}}, 200
 	case "POST /cluster/keys":
 		return httpapi.ClusterRotation{Number: 2}, http.StatusAccepted
 	case "GET /cluster/backup":

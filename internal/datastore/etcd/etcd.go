@@ -17,6 +17,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -89,7 +90,7 @@ func Open(address string, options Options) (*Store, error) {
 	}
 	return &Store{
 		name: fmt.Sprintf("etcd store %q", parsed), address: parsed, options: options,
-		process: hex.EncodeToString(id), connecting: make(chan struct{}, 1), committing: make(chan struct{}, mostCommits),
+		process: path.Join(options.Client, hex.EncodeToString(id)), connecting: make(chan struct{}, 1), committing: make(chan struct{}, mostCommits),
 	}, nil
 }
 

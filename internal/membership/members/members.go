@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
@@ -30,21 +31,22 @@ const (
 // Client asks the members of a store about themselves.
 type Client struct {
 	client *clientv3.Client
+	worker bool
 	// Store is the number of the one that was asked last: a store that was begun anew has another one.
 	Store uint64
 }
 
-// Open returns a client of the stores at these places. It does not connect yet.
-func Open(stores []netip.AddrPort, configuration *tls.Config) (*Client, error) {
+// Open returns a client of the members that a host knows. It does not connect yet.
+func Open(host *membership.Host, configuration *tls.Config) (*Client, error) {
 	c, err := clientv3.New(clientv3.Config{
-		Endpoints: endpoints(stores), TLS: configuration.Clone(), DialTimeout: connectTime,
+		Endpoints: endpoints(host.Stores), TLS: configuration.Clone(), DialTimeout: connectTime,
 		DialKeepAliveTime: 3 * askTime, DialKeepAliveTimeout: askTime, Logger: zap.NewNop(),
 		DialOptions: []grpc.DialOption{grpc.WithNoProxy()},
 	})
 	if err != nil {
 		return nil, cnm.E("client of the cluster's store", cnm.Invalid, err)
 	}
-	return &Client{client: c}, nil
+	return &Client{client: c, worker: host.Worker}, nil
 }
 
 func endpoints(stores []netip.AddrPort) (out []string) {
@@ -75,7 +77,7 @@ func (c *Client) List(ctx context.Context) ([]Member, error) {
 	const op = "list the store's members"
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	answer, err := c.client.MemberList(ctx)
+	answer, err := c.list(ctx)
 	if err != nil {
 		return nil, wrap(op, err)
 	}
@@ -93,6 +95,14 @@ func (c *Client) List(ctx context.Context) ([]Member, error) {
 		out = append(out, Member{ID: m.ID, Address: address, Learner: m.IsLearner, Started: m.Name != ""})
 	}
 	return out, nil
+}
+
+func (c *Client) list(ctx context.Context) (*pb.MemberListResponse, error) {
+	if c.worker {
+		return listAsWorker(ctx, c.client.ActiveConnection())
+	}
+	answer, err := c.client.MemberList(ctx)
+	return (*pb.MemberListResponse)(answer), err
 }
 
 func (c *Client) status(ctx context.Context, of netip.Addr) (*clientv3.StatusResponse, error) {

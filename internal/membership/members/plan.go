@@ -10,8 +10,8 @@ import (
 	"slices"
 )
 
-// enough is how many hosts keep the store of a cluster that has as many.
-const enough = 3
+// Enough is how many hosts keep the store of a cluster that has as many.
+const Enough = 3
 
 // Host is one of the cluster's.
 type Host struct {
@@ -62,13 +62,13 @@ func plan(members []Member, hosts []Host, own netip.Addr) (c change) {
 	if len(c.remove) > 0 {
 		return c
 	}
-	if len(alive) < enough {
+	if len(alive) < Enough {
 		for _, m := range others {
 			c.remove = append(c.remove, m.ID)
 		}
 		return c
 	}
-	if lacking := enough - len(voters) - len(learners); lacking > 0 {
+	if lacking := Enough - len(voters) - len(learners); lacking > 0 {
 		c.learn = candidates(members, hosts)
 		c.learn = c.learn[:min(lacking, len(c.learn))]
 		return c

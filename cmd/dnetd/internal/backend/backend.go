@@ -30,11 +30,18 @@ type Cluster struct {
 	// Stores returns where the store answers at the moment, as host:port.
 	Stores func() []string
 	TLS    *tls.Config
+	// ID is that of this host.
+	ID string
+	// Held is nil unless this host may be a clone, and must keep away from the others. It returns the reason.
+	Held func() error
 }
 
 // OpenStore opens the store that the hosts of the cluster share.
 func (c *Cluster) OpenStore() (engine.Store, error) {
-	s, err := engine.OpenStore("etcd", strings.Join(c.Stores(), ","), engine.StoreOptions{Log: slog.Default(), TLS: c.TLS, Servers: c.Stores})
+	if c.Held != nil {
+		return heldStore{c.Held}, nil
+	}
+	s, err := engine.OpenStore("etcd", strings.Join(c.Stores(), ","), engine.StoreOptions{Log: slog.Default(), TLS: c.TLS, Servers: c.Stores, Client: c.ID})
 	return s, cnm.Wrap("store of the cluster", err)
 }
 

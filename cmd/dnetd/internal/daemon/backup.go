@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/membership"
@@ -23,7 +24,11 @@ func (p *part) Backup(ctx context.Context, to io.Writer) error {
 }
 
 // fill writes the first records of a store that has just begun: those of a backup, if there is one, and that this host is in.
-func (p *part) fill(ctx context.Context, backup *membership.Backup, certificate []byte) error {
+func (p *part) fill(ctx context.Context, backup *membership.Backup) error {
+	certificate, err := os.ReadFile(p.folder.CertificateFile())
+	if err != nil {
+		return cnm.E("certificate of this host", cnm.Forbidden, err)
+	}
 	store, err := p.openStore()
 	if err != nil {
 		return err

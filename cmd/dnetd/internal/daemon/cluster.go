@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -39,6 +38,8 @@ type part struct {
 	changing sync.Mutex
 	// stores are where the store answers at the moment, as host:port.
 	stores atomic.Pointer[[]string]
+	// held is why this host keeps away from the cluster, as it may be a clone; nil if it takes part.
+	held atomic.Pointer[error]
 
 	mu sync.Mutex // guards what follows
 	// host is nil outside of a cluster, door on a host that lets nobody in, and store on one without a member.
@@ -64,7 +65,7 @@ func (p *part) resume() error {
 	if err := p.folder.Tidy(); err != nil {
 		p.daemon.log.Warn("what is left of an earlier membership stays", "error", err)
 	}
-	_, err := p.folder.Load()
+	host, err := p.folder.Load()
 	if errors.Is(err, cnm.NotFound) {
 		return nil
 	}
@@ -73,66 +74,12 @@ func (p *part) resume() error {
 			"store", p.configured(), "folder", string(p.folder))
 		return nil
 	}
-	if err == nil {
+	if err == nil && p.displaced(host) {
+		p.hold(host)
+	} else if err == nil {
 		_, err = p.begin()
 	}
 	return err
-}
-
-// begin starts what the membership needs; the member of the store is nil on a host without one.
-func (p *part) begin() (*storeProcess, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	host, err := p.folder.Load()
-	if err != nil {
-		return nil, err
-	}
-	certificates, err := p.folder.TLS()
-	if err != nil {
-		return nil, err
-	}
-	door, err := membership.OpenDoor(p.folder, p.openStore, p.daemon.log)
-	if err != nil && !errors.Is(err, cnm.NotFound) {
-		return nil, err
-	}
-	client, err := members.Open(host.Stores, certificates)
-	if err != nil {
-		return nil, err
-	}
-	if host.Member {
-		p.store = startStore(p.folder, p.daemon.log)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	var group sync.WaitGroup
-	open := func(door *membership.Door, at netip.AddrPort) { group.Go(func() { p.letIn(ctx, door, at) }) }
-	if door != nil {
-		open(door, host.Door)
-	}
-	u := &upkeep{part: p, client: client, heard: make(map[string]sign)}
-	group.Go(func() { u.run(ctx, open) })
-	p.stop = append(p.stop, func() { cancel(); group.Wait() })
-	p.know(host)
-	p.door, p.certificates = door, certificates
-	return p.store, nil
-}
-
-// letIn keeps the door open. While the host boots, its address may not be there yet.
-func (p *part) letIn(ctx context.Context, door *membership.Door, at netip.AddrPort) {
-	for {
-		listener, err := net.Listen("tcp", at.String())
-		if err == nil {
-			err = door.Serve(ctx, listener)
-		}
-		if ctx.Err() != nil {
-			return
-		}
-		p.daemon.log.Error("no host can join the cluster here; it is tried again", "at", at, "error", err)
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(openTime):
-		}
-	}
 }
 
 // end ends what runs for the cluster.
@@ -150,6 +97,7 @@ func (p *part) end() {
 		p.store.stop()
 	}
 	p.host, p.door, p.store = nil, nil, nil
+	p.held.Store(nil)
 }
 
 // shared is how the engine reaches the store; nil outside of a cluster.
@@ -159,7 +107,10 @@ func (p *part) shared() *backend.Cluster {
 	if p.host == nil {
 		return nil
 	}
-	out := &backend.Cluster{Stores: func() []string { return *p.stores.Load() }, TLS: p.certificates, Toward: p.toward}
+	out := &backend.Cluster{Stores: func() []string { return *p.stores.Load() }, TLS: p.certificates, Toward: p.toward, ID: p.host.ID}
+	if p.held.Load() != nil {
+		out.Held = p.whyHeld
+	}
 	if p.host.Named {
 		out.Address = p.host.Address
 	}
@@ -175,6 +126,11 @@ func (p *part) toward() netip.Addr {
 	for _, at := range host.Stores {
 		if at.Addr() != host.Address {
 			return at.Addr()
+		}
+	}
+	for _, former := range host.Peers { // a recovered cluster has no other member
+		if former != host.Address {
+			return former
 		}
 	}
 	return netip.Addr{}
@@ -226,6 +182,12 @@ func (p *part) Create(ctx context.Context, asked httpapi.ClusterCreate) (out htt
 		return out, cnm.Wrap(op, errChanging)
 	}
 	defer p.changing.Unlock()
+	if host, _ := p.state(); host != nil && asked.Backup != "" {
+		if err := p.restoreHere(ctx, host, asked); err != nil {
+			return out, cnm.Wrap("restore the cluster", err)
+		}
+		return p.Invite(ctx, 0, false)
+	}
 	if err := p.enter(); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
@@ -256,7 +218,7 @@ func (p *part) Create(ctx context.Context, asked httpapi.ClusterCreate) (out htt
 	if err := p.daemon.replace(ctx, func(context.Context) error { return nil }); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
-	return p.Invite(membership.DefaultLife)
+	return p.Invite(ctx, 0, false)
 }
 
 // found makes this host the first of a cluster, with what a backup has if there is one; or leaves nothing behind.
@@ -289,16 +251,10 @@ func (p *part) found(ctx context.Context, address netip.Addr, named bool, backup
 	}
 	store, err := p.begin()
 	if err == nil {
-		select {
-		case err = <-store.ready:
-		case <-ctx.Done():
-			err = cnm.E("", cnm.Unavailable, context.Cause(ctx))
-		case <-time.After(storeStart):
-			err = cnm.E("start the store", cnm.Timeout, fmt.Errorf("it does not answer within %s; the daemon's log says more", storeStart))
-		}
+		err = store.await(ctx)
 	}
 	if err == nil {
-		err = p.fill(ctx, backup, papers.Certificate)
+		err = p.fill(ctx, backup)
 	}
 	if err != nil {
 		p.end()
@@ -347,46 +303,6 @@ func (p *part) Join(ctx context.Context, asked httpapi.ClusterJoin) (out httpapi
 	return out, nil
 }
 
-// Invite implements httpserver.Membership.
-func (p *part) Invite(life time.Duration) (out httpapi.ClusterInvitation, err error) {
-	const op = "invite hosts"
-	if life == 0 {
-		life = membership.DefaultLife
-	}
-	host, door, err := p.doorkeeper()
-	if err != nil {
-		return out, cnm.Wrap(op, err)
-	}
-	token, expires, err := door.Invite(life)
-	if err != nil {
-		return out, cnm.Wrap(op, err)
-	}
-	return httpapi.ClusterInvitation{Host: host.Door.String(), Token: token.String(), Expires: expires}, nil
-}
-
-// doorkeeper refuses what only a host that lets others in can do.
-func (p *part) doorkeeper() (*membership.Host, *membership.Door, error) {
-	host, door := p.state()
-	if host == nil {
-		return nil, nil, errOutside
-	}
-	if door == nil {
-		return nil, nil, cnm.E("", cnm.Forbidden, fmt.Errorf("this host lets nobody in; ask one that keeps the cluster's store, such as %s", host.Stores[0].Addr()))
-	}
-	return host, door, nil
-}
-
-var errOutside = cnm.E("", cnm.NotFound, errors.New("this host is in no cluster; begin one by: dnet cluster init"))
-
-// Revoke implements httpserver.Membership.
-func (p *part) Revoke() error {
-	_, door, err := p.doorkeeper()
-	if err == nil {
-		err = door.Revoke()
-	}
-	return cnm.Wrap("revoke tokens", err)
-}
-
 // Leave implements httpserver.Membership.
 func (p *part) Leave(ctx context.Context, force bool) (out httpapi.ClusterLeft, err error) {
 	const op = "leave the cluster"
@@ -424,10 +340,13 @@ func (p *part) retire(ctx context.Context, host *membership.Host, force bool) (l
 			return false, err
 		}
 	}
+	if p.held.Load() != nil { // the member in the list may be the original's
+		return false, p.whyHeld()
+	}
 	if !host.Member {
 		return false, nil
 	}
-	client, err := members.Open(host.Stores, p.certificates)
+	client, err := members.Open(host, p.certificates)
 	if err != nil {
 		return false, err
 	}
@@ -449,6 +368,9 @@ func (p *part) retire(ctx context.Context, host *membership.Host, force bool) (l
 
 // forget frees what this host has in the store, and returns what to do if that cannot be.
 func (p *part) forget(ctx context.Context, host *membership.Host) (warning string) {
+	if p.held.Load() != nil {
+		return "this host may be a clone, so nothing was removed from the cluster; if it is the original, run on another host: dnet cluster rm " + engine.ShortID(host.ID)
+	}
 	ctx, cancel := context.WithTimeout(ctx, storeFree)
 	defer cancel()
 	shared := p.shared()

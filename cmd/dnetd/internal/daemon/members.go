@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/docker/libnetwork/internal/authority"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/intervals"
 	"github.com/docker/libnetwork/internal/membership"
@@ -28,6 +29,8 @@ const manyFailures = 4
 type upkeep struct {
 	*part
 	client *members.Client
+	// stopListening closes the port that listen has opened.
+	stopListening func()
 	// heard has the last sign of each host, by its id.
 	heard map[string]sign
 	// looked is when the certificate was looked at.
@@ -44,11 +47,11 @@ type upkeep struct {
 
 // run has this host keep the cluster's store if the list of members says so, and changes that list if its own member
 // leads. A host that keeps the store lets others in.
-func (u *upkeep) run(ctx context.Context, open func(*membership.Door, netip.AddrPort)) {
-	defer func() { u.client.Close() }()
+func (u *upkeep) run(ctx context.Context) {
+	defer func() { u.client.Close(); u.stopListening() }()
 	for failed := 0; ; {
 		u.wait = intervals.Get().Members
-		err := u.look(ctx, open)
+		err := u.look(ctx)
 		if failed++; err == nil {
 			failed = 0
 		}
@@ -63,7 +66,7 @@ func (u *upkeep) run(ctx context.Context, open func(*membership.Door, netip.Addr
 	}
 }
 
-func (u *upkeep) look(ctx context.Context, open func(*membership.Door, netip.AddrPort)) error {
+func (u *upkeep) look(ctx context.Context) error {
 	if time.Since(u.looked) > dueTime {
 		u.looked = time.Now()
 		if err := u.renew(ctx); err != nil {
@@ -77,7 +80,7 @@ func (u *upkeep) look(ctx context.Context, open func(*membership.Door, netip.Add
 	if errors.Is(err, cnm.Forbidden) {
 		u.stopStore()
 	}
-	if moved := u.move(ctx, all, open); moved != nil || err != nil {
+	if moved := u.move(ctx, all); moved != nil || err != nil {
 		return errors.Join(moved, err)
 	}
 	if err := u.follow(ctx); err != nil {
@@ -102,7 +105,7 @@ func (u *upkeep) look(ctx context.Context, open func(*membership.Door, netip.Add
 		u.wait = intervals.Get().MembersChanging
 	}
 	if _, door := u.state(); door == nil && slices.Contains(host.Stores, netip.AddrPortFrom(host.Address, membership.StorePort)) {
-		return u.openDoor(ctx, open)
+		return u.openDoor(ctx)
 	}
 	return nil
 }
@@ -150,24 +153,25 @@ func (u *upkeep) renew(ctx context.Context) error {
 }
 
 // openDoor lets hosts in here, too: the first one may fail for good.
-func (u *upkeep) openDoor(ctx context.Context, open func(*membership.Door, netip.AddrPort)) error {
+func (u *upkeep) openDoor(ctx context.Context) error {
 	if err := u.folder.TakeKey(ctx); err != nil {
 		return err
 	}
-	door, err := membership.OpenDoor(u.folder, u.openStore, u.daemon.log)
+	door, err := u.newDoor()
 	if err != nil {
 		return err
 	}
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	host := *u.host
+	was, _ := u.state()
+	host := *was
 	host.Door = netip.AddrPortFrom(host.Address, membership.DoorPort)
 	if err := u.folder.Update(host); err != nil {
 		return err
 	}
+	u.listen(ctx, door, host.Address)
+	u.mu.Lock()
+	defer u.mu.Unlock()
 	u.know(&host)
 	u.door = door
-	open(door, host.Door)
 	return nil
 }
 
@@ -184,7 +188,7 @@ func (u *upkeep) reconnect() error {
 		return nil
 	}
 	u.mu.Lock()
-	client, err := members.Open(u.host.Stores, u.certificates)
+	client, err := members.Open(u.host, u.certificates)
 	u.mu.Unlock()
 	if err != nil {
 		return err
@@ -196,7 +200,7 @@ func (u *upkeep) reconnect() error {
 
 // move has this host keep its place in the cluster when it gets another address. All are the members of the store, nil if it
 // does not answer. A host that keeps the data leaves them to the others, which let it keep them again at its new address.
-func (u *upkeep) move(ctx context.Context, all []members.Member, open func(*membership.Door, netip.AddrPort)) error {
+func (u *upkeep) move(ctx context.Context, all []members.Member) error {
 	was, door := u.state()
 	s := u.daemon.gate.current.Load()
 	if s == nil || was.Named {
@@ -234,9 +238,7 @@ func (u *upkeep) move(ctx context.Context, all []members.Member, open func(*memb
 	u.know(&is)
 	u.mu.Unlock()
 	u.daemon.log.Info("this host has another address in the cluster", "address", address, "before", was.Address)
-	if door != nil {
-		open(door, is.Door)
-	}
+	u.listen(ctx, door, address)
 	return nil
 }
 
@@ -266,7 +268,7 @@ func (p *part) match(all []members.Member) (*membership.Host, error) {
 		if m.Started && !m.Learner {
 			is.Stores = append(is.Stores, netip.AddrPortFrom(m.Address, membership.StorePort))
 		}
-		if m.Address == is.Address {
+		if m.Address == is.Address && !is.Worker {
 			is.Member, is.MemberID, started = true, m.ID, m.Started
 		}
 	}
@@ -318,7 +320,7 @@ func (p *part) become(host *membership.Host) (*membership.Host, error) {
 // sign is when a host has reported, by its own clock, and when that was seen here.
 type sign struct{ reported, seen time.Time }
 
-// hosts returns those of the cluster. Their clocks are not compared with this one's: a host is alive whose reports change.
+// hosts returns those that may keep the store. Their clocks are not compared with this one's: a host is alive whose reports change.
 func (u *upkeep) hosts(ctx context.Context) (out []members.Host, err error) {
 	s := u.daemon.gate.current.Load()
 	if s == nil {
@@ -328,15 +330,33 @@ func (u *upkeep) hosts(ctx context.Context) (out []members.Host, err error) {
 	if err != nil {
 		return nil, err
 	}
+	admitted, err := membership.Admissions(ctx, s.engine.Inside().Config.Shared)
+	if err != nil {
+		return nil, err
+	}
+	workers := 0
+	for _, a := range admitted {
+		if a.Worker {
+			workers++
+		}
+	}
+	keepers := u.Keepers()
+	choosing := len(keepers) < members.Enough && len(admitted)-workers >= members.Enough
 	for _, h := range all {
+		if a, ok := admitted[h.ID]; !ok || a.Worker || !h.Address.IsValid() {
+			continue
+		}
 		last, known := u.heard[h.ID]
 		if !known || !last.reported.Equal(h.Seen) {
 			last = sign{h.Seen, time.Now()}
 			u.heard[h.ID] = last
 		}
-		if h.Address.IsValid() {
-			out = append(out, members.Host{Address: h.Address, Alive: time.Since(last.seen) < silentTime})
+		alive := time.Since(last.seen) < silentTime
+		// A host that proves its identity is alive without reports. One of an older release cannot, and would give workers all rights.
+		if choosing && (!alive || workers > 0) && !slices.Contains(keepers, h.Address) {
+			alive = u.folder.Answers(ctx, authority.Host{ID: h.ID, Address: h.Address})
 		}
+		out = append(out, members.Host{Address: h.Address, Alive: alive})
 	}
 	return out, nil
 }
@@ -346,13 +366,16 @@ func (u *upkeep) hosts(ctx context.Context) (out []members.Host, err error) {
 func (p *part) Expel(ctx context.Context, address netip.Addr, remove func(context.Context) error) error {
 	op := "remove host at " + address.String()
 	host, _ := p.state()
+	if host != nil && host.Worker {
+		return cnm.E(op, cnm.Forbidden, errWorker)
+	}
 	if host == nil || !address.IsValid() || address == host.Address {
 		return remove(ctx)
 	}
 	if at := netip.AddrPortFrom(address, membership.StorePort); len(host.Stores) == 1 && host.Stores[0] == at {
 		return cnm.E(op, cnm.Forbidden, errors.New("it alone keeps the data of the cluster, which would end with it; let it leave there, by: dnet cluster leave"))
 	}
-	client, err := members.Open(host.Stores, p.certificates)
+	client, err := members.Open(host, p.certificates)
 	if err != nil {
 		return err
 	}

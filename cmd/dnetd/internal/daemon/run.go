@@ -88,11 +88,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	defer closeListeners(listeners)
 	d.part.daemon, d.part.folder = d, membership.In(d.config.Daemon.DataDir)
-	if err := d.part.resume(); err != nil {
-		return err
-	}
-	if err := d.open(ctx); err != nil {
-		d.part.end()
+	if err := d.start(ctx); err != nil {
 		return err
 	}
 	defer func() {
@@ -107,6 +103,20 @@ func Run(ctx context.Context, o Options) (err error) {
 		defer func() { _ = os.Remove(pidFile) }()
 	}
 	return d.serve(ctx, listeners)
+}
+
+// start resumes the membership and opens the first session, which nothing may replace before it is complete.
+func (d *daemon) start(ctx context.Context) error {
+	d.part.changing.Lock()
+	defer d.part.changing.Unlock()
+	if err := d.part.resume(); err != nil {
+		return err
+	}
+	err := d.open(ctx)
+	if err != nil {
+		d.part.end()
+	}
+	return err
 }
 
 // close closes the engine. What it has made stays.

@@ -41,6 +41,8 @@ type storeProcess struct {
 	group  sync.WaitGroup
 	// ready gets nil when the member answers first, or why it has ended before.
 	ready chan error
+	// flags are passed to the first process only.
+	flags []string
 }
 
 // findStore returns the path of the program, whose absence is an error that says what to do.
@@ -57,12 +59,24 @@ func findStore() (string, error) {
 }
 
 // startStore runs the member of the folder until stop is called.
-func startStore(folder membership.Folder, log *slog.Logger) *storeProcess {
-	s := &storeProcess{folder: folder, log: log, ready: make(chan error, 1)}
+func startStore(folder membership.Folder, log *slog.Logger, flags ...string) *storeProcess {
+	s := &storeProcess{folder: folder, log: log, ready: make(chan error, 1), flags: flags}
 	var ctx context.Context
 	ctx, s.cancel = context.WithCancel(context.Background())
 	s.group.Go(func() { s.keep(ctx) })
 	return s
+}
+
+// await returns how the first start went.
+func (s *storeProcess) await(ctx context.Context) error {
+	select {
+	case err := <-s.ready:
+		return err
+	case <-ctx.Done():
+		return cnm.E("", cnm.Unavailable, context.Cause(ctx))
+	case <-time.After(storeStart):
+		return cnm.E("start the store", cnm.Timeout, fmt.Errorf("it does not answer within %s; the daemon's log says more", storeStart))
+	}
 }
 
 // stop ends the member, and waits for it.
@@ -107,7 +121,8 @@ func (s *storeProcess) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	command := exec.Command(path, string(s.folder))
+	command := exec.Command(path, append([]string{string(s.folder)}, s.flags...)...)
+	s.flags = nil
 	detach(command)
 	input, err := command.StdinPipe()
 	if err != nil {

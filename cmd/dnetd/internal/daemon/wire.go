@@ -12,7 +12,7 @@ import (
 
 // handler makes what answers requests by a session's engine.
 func (d *daemon) handler(s *session) *httpserver.Server {
-	o := diag.Options{Engine: s.engine, Version: d.options.Version, DefaultNetwork: d.config.Daemon.DefaultNetwork, Settings: d.config}
+	o := diag.Options{Engine: s.engine, Version: d.options.Version, DefaultNetwork: d.config.Daemon.DefaultNetwork, Settings: d.config, Cluster: d.part.health}
 	server := httpserver.New(httpserver.Options{
 		Engine: s.engine, Version: d.options.Version, Started: s.started, Kernel: kernel.Release(),
 		DefaultNetwork: d.config.Daemon.DefaultNetwork, Labels: func() []string { return *d.labels.Load() }, Lifetimes: s.life, Membership: &d.part, Log: d.log,

@@ -1,0 +1,175 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/etcdserver"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3rpc"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/membership/members"
+	"github.com/docker/libnetwork/internal/membership/worker"
+	"github.com/docker/libnetwork/internal/remotestore"
+)
+
+// The calls of etcd that a worker may make. Only the last one writes.
+const (
+	rangeMethod = "/etcdserverpb.KV/Range"
+	watchMethod = "/etcdserverpb.Watch/Watch"
+	txnMethod   = "/etcdserverpb.KV/Txn"
+)
+
+// root starts the keys of all records, and slots those of commits; see package datastore/etcd.
+const (
+	root  = remotestore.DefaultPrefix + "/"
+	slots = remotestore.DefaultPrefix + ".commits/"
+)
+
+var errWorker = status.Error(codes.PermissionDenied, "this host is a worker and may not make this request to etcd; use an administrator host")
+
+// serveWorker answers a call of a worker.
+func (g *gate) serveWorker(ctx context.Context, w worker.Worker, method string, request any, handle grpc.UnaryHandler) (any, error) {
+	if method == rangeMethod || method == members.ListMethod {
+		return handle(ctx, request)
+	}
+	txn, ok := request.(*pb.TxnRequest)
+	if !ok || method != txnMethod {
+		return nil, errWorker
+	}
+	// The failure branch also runs when a guard fails, so it must be harmless in any state.
+	writes, plain := recordWrites(w, txn.Success)
+	if onFailure, plainToo := recordWrites(w, txn.Failure); !plain || !plainToo || len(onFailure) > 0 {
+		return nil, errWorker
+	}
+	if len(writes) == 0 {
+		return handle(ctx, txn)
+	}
+	state := &snapshot{ctx: ctx, member: g.member.Load(), read: make(map[string]int64), lists: make(map[string][]cnm.KeyValue)}
+	verdict := w.May(state, writes)
+	if verdict == nil {
+		return handle(ctx, &pb.TxnRequest{Compare: slices.Concat(txn.Compare, state.guards()), Success: txn.Success, Failure: txn.Failure})
+	}
+	if !errors.Is(verdict, cnm.Forbidden) {
+		return nil, status.Error(codes.Unavailable, verdict.Error())
+	}
+	// A worker that has only lost a race, as for a free address, gets the usual answer and tries again.
+	answer, err := handle(ctx, &pb.TxnRequest{Compare: txn.Compare, Failure: txn.Failure})
+	if response, ok := answer.(*pb.TxnResponse); err != nil || ok && !response.Succeeded {
+		return answer, err
+	}
+	return nil, status.Error(codes.PermissionDenied, verdict.Error())
+}
+
+// recordWrites returns the writes to records in all branches. Plain is false if there is an operation that the daemon's client
+// never sends: one on a range, with a lease, or on a key outside the records and the worker's own slots.
+func recordWrites(w worker.Worker, operations []*pb.RequestOp) (writes []remotestore.Write, plain bool) {
+	for _, op := range operations {
+		var write remotestore.Write
+		put, deletion, nested := op.GetRequestPut(), op.GetRequestDeleteRange(), op.GetRequestTxn()
+		switch {
+		case op.GetRequestRange() != nil:
+			continue
+		case nested != nil:
+			inner, plain := recordWrites(w, slices.Concat(nested.Success, nested.Failure))
+			if !plain {
+				return nil, false
+			}
+			writes = append(writes, inner...)
+			continue
+		case put != nil && put.Lease == 0 && !put.IgnoreValue && !put.IgnoreLease:
+			write = remotestore.Write{Key: string(put.Key), Value: put.Value}
+		case deletion != nil && len(deletion.RangeEnd) == 0:
+			write = remotestore.Write{Key: string(deletion.Key), Delete: true}
+		default:
+			return nil, false
+		}
+		if write.Key == root && !write.Delete || strings.HasPrefix(write.Key, slots+w.ID+"/") {
+			continue
+		}
+		if write.Key, plain = strings.CutPrefix(write.Key, root); !plain {
+			return nil, false
+		}
+		writes = append(writes, write)
+	}
+	return writes, true
+}
+
+// snapshot reads the records at one revision, which is the latest when it first reads. It implements remotestore.Reader.
+type snapshot struct {
+	ctx      context.Context
+	member   *etcdserver.EtcdServer
+	revision int64
+	// read has the revisions of the keys that Get was asked for; 0 for those that are missing.
+	read  map[string]int64
+	lists map[string][]cnm.KeyValue
+}
+
+// fetch reads a range, or one key if end is nil. An empty end would mean all keys from there on.
+func (s *snapshot) fetch(key string, end []byte) (*pb.RangeResponse, error) {
+	response, err := s.member.Range(s.ctx, &pb.RangeRequest{Key: []byte(key), RangeEnd: end, Revision: s.revision, Serializable: s.revision != 0})
+	if err == nil && s.revision == 0 {
+		s.revision = response.Header.Revision
+	}
+	return response, err
+}
+
+// Get implements remotestore.Reader.
+func (s *snapshot) Get(key string) ([]byte, bool, error) {
+	response, err := s.fetch(root+key, nil)
+	if s.read[key] = 0; err != nil || len(response.Kvs) == 0 {
+		return nil, false, err
+	}
+	s.read[key] = response.Kvs[0].ModRevision
+	return response.Kvs[0].Value, true, nil
+}
+
+// List implements remotestore.Reader.
+func (s *snapshot) List(prefix string) (out []cnm.KeyValue, err error) {
+	if out, known := s.lists[prefix]; known {
+		return out, nil
+	}
+	response, err := s.fetch(root+prefix, []byte(clientv3.GetPrefixRangeEnd(root+prefix)))
+	if err != nil {
+		return nil, err
+	}
+	for _, entry := range response.Kvs {
+		out = append(out, cnm.KeyValue{Key: string(bytes.TrimPrefix(entry.Key, []byte(root))), Value: entry.Value})
+	}
+	s.lists[prefix] = out
+	return out, nil
+}
+
+// guards make a transaction fail if a key that Get has read changes before it is applied.
+func (s *snapshot) guards() (out []*pb.Compare) {
+	for key, revision := range s.read {
+		out = append(out, &pb.Compare{
+			Key: []byte(root + key), Target: pb.Compare_MOD, Result: pb.Compare_EQUAL, TargetUnion: &pb.Compare_ModRevision{ModRevision: revision},
+		})
+	}
+	return out
+}
+
+// register adds members.ListMethod to etcd's server.
+func (g *gate) register(server *grpc.Server) {
+	service, method, _ := strings.Cut(members.ListMethod[1:], "/")
+	list := func(ctx context.Context, _ any) (any, error) {
+		return v3rpc.NewClusterServer(g.member.Load()).MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
+	}
+	handler := func(_ any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
+		request := new(pb.MemberListRequest)
+		if err := decode(request); err != nil {
+			return nil, err
+		}
+		return intercept(ctx, request, &grpc.UnaryServerInfo{FullMethod: members.ListMethod}, list)
+	}
+	server.RegisterService(&grpc.ServiceDesc{ServiceName: service, Methods: []grpc.MethodDesc{{MethodName: method, Handler: handler}}}, nil)
+}

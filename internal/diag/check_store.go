@@ -1,0 +1,136 @@
+package diag
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/membership"
+)
+
+const (
+	metricEtcdUp        = prefix + "etcd_member_up"
+	metricEtcdTolerance = prefix + "etcd_fault_tolerance"
+	metricEtcdSize      = prefix + "etcd_size_bytes"
+	metricEtcdQuota     = prefix + "etcd_quota_bytes"
+	metricEtcdAlarm     = prefix + "etcd_alarm"
+	metricCertificate   = prefix + "cluster_certificate_expiry_timestamp_seconds"
+	metricHeld          = prefix + "cluster_clone"
+)
+
+const (
+	// scrapeTime is how long a scrape waits for an etcd member.
+	scrapeTime = 2 * time.Second
+	// renewalOverdue is what is left of a certificate whose renewal has failed for a month.
+	renewalOverdue = 90 * 24 * time.Hour
+	// fullPercent of the quota is not reached as long as compaction frees space.
+	fullPercent = 80
+)
+
+func (o Options) etcd(ctx context.Context) *membership.Health {
+	if o.Cluster == nil {
+		return nil
+	}
+	return o.Cluster(ctx)
+}
+
+// raised reports whether any member has an alarm.
+func raised(h *membership.Health, alarm string) bool {
+	return slices.ContainsFunc(h.Members, func(m membership.MemberHealth) bool { return slices.Contains(m.Alarms, alarm) })
+}
+
+// checkStore reports on the built-in etcd.
+func (x *examination) checkStore() (out []complaint) {
+	h := x.etcd
+	if h == nil || len(h.Members) == 0 {
+		return nil
+	}
+	var largest membership.MemberHealth
+	up := 0
+	for _, m := range h.Members {
+		if m.Err != nil {
+			out = append(out, warn(`start that host; if it is lost, "dnet cluster rm" it, or without quorum run "dnet cluster recover" on a surviving member`,
+				"the cluster's etcd member at %s is unavailable: %v", m.Address, m.Err))
+		} else {
+			up++
+		}
+		if m.Size > largest.Size {
+			largest = m
+		}
+	}
+	switch tolerance := h.Tolerance(); {
+	case tolerance < 0:
+		out = append(out, inform("", "%d of %d etcd members are available, which is no quorum", up, len(h.Members)))
+	case len(h.Members) == 1:
+		out = append(out, inform("for high availability, use three administrator hosts", "the only etcd member is at %s; the fault tolerance is 0", h.Members[0].Address))
+	default:
+		out = append(out, inform("", "%d of %d etcd members are available; the fault tolerance is %d", up, len(h.Members), tolerance))
+	}
+	if largest.Quota > 0 {
+		say, fix := inform, ""
+		if largest.Size*100 > largest.Quota*fullPercent {
+			say, fix = warn, "delete endpoints and networks that are not needed"
+		}
+		out = append(out, say(fix, "the etcd database takes %d of %d MiB", (largest.Size+1<<20-1)>>20, largest.Quota>>20))
+	}
+	if raised(h, "NOSPACE") {
+		out = append(out, wrong("the members clear it after they have compacted; if it stays, see their logs and free disk space", "etcd has the alarm NOSPACE and accepts no writes"))
+	}
+	if raised(h, "CORRUPT") {
+		out = append(out, wrong("restore the cluster from a backup", "etcd has the alarm CORRUPT and serves no requests"))
+	}
+	return out
+}
+
+// checkIdentity reports a clone, and when the host's certificate expires.
+func (x *examination) checkIdentity() (out []complaint) {
+	h := x.etcd
+	if h == nil {
+		return nil
+	}
+	if h.Held != nil {
+		out = append(out, wrong("", "%v", h.Held))
+	}
+	const rejoin = `run "dnet cluster leave --force", and join again`
+	switch left, day := time.Until(h.Expires), h.Expires.Format(time.DateOnly); {
+	case h.Expires.IsZero():
+		return append(out, wrong(rejoin, "the cluster certificate cannot be read"))
+	case left <= 0:
+		return append(out, wrong("check the clock; otherwise "+rejoin, "the cluster certificate expired on %s", day))
+	case left < renewalOverdue:
+		return append(out, warn("check that TCP port 2386 of the etcd members is reachable", "the cluster certificate expires on %s, and its renewal is overdue", day))
+	default:
+		return append(out, inform("", "the cluster certificate is valid until %s, and renews automatically", day))
+	}
+}
+
+func (s *sample) etcd() {
+	ctx, cancel := context.WithTimeout(context.Background(), scrapeTime)
+	defer cancel()
+	h := s.options.etcd(ctx)
+	if h == nil {
+		return
+	}
+	number := map[bool]float64{true: 1}
+	s.put(metricHeld, number[h.Held != nil])
+	if !h.Expires.IsZero() {
+		s.put(metricCertificate, float64(h.Expires.Unix()))
+	}
+	if len(h.Members) > 0 {
+		s.put(metricEtcdTolerance, float64(h.Tolerance()))
+	}
+	known := false
+	for _, m := range h.Members {
+		s.put(metricEtcdUp, number[m.Err == nil], m.Address.String())
+		if m.Quota > 0 {
+			known = true
+			s.put(metricEtcdSize, float64(m.Size), m.Address.String())
+			s.put(metricEtcdQuota, float64(m.Quota), m.Address.String())
+		}
+	}
+	for _, alarm := range membership.Alarms() {
+		if known {
+			s.put(metricEtcdAlarm, number[raised(h, alarm)], alarm)
+		}
+	}
+}

@@ -1,0 +1,127 @@
+package members
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/status"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/membership"
+)
+
+// ListMethod is the gRPC method of dnet-store that lists the members, with the messages of etcd's MemberList. Workers may call
+// it. Releases that do not enforce roles do not have it.
+const ListMethod = "/dnet.Store/Members"
+
+// answer is that of one member.
+type answer[T any] struct {
+	at    netip.AddrPort
+	value T
+	err   error
+}
+
+// askEach asks members at the same time, each over a connection of its own. A refused connection is not tried again.
+func askEach[T any](ctx context.Context, stores []netip.AddrPort, configuration *tls.Config, ask func(context.Context, *grpc.ClientConn) (T, error)) []answer[T] {
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	out := make([]answer[T], len(stores))
+	var group sync.WaitGroup
+	for i, at := range stores {
+		group.Go(func() {
+			conn, err := grpc.NewClient("passthrough:///"+at.String(), grpc.WithTransportCredentials(credentials.NewTLS(configuration)), grpc.WithNoProxy())
+			if out[i].at, out[i].err = at, err; err == nil {
+				out[i].value, out[i].err = ask(ctx, conn)
+				_ = conn.Close() // the answer is complete
+			}
+		})
+	}
+	group.Wait()
+	return out
+}
+
+// listAsWorker and listAsAdministrator are answered only by a member that has quorum.
+func listAsWorker(ctx context.Context, conn *grpc.ClientConn) (*pb.MemberListResponse, error) {
+	out := new(pb.MemberListResponse)
+	return out, conn.Invoke(ctx, ListMethod, &pb.MemberListRequest{}, out)
+}
+
+func listAsAdministrator(ctx context.Context, conn *grpc.ClientConn) (*pb.MemberListResponse, error) {
+	return pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
+}
+
+// Quorum reports whether any of the members has quorum. The error is Forbidden if one says that this host was removed.
+func Quorum(ctx context.Context, stores []netip.AddrPort, configuration *tls.Config) (bool, error) {
+	for _, a := range askEach(ctx, stores, configuration, listAsAdministrator) {
+		if a.err == nil || status.Code(a.err) == codes.PermissionDenied {
+			return a.err == nil, wrap("", a.err)
+		}
+	}
+	return false, nil
+}
+
+// Dismissed reports whether another member has quorum without this host's member: the cluster was recovered or restored, or the
+// member was removed. Its data is then out of date, even if it finds a quorum among others like it.
+func Dismissed(ctx context.Context, host *membership.Host, configuration *tls.Config) bool {
+	ctx, cancel := context.WithTimeout(ctx, connectTime)
+	defer cancel()
+	others := slices.DeleteFunc(slices.Clone(host.Stores), func(at netip.AddrPort) bool { return at.Addr() == host.Address })
+	return slices.ContainsFunc(askEach(ctx, others, configuration, listAsAdministrator), func(a answer[*pb.MemberListResponse]) bool {
+		return status.Code(a.err) == codes.PermissionDenied ||
+			a.err == nil && !slices.ContainsFunc(a.value.Members, func(m *pb.Member) bool { return m.ID == host.MemberID })
+	})
+}
+
+// Enforced returns an error unless all members are known to hold workers to their rights.
+func Enforced(ctx context.Context, stores []netip.AddrPort, configuration *tls.Config) error {
+	var old []string
+	var silent error
+	for _, a := range askEach(ctx, stores, configuration, listAsWorker) {
+		if status.Code(a.err) == codes.Unimplemented {
+			old = append(old, a.at.Addr().String())
+		} else if a.err != nil {
+			silent = cnm.E("", cnm.Unavailable, fmt.Errorf("cannot tell whether the etcd member at %s enforces roles (%s); start that host, or remove it",
+				a.at.Addr(), status.Convert(a.err).Message()))
+		}
+	}
+	if len(old) > 0 {
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("etcd members of an older release would give a worker all rights; upgrade the hosts at %s", strings.Join(old, ", ")))
+	}
+	return silent
+}
+
+// Survey returns the state of each member that the host knows. It needs no quorum. A worker learns only which members have it.
+func Survey(ctx context.Context, host *membership.Host, configuration *tls.Config) (out []membership.MemberHealth) {
+	ask := func(ctx context.Context, conn *grpc.ClientConn) (*pb.StatusResponse, error) {
+		if host.Worker {
+			_, err := listAsWorker(ctx, conn)
+			return nil, err
+		}
+		return pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
+	}
+	for _, a := range askEach(ctx, host.Stores, configuration, ask) {
+		h := membership.MemberHealth{Address: a.at.Addr(), Size: a.value.GetDbSize(), Quota: a.value.GetDbSizeQuota()}
+		if a.err != nil {
+			h.Err = errors.New(status.Convert(a.err).Message())
+		} else if a.value != nil && a.value.Leader == 0 {
+			h.Err = errors.New("it has no leader")
+		}
+		for _, alarm := range membership.Alarms() {
+			if slices.ContainsFunc(a.value.GetErrors(), func(text string) bool { return strings.Contains(text, alarm) }) {
+				h.Alarms = append(h.Alarms, alarm)
+			}
+		}
+		out = append(out, h)
+	}
+	return out
+}

@@ -1,0 +1,72 @@
+package membership
+
+import (
+	"crypto/rand"
+	"errors"
+	"io/fs"
+	"net/netip"
+	"os"
+
+	"github.com/docker/libnetwork/internal/authority"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// beforeFile is hostFile as it was before a restore that is not complete.
+const beforeFile = "host.before-restore.json"
+
+// Owns returns an error unless a backup is of this host's cluster.
+func (f Folder) Owns(b *Backup) error {
+	a, err := authority.Load(b.Authority, b.AuthorityKey)
+	if err != nil {
+		return err
+	}
+	own, err := f.trusted()
+	if err == nil && own != a.Fingerprint() {
+		err = cnm.E("", cnm.Invalid, errors.New("the backup is of another cluster; to restore it here, first run: dnet cluster leave"))
+	}
+	return err
+}
+
+// BeginRestore makes a host without an etcd member the only member of a new, empty store. Until EndRestore, Tidy undoes that: an
+// empty store would tell the host that all networks were deleted.
+func (f Folder) BeginRestore(host Host, b *Backup) error {
+	before, err := os.ReadFile(f.file(hostFile))
+	if err == nil {
+		err = os.RemoveAll(f.Store())
+	}
+	if err != nil {
+		return cnm.E("", cnm.Forbidden, err)
+	}
+	if err := f.write(beforeFile, before); err != nil {
+		return err
+	}
+	host.Member, host.MemberID, host.Peers, host.StoreToken = true, 0, nil, rand.Text()
+	host.Door, host.Stores = netip.AddrPortFrom(host.Address, DoorPort), []netip.AddrPort{netip.AddrPortFrom(host.Address, StorePort)}
+	if err := f.Update(host); err != nil {
+		return err
+	}
+	return f.write(authorityKeyFile, b.AuthorityKey)
+}
+
+// EndRestore makes the new store the host's for good.
+func (f Folder) EndRestore() error {
+	if err := errors.Join(os.Remove(f.file(beforeFile)), syncFile(string(f))); err != nil {
+		return cnm.E("complete the restore", cnm.Forbidden, err)
+	}
+	return nil
+}
+
+// undoRestore rolls back a restore that is not complete.
+func (f Folder) undoRestore() error {
+	if _, err := os.Lstat(f.file(beforeFile)); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	err := errors.Join(os.RemoveAll(f.Store()), os.RemoveAll(f.file(authorityKeyFile)))
+	if err == nil {
+		err = errors.Join(os.Rename(f.file(beforeFile), f.file(hostFile)), syncFile(string(f)))
+	}
+	if err != nil {
+		return cnm.E("roll back an interrupted restore", cnm.Forbidden, err)
+	}
+	return nil
+}

@@ -1,0 +1,85 @@
+package worker
+
+import (
+	"encoding/json"
+	"errors"
+	"net/netip"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/remotestore"
+)
+
+// pool and claim are the records of package ipams/shared.
+type (
+	pool struct {
+		Instance string       `json:"instance"`
+		Prefix   netip.Prefix `json:"prefix"`
+	}
+	claim struct {
+		Schema  int    `json:"schema"`
+		Node    string `json:"node"`
+		Gateway bool   `json:"gateway"`
+		MAC     string `json:"mac"`
+	}
+)
+
+// claimVersion is the only one that all hosts read.
+const claimVersion = 1
+
+// address lets a worker claim a free address, and release its own claims and those of a pool that is gone.
+func (c *commit) address(rest string, w remotestore.Write) error {
+	instance, text, _ := strings.Cut(rest, "/")
+	var subnet netip.Prefix
+	for _, p := range listed[pool](c, pools) {
+		if p.Instance == instance {
+			subnet = p.Prefix
+		}
+	}
+	if was, found := stored[claim](c, w.Key); found && subnet.IsValid() && (was.Node != c.ID || was.Gateway) {
+		return errForeign
+	}
+	if w.Delete {
+		return nil
+	}
+	var is claim
+	if err := json.Unmarshal(w.Value, &is); err != nil {
+		return err
+	}
+	if is.Node != c.ID || is.Gateway {
+		return errForeign
+	}
+	// One claim that other hosts cannot load would make the whole pool unusable.
+	if address, err := netip.ParseAddr(text); err != nil || address.String() != text || !usable(subnet, address) || is.Schema != claimVersion {
+		return errors.New("it is not a valid claim of an address in a pool")
+	}
+	return nil
+}
+
+// usable reports whether an address is in a subnet, and is neither its network address nor its broadcast address.
+func usable(subnet netip.Prefix, address netip.Addr) bool {
+	if !subnet.Contains(address) {
+		return false
+	}
+	return subnet.Bits() >= address.BitLen()-1 || address != subnet.Addr() && (address.Is6() || subnet.Contains(address.Next()))
+}
+
+// holds reports whether the worker has claimed an address. One outside all shared pools, such as a DHCP lease, has no claim.
+func (c *commit) holds(address netip.Addr) bool {
+	shared := false
+	for _, p := range listed[pool](c, pools) {
+		if !p.Prefix.Contains(address) {
+			continue
+		}
+		shared = true
+		key := addresses + p.Instance + "/" + address.String()
+		if held, _ := stored[claim](c, key); held.Node == c.ID && !held.Gateway {
+			return true
+		}
+		for _, w := range c.writes { // which are checked by themselves
+			if w.Key == key && !w.Delete {
+				return true
+			}
+		}
+	}
+	return !shared
+}

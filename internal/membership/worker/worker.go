@@ -1,0 +1,226 @@
+// Package worker decides what a host with the role worker may write to the cluster's store: its own record, endpoints and claims.
+// A key that is not listed here is refused, so a new kind of shared record that workers write needs a rule.
+package worker
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/membership"
+	"github.com/docker/libnetwork/internal/remotestore"
+)
+
+// Prefixes of the keys that packages cluster/store and ipams/shared write.
+const (
+	hosts     = "global/host/"     // HOST
+	endpoints = "global/endpoint/" // NETWORK/ENDPOINT
+	names     = "global/endname/"  // NETWORK/NAME
+	known     = "global/known/"    // NETWORK/HOST
+	answers   = "global/answer/"   // ASKER/HOST
+	pools     = "ipam/pools/"      // POOL
+	addresses = "ipam/addresses/"  // INSTANCE/ADDRESS
+)
+
+// Worker is the host that writes.
+type Worker struct {
+	ID string
+	// Address is that of its certificate.
+	Address netip.Addr
+}
+
+// May returns a Forbidden error unless the worker may make all writes of one commit. The verdict holds as long as what Get of the
+// state returned is unchanged.
+func (w Worker) May(state remotestore.Reader, writes []remotestore.Write) error {
+	c := &commit{Worker: w, state: state, writes: writes}
+	for _, write := range writes {
+		err := c.check(write)
+		if c.failure != nil {
+			return c.failure
+		}
+		if err != nil {
+			return cnm.E("", cnm.Forbidden, fmt.Errorf("this host is a worker and may not change %q: %w", write.Key, err))
+		}
+	}
+	return nil
+}
+
+// commit is one that is being checked.
+type commit struct {
+	Worker
+	state  remotestore.Reader
+	writes []remotestore.Write
+	// failure is the first error of the state, which voids the verdict.
+	failure error
+}
+
+var (
+	errShared  = errors.New("do this on an administrator host")
+	errForeign = errors.New("it belongs to another host")
+)
+
+func (c *commit) check(w remotestore.Write) error {
+	for prefix, rule := range map[string]func(string, remotestore.Write) error{
+		hosts: c.host, cluster.Admissions: c.admission, endpoints: c.endpoint, names: c.name, known: c.acknowledgement, answers: c.answer, addresses: c.address,
+	} {
+		if rest, is := strings.CutPrefix(w.Key, prefix); is {
+			return rule(rest, w)
+		}
+	}
+	return errShared
+}
+
+// stored decodes a record, and reports whether there is one. What cannot be decoded is left zero, and so is not the worker's.
+func stored[R any](c *commit, key string) (record R, found bool) {
+	value, found, err := c.state.Get(key)
+	c.failure = errors.Join(c.failure, err)
+	if found && json.Unmarshal(value, &record) != nil {
+		return *new(R), true
+	}
+	return record, found
+}
+
+// listed decodes the records below a prefix, by the rest of their keys.
+func listed[R any](c *commit, prefix string) map[string]R {
+	entries, err := c.state.List(prefix)
+	c.failure = errors.Join(c.failure, err)
+	out := make(map[string]R, len(entries))
+	for _, entry := range entries {
+		var record R
+		if json.Unmarshal(entry.Value, &record) == nil {
+			out[strings.TrimPrefix(entry.Key, prefix)] = record
+		}
+	}
+	return out
+}
+
+func (c *commit) host(id string, w remotestore.Write) error {
+	if id != c.ID {
+		return errForeign
+	}
+	if w.Delete {
+		return nil
+	}
+	var is cluster.Host
+	if err := json.Unmarshal(w.Value, &is); err != nil {
+		return err
+	}
+	if is.ID != c.ID {
+		return errForeign
+	}
+	if slices.ContainsFunc(is.Questions, commands) {
+		return errors.New("it asks another host for a change; " + errShared.Error())
+	}
+	if was, _ := stored[cluster.Host](c, w.Key); was.Address == is.Address && slices.Equal(was.Keys, is.Keys) {
+		return nil
+	}
+	for id, other := range listed[cluster.Host](c, hosts) {
+		sameKey := func(p cluster.Peer) bool {
+			return slices.ContainsFunc(is.Keys, func(own cluster.Peer) bool { return own.Key == p.Key })
+		}
+		if id != c.ID && (is.Address.IsValid() && is.Address == other.Address || slices.ContainsFunc(other.Keys, sameKey)) {
+			return fmt.Errorf("host %q has that address or WireGuard key", other.Name)
+		}
+	}
+	return nil
+}
+
+// commands reports whether a question is more than a request to measure or to trace a packet.
+func commands(q cluster.Question) bool {
+	var harmless struct {
+		Packet json.RawMessage `json:"packet"`
+	}
+	decoder := json.NewDecoder(bytes.NewReader(q.Text))
+	decoder.DisallowUnknownFields()
+	return decoder.Decode(&harmless) != nil
+}
+
+// admission lets a worker leave, and note the address of its certificate.
+func (c *commit) admission(id string, w remotestore.Write) error {
+	if id != c.ID {
+		return errForeign
+	}
+	if w.Delete {
+		return nil
+	}
+	var is membership.Admission
+	if err := json.Unmarshal(w.Value, &is); err != nil {
+		return err
+	}
+	was, found := stored[membership.Admission](c, w.Key)
+	if !found || is.ID != c.ID || !is.Worker || is.Address != c.Address || !bytes.Equal(is.KeySum, was.KeySum) {
+		return errors.New("only its address and name may change")
+	}
+	return nil
+}
+
+func (c *commit) endpoint(rest string, w remotestore.Write) error {
+	was, found := stored[cluster.Place](c, w.Key)
+	if found && was.Node != c.ID {
+		return errForeign
+	}
+	if w.Delete {
+		return nil
+	}
+	var is cluster.Place
+	if err := json.Unmarshal(w.Value, &is); err != nil {
+		return err
+	}
+	if network, id, _ := strings.Cut(rest, "/"); is.Node != c.ID || is.NetworkID != network || strings.Contains(id, "/") {
+		return errForeign
+	}
+	if is.Service && !is.Implied {
+		return errors.New("it is a service; " + errShared.Error())
+	}
+	for _, address := range is.Addresses {
+		if !slices.Contains(was.Addresses, address) && !c.holds(address.Unmap().WithZone("")) {
+			return fmt.Errorf("it has not claimed the address %s", address)
+		}
+	}
+	return nil
+}
+
+// name lets a worker claim a free name for an endpoint of its own, and release one.
+func (c *commit) name(rest string, w remotestore.Write) error {
+	network, _, _ := strings.Cut(rest, "/")
+	prefix := endpoints + network + "/"
+	if holder, found := stored[string](c, w.Key); found {
+		if ep, found := stored[cluster.Place](c, prefix+holder); found && ep.Node != c.ID {
+			return errForeign
+		}
+	}
+	if w.Delete {
+		return nil
+	}
+	var id string
+	if err := json.Unmarshal(w.Value, &id); err != nil {
+		return err
+	}
+	ep, _ := stored[cluster.Place](c, prefix+id)
+	// The write of the endpoint is checked by itself.
+	if ep.Node != c.ID && !slices.ContainsFunc(c.writes, func(w remotestore.Write) bool { return w.Key == prefix+id && !w.Delete }) {
+		return errors.New("the name is not for an endpoint of this host")
+	}
+	return nil
+}
+
+func (c *commit) acknowledgement(rest string, _ remotestore.Write) error {
+	if _, host, _ := strings.Cut(rest, "/"); host != c.ID {
+		return errForeign
+	}
+	return nil
+}
+
+// answer lets a worker answer other hosts, and delete the answers that it got.
+func (c *commit) answer(rest string, w remotestore.Write) error {
+	if asker, host, _ := strings.Cut(rest, "/"); host != c.ID && (asker != c.ID || !w.Delete) {
+		return errForeign
+	}
+	return nil
+}

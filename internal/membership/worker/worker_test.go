@@ -1,0 +1,102 @@
+package worker_test
+
+import (
+	"errors"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/membership/worker"
+	"github.com/docker/libnetwork/internal/remotestore"
+)
+
+type state map[string]string
+
+func (s state) Get(key string) ([]byte, bool, error) {
+	value, found := s[key]
+	return []byte(value), found, nil
+}
+
+func (s state) List(prefix string) (out []cnm.KeyValue, _ error) {
+	for key, value := range s {
+		if strings.HasPrefix(key, prefix) {
+			out = append(out, cnm.KeyValue{Key: key, Value: []byte(value)})
+		}
+	}
+	return out, nil
+}
+
+const otherKey = `"keys":[{"key":"AQAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=","endpoint":"192.0.2.1:4787"}]`
+
+func TestRights(t *testing.T) {
+	records := state{
+		"global/admission/me":       `{"id":"me","address":"192.0.2.7","key_sum":"AQ==","worker":true}`,
+		"global/host/other":         `{"id":"other","address":"192.0.2.1",` + otherKey + `}`,
+		"global/endpoint/n/mine":    `{"node":"me","networkID":"n"}`,
+		"global/endpoint/n/theirs":  `{"node":"other","networkID":"n"}`,
+		"global/endpoint/n/damaged": `{"node":"me","names":7}`,
+		"global/endname/n/web":      `"mine"`,
+		"global/endname/n/db":       `"theirs"`,
+		"ipam/pools/p":              `{"instance":"i","prefix":"10.0.0.0/24"}`,
+		"ipam/addresses/i/10.0.0.1": `{"schema":1,"node":"me","gateway":true}`,
+		"ipam/addresses/i/10.0.0.2": `{"schema":1,"node":"me"}`,
+		"ipam/addresses/i/10.0.0.3": `{"schema":1,"node":"other"}`,
+		"ipam/addresses/x/10.1.0.3": `{"schema":1,"node":"other"}`,
+	}
+	// A commit is writes with " & " between them. A key without a value is deleted.
+	allowed := []string{
+		`global/host/me {"id":"me","address":"192.0.2.2","reads":4,"questions":[{"text":{}},{"text":{"packet":{"port":80}}}]}`,
+		`global/host/me & global/admission/me`,
+		`global/admission/me {"id":"me","address":"192.0.2.2","key_sum":"AQ==","worker":true}`,
+		`global/endname/n/new "new" & global/endpoint/n/new {"node":"me","networkID":"n"}`,
+		`global/endname/n/web & global/endname/n/renamed "mine"`,
+		`global/endpoint/n/mine {"node":"me","networkID":"n","addresses":["10.0.0.2","198.51.100.9"]}`,
+		`global/endpoint/n/mine {"node":"me","networkID":"n","service":true,"implied":true}`,
+		`global/endpoint/n/mine & global/endpoint/n/missing`,
+		`global/known/n/me {} & global/answer/other/me {} & global/answer/me/other`,
+		`ipam/addresses/i/10.0.0.4 {"schema":1,"node":"me"} & global/endpoint/n/mine {"node":"me","networkID":"n","addresses":["10.0.0.4"]}`,
+		`ipam/addresses/i/10.0.0.2 & ipam/addresses/x/10.1.0.3`,
+	}
+	refused := []string{
+		`global/network/n {}`, `global/network/n`, `global/name/app "n"`, `ipam/pools/p`, `ipam/pools/q {}`, `unknown 1`,
+		`global/host/me & global/network/n`,
+		`global/host/other`, `global/host/me {"id":"other"}`, `global/host/me {"id":"me","seen":7}`,
+		`global/host/me {"id":"me","address":"192.0.2.1"}`, `global/host/me {"id":"me",` + otherKey + `}`,
+		`global/host/me {"id":"me","questions":[{"text":{"Service":{"action":"delete"}}}]}`,
+		`global/admission/other`, `global/admission/friend {"id":"friend"}`,
+		`global/admission/me {"id":"me","address":"192.0.2.2","key_sum":"AQ=="}`,
+		`global/admission/me {"id":"me","address":"192.0.2.2","key_sum":"Ag==","worker":true}`,
+		`global/admission/me {"id":"me","address":"192.0.2.1","key_sum":"AQ==","worker":true}`,
+		`global/endpoint/n/theirs`, `global/endpoint/n/theirs {"node":"me","networkID":"n"}`, `global/endpoint/n/damaged`,
+		`global/endpoint/n/new {"node":"other","networkID":"n"}`, `global/endpoint/n/new {"node":"me","networkID":"m"}`,
+		`global/endpoint/n/new {"node":"me","networkID":"n","service":true}`,
+		`global/endpoint/n/mine {"node":"me","networkID":"n","addresses":["10.0.0.3"]}`,
+		`global/endpoint/n/mine {"node":"me","networkID":"n","addresses":["::ffff:10.0.0.3"]}`,
+		`global/endpoint/n/mine {"node":"me","networkID":"n","addresses":["10.0.0.9"]}`,
+		`global/endname/n/db`, `global/endname/n/db "mine"`, `global/endname/n/new "theirs"`,
+		`global/known/n/other {}`, `global/answer/me/other {}`, `global/answer/other/third`,
+		`ipam/addresses/i/10.0.0.1`, `ipam/addresses/i/10.0.0.3`, `ipam/addresses/i/10.0.0.3 {"schema":1,"node":"me"}`,
+		`ipam/addresses/i/10.0.0.4 {"schema":1,"node":"other"}`, `ipam/addresses/i/10.0.0.4 {"schema":1,"node":"me","gateway":true}`,
+		`ipam/addresses/i/10.0.0.4 {"schema":9,"node":"me"}`, `ipam/addresses/i/10.0.0.255 {"schema":1,"node":"me"}`,
+		`ipam/addresses/i/10.9.0.4 {"schema":1,"node":"me"}`, `ipam/addresses/x/10.1.0.4 {"schema":1,"node":"me"}`,
+	}
+	may := func(commit string) error {
+		var writes []remotestore.Write
+		for text := range strings.SplitSeq(commit, " & ") {
+			key, value, put := strings.Cut(text, " ")
+			writes = append(writes, remotestore.Write{Key: key, Value: []byte(value), Delete: !put})
+		}
+		return worker.Worker{ID: "me", Address: netip.MustParseAddr("192.0.2.2")}.May(records, writes)
+	}
+	for _, commit := range allowed {
+		if err := may(commit); err != nil {
+			t.Errorf("%s: %v", commit, err)
+		}
+	}
+	for _, commit := range refused {
+		if err := may(commit); !errors.Is(err, cnm.Forbidden) {
+			t.Errorf("%s: error %v, want %q", commit, err, cnm.Forbidden)
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package membership_test
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/internal/authority"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/membership"
+)
+
+// A worker keeps its role, and does not get the CA key even at the address of a member.
+func TestWorkerStaysWorker(t *testing.T) {
+	f := found(t)
+	old := cnm.E("", cnm.Forbidden, errors.New("a member is too old"))
+	verdicts := make(chan error, 4)
+	for _, verdict := range []error{old, nil, old, nil} {
+		verdicts <- verdict
+	}
+	f = open(t, f.folder, f.store, func(d *membership.Door) { d.Enforced = func(context.Context) error { return <-verdicts } })
+	if _, _, err := f.door.InviteWorkers(t.Context(), time.Hour); !errors.Is(err, old) {
+		t.Fatalf("a token beside an old member: %v", err)
+	}
+	token, _, err := f.door.InviteWorkers(t.Context(), time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if text, err := os.ReadFile(filepath.Join(string(f.folder), "tokens.json")); err != nil || !strings.Contains(string(text), `"sum":null`) {
+		t.Errorf("an older release would accept the token: %s, %v", text, err)
+	}
+	if _, err := join(t, f.at, token); err == nil || !strings.Contains(err.Error(), "too old") {
+		t.Fatalf("a join beside an old member: %v", err)
+	}
+	in, err := join(t, f.at, token)
+	if err != nil {
+		t.Fatal(err)
+	}
+	folder := membership.In(t.TempDir())
+	if err := errors.Join(folder.Create(in.Host, in.Papers), folder.Renew(t.Context(), false)); err != nil {
+		t.Fatal(err)
+	}
+	certificate, err := folder.Certificate()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if owner, err := authority.Owner(certificate); err != nil || !owner.Worker || !in.Host.Worker {
+		t.Errorf("the renewed certificate is of %+v: %v", owner, err)
+	}
+	host, err := f.folder.Load()
+	if err != nil {
+		t.Fatal(err)
+	}
+	host.Stores = append(host.Stores, netip.AddrPortFrom(in.Host.Address, membership.StorePort))
+	if err := f.folder.Update(*host); err != nil {
+		t.Fatal(err)
+	}
+	if err := folder.TakeKey(t.Context()); !errors.Is(err, cnm.Forbidden) {
+		t.Errorf("the CA key for a worker: %v", err)
+	}
+}
+
+// A host that is killed during a restore is what it was before.
+func TestInterruptedRestoreIsRolledBack(t *testing.T) {
+	f := found(t)
+	in, err := join(t, f.at, f.invite(t, time.Hour))
+	if err != nil {
+		t.Fatal(err)
+	}
+	backupOf := func(f founder) *membership.Backup {
+		file, err := os.Create(filepath.Join(t.TempDir(), "backup"))
+		if err == nil {
+			err = errors.Join(f.door.Backup(t.Context(), f.store, file), file.Close())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		backup, err := membership.ReadBackup(file.Name())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return backup
+	}
+	folder, backup := membership.In(t.TempDir()), backupOf(f)
+	if err := errors.Join(folder.Create(in.Host, in.Papers), folder.Owns(backup)); err != nil {
+		t.Fatal(err)
+	}
+	if err := folder.Owns(backupOf(found(t))); !errors.Is(err, cnm.Invalid) {
+		t.Errorf("the backup of another cluster: %v", err)
+	}
+	for _, complete := range []bool{false, true} {
+		err := folder.BeginRestore(in.Host, backup)
+		if complete {
+			err = errors.Join(err, folder.EndRestore())
+		}
+		if err := errors.Join(err, folder.Tidy()); err != nil {
+			t.Fatal(err)
+		}
+		host, err := folder.Load()
+		if _, keyErr := folder.Authority(); err != nil || host.Member != complete || (keyErr == nil) != complete {
+			t.Errorf("complete %t: %+v, %v; the CA key: %v", complete, host, err, keyErr)
+		}
+	}
+}

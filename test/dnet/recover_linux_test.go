@@ -1,0 +1,163 @@
+package dnet
+
+import (
+	"errors"
+	"fmt"
+	"os/exec"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+)
+
+// awaitOutput runs a command until it prints a text, whatever its exit status. It pauses, since doctor is expensive.
+func (m *machine) awaitOutput(text string, arguments ...string) {
+	m.t.Helper()
+	m.await(fmt.Sprintf("%q from %q", text, arguments), func() error {
+		if out, err := m.try(arguments...); !strings.Contains(out, text) {
+			time.Sleep(time.Second)
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	}, m.daemon.log)
+}
+
+// awaitLog waits until the daemon has logged a text, and calls meanwhile each second until then.
+func (m *machine) awaitLog(text string, meanwhile func()) {
+	m.t.Helper()
+	m.awaitFor(4*kerneltest.Limit, "the log to say "+text, func() error {
+		if strings.Contains(m.daemon.log.String(), text) {
+			return nil
+		}
+		meanwhile()
+		time.Sleep(time.Second)
+		return errors.New("it does not")
+	}, m.daemon.log)
+}
+
+// wantMetrics waits until the daemon's metrics have all these lines.
+func (m *machine) wantMetrics(lines ...string) {
+	m.t.Helper()
+	m.await("metrics", func() error {
+		out, err := exec.Command("curl", "--silent", "--noproxy", "*", "--unix-socket", m.socket, "http://dnet/metrics").Output()
+		for _, line := range lines {
+			if !strings.Contains(string(out), "\nlibnetwork_"+line) {
+				return fmt.Errorf("no %s: %w", line, err)
+			}
+		}
+		return nil
+	}, m.daemon.log)
+}
+
+// Two of three etcd members are lost. The third goes on alone, and the other two follow it when they return together.
+func TestClusterIsRecovered(t *testing.T) {
+	beside(t, 3)
+	hosts := newCluster(t, 3)
+	one, two, three := hosts[0], hosts[1], hosts[2]
+	one.dnet("network", "create", "--driver", "overlay", "--encrypt=false", "app")
+	one.serve("app", "db")
+	three.connect("app", "web")
+	for _, m := range hosts {
+		m.awaitLog("the member of the cluster's store answers", func() {})
+		m.keep(3)
+	}
+	three.awaitOutput("dnet cluster join", "cluster", "token")
+	three.await("the other host", func() error { return three.fetch("web", "db") }, three.daemon.log)
+	three.wantMetrics("etcd_fault_tolerance 1", `etcd_alarm{alarm="NOSPACE"} 0`, `etcd_quota_bytes{member="192.0.2.1"} 1.07`, "cluster_certificate_expiry")
+	three.refuse("the cluster has quorum", "cluster", "recover")
+
+	for _, m := range hosts[:2] {
+		m.stop(syscall.SIGKILL)
+	}
+	three.awaitOutput("etcd member at 192.0.2.2 is unavailable", "doctor")
+	if out := three.dnet("cluster", "recover"); !strings.Contains(out, "host at 192.0.2.1 rejoins") {
+		t.Errorf("recover says %s", out)
+	}
+	three.await("the container that was connected before", func() error { return three.fetch("web", "db") }, three.daemon.log)
+	three.await("a change", func() error {
+		_, err := three.try("cluster", "rm", "--force", "rack2")
+		return err
+	}, three.daemon.log)
+	three.dnet("network", "create", "--driver", "overlay", "--encrypt=false", "after")
+
+	// They have a quorum of the old cluster, in which the second is still a host.
+	two.start()
+	one.start()
+	one.has("after")
+	two.awaitOutput("was removed from the cluster", "network", "create", "--driver", "overlay", "--encrypt=false", "after")
+	two.refuse("was removed from the cluster", "cluster", "recover")
+	one.dnet("container", "create", "late")
+	one.await("a change on a host that has returned", func() error { _, err := one.try("network", "connect", "app", "late"); return err }, one.daemon.log)
+	three.await("its container", func() error { return three.ping("web", "late") }, three.daemon.log)
+	for _, m := range hosts[:2] { // before the store ends, which they would wait for
+		m.dnet("cluster", "leave", "--force")
+	}
+}
+
+// The only etcd member is lost. The other host restores a backup, and its containers stay connected.
+func TestSurvivorRestores(t *testing.T) {
+	beside(t, 2)
+	hosts := newCluster(t, 2)
+	one, two := hosts[0], hosts[1]
+	one.dnet("network", "create", "--driver", "overlay", "--encrypt=false", "app")
+	two.connect("app", "web")
+	kerneltest.Serve(t, two.dnet("sandbox", "key", "web"), "web", 80)
+	backup := one.folder + "/backup"
+	one.dnet("cluster", "backup", backup)
+	two.refuse("the cluster has quorum", "cluster", "restore", backup)
+	one.refuse("dnet cluster recover", "cluster", "restore", backup)
+	one.stop(syscall.SIGKILL)
+	two.refuse("this host has no etcd data", "cluster", "recover")
+	joinLine(t, two.dnet("cluster", "restore", backup))
+	two.connect("app", "late")
+	two.await("the container from before", func() error { return two.fetch("late", "web") }, two.daemon.log)
+}
+
+// A copy of a host's disk boots at another address. It stays out while the original runs, and takes its place once that is gone.
+func TestCloneStaysOut(t *testing.T) {
+	beside(t, 3)
+	hosts := newHosts(t, 3)
+	one, two, clone := hosts[0], hosts[1], hosts[2]
+	clone.stop(syscall.SIGTERM)
+	two.dnet(joinLine(t, one.dnet("cluster", "init"))...)
+	two.stop(syscall.SIGTERM)
+	run(t, clone.host, "rm", "-r", clone.folder+"/data")
+	run(t, clone.host, "cp", "-a", two.folder+"/data", clone.folder+"/data")
+	two.start()
+	one.dnet("network", "create", "--driver", "overlay", "app")
+	two.has("app")
+	two.serve("app", "db")
+	one.connect("app", "web")
+	reach := func() { one.await("the original", func() error { return one.fetch("web", "db") }, one.daemon.log) }
+	reach()
+
+	const verdict = "is a clone of the running host at 192.0.2.2"
+	clone.start()
+	clone.awaitLog(verdict, func() {})
+	clone.awaitOutput(verdict, "doctor")
+	clone.refuse(verdict, "network", "create", "--driver", "overlay", "more")
+	clone.refuse(verdict, "cluster", "leave")
+	reach()
+
+	// Only the tunnel of the original answers.
+	two.stop(syscall.SIGKILL)
+	clone.stop(syscall.SIGKILL)
+	clone.start()
+	clone.awaitLog(verdict, reach)
+	reach()
+	if out := one.dnet("cluster", "ls"); strings.Contains(out, "192.0.2.3") {
+		t.Errorf("the clone has published its address:\n%s", out)
+	}
+
+	run(t, two.host, "ip", "link", "set", "eth0", "down")
+	// Hosts of a test share /run, where WireGuard in user space has a socket for each link name.
+	run(t, two.host, "ip", "link", "del", regexp.MustCompile(`wg-\w+`).FindString(run(t, two.host, "ip", "-brief", "link")))
+	clone.stop(syscall.SIGKILL)
+	clone.start()
+	clone.awaitLog("this host is not a clone", func() {})
+	clone.connect("app", "moved")
+	one.await("the host that has moved", func() error { return one.ping("web", "moved") }, clone.daemon.log)
+}
