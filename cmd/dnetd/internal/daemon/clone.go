@@ -25,6 +25,8 @@ const (
 	tunnelTime = 15 * time.Second
 	// originalGrace is how long an original that was seen alive must be silent before its clone takes over. It outlasts a reboot.
 	originalGrace = 5 * time.Minute
+	// glanceTime is how long a boot waits for the store to say where this host is.
+	glanceTime = time.Second
 	// addressCheck is how often a held host looks whether its address has appeared, as it does late in a boot.
 	addressCheck = 250 * time.Millisecond
 )
@@ -38,10 +40,30 @@ func (p *part) noteBoot() {
 	}
 }
 
-// displaced reports whether this host has booted without the address that it has in the cluster.
-func (p *part) displaced(host *membership.Host) bool {
-	_, err := os.Stat(p.bootPath())
-	return err != nil && !isLocal(host.Address)
+// displaced reports whether this host has booted without the address that it has in the cluster: it has another one, or it is
+// superseded by a copy elsewhere. The second is noticed only if the store answers at once, since a boot must not wait for it.
+func (p *part) displaced(host *membership.Host) (displaced, superseded bool) {
+	if _, err := os.Stat(p.bootPath()); err == nil {
+		return false, false
+	}
+	if !isLocal(host.Address) {
+		return true, false
+	}
+	certificates, err := p.folder.TLS()
+	if err != nil || len(others(host)) == 0 {
+		return false, false
+	}
+	store, err := (&backend.Cluster{Stores: func() []string { return others(host) }, TLS: certificates, ID: host.ID}).OpenStore()
+	if err != nil {
+		return false, false
+	}
+	defer store.Close() //nolint:errcheck // read only
+	ctx, cancel := context.WithTimeout(context.Background(), glanceTime)
+	defer cancel()
+	admitted, err := membership.Admissions(ctx, store)
+	own, found := admitted[host.ID]
+	superseded = err == nil && found && own.Address != host.Address
+	return superseded, superseded
 }
 
 func isLocal(address netip.Addr) bool {
@@ -53,8 +75,8 @@ func isLocal(address netip.Addr) bool {
 }
 
 // hold keeps this host away from the store and from other hosts until it is known not to be a clone.
-func (p *part) hold(host *membership.Host) {
-	p.setHeld(fmt.Errorf("this host has booted without its cluster address %s, and waits until a peer finds that address silent", host.Address))
+func (p *part) hold(host *membership.Host, superseded bool) {
+	p.setHeld(errors.New("this host has booted at another address than it has in the cluster, and waits until a peer finds that one silent"))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.know(host)
@@ -70,9 +92,15 @@ func (p *part) hold(host *membership.Host) {
 				moved, cleared = true, nil
 			case <-time.After(addressCheck):
 			}
-			if (moved || isLocal(host.Address)) && p.release(ctx, stopSeeking) {
-				return
+			if (moved || !superseded && isLocal(host.Address)) && p.release(ctx, stopSeeking) {
+				break
 			}
+		}
+		if !superseded {
+			return // upkeep notes the new address
+		}
+		if err := p.noteMove(ctx); err != nil {
+			p.daemon.log.Warn("the cluster keeps an earlier address of this host", "error", err)
 		}
 	}))
 }
@@ -110,7 +138,7 @@ func (p *part) seekOriginal(ctx context.Context, host *membership.Host, cleared 
 		case host.Member && len(host.Stores) == 1:
 			p.setHeld(fmt.Errorf("this host is the only etcd member, or a clone of it, and has booted without its address %s; give it the old address back", host.Address))
 		default:
-			p.setHeld(fmt.Errorf("this host has booted without its cluster address %s, and no peer can tell whether it is a clone: %w", host.Address, err))
+			p.setHeld(fmt.Errorf("this host has booted at another address than it has in the cluster, and no peer can tell whether it is a clone: %w", err))
 		}
 		select {
 		case <-ctx.Done():

@@ -74,11 +74,14 @@ func (p *part) resume() error {
 			"store", p.configured(), "folder", string(p.folder))
 		return nil
 	}
-	if err == nil && p.displaced(host) {
-		p.hold(host)
-	} else if err == nil {
-		_, err = p.begin()
+	if err != nil {
+		return err
 	}
+	if displaced, superseded := p.displaced(host); displaced {
+		p.hold(host, superseded)
+		return nil
+	}
+	_, err = p.begin()
 	return err
 }
 

@@ -243,12 +243,12 @@ func (u *upkeep) move(ctx context.Context, all []members.Member) error {
 }
 
 // noteMove has the store know the address of this host's certificate.
-func (u *upkeep) noteMove(ctx context.Context) error {
-	certificate, err := u.folder.Certificate()
+func (p *part) noteMove(ctx context.Context) error {
+	certificate, err := p.folder.Certificate()
 	if err != nil {
 		return err
 	}
-	store, err := u.openStore()
+	store, err := p.openStore()
 	if err != nil {
 		return err
 	}
