@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
@@ -109,11 +112,26 @@ func TestSurvivorRestores(t *testing.T) {
 	one.dnet("cluster", "backup", backup)
 	two.refuse("the cluster has quorum", "cluster", "restore", backup)
 	one.refuse("dnet cluster recover", "cluster", "restore", backup)
+	wantAlarmCleared(t, one)
 	one.stop(syscall.SIGKILL)
 	two.refuse("this host has no etcd data", "cluster", "recover")
 	joinLine(t, two.dnet("cluster", "restore", backup))
 	two.connect("app", "late")
 	two.await("the container from before", func() error { return two.fetch("late", "web") }, two.daemon.log)
+}
+
+// wantAlarmCleared raises etcd's alarm NOSPACE on a member that has room.
+func wantAlarmCleared(t *testing.T, m *machine) {
+	t.Helper()
+	raise := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE}
+	client := newIntruder(m, t).store
+	if _, err := pb.NewMaintenanceClient(client.ActiveConnection()).Alarm(t.Context(), raise, grpc.WaitForReady(true)); err != nil {
+		t.Fatal(err)
+	}
+	m.awaitLog("cleared the alarm NOSPACE", func() {})
+	if _, err := client.Put(t.Context(), "after", "the alarm"); err != nil {
+		t.Error(err)
+	}
 }
 
 // A copy of a host's disk boots at another address. It stays out while the original runs, and takes its place once that is gone.
@@ -142,12 +160,13 @@ func TestCloneStaysOut(t *testing.T) {
 	clone.refuse(verdict, "cluster", "leave")
 	reach()
 
-	// Only the tunnel of the original answers.
 	two.stop(syscall.SIGKILL)
-	clone.stop(syscall.SIGKILL)
-	clone.start()
-	clone.awaitLog(verdict, reach)
-	reach()
+	if kerneltest.Count(0, 1) > 0 { // only the tunnel of the original answers
+		clone.stop(syscall.SIGKILL)
+		clone.start()
+		clone.awaitLog(verdict, reach)
+		reach()
+	}
 	if out := one.dnet("cluster", "ls"); strings.Contains(out, "192.0.2.3") {
 		t.Errorf("the clone has published its address:\n%s", out)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/storetest"
 	"github.com/docker/libnetwork/internal/datastore/zookeeper"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/storeserver"
 )
 
@@ -26,7 +27,9 @@ func TestOutage(t *testing.T) {
 	t.Run("paused", func(t *testing.T) {
 		storetest.Outage(t, open(t, server.Address+"/paused", zookeeper.Options{Timeout: timeout}), timeout, server.Pause, server.Resume)
 	})
-	t.Run("restored", func(t *testing.T) {
-		storetest.Restored(t, func() cnm.Store { return open(t, server.Address+"/restored", zookeeper.Options{}) }, 1, server.Backup)
-	})
+	if kerneltest.Count(0, 1) > 0 { // it restarts the server twice
+		t.Run("restored", func(t *testing.T) {
+			storetest.Restored(t, func() cnm.Store { return open(t, server.Address+"/restored", zookeeper.Options{}) }, 1, server.Backup)
+		})
+	}
 }

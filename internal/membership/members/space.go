@@ -1,0 +1,87 @@
+package members
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// Space keeps a member's database below its quota. etcd itself compacts by age only, never shrinks its file while it runs, and
+// never clears the alarm NOSPACE.
+type Space struct {
+	// Client and Endpoint reach the member. Quota is its own, in bytes.
+	Client   *clientv3.Client
+	Endpoint string
+	Quota    int64
+
+	// floor is the size of the file after space was last reclaimed, and reclaimed the revision at that time.
+	floor, reclaimed int64
+	// earlier is the revision at the previous check. Compacting up to it spares the transactions under way.
+	earlier int64
+}
+
+// Check reclaims space once half of the room is used up that the last time left, or the alarm is raised. It reports whether it has
+// cleared the alarm. With nothing to do, it writes nothing.
+func (s *Space) Check(ctx context.Context) (cleared bool, err error) {
+	now, err := s.Client.Status(ctx, s.Endpoint)
+	if err != nil {
+		return false, err
+	}
+	alarm := slices.ContainsFunc(now.Errors, func(text string) bool { return strings.Contains(text, pb.AlarmType_NOSPACE.String()) })
+	upTo, size := s.earlier, now.DbSize
+	if s.earlier = now.Header.Revision; alarm {
+		upTo = s.earlier
+	}
+	if (alarm || size > s.floor+(s.Quota-s.floor)/2) && upTo > s.reclaimed {
+		if size, err = s.reclaim(ctx, upTo); err != nil {
+			return false, err
+		}
+		s.floor, s.reclaimed = size, upTo
+	}
+	if !alarm {
+		return false, nil
+	}
+	if size > s.Quota-s.Quota/20 {
+		return false, fmt.Errorf("%d of %d bytes are in use after compaction", size, s.Quota)
+	}
+	return true, s.disarm(ctx)
+}
+
+// reclaim drops the history before a revision on all members, shrinks this member's file, and returns its size.
+func (s *Space) reclaim(ctx context.Context, upTo int64) (int64, error) {
+	_, err := s.Client.Compact(ctx, upTo, clientv3.WithCompactPhysical())
+	if err != nil && !errors.Is(err, rpctypes.ErrCompacted) { // another member may have been first
+		return 0, fmt.Errorf("compact: %w", err)
+	}
+	if _, err := s.Client.Defragment(ctx, s.Endpoint); err != nil {
+		return 0, fmt.Errorf("defragment: %w", err)
+	}
+	now, err := s.Client.Status(ctx, s.Endpoint)
+	if err != nil {
+		return 0, err
+	}
+	return now.DbSize, nil
+}
+
+// disarm clears NOSPACE for all members: one that is down would block all writes, and one that is still full raises it again.
+func (s *Space) disarm(ctx context.Context) error {
+	raised, err := s.Client.AlarmList(ctx)
+	if err != nil {
+		return fmt.Errorf("list alarms: %w", err)
+	}
+	for _, alarm := range raised.Alarms {
+		if alarm.Alarm != pb.AlarmType_NOSPACE {
+			continue
+		}
+		if _, err := s.Client.AlarmDisarm(ctx, (*clientv3.AlarmMember)(alarm)); err != nil {
+			return fmt.Errorf("clear the alarm NOSPACE: %w", err)
+		}
+	}
+	return nil
+}
