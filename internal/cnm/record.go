@@ -183,6 +183,8 @@ type Endpoint struct {
 
 	// Anonymous endpoints have no name in name resolution.
 	Anonymous bool `json:"anonymous,omitempty"`
+	// Yielded says that an endpoint on another host has taken the name, which this one no longer answers to.
+	Yielded bool `json:"yielded,omitempty"`
 	// DisableResolution keeps the sandbox without the embedded resolver.
 	DisableResolution bool `json:"disableResolution,omitempty"`
 	// Aliases map what this sandbox calls another endpoint to that one's name.
@@ -296,6 +298,8 @@ type Sandbox struct {
 	ContainerID string    `json:"containerID"`
 	Created     time.Time `json:"created"`
 	Namespace   Namespace `json:"namespace,omitzero"`
+	// FlatNamespace is for programs of the first release. Use Namespace.
+	FlatNamespace `json:"-"`
 	// Ingress says that the sandbox is the host's load balancer in an Ingress network.
 	Ingress bool `json:"ingress,omitempty"`
 

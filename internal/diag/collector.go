@@ -65,6 +65,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	s.etcd()
 	s.addresses()
 	s.services()
+	s.cluster()
 	s.operations(statistics.Operations)
 	s.forwarder(statistics)
 	s.put(metricProxied, float64(statistics.Proxies.Clients))

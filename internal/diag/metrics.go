@@ -38,6 +38,11 @@ const (
 	metricFailures   = prefix + "operation_failures_total"
 	metricRepaired   = prefix + "repaired_total"
 	metricMended     = prefix + "mended_total"
+	metricFailed     = prefix + "background_failures"
+	metricQuorum     = prefix + "cluster_quorum"
+	metricPeerUp     = prefix + "cluster_peer_up"
+	metricPeerSeen   = prefix + "cluster_peer_seen_seconds"
+	metricPeerReads  = prefix + "cluster_peer_format"
 	metricQueries    = prefix + "dns_queries_total"
 	metricWaiting    = prefix + "dns_queries_waiting"
 	metricStreams    = prefix + "dns_connections"
@@ -87,6 +92,11 @@ func metrics(perContainer bool) []metric {
 		{metricEtcdAlarm, gauge, []string{"alarm"}, "1 while etcd has the alarm \"NOSPACE\" or \"CORRUPT\"; omitted on workers."},
 		{metricCertificate, gauge, nil, "When this host's cluster certificate expires, in Unix time."},
 		{metricHeld, gauge, nil, "1 while this host keeps out of its cluster because it may be a clone."},
+		{metricFailed, gauge, nil, "Background tasks whose last attempt failed; doctor names them."},
+		{metricQuorum, gauge, nil, "1 if this host reaches a cluster store with quorum; omitted outside a cluster."},
+		{metricPeerUp, gauge, []string{"host", "id"}, "0 if another host answers no probes through one of its tunnels, otherwise 1."},
+		{metricPeerSeen, gauge, []string{"host", "id"}, "Time since another host's daemon was last heard, in seconds."},
+		{metricPeerReads, gauge, []string{"host", "id"}, "Highest version of shared records that another host reads."},
 		{metricQueries, counter, []string{"result"}, "DNS queries from containers, by result."},
 		{metricWaiting, gauge, nil, "DNS queries waiting for an upstream server."},
 		{metricStreams, gauge, nil, "Open TCP connections to container DNS servers."},
