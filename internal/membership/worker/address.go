@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/docker/libnetwork/internal/ipams/shared"
 	"github.com/docker/libnetwork/internal/remotestore"
 )
 
@@ -20,6 +21,7 @@ type (
 		Node    string `json:"node"`
 		Gateway bool   `json:"gateway"`
 		MAC     string `json:"mac"`
+		shared.Idle
 	}
 )
 
@@ -65,12 +67,12 @@ func usable(subnet netip.Prefix, address netip.Addr) bool {
 
 // holds reports whether the worker has claimed an address. One outside all shared pools, such as a DHCP lease, has no claim.
 func (c *commit) holds(address netip.Addr) bool {
-	shared := false
+	pooled := false
 	for _, p := range listed[pool](c, pools) {
 		if !p.Prefix.Contains(address) {
 			continue
 		}
-		shared = true
+		pooled = true
 		key := addresses + p.Instance + "/" + address.String()
 		if held, _ := stored[claim](c, key); held.Node == c.ID && !held.Gateway {
 			return true
@@ -81,5 +83,5 @@ func (c *commit) holds(address netip.Addr) bool {
 			}
 		}
 	}
-	return !shared
+	return !pooled
 }

@@ -19,13 +19,15 @@ import (
 
 // Prefixes of the keys that packages cluster/store and ipams/shared write.
 const (
-	hosts     = "global/host/"     // HOST
-	endpoints = "global/endpoint/" // NETWORK/ENDPOINT
-	names     = "global/endname/"  // NETWORK/NAME
-	known     = "global/known/"    // NETWORK/HOST
-	answers   = "global/answer/"   // ASKER/HOST
-	pools     = "ipam/pools/"      // POOL
-	addresses = "ipam/addresses/"  // INSTANCE/ADDRESS
+	hosts     = "global/host/"              // HOST
+	endpoints = "global/endpoint/"          // NETWORK/ENDPOINT
+	names     = "global/endname/"           // NETWORK/NAME
+	known     = "global/known/"             // NETWORK/HOST
+	released  = "global/endpoint-released/" // NETWORK/HOST
+	taken     = "global/taken/"             // HOST/ENDPOINT
+	answers   = "global/answer/"            // ASKER/HOST
+	pools     = "ipam/pools/"               // POOL
+	addresses = "ipam/addresses/"           // INSTANCE/ADDRESS
 )
 
 // Worker is the host that writes.
@@ -67,7 +69,8 @@ var (
 
 func (c *commit) check(w remotestore.Write) error {
 	for prefix, rule := range map[string]func(string, remotestore.Write) error{
-		hosts: c.host, cluster.Admissions: c.admission, endpoints: c.endpoint, names: c.name, known: c.acknowledgement, answers: c.answer, addresses: c.address,
+		hosts: c.host, cluster.Admissions: c.admission, endpoints: c.endpoint, names: c.name,
+		known: c.perNetwork, released: c.perNetwork, taken: c.notice, answers: c.answer, addresses: c.address,
 	} {
 		if rest, is := strings.CutPrefix(w.Key, prefix); is {
 			return rule(rest, w)
@@ -175,7 +178,8 @@ func (c *commit) endpoint(rest string, w remotestore.Write) error {
 	if network, id, _ := strings.Cut(rest, "/"); is.Node != c.ID || is.NetworkID != network || strings.Contains(id, "/") {
 		return errForeign
 	}
-	if is.Service && !is.Implied {
+	// An administrator that leaves may have handed a service to this host.
+	if is.Service && !is.Implied && (!was.Service || was.Implied) {
 		return errors.New("it is a service; " + errShared.Error())
 	}
 	for _, address := range is.Addresses {
@@ -210,9 +214,18 @@ func (c *commit) name(rest string, w remotestore.Write) error {
 	return nil
 }
 
-func (c *commit) acknowledgement(rest string, _ remotestore.Write) error {
+// perNetwork is for what each host says of itself in a network.
+func (c *commit) perNetwork(rest string, _ remotestore.Write) error {
 	if _, host, _ := strings.Cut(rest, "/"); host != c.ID {
 		return errForeign
+	}
+	return nil
+}
+
+// notice lets a worker delete the notice that another host has taken one of its services over.
+func (c *commit) notice(rest string, w remotestore.Write) error {
+	if host, _, _ := strings.Cut(rest, "/"); host != c.ID || !w.Delete {
+		return errShared
 	}
 	return nil
 }
