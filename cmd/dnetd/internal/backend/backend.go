@@ -58,7 +58,7 @@ func Open(ctx context.Context, f *configfile.File, sockets engine.SocketStore, c
 	}
 	config.Sockets = sockets
 	if c != nil {
-		if !config.Address.IsValid() {
+		if !config.Address.IsValid() || c.Held != nil {
 			config.Address, config.Toward = c.Address, c.Toward
 		}
 		if config.Shared, err = c.OpenStore(); err != nil {

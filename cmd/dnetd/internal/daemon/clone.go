@@ -41,29 +41,30 @@ func (p *part) noteBoot() {
 }
 
 // displaced reports whether this host has booted without the address that it has in the cluster: it has another one, or it is
-// superseded by a copy elsewhere. The second is noticed only if the store answers at once, since a boot must not wait for it.
-func (p *part) displaced(host *membership.Host) (displaced, superseded bool) {
+// superseded by a copy at successor. The second is noticed only if the store answers at once, since a boot must not wait for it.
+func (p *part) displaced(host *membership.Host) (displaced bool, successor netip.Addr) {
 	if _, err := os.Stat(p.bootPath()); err == nil {
-		return false, false
+		return false, successor
 	}
 	if !isLocal(host.Address) {
-		return true, false
+		return true, successor
 	}
 	certificates, err := p.folder.TLS()
 	if err != nil || len(others(host)) == 0 {
-		return false, false
+		return false, successor
 	}
 	store, err := (&backend.Cluster{Stores: func() []string { return others(host) }, TLS: certificates, ID: host.ID}).OpenStore()
 	if err != nil {
-		return false, false
+		return false, successor
 	}
 	defer store.Close() //nolint:errcheck // read only
 	ctx, cancel := context.WithTimeout(context.Background(), glanceTime)
 	defer cancel()
 	admitted, err := membership.Admissions(ctx, store)
-	own, found := admitted[host.ID]
-	superseded = err == nil && found && own.Address != host.Address
-	return superseded, superseded
+	if own, found := admitted[host.ID]; err == nil && found && own.Address != host.Address {
+		return true, own.Address
+	}
+	return false, successor
 }
 
 func isLocal(address netip.Addr) bool {
@@ -75,11 +76,13 @@ func isLocal(address netip.Addr) bool {
 }
 
 // hold keeps this host away from the store and from other hosts until it is known not to be a clone.
-func (p *part) hold(host *membership.Host, superseded bool) {
+func (p *part) hold(host *membership.Host, successor netip.Addr) {
+	superseded := successor.IsValid()
 	p.setHeld(errors.New("this host has booted at another address than it has in the cluster, and waits until a peer finds that one silent"))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.know(host)
+	p.successor = successor
 	p.stop = append(p.stop, background(context.Background(), func(ctx context.Context) {
 		done := make(chan struct{})
 		stopSeeking := background(ctx, func(ctx context.Context) { p.seekOriginal(ctx, host, done) })

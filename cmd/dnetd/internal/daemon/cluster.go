@@ -47,6 +47,8 @@ type part struct {
 	door         *membership.Door
 	store        *storeProcess
 	certificates *tls.Config
+	// successor is where a copy has taken the place of this host, if that is why it is held.
+	successor netip.Addr
 	// stop ends what else runs for the cluster.
 	stop []func()
 }
@@ -77,8 +79,8 @@ func (p *part) resume() error {
 	if err != nil {
 		return err
 	}
-	if displaced, superseded := p.displaced(host); displaced {
-		p.hold(host, superseded)
+	if displaced, successor := p.displaced(host); displaced {
+		p.hold(host, successor)
 		return nil
 	}
 	_, err = p.begin()
@@ -112,9 +114,9 @@ func (p *part) shared() *backend.Cluster {
 	}
 	out := &backend.Cluster{Stores: func() []string { return *p.stores.Load() }, TLS: p.certificates, Toward: p.toward, ID: p.host.ID}
 	if p.held.Load() != nil {
-		out.Held = p.whyHeld
-	}
-	if p.host.Named {
+		// The engine starts no tunnel from its last view at another address than it was saved at, so it must not get that one.
+		out.Held, out.Address = p.whyHeld, p.successor
+	} else if p.host.Named {
 		out.Address = p.host.Address
 	}
 	return out
