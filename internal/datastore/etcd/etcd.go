@@ -17,6 +17,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -89,7 +90,7 @@ func Open(address string, options Options) (*Store, error) {
 	}
 	return &Store{
 		name: fmt.Sprintf("etcd store %q", parsed), address: parsed, options: options,
-		process: hex.EncodeToString(id), connecting: make(chan struct{}, 1), committing: make(chan struct{}, mostCommits),
+		process: path.Join(options.Client, hex.EncodeToString(id)), connecting: make(chan struct{}, 1), committing: make(chan struct{}, mostCommits),
 	}, nil
 }
 
@@ -259,7 +260,7 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 
 // errForgotten says that the servers no longer have the revision that is being read.
 // It is not to be changed.
-var errForgotten = errors.New("the servers have forgotten the state that was being read (compaction); try again")
+var errForgotten = errors.New("the servers have forgotten the state that was being read (compaction or restore); try again")
 
 // reader reads at the revision of its first request.
 type reader struct {
