@@ -32,7 +32,8 @@ func TestWorker(t *testing.T) {
 	worker.await("the administrator's container", func() error { return worker.fetch("web", "db") }, worker.daemon.log)
 	one.await("the worker's service", func() error { return one.fetch("db", "front") }, worker.daemon.log)
 
-	for _, command := range []string{"network create --driver overlay more", "policy create open.app --to app=db --from all", "cluster rm --force rack3", "service unpublish --force db.app"} {
+	for _, command := range []string{"network create --driver overlay more", "policy create open.app --to app=db --from all", "cluster rm --force rack3", "service unpublish --force db.app",
+		"service create mine.app"} {
 		worker.refuse("is a worker", strings.Fields(command)...)
 	}
 	worker.refuse("lets nobody in", "cluster", "token")

@@ -144,6 +144,11 @@ func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network
 			} else if value == nil {
 				return &cnm.UnknownNetworkError{Name: n.Name, ID: n.ID}
 			}
+			if ep.Balanced && !ep.Implied {
+				if err := tx.Delete(keyServices); err != nil {
+					return err
+				}
+			}
 			if err := t.claimName(tx, n.ID, ep.Name, ep.ID); err != nil {
 				return err
 			}

@@ -12,6 +12,14 @@ import (
 // A service belongs to its network. One host keeps its record and publishes it, and any host can take that over in one commit,
 // whether or not the other one runs.
 
+// keyServices never exists. Workers may not delete it, so doing that refuses them a service before anything changes.
+const keyServices = "global/services"
+
+// MayDeclare returns an error if this host may have only the services that its containers imply.
+func (t *Table) MayDeclare(ctx context.Context) error {
+	return t.store.Update(ctx, func(tx cnm.Tx) error { return tx.Delete(keyServices) })
+}
+
 func takenKey(node, id string) string { return keyTaken + node + "/" + id }
 
 // HandOver gives a service to a host, which adopts it when it sees that. Move transfers the VIPs in the same commit. The host that

@@ -74,6 +74,9 @@ func (f *Feature) reserveEndpoints(ctx context.Context, u *undo.Stack, after *cn
 			release, err = f.claims.Rename(ctx, u, n.ID, p.Is.ID, p.Was.Name, p.Is.Name)
 		case p.Is.Balanced && p.Is != p.Was:
 			edited, err = true, f.claims.KeepsService(ctx, p.Is.ID)
+			if err == nil && p.Was.Implied && !p.Is.Implied {
+				err = f.claims.MayDeclare(ctx)
+			}
 		}
 		if err != nil {
 			return err
