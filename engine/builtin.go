@@ -59,7 +59,7 @@ func (e opening) setFeatures() {
 	e.identity = identity.New(e.claims, func(n *cnm.Network) (cnm.Plan, error) { return e.providers.driver(n.Driver).Plan(n) })
 	e.addresses = address.New(address.Options{
 		Manager: e.providers.manager, Shared: e.isShared, Plan: e.providers.plan, View: e.View, Outbox: e.outbox, Log: e.log,
-		Prefixes: e.taken, Host: ShortID(e.id), Edit: e.core.EditEndpoint, LeaseChanged: func(n *cnm.Network, ep *cnm.Endpoint, what string) {
+		Prefixes: e.taken, Elsewhere: e.subnetsOfOthers, Host: ShortID(e.id), Edit: e.core.EditEndpoint, LeaseChanged: func(n *cnm.Network, ep *cnm.Endpoint, what string) {
 			e.events.Add(Event{Type: event.Endpoint, Action: event.Lease, ID: ep.ID, Name: ep.Name, Network: n.Name, NetworkID: n.ID, SandboxID: ep.SandboxID, Detail: what})
 		},
 	})

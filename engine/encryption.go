@@ -126,6 +126,9 @@ func (e *Engine) self() cluster.Host {
 		return cluster.Host{} // it shares no store
 	}
 	out := cluster.Host{Address: now.Address, MTU: now.Own}
+	if subnets := e.reach.subnets.Load(); subnets != nil {
+		out.Subnets = *subnets
+	}
 	keys := e.encryption.keys.Load()
 	if keys == nil || !out.Address.IsValid() {
 		return out

@@ -80,6 +80,7 @@ func (e opening) followHosts(ctx context.Context) {
 	if e.shared != nil {
 		e.background.run(e.agent.Run)
 		e.background.run(e.followUnderlay)
+		e.background.run(e.followSubnets)
 		if e.encryption.keys.Load() != nil {
 			e.background.run((&rotation{Engine: e.Engine}).run)
 		}

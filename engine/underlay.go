@@ -40,6 +40,8 @@ type underlay struct {
 	way atomic.Pointer[way]
 	// handovers are the tunnels by which hosts hand over packets for services.
 	handovers atomic.Pointer[[]cluster.Handover]
+	// subnets are those that this host has routes to.
+	subnets atomic.Pointer[[]netip.Prefix]
 	// wake has room for one.
 	wake chan struct{}
 }
@@ -67,6 +69,16 @@ func ownAddress(outside net.Conn) netip.Addr {
 		return own.Addr().Unmap()
 	}
 	return netip.Addr{}
+}
+
+// Source returns the address that this host sends to another one from; the zero Addr if it has no route.
+func (e Inside) Source(ctx context.Context, to netip.Addr) netip.Addr {
+	conn, err := e.host.Ports().Dial(ctx, "udp", netip.AddrPortFrom(to, 9).String())
+	if err != nil {
+		return netip.Addr{}
+	}
+	defer conn.Close() //nolint:errcheck // nothing was sent
+	return ownAddress(conn)
 }
 
 // leave returns by which address and with which MTU packets leave to the others. The way to the outside is asked first: what
@@ -138,6 +150,7 @@ func (e opening) openUnderlay(ctx context.Context) {
 	if found.Least = min(found.Own, found.Least); found.Least == 0 {
 		found.Least = found.Own
 	}
+	e.readSubnets(ctx)
 	e.reach.way.Store(&found)
 	e.reach.wake = make(chan struct{}, 1)
 	e.openHandovers(ctx)

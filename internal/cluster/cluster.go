@@ -129,12 +129,18 @@ func ShortNode(node string) string {
 
 // Equal reports whether two places look the same to other hosts.
 func (p *Place) Equal(o *Place) bool {
-	return p.Node == o.Node && p.Name == o.Name && p.Service == o.Service && p.MAC == o.MAC && p.Host == o.Host && p.Container == o.Container &&
+	return p.Node == o.Node && p.Name == o.Name && p.MAC == o.MAC && p.Host == o.Host && p.Container == o.Container && p.Ended == o.Ended &&
 		maps.Equal(p.Labels, o.Labels) && slices.Equal(p.Networks, o.Networks) && slices.Equal(p.Names, o.Names) && slices.Equal(p.Addresses, o.Addresses) &&
-		p.ServiceOptions.Equal(o.ServiceOptions) && maps.Equal(p.Withheld, o.Withheld) && p.Ended == o.Ended &&
-		slices.Equal(p.IngressPorts, o.IngressPorts) && p.MemberOf == o.MemberOf && p.Reached4 == o.Reached4 && p.Reached6 == o.Reached6 &&
-		p.Backend == o.Backend && p.Rights == o.Rights && p.HandedOver == o.HandedOver && p.Implied == o.Implied &&
-		p.Declared.Source == o.Declared.Source && maps.Equal(p.Declared.Labels, o.Declared.Labels)
+		p.Rights == o.Rights && p.sameService(o) && p.sameBackend(o)
+}
+
+func (p *Place) sameService(o *Place) bool {
+	return p.Service == o.Service && p.ServiceOptions.Equal(o.ServiceOptions) && slices.Equal(p.IngressPorts, o.IngressPorts) && p.HandedOver == o.HandedOver &&
+		p.Implied == o.Implied && p.Declared.Source == o.Declared.Source && maps.Equal(p.Declared.Labels, o.Declared.Labels)
+}
+
+func (p *Place) sameBackend(o *Place) bool {
+	return p.Backend == o.Backend && p.MemberOf == o.MemberOf && maps.Equal(p.Withheld, o.Withheld) && p.Reached4 == o.Reached4 && p.Reached6 == o.Reached6
 }
 
 // Host is a host as others know it.
@@ -147,6 +153,8 @@ type Host struct {
 	Address netip.Addr `json:"address,omitzero"`
 	// MTU is how long packets may be that the host sends to others, in bytes; zero if that is not known.
 	MTU int `json:"mtu,omitzero"`
+	// Subnets are private IPv4 subnets that the host has routes to, which new networks avoid.
+	Subnets []netip.Prefix `json:"subnets,omitempty"`
 	// Keys are for encrypted networks: what others encrypt with, and where they send it. A host that takes no part in
 	// such networks has none, and one that changes its key has two for a while.
 	Keys []Peer `json:"keys,omitempty"`

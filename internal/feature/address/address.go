@@ -42,6 +42,8 @@ type Options struct {
 	Plan func(context.Context, *cnm.Network) (cnm.Plan, error)
 	// Prefixes returns what automatic subnets must not overlap.
 	Prefixes func(context.Context) ([]netip.Prefix, error)
+	// Elsewhere returns what those of shared networks avoid too, if they can.
+	Elsewhere func() []netip.Prefix
 	// Host tells the endpoints of this host from those of others with the same name, at a DHCP server.
 	Host string
 	// Edit changes the record of an endpoint, also of one in a container. LeaseChanged is called when the DHCP server of a LAN

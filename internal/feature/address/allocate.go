@@ -129,14 +129,7 @@ func (a *allocator) subnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) 
 		AddressSpace: n.IPAM.AddressSpace, Pool: conf.Pool, SubPool: conf.SubPool, IPv6: ipv6,
 		Holder: holder(n), Options: n.IPAM.Options, Segment: a.plan.Segment,
 	}
-	if !conf.Pool.IsValid() || conf.Pool.Addr().IsUnspecified() {
-		avoid, err := a.takenPrefixes(ctx)
-		if err != nil {
-			return cnm.Subnet{}, err
-		}
-		request.Avoid = slices.Concat(avoid, a.f.pending.all())
-	}
-	pool, err := a.manager.RequestPool(ctx, request)
+	pool, err := a.pool(ctx, request)
 	if err != nil {
 		return cnm.Subnet{}, err
 	}
@@ -164,6 +157,26 @@ func (a *allocator) subnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) 
 		}
 	}
 	return subnet, nil
+}
+
+// pool requests a pool. An automatic one avoids this host's routes, and those of other hosts unless they leave no room, as a VPN's may.
+func (a *allocator) pool(ctx context.Context, request cnm.PoolRequest) (cnm.Pool, error) {
+	if request.Pool.IsValid() && !request.Pool.Addr().IsUnspecified() {
+		return a.manager.RequestPool(ctx, request)
+	}
+	avoid, err := a.takenPrefixes(ctx)
+	if err != nil {
+		return cnm.Pool{}, err
+	}
+	request.Avoid = slices.Concat(avoid, a.f.pending.all())
+	if a.network.Scope == cnm.Global && !a.plugin && a.f.Elsewhere != nil {
+		wider := request
+		wider.Avoid = slices.Concat(request.Avoid, a.f.Elsewhere())
+		if pool, err := a.manager.RequestPool(ctx, wider); !errors.Is(err, cnm.Exhausted) {
+			return pool, err
+		}
+	}
+	return a.manager.RequestPool(ctx, request)
 }
 
 func holder(n *cnm.Network) string { return fmt.Sprintf("network %q", n.Name) }
