@@ -38,6 +38,7 @@ type examination struct {
 	// runtimes is what Docker or podman keeps from working.
 	runtimes []complaint
 	dropped  []complaint
+	diverted []complaint
 	cluster  clusterHealth
 }
 
@@ -121,7 +122,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	x.unmatched, x.runtimes = unmatchedSelectors(o.Engine), runtimeComplaints(o.Engine)
 	x.cluster = healthOf(o.Engine.Inside())
 	x.cluster.findLagging(ctx, o.Engine.Inside())
-	x.dropped = x.droppedSources(ctx, o.Engine)
+	x.dropped, x.diverted = x.droppedSources(ctx, o.Engine), x.divertedTunnel(ctx, o.Engine.Inside())
 	x.crossings = crossings(o.Engine)
 	x.crossings = x.crossings[:min(len(x.crossings), crossedAtMost)]
 	cross(ctx, x.crossings)

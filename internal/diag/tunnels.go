@@ -169,6 +169,9 @@ func longest(e *engine.Engine, ep *cnm.Endpoint) int {
 }
 
 func (x *examination) checkTunnels() []complaint {
+	if len(x.diverted) > 0 {
+		return x.diverted
+	}
 	var out []complaint
 	for _, c := range x.crossings {
 		switch {

@@ -1,0 +1,34 @@
+package diag
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/kernel/survey"
+)
+
+// fixRoutingRules covers the ranges of the encrypted tunnel and of both ingress tunnels.
+const fixRoutingRules = "ip -6 rule add pref 100 to fd48:abaf:7430::/44 lookup main; ip rule add pref 100 to 247.88.0.0/15 lookup main"
+
+// divertedTunnel reports a routing rule, such as a VPN's, that takes packets for the encrypted tunnel to another link.
+func (x *examination) divertedTunnel(ctx context.Context, e engine.Inside) []complaint {
+	tunnel := cluster.EncryptedHosts()
+	if !slices.ContainsFunc(x.machine.Host.Routes, func(r survey.Route) bool { return r.Destination == tunnel && r.Link != "lo" }) {
+		return nil
+	}
+	source := e.Source(ctx, tunnel.Addr().Next())
+	if !source.IsValid() || tunnel.Contains(source) {
+		return nil
+	}
+	by := "address " + source.String()
+	for _, link := range x.machine.Host.Links {
+		if slices.ContainsFunc(link.Addresses, func(p netip.Prefix) bool { return p.Addr() == source }) {
+			by = fmt.Sprintf("link %q", link.Name)
+		}
+	}
+	return []complaint{wrong(fixRoutingRules, "a routing rule before the main table sends packets for encrypted networks by %s, so they do not reach other hosts", by)}
+}

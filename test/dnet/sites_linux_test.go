@@ -1,0 +1,46 @@
+package dnet
+
+import (
+	"regexp"
+	"testing"
+)
+
+// An automatic subnet avoids the routes of all hosts, unless they leave none.
+func TestSubnetAvoidsOtherHosts(t *testing.T) {
+	t.Parallel()
+	for route, want := range map[string]string{"10.0.0.0/23": "10.0.2.0/24", "10.0.0.0/8": "10.0.0.0/24"} {
+		t.Run(route, func(t *testing.T) {
+			beside(t, 2)
+			hosts := newHosts(t, 2)
+			one, two := hosts[0], hosts[1]
+			run(t, two.host, "ip", "route", "add", route, "via", "192.0.2.254")
+			two.dnet(joinLine(t, one.dnet("cluster", "init"))...)
+			one.says("rack2", "cluster", "ls")
+			one.dnet("network", "create", "--driver", "overlay", "--encrypt=false", "app")
+			if got := one.dnet("network", "inspect", "--format", "{{range .Subnets}}{{.Subnet}}{{end}}", "app"); got != want {
+				t.Errorf("the subnet is %s, want %s", got, want)
+			}
+		})
+	}
+}
+
+// Doctor names a VPN whose routing rule captures the tunnel, and its fix works.
+func TestVPNRuleIsNamed(t *testing.T) {
+	beside(t, 2)
+	hosts := newCluster(t, 2)
+	one, two := hosts[0], hosts[1]
+	one.dnet("network", "create", "--driver", "overlay", "--internal", "app")
+	one.serve("app", "db")
+	two.connect("app", "web")
+	two.await("the other host", func() error { return two.fetch("web", "db") }, two.daemon.log)
+	run(t, two.host, "sh", "-ec", `ip link add vpn0 up type veth peer name vpn1; ip link set vpn1 up; ip address add fd7a::2/128 dev vpn0 nodad
+		ip -6 route add default dev vpn0 table 52; ip -6 rule add pref 5270 lookup 52`)
+	two.reaches("web", one.address("app", "db"), false)
+	out, _ := two.try("doctor")
+	fix := regexp.MustCompile(`by link "vpn0".*\s+fix: (.*)`).FindStringSubmatch(out)
+	if fix == nil {
+		t.Fatalf("doctor says\n%s", out)
+	}
+	run(t, two.host, "sh", "-ec", fix[1])
+	two.await("the other host after the fix", func() error { return two.fetch("web", "db") }, two.daemon.log)
+}
