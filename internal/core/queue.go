@@ -17,7 +17,7 @@ type Scope struct {
 	Kind, ID string
 }
 
-// ErrPending, from a handler, says that its input is not known yet. The scope is tried again and does not count as failed.
+// ErrPending is returned by a handler whose input is not known yet. The scope is tried again and does not count as failed.
 var ErrPending = errors.New("waiting for the cluster")
 
 // Failure is a scope whose last attempt failed.

@@ -218,16 +218,7 @@ func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Id
 	}
 	own := false
 	if err == nil {
-		_, own, err = k.Swap(ctx, at.Pool, at.Address, func(stored *shared.Claim) bool {
-			if idle != nil {
-				return k.write(stored, *idle)
-			}
-			mine := stored.Node == k.Node
-			if mine {
-				stored.Node = ""
-			}
-			return mine
-		})
+		_, own, err = k.Swap(ctx, at.Pool, at.Address, func(stored *shared.Claim) bool { return k.rewrite(stored, idle) })
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -252,6 +243,18 @@ func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Id
 		delete(k.claims, at)
 	}
 	return nil
+}
+
+// rewrite changes a stored claim, or with nil releases it, unless it is another host's.
+func (k *Keeper) rewrite(stored *shared.Claim, idle *shared.Idle) bool {
+	if idle != nil {
+		return k.write(stored, *idle)
+	}
+	mine := stored.Node == k.Node
+	if mine {
+		stored.Node = ""
+	}
+	return mine
 }
 
 // liftFences lets the hosts back that have acknowledged what they were kept away for.

@@ -60,21 +60,15 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	global := slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool {
 		return isGlobal(p.Is) || isGlobal(p.Was)
 	})
-	for _, p := range c.Networks {
-		if f.claims != nil && !c.Here && isGlobal(p.Was) && p.Is != nil && p.Was.PolicyRevision != p.Is.PolicyRevision {
-			c.Later(func(ctx context.Context) { f.claims.AwaitPolicies(ctx, p.Is) })
-		}
-	}
 	for _, p := range c.Endpoints {
 		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
 			if ep != nil {
 				global = global || isGlobal(v.Network(ep.NetworkID))
 			}
 		}
-		joins := p.Is != nil && p.Is.SandboxID != "" && (p.Was == nil || p.Was.SandboxID != p.Is.SandboxID)
-		if joins && f.claims != nil && !c.Repair && v.Network(p.Is.NetworkID).TunnelID != 0 {
-			c.Later(func(ctx context.Context) { f.claims.Await(ctx, p.Is.NetworkID, p.Is.ID) })
-		}
+	}
+	if f.claims != nil {
+		f.awaitOthers(v, c)
 	}
 	// Other hosts also learn a container's labels, and the families in which its other networks reach it.
 	for _, id := range c.SandboxIDs() {
@@ -86,6 +80,21 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 }
 
 func isGlobal(n *cnm.Network) bool { return n != nil && n.Scope == cnm.Global }
+
+// awaitOthers has an operation wait a little until other hosts know its policies and containers.
+func (f *Feature) awaitOthers(v *cnm.View, c *cnm.Change) {
+	for _, p := range c.Networks {
+		if !c.Here && isGlobal(p.Was) && p.Is != nil && p.Was.PolicyRevision != p.Is.PolicyRevision {
+			c.Later(func(ctx context.Context) { f.claims.AwaitPolicies(ctx, p.Is) })
+		}
+	}
+	for _, p := range c.Endpoints {
+		joins := p.Is != nil && p.Is.SandboxID != "" && (p.Was == nil || p.Was.SandboxID != p.Is.SandboxID)
+		if joins && !c.Repair && v.Network(p.Is.NetworkID).TunnelID != 0 {
+			c.Later(func(ctx context.Context) { f.claims.Await(ctx, p.Is.NetworkID, p.Is.ID) })
+		}
+	}
+}
 
 // Renamed has other hosts learn what this host's endpoints are called now.
 func (f *Feature) Renamed() {

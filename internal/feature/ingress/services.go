@@ -45,16 +45,8 @@ type member struct {
 // Places of the two families in what has both.
 const four, six = 0, 1
 
-// read returns a network's services with published ports, unless endpoints of other hosts are not known yet.
-func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) {
-	if n.Ingress {
-		return f.readSwarm(v, n)
-	}
-	places := f.Places(n.ID)
-	if n.Scope == cnm.Global && places == nil {
-		return nil, false
-	}
-	// Ports are published by services, and by their members.
+// publishedPorts returns the ports that services and their backends publish, by the name of the service.
+func publishedPorts(endpoints []*cnm.Endpoint, places map[string]*cluster.Place) map[string][]cnm.PortBinding {
 	ports := make(map[string][]cnm.PortBinding)
 	publish := func(service string, more []cnm.PortBinding) {
 		for _, p := range more {
@@ -63,7 +55,7 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 			}
 		}
 	}
-	for _, ep := range v.EndpointsOf(n.ID) {
+	for _, ep := range endpoints {
 		if ep.Balanced {
 			publish(ep.Name, ep.IngressPorts)
 		} else if ep.SandboxID != "" {
@@ -77,6 +69,19 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 			publish(p.MemberOf, p.IngressPorts)
 		}
 	}
+	return ports
+}
+
+// read returns a network's services with published ports, unless endpoints of other hosts are not known yet.
+func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) {
+	if n.Ingress {
+		return f.readSwarm(v, n)
+	}
+	places := f.Places(n.ID)
+	if n.Scope == cnm.Global && places == nil {
+		return nil, false
+	}
+	ports := publishedPorts(v.EndpointsOf(n.ID), places)
 	if len(ports) == 0 {
 		return nil, true
 	}
