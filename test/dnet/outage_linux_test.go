@@ -149,6 +149,26 @@ func TestHostIsDown(t *testing.T) {
 	}, two.daemon.log)
 }
 
+// Without an overlay network there is no tunnel to probe, and heartbeats tell that a host is down.
+func TestHostIsDownWithoutTunnel(t *testing.T) {
+	beside(t, 2)
+	hosts := newCluster(t, 2)
+	one, two := hosts[0], hosts[1]
+	one.dnet("network", "create", "--driver", "macvlan", "--scope", "global", "-o", "parent=eth0", "--subnet", "198.51.100.0/24", "lan")
+	one.dnet("service", "create", "--ip", "198.51.100.100", "web.lan")
+	for m, name := range map[*machine]string{one: "near", two: "far"} {
+		m.connect("lan", name, "--service", "web")
+		kerneltest.Serve(t, m.dnet("sandbox", "key", name), name, 80)
+	}
+	one.connect("lan", "client")
+	client := one.dnet("sandbox", "key", "client")
+	one.answeredBy(client, "198.51.100.100:80", "far", "near")
+	two.powerOff()
+	one.answeredBy(client, "198.51.100.100:80", "near")
+	two.powerOn()
+	one.answeredBy(client, "198.51.100.100:80", "far", "near")
+}
+
 // A small pool is not exhausted by addresses that a host which is down cannot acknowledge as released.
 func TestDownHostExhaustsNoPool(t *testing.T) {
 	beside(t, 2)

@@ -99,6 +99,7 @@ func keysChange(t *testing.T) {
 			t.Errorf("host %d encrypts by %q, and did by %q before", i, now, link)
 		}
 	}
+	fixture.Eventually(t, "answers to probes", func() bool { return fixture.PeersUp(near) && fixture.PeersUp(far) })
 	fixture.WantNoDifference(t, near)
 	fixture.WantNoDifference(t, far)
 	for _, sb := range []libnetwork.Sandbox{one, two} {

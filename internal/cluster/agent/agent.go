@@ -123,7 +123,7 @@ func (a *Agent) Run(ctx context.Context) {
 	var group sync.WaitGroup
 	group.Go(func() { a.Table.FollowNetworks(ctx, func() { a.core.Queue.Add(kindNetworks, "") }) })
 	group.Go(func() { a.monitor.Run(ctx) })
-	group.Go(func() { a.monitor.RunLegacy(ctx, a.options.Host.Namespaces().HostPath(), a.Table.Silent) })
+	group.Go(func() { a.monitor.RunPings(ctx, a.options.Host.Namespaces().HostPath(), a.overdue) })
 	a.Table.Run(ctx)
 	group.Wait()
 }

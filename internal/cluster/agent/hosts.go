@@ -33,6 +33,12 @@ func (a *Agent) peers() map[string]bool {
 	return out
 }
 
+// overdue returns the hosts that cannot be probed and whose heartbeats are overdue.
+func (a *Agent) overdue() []cluster.Host {
+	tunnels := len(a.options.Tunnels()) > 0
+	return slices.DeleteFunc(a.Table.Overdue(), func(h cluster.Host) bool { return tunnels && h.Current() })
+}
+
 func (a *Agent) allUp() bool {
 	return !slices.ContainsFunc(a.Table.Others(), func(h cluster.Host) bool { return !a.monitor.Up(h.ID) })
 }

@@ -77,6 +77,14 @@ func (t *Table) Heard(node string) {
 	}
 }
 
+// Overdue returns the hosts whose heartbeats are overdue. As long as the store does not answer, that cannot be told.
+func (t *Table) Overdue() []cluster.Host {
+	if t.Away() || !t.Live() {
+		return nil
+	}
+	return slices.DeleteFunc(t.Others(), func(h cluster.Host) bool { return h.Quiet || time.Since(h.Seen) < intervals.Get().Overdue })
+}
+
 // NameOf returns the name of another host, or its short id if it has not reported.
 func (t *Table) NameOf(node string) string {
 	t.mu.Lock()

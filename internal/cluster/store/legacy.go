@@ -59,14 +59,6 @@ func (t *Table) legacyKnows(node string, changed time.Time, urgent bool) bool {
 	return !changed.IsZero() && t.heard[keyHost+node].After(changed)
 }
 
-// Silent returns the legacy hosts whose heartbeats are overdue. As long as the store does not answer, that cannot be told.
-func (t *Table) Silent() []cluster.Host {
-	if t.Away() || !t.Live() {
-		return nil
-	}
-	return slices.DeleteFunc(t.Others(), func(h cluster.Host) bool { return h.Current() || time.Since(h.Seen) < intervals.Get().Overdue })
-}
-
 // placeVersion returns the lowest version that expresses an endpoint. Hosts of 5e3af66 know names and addresses.
 func placeVersion(p *cluster.Place) int {
 	if p.Service || !p.MAC.IsZero() || len(p.IngressPorts) > 0 {

@@ -13,9 +13,9 @@ import (
 // pingTime is the pause between two looks at hosts that answer no probes.
 const pingTime = 2 * time.Second
 
-// RunLegacy judges the hosts of release bd2ecaa, which answer no probes, until ctx is done. Such a host is down if its heartbeat is
-// overdue and it answers no ping from the namespace.
-func (m *Monitor) RunLegacy(ctx context.Context, namespace string, overdue func() []cluster.Host) {
+// RunPings judges the hosts that cannot be probed until ctx is done: those of release bd2ecaa, and all in a cluster without tunnels.
+// Such a host is down if its heartbeat is overdue and it answers no ping from the namespace.
+func (m *Monitor) RunPings(ctx context.Context, namespace string, overdue func() []cluster.Host) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -44,7 +44,7 @@ func (m *Monitor) RunLegacy(ctx context.Context, namespace string, overdue func(
 		m.mu.Unlock()
 		for _, node := range slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(silent)) {
 			if before[node] != silent[node] {
-				m.Log.Warn("a host of an earlier release has gone down or come up", "host", cluster.ShortNode(node), "down", silent[node])
+				m.Log.Warn("a host that cannot be probed has gone down or come up", "host", cluster.ShortNode(node), "down", silent[node])
 				m.Changed(node)
 			}
 		}
