@@ -265,9 +265,9 @@ func removePlace(tx cnm.Tx, key string, had *cluster.Place) (removed bool, err e
 	if err != nil {
 		return false, err
 	}
-	now := *had
-	if value != nil && json.Unmarshal(value, &now) != nil {
-		now = *had // nobody can read it
+	var now cluster.Place
+	if value == nil || json.Unmarshal(value, &now) != nil {
+		now = *had // it is gone, or nobody can read it
 	}
 	if now.Node != had.Node {
 		return false, nil
