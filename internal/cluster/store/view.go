@@ -29,6 +29,8 @@ const (
 type view struct {
 	// places are by the ids of their networks and their own; nil until they were read, from the store or from disk.
 	places map[string]map[string]*cluster.Place
+	// holders are the same by address. Two have one address while it moves.
+	holders map[located][]*cluster.Place
 	// released has the counts of keyReleased by the rest of their keys, and savedReleased those that are on disk.
 	released, savedReleased map[string]int64
 	// placesLive and hostsLive say that the store has answered.
@@ -39,8 +41,17 @@ type view struct {
 	onDisk map[string]bool
 }
 
+// located is an address in a network.
+type located struct {
+	networkID string
+	address   netip.Addr
+}
+
 func newView() view {
-	return view{released: make(map[string]int64), savedReleased: make(map[string]int64), dirty: make(map[string][]byte), onDisk: make(map[string]bool)}
+	return view{
+		holders: make(map[located][]*cluster.Place), released: make(map[string]int64), savedReleased: make(map[string]int64),
+		dirty: make(map[string][]byte), onDisk: make(map[string]bool),
+	}
 }
 
 // count is the value of keyReleased, and without Count of keyView and keyTaken.
@@ -93,10 +104,8 @@ func (t *Table) placesOf(networkID string, own bool) map[string]*cluster.Place {
 func (t *Table) Holder(networkID string, address netip.Addr) *cluster.Place {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, p := range t.places[networkID] {
-		if slices.Contains(p.Addresses, address) {
-			return p
-		}
+	if all := t.holders[located{networkID, address}]; len(all) > 0 {
+		return all[0]
 	}
 	return nil
 }
@@ -188,6 +197,14 @@ func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) (
 }
 
 func (v *view) setPlace(networkID, id string, p *cluster.Place) {
+	if was := v.places[networkID][id]; was != nil {
+		for _, address := range was.Addresses {
+			at := located{networkID, address}
+			if v.holders[at] = slices.DeleteFunc(v.holders[at], func(q *cluster.Place) bool { return q == was }); len(v.holders[at]) == 0 {
+				delete(v.holders, at)
+			}
+		}
+	}
 	if p == nil {
 		if delete(v.places[networkID], id); len(v.places[networkID]) == 0 {
 			delete(v.places, networkID)
@@ -198,6 +215,9 @@ func (v *view) setPlace(networkID, id string, p *cluster.Place) {
 		v.places[networkID] = make(map[string]*cluster.Place)
 	}
 	v.places[networkID][id] = p
+	for _, address := range p.Addresses {
+		v.holders[located{networkID, address}] = append(v.holders[located{networkID, address}], p)
+	}
 }
 
 // Load reads the last view from disk, if there is one. It calls no function of Options but Self.
