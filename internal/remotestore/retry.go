@@ -56,8 +56,7 @@ func (o Options) Ask(ctx context.Context, store string, request func(context.Con
 	for n := 1; ; n++ {
 		err := o.try(ctx, store, time.Until(end), request)
 		if err == nil {
-			o.silent.Store(false)
-			if n > 1 {
+			if o.silent.Swap(false) || n > 1 {
 				o.Log.Info("store answers again", "store", store, "after", time.Since(start).Round(time.Millisecond))
 			}
 			return nil
@@ -65,7 +64,7 @@ func (o Options) Ask(ctx context.Context, store string, request func(context.Con
 		if !errors.Is(err, cnm.Unavailable) || errors.Is(err, ErrClosed) {
 			return err
 		}
-		if n == 1 {
+		if n == 1 && !o.silent.Load() {
 			o.Log.Warn("store does not answer", "store", store, "error", err)
 		}
 		waiting, cancel := context.WithDeadline(ctx, end)
