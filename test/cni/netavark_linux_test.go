@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"net"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -93,11 +94,11 @@ func TestNetavark(t *testing.T) {
 		}
 	}
 	// As podman does once the plugin has answered.
-	held := exec.Command("busybox", "nc", "-l", "-p", "8080")
-	if err := kerneltest.Do(m.host, held.Start); err != nil {
+	var held net.Listener
+	if err := kerneltest.Do(m.host, func() (err error) { held, err = net.Listen("tcp4", ":8080"); return err }); err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _, _ = held.Process.Kill(), held.Wait() }()
+	defer held.Close() //nolint:errcheck // it accepts nothing
 	kerneltest.Serve(t, web.netns, "web", 80)
 	answers := func(when string) {
 		t.Helper()
