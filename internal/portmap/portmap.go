@@ -17,6 +17,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/process"
@@ -65,12 +66,15 @@ type Mapper struct {
 	claims table
 	// next is where the search for a free port goes on.
 	next uint16
+	// closed is when the sockets of ports were closed, and pruned when old entries were last deleted.
+	closed map[slot]time.Time
+	pruned time.Time
 }
 
 // New returns a mapper that holds nothing. Its proxies serve as many clients as half of the
 // process's descriptors are enough for, by the limit that is in force now.
 func New(sockets Sockets, log *slog.Logger) *Mapper {
-	return &Mapper{sockets: sockets, log: log, budget: proxy.NewBudget(process.Descriptors()), claims: newTable()}
+	return &Mapper{sockets: sockets, log: log, budget: proxy.NewBudget(process.Descriptors()), claims: newTable(), closed: make(map[slot]time.Time)}
 }
 
 // Proxies returns what all proxies have counted.
@@ -271,7 +275,7 @@ func (m *Mapper) bind(ctx context.Context, c *claim) error {
 	}
 	for port := int(c.ports.First); port <= int(c.ports.Last); port++ {
 		address := netip.AddrPortFrom(c.address, uint16(port))
-		socket, err := m.sockets.Bind(ctx, c.protocol, address, c.proxied)
+		socket, err := m.bindOne(ctx, c, address)
 		// Without IPv6 no client can reach all of its addresses.
 		if errors.Is(err, cnm.Unsupported) && (!c.proxied || c.address == netip.IPv6Unspecified()) {
 			return nil
@@ -321,7 +325,10 @@ func (m *Mapper) release(all []held) {
 	var sockets []*os.File
 	m.mu.Lock()
 	for _, h := range all {
-		sockets = append(sockets, m.claims.drop(h.claim)...)
+		if last := m.claims.drop(h.claim); len(last) > 0 {
+			sockets = append(sockets, last...)
+			m.noteClosed(h.claim)
+		}
 	}
 	m.mu.Unlock()
 	for _, socket := range sockets {

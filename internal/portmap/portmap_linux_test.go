@@ -320,6 +320,41 @@ func TestHandOver(t *testing.T) {
 	}
 }
 
+// lingering has a copy of each socket, as a child process would, until a bind has failed.
+type lingering struct {
+	portmap.Sockets
+	copies []int
+}
+
+func (l *lingering) Bind(ctx context.Context, protocol netstate.Protocol, address netip.AddrPort, admit bool) (*os.File, error) {
+	socket, err := l.Sockets.Bind(ctx, protocol, address, admit)
+	if err == nil {
+		fd, err := syscall.Dup(int(socket.Fd()))
+		l.copies = append(l.copies, fd)
+		return socket, err
+	}
+	l.close()
+	return nil, err
+}
+
+func (l *lingering) close() {
+	for _, fd := range l.copies {
+		_ = syscall.Close(fd)
+	}
+	l.copies = nil
+}
+
+func TestClosedSocketIsWaitedFor(t *testing.T) {
+	sockets := &lingering{Sockets: kerneltest.NewHost(t).Ports()}
+	defer sockets.close()
+	f := fixture{Mapper: portmap.New(sockets, slog.New(slog.DiscardHandler))}
+	asked := []cnm.PortBinding{binding(udp, any4, 8080)}
+	f.must(t, "blue", asked).Release()
+	if got := ports(f.must(t, "green", asked)); got[0] != 8080 {
+		t.Errorf("the port is %d", got[0])
+	}
+}
+
 // TestWithoutSockets reserves ports of a protocol that the kernel may lack.
 func TestWithoutSockets(t *testing.T) {
 	f := newFixture(t)

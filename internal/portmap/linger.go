@@ -1,0 +1,42 @@
+package portmap
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/netip"
+	"os"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// A closed socket keeps its port while a thread that polls it, or a child between fork and exec, still refers to it.
+const lingerTime, lingerPause = time.Second, 5 * time.Millisecond
+
+// noteClosed remembers that a claim's sockets are being closed. The caller holds mu.
+func (m *Mapper) noteClosed(c *claim) {
+	now := time.Now()
+	if now.Sub(m.pruned) > lingerTime {
+		m.pruned = now
+		maps.DeleteFunc(m.closed, func(_ slot, at time.Time) bool { return now.Sub(at) > lingerTime })
+	}
+	m.claims.each(c, func(s slot) { m.closed[s] = now })
+}
+
+// bindOne binds a socket, and waits for one that the mapper has just closed on that port.
+func (m *Mapper) bindOne(ctx context.Context, c *claim, address netip.AddrPort) (*os.File, error) {
+	for {
+		socket, err := m.sockets.Bind(ctx, c.protocol, address, c.proxied)
+		if !errors.Is(err, cnm.Exists) {
+			return socket, err
+		}
+		m.mu.Lock()
+		closed := m.closed[slot{c.protocol, address.Port()}]
+		m.mu.Unlock()
+		if time.Since(closed) > lingerTime || ctx.Err() != nil {
+			return nil, err
+		}
+		time.Sleep(lingerPause)
+	}
+}
