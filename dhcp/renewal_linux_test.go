@@ -26,7 +26,7 @@ func udhcpd(t testing.TB, l *lan, first, last string, seconds int) *server {
 
 func eventually(t testing.TB, what string, is func() bool) {
 	t.Helper()
-	const limit = 3 * kerneltest.Limit // routers announce themselves when they like
+	limit := 3 * kerneltest.Limit // routers announce themselves when they like
 	for end := time.Now().Add(limit); !is(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("%s: not after %s", what, limit)

@@ -29,7 +29,7 @@ func wanted() []string {
 }
 
 // limit is how long a guest may take to start, and for each program.
-const limit = 20 * time.Minute
+const limit = 40 * time.Minute
 
 // boot runs the programs that next returns in a guest, until one has no path, and reports what happens. A
 // guest that ends before it has done all is an error, with what its console said last.

@@ -43,7 +43,7 @@ func rotate(t *testing.T, asked libnetwork.NetworkController) {
 }
 
 // rotationLimit covers the steps of a rotation on two hosts, each of which waits for the other host.
-const rotationLimit = 5 * kerneltest.Limit
+var rotationLimit = 2 * kerneltest.Limit
 
 // wantRotated waits until hosts have new keys and no old ones: those that are named, or all.
 func wantRotated(t *testing.T, asked libnetwork.NetworkController, number int, hosts ...string) {

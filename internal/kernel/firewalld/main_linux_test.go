@@ -40,7 +40,7 @@ func wantError(t testing.TB, err error, kind cnm.Kind, parts ...string) {
 }
 
 // within is how long a test waits for what must happen.
-const within = kerneltest.Limit
+var within = kerneltest.Limit
 
 // eventually polls until there is no error.
 func eventually(t testing.TB, what string, attempt func() error) {

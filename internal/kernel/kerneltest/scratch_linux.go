@@ -79,8 +79,13 @@ func Snapshot(t testing.TB, host kernel.Host, namespaces ...string) string {
 }
 
 // Limit bounds the wait for what must happen. Only a failure takes so long, so that it can be
-// more than a busy machine needs.
-const Limit = 30 * time.Second
+// more than a busy machine needs. The emulated guest is several times slower.
+var Limit = func() time.Duration {
+	if inGuest() {
+		return 150 * time.Second
+	}
+	return 30 * time.Second
+}()
 
 // Ping is PingWithin for a target that must answer.
 func Ping(namespace string, target netip.Addr) error { return PingWithin(namespace, target, Limit) }
