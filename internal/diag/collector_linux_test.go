@@ -122,7 +122,7 @@ func TestTrafficOfContainers(t *testing.T) {
 	}
 }
 
-// TestEachMetricIsThere wants what the table of metrics has, and nothing else.
+// TestEachMetricIsThere wants what the table of metrics has, and nothing else. Outside a cluster, those of clusters have no value.
 func TestEachMetricIsThere(t *testing.T) {
 	p := newHost(t)
 	_, err := p.engine.CreateSandbox(t.Context(), engine.Sandbox{ContainerID: "web"})
@@ -140,7 +140,7 @@ func TestEachMetricIsThere(t *testing.T) {
 	for d := range descriptions {
 		_, name, _ := strings.Cut(d.String(), `fqName: "`)
 		name, _, _ = strings.Cut(name, `"`)
-		if there[name] == strings.HasPrefix(name, "libnetwork_cluster_") { // this host is in no cluster
+		if ofCluster := strings.HasPrefix(name, "libnetwork_cluster_") || strings.HasPrefix(name, "libnetwork_etcd_"); there[name] == ofCluster {
 			t.Errorf("%s: has a value: %v", name, there[name])
 		}
 		delete(there, name)

@@ -3,6 +3,7 @@ package dnet
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -133,6 +134,12 @@ func TestHostIsDown(t *testing.T) {
 	run(t, two.host, "ip", "link", "set", "eth0", "down")
 	one.says("rack2=down", status...)
 	one.says(`host "rack2" answers no probes`, "doctor")
+	metrics := run(t, one.host, "curl", "--silent", "--unix-socket", one.socket, "http://dnet/metrics")
+	for _, want := range []string{`cluster_quorum 1`, `cluster_peer_up\{host="rack2".* 0`, `cluster_peer_format\{.* 4`, `etcd_fault_tolerance 0`} {
+		if !regexp.MustCompile("(?m)^libnetwork_" + want + "$").MatchString(metrics) {
+			t.Errorf("no metric matches %s", want)
+		}
+	}
 	one.answeredBy(client, "10.9.0.100:80", "near")
 	one.serve("app", "db")
 	if is := one.lookup("client", "db"); is == old || is != one.address("app", "db") {
