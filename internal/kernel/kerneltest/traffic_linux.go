@@ -136,11 +136,7 @@ type Pings struct {
 	stop           func()
 }
 
-const (
-	pingEach = 5 * time.Millisecond
-	// pingLast is how long the answers to the last ones may take, on a machine that does much else.
-	pingLast = Limit
-)
+const pingEach = 5 * time.Millisecond
 
 // StartPings begins to ping an address. The text is in each packet.
 func StartPings(t testing.TB, namespace string, to netip.Addr, text string) *Pings {
@@ -177,7 +173,7 @@ func StartPings(t testing.TB, namespace string, to netip.Addr, text string) *Pin
 		for {
 			select {
 			case <-done:
-				for end := time.Now().Add(pingLast); p.answered.Load() < p.sent.Load() && time.Now().Before(end); {
+				for end := time.Now().Add(Limit); p.answered.Load() < p.sent.Load() && time.Now().Before(end); {
 					time.Sleep(pingEach)
 				}
 				return
