@@ -83,7 +83,7 @@ func TestHostStartsWithoutQuorum(t *testing.T) {
 	two.start()
 	two.says("last view", "cluster", "ls")
 	two.says("has no quorum", "doctor")
-	two.refuse("", "network", "create", "--driver", "overlay", "more")
+	two.refuse("etcd store", "network", "create", "--driver", "overlay", "more")
 	two.dnet("container", "rm", "--force", "client")
 	two.labeled("app", "stranger", "stranger")
 	two.labeled("app", "client", "client")
