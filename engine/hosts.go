@@ -115,8 +115,8 @@ func (e *Engine) sources(host netip.Addr) []netip.Addr {
 	return e.shared.Sources(host)
 }
 
-// applying returns a function that tells other hosts that this one leads frames to all endpoints that it knows of now. Without
-// a store nobody waits for that.
+// applying returns a function that acknowledges to other hosts that this one has forwarding entries for all endpoints that it knows
+// now. Without a shared store no host waits for that.
 func (e *Engine) applying(networkID string, policies int) (applied func()) {
 	if e.shared == nil {
 		return func() {}

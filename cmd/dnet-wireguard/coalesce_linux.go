@@ -56,7 +56,7 @@ func (s segment) pseudoHeaderSum() uint16 {
 	return sum(s.packet[addresses:s.tcp], uint32(syscall.IPPROTO_TCP+len(s.packet)-s.tcp))
 }
 
-// intact verifies the checksums, because nobody does after a merge. WireGuard does not vouch for them: the other host
+// intact verifies the checksums, because the kernel does not after a merge. WireGuard does not vouch for them: the other host
 // forwards packets of outside clients as they came.
 func (s segment) intact() bool {
 	return (!s.is4() || sum(s.packet[innerIPAt:s.tcp], 0) == 0xffff) && sum(s.packet[s.tcp:], uint32(s.pseudoHeaderSum())) == 0xffff

@@ -35,7 +35,7 @@ type Options struct {
 	Log    *slog.Logger
 }
 
-// Keeper implements cnm.IPAM over the shared address manager. New makes one.
+// Keeper implements cnm.IPAM over the shared IPAM driver. New makes one.
 type Keeper struct {
 	*shared.IPAM
 	Options
@@ -249,7 +249,7 @@ func (k *Keeper) ReleaseAddress(_ context.Context, poolID string, address netip.
 	case c.lost:
 		delete(k.claims, at)
 	case c.state != used:
-	case c.stored != nil && c.stored.Spare && k.Table.Away() && !published: // taken and given back without quorum: nobody knows of it
+	case c.stored != nil && c.stored.Spare && k.Table.Away() && !published: // allocated and released without quorum, and never published
 		c.state, c.endpoint = spare, ""
 	default:
 		c.state, c.rights, c.release = resting, rights, nil

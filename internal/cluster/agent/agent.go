@@ -28,7 +28,7 @@ type Options struct {
 	Host kernel.Host
 	// Shared is the store of all hosts, and Disk that of this host's records.
 	Shared, Disk cnm.Store
-	// Replica returns an empty address manager with the configured pools.
+	// Replica returns an empty IPAM driver with the configured pools.
 	Replica func() (cnm.IPAM, error)
 	// Plan is that of a network's driver, and Tunnels returns those that probes take.
 	Plan    func(*cnm.Network) cnm.Plan

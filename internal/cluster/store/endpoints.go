@@ -267,7 +267,7 @@ func removePlace(tx cnm.Tx, key string, had *cluster.Place) (removed bool, err e
 	}
 	var now cluster.Place
 	if value == nil || json.Unmarshal(value, &now) != nil {
-		now = *had // it is gone, or nobody can read it
+		now = *had // the record is deleted or corrupt
 	}
 	if now.Node != had.Node {
 		return false, nil

@@ -77,7 +77,7 @@ func (t *Table) Heard(node string) {
 	}
 }
 
-// Overdue returns the hosts whose heartbeats are overdue. As long as the store does not answer, that cannot be told.
+// Overdue returns the hosts whose heartbeats are overdue. Without quorum it returns none.
 func (t *Table) Overdue() []cluster.Host {
 	if t.Away() || !t.Live() {
 		return nil
