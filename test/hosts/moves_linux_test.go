@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster"
@@ -148,8 +149,8 @@ func TestMoves(t *testing.T) {
 		want := places(hosts, network)
 		end := time.Now().Add(kerneltest.Limit)
 		for _, h := range hosts {
-			diff := cmp.Diff(h.without(want), h.forwards())
-			for ; diff != "" && time.Now().Before(end); diff = cmp.Diff(h.without(want), h.forwards()) {
+			diff := cmp.Diff(h.without(want), h.forwards(), cmpopts.EquateEmpty())
+			for ; diff != "" && time.Now().Before(end); diff = cmp.Diff(h.without(want), h.forwards(), cmpopts.EquateEmpty()) {
 				time.Sleep(5 * time.Millisecond)
 			}
 			if diff != "" {
