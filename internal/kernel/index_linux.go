@@ -219,6 +219,9 @@ func (a *application) applyIndexed(c netstate.Change, theirs foreign) error {
 			s.request = rtnl.AddForward(link.Index, o.MAC, o.Host)
 		} else {
 			a.h.removals.add(rtnl.Entry{Link: link.Index, MAC: o.MAC})
+			if link.Master != 0 && !o.MAC.IsZero() {
+				a.add(step{change: c, request: rtnl.RemoveBridgeForward(link.Index, o.MAC), tolerate: gone}, false)
+			}
 		}
 	}
 	a.add(s, false)

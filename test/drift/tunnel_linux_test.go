@@ -58,3 +58,28 @@ func TestTunnel(t *testing.T) {
 		})
 	}
 }
+
+// A container that has moved here takes the bridge's entry for its MAC address before the tunnel's is removed.
+func TestRemoveForward(t *testing.T) {
+	kerneltest.RequireRoot(t)
+	without := []netstate.Part{{
+		Owner: "network/1",
+		Links: []netstate.Link{
+			{Name: "br-1", Kind: netstate.Bridge, MAC: netstate.MAC{2, 1}},
+			{Name: "vx-1", Kind: netstate.VXLAN, MAC: netstate.MAC{2, 2}, Master: "br-1", Tunnel: netstate.Tunnel{ID: 1, Port: 4788, Local: netip.MustParseAddr("192.0.2.1")}},
+		},
+	}}
+	with := slices.Clone(without)
+	with[0].Forwards = []netstate.Forward{
+		{Link: "vx-1", MAC: netstate.MAC{2, 5: 7}, Host: netip.MustParseAddr("192.0.2.2")},
+		{Link: "vx-1", MAC: netstate.MAC{2, 5: 8}, Host: netip.MustParseAddr("192.0.2.2")},
+	}
+	ctx, namespace := t.Context(), kerneltest.NewNamespace(t)
+	host, err := kernel.Open(kernel.Options{HostNamespace: namespace, Instance: "drift"})
+	check(t, err)
+	defer func() { check(t, host.Close()) }()
+	check(t, host.Apply(ctx, netstate.Diff(nil, with)))
+	sh(t, namespace, "ip link add moved master br-1 up type veth peer name inside && bridge fdb replace 02:00:00:00:00:07 dev moved master static")
+	check(t, host.Apply(ctx, netstate.Diff(with, without)))
+	sh(t, namespace, "! bridge fdb show dev vx-1 | grep 02:00:00:00:00:0[78] && bridge fdb show dev moved | grep 02:00:00:00:00:07")
+}

@@ -69,26 +69,28 @@ type Forward struct {
 // AddForward sends frames for a MAC address to a host: one request is for the table of the link and for that
 // of the bridge that it is a port of. The zero MAC stands for all without an entry, and has several hosts.
 func AddForward(link int, mac netstate.MAC, host netip.Addr) Request {
-	flags := unix.NLM_F_CREATE | unix.NLM_F_REPLACE
-	if mac.IsZero() {
-		flags = unix.NLM_F_CREATE | unix.NLM_F_APPEND
+	if mac.IsZero() { // the bridge floods by itself
+		return forwardRequest(unix.RTM_NEWNEIGH, unix.NLM_F_CREATE|unix.NLM_F_APPEND, unix.NTF_SELF, link, mac, host)
 	}
-	return forwardRequest(unix.RTM_NEWNEIGH, flags, link, mac, host)
+	return forwardRequest(unix.RTM_NEWNEIGH, unix.NLM_F_CREATE|unix.NLM_F_REPLACE, unix.NTF_SELF|unix.NTF_MASTER, link, mac, host)
 }
 
-// RemoveForward takes the entry of a MAC address away; of the zero MAC only the host.
+// RemoveForward takes the link's entry of a MAC address away; of the zero MAC only the host.
 func RemoveForward(link int, mac netstate.MAC, host netip.Addr) Request {
-	return forwardRequest(unix.RTM_DELNEIGH, 0, link, mac, host)
+	return forwardRequest(unix.RTM_DELNEIGH, 0, unix.NTF_SELF, link, mac, host)
 }
 
-func forwardRequest(kind, flags, link int, mac netstate.MAC, host netip.Addr) Request {
+// RemoveBridgeForward takes the bridge's entry for that link away. It is a request of its own because the kernel stops at the
+// first table that lacks the entry, and the bridge moves its entry to any port that sends from the MAC address.
+func RemoveBridgeForward(link int, mac netstate.MAC) Request {
+	return forwardRequest(unix.RTM_DELNEIGH, 0, unix.NTF_MASTER, link, mac, netip.Addr{})
+}
+
+func forwardRequest(kind, flags int, tables uint8, link int, mac netstate.MAC, host netip.Addr) Request {
 	r := nl.NewNetlinkRequest(kind, flags)
 	header := &neighborHeader{
 		// An entry that is permanent, and not only static, would be an address of the host itself to the bridge.
-		family: unix.AF_BRIDGE, index: uint32(link), state: unix.NUD_NOARP | unix.NUD_REACHABLE, flags: unix.NTF_SELF | unix.NTF_MASTER,
-	}
-	if mac.IsZero() {
-		header.flags = unix.NTF_SELF // the bridge floods by itself
+		family: unix.AF_BRIDGE, index: uint32(link), state: unix.NUD_NOARP | unix.NUD_REACHABLE, flags: tables,
 	}
 	r.AddData(header)
 	r.AddData(nl.NewRtAttr(unix.NDA_LLADDR, mac[:]))
