@@ -60,12 +60,13 @@ func (l *lab) converge(p model.Probe, a aspect, check func(timeout time.Duration
 }
 
 // guard returns a function that fails the scenario if a probe reaches any other container than these. The userland proxy
-// retransmits for some seconds, so a later step may have allowed it by then.
+// retransmits for some seconds, so a later step may have allowed it by then, or have flushed the ruleset.
 func (l *lab) guard(p model.Probe, may ...string) func(receiver string) {
-	excused := l.excused(p, forbidden)
+	excused, flushes := l.excused(p, forbidden), l.flushes
 	return func(receiver string) {
 		now, sent := l.expected[p]
-		if !excused && sent && !slices.Contains(slices.Concat(may, now.May, l.previous[p].May), receiver) && l.leaked == nil {
+		retransmitted := !p.UDP && p.Host == p.From.Host && l.flushes != flushes
+		if !excused && !retransmitted && sent && !slices.Contains(slices.Concat(may, now.May, l.previous[p].May), receiver) && l.leaked == nil {
 			l.leaked = &mismatch{p, forbidden, fmt.Errorf("%s received it", receiver)}
 		}
 	}

@@ -43,6 +43,8 @@ type lab struct {
 	world       *model.World
 	// expected and previous are of this step and the one before. They are replaced with mu held.
 	expected, previous map[model.Probe]model.Expectation
+	// flushes counts the steps that have flushed a ruleset, likewise.
+	flushes int
 	// addresses are those of containers and VIPs, by name and network.
 	addresses map[[2]string][]netip.Prefix
 	servers   map[model.Source]*server

@@ -79,6 +79,9 @@ func (l *lab) step(index int, step model.Step) error {
 	stop := l.watch(index, step, after, expected)
 	l.mu.Lock()
 	l.world, l.expected, l.previous = after, expected, was
+	if _, flushes := step.(model.Flush); flushes {
+		l.flushes++
+	}
 	l.mu.Unlock()
 	err := inOrder(func() error { return l.do(step, before) }, l.awaitRecords, l.readAddresses)
 	if stop(); err != nil {
