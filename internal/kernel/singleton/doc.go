@@ -1,0 +1,2 @@
+// Package singleton runs one instance of a program that outlives the process that starts it.
+package singleton
