@@ -23,9 +23,9 @@ VERSION ?= $(shell ./scripts/version)
 PREFIX ?= /usr/local
 
 # The second program is the daemon, which the first one finds beside itself, as the daemon does the others.
-dnet: ## build the programs dnet, dnetd, dnet-compose, dnet-store, dnet-wireguard, dnet-hook and dnet-netavark, static, into bin/ (VERSION=)
+dnet: ## build the programs dnet, dnetd, dnet-compose, dnet-store, dnet-wireguard, dnet-relay, dnet-hook and dnet-netavark, static, into bin/ (VERSION=)
 	@mkdir -p $(OUT)
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w -X github.com/docker/libnetwork/cmd/internal/version.stamp=$(VERSION)' -o $(OUT)/ ./cmd/dnet ./cmd/dnetd ./cmd/dnet-compose ./cmd/dnet-store ./cmd/dnet-wireguard ./cmd/dnet-hook ./cmd/dnet-netavark
+	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w -X github.com/docker/libnetwork/cmd/internal/version.stamp=$(VERSION)' -o $(OUT)/ ./cmd/dnet ./cmd/dnetd ./cmd/dnet-compose ./cmd/dnet-store ./cmd/dnet-wireguard ./cmd/dnet-relay ./cmd/dnet-hook ./cmd/dnet-netavark
 
 # The second program is for hosts with a daemon: it starts faster, and becomes the first one otherwise.
 dnet-cni: ## build the CNI plugins dnet-cni and dnet-cni-client, static, into bin/
@@ -37,7 +37,7 @@ dnet-swarm: ## build the program dnet-swarm, static, into bin/, which brings a h
 	@mkdir -p bin
 	cd swarm && CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w' -o ../bin/dnet-swarm .
 
-PROGRAMS = dnet dnetd dnet-compose dnet-store dnet-wireguard dnet-hook
+PROGRAMS = dnet dnetd dnet-compose dnet-store dnet-wireguard dnet-relay dnet-hook
 UNITS = dnet.service dnet.socket dnet-plugin.service
 
 install: dnet dnet-cni ## install the programs, CNI plugins, units, man pages and completions (PREFIX=/usr/local, DESTDIR=)

@@ -52,7 +52,8 @@ func TestPackage(t *testing.T) {
 	}
 	for _, wanted := range []string{
 		"./usr/bin/dnet\n", "./usr/bin/libnetwork-dnet -> dnet\n", "./usr/share/bash-completion/completions/dnet\n",
-		"./usr/libexec/dnet/dnetd\n", "./usr/libexec/dnet/dnet-compose\n", "./usr/libexec/dnet/dnet-store\n", "./usr/libexec/dnet/dnet-wireguard\n", "./usr/bin/dnet-hook\n", "./usr/bin/libnetwork-setkey -> dnet-hook\n",
+		"./usr/libexec/dnet/dnetd\n", "./usr/libexec/dnet/dnet-compose\n", "./usr/libexec/dnet/dnet-store\n", "./usr/libexec/dnet/dnet-wireguard\n", "./usr/libexec/dnet/dnet-relay\n",
+		"./usr/bin/dnet-hook\n", "./usr/bin/libnetwork-setkey -> dnet-hook\n",
 		"./lib/systemd/system/libnetwork-dnet.service -> dnet.service\n", "./lib/systemd/system/libnetwork-dnet.socket -> dnet.socket\n",
 		"./lib/systemd/system/libnetwork-dnet-plugin.service -> dnet-plugin.service\n",
 		"./lib/systemd/network/10-libnetwork-dnet.network\n", "./usr/lib/NetworkManager/conf.d/10-libnetwork-dnet.conf\n",

@@ -40,7 +40,7 @@ func Dir(t testing.TB, names ...string) string {
 		return dir
 	}
 	if len(names) == 0 {
-		names = []string{"dnet", "dnetd", "dnet-compose", "dnet-store", "dnet-wireguard"}
+		names = []string{"dnet", "dnetd", "dnet-compose", "dnet-store", "dnet-wireguard", "dnet-relay"}
 	}
 	dir, err := ownDir()
 	if err != nil {
@@ -73,7 +73,7 @@ func raceEnabled() bool {
 // All returns the names of all programs that tests ask for.
 func All() []string {
 	return []string{
-		"dnet", "dnetd", "dnet-compose", "dnet-store", "dnet-wireguard", "dnet-hook", "libnetwork-setkey",
+		"dnet", "dnetd", "dnet-compose", "dnet-store", "dnet-wireguard", "dnet-relay", "dnet-hook", "libnetwork-setkey",
 		"dnet-netavark", "dnet-cni", "dnet-cni-client", "dnet-swarm", "cnitool", "cri",
 	}
 }

@@ -1,0 +1,232 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pion/transport/v5/stdnet"
+	"github.com/pion/turn/v5"
+
+	"github.com/docker/libnetwork/internal/cluster/relay"
+	"github.com/docker/libnetwork/internal/membership"
+)
+
+const (
+	// checkEach is how often a client sends a frame to itself, and silentChecks after how many without any frame it connects again.
+	checkEach    = 500 * time.Millisecond
+	silentChecks = 5
+	// udpLead is how long UDP is tried before TLS, and connectTime how long both are.
+	udpLead     = 700 * time.Millisecond
+	connectTime = 3 * time.Second
+	// udpAgain is how often a client that uses TLS tries UDP.
+	udpAgain = 30 * time.Second
+)
+
+// client keeps this host connected to one server.
+type client struct {
+	node       string
+	membership membership.Folder
+	server     atomic.Pointer[relay.Server]
+	queue      chan frame
+	deliver    func(*client, frame)
+	stop       context.CancelFunc
+}
+
+func startClient(config *relay.Config, server relay.Server, deliver func(*client, frame)) *client {
+	c := &client{node: config.Node, membership: membership.Folder(config.Membership), queue: make(chan frame, queued), deliver: deliver}
+	c.server.Store(&server)
+	var ctx context.Context
+	ctx, c.stop = context.WithCancel(context.Background())
+	go func() {
+		for ctx.Err() == nil {
+			for s := c.connect(ctx, true); s != nil; {
+				s = c.use(ctx, s)
+			}
+			time.Sleep(checkEach)
+		}
+	}()
+	return c
+}
+
+// session is a connection to a server. It has an allocation once that has succeeded.
+type session struct {
+	turn       *turn.Client
+	socket     net.PacketConn
+	allocation net.PacketConn
+	overTLS    bool
+}
+
+func (s *session) close() {
+	_ = s.socket.Close() // the server drops the allocation when the host makes another
+	s.turn.Close()
+}
+
+// connect returns a session by the first address that works; nil if none does. A server has one allocation for each host, so only
+// connecting is concurrent.
+func (c *client) connect(ctx context.Context, withTLS bool) *session {
+	ctx, cancel := context.WithTimeout(ctx, connectTime)
+	server, reached := c.server.Load(), make(chan *session)
+	var group sync.WaitGroup
+	defer func() { cancel(); group.Wait() }()
+	for _, address := range server.Addresses {
+		for _, overTLS := range []bool{false, true} {
+			if overTLS && !withTLS {
+				continue
+			}
+			group.Go(func() {
+				if s, err := c.reach(ctx, server, netip.AddrPortFrom(address, relay.Port), overTLS); err == nil {
+					select {
+					case reached <- s:
+					case <-ctx.Done():
+						s.close()
+					}
+				}
+			})
+		}
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case s := <-reached:
+			timeout := time.AfterFunc(connectTime, s.close)
+			var err error
+			if s.allocation, err = s.turn.Allocate(); timeout.Stop() && err == nil {
+				return s
+			}
+			s.close()
+		}
+	}
+}
+
+// reach returns a session with a server that has answered at an address.
+func (c *client) reach(ctx context.Context, server *relay.Server, at netip.AddrPort, overTLS bool) (*session, error) {
+	s := &session{overTLS: overTLS}
+	var err error
+	if overTLS {
+		s.socket, err = c.dialTLS(ctx, server, at)
+	} else {
+		s.socket, err = dialUDP(at)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.turn, err = turn.NewClient(&turn.ClientConfig{
+		STUNServerAddr: at.String(), TURNServerAddr: at.String(), Conn: s.socket, Net: new(stdnet.Net),
+		Username: c.node, Password: server.Password, Realm: realm, RequestedAddressFamily: turn.RequestedAddressFamilyIPv4,
+	})
+	if err != nil {
+		_ = s.socket.Close()
+		return nil, err
+	}
+	defer context.AfterFunc(ctx, s.close)()
+	if err = s.turn.Listen(); err == nil {
+		_, err = s.turn.SendBindingRequest()
+	}
+	if err != nil {
+		s.close()
+	}
+	return s, err
+}
+
+func (c *client) dialTLS(ctx context.Context, server *relay.Server, at netip.AddrPort) (net.PacketConn, error) {
+	select {
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-time.After(udpLead):
+	}
+	config, err := c.membership.TLS()
+	if err != nil {
+		return nil, err
+	}
+	config.ServerName = server.Name.String()
+	conn, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", at.String())
+	if err != nil {
+		return nil, err
+	}
+	return turn.NewSTUNConn(stream{conn}), nil
+}
+
+// connected is a UDP socket that takes packets from the server only.
+type connected struct{ *net.UDPConn }
+
+// WriteTo implements net.PacketConn.
+func (c connected) WriteTo(packet []byte, _ net.Addr) (int, error) { return c.Write(packet) }
+
+// ReadFrom implements net.PacketConn. An ICMP error does not end the session: the server may be starting.
+func (c connected) ReadFrom(packet []byte) (int, net.Addr, error) {
+	for {
+		if n, err := c.Read(packet); !isICMP(err) {
+			return n, c.RemoteAddr(), err
+		}
+	}
+}
+
+func dialUDP(at netip.AddrPort) (net.PacketConn, error) {
+	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(at))
+	if err != nil {
+		return nil, err
+	}
+	widen(conn)
+	return connected{conn}, nil
+}
+
+// use carries frames until the session fails or ctx is done, and then returns nil; or until there is a better one, which it returns.
+func (c *client) use(ctx context.Context, s *session) *session {
+	ctx, cancel := context.WithCancel(ctx)
+	var group sync.WaitGroup
+	var heard atomic.Bool
+	defer func() { cancel(); s.close(); _ = s.allocation.Close(); group.Wait() }()
+	group.Go(func() { c.receive(s, &heard) })
+	group.Go(func() { c.send(ctx, s) })
+	echo := make(frame, headerBytes)
+	echo.setHost(relay.IDOf(c.node))
+	began := time.Now()
+	for silent := 0; silent <= silentChecks; silent++ {
+		offer(c.queue, echo)
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(checkEach):
+		}
+		if heard.Swap(false) {
+			silent = 0
+		}
+		if s.overTLS && time.Since(began) > udpAgain {
+			if better := c.connect(ctx, false); better != nil {
+				return better
+			}
+			began = time.Now()
+		}
+	}
+	return nil
+}
+
+func (c *client) receive(s *session, heard *atomic.Bool) {
+	buffer := make(frame, 2*longestFrame)
+	for {
+		n, _, err := s.allocation.ReadFrom(buffer)
+		if err != nil {
+			return
+		}
+		if heard.Store(true); n > headerBytes {
+			c.deliver(c, buffer[:n])
+		}
+	}
+}
+
+func (c *client) send(ctx context.Context, s *session) {
+	for hub := hubAddress(); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case f := <-c.queue:
+			_, _ = s.allocation.WriteTo(f, hub) // the check notices errors that last
+		}
+	}
+}

@@ -1,0 +1,131 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/pion/turn/v5"
+
+	"github.com/docker/libnetwork/internal/cluster/relay"
+)
+
+// hub switches frames between the allocations of hosts. They are in memory only, so the server needs no further port and can send
+// to nobody but its clients. It implements turn.RelayAddressGenerator.
+type hub struct {
+	mu        sync.RWMutex // guards what follows
+	passwords map[string]string
+	ports     map[relay.HostID]*port
+}
+
+// admit replaces the hosts that are served, and ends the allocations of others.
+func (h *hub) admit(passwords map[string]string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for id, p := range h.ports {
+		if passwords[p.node] != h.passwords[p.node] {
+			p.end()
+			delete(h.ports, id)
+		}
+	}
+	h.passwords = passwords
+}
+
+// authenticate is a turn.AuthHandler.
+func (h *hub) authenticate(request *turn.RequestAttributes) (user string, key []byte, ok bool) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	password := h.passwords[request.Username]
+	return request.Username, turn.GenerateAuthKey(request.Username, realm, password), password != ""
+}
+
+// AllocatePacketConn implements turn.RelayAddressGenerator. A host's new allocation ends its last one.
+func (h *hub) AllocatePacketConn(c turn.AllocateListenerConfig) (net.PacketConn, net.Addr, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.passwords[c.UserID] == "" {
+		return nil, nil, errors.New("the host is not in the cluster")
+	}
+	p := &port{hub: h, node: c.UserID, id: relay.IDOf(c.UserID), address: hubAddress(), queue: make(chan frame, queued), ended: make(chan struct{})}
+	p.end = sync.OnceFunc(func() { close(p.ended) })
+	if last := h.ports[p.id]; last != nil {
+		last.end()
+	}
+	h.ports[p.id] = p
+	return p, p.address, nil
+}
+
+// Validate implements turn.RelayAddressGenerator.
+func (*hub) Validate() error { return nil }
+
+// AllocateListener implements turn.RelayAddressGenerator. TCP is not relayed.
+func (*hub) AllocateListener(turn.AllocateListenerConfig) (net.Listener, net.Addr, error) {
+	return nil, nil, errors.ErrUnsupported
+}
+
+// AllocateConn implements turn.RelayAddressGenerator.
+func (*hub) AllocateConn(turn.AllocateConnConfig) (net.Conn, error) {
+	return nil, errors.ErrUnsupported
+}
+
+// port is the allocation of one host. It implements net.PacketConn, without deadlines.
+type port struct {
+	hub     *hub
+	node    string
+	id      relay.HostID
+	address *net.UDPAddr
+	queue   chan frame
+	ended   chan struct{}
+	end     func()
+}
+
+// WriteTo passes a frame of this host to the one that it names.
+func (p *port) WriteTo(data []byte, _ net.Addr) (int, error) {
+	if len(data) < headerBytes || len(data) > longestFrame {
+		return len(data), nil
+	}
+	p.hub.mu.RLock()
+	to, current := p.hub.ports[frame(data).host()], p.hub.ports[p.id] == p
+	p.hub.mu.RUnlock()
+	if to != nil && current {
+		f := frame(bytes.Clone(data))
+		f.setHost(p.id)
+		offer(to.queue, f)
+	}
+	return len(data), nil
+}
+
+// ReadFrom returns the next frame for this host.
+func (p *port) ReadFrom(data []byte) (int, net.Addr, error) {
+	select {
+	case f := <-p.queue:
+		return copy(data, f), p.address, nil
+	case <-p.ended:
+		return 0, nil, net.ErrClosed
+	}
+}
+
+// Close ends the allocation.
+func (p *port) Close() error {
+	p.end()
+	p.hub.mu.Lock()
+	defer p.hub.mu.Unlock()
+	if p.hub.ports[p.id] == p {
+		delete(p.hub.ports, p.id)
+	}
+	return nil
+}
+
+// LocalAddr implements net.PacketConn.
+func (p *port) LocalAddr() net.Addr { return p.address }
+
+// SetDeadline implements net.PacketConn.
+func (*port) SetDeadline(time.Time) error { return errors.ErrUnsupported }
+
+// SetReadDeadline implements net.PacketConn.
+func (*port) SetReadDeadline(time.Time) error { return errors.ErrUnsupported }
+
+// SetWriteDeadline implements net.PacketConn.
+func (*port) SetWriteDeadline(time.Time) error { return errors.ErrUnsupported }

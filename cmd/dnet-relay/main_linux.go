@@ -1,0 +1,65 @@
+// Command dnet-relay carries WireGuard packets between hosts that have no direct path. It has no WireGuard key, so it cannot read
+// them. The daemon starts it and writes its configuration; it runs until that is deleted, whatever becomes of the daemon.
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster/relay"
+)
+
+// lookEach is how often the configuration is checked for changes.
+const lookEach = 200 * time.Millisecond
+
+func main() {
+	if len(os.Args) != 2 || os.Args[1] == "" || os.Args[1][0] == '-' {
+		fmt.Fprintln(os.Stderr, "usage: dnet-relay DIRECTORY\nIt is started by the daemon, dnetd.")
+		os.Exit(2)
+	}
+	if err := run(relay.Directory(os.Args[1])); err != nil {
+		complain(err)
+		os.Exit(1)
+	}
+}
+
+// complain replaces the contents of the standard error, a file that the daemon reads; nil empties it.
+func complain(err error) {
+	_ = os.Stderr.Truncate(0) // it fails for a terminal
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "dnet-relay:", err)
+	}
+}
+
+func run(directory relay.Directory) error {
+	local, err := openProxy()
+	if err != nil {
+		return err
+	}
+	go local.forward()
+	server := newServer()
+	var read fs.FileInfo
+	var config *relay.Config
+	for complaint := ""; ; time.Sleep(lookEach) {
+		info, err := os.Stat(directory.File())
+		if err == nil && (read == nil || !os.SameFile(info, read) || !info.ModTime().Equal(read.ModTime())) {
+			if config, err = directory.Read(); err == nil {
+				read = info
+				local.configure(config)
+			}
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		// An address may appear later, and a port become free.
+		if err := server.configure(config); fmt.Sprint(err) != complaint {
+			complaint = fmt.Sprint(err)
+			complain(err)
+		}
+	}
+}

@@ -1,0 +1,14 @@
+//go:build !linux
+
+// Command dnet-relay is for Linux.
+package main
+
+import (
+	"fmt"
+	"os"
+)
+
+func main() {
+	fmt.Fprintln(os.Stderr, "dnet-relay is for Linux")
+	os.Exit(1)
+}

@@ -1,0 +1,76 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+
+	"github.com/pion/turn/v5"
+
+	"github.com/docker/libnetwork/internal/cluster/relay"
+	"github.com/docker/libnetwork/internal/membership"
+)
+
+// mostStreams bounds the TLS connections at one address.
+const mostStreams = 1024
+
+// server relays for the other hosts. Each address has its own socket, so that answers come from the address that was asked.
+type server struct {
+	hub *hub
+	at  map[netip.Addr]*turn.Server
+}
+
+func newServer() *server {
+	return &server{hub: &hub{ports: make(map[relay.HostID]*port)}, at: make(map[netip.Addr]*turn.Server)}
+}
+
+// configure returns the first error, and serves the other addresses.
+func (s *server) configure(c *relay.Config) (first error) {
+	s.hub.admit(c.Passwords)
+	for address, one := range s.at {
+		if !slices.Contains(c.Listen, address) {
+			_ = one.Close() // its sockets are closed in any case
+			delete(s.at, address)
+		}
+	}
+	for _, address := range c.Listen {
+		if s.at[address] != nil {
+			continue
+		}
+		one, err := s.listen(netip.AddrPortFrom(address, relay.Port).String(), membership.Folder(c.Membership))
+		if first = cmp.Or(first, err); err == nil {
+			s.at[address] = one
+		}
+	}
+	return first
+}
+
+func (s *server) listen(at string, folder membership.Folder) (*turn.Server, error) {
+	config, err := folder.ServerTLS()
+	if err != nil {
+		return nil, err
+	}
+	udp, err := net.ListenPacket("udp", at)
+	if err != nil {
+		return nil, err
+	}
+	widen(udp)
+	tcp, err := net.Listen("tcp", at)
+	if err != nil {
+		return nil, errors.Join(err, udp.Close())
+	}
+	onlyHub := func(_ net.Addr, peer net.IP) bool { return peer.Equal(hubAddress().IP) }
+	one, err := turn.NewServer(turn.ServerConfig{
+		Realm: realm, AuthHandler: s.hub.authenticate, StrictAddressFamily: true, // the hub has an IPv4 address at IPv6 sockets too
+		PacketConnConfigs: []turn.PacketConnConfig{{PacketConn: udp, RelayAddressGenerator: s.hub, PermissionHandler: onlyHub}},
+		ListenerConfigs: []turn.ListenerConfig{
+			{Listener: streams{membership.Bound(tcp, mostStreams), config}, RelayAddressGenerator: s.hub, PermissionHandler: onlyHub},
+		},
+	})
+	if err != nil {
+		return nil, errors.Join(err, udp.Close(), tcp.Close())
+	}
+	return one, nil
+}

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"crypto/tls"
+	"errors"
+	"net"
+	"syscall"
+	"time"
+)
+
+// streamSilence is how long a TLS connection may take or give no data. A client sends some each checkEach.
+const streamSilence = 15 * time.Second
+
+// stream is a TLS connection that ends when its peer stalls.
+type stream struct{ net.Conn }
+
+// Read implements net.Conn.
+func (s stream) Read(data []byte) (int, error) {
+	_ = s.SetReadDeadline(time.Now().Add(streamSilence)) // the read fails if this does
+	return s.Conn.Read(data)
+}
+
+// Write implements net.Conn.
+func (s stream) Write(data []byte) (int, error) {
+	_ = s.SetWriteDeadline(time.Now().Add(streamSilence))
+	n, err := s.Conn.Write(data)
+	if err != nil {
+		_ = s.Close()
+	}
+	return n, err
+}
+
+// streams accepts TLS connections. pion/turn would not close a bare tls.Conn whose handshake fails.
+type streams struct {
+	net.Listener
+	config *tls.Config
+}
+
+// Accept implements net.Listener. pion/turn stops accepting at the first error.
+func (l streams) Accept() (net.Conn, error) {
+	for {
+		conn, err := l.Listener.Accept()
+		if err == nil {
+			return stream{tls.Server(conn, l.config)}, nil
+		}
+		if errors.Is(err, net.ErrClosed) {
+			return nil, err
+		}
+		time.Sleep(time.Second) // there are no descriptors left
+	}
+}
+
+// isICMP reports whether a read from a connected UDP socket has failed because of an ICMP message.
+func isICMP(err error) bool {
+	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EMSGSIZE)
+}
