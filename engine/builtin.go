@@ -68,7 +68,7 @@ func (e opening) setFeatures() {
 	})
 	hosts := cluster.New(cluster.Options{
 		Node: e.id, Host: e.tunnelAddress, Named: func(v *cnm.View, ep *cnm.Endpoint) (naming.Named, bool) { return e.naming.Named(v, ep) },
-		View: e.View, Reached: e.reached, Down: e.isDown,
+		View: e.View, Reached: e.reached, Down: e.isDown, Encrypted: func(n *cnm.Network) bool { return e.Plan(n).Encrypted },
 	})
 	e.overlay = overlay.New(overlay.Options{
 		Core: e.core, Places: e.reachable, Permits: policy.Elsewhere, Connect: e.connect, Sources: e.sources, Applying: e.applying,

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/discovery"
 	"github.com/docker/libnetwork/internal/kernel"
@@ -46,6 +47,8 @@ type Config struct {
 	// Toward returns another host of the cluster, by which that address is found. Nil, or the zero Addr, stand for any
 	// address outside.
 	Toward func() netip.Addr
+	// Site finds paths through NAT. It is the daemon's, and nil in other programs.
+	Site cluster.Site
 	// GossipMTU is how large packets of gossip between hosts may be, in bytes with their headers. Zero is what a path of 1500
 	// takes.
 	GossipMTU int

@@ -125,20 +125,26 @@ func (e *Engine) self() cluster.Host {
 	if now == nil {
 		return cluster.Host{} // it shares no store
 	}
+	return e.selfBy(*now)
+}
+
+// selfBy is self for a host that reaches the others in this way.
+func (e *Engine) selfBy(now way) cluster.Host {
 	out := cluster.Host{Address: now.Address, MTU: now.Own}
 	if subnets := e.reach.subnets.Load(); subnets != nil {
 		out.Subnets = *subnets
 	}
-	keys := e.encryption.keys.Load()
-	if keys == nil || !out.Address.IsValid() {
-		return out
+	if keys := e.encryption.keys.Load(); keys != nil && out.Address.IsValid() {
+		for _, k := range keys.All() {
+			out.Keys = append(out.Keys, cluster.Peer{Key: k.Key.Public(), Endpoint: netip.AddrPortFrom(out.Address, k.Port)})
+		}
+		out.Rotation = keys.Rotation
+		if waits := e.encryption.waits.Load(); waits != nil {
+			out.Waits = *waits
+		}
 	}
-	for _, k := range keys.All() {
-		out.Keys = append(out.Keys, cluster.Peer{Key: k.Key.Public(), Endpoint: netip.AddrPortFrom(out.Address, k.Port)})
-	}
-	out.Rotation = keys.Rotation
-	if waits := e.encryption.waits.Load(); waits != nil {
-		out.Waits = *waits
+	if e.config.Site != nil {
+		e.config.Site.Advertise(&out)
 	}
 	return out
 }

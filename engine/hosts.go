@@ -31,7 +31,18 @@ func (e *Engine) hostsChanged() {
 	}
 	e.encryption.look()
 	e.reach.look()
+	if e.config.Site != nil {
+		e.config.Site.Look()
+	}
 	e.ingress.HostsChanged()
+}
+
+// selfChanged publishes this host's new address or keys.
+func (e *Engine) selfChanged() {
+	e.shared.Report()
+	if e.config.Site != nil {
+		e.config.Site.Look()
+	}
 }
 
 func (e *Engine) tableOptions() cluster.Options {
@@ -83,9 +94,22 @@ func (e opening) followHosts(ctx context.Context) {
 		e.background.run(e.followSubnets)
 		if e.encryption.keys.Load() != nil {
 			e.background.run((&rotation{Engine: e.Engine}).run)
+			e.background.run(e.findPaths)
 		}
 	}
 	e.ingress.Await(ctx)
+}
+
+// findPaths runs the site, if there is one, until ctx is done.
+func (e *Engine) findPaths(ctx context.Context) {
+	if e.config.Site == nil {
+		return
+	}
+	e.config.Site.Run(ctx, cluster.Mesh{
+		Self: e.self, Others: e.shared.Others, Steer: e.encryption.Steer,
+		Keys:    func() []cluster.OwnKey { return e.encryption.keys.Load().All() },
+		Changed: func() { e.shared.Report(); e.hostsChanged() },
+	})
 }
 
 // settled reports whether this host knows all endpoints of a network, and can change it.

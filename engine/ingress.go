@@ -49,7 +49,7 @@ func (e opening) setIngress() {
 			if e.shared == nil {
 				return nil
 			}
-			return e.shared.Others()
+			return e.shared.TunnelEnds()
 		},
 		Address:   e.Inside().Address,
 		Handovers: e.handovers, Connect: e.setHandovers, Apply: e.host.Firewall().Ingress,

@@ -248,7 +248,7 @@ func (e *Engine) setKeys(ctx context.Context, from, to *cluster.Keys) error {
 	if err != nil {
 		return errors.Join(err, saveKeys(context.WithoutCancel(ctx), e.store, from))
 	}
-	e.shared.Report()
+	e.selfChanged()
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +29,8 @@ const (
 
 // way is how a host reaches the others of a cluster.
 type way struct {
+	// Version is that of the record; the first, 0, omits it.
+	Version int `json:"version,omitempty"`
 	// Address is the zero Addr on a host that has none for the others.
 	Address netip.Addr `json:"-"`
 	// Own is the MTU of this host's way, and Least that of all hosts, in bytes.
@@ -123,11 +126,14 @@ func (e *Engine) findWay(ctx context.Context, was way) way {
 		return out
 	}
 	if hosts := e.shared.Others(); hosts != nil {
-		out.Least = out.Own
+		out.Least = e.selfBy(out).MTU
 		for _, h := range hosts {
 			if h.MTU >= leastHostMTU {
 				out.Least = min(out.Least, h.MTU)
 			}
+		}
+		if out.Address.Is4() && slices.ContainsFunc(hosts, cluster.Host.UsesIPv6) {
+			out.Least -= cluster.IPv6Room // which the driver of those hosts takes off
 		}
 	}
 	return out
@@ -139,10 +145,16 @@ func (e opening) openUnderlay(ctx context.Context) {
 	found := e.findWay(ctx, way{Own: netstate.DefaultMTU})
 	err := e.store.View(ctx, func(tx cnm.Tx) error {
 		value, err := tx.Get(keyUnderlay)
-		if err == nil {
-			err = json.Unmarshal(value, &found)
+		if err != nil {
+			return err
 		}
-		return err
+		var stored way
+		err = json.Unmarshal(value, &stored)
+		if err := errors.Join(cnm.CheckVersion(stored.Version, 0), err); err != nil {
+			return err
+		}
+		found.Least = stored.Least
+		return nil
 	})
 	if err != nil && !errors.Is(err, cnm.NotFound) {
 		e.log.Warn("restore: the MTU of other hosts is not known until the store answers", "error", err)
@@ -174,7 +186,7 @@ func (e *Engine) followUnderlay(ctx context.Context) {
 				e.log.Info("hosts reach each other in another way", "address", is.Address, "before", was.Address, "mtu", is.Least, "mtu before", was.Least)
 			}
 			e.reach.way.Store(&is)
-			e.shared.Report()
+			e.selfChanged()
 			err := errors.Join(e.saveWay(ctx, is), e.repairTunnels(ctx))
 			if failed = err != nil; failed && ctx.Err() == nil {
 				e.log.Error("networks of several hosts do not follow this host's address or MTU; it is tried again", "error", err)

@@ -9,6 +9,8 @@ import (
 type ClusterCreate struct {
 	// Address is where other hosts reach this one. The zero Addr means the one that packets to the outside have.
 	Address netip.Addr `json:"address,omitzero"`
+	// AddressName gives Address by an interface of the daemon's host, or by a DNS name. It is resolved once.
+	AddressName string `json:"address_name,omitempty"`
 	// Backup is the path of a file on the daemon's host that GET /cluster/backup has written: the cluster begins with what is
 	// there. Empty means a new one.
 	Backup string `json:"backup,omitempty"`
@@ -47,6 +49,8 @@ type ClusterInvitation struct {
 	Expires time.Time `json:"expires"`
 	// Role is "worker" for a token that admits workers. Older daemons ignore the role that is asked for, and omit it here.
 	Role string `json:"role,omitempty"`
+	// Warning says what may keep hosts from joining a new cluster.
+	Warning string `json:"warning,omitempty"`
 }
 
 // ClusterJoin makes the daemon's host part of a cluster.
@@ -56,14 +60,19 @@ type ClusterJoin struct {
 	Token string `json:"token"`
 	// Address is where other hosts reach this one. The zero Addr means the one from which it reaches the other host.
 	Address netip.Addr `json:"address,omitzero"`
+	// AddressName gives Address by an interface of the daemon's host, or by a DNS name. It is resolved once.
+	AddressName string `json:"address_name,omitempty"`
 }
 
 // ClusterJoined is a membership that has begun.
 type ClusterJoined struct {
 	// Name is that of the host that has let this one in.
 	Name string `json:"name"`
-	// Address is where other hosts reach this one.
+	// Address is where other hosts reach this one. With NAT they cannot call it, and this is its private address.
 	Address netip.Addr `json:"address"`
+	NAT     bool       `json:"nat,omitempty"`
+	// Warning says what the test of the data path has found wrong, and how to fix it.
+	Warning string `json:"warning,omitempty"`
 }
 
 // ClusterRotation is a request to all hosts for new keys of encrypted networks.

@@ -29,7 +29,23 @@ type Host struct {
 	Status string `json:"status,omitempty"`
 	// Format is the highest version of shared records that the host reads.
 	Format int `json:"format,omitempty"`
+	// NAT says that other hosts cannot call it. It has no Address then.
+	NAT bool `json:"nat,omitempty"`
+	// Path is one of the constants below: how encrypted packets get there from the host that answers. It is empty for that host.
+	// Endpoint is where a direct path leads, and Relay the name of the host that relays.
+	Path     string         `json:"path,omitempty"`
+	Endpoint netip.AddrPort `json:"endpoint,omitzero"`
+	Relay    string         `json:"relay,omitempty"`
+	// MTU is the size of the longest packet that it sends to other hosts, in bytes.
+	MTU int `json:"mtu,omitempty"`
 }
+
+// Values of Host.Path.
+const (
+	PathDirect  = "direct"
+	PathRelayed = "relayed"
+	PathNone    = "none"
+)
 
 // Values of Host.Status.
 const (

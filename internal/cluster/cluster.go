@@ -149,7 +149,7 @@ type Host struct {
 	// ID is that of the host's engine. Name is empty for a host that has never reported.
 	ID   string `json:"id"`
 	Name string `json:"name"`
-	// Address is where the host takes frames of tunnels; the zero Addr if it takes none.
+	// Address is where the host takes frames of tunnels; the zero Addr if it takes none, or cannot be called.
 	Address netip.Addr `json:"address,omitzero"`
 	// MTU is how long packets may be that the host sends to others, in bytes; zero if that is not known.
 	MTU int `json:"mtu,omitzero"`
@@ -158,6 +158,8 @@ type Host struct {
 	// Keys are for encrypted networks: what others encrypt with, and where they send it. A host that takes no part in
 	// such networks has none, and one that changes its key has two for a while.
 	Keys []Peer `json:"keys,omitempty"`
+	// Reach is nil for a host that finds no paths.
+	Reach *Reach `json:"reach,omitempty"`
 	// Rotation is the number of the latest request to all hosts for new keys that this one has followed, and Waits is
 	// why it cannot go on with that; empty if it can.
 	Rotation int    `json:"rotation,omitzero"`

@@ -95,6 +95,8 @@ type Peer struct {
 	// Greet has a link greet the peer at once, and again and again, as long as one of the two changes its key:
 	// that shows whether they reach each other before anything depends on it.
 	Greet bool `json:"-"`
+	// Steered says that Endpoint is only a first guess: a Site chooses the peer's endpoint.
+	Steered bool `json:"-"`
 }
 
 // Encryption is what a link of kind netstate.WireGuard is to have.
@@ -115,6 +117,8 @@ type Encrypter interface {
 	Received(ctx context.Context, link string) (map[PublicKey]int64, error)
 	// Met returns when the link and each of its peers have proved their keys to each other last; the zero Time is never.
 	Met(ctx context.Context, link string) (map[PublicKey]time.Time, error)
+	// Steer calls decide for each peer of the link, and changes those for which it says so.
+	Steer(ctx context.Context, link string, decide func(PublicKey, Session) Course) error
 }
 
 // OwnKey is a key of this host. It has a link of its own.

@@ -25,6 +25,7 @@ type clusterHealth struct {
 	trouble error
 	peers   []agent.Peer
 	legacy  []string
+	paths   pathHealth
 	// lagging has the hosts that do not enforce the current policies, by network.
 	lagging  [][2]string
 	failures []core.Failure
@@ -34,6 +35,7 @@ func healthOf(e engine.Inside) clusterHealth {
 	h := clusterHealth{member: e.Agent != nil, failures: e.Failures()}
 	if h.member {
 		h.outage, h.live, h.trouble, h.peers, h.legacy = e.Shared.Outage(), e.Shared.Live(), e.Shared.Trouble(), e.Agent.Peers(), e.Shared.Legacy()
+		h.paths = pathsOf(e)
 	}
 	return h
 }
@@ -84,6 +86,7 @@ func (x *examination) checkPeers() (out []complaint) {
 	for _, l := range x.cluster.lagging {
 		out = append(out, warn("see that its daemon runs and reaches the cluster store", "host %q does not enforce the current policies of network %q yet", l[1], l[0]))
 	}
+	out = append(out, x.cluster.paths.complaints(x.cluster.peers)...)
 	if len(x.cluster.legacy) > 0 {
 		out = append(out, inform("upgrade them", "hosts %s run an earlier release: they are judged by heartbeats, and no host keeps spare addresses",
 			plain(strings.Join(x.cluster.legacy, ", "))))

@@ -109,9 +109,37 @@ func (s *Server) reachHosts(r *request, lastView bool) ([]httpapi.ReachHost, err
 			ID: h.ID, Name: h.Name, Address: h.Address, Seen: h.Seen, Endpoints: h.Endpoints,
 			Rotation: h.Rotation, Keys: len(h.Keys), Waits: h.Waits,
 			Store: slices.Contains(keepers, h.Address), Self: h.ID == s.engine.ID(), Status: status[h.ID], Format: formatOf(h),
+			NAT: h.Reach != nil && h.Reach.NAT, MTU: h.MTU,
 		}})
 	}
+	s.addPaths(out, hosts)
 	return out, nil
+}
+
+// addPaths says how this host reaches each of the others.
+func (s *Server) addPaths(out []httpapi.ReachHost, hosts []engine.ClusterHost) {
+	var paths map[string]cluster.Path
+	if site := s.engine.Config.Site; site != nil {
+		paths = site.Paths()
+	}
+	for i, h := range hosts {
+		path, steered := paths[h.ID]
+		if !steered && len(h.Keys) > 0 {
+			path.Endpoint = h.Keys[0].Endpoint
+		}
+		switch to := &out[i].Host; {
+		case to.Self || len(h.Keys) == 0:
+		case path.Endpoint.IsValid():
+			to.Path, to.Endpoint = httpapi.PathDirect, path.Endpoint
+		case path.Relay == "":
+			to.Path = httpapi.PathNone
+		default:
+			to.Path, to.Relay = httpapi.PathRelayed, cluster.ShortNode(path.Relay)
+			if at := slices.IndexFunc(hosts, func(relay engine.ClusterHost) bool { return relay.ID == path.Relay }); at >= 0 {
+				to.Relay = hosts[at].Name
+			}
+		}
+	}
 }
 
 // formatOf returns the highest version of shared records that a host reads. Those of the first release have no record.

@@ -185,10 +185,13 @@ func (d *Door) withStore(ctx context.Context, do func(context.Context, cnm.Store
 // answerCalls has this host say a text to those who connect to its address, until the returned function is called: so it proves
 // that the address is its own, although it sends from another one.
 func answerCalls(address netip.Addr) (proof string, stop func(), err error) {
+	if !IsLocal(address) { // behind 1:1 NAT
+		address = netip.IPv4Unspecified()
+	}
 	at := netip.AddrPortFrom(address, DoorPort).String()
 	listener, err := net.Listen("tcp", at)
 	if err != nil {
-		return "", nil, cnm.E("listen at "+at, cnm.Invalid, fmt.Errorf("%w: the address must be this host's, and the port free", err))
+		return "", nil, cnm.E("listen at "+at, cnm.Invalid, fmt.Errorf("%w: the port must be free", err))
 	}
 	proof = rand.Text()
 	go func() {
@@ -211,7 +214,8 @@ func call(ctx context.Context, from string, k *knock) error {
 	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", netip.AddrPortFrom(k.Address, DoorPort).String())
 	if err != nil {
-		return cnm.E(op, cnm.Invalid, fmt.Errorf("it sends from %s, and cannot be reached at the address that it names: %w", from, err))
+		return cnm.E(op, cnm.Invalid, fmt.Errorf("it sends from %s, and cannot be reached at the address that it names: %w; "+
+			"open TCP port %d there, or join without --address if the host is behind NAT", from, err, DoorPort))
 	}
 	defer conn.Close() //nolint:errcheck // read only
 	_ = conn.SetDeadline(time.Now().Add(callTime))

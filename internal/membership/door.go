@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -55,6 +56,8 @@ type knock struct {
 	Request []byte `json:"request"`
 	// Roles says that the host's release can be a worker.
 	Roles bool `json:"roles,omitempty"`
+	// NAT asks to be let in even if the host cannot be called at Address.
+	NAT bool `json:"nat,omitempty"`
 }
 
 // welcome is the answer.
@@ -65,6 +68,8 @@ type welcome struct {
 	Certificate []byte           `json:"certificate"`
 	Stores      []netip.AddrPort `json:"stores"`
 	Worker      bool             `json:"worker,omitempty"`
+	// StandIn is the address in the certificate of a host that could not be called.
+	StandIn netip.Addr `json:"stand_in,omitzero"`
 }
 
 // renewal asks for another certificate. Whose it is, the one that the host has says.
@@ -86,12 +91,16 @@ type Door struct {
 	// error unless all etcd members enforce roles; nil admits no workers. Both are set before the door is used.
 	Tunnel   func(ctx context.Context, id string) bool
 	Enforced func(context.Context) error
+	// Traverses returns an error unless all hosts find paths through NAT; nil admits no host that cannot be called.
+	Traverses func() error
 
 	folder    Folder
 	authority *authority.Authority
 	// store opens the cluster's, which says which hosts are in.
 	store func() (cnm.Store, error)
 	log   *slog.Logger
+	// tunnels counts the connections to etcd that are carried for other hosts.
+	tunnels *places.Level
 
 	mu sync.Mutex // guards the file with the tokens
 }
@@ -103,7 +112,7 @@ func OpenDoor(f Folder, store func() (cnm.Store, error), log *slog.Logger) (*Doo
 	if err != nil {
 		return nil, err
 	}
-	return &Door{folder: f, authority: a, store: store, log: log}, nil
+	return &Door{folder: f, authority: a, store: store, log: log, tunnels: places.New(mostTunnels)}, nil
 }
 
 // Serve answers at the listener, which it closes, until ctx is done.
@@ -120,6 +129,7 @@ func serve(ctx context.Context, listener net.Listener, handler http.Handler, con
 	s := &http.Server{
 		Handler: handler, Protocols: protocols, TLSConfig: configuration, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		ReadHeaderTimeout: knockTime, ReadTimeout: knockTime, WriteTimeout: knockTime, IdleTimeout: knockTime, MaxHeaderBytes: mostHead,
+		BaseContext: func(net.Listener) context.Context { return ctx }, // ends tunnels, which Close does not
 	}
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 	err := s.ServeTLS(Bound(listener, mostKnocks), "", "")
@@ -136,6 +146,8 @@ func (d *Door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		d.join(w, r)
 	case http.MethodPost + renewPath, http.MethodPost + keyPath, http.MethodPost + probePath:
 		d.serveMember(w, r)
+	case http.MethodConnect:
+		d.serveTunnel(w, r)
 	default:
 		http.Error(w, "hosts of a cluster are let in here; ask by: dnet cluster join", http.StatusNotFound)
 	}
@@ -250,10 +262,17 @@ func (d *Door) admit(ctx context.Context, from string, k *knock, worker bool) (*
 			return nil, err
 		}
 	}
+	var instead netip.Addr
 	if err := call(ctx, from, k); err != nil {
-		return nil, err
+		if !k.NAT || d.Traverses == nil {
+			return nil, err
+		}
+		if err := d.Traverses(); err != nil {
+			return nil, err
+		}
+		instead = standIn(k, from)
 	}
-	certificate, err := d.authority.Issue(k.Request, authority.Host{ID: k.ID, Address: k.Address, Worker: worker})
+	certificate, err := d.authority.Issue(k.Request, authority.Host{ID: k.ID, Address: cmp.Or(instead, k.Address), Worker: worker})
 	if err != nil {
 		return nil, err
 	}
@@ -269,7 +288,7 @@ func (d *Door) admit(ctx context.Context, from string, k *knock, worker bool) (*
 	if err != nil {
 		return nil, err
 	}
-	return &welcome{Name: host.Name, Authority: own, Certificate: certificate, Stores: host.Stores, Worker: worker}, nil
+	return &welcome{Name: host.Name, Authority: own, Certificate: certificate, Stores: host.Stores, Worker: worker, StandIn: instead}, nil
 }
 
 // checkWorker refuses a host that could not be held to the rights of a worker.

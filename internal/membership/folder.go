@@ -60,6 +60,12 @@ type Host struct {
 	Address netip.Addr `json:"address"`
 	// Named says that the user has chosen the address. Any other one follows the way to the other hosts.
 	Named bool `json:"named,omitempty"`
+	// Local is the host's address on a link, if NAT hides that from the others. With NAT they cannot call the host at all, and
+	// Address only stands for it in certificates.
+	Local netip.Addr `json:"local,omitzero"`
+	NAT   bool       `json:"nat,omitempty"`
+	// Detour says that the host reached no etcd member at its address when it joined.
+	Detour bool `json:"detour,omitempty"`
 	// Worker says that the host joined with that role. The members of the store enforce it, whatever this says.
 	Worker bool `json:"worker,omitempty"`
 	// Door is where hosts are let in, and Stores where members of the store answer.

@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -71,7 +72,7 @@ func Join(ctx context.Context, a Asking) (*Admitted, error) {
 	if !named {
 		a.Address = own.Addr().Unmap()
 	}
-	k := knock{Secret: a.Token.Secret.String(), ID: a.ID, Name: a.Name, Address: a.Address, Request: request, Roles: true}
+	k := knock{Secret: a.Token.Secret.String(), ID: a.ID, Name: a.Name, Address: a.Address, Request: request, Roles: true, NAT: !named}
 	if err := k.check(); err != nil {
 		return nil, cnm.Wrap(op, err)
 	}
@@ -96,6 +97,11 @@ func Join(ctx context.Context, a Asking) (*Admitted, error) {
 			ID: a.ID, Name: a.Name, Address: a.Address, Named: named, Worker: w.Worker, Stores: w.Stores,
 			Door: netip.AddrPortFrom(other.Addr().Unmap(), other.Port()),
 		},
+	}
+	if w.StandIn.IsValid() {
+		out.Host.Address, out.Host.Local, out.Host.NAT = w.StandIn, a.Address, true
+	} else if !IsLocal(a.Address) {
+		out.Host.Local = own.Addr().Unmap()
 	}
 	return out, cnm.Wrap(op, out.reachStore(ctx))
 }
@@ -187,8 +193,20 @@ func ask(ctx context.Context, conn *tls.Conn, path string, limit time.Duration, 
 	return nil
 }
 
-// reachStore connects to the store as its clients will.
+// reachStore connects to the store as its clients will. A host that has reached the door at another address than a member's, as
+// through NAT or by the other IP family, may need the door to reach them.
 func (a *Admitted) reachStore(ctx context.Context) error {
+	if h := &a.Host; h.NAT {
+		return nil
+	} else if !slices.Contains(h.Stores, netip.AddrPortFrom(h.Door.Addr(), StorePort)) {
+		h.Detour = !slices.ContainsFunc(h.Stores, func(at netip.AddrPort) bool {
+			conn, err := (&net.Dialer{Timeout: callTime}).DialContext(ctx, "tcp", at.String())
+			return err == nil && conn.Close() == nil
+		})
+		if h.Detour {
+			return nil
+		}
+	}
 	configuration, err := a.Papers.TLS()
 	if err != nil {
 		return err

@@ -2,11 +2,8 @@ package membership
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
-	"net/netip"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/docker/libnetwork/internal/authority"
@@ -80,23 +77,11 @@ func (f Folder) ask(ctx context.Context, path string, limit time.Duration, in re
 	if err != nil {
 		return err
 	}
-	trusted, err := f.trusted()
+	configuration, err := f.doorTLS()
 	if err != nil {
 		return err
 	}
-	pair, err := tls.LoadX509KeyPair(f.CertificateFile(), f.KeyFile())
-	if err != nil {
-		return cnm.E("", cnm.Invalid, err)
-	}
-	configuration := authority.ClientTLS(trusted)
-	configuration.Certificates = []tls.Certificate{pair}
-	doors := []netip.AddrPort{host.Door}
-	for _, store := range host.Stores {
-		if at := netip.AddrPortFrom(store.Addr(), DoorPort); !slices.Contains(doors, at) {
-			doors = append(doors, at)
-		}
-	}
-	doors = slices.DeleteFunc(doors, func(at netip.AddrPort) bool { return at.Addr() == host.Address })
+	doors := host.doors()
 	if len(doors) == 0 {
 		return cnm.E("", cnm.Unavailable, errors.New("no other host is an etcd member"))
 	}

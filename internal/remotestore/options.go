@@ -1,10 +1,12 @@
 package remotestore
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"sync/atomic"
 	"time"
 
@@ -36,6 +38,8 @@ type Options struct {
 	// Servers returns where the servers of etcd are at the moment, as host:port; nil means that they stay where the
 	// address says. It is called often, and must not wait.
 	Servers func() []string
+	// Dial opens the connections to etcd, in place of a direct one or one through a web proxy; nil is the usual way.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// Client starts the names of the keys that etcd commits write besides their entries, so that servers can grant each
 	// client its own. It may be empty.
 	Client string

@@ -27,18 +27,37 @@ the join command that it prints on each other host.`,
 		a.clusterRotateCommand(), a.clusterBackupCommand(), a.clusterRestoreCommand(), a.clusterRecoverCommand())
 }
 
+func hostAddress(h httpapi.Host) string {
+	if h.NAT {
+		return "(NAT)"
+	}
+	if !h.Address.IsValid() {
+		return ""
+	}
+	return h.Address.String()
+}
+
+func hostPath(h httpapi.Host) string {
+	if h.Relay != "" {
+		return h.Path + " by " + h.Relay
+	}
+	return h.Path
+}
+
+func hostMTU(h httpapi.Host) string {
+	if h.MTU == 0 {
+		return ""
+	}
+	return strconv.Itoa(h.MTU)
+}
+
 func hostView() view[httpapi.Host] {
 	return view[httpapi.Host]{
 		id: func(h httpapi.Host) string { return h.ID },
 		columns: []column[httpapi.Host]{
 			{"HOST ID", func(h httpapi.Host, whole bool) string { return cut(h.ID, whole) }},
 			{"NAME", func(h httpapi.Host, _ bool) string { return h.Name }},
-			{"ADDRESS", func(h httpapi.Host, _ bool) string {
-				if !h.Address.IsValid() {
-					return ""
-				}
-				return h.Address.String()
-			}},
+			{"ADDRESS", func(h httpapi.Host, _ bool) string { return hostAddress(h) }},
 			{"ENDPOINTS", func(h httpapi.Host, _ bool) string { return strconv.Itoa(h.Endpoints) }},
 			{"STORE", func(h httpapi.Host, _ bool) string {
 				if h.Store {
@@ -62,6 +81,8 @@ func hostView() view[httpapi.Host] {
 				}
 				return strconv.Itoa(h.Format)
 			}},
+			{"PATH", func(h httpapi.Host, _ bool) string { return hostPath(h) }},
+			{"MTU", func(h httpapi.Host, _ bool) string { return hostMTU(h) }},
 		},
 		filters: map[string]func(httpapi.Host, string) bool{
 			"name": func(h httpapi.Host, v string) bool { return h.Name == v },
@@ -78,7 +99,8 @@ func (a *app) clusterListCommand() *cobra.Command {
 		Long: `List the hosts of the cluster. Without quorum, this is the host's last view.
 
 SEEN is when a host's daemon was last heard, STATUS whether the host answers probes through its
-tunnels, and FORMAT the highest version of shared records that it reads.
+tunnels, and FORMAT the highest version of shared records that it reads. PATH says whether
+encrypted traffic from this host goes there directly or through a relay.
 
 In a cluster created by "dnet cluster init", STORE shows which hosts are etcd members.`,
 		Example: "  dnet cluster ls",

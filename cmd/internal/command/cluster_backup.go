@@ -38,7 +38,7 @@ connected. If an etcd member survives, use "dnet cluster recover" there instead.
 	}
 	bindAddress(cmd, &address, "from the default route")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
-		own, err := parseOwnAddress(address)
+		own, name, err := parseOwnAddress(address)
 		if err != nil {
 			return err
 		}
@@ -46,7 +46,7 @@ connected. If an etcd member survives, use "dnet cluster recover" there instead.
 		if err != nil {
 			return cnm.E("find "+args[0], cnm.Invalid, err)
 		}
-		invitation, err := c.CreateCluster(ctx, httpapi.ClusterCreate{Address: own, Backup: path})
+		invitation, err := c.CreateCluster(ctx, httpapi.ClusterCreate{Address: own, AddressName: name, Backup: path})
 		if err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"net/netip"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,48 +14,52 @@ import (
 
 // bindAddress adds the flag for the address at which other hosts reach this one.
 func bindAddress(cmd *cobra.Command, to *string, otherwise string) {
-	cmd.Flags().StringVar(to, "address", "", "IP `address` advertised to other hosts (default "+otherwise+")")
+	cmd.Flags().StringVar(to, "address", "", "`address` advertised to other hosts: an IP address, interface or DNS name (default "+otherwise+")")
 }
 
-// parseOwnAddress reads it.
-func parseOwnAddress(text string) (netip.Addr, error) {
-	if text == "" {
-		return netip.Addr{}, nil
+// parseOwnAddress reads it. The daemon resolves a name.
+func parseOwnAddress(text string) (address netip.Addr, name string, err error) {
+	if address, err := netip.ParseAddr(text); err == nil || text == "" {
+		return address, "", nil
 	}
-	address, err := netip.ParseAddr(text)
-	if err != nil {
-		return address, invalid("address", text, "want an IP address of this host")
+	if strings.ContainsAny(text, ":/ ") || strings.Trim(text, "0123456789.") == "" {
+		return address, "", invalid("address", text, "want an IP address, an interface or a DNS name, without a port")
 	}
-	return address, nil
+	return address, text, nil
 }
 
 // invite prints the line for other hosts, alone on the standard output, so that scripts can take it from there.
 func (a *app) invite(i httpapi.ClusterInvitation) {
 	a.notef("On each other host, until %s:\n\n", i.Expires.Local().Format("Jan 2 15:04"))
 	a.printf("dnet cluster join %s %s\n", i.Host, i.Token)
+	if i.Warning != "" {
+		a.warn([]string{i.Warning})
+	}
 }
 
 func (a *app) clusterInitCommand() *cobra.Command {
 	var address string
 	cmd := &cobra.Command{
 		Use: "init", Short: "Create a cluster and print the join command",
-		Long: `Create a cluster with this host as its first etcd member, and print the join command. Hosts must
-reach each other without NAT on TCP ports 2386-2388 and UDP ports 4786-4787.`,
+		Long: `Create a cluster with this host as its first etcd member, and print the join command. Open TCP
+ports 2386-2388 and UDP ports 4786-4787. To relay for hosts behind NAT, also open TCP and UDP port
+2389. If this host's public address is on none of its interfaces, give it with --address.`,
 		Example: "  dnet cluster init\n  dnet cluster init --address 192.0.2.1",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	bindAddress(cmd, &address, "from the default route")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
-		own, err := parseOwnAddress(address)
+		own, name, err := parseOwnAddress(address)
 		if err != nil {
 			return err
 		}
-		invitation, err := c.CreateCluster(ctx, httpapi.ClusterCreate{Address: own})
+		invitation, err := c.CreateCluster(ctx, httpapi.ClusterCreate{Address: own, AddressName: name})
 		if err != nil {
 			return err
 		}
 		a.notef("This host is the first of a cluster. ")
 		a.invite(invitation)
+		a.notef("\nOpen TCP ports 2386-2388 and UDP ports 4786-4787 on this host. To relay for hosts behind NAT, also open port 2389, TCP and UDP.\n")
 		a.notef("\nThen make a network for the containers of all hosts:\n\n    dnet network create --driver overlay app\n")
 		return nil
 	})
@@ -65,21 +70,29 @@ func (a *app) clusterJoinCommand() *cobra.Command {
 	var address string
 	cmd := &cobra.Command{
 		Use: "join HOST[:PORT] TOKEN", Short: "Join this host to a cluster",
-		Long:    `Join this host to a cluster. "dnet cluster init" and "dnet cluster token" print the full command.`,
+		Long: `Join this host to a cluster. "dnet cluster init" and "dnet cluster token" print the full command.
+A host behind NAT joins the same way, and needs no open port. The command ends by testing the data
+path to the other hosts.`,
 		Example: "  dnet cluster join 192.0.2.1:2386 dnet-1-...",
 		Args:    exactly("HOST[:PORT]", "TOKEN"), ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	bindAddress(cmd, &address, "from the route to HOST")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
-		own, err := parseOwnAddress(address)
+		own, name, err := parseOwnAddress(address)
 		if err != nil {
 			return err
 		}
-		joined, err := c.JoinCluster(ctx, httpapi.ClusterJoin{Host: args[0], Token: args[1], Address: own})
+		joined, err := c.JoinCluster(ctx, httpapi.ClusterJoin{Host: args[0], Token: args[1], Address: own, AddressName: name})
 		if err != nil {
 			return err
 		}
 		a.printf("joined the cluster of host %q; this one is %s there\n", joined.Name, joined.Address)
+		if joined.NAT {
+			a.notef("This host is behind NAT: it takes part in encrypted networks only, and runs no etcd member.\n")
+		}
+		if joined.Warning != "" {
+			a.warn([]string{joined.Warning})
+		}
 		a.notef("\nSee the hosts, and make a network for the containers of all:\n\n    dnet cluster ls\n    dnet network create --driver overlay app\n")
 		return nil
 	})

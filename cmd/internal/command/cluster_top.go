@@ -130,18 +130,15 @@ func (a *app) reachPicture(r httpapi.ClusterReach, width, height int) []string {
 func reachHosts(r httpapi.ClusterReach, width int) []string {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 1, 2, ' ', 0)
-	_, _ = fmt.Fprintln(table, " \tHOST\tREACHES\tROUND TRIP\tCONTAINERS\tADDRESS\tNETWORKS") // a builder takes all
+	_, _ = fmt.Fprintln(table, " \tHOST\tREACHES\tROUND TRIP\tCONTAINERS\tADDRESS\tNETWORKS\tPATH\tMTU") // a builder takes all
 	for i, h := range r.Hosts {
-		reaches, trips, containers, address := "", "", "?", ""
+		reaches, trips, containers := "", "", "?"
 		if h.Measured {
 			reaches, trips = reached(r, h.ID)
 			containers = strconv.Itoa(h.Containers)
 		}
-		if h.Address.IsValid() {
-			address = h.Address.String()
-		}
-		_, _ = fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n", i+1, printable(cmp.Or(h.Name, cut(h.ID, false))), reaches, trips, containers, address,
-			printable(strings.Join(h.Networks, " ")))
+		_, _ = fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", i+1, printable(cmp.Or(h.Name, cut(h.ID, false))), reaches, trips, containers,
+			hostAddress(h.Host), printable(strings.Join(h.Networks, " ")), printable(hostPath(h.Host)), hostMTU(h.Host))
 	}
 	_ = table.Flush()
 	lines := strings.Split(strings.TrimSuffix(text.String(), "\n"), "\n")

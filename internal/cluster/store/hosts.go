@@ -106,9 +106,9 @@ func (t *Table) Others() []cluster.Host {
 // Peers returns the other hosts that encrypt, by their addresses for that; nil as long as they are not known. The last
 // view does not count at another address than it was saved at: this may be a clone, which would take the original's tunnels.
 func (t *Table) Peers() map[netip.Addr]cluster.Peer {
-	hosts, own := t.Others(), t.Self().Address
+	hosts, own := t.Others(), t.Self()
 	t.mu.Lock()
-	moved := !t.hostsLive && t.recorded != own
+	moved := !t.hostsLive && t.recorded != own.Address
 	t.mu.Unlock()
 	if hosts == nil || moved {
 		return nil
@@ -116,7 +116,7 @@ func (t *Table) Peers() map[netip.Addr]cluster.Peer {
 	out := make(map[netip.Addr]cluster.Peer, len(hosts))
 	for _, h := range hosts {
 		for _, p := range h.Keys {
-			p.Node, p.Greet = h.ID, len(h.Keys) > 1
+			p.Node, p.Greet, p.Steered = h.ID, len(h.Keys) > 1, cluster.Steered(own, h)
 			out[p.Key.Address()] = p
 		}
 	}
@@ -141,7 +141,8 @@ func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreCh
 	read := t.setHosts(first, t.remember(keyHost, first, changes), dirty)
 	t.hostsLive = true
 	changed := first || address != t.recorded || !maps.EqualFunc(before, t.others, func(a, b cluster.Host) bool {
-		return a.Address == b.Address && a.MTU == b.MTU && a.Rotation == b.Rotation && a.Reads == b.Reads && a.Name == b.Name && slices.Equal(a.Keys, b.Keys)
+		return a.Address == b.Address && a.MTU == b.MTU && a.Rotation == b.Rotation && a.Reads == b.Reads && a.Name == b.Name &&
+			slices.Equal(a.Keys, b.Keys) && a.Reach.Equal(b.Reach)
 	})
 	if changed {
 		maps.Copy(t.dirty, dirty)

@@ -3,6 +3,7 @@
 package wireguard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,8 @@ const (
 	answerTime = 5 * time.Second
 	// greetTime is between two greetings. WireGuard says nothing to a peer that does not answer more often than that.
 	greetTime = 5 * time.Second
+	// keepaliveTime keeps NAT mappings open while the daemon is stopped. Linux forgets an unanswered one after 30 s.
+	keepaliveTime = 20 * time.Second
 )
 
 // Encrypter implements cluster.Encrypter. New makes one.
@@ -70,6 +73,51 @@ func (e *Encrypter) Set(ctx context.Context, want cluster.Encryption) error {
 		return nil
 	})
 }
+
+// Steer implements cluster.Encrypter. It decides in the caller's goroutine, which a link that hangs does not outlast.
+func (e *Encrypter) Steer(ctx context.Context, link string, decide func(cluster.PublicKey, cluster.Session) cluster.Course) error {
+	peers, err := ofPeers(ctx, e, link, func(p *wgtypes.Peer) *wgtypes.Peer { return p })
+	if err != nil {
+		return err
+	}
+	courses := make(map[cluster.PublicKey]cluster.Course)
+	for key, p := range peers {
+		session := cluster.Session{Met: met(p)}
+		if p.Endpoint != nil {
+			session.Endpoint = netip.AddrPortFrom(p.Endpoint.AddrPort().Addr().Unmap(), p.Endpoint.AddrPort().Port())
+		}
+		course := decide(key, session)
+		if course.Keepalive && session.Met && p.PersistentKeepaliveInterval == 0 {
+			course.Endpoint = cmp.Or(course.Endpoint, session.Endpoint)
+		}
+		if course.Endpoint.IsValid() {
+			courses[key] = course
+		}
+	}
+	if len(courses) == 0 {
+		return nil
+	}
+	return e.ask(ctx, link, func(client *wgctrl.Client, there *wgtypes.Device) error {
+		var change wgtypes.Config
+		for _, p := range there.Peers { // one that was removed meanwhile must not come back
+			course, changes := courses[cluster.PublicKey(p.PublicKey)]
+			if !changes {
+				continue
+			}
+			config := wgtypes.PeerConfig{PublicKey: p.PublicKey, Endpoint: net.UDPAddrFromAddrPort(course.Endpoint)}
+			if course.Restart && !met(&p) {
+				change.Peers = append(change.Peers, wgtypes.PeerConfig{PublicKey: p.PublicKey, Remove: true})
+				config.AllowedIPs, config.PersistentKeepaliveInterval = p.AllowedIPs, new(cmp.Or(p.PersistentKeepaliveInterval, keepaliveTime))
+			} else if p.PersistentKeepaliveInterval == 0 && met(&p) {
+				config.PersistentKeepaliveInterval = new(keepaliveTime)
+			}
+			change.Peers = append(change.Peers, config)
+		}
+		return client.ConfigureDevice(link, change)
+	})
+}
+
+func met(p *wgtypes.Peer) bool { return !p.LastHandshakeTime.IsZero() }
 
 // Met implements cluster.Encrypter.
 func (e *Encrypter) Met(ctx context.Context, link string) (map[cluster.PublicKey]time.Time, error) {
@@ -173,12 +221,14 @@ func difference(there *wgtypes.Device, want cluster.Encryption, sent map[cluster
 		if !is || len(have.AllowedIPs) != 1 || have.AllowedIPs[0].String() != allowed.String() {
 			config.ReplaceAllowedIPs, config.AllowedIPs = true, []net.IPNet{allowed}
 		}
-		if !is || have.Endpoint == nil || sent[p.Key] != p.Endpoint && !same(have.Endpoint, p.Endpoint) {
+		if !is || have.Endpoint == nil || !p.Steered && outdated(have.Endpoint, sent[p.Key], p.Endpoint) {
 			config.Endpoint = net.UDPAddrFromAddrPort(p.Endpoint)
 		}
 		var greet time.Duration
 		if p.Greet {
 			greet = greetTime
+		} else if p.Steered && have.PersistentKeepaliveInterval != 0 { // it begins when the peer has a path
+			greet = keepaliveTime
 		}
 		if have.PersistentKeepaliveInterval != greet {
 			config.PersistentKeepaliveInterval = &greet
@@ -191,6 +241,11 @@ func difference(there *wgtypes.Device, want cluster.Encryption, sent map[cluster
 		change.Peers = append(change.Peers, wgtypes.PeerConfig{PublicKey: wgtypes.Key(key), Remove: true})
 	}
 	return change, differs || len(change.Peers) > 0
+}
+
+// outdated reports whether a peer has moved since it was last set, or still leads through a relay.
+func outdated(have *net.UDPAddr, sent, want netip.AddrPort) bool {
+	return !same(have, want) && (sent != want || have.IP.IsLoopback())
 }
 
 func same(have *net.UDPAddr, want netip.AddrPort) bool {

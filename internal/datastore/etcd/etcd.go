@@ -148,6 +148,9 @@ func (s *Store) newClient() (*clientv3.Client, error) {
 	if s.options.Servers != nil { // the cluster's own members are never behind a web proxy
 		dial = append(dial, grpc.WithNoProxy())
 	}
+	if s.options.Dial != nil {
+		dial = append(dial, grpc.WithContextDialer(s.options.Dial))
+	}
 	return clientv3.New(clientv3.Config{
 		Endpoints: s.endpoints(), TLS: s.options.TLS.Clone(),
 		Username: s.options.Username, Password: s.options.Password,

@@ -14,6 +14,9 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	if f.claims == nil || c.Repair || c.Here {
 		return nil
 	}
+	if err := f.checkUnencrypted(v.With(c), c); err != nil {
+		return err
+	}
 	for _, p := range c.Networks {
 		var err error
 		switch {
@@ -38,6 +41,22 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		}
 	}
 	return f.reserveEndpoints(ctx, u, v.With(c), c)
+}
+
+// checkUnencrypted refuses unencrypted overlay networks, and containers in them, where their tunnels cannot work.
+func (f *Feature) checkUnencrypted(after *cnm.View, c *cnm.Change) (err error) {
+	unencrypted := func(n *cnm.Network) bool { return isGlobal(n) && n.TunnelID != 0 && !f.Encrypted(n) }
+	for _, p := range c.Networks {
+		if err == nil && p.Was == nil && unencrypted(p.Is) {
+			err = f.claims.CheckUnencrypted("")
+		}
+	}
+	for _, p := range c.Endpoints {
+		if err == nil && cnm.Joins(p) && unencrypted(after.Network(p.Is.NetworkID)) {
+			err = f.claims.CheckUnencrypted(p.Is.NetworkID)
+		}
+	}
+	return err
 }
 
 // changePolicies writes them to the store last: other features number them, and refuse some.

@@ -23,6 +23,8 @@ type Options struct {
 	View func() *cnm.View
 	// Host returns the address at which this host takes a network's frames; the zero Addr if it takes none.
 	Host func(*cnm.Network) netip.Addr
+	// Encrypted reports whether a network is.
+	Encrypted func(*cnm.Network) bool
 	// Named returns what an endpoint is called that is in a sandbox, or is a service.
 	Named func(*cnm.View, *cnm.Endpoint) (naming.Named, bool)
 	// Reached returns the addresses by which the host reaches a sandbox from outside; the zero Addr for a family without.

@@ -2,7 +2,6 @@ package members
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"net/netip"
 	"net/url"
@@ -37,11 +36,11 @@ type Client struct {
 }
 
 // Open returns a client of the members that a host knows. It does not connect yet.
-func Open(host *membership.Host, configuration *tls.Config) (*Client, error) {
+func Open(host *membership.Host, access membership.Access) (*Client, error) {
 	c, err := clientv3.New(clientv3.Config{
-		Endpoints: endpoints(host.Stores), TLS: configuration.Clone(), DialTimeout: connectTime,
+		Endpoints: endpoints(host.Stores), TLS: access.TLS.Clone(), DialTimeout: connectTime,
 		DialKeepAliveTime: 3 * askTime, DialKeepAliveTimeout: askTime, Logger: zap.NewNop(),
-		DialOptions: []grpc.DialOption{grpc.WithNoProxy()},
+		DialOptions: []grpc.DialOption{grpc.WithContextDialer(access.Dial)},
 	})
 	if err != nil {
 		return nil, cnm.E("client of the cluster's store", cnm.Invalid, err)

@@ -2,7 +2,6 @@ package members
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -32,14 +31,14 @@ type answer[T any] struct {
 }
 
 // askEach asks members at the same time, each over a connection of its own. A refused connection is not tried again.
-func askEach[T any](ctx context.Context, stores []netip.AddrPort, configuration *tls.Config, ask func(context.Context, *grpc.ClientConn) (T, error)) []answer[T] {
+func askEach[T any](ctx context.Context, stores []netip.AddrPort, access membership.Access, ask func(context.Context, *grpc.ClientConn) (T, error)) []answer[T] {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	out := make([]answer[T], len(stores))
 	var group sync.WaitGroup
 	for i, at := range stores {
 		group.Go(func() {
-			conn, err := grpc.NewClient("passthrough:///"+at.String(), grpc.WithTransportCredentials(credentials.NewTLS(configuration)), grpc.WithNoProxy())
+			conn, err := grpc.NewClient("passthrough:///"+at.String(), grpc.WithTransportCredentials(credentials.NewTLS(access.TLS)), grpc.WithContextDialer(access.Dial))
 			if out[i].at, out[i].err = at, err; err == nil {
 				out[i].value, out[i].err = ask(ctx, conn)
 				_ = conn.Close() // the answer is complete
@@ -61,8 +60,8 @@ func listAsAdministrator(ctx context.Context, conn *grpc.ClientConn) (*pb.Member
 }
 
 // Quorum reports whether any of the members has quorum. The error is Forbidden if one says that this host was removed.
-func Quorum(ctx context.Context, stores []netip.AddrPort, configuration *tls.Config) (bool, error) {
-	for _, a := range askEach(ctx, stores, configuration, listAsAdministrator) {
+func Quorum(ctx context.Context, stores []netip.AddrPort, access membership.Access) (bool, error) {
+	for _, a := range askEach(ctx, stores, access, listAsAdministrator) {
 		if a.err == nil || status.Code(a.err) == codes.PermissionDenied {
 			return a.err == nil, wrap("", a.err)
 		}
@@ -72,21 +71,21 @@ func Quorum(ctx context.Context, stores []netip.AddrPort, configuration *tls.Con
 
 // Dismissed reports whether another member has quorum without this host's member: the cluster was recovered or restored, or the
 // member was removed. Its data is then out of date, even if it finds a quorum among others like it.
-func Dismissed(ctx context.Context, host *membership.Host, configuration *tls.Config) bool {
+func Dismissed(ctx context.Context, host *membership.Host, access membership.Access) bool {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	defer cancel()
 	others := slices.DeleteFunc(slices.Clone(host.Stores), func(at netip.AddrPort) bool { return at.Addr() == host.Address })
-	return slices.ContainsFunc(askEach(ctx, others, configuration, listAsAdministrator), func(a answer[*pb.MemberListResponse]) bool {
+	return slices.ContainsFunc(askEach(ctx, others, access, listAsAdministrator), func(a answer[*pb.MemberListResponse]) bool {
 		return status.Code(a.err) == codes.PermissionDenied ||
 			a.err == nil && !slices.ContainsFunc(a.value.Members, func(m *pb.Member) bool { return m.ID == host.MemberID })
 	})
 }
 
 // Enforced returns an error unless all members are known to hold workers to their rights.
-func Enforced(ctx context.Context, stores []netip.AddrPort, configuration *tls.Config) error {
+func Enforced(ctx context.Context, stores []netip.AddrPort, access membership.Access) error {
 	var old []string
 	var silent error
-	for _, a := range askEach(ctx, stores, configuration, listAsWorker) {
+	for _, a := range askEach(ctx, stores, access, listAsWorker) {
 		if status.Code(a.err) == codes.Unimplemented {
 			old = append(old, a.at.Addr().String())
 		} else if a.err != nil {
@@ -101,7 +100,7 @@ func Enforced(ctx context.Context, stores []netip.AddrPort, configuration *tls.C
 }
 
 // Survey returns the state of each member that the host knows. It needs no quorum. A worker learns only which members have it.
-func Survey(ctx context.Context, host *membership.Host, configuration *tls.Config) (out []membership.MemberHealth) {
+func Survey(ctx context.Context, host *membership.Host, access membership.Access) (out []membership.MemberHealth) {
 	ask := func(ctx context.Context, conn *grpc.ClientConn) (*pb.StatusResponse, error) {
 		if host.Worker {
 			_, err := listAsWorker(ctx, conn)
@@ -109,7 +108,7 @@ func Survey(ctx context.Context, host *membership.Host, configuration *tls.Confi
 		}
 		return pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
 	}
-	for _, a := range askEach(ctx, host.Stores, configuration, ask) {
+	for _, a := range askEach(ctx, host.Stores, access, ask) {
 		h := membership.MemberHealth{Address: a.at.Addr(), Size: a.value.GetDbSize(), Quota: a.value.GetDbSizeQuota()}
 		if a.err != nil {
 			h.Err = errors.New(status.Convert(a.err).Message())

@@ -117,6 +117,9 @@ func (c *commit) host(id string, w remotestore.Write) error {
 	if is.ID != c.ID {
 		return errForeign
 	}
+	if is.Reach != nil && is.Reach.Relay {
+		return errors.New("a worker does not relay")
+	}
 	if slices.ContainsFunc(is.Questions, commands) {
 		return errors.New("it asks another host for a change; " + errShared.Error())
 	}

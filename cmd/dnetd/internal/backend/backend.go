@@ -4,7 +4,6 @@ package backend
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -16,9 +15,11 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/configfile"
 	"github.com/docker/libnetwork/internal/kernel/process"
+	"github.com/docker/libnetwork/internal/membership"
 )
 
 // Cluster is one whose store the daemons run themselves.
@@ -29,7 +30,10 @@ type Cluster struct {
 	Toward  func() netip.Addr
 	// Stores returns where the store answers at the moment, as host:port.
 	Stores func() []string
-	TLS    *tls.Config
+	Access membership.Access
+	// Site finds paths to the other hosts. BehindNAT says that an address in the settings is on no link.
+	Site      cluster.Site
+	BehindNAT bool
 	// ID is that of this host.
 	ID string
 	// Held is nil unless this host may be a clone, and must keep away from the others. It returns the reason.
@@ -41,7 +45,9 @@ func (c *Cluster) OpenStore() (engine.Store, error) {
 	if c.Held != nil {
 		return heldStore{c.Held}, nil
 	}
-	s, err := engine.OpenStore("etcd", strings.Join(c.Stores(), ","), engine.StoreOptions{Log: slog.Default(), TLS: c.TLS, Servers: c.Stores, Client: c.ID})
+	s, err := engine.OpenStore("etcd", strings.Join(c.Stores(), ","), engine.StoreOptions{
+		Log: slog.Default(), TLS: c.Access.TLS, Dial: c.Access.Dial, Servers: c.Stores, Client: c.ID,
+	})
 	return s, cnm.Wrap("store of the cluster", err)
 }
 
@@ -58,7 +64,7 @@ func Open(ctx context.Context, f *configfile.File, sockets engine.SocketStore, c
 	}
 	config.Sockets = sockets
 	if c != nil {
-		if !config.Address.IsValid() || c.Held != nil {
+		if config.Site = c.Site; !config.Address.IsValid() || c.Held != nil || c.BehindNAT {
 			config.Address, config.Toward = c.Address, c.Toward
 		}
 		if config.Shared, err = c.OpenStore(); err != nil {

@@ -2,8 +2,8 @@ package daemon
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"sync"
@@ -22,7 +22,7 @@ func (p *part) begin(flags ...string) (*storeProcess, error) {
 	if err != nil {
 		return nil, err
 	}
-	certificates, err := p.folder.TLS()
+	access, err := p.folder.Access(host)
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +30,11 @@ func (p *part) begin(flags ...string) (*storeProcess, error) {
 	if err != nil && !errors.Is(err, cnm.NotFound) {
 		return nil, err
 	}
-	client, err := members.Open(host, certificates)
+	finder, err := p.newFinder(host)
+	if err != nil {
+		return nil, err
+	}
+	client, err := members.Open(host, access)
 	if err != nil {
 		return nil, err
 	}
@@ -40,11 +44,11 @@ func (p *part) begin(flags ...string) (*storeProcess, error) {
 	}
 	u := &upkeep{part: p, client: client, heard: make(map[string]sign), stopListening: func() {}}
 	p.stop = append(p.stop, background(context.Background(), func(ctx context.Context) {
-		u.listen(ctx, door, host.Address)
+		u.listen(ctx, door, host)
 		u.run(ctx)
 	}))
 	p.know(host)
-	p.door, p.certificates = door, certificates
+	p.door, p.access, p.finder = door, access, finder
 	return p.store, nil
 }
 
@@ -60,19 +64,19 @@ func background(ctx context.Context, run func(context.Context)) (stop func()) {
 func (p *part) newDoor() (*membership.Door, error) {
 	door, err := membership.OpenDoor(p.folder, p.openStore, p.daemon.log)
 	if err == nil {
-		door.Tunnel, door.Enforced = p.tunnelAnswers, p.enforced
+		door.Tunnel, door.Enforced, door.Traverses = p.tunnelAnswers, p.enforced, p.traverses
 	}
 	return door, err
 }
 
 // enforced returns an error unless all etcd members enforce roles.
 func (p *part) enforced(ctx context.Context) error {
-	host, certificates := p.credentials()
+	host, access := p.credentials()
 	if host == nil {
 		return errOutside
 	}
 	// Learners serve no writes. The leader removes those of an older release once there is a worker.
-	client, err := members.Open(host, certificates)
+	client, err := members.Open(host, access)
 	if err != nil {
 		return err
 	}
@@ -87,16 +91,22 @@ func (p *part) enforced(ctx context.Context) error {
 			voters = append(voters, netip.AddrPortFrom(m.Address, membership.StorePort))
 		}
 	}
-	return members.Enforced(ctx, voters, certificates)
+	return members.Enforced(ctx, voters, access)
 }
 
-// listen serves the door at an address, in place of what was served before. Without a door, the host only proves its identity
-// there. While the host boots, the address may not exist yet.
-func (u *upkeep) listen(ctx context.Context, door *membership.Door, address netip.Addr) {
+// listen serves the door, in place of what was served before. Without a door, the host only proves its identity. Unless the user has
+// chosen its address, the door is also open in the other IP family, for hosts that have only that.
+func (u *upkeep) listen(ctx context.Context, door *membership.Door, host *membership.Host) {
 	u.stopListening()
-	at := netip.AddrPortFrom(address, membership.DoorPort).String()
+	if host.NAT {
+		return
+	}
+	at := netip.AddrPortFrom(host.ListenAddress(), membership.DoorPort).String()
 	u.stopListening = background(ctx, func(ctx context.Context) {
-		for logged := false; ; logged = true {
+		if door != nil && !host.Named {
+			defer background(ctx, func(ctx context.Context) { serveOtherFamily(ctx, door, host.Address) })()
+		}
+		for logged := false; ; logged = true { // while the host boots, the address may not exist yet
 			listener, err := net.Listen("tcp", at)
 			if err == nil && door != nil {
 				err = door.Serve(ctx, listener)
@@ -117,16 +127,27 @@ func (u *upkeep) listen(ctx context.Context, door *membership.Door, address neti
 	})
 }
 
+// serveOtherFamily serves the door at all addresses of the IP family that own is not of, if the host has that family.
+func serveOtherFamily(ctx context.Context, door *membership.Door, own netip.Addr) {
+	network := "tcp6"
+	if own.Is6() {
+		network = "tcp4"
+	}
+	if listener, err := net.Listen(network, fmt.Sprint(":", membership.DoorPort)); err == nil {
+		_ = door.Serve(ctx, listener) // the host's own address is the one that must work
+	}
+}
+
 // credentials returns the host, nil outside a cluster, and how it connects to etcd.
-func (p *part) credentials() (*membership.Host, *tls.Config) {
+func (p *part) credentials() (*membership.Host, membership.Access) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.host, p.certificates
+	return p.host, p.access
 }
 
 // health returns the state of the store and of this host's identity; nil outside a cluster.
 func (p *part) health(ctx context.Context) *membership.Health {
-	host, certificates := p.credentials()
+	host, access := p.credentials()
 	if host == nil {
 		return nil
 	}
@@ -137,7 +158,7 @@ func (p *part) health(ctx context.Context) *membership.Health {
 	if why := p.held.Load(); why != nil {
 		out.Held = *why
 	} else {
-		out.Members = members.Survey(ctx, host, certificates)
+		out.Members = members.Survey(ctx, host, access)
 	}
 	return out
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -46,14 +45,15 @@ func (p *part) displaced(host *membership.Host) (displaced bool, successor netip
 	if _, err := os.Stat(p.bootPath()); err == nil {
 		return false, successor
 	}
-	if !isLocal(host.Address) {
-		return true, successor
+	if !membership.IsLocal(host.LinkAddress()) {
+		// The only member cannot ask anybody, and NAT decides which copy the others reach.
+		return !host.Translated() || len(others(host)) > 0, successor
 	}
-	certificates, err := p.folder.TLS()
+	access, err := p.folder.Access(host)
 	if err != nil || len(others(host)) == 0 {
 		return false, successor
 	}
-	store, err := (&backend.Cluster{Stores: func() []string { return others(host) }, TLS: certificates, ID: host.ID}).OpenStore()
+	store, err := (&backend.Cluster{Stores: func() []string { return others(host) }, Access: access, ID: host.ID}).OpenStore()
 	if err != nil {
 		return false, successor
 	}
@@ -65,14 +65,6 @@ func (p *part) displaced(host *membership.Host) (displaced bool, successor netip
 		return true, own.Address
 	}
 	return false, successor
-}
-
-func isLocal(address netip.Addr) bool {
-	all, err := net.InterfaceAddrs()
-	return err == nil && slices.ContainsFunc(all, func(own net.Addr) bool {
-		prefix, ok := own.(*net.IPNet)
-		return ok && prefix.IP.Equal(address.AsSlice())
-	})
 }
 
 // hold keeps this host away from the store and from other hosts until it is known not to be a clone.
@@ -95,7 +87,7 @@ func (p *part) hold(host *membership.Host, successor netip.Addr) {
 				moved, cleared = true, nil
 			case <-time.After(addressCheck):
 			}
-			if (moved || !superseded && isLocal(host.Address)) && p.release(ctx, stopSeeking) {
+			if (moved || !superseded && membership.IsLocal(host.LinkAddress())) && p.release(ctx, stopSeeking) {
 				break
 			}
 		}

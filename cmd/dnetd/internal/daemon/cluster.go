@@ -1,9 +1,9 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -15,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/authority"
+	"github.com/docker/libnetwork/internal/cluster/paths"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/membership"
 	"github.com/docker/libnetwork/internal/membership/members"
@@ -36,6 +37,8 @@ type part struct {
 	// changing is held by the request that changes the membership. Nobody waits for it, since that request waits for
 	// all others.
 	changing sync.Mutex
+	// joining is set, with changing held, while a host that has just joined begins its part.
+	joining bool
 	// stores are where the store answers at the moment, as host:port.
 	stores atomic.Pointer[[]string]
 	// held is why this host keeps away from the cluster, as it may be a clone; nil if it takes part.
@@ -43,10 +46,11 @@ type part struct {
 
 	mu sync.Mutex // guards what follows
 	// host is nil outside of a cluster, door on a host that lets nobody in, and store on one without a member.
-	host         *membership.Host
-	door         *membership.Door
-	store        *storeProcess
-	certificates *tls.Config
+	host   *membership.Host
+	door   *membership.Door
+	store  *storeProcess
+	access membership.Access
+	finder *paths.Finder
 	// successor is where a copy has taken the place of this host, if that is why it is held.
 	successor netip.Addr
 	// stop ends what else runs for the cluster.
@@ -112,11 +116,13 @@ func (p *part) shared() *backend.Cluster {
 	if p.host == nil {
 		return nil
 	}
-	out := &backend.Cluster{Stores: func() []string { return *p.stores.Load() }, TLS: p.certificates, Toward: p.toward, ID: p.host.ID}
+	out := &backend.Cluster{Stores: func() []string { return *p.stores.Load() }, Access: p.access, Toward: p.toward, ID: p.host.ID}
 	if p.held.Load() != nil {
 		// The engine starts no tunnel from its last view at another address than it was saved at, so it must not get that one.
 		out.Held, out.Address = p.whyHeld, p.successor
-	} else if p.host.Named {
+		return out
+	}
+	if out.Site, out.BehindNAT = p.finder, p.host.Local.IsValid(); p.host.Named && !out.BehindNAT {
 		out.Address = p.host.Address
 	}
 	return out
@@ -127,6 +133,9 @@ func (p *part) toward() netip.Addr {
 	host, _ := p.state()
 	if host == nil {
 		return netip.Addr{}
+	}
+	if host.NAT || host.Detour {
+		return host.Door.Addr()
 	}
 	for _, at := range host.Stores {
 		if at.Addr() != host.Address {
@@ -196,18 +205,25 @@ func (p *part) Create(ctx context.Context, asked httpapi.ClusterCreate) (out htt
 	if err := p.enter(); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
-	address := p.address(asked.Address)
-	named := address.IsValid()
-	if !named {
-		address = p.daemon.engine().Inside().Address(ctx)
+	address, err := p.address(ctx, asked.Address, asked.AddressName)
+	if err != nil {
+		return out, cnm.Wrap(op, err)
 	}
-	if !address.IsValid() {
+	own := p.daemon.engine().Inside().Address(ctx)
+	host := membership.Host{Address: cmp.Or(address, own), Named: address.IsValid()}
+	if !membership.IsLocal(host.Address) {
+		host.Local = own
+	}
+	if host.Translated() && membership.IsOnLink(host.Address) {
+		return out, cnm.E(op, cnm.Invalid, fmt.Errorf("address %s is another machine's on this host's subnet; the address must be this host's, or its public one", host.Address))
+	}
+	if !host.Address.IsValid() {
 		return out, cnm.E(op, cnm.Invalid, errors.New("this host has no default route that tells its address; name the one that other hosts reach it at, by --address"))
 	}
 	if _, err := findStore(); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
-	if err := errors.Join(membership.CheckAddress(address), free(address)); err != nil {
+	if err := cmp.Or(membership.CheckAddress(host.Address), free(host.ListenAddress())); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
 	var backup *membership.Backup
@@ -216,18 +232,23 @@ func (p *part) Create(ctx context.Context, asked httpapi.ClusterCreate) (out htt
 			return out, cnm.Wrap(op, err)
 		}
 	}
-	if err := p.found(ctx, address, named, backup); err != nil {
+	if err := p.found(ctx, host, backup); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
-	p.daemon.log.Info("began a cluster", "address", address)
+	p.daemon.log.Info("began a cluster", "address", host.Address)
 	if err := p.daemon.replace(ctx, func(context.Context) error { return nil }); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
-	return p.Invite(ctx, 0, false)
+	out, err = p.Invite(ctx, 0, false)
+	if host.Translated() {
+		out.Warning = fmt.Sprintf("%s is on no interface of this host; other hosts can join only if NAT forwards it here", host.Address)
+	}
+	return out, err
 }
 
 // found makes this host the first of a cluster, with what a backup has if there is one; or leaves nothing behind.
-func (p *part) found(ctx context.Context, address netip.Addr, named bool, backup *membership.Backup) error {
+func (p *part) found(ctx context.Context, host membership.Host, backup *membership.Backup) error {
+	address := host.Address
 	a, err := authority.New()
 	if backup != nil {
 		a, err = authority.Load(backup.Authority, backup.AuthorityKey)
@@ -248,7 +269,7 @@ func (p *part) found(ctx context.Context, address netip.Addr, named bool, backup
 		return err
 	}
 	err = p.folder.Create(membership.Host{
-		ID: id, Name: hostName(), Address: address, Named: named, Door: netip.AddrPortFrom(address, membership.DoorPort),
+		ID: id, Name: hostName(), Address: address, Named: host.Named, Local: host.Local, Door: netip.AddrPortFrom(address, membership.DoorPort),
 		Stores: []netip.AddrPort{netip.AddrPortFrom(address, membership.StorePort)}, Member: true, StoreToken: rand.Text(),
 	}, papers)
 	if err != nil {
@@ -282,20 +303,26 @@ func (p *part) Join(ctx context.Context, asked httpapi.ClusterJoin) (out httpapi
 	if err != nil {
 		return out, cnm.Wrap(op, err)
 	}
-	in, err := membership.Join(ctx, membership.Asking{
-		At: asked.Host, Token: token, ID: p.daemon.engine().ID(), Name: hostName(), Address: p.address(asked.Address),
-	})
+	address, err := p.address(ctx, asked.Address, asked.AddressName)
+	if err != nil {
+		return out, cnm.Wrap(op, err)
+	}
+	in, err := membership.Join(ctx, membership.Asking{At: asked.Host, Token: token, ID: p.daemon.engine().ID(), Name: hostName(), Address: address})
 	if err != nil {
 		return out, err
 	}
 	if err := p.folder.Create(in.Host, in.Papers); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
-	if _, err := p.begin(); err != nil {
+	p.joining = true
+	_, err = p.begin()
+	if p.joining = false; err != nil {
 		return out, cnm.Wrap(op, errors.Join(err, p.folder.Remove()))
 	}
 	p.daemon.log.Info("joined a cluster", "by", in.By, "address", in.Host.Address)
-	out = httpapi.ClusterJoined{Name: in.By, Address: in.Host.Address}
+	if out = (httpapi.ClusterJoined{Name: in.By, Address: in.Host.Address}); in.Host.NAT {
+		out.Address, out.NAT = in.Host.Local, true
+	}
 	if err := p.daemon.replace(ctx, func(context.Context) error { return nil }); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
@@ -304,7 +331,10 @@ func (p *part) Join(ctx context.Context, asked httpapi.ClusterJoin) (out httpapi
 	defer cancel()
 	if err := p.daemon.engine().Cluster().Matched(ctx); err != nil {
 		p.daemon.log.Warn("the networks of the cluster are not here yet; they come by themselves", "error", err)
+		out.Warning = fmt.Sprintf("etcd does not answer this host yet; open TCP port %d on its members", membership.StorePort)
+		return out, nil
 	}
+	out.Warning = p.testPath(ctx)
 	return out, nil
 }
 
@@ -330,7 +360,7 @@ func (p *part) Leave(ctx context.Context, force bool) (out httpapi.ClusterLeft, 
 			out.Warning = p.forget(ctx, host)
 		}
 		p.end()
-		return p.folder.Remove()
+		return errors.Join(p.relayDirectory().Stop(), p.folder.Remove())
 	})
 	p.daemon.log.Info("left the cluster", "ended", out.Ended)
 	return out, cnm.Wrap(op, err)
@@ -351,7 +381,7 @@ func (p *part) retire(ctx context.Context, host *membership.Host, force bool) (l
 	if !host.Member {
 		return false, nil
 	}
-	client, err := members.Open(host, p.certificates)
+	client, err := members.Open(host, p.access)
 	if err != nil {
 		return false, err
 	}
@@ -401,14 +431,4 @@ func others(host *membership.Host) (out []string) {
 		}
 	}
 	return out
-}
-
-// address is the one that the user names, or the settings; the zero Addr if neither does.
-func (p *part) address(asked netip.Addr) netip.Addr {
-	if asked.IsValid() {
-		return asked.Unmap()
-	}
-	var c engine.Config
-	c.SetAddress(p.daemon.config.Cluster.Address)
-	return c.Address
 }

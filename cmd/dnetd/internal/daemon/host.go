@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/membership"
 )
 
-// free makes sure that the address is this host's, and that the ports of the cluster are not taken.
+// free makes sure that the ports of the cluster are not taken at an address.
 func free(address netip.Addr) error {
 	for _, port := range []int{membership.DoorPort, membership.StorePort, membership.PeerPort} {
 		at := net.JoinHostPort(address.String(), strconv.Itoa(port))

@@ -73,7 +73,7 @@ func (u *upkeep) look(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := u.reconnect(); err != nil {
+	if err := u.reconnect(ctx); err != nil {
 		return err
 	}
 	all, err := u.client.List(ctx)
@@ -167,7 +167,7 @@ func (u *upkeep) openDoor(ctx context.Context) error {
 	if err := u.folder.Update(host); err != nil {
 		return err
 	}
-	u.listen(ctx, door, host.Address)
+	u.listen(ctx, door, &host)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.know(&host)
@@ -177,18 +177,14 @@ func (u *upkeep) openDoor(ctx context.Context) error {
 
 // reconnect opens another client when this host has another address: nothing comes back by connections from the old one, and
 // they take half a minute to notice.
-func (u *upkeep) reconnect() error {
-	s := u.daemon.gate.current.Load()
-	if s == nil {
-		return nil
-	}
-	address := s.engine.Inside().Self().Address
+func (u *upkeep) reconnect(ctx context.Context) error {
+	address := u.ownAddress(ctx)
 	if !u.address.IsValid() || address == u.address {
 		u.address = address
 		return nil
 	}
 	u.mu.Lock()
-	client, err := members.Open(u.host, u.certificates)
+	client, err := members.Open(u.host, u.access)
 	u.mu.Unlock()
 	if err != nil {
 		return err
@@ -202,12 +198,11 @@ func (u *upkeep) reconnect() error {
 // does not answer. A host that keeps the data leaves them to the others, which let it keep them again at its new address.
 func (u *upkeep) move(ctx context.Context, all []members.Member) error {
 	was, door := u.state()
-	s := u.daemon.gate.current.Load()
-	if s == nil || was.Named {
-		return nil
+	address := u.ownAddress(ctx)
+	if was.Local.IsValid() {
+		return u.noteLocal(address)
 	}
-	address := s.engine.Inside().Self().Address
-	if !address.IsValid() || address == was.Address {
+	if was.Named || !address.IsValid() || address == was.Address {
 		return nil
 	}
 	others := slices.ContainsFunc(all, func(m members.Member) bool { return m.Address != was.Address && m.Started && !m.Learner })
@@ -238,7 +233,7 @@ func (u *upkeep) move(ctx context.Context, all []members.Member) error {
 	u.know(&is)
 	u.mu.Unlock()
 	u.daemon.log.Info("this host has another address in the cluster", "address", address, "before", was.Address)
-	u.listen(ctx, door, address)
+	u.listen(ctx, door, &is)
 	return nil
 }
 
@@ -341,9 +336,10 @@ func (u *upkeep) hosts(ctx context.Context) (out []members.Host, err error) {
 		}
 	}
 	keepers := u.Keepers()
+	own, _ := u.state()
 	choosing := len(keepers) < members.Enough && len(admitted)-workers >= members.Enough
 	for _, h := range all {
-		if a, ok := admitted[h.ID]; !ok || a.Worker || !h.Address.IsValid() {
+		if a, ok := admitted[h.ID]; !ok || a.Worker || !mayKeep(h, own.Address) && !slices.Contains(keepers, h.Address) {
 			continue
 		}
 		last, known := u.heard[h.ID]
@@ -375,7 +371,7 @@ func (p *part) Expel(ctx context.Context, address netip.Addr, remove func(contex
 	if at := netip.AddrPortFrom(address, membership.StorePort); len(host.Stores) == 1 && host.Stores[0] == at {
 		return cnm.E(op, cnm.Forbidden, errors.New("it alone keeps the data of the cluster, which would end with it; let it leave there, by: dnet cluster leave"))
 	}
-	client, err := members.Open(host, p.certificates)
+	client, err := members.Open(host, p.access)
 	if err != nil {
 		return err
 	}

@@ -73,15 +73,17 @@ func (p *part) mayTakeOver(ctx context.Context, host *membership.Host) error {
 		return cnm.E("", cnm.Forbidden, errWorker)
 	case p.held.Load() != nil:
 		return p.whyHeld()
-	case !isLocal(host.Address):
+	case host.NAT:
+		return cnm.E("", cnm.Invalid, errors.New("this host is behind NAT, and cannot be an etcd member; use a host that the others can reach"))
+	case !host.Translated() && !membership.IsLocal(host.Address):
 		return cnm.E("", cnm.Invalid, fmt.Errorf("this host does not have its cluster address %s; give it that address back", host.Address))
 	}
 	if _, err := findStore(); err != nil {
 		return err
 	}
-	_, certificates := p.credentials()
+	_, access := p.credentials()
 	for end := time.Now().Add(quorumTime); time.Now().Before(end); {
-		quorum, err := members.Quorum(ctx, host.Stores, certificates)
+		quorum, err := members.Quorum(ctx, host.Stores, access)
 		if err != nil {
 			return err
 		}
@@ -103,10 +105,14 @@ func (p *part) restoreHere(ctx context.Context, host *membership.Host, asked htt
 	if err == nil {
 		err = p.folder.Owns(backup)
 	}
+	address := asked.Address.Unmap()
+	if err == nil && asked.AddressName != "" {
+		address, err = p.address(ctx, asked.Address, asked.AddressName)
+	}
 	switch {
 	case err != nil:
 		return err
-	case asked.Address.IsValid() && asked.Address.Unmap() != host.Address:
+	case address.IsValid() && address != host.Address:
 		return cnm.E("", cnm.Invalid, fmt.Errorf("this host is in the cluster at %s, and keeps that address; omit --address", host.Address))
 	case p.hasData(host):
 		return cnm.E("", cnm.Exists, errors.New("this host has etcd data, which is newer than a backup; if quorum is lost, use: dnet cluster recover"))

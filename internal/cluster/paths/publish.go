@@ -1,0 +1,118 @@
+package paths
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cluster"
+)
+
+// testTicks is how long a new host waits for an answer at the recorded endpoints before it counts as blocked.
+const testTicks = 12
+
+// publish updates what this host says of itself, and the paths that it shows.
+func (s *search) publish() {
+	if s.self.Reach == nil {
+		return
+	}
+	s.mu.Lock()
+	was, before := s.reach, s.paths
+	s.mu.Unlock()
+	is := was
+	if is.Addresses = nil; s.relaying {
+		is.Addresses = s.links.addresses()
+	}
+	is.Mappings = s.mappings(was.Mappings)
+	is.Testing, is.Blocked = s.judge(was)
+	mixed := slices.ContainsFunc(s.others, func(h cluster.Host) bool { return len(h.Keys) > 0 && h.UsesIPv6() != s.self.UsesIPv6() })
+	if is.Blocked != was.Blocked {
+		s.Log.Info("direct UDP to the other hosts has changed", "blocked", is.Blocked)
+		if err := s.SetBlocked(is.Blocked); err != nil {
+			s.Log.Warn("cannot store whether UDP to other hosts is blocked", "error", err)
+		}
+	}
+	paths := s.currentPaths(before)
+	s.mu.Lock()
+	changed := !is.Equal(&was) || mixed != s.mixed
+	s.reach, s.mixed, s.paths, s.alone = is, mixed, paths, len(s.peers) == 0
+	s.mu.Unlock()
+	if changed {
+		s.mesh.Changed()
+	}
+}
+
+// currentPaths returns the path between the links that both hosts send by, for each steered peer, and logs changes.
+func (s *search) currentPaths(before map[string]cluster.Path) map[string]cluster.Path {
+	out := make(map[string]cluster.Path)
+	for _, p := range s.peers {
+		if !p.steered {
+			continue
+		}
+		path := p.pairs[ports{s.self.Keys[0].Endpoint.Port(), p.Keys[0].Endpoint.Port()}].path()
+		if out[p.ID] = path; path != before[p.ID] {
+			s.Log.Info("the path to a host has changed", "host", p.Name, "endpoint", path.Endpoint, "relay", cluster.ShortNode(path.Relay))
+		}
+	}
+	return out
+}
+
+// mappings returns one for each WireGuard port and IP family: as a host outside this one's NAT has seen it. NAT with random ports shows
+// each host another, so a published one stays as long as any host sees it, or none sees any.
+func (s *search) mappings(published []cluster.Mapping) (out []cluster.Mapping) {
+	if !s.self.BehindNAT() {
+		return nil
+	}
+	type slot struct {
+		port uint16
+		six  bool
+	}
+	slotOf := func(m cluster.Mapping) slot { return slot{m.Port, m.Public.Addr().Is6()} }
+	chosen := make(map[slot]cluster.Mapping)
+	for _, p := range s.peers {
+		for _, key := range slices.SortedFunc(maps.Keys(p.pairs), ports.compare) {
+			c := p.pairs[key].current
+			if p.Reach.NAT || c == nil || c.rank == relayed || !s.links.usable(c.seen.Addr()) {
+				continue
+			}
+			m := cluster.Mapping{Port: key.own, Public: c.seen}
+			if _, has := chosen[slotOf(m)]; !has || slices.Contains(published, m) {
+				chosen[slotOf(m)] = m
+			}
+		}
+	}
+	for _, m := range published {
+		open := slices.ContainsFunc(s.self.Keys, func(k cluster.Peer) bool { return k.Endpoint.Port() == m.Port })
+		if _, has := chosen[slotOf(m)]; !has && open {
+			chosen[slotOf(m)] = m
+		}
+	}
+	return slices.SortedFunc(maps.Values(chosen), func(a, b cluster.Mapping) int { return cmp.Or(cmp.Compare(a.Port, b.Port), a.Public.Compare(b.Public)) })
+}
+
+// judge returns whether this host still tests itself, and whether it is blocked. It is not once a host answers at its recorded
+// endpoint and none needs another path for this host's sake. A host that does not answer at all may be down.
+func (s *search) judge(was cluster.Reach) (testing, blocked bool) {
+	if !was.Testing && !was.Blocked {
+		return false, false
+	}
+	asked, answered, detoured := false, false, false
+	for _, p := range s.peers {
+		for _, pair := range p.pairs {
+			if !pair.recorded.IsValid() || pair.recorded.Addr().Is6() != s.self.UsesIPv6() {
+				continue
+			}
+			direct := pair.find(pair.recorded).alive(s.now)
+			asked, answered = true, answered || direct
+			detoured = detoured || !direct && pair.current != nil && !p.Reach.Blocked
+		}
+	}
+	s.tested = cmp.Or(s.tested, s.now)
+	switch {
+	case answered && !detoured, !asked && was.Testing:
+		return false, false
+	case was.Testing && s.now-s.tested < testTicks:
+		return true, false
+	}
+	return false, true
+}

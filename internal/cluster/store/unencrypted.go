@@ -1,0 +1,48 @@
+package store
+
+import (
+	"fmt"
+	"net/netip"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// obstacle returns why no unencrypted tunnel leads from this host to another; empty if one does.
+func obstacle(own, other cluster.Host) string {
+	switch {
+	case own.BehindNAT():
+		return "this host is behind NAT"
+	case other.BehindNAT():
+		return fmt.Sprintf("host %q is behind NAT", other.Name)
+	case own.Address.IsValid() && other.Address.IsValid() && own.Address.Is4() != other.Address.Is4():
+		return fmt.Sprintf("host %q uses another IP family than this one", other.Name)
+	}
+	return ""
+}
+
+// TunnelEnds is Others without the Address of those that no unencrypted tunnel leads to.
+func (t *Table) TunnelEnds() []cluster.Host {
+	hosts, own := t.Others(), t.Self()
+	for i, h := range hosts {
+		if obstacle(own, h) != "" {
+			hosts[i].Address = netip.Addr{}
+		}
+	}
+	return hosts
+}
+
+// CheckUnencrypted returns an error if this host cannot share an unencrypted overlay network with those that have containers in it, or
+// for an empty id with all hosts.
+func (t *Table) CheckUnencrypted(networkID string) error {
+	own, concerned := t.Self(), make(map[string]bool)
+	for _, p := range t.Places(networkID) {
+		concerned[p.Node] = concerned[p.Node] || p.Host.IsValid()
+	}
+	for _, h := range append(t.Others(), own) {
+		if reason := obstacle(own, h); reason != "" && (networkID == "" || concerned[h.ID] || own.BehindNAT()) {
+			return cnm.E("", cnm.Unsupported, fmt.Errorf("%s, which an unencrypted overlay network cannot cross; use an encrypted one", reason))
+		}
+	}
+	return nil
+}

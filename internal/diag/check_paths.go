@@ -1,0 +1,47 @@
+package diag
+
+import (
+	"fmt"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/cluster/relay"
+)
+
+// pathHealth has this host's paths to the hosts that NAT or a firewall separates it from.
+type pathHealth struct {
+	self    cluster.Host
+	paths   map[string]cluster.Path
+	trouble error
+}
+
+func pathsOf(e engine.Inside) pathHealth {
+	site := e.Config.Site
+	if site == nil {
+		return pathHealth{}
+	}
+	return pathHealth{self: e.Self(), paths: site.Paths(), trouble: site.Trouble()}
+}
+
+func (h pathHealth) complaints(peers []agent.Peer) (out []complaint) {
+	if h.trouble != nil {
+		out = append(out, wrong("", "hosts behind NAT or a firewall may not be reached: %s", plain(h.trouble.Error())))
+	}
+	open := fmt.Sprintf("allow UDP ports %d-%d on both hosts and between them", cluster.OtherPort, cluster.EncryptedPort)
+	for _, p := range peers {
+		switch path, steered := h.paths[p.ID]; {
+		case !steered || path.Endpoint.IsValid():
+		case path.Relay == "":
+			out = append(out, warn(fmt.Sprintf("if its daemon runs, allow TCP and UDP port %d on a host that both reach, or %s", relay.Port, open),
+				"host %q answers neither directly nor through a relay", plain(p.Name)))
+		case h.self.UsesIPv6() != p.UsesIPv6():
+			out = append(out, inform("", "host %q is reached through a relay: the two hosts use different IP families", plain(p.Name)))
+		case h.self.Reach.NAT && p.Reach != nil && p.Reach.NAT:
+			out = append(out, inform("", "host %q is reached through a relay: both hosts are behind NAT that lets no direct UDP through", plain(p.Name)))
+		default:
+			out = append(out, warn(open, "host %q is reached through a relay, which is slower: direct UDP is blocked", plain(p.Name)))
+		}
+	}
+	return out
+}

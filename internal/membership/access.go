@@ -1,0 +1,228 @@
+package membership
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/authority"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/places"
+)
+
+// directLead is how long a direct connection to an etcd member may take before one through another host is tried too.
+const directLead = 500 * time.Millisecond
+
+// mostTunnels bounds the connections to etcd that a host carries for others.
+const mostTunnels = 1024
+
+// Access is how a host connects to the etcd members.
+type Access struct {
+	TLS *tls.Config
+	// Dial opens the connection that TLS runs over, to the address and port of a member.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
+}
+
+// Access returns that of a host. One behind 1:1 NAT may not reach its own public address. One behind NAT, or one that reached no
+// member's address when it joined, falls back to a tunnel through a host that it reaches.
+func (f Folder) Access(host *Host) (Access, error) {
+	configuration, err := f.TLS()
+	if err != nil {
+		return Access{}, err
+	}
+	return Access{TLS: configuration, Dial: func(ctx context.Context, address string) (net.Conn, error) {
+		at, err := netip.ParseAddrPort(address)
+		switch {
+		case err != nil:
+			return nil, err
+		case host.Translated() && at.Addr() == host.Address:
+			return new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort("127.0.0.1", fmt.Sprint(at.Port())))
+		case host.NAT || host.Detour:
+			return f.dialOrTunnel(ctx, at)
+		}
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	}}, nil
+}
+
+// dialOrTunnel returns the first connection that succeeds: the direct one, or one through a door.
+func (f Folder) dialOrTunnel(ctx context.Context, member netip.AddrPort) (net.Conn, error) {
+	host, err := f.Load() // the members change
+	if err != nil {
+		return nil, err
+	}
+	type result struct {
+		conn net.Conn
+		err  error
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results, failed := make(chan result), make(chan struct{})
+	report := func(conn net.Conn, err error) {
+		select {
+		case results <- result{conn, err}:
+		case <-ctx.Done():
+			if err == nil {
+				_ = conn.Close() // another was faster
+			}
+		}
+	}
+	go func() {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", member.String())
+		if err != nil {
+			close(failed)
+		}
+		report(conn, err)
+	}()
+	doors := host.doors()
+	for _, door := range doors {
+		go func() {
+			select {
+			case <-ctx.Done():
+				return
+			case <-failed:
+			case <-time.After(directLead):
+			}
+			report(f.tunnel(ctx, door, member))
+		}()
+	}
+	for range len(doors) + 1 {
+		select {
+		case <-ctx.Done():
+			return nil, cmp.Or(err, ctx.Err())
+		case r := <-results:
+			if r.err == nil {
+				return r.conn, nil
+			}
+			err = cmp.Or(err, r.err)
+		}
+	}
+	return nil, err
+}
+
+// doors returns those of the other hosts that may have the CA key.
+func (h *Host) doors() []netip.AddrPort {
+	doors := []netip.AddrPort{h.Door}
+	for _, store := range h.Stores {
+		if at := netip.AddrPortFrom(store.Addr(), DoorPort); !slices.Contains(doors, at) {
+			doors = append(doors, at)
+		}
+	}
+	return slices.DeleteFunc(doors, func(at netip.AddrPort) bool { return at.Addr() == h.Address })
+}
+
+// doorTLS is for a host of the cluster that talks to a door.
+func (f Folder) doorTLS() (*tls.Config, error) {
+	trusted, err := f.trusted()
+	if err != nil {
+		return nil, err
+	}
+	pair, err := tls.LoadX509KeyPair(f.CertificateFile(), f.KeyFile())
+	if err != nil {
+		return nil, cnm.E("", cnm.Invalid, err)
+	}
+	configuration := authority.ClientTLS(trusted)
+	configuration.Certificates = []tls.Certificate{pair}
+	return configuration, nil
+}
+
+// tunnel returns a connection to a member through a door, by HTTP CONNECT.
+func (f Folder) tunnel(ctx context.Context, door, member netip.AddrPort) (net.Conn, error) {
+	configuration, err := f.doorTLS()
+	if err != nil {
+		return nil, err
+	}
+	conn, err := reach(ctx, door.String(), configuration)
+	if err != nil {
+		return nil, err
+	}
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	var answer *http.Response
+	if _, err = fmt.Fprintf(conn, "CONNECT %s HTTP/1.1\r\nHost: %[1]s\r\n\r\n", member); err == nil {
+		// Nothing follows the answer before the client has spoken.
+		answer, err = http.ReadResponse(bufio.NewReader(io.LimitReader(conn, mostHead)), &http.Request{Method: http.MethodConnect}) //nolint:bodyclose // it is the connection
+	}
+	if err == nil && answer.StatusCode != http.StatusOK {
+		err = fmt.Errorf("the host at %s does not reach the etcd member at %s", door.Addr(), member.Addr())
+	}
+	if !stop() || err != nil {
+		_ = conn.Close()
+		return nil, cmp.Or(ctx.Err(), err)
+	}
+	return conn, nil
+}
+
+// serveTunnel connects a host of the cluster to an etcd member, and to nothing else. The member checks the host's rights.
+func (d *Door) serveTunnel(w http.ResponseWriter, r *http.Request) {
+	member, err := d.dialMember(r)
+	if err != nil {
+		refuse(w, err)
+		return
+	}
+	defer member.Close() //nolint:errcheck // the ends of the tunnel notice what is lost
+	conn, _, err := http.NewResponseController(w).Hijack()
+	if err != nil {
+		return
+	}
+	defer conn.Close() //nolint:errcheck // as above
+	end := func() { _, _ = member.Close(), conn.SetDeadline(time.Now()) }
+	from, _ := netip.ParseAddrPort(r.RemoteAddr)
+	place, _ := d.tunnels.Enter(from.Addr(), places.NewestFirst, end)
+	if place == nil {
+		return
+	}
+	defer place.Leave()
+	leaveKnocks(conn)
+	_ = conn.SetDeadline(time.Time{})
+	defer context.AfterFunc(r.Context(), end)()
+	if _, err := io.WriteString(conn, "HTTP/1.1 200 OK\r\n\r\n"); err != nil {
+		return
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_, _ = io.Copy(member, conn)
+		end()
+	}()
+	_, _ = io.Copy(conn, member)
+	end()
+	<-done
+}
+
+func (d *Door) dialMember(r *http.Request) (net.Conn, error) {
+	host, err := d.folder.Load()
+	if err != nil {
+		return nil, err
+	}
+	if at, err := netip.ParseAddrPort(r.Host); len(r.TLS.VerifiedChains) == 0 || err != nil || !slices.Contains(host.Stores, at) {
+		return nil, cnm.E("", cnm.Forbidden, errors.New("only hosts of the cluster are connected, and only to its etcd members"))
+	}
+	access, err := d.folder.Access(host)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), callTime)
+	defer cancel()
+	conn, err := access.Dial(ctx, r.Host)
+	if err != nil {
+		return nil, cnm.E("", cnm.Unavailable, err)
+	}
+	return conn, nil
+}
+
+// leaveKnocks takes a connection out of the count of those at the door, which are meant to be short.
+func leaveKnocks(conn net.Conn) {
+	if secured, is := conn.(*tls.Conn); is {
+		if bounded, is := secured.NetConn().(*boundedConn); is {
+			bounded.place.Leave()
+		}
+	}
+}

@@ -1,0 +1,116 @@
+package membership
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// blockedFile exists while UDP from this host does not reach the recorded endpoints of the others. It is empty.
+const blockedFile = "udp-blocked"
+
+// Translated reports whether other hosts reach the host at an address that is on none of its links.
+func (h *Host) Translated() bool { return h.Local.IsValid() && !h.NAT }
+
+// LinkAddress returns the address that the host had on a link when it last took part in the cluster.
+func (h *Host) LinkAddress() netip.Addr { return cmp.Or(h.Local, h.Address) }
+
+// ListenAddress returns where the host's servers listen.
+func (h *Host) ListenAddress() netip.Addr {
+	if h.Translated() {
+		return netip.IPv4Unspecified()
+	}
+	return h.Address
+}
+
+// IsLocal reports whether an address is on a link of this host.
+func IsLocal(address netip.Addr) bool {
+	return anySubnet(func(own *net.IPNet) bool { return own.IP.Equal(address.AsSlice()) })
+}
+
+// IsOnLink reports whether an address is in the subnet of a link of this host.
+func IsOnLink(address netip.Addr) bool {
+	return anySubnet(func(own *net.IPNet) bool { return own.Contains(address.AsSlice()) })
+}
+
+func anySubnet(fits func(*net.IPNet) bool) bool {
+	all, err := net.InterfaceAddrs()
+	return err == nil && slices.ContainsFunc(all, func(own net.Addr) bool {
+		subnet, ok := own.(*net.IPNet)
+		return ok && fits(subnet)
+	})
+}
+
+// Resolve returns the address of an interface, or else of a DNS name. It prefers IPv4.
+func Resolve(ctx context.Context, name string) (netip.Addr, error) {
+	op := fmt.Sprintf("address %q", name)
+	var all []netip.Addr
+	if link, err := net.InterfaceByName(name); err == nil {
+		addresses, err := link.Addrs()
+		if err != nil {
+			return netip.Addr{}, cnm.E(op, cnm.Internal, err)
+		}
+		for _, a := range addresses {
+			if p, err := netip.ParsePrefix(a.String()); err == nil {
+				all = append(all, p.Addr())
+			}
+		}
+	} else if all, err = net.DefaultResolver.LookupNetIP(ctx, "ip", name); err != nil {
+		return netip.Addr{}, cnm.E(op, cnm.Invalid, fmt.Errorf("want an IP address, an interface of this host, or a DNS name: %w", err))
+	}
+	var found netip.Addr
+	for _, a := range all {
+		if a = a.Unmap(); CheckAddress(a) == nil && (!found.IsValid() || a.Is4() && found.Is6()) {
+			found = a
+		}
+	}
+	if !found.IsValid() {
+		return found, cnm.E(op, cnm.Invalid, errors.New("it has no IP address that other hosts can reach"))
+	}
+	return found, nil
+}
+
+// standIn returns the address in the certificate of a host that cannot be called. Its private address may be another host's, at
+// another site or as an etcd member, and its public one may be shared. The prefix is a unique local one (RFC 4193) without routes.
+func standIn(k *knock, from string) netip.Addr {
+	source, _ := netip.ParseAddrPort(from)
+	address, sum := netip.MustParseAddr("fd48:abaf:7439::").As16(), sha256.Sum256(fmt.Append(nil, k.ID, k.Address, source.Addr()))
+	copy(address[6:], sum[:])
+	return netip.AddrFrom16(address)
+}
+
+// ReachKey derives the private half of cluster.Reach.Key from the key of this host's certificate, which renewal keeps.
+func (f Folder) ReachKey() (cluster.PrivateKey, error) {
+	key, err := os.ReadFile(f.KeyFile())
+	if err != nil {
+		return cluster.PrivateKey{}, cnm.E("key of this host", cnm.Forbidden, err)
+	}
+	return sha256.Sum256(append([]byte("dnet reach key\n"), key...)), nil
+}
+
+// Blocked returns what SetBlocked stored last.
+func (f Folder) Blocked() bool {
+	_, err := os.Stat(f.file(blockedFile))
+	return err == nil
+}
+
+// SetBlocked stores whether UDP to the other hosts is blocked.
+func (f Folder) SetBlocked(blocked bool) error {
+	if blocked {
+		return f.write(blockedFile, nil)
+	}
+	if err := os.Remove(f.file(blockedFile)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}

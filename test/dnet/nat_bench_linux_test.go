@@ -1,0 +1,109 @@
+package dnet
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+)
+
+// untilAnswer returns how long it takes until a container answers another.
+func untilAnswer(b *testing.B, from, to *site) time.Duration {
+	b.Helper()
+	start := time.Now()
+	namespace, address := from.namespace(), to.address("app", to.container())+":80"
+	for range kerneltest.Poll(kerneltest.Limit) {
+		if _, err := kerneltest.Ask(namespace, "udp", address, 100*time.Millisecond); err == nil {
+			return time.Since(start)
+		}
+	}
+	b.Fatalf("%s does not answer:\n%s", to.container(), from.daemon.log)
+	return 0
+}
+
+// BenchmarkGoalSites measures how long hosts behind NAT take to find a path. It needs programs with the intervals of a release.
+func BenchmarkGoalSites(b *testing.B) {
+	for _, goal := range []struct {
+		name  string
+		most  time.Duration
+		kinds []siteKind
+		// event happens to the last two sites, which have a path; nil measures from the end of the last join.
+		event func(sites []*site)
+	}{
+		{"join direct", 3 * time.Second, []siteKind{publicSite, homeSite, homeSite}, nil},
+		{"join relayed", 3 * time.Second, []siteKind{publicSite, randomSite, blockedSite}, nil},
+		{"new mapping", 10 * time.Second, []siteKind{publicSite, homeSite, homeSite}, func(s []*site) { s[2].changePublicAddress() }},
+		{"relay dies", 10 * time.Second, []siteKind{publicSite, publicSite, randomSite, randomSite}, func(s []*site) {
+			used := s[0]
+			if strings.Contains(s[3].dnet("cluster", "ls", "--format", "{{.Name}}={{.Relay}}"), "rack3=rack2") {
+				used = s[1]
+			}
+			used.powerOff()
+		}},
+	} {
+		b.Run(goal.name, func(b *testing.B) {
+			var longest time.Duration
+			for b.Loop() {
+				sites := newSites(b, goal.kinds...)
+				join(sites)
+				from, to := sites[len(sites)-1], sites[len(sites)-2]
+				took := time.Since(from.joined) + untilAnswer(b, from, to)
+				if goal.event != nil {
+					from.hasPath(to, pathBetween(from, to))
+					goal.event(sites)
+					took = untilAnswer(b, from, to)
+				}
+				longest = max(longest, took)
+				for _, s := range sites {
+					if s.daemon != nil {
+						s.stop(syscall.SIGKILL) // or it waits for the store when it leaves
+					}
+				}
+			}
+			if b.ReportMetric(longest.Seconds(), "s"); longest > goal.most {
+				b.Errorf("it took %v, want at most %v", longest, goal.most)
+			}
+		})
+	}
+}
+
+// BenchmarkGoalRelayThroughput compares a UDP relay with the direct path between the same hosts, in turns.
+func BenchmarkGoalRelayThroughput(b *testing.B) {
+	sites := newSites(b, publicSite, homeSite, homeSite)
+	join(sites)
+	from, to := sites[1], sites[2]
+	from.fetches(to, "c3")
+	conn := streams(b, [2]string{from.namespace(), to.namespace()}, net.JoinHostPort(to.address("app", "c3"), "7000"))
+	took := make(map[string]time.Duration)
+	const size = 256 << 20
+	for b.Loop() {
+		for path, command := range map[string]string{
+			httpapi.PathDirect:  "add table ip cut; delete table ip cut",
+			httpapi.PathRelayed: fmt.Sprintf("table ip cut { chain cut { type filter hook forward priority filter; ip saddr %s drop; ip daddr %[1]s drop; }; }", to.public()),
+		} {
+			run(b, from.router, "nft", command)
+			from.hasPath(to, path)
+			to.hasPath(from, path)
+			start := time.Now()
+			if _, err := io.CopyN(conn, zeros{}, size); err != nil {
+				b.Fatal(err)
+			}
+			took[path] += time.Since(start)
+		}
+	}
+	ratio := took[httpapi.PathDirect].Seconds() / took[httpapi.PathRelayed].Seconds()
+	b.ReportMetric(float64(b.N)*size*8e-6/took[httpapi.PathRelayed].Seconds(), "relayed-Mbit/s")
+	if b.ReportMetric(ratio, "ratio"); ratio < 0.5 {
+		b.Errorf("the relay has %.2f of the direct throughput, want at least 0.5", ratio)
+	}
+}
+
+type zeros struct{}
+
+func (zeros) Read(p []byte) (int, error) { return len(p), nil }

@@ -1,0 +1,147 @@
+package dnet
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+)
+
+// pathBetween returns the path that two sites must find. The first site of a cluster has both IP families.
+func pathBetween(a, b *site) string {
+	either := func(kind siteKind) bool { return a.kind == kind || b.kind == kind }
+	switch {
+	case either(blockedSite), either(closedSite), either(randomSite) && (either(homeSite) || a.kind == b.kind):
+		return httpapi.PathRelayed
+	case either(ipv6Site) && !either(publicSite) && a.kind != b.kind:
+		return httpapi.PathRelayed
+	}
+	return httpapi.PathDirect
+}
+
+// Every pair of sites has names, a VIP, the routing mesh, bulk transfer and a policy, and nothing is in clear text on the way.
+func TestSiteMatrix(t *testing.T) {
+	kinds := []siteKind{publicSite, homeSite, homeSite, blockedSite}
+	if kerneltest.Count(0, 1) == 1 {
+		kinds = []siteKind{publicSite, cloudSite, cloudSite, homeSite, homeSite, randomSite, randomSite, blockedSite, blockedSite, ipv6Site, ipv6Site, publicSite}
+	}
+	beside(t, min(len(kinds), mostHosts))
+	sites := newSites(t, kinds...)
+	for i, said := range join(sites) {
+		if behind := slices.Contains([]siteKind{homeSite, randomSite, blockedSite}, kinds[i]); strings.Contains(said, "This host is behind NAT") != behind {
+			t.Errorf("the join of site %q says:\n%s", kinds[i], said)
+		}
+	}
+	wires := []*kerneltest.Tap{kerneltest.NewTap(t, sites[0].host, "eth0"), kerneltest.NewTap(t, sites[0].host, "lo"), kerneltest.NewTap(t, sites[1].host, "eth0")}
+	pairs := func(do func(from, to *site)) {
+		for _, from := range sites {
+			for _, to := range sites {
+				if from != to {
+					do(from, to)
+				}
+			}
+		}
+	}
+	pairs(func(from, to *site) {
+		from.fetches(to, to.container())
+		from.fetches(to, "on-"+to.container())
+		from.hasPath(to, pathBetween(from, to))
+		if from.kind != ipv6Site {
+			from.answeredBy(from.host, fmt.Sprint("127.0.0.1:", 8000+to.number), to.container())
+		}
+		exchange(t, from.echoes(to), 10<<10)
+		t.Logf("%s to %s: %s", from.kind, to.kind, pathBetween(from, to))
+	})
+	wantNothingInClear(t, wires, "between sites")
+	pairs(func(from, to *site) {
+		if from.number < to.number {
+			exchange(t, from.echoes(to), kerneltest.Count(1, 10)<<20)
+		}
+	})
+	for _, s := range sites {
+		if s.router != "" && s.kind != cloudSite {
+			s.says(s.name()+" false true", "cluster", "ls", "--format", "{{.Name}} {{.Store}} {{.NAT}}")
+		}
+	}
+	last := sites[len(sites)-1]
+	sites[1].dnet("policy", "create", "only.app", "--to", "site="+last.container(), "--from", "site=c2")
+	last.says("only", "policy", "ls")
+	target := last.address("app", last.container())
+	sites[1].reaches("c2", target, true)
+	sites[2].reaches("c3", target, false)
+}
+
+// Hosts whose UDP is blocked use a relay until it is not. Stopped daemons, a key rotation and the loss of a relay cut nothing for long.
+func TestRelay(t *testing.T) {
+	beside(t, 3)
+	sites := newSites(t, cloudSite, closedSite, randomSite)
+	hub, closed, home := sites[0], sites[1], sites[2]
+	if said := join(sites); !strings.Contains(said[0], "on no interface") || !strings.Contains(said[1], "use a relay") {
+		t.Errorf("init and join say:\n%s", strings.Join(said, "\n"))
+	}
+	home.fetches(closed, "c2")
+	closed.says("direct UDP is blocked", "doctor")
+	conn := home.echoes(closed)
+	hub.refuse("behind NAT", "network", "create", "--driver", "overlay", "--encrypt=false", "clear")
+
+	hub.dnet("cluster", "rotate")
+	exchange(t, conn, 1<<10)
+	for _, s := range sites {
+		s.stop(syscall.SIGKILL)
+	}
+	exchange(t, conn, 1<<10)
+	home.start()
+	closed.start()
+	home.hasPath(closed, httpapi.PathRelayed) // without quorum
+	exchange(t, conn, 1<<10)
+	hub.start()
+
+	run(t, closed.host, "nft", "delete table inet udp-off")
+	home.hasPath(closed, httpapi.PathDirect)
+	closed.hasPath(hub, httpapi.PathDirect)
+	exchange(t, conn, 1<<10)
+
+	home.changePublicAddress()
+	closed.fetches(home, "c3")
+	exchange(t, conn, 1<<10)
+	home.awaitCreate("later")
+}
+
+// changePublicAddress also makes the router forget its mappings.
+func (s *site) changePublicAddress() {
+	run(s.t, s.router, "sh", "-ec", fmt.Sprintf("ip address flush dev wan; ip address add 192.0.2.%d/24 dev wan", 100+s.number))
+}
+
+// A host with IPv6 only reaches etcd through the host that it joined. An unencrypted network from before is refused behind NAT.
+func TestDetour(t *testing.T) {
+	beside(t, 3)
+	sites := newSites(t, publicSite, ipv6Site, homeSite)
+	hub, six, home := sites[0], sites[1], sites[2]
+	line := joinLine(t, hub.dnet("cluster", "init"))
+	hub.dnet("network", "create", "--driver", "overlay", "--encrypt=false", "--internal", "clear")
+	six.dnet("cluster", "join", "2001:db8::1", line[3])
+	home.refuse("without --address", append(line[:4:4], "--address", "eth0")...)
+	home.refuse("an interface of this host", append(line[:4:4], "--address", "eth9.invalid")...)
+	home.dnet(line...)
+	home.dnet("container", "create", "c3")
+	home.refuse("behind NAT", "network", "connect", "clear", "c3")
+	hub.connect("clear", "c1")
+	six.says("c1", "network", "inspect", "clear")
+	six.dnet("container", "create", "other")
+	six.refuse("another IP family", "network", "connect", "clear", "other")
+	six.dnet("network", "create", "--driver", "overlay", "--internal", "app")
+	six.serve("app", "c2")
+	home.has("app")
+	home.dnet("network", "connect", "app", "c3")
+	home.fetches(six, "c2")
+	home.hasPath(six, httpapi.PathRelayed)
+	exchange(t, home.echoes(six), 1<<20)
+	hub.says("rack1=true rack2=false rack3=false", "cluster", "ls", "--format", "{{.Name}}={{.Store}}")
+
+	hub.dnet("cluster", "rm", "--force", "rack3")
+	home.awaitLog(`host=rack2 endpoint="" relay=""`, func() {}) // the relay no longer serves it
+}
