@@ -46,7 +46,7 @@ func (e opening) setDrivers(settings bridge.Config, underlay func() overlaydrive
 		"overlay": overlaydriver.New(func() overlaydriver.Config {
 			config := underlay()
 			config.NoForwarding = settings.NoForwarding
-			config.Cluster, config.Channels = e.clusterAddress(), e.channels.all()
+			config.Cluster, config.Channels = e.clusterAddress(), e.channels.All()
 			return config
 		}),
 	}
@@ -59,7 +59,7 @@ func (e opening) setFeatures() {
 	e.identity = identity.New(e.claims, func(n *cnm.Network) (cnm.Plan, error) { return e.providers.driver(n.Driver).Plan(n) })
 	e.addresses = address.New(address.Options{
 		Manager: e.providers.manager, Shared: e.isShared, Plan: e.providers.plan, View: e.View, Outbox: e.outbox, Log: e.log,
-		Prefixes: e.taken, Elsewhere: e.subnetsOfOthers, Host: ShortID(e.id), Edit: e.core.EditEndpoint, LeaseChanged: func(n *cnm.Network, ep *cnm.Endpoint, what string) {
+		Prefixes: e.taken, Elsewhere: e.reach.SubnetsOfOthers, Host: ShortID(e.id), Edit: e.core.EditEndpoint, LeaseChanged: func(n *cnm.Network, ep *cnm.Endpoint, what string) {
 			e.events.Add(Event{Type: event.Endpoint, Action: event.Lease, ID: ep.ID, Name: ep.Name, Network: n.Name, NetworkID: n.ID, SandboxID: ep.SandboxID, Detail: what})
 		},
 	})
@@ -71,8 +71,8 @@ func (e opening) setFeatures() {
 		View: e.View, Reached: e.reached, Down: e.isDown, Encrypted: func(n *cnm.Network) bool { return e.Plan(n).Encrypted },
 	})
 	e.overlay = overlay.New(overlay.Options{
-		Core: e.core, Places: e.reachable, Permits: policy.Elsewhere, Connect: e.connect, Sources: e.sources, Applying: e.applying,
-		Protect: e.protect, Live: func() bool { return e.shared == nil || e.shared.Live() },
+		Core: e.core, Places: e.reachable, Permits: policy.Elsewhere, Connect: e.wireGuard.Connect, Sources: e.sources, Applying: e.applying,
+		Protect: e.channels.Protect, Live: func() bool { return e.shared == nil || e.shared.Live() },
 		Plan:    func(n *cnm.Network) (cnm.Plan, error) { return e.providers.driver(n.Driver).Plan(n) },
 		Network: func(n *cnm.Network) ([]netstate.Part, error) { return e.providers.driver(n.Driver).Network(n) },
 	})

@@ -26,11 +26,13 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cluster/store"
+	"github.com/docker/libnetwork/internal/cluster/underlay"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/address"
 	"github.com/docker/libnetwork/internal/feature/attach"
 	hosts "github.com/docker/libnetwork/internal/feature/cluster"
+	"github.com/docker/libnetwork/internal/feature/encrypt"
 	"github.com/docker/libnetwork/internal/feature/event"
 	"github.com/docker/libnetwork/internal/feature/identity"
 	"github.com/docker/libnetwork/internal/feature/ingress"
@@ -111,13 +113,15 @@ type Engine struct {
 	member cluster.Member
 	hosts  *hosts.Feature
 	// managed is nil unless another program has brought this host into a cluster with a manager; managing is held to change it.
-	managed    atomic.Pointer[Managed]
-	managing   sync.Mutex
-	encryption encryption
-	channels   channels
-	reach      underlay
-	ingress    *ingress.Feature
-	swarm      *swarm.Feature
+	managed   atomic.Pointer[Managed]
+	managing  sync.Mutex
+	wireGuard encrypt.WireGuard
+	channels  encrypt.Channels
+	reach     underlay.Underlay
+	// tunnels are those by which hosts hand over packets for services.
+	tunnels atomic.Pointer[[]cluster.Handover]
+	ingress *ingress.Feature
+	swarm   *swarm.Feature
 
 	// What the features have to tell besides.
 	claims    *identity.Claims

@@ -7,7 +7,10 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/cluster/underlay"
 	"github.com/docker/libnetwork/internal/cnm"
+	overlaydriver "github.com/docker/libnetwork/internal/drivers/overlay"
+	"github.com/docker/libnetwork/internal/feature/encrypt"
 	"github.com/docker/libnetwork/internal/registry"
 )
 
@@ -29,24 +32,13 @@ func (e *Engine) hostsChanged() {
 			e.learn(n.ID)
 		}
 	}
-	e.encryption.look()
-	e.reach.look()
-	if e.config.Site != nil {
-		e.config.Site.Look()
-	}
+	e.wireGuard.Look()
+	e.reach.Look()
 	e.ingress.HostsChanged()
 }
 
-// selfChanged publishes this host's new address or keys.
-func (e *Engine) selfChanged() {
-	e.shared.Report()
-	if e.config.Site != nil {
-		e.config.Site.Look()
-	}
-}
-
 func (e *Engine) tableOptions() cluster.Options {
-	return cluster.Options{Node: e.id, MTU: e.config.GossipMTU, Self: e.self, Own: e.hosts.Own, Changed: e.learn, HostsChanged: e.hostsChanged}
+	return cluster.Options{Node: e.id, MTU: e.config.GossipMTU, Self: e.reach.Self, Own: e.hosts.Own, Changed: e.learn, HostsChanged: e.hostsChanged}
 }
 
 // openAgent connects the store that hosts share.
@@ -62,9 +54,18 @@ func (e opening) openAgent(replica func() (cnm.IPAM, error)) (err error) {
 }
 
 // connectHosts gives the cluster's feature what hosts tell each other by.
-func (e opening) connectHosts() {
+func (e opening) connectHosts(ctx context.Context) {
+	options := encrypt.Options{Core: e.core, Host: e.host, Plan: e.Plan, HoldParents: e.attach.HoldParents, Overlay: e.overlay, Events: e.events, Log: e.log}
+	e.wireGuard = encrypt.WireGuard{Options: options, RotateAfter: e.config.RotateKeys, Changed: e.reach.Changed}
+	e.channels = encrypt.Channels{Options: options, Address: e.clusterAddress}
+	e.reach = underlay.Underlay{
+		Core: e.core, Host: e.host, Address: e.config.Address, Toward: e.config.Toward, Site: e.config.Site, Describe: e.wireGuard.Describe, Log: e.log,
+	}
 	var tables []cluster.Table
 	if e.shared != nil {
+		e.reach.Open(ctx, e.shared, e.store)
+		e.openHandovers(ctx)
+		e.wireGuard.Open(ctx, e.shared, e.store)
 		tables = append(tables, e.shared)
 	}
 	if open := registry.Gossip(); open != nil && !e.config.Transient {
@@ -90,10 +91,10 @@ func (e opening) followHosts(ctx context.Context) {
 	e.background.run(func(context.Context) { wait() })
 	if e.shared != nil {
 		e.background.run(e.agent.Run)
-		e.background.run(e.followUnderlay)
-		e.background.run(e.followSubnets)
-		if e.encryption.keys.Load() != nil {
-			e.background.run((&rotation{Engine: e.Engine}).run)
+		e.background.run(e.reach.Follow)
+		e.background.run(e.reach.FollowSubnets)
+		if e.wireGuard.Keys() != nil {
+			e.background.run(e.wireGuard.Run)
 			e.background.run(e.findPaths)
 		}
 	}
@@ -106,10 +107,33 @@ func (e *Engine) findPaths(ctx context.Context) {
 		return
 	}
 	e.config.Site.Run(ctx, cluster.Mesh{
-		Self: e.self, Others: e.shared.Others, Steer: e.encryption.Steer,
-		Keys:    func() []cluster.OwnKey { return e.encryption.keys.Load().All() },
+		Self: e.reach.Self, Others: e.shared.Others, Steer: e.wireGuard.Steer, Keys: e.wireGuard.Keys,
 		Changed: func() { e.shared.Report(); e.hostsChanged() },
 	})
+}
+
+// underlay says how this host reaches the others, for the driver.
+func (e *Engine) underlay() overlaydriver.Config {
+	address, mtu, open := e.reach.Way()
+	if !open {
+		return overlaydriver.Config{}
+	}
+	return overlaydriver.Config{Address: address, MTU: mtu, Encrypted: e.wireGuard.Encrypted(), Handovers: e.handovers(), Host: e.id}
+}
+
+// tunnelAddress is where this host takes a network's frames.
+func (e *Engine) tunnelAddress(n *cnm.Network) netip.Addr {
+	if n.Dynamic {
+		return e.clusterAddress()
+	}
+	own := e.underlay()
+	if !e.Plan(n).Encrypted {
+		return own.Address
+	}
+	if links := own.Encrypted.Links; links != nil {
+		return links[0].Address
+	}
+	return netip.Addr{}
 }
 
 // settled reports whether this host knows all endpoints of a network, and can change it.

@@ -54,7 +54,7 @@ func (e opening) setIngress() {
 		Address:   e.Inside().Address,
 		Handovers: e.handovers, Connect: e.setHandovers, Apply: e.host.Firewall().Ingress,
 		MTU: func() int {
-			if e.reach.way.Load() == nil {
+			if e.shared == nil {
 				return netstate.DefaultMTU
 			}
 			return e.underlay().HandoverMTU()
@@ -110,7 +110,7 @@ func (e *Engine) reached(v *cnm.View, sandboxID string) (four, six netip.Addr) {
 
 // handovers returns the tunnels by which hosts hand over packets for services.
 func (e *Engine) handovers() []cluster.Handover {
-	if all := e.reach.handovers.Load(); all != nil {
+	if all := e.tunnels.Load(); all != nil {
 		return *all
 	}
 	return nil
@@ -129,13 +129,12 @@ func (e opening) openHandovers(ctx context.Context) {
 	if err != nil && !errors.Is(err, cnm.NotFound) {
 		e.log.Warn("restore: the tunnels for published ports of services are made anew", "error", err)
 	}
-	e.reach.handovers.Store(&all)
+	e.tunnels.Store(&all)
 }
 
 // setHandovers makes the tunnels what they are to be. All networks on several hosts have them in common.
 func (e *Engine) setHandovers(ctx context.Context, now []cluster.Handover) error {
-	e.encryption.links.Lock() // the repair also concerns the links that encrypt
-	defer e.encryption.links.Unlock()
+	defer e.wireGuard.Hold()() // the repair also concerns the links that encrypt
 	before := e.underlay()
 	value, err := json.Marshal(now)
 	if err == nil {
@@ -144,7 +143,7 @@ func (e *Engine) setHandovers(ctx context.Context, now []cluster.Handover) error
 	if err != nil {
 		return err
 	}
-	e.reach.handovers.Store(&now)
+	e.tunnels.Store(&now)
 	oneEach := make(map[bool]*cnm.Network) // by whether it is encrypted
 	for _, n := range e.View().Networks() {
 		if n.TunnelID != 0 && !n.Dynamic {

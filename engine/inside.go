@@ -78,14 +78,10 @@ func (e Inside) ResolverStatistics(sandboxID string) resolver.Statistics {
 }
 
 // Address returns that of the host which packets to the outside have; the zero Addr without a default route.
-func (e Inside) Address(ctx context.Context) netip.Addr {
-	conn, err := e.dialOutside(ctx)
-	if err != nil {
-		return netip.Addr{}
-	}
-	defer conn.Close() //nolint:errcheck // nothing was sent
-	return ownAddress(conn)
-}
+func (e Inside) Address(ctx context.Context) netip.Addr { return e.reach.Outside(ctx) }
+
+// Source returns the address that this host sends to another one from; the zero Addr if it has no route.
+func (e Inside) Source(ctx context.Context, to netip.Addr) netip.Addr { return e.reach.Source(ctx, to) }
 
 // Failures returns the background work whose last attempt failed, but for what IngressTrouble reports.
 func (e Inside) Failures() []core.Failure {
@@ -93,7 +89,7 @@ func (e Inside) Failures() []core.Failure {
 }
 
 // Self returns what this host tells the others of a cluster of itself.
-func (e Inside) Self() cluster.Host { return e.self() }
+func (e Inside) Self() cluster.Host { return e.reach.Self() }
 
 // Elsewhere returns the endpoints that other hosts have in a network.
 func (e Inside) Elsewhere(networkID string) []*cluster.Place {
@@ -106,21 +102,7 @@ func (e Inside) Places(networkID string) map[string]*cluster.Place { return e.ho
 // Received returns how many bytes have come from other hosts in encrypted networks, by the hosts' keys; nil without such
 // networks.
 func (e Inside) Received(ctx context.Context) map[cluster.PublicKey]int64 {
-	keys := e.encryption.keys.Load()
-	if keys == nil {
-		return nil
-	}
-	received := make(map[cluster.PublicKey]int64)
-	for _, k := range keys.All() {
-		by, err := e.encryption.Received(ctx, k.Link())
-		if err != nil {
-			e.log.Debug("count what comes from other hosts", "error", err)
-		}
-		for key, bytes := range by {
-			received[key] += bytes
-		}
-	}
-	return received
+	return e.wireGuard.Counts(ctx)
 }
 
 // Discard sends an empty datagram to the port for what is to be dropped (RFC 863) of each address, from the host's namespace.

@@ -205,7 +205,7 @@ func (e *Engine) Repair(ctx context.Context, options RepairOptions) (_ []Differe
 	r := &core.Repair{DryRun: options.DryRun, Sandbox: options.Sandbox, Progress: options.Progress}
 	if err = e.repair(ctx, r); e.core.Running() == nil {
 		e.repairRules(ctx, r)
-		err = errors.Join(err, e.repairPeers(ctx, r))
+		err = errors.Join(err, e.wireGuard.RepairPeers(ctx, r))
 	}
 	slices.SortStableFunc(r.Differences, func(a, b Difference) int { return strings.Compare(a.Subject, b.Subject) })
 	return r.Differences, named("repair", err)

@@ -121,3 +121,12 @@ func describePool(pool PoolConfig) string {
 	}
 	return pool.Pool.String()
 }
+
+// Plan returns what a network is to its driver, such as whether it is encrypted.
+func (e *Engine) Plan(n *Network) cnm.Plan {
+	plan, err := e.providers.driver(n.Driver).Plan(n)
+	if err != nil {
+		return cnm.Plan{} // what the driver cannot read is on no host
+	}
+	return plan
+}

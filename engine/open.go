@@ -50,10 +50,6 @@ func Open(ctx context.Context, config Config) (*Engine, error) {
 		return nil, err
 	}
 	e.providers = newProviders(config.Plugins, e.log, e.background.run)
-	if e.config.Shared != nil {
-		e.openUnderlay(ctx)
-		e.openEncryption(ctx)
-	}
 	e.setDrivers(settings, e.underlay)
 	if err := e.assemble(ctx); err != nil {
 		e.Close()
@@ -106,7 +102,7 @@ func (e opening) assemble(ctx context.Context) error {
 	if err := e.setIPAMs(); err != nil {
 		return err
 	}
-	e.connectHosts()
+	e.connectHosts(ctx)
 	messages, err := e.core.Load(ctx)
 	if err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 var (
 	atLAN    = netip.MustParseAddrPort("192.168.1.2:4787")
 	atPublic = netip.MustParseAddrPort("192.0.2.2:4787")
-	atRelay  = netip.MustParseAddrPort("127.128.0.1:2390")
+	atRelay  = netip.MustParseAddrPort("127.128.0.1:2391")
 )
 
 // walk is a pair whose pings are answered at once at the open endpoints.

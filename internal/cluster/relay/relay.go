@@ -26,7 +26,7 @@ const (
 	// Port is that of a relay server, for UDP and for TLS.
 	Port = 2389
 	// LocalPort is the UDP port of all loopback endpoints.
-	LocalPort = 2390
+	LocalPort = 2391
 	// Overhead is what a relay adds to a packet, in bytes: the TURN channel header and our own.
 	Overhead = 16
 

@@ -1,10 +1,13 @@
-package engine
+// Package underlay follows how this host reaches the others of a cluster: its address, the MTU that all have in common, and the subnets
+// that it has routes to.
+package underlay
 
 import (
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"net"
 	"net/netip"
 	"slices"
@@ -12,10 +15,11 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	overlaydriver "github.com/docker/libnetwork/internal/drivers/overlay"
 	"github.com/docker/libnetwork/internal/intervals"
+	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/datagram"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -38,18 +42,60 @@ type way struct {
 	Least int `json:"mtu"`
 }
 
-// underlay has the way as it is, and wakes who follows it.
-type underlay struct {
-	way atomic.Pointer[way]
-	// handovers are the tunnels by which hosts hand over packets for services.
-	handovers atomic.Pointer[[]cluster.Handover]
+// Underlay has the way as it is. Until Open, the host has none.
+type Underlay struct {
+	Core *core.Core
+	Host kernel.Host
+	// Address, Toward and Site are those of engine.Config.
+	Address netip.Addr
+	Toward  func() netip.Addr
+	Site    cluster.Site
+	// Describe adds to what this host publishes.
+	Describe func(*cluster.Host)
+	Log      *slog.Logger
+
+	shared *store.Table
+	disk   cnm.Store
+	way    atomic.Pointer[way]
 	// subnets are those that this host has routes to.
 	subnets atomic.Pointer[[]netip.Prefix]
 	// wake has room for one.
 	wake chan struct{}
 }
 
-func (u *underlay) look() {
+// Self returns what this host publishes of itself.
+func (u *Underlay) Self() cluster.Host {
+	now := u.way.Load()
+	if now == nil {
+		return cluster.Host{}
+	}
+	return u.selfBy(*now)
+}
+
+// selfBy is Self for a host that reaches the others in this way.
+func (u *Underlay) selfBy(now way) cluster.Host {
+	out := cluster.Host{Address: now.Address, MTU: now.Own}
+	if subnets := u.subnets.Load(); subnets != nil {
+		out.Subnets = *subnets
+	}
+	if u.Describe(&out); u.Site != nil {
+		u.Site.Advertise(&out)
+	}
+	return out
+}
+
+// Changed publishes this host's new address or keys.
+func (u *Underlay) Changed() {
+	if u.shared.Report(); u.Site != nil {
+		u.Site.Look()
+	}
+}
+
+// Look has the other hosts looked at again. It does not wait.
+func (u *Underlay) Look() {
+	if u.Site != nil {
+		u.Site.Look()
+	}
 	select {
 	case u.wake <- struct{}{}:
 	default: // it looks already
@@ -58,10 +104,10 @@ func (u *underlay) look() {
 
 // dialOutside returns a connection that shows by which address and link packets to the outside leave. It is one to
 // addresses that no host has (RFC 7600 and RFC 6666), and nothing is sent.
-func (e *Engine) dialOutside(ctx context.Context) (net.Conn, error) {
-	conn, err := e.host.Ports().Dial(ctx, "udp", "192.0.0.8:9")
+func (u *Underlay) dialOutside(ctx context.Context) (net.Conn, error) {
+	conn, err := u.Host.Ports().Dial(ctx, "udp", "192.0.0.8:9")
 	if err != nil {
-		conn, err = e.host.Ports().Dial(ctx, "udp", "[100::1]:9")
+		conn, err = u.Host.Ports().Dial(ctx, "udp", "[100::1]:9")
 	}
 	return conn, err
 }
@@ -74,9 +120,19 @@ func ownAddress(outside net.Conn) netip.Addr {
 	return netip.Addr{}
 }
 
+// Outside returns the address of this host's packets to the outside; the zero Addr without a default route.
+func (u *Underlay) Outside(ctx context.Context) netip.Addr {
+	conn, err := u.dialOutside(ctx)
+	if err != nil {
+		return netip.Addr{}
+	}
+	defer conn.Close() //nolint:errcheck // nothing was sent
+	return ownAddress(conn)
+}
+
 // Source returns the address that this host sends to another one from; the zero Addr if it has no route.
-func (e Inside) Source(ctx context.Context, to netip.Addr) netip.Addr {
-	conn, err := e.host.Ports().Dial(ctx, "udp", netip.AddrPortFrom(to, 9).String())
+func (u *Underlay) Source(ctx context.Context, to netip.Addr) netip.Addr {
+	conn, err := u.Host.Ports().Dial(ctx, "udp", netip.AddrPortFrom(to, 9).String())
 	if err != nil {
 		return netip.Addr{}
 	}
@@ -86,20 +142,20 @@ func (e Inside) Source(ctx context.Context, to netip.Addr) netip.Addr {
 
 // leave returns by which address and with which MTU packets leave to the others. The way to the outside is asked first: what
 // the kernel knows of the way to a host changes with the messages that it gets from there.
-func (e *Engine) leave(ctx context.Context) (own netip.Addr, mtu int) {
-	conn, err := e.dialOutside(ctx)
+func (u *Underlay) leave(ctx context.Context) (own netip.Addr, mtu int) {
+	conn, err := u.dialOutside(ctx)
 	if err == nil {
 		own, mtu = ownAddress(conn), datagram.PathMTU(conn)
 		_ = conn.Close() // nothing was sent
 	}
-	if e.config.Toward == nil {
+	if u.Toward == nil {
 		return own, mtu
 	}
-	other := e.config.Toward()
+	other := u.Toward()
 	if !other.IsValid() {
 		return own, mtu
 	}
-	if conn, err = e.host.Ports().Dial(ctx, "udp", netip.AddrPortFrom(other, 9).String()); err != nil {
+	if conn, err = u.Host.Ports().Dial(ctx, "udp", netip.AddrPortFrom(other, 9).String()); err != nil {
 		return own, mtu
 	}
 	defer conn.Close() //nolint:errcheck // nothing was sent
@@ -110,23 +166,20 @@ func (e *Engine) leave(ctx context.Context) (own netip.Addr, mtu int) {
 }
 
 // findWay returns how this host reaches the others now. What cannot be found out stays as it was.
-func (e *Engine) findWay(ctx context.Context, was way) way {
+func (u *Underlay) findWay(ctx context.Context, was way) way {
 	out := was
-	if e.config.Address.IsValid() {
-		out.Address = e.config.Address
+	if u.Address.IsValid() {
+		out.Address = u.Address
 	}
-	if own, mtu := e.leave(ctx); own.IsValid() {
+	if own, mtu := u.leave(ctx); own.IsValid() {
 		out.Own = cmp.Or(mtu, netstate.DefaultMTU)
-		if !e.config.Address.IsValid() {
+		if !u.Address.IsValid() {
 			out.Address = own
 		}
 	}
 	out.Least = min(out.Own, out.Least)
-	if e.shared == nil {
-		return out
-	}
-	if hosts := e.shared.Others(); hosts != nil {
-		out.Least = e.selfBy(out).MTU
+	if hosts := u.shared.Others(); hosts != nil {
+		out.Least = u.selfBy(out).MTU
 		for _, h := range hosts {
 			if h.MTU >= leastHostMTU {
 				out.Least = min(out.Least, h.MTU)
@@ -139,11 +192,12 @@ func (e *Engine) findWay(ctx context.Context, was way) way {
 	return out
 }
 
-// openUnderlay finds this host's way. Until the store has answered, the least MTU is the one that was recorded: containers
+// Open finds this host's way. Until the store has answered, the least MTU is the one that was recorded: containers
 // are not to send longer packets for a moment.
-func (e opening) openUnderlay(ctx context.Context) {
-	found := e.findWay(ctx, way{Own: netstate.DefaultMTU})
-	err := e.store.View(ctx, func(tx cnm.Tx) error {
+func (u *Underlay) Open(ctx context.Context, shared *store.Table, disk cnm.Store) {
+	u.shared, u.disk = shared, disk
+	found := u.findWay(ctx, way{Own: netstate.DefaultMTU})
+	err := u.disk.View(ctx, func(tx cnm.Tx) error {
 		value, err := tx.Get(keyUnderlay)
 		if err != nil {
 			return err
@@ -157,61 +211,60 @@ func (e opening) openUnderlay(ctx context.Context) {
 		return nil
 	})
 	if err != nil && !errors.Is(err, cnm.NotFound) {
-		e.log.Warn("restore: the MTU of other hosts is not known until the store answers", "error", err)
+		u.Log.Warn("restore: the MTU of other hosts is not known until the store answers", "error", err)
 	}
 	if found.Least = min(found.Own, found.Least); found.Least == 0 {
 		found.Least = found.Own
 	}
-	e.readSubnets(ctx)
-	e.reach.way.Store(&found)
-	e.reach.wake = make(chan struct{}, 1)
-	e.openHandovers(ctx)
+	u.readSubnets(ctx)
+	u.way.Store(&found)
+	u.wake = make(chan struct{}, 1)
 }
 
-// underlay says how this host reaches the others, for the driver.
-func (e *Engine) underlay() overlaydriver.Config {
-	now := e.reach.way.Load()
+// Way returns this host's address on a link and the least MTU of all hosts; false before Open.
+func (u *Underlay) Way() (address netip.Addr, mtu int, open bool) {
+	now := u.way.Load()
 	if now == nil {
-		return overlaydriver.Config{}
+		return address, 0, false
 	}
-	return overlaydriver.Config{Address: now.Address, MTU: now.Least, Encrypted: e.encrypted(), Handovers: e.handovers(), Host: e.id}
+	return now.Address, now.Least, true
 }
 
-// followUnderlay has networks and other hosts follow when this host gets another address, or a host another MTU.
-func (e *Engine) followUnderlay(ctx context.Context) {
+// Follow has networks and other hosts follow when this host gets another address, or a host another MTU.
+func (u *Underlay) Follow(ctx context.Context) {
 	for failed := false; ; {
-		was := *e.reach.way.Load()
-		if is := e.findWay(ctx, was); is != was || failed {
+		was := *u.way.Load()
+		if is := u.findWay(ctx, was); is != was || failed {
 			if is != was {
-				e.log.Info("hosts reach each other in another way", "address", is.Address, "before", was.Address, "mtu", is.Least, "mtu before", was.Least)
+				u.Log.Info("hosts reach each other in another way", "address", is.Address, "before", was.Address, "mtu", is.Least, "mtu before", was.Least)
 			}
-			e.reach.way.Store(&is)
-			e.selfChanged()
-			err := errors.Join(e.saveWay(ctx, is), e.repairTunnels(ctx))
+			u.way.Store(&is)
+			u.Changed()
+			err := errors.Join(u.saveWay(ctx, is), u.repairTunnels(ctx))
 			if failed = err != nil; failed && ctx.Err() == nil {
-				e.log.Error("networks of several hosts do not follow this host's address or MTU; it is tried again", "error", err)
+				u.Log.Error("networks of several hosts do not follow this host's address or MTU; it is tried again", "error", err)
 			}
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-e.reach.wake:
+		case <-u.wake:
 		case <-time.After(intervals.Get().Underlay):
 		}
 	}
 }
 
-func (e *Engine) saveWay(ctx context.Context, w way) error {
+func (u *Underlay) saveWay(ctx context.Context, w way) error {
 	value, err := json.Marshal(w)
 	if err != nil {
 		return err
 	}
-	return e.store.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyUnderlay, value) })
+	return u.disk.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyUnderlay, value) })
 }
 
 // repairTunnels makes the networks that lead to other hosts, and the containers there, what they are to be now.
-func (e *Engine) repairTunnels(ctx context.Context) error {
-	v := e.View()
+func (u *Underlay) repairTunnels(ctx context.Context) error {
+	v := u.Core.View()
 	var networks []*cnm.Network
 	var sandboxes []*cnm.Sandbox
 	there := make(map[string]bool)
@@ -226,5 +279,5 @@ func (e *Engine) repairTunnels(ctx context.Context) error {
 			}
 		}
 	}
-	return e.core.RepairSome(ctx, &core.Repair{}, networks, sandboxes)
+	return u.Core.RepairSome(ctx, &core.Repair{}, networks, sandboxes)
 }

@@ -1,4 +1,4 @@
-package engine
+package underlay
 
 import (
 	"cmp"
@@ -15,8 +15,8 @@ const (
 )
 
 // readSubnets notes the private IPv4 subnets that this host has routes to, and reports whether they have changed.
-func (e *Engine) readSubnets(ctx context.Context) (changed bool) {
-	subnets, err := e.host.Container().Prefixes(ctx, "")
+func (u *Underlay) readSubnets(ctx context.Context) (changed bool) {
+	subnets, err := u.Host.Container().Prefixes(ctx, "")
 	if err != nil {
 		return false
 	}
@@ -24,30 +24,30 @@ func (e *Engine) readSubnets(ctx context.Context) (changed bool) {
 	slices.SortFunc(subnets, func(a, b netip.Prefix) int { return cmp.Or(a.Bits()-b.Bits(), a.Addr().Compare(b.Addr())) })
 	subnets = slices.Compact(subnets)
 	subnets = subnets[:min(len(subnets), mostSubnets)]
-	before := e.reach.subnets.Swap(&subnets)
+	before := u.subnets.Swap(&subnets)
 	return before == nil || !slices.Equal(*before, subnets)
 }
 
-// followSubnets publishes these subnets until ctx is done.
-func (e *Engine) followSubnets(ctx context.Context) {
+// FollowSubnets publishes these subnets until ctx is done.
+func (u *Underlay) FollowSubnets(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(subnetsPause):
 		}
-		if e.readSubnets(ctx) {
-			e.shared.Report()
+		if u.readSubnets(ctx) {
+			u.shared.Report()
 		}
 	}
 }
 
-// subnetsOfOthers returns those that the other hosts have published.
-func (e *Engine) subnetsOfOthers() (out []netip.Prefix) {
-	if e.shared == nil {
+// SubnetsOfOthers returns those that the other hosts have published.
+func (u *Underlay) SubnetsOfOthers() (out []netip.Prefix) {
+	if u.shared == nil {
 		return nil
 	}
-	for _, h := range e.shared.Others() {
+	for _, h := range u.shared.Others() {
 		out = append(out, h.Subnets[:min(len(h.Subnets), mostSubnets)]...)
 	}
 	return slices.DeleteFunc(out, func(p netip.Prefix) bool { return !p.IsValid() })

@@ -1,4 +1,4 @@
-package engine
+package encrypt
 
 import (
 	"context"
@@ -13,80 +13,84 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// channels are how this host takes part in encrypted networks of a cluster's manager.
-type channels struct {
+// Channels are how this host takes part in encrypted networks of a cluster's manager.
+type Channels struct {
+	Options
+	// Address returns this host's in that cluster; the zero Addr while it has no part there.
+	Address func() netip.Addr
 	// keys are those that the manager has given last.
 	keys atomic.Pointer[[]cluster.Key]
 	// now are the channels that there are; nil before they are known.
 	now atomic.Pointer[[]netstate.Channel]
 }
 
-func (c *channels) all() []netstate.Channel {
+// All returns the channels; nil before they are known.
+func (c *Channels) All() []netstate.Channel {
 	if now := c.now.Load(); now != nil {
 		return *now
 	}
 	return nil
 }
 
-// SetChannelKeys gives all keys by which the hosts of the cluster encrypt networks. Hosts may get new ones at different times.
-func (e Cluster) SetChannelKeys(keys []cluster.Key) error {
+// SetKeys gives all keys by which the hosts of the cluster encrypt networks. Hosts may get new ones at different times.
+func (c *Channels) SetKeys(keys []cluster.Key) error {
 	if _, err := cluster.SortKeys(keys); err != nil {
 		return err
 	}
-	e.channels.keys.Store(&keys)
-	for _, n := range e.channeled(e.View()) {
-		e.overlay.Changed(n.ID)
+	c.keys.Store(&keys)
+	for _, n := range c.channeled(c.Core.View()) {
+		c.Overlay.Changed(n.ID)
 	}
 	return nil
 }
 
 // channeled returns the encrypted networks of a cluster's manager.
-func (e *Engine) channeled(v *cnm.View) (out []*cnm.Network) {
+func (c *Channels) channeled(v *cnm.View) (out []*cnm.Network) {
 	for _, n := range v.Networks() {
-		if n.Dynamic && e.Plan(n).Channeled {
+		if n.Dynamic && c.Plan(n).Channeled {
 			out = append(out, n)
 		}
 	}
 	return out
 }
 
-// protect makes the channels those to the hosts. All encrypted networks have them in common, so none of these changes meanwhile,
+// Protect makes the channels those to the hosts. All encrypted networks have them in common, so none of these changes meanwhile,
 // and none comes or goes.
-func (e *Engine) protect(ctx context.Context, hosts []netip.Addr) error {
+func (c *Channels) Protect(ctx context.Context, hosts []netip.Addr) error {
 	release := func() {}
 	defer func() { release() }()
-	before := e.channels.now.Load()
-	_, err := e.core.Do(ctx, core.Operation{
+	before := c.now.Load()
+	_, err := c.Core.Do(ctx, core.Operation{
 		Locks: func(v *cnm.View) (locks []core.Lock) {
-			for _, n := range e.channeled(v) {
+			for _, n := range c.channeled(v) {
 				locks = append(locks, core.OfNetwork(n))
 			}
 			return locks
 		},
 		Edit: func(v *cnm.View) (_ *cnm.Change, err error) {
-			if release, err = e.attach.HoldParents(ctx); err != nil {
+			if release, err = c.HoldParents(ctx); err != nil {
 				return nil, err
 			}
-			networks := e.channeled(v)
+			networks := c.channeled(v)
 			if len(networks) == 0 {
-				e.channels.now.Store(&[]netstate.Channel{}) // they went with the last one
+				c.now.Store(&[]netstate.Channel{}) // they went with the last one
 				return nil, nil
 			}
-			local := e.clusterAddress()
+			local := c.Address()
 			if !local.IsValid() {
 				return nil, nil // the host takes no part, now or yet, and its containers reach no others
 			}
-			wanted, err := e.wantedChannels(local, hosts)
+			wanted, err := c.wantedChannels(local, hosts)
 			if err != nil || before != nil && reflect.DeepEqual(wanted, *before) {
 				return nil, err
 			}
-			found := []netstate.Part{{Owner: netstate.ChannelOwner, Channels: e.channels.all()}}
+			found := []netstate.Part{{Owner: netstate.ChannelOwner, Channels: c.All()}}
 			if before == nil {
-				if found, err = e.host.Observe(ctx, ""); err != nil {
+				if found, err = c.Host.Observe(ctx, ""); err != nil {
 					return nil, err
 				}
 			}
-			e.channels.now.Store(&wanted)
+			c.now.Store(&wanted)
 			n := networks[0]
 			return &cnm.Change{
 				Networks: []cnm.Pair[cnm.Network]{{Was: n, Is: n}},
@@ -95,14 +99,14 @@ func (e *Engine) protect(ctx context.Context, hosts []netip.Addr) error {
 		},
 	})
 	if err != nil {
-		e.channels.now.Store(before)
+		c.now.Store(before)
 	}
 	return err
 }
 
-func (e *Engine) wantedChannels(local netip.Addr, hosts []netip.Addr) ([]netstate.Channel, error) {
+func (c *Channels) wantedChannels(local netip.Addr, hosts []netip.Addr) ([]netstate.Channel, error) {
 	var keys []cluster.Key
-	if given := e.channels.keys.Load(); given != nil {
+	if given := c.keys.Load(); given != nil {
 		keys = *given
 	}
 	wanted, err := cluster.Channels(local, hosts, overlaydriver.ClusterPort(), keys)

@@ -1,4 +1,4 @@
-package engine
+package encrypt
 
 import (
 	"cmp"
@@ -37,19 +37,19 @@ const (
 
 // rotation replaces this host's key for encrypted networks.
 type rotation struct {
-	*Engine
+	*WireGuard
 	// warned is the last trouble that was logged.
 	warned string
 }
 
-// run replaces the key when it is due, or when a host of the cluster has asked for that.
-func (r *rotation) run(ctx context.Context) {
-	for {
+// Run replaces the key when it is due, or when a host of the cluster has asked for that, until ctx is done.
+func (w *WireGuard) Run(ctx context.Context) {
+	for r := (&rotation{WireGuard: w}); ; {
 		wait := r.look(ctx)
 		select {
 		case <-ctx.Done():
 			return
-		case <-r.encryption.wake:
+		case <-r.wake:
 		case <-time.After(wait):
 		}
 	}
@@ -58,11 +58,11 @@ func (r *rotation) run(ctx context.Context) {
 // look takes the steps that can be taken, and returns how long to wait for the next.
 func (r *rotation) look(ctx context.Context) time.Duration {
 	for ctx.Err() == nil {
-		keys := r.encryption.keys.Load()
+		keys := r.keys.Load()
 		waits, err := r.due(ctx, keys)
 		if errors.Is(err, errNotDue) {
-			if r.config.RotateKeys > 0 {
-				return min(idleTime, max(r.config.RotateKeys-keys.Age(), stepTime))
+			if r.RotateAfter > 0 {
+				return min(idleTime, max(r.RotateAfter-keys.Age(), stepTime))
 			}
 			return idleTime
 		}
@@ -75,8 +75,8 @@ func (r *rotation) look(ctx context.Context) time.Duration {
 		if err != nil {
 			r.say(err.Error())
 			// A link may be missing, or be as an earlier process has left it.
-			if n := r.anyEncrypted(r.View()); n != nil {
-				_ = r.core.RepairSome(ctx, &core.Repair{}, []*cnm.Network{n}, nil) // if it fails, so does the next step
+			if n := r.anyEncrypted(r.Core.View()); n != nil {
+				_ = r.Core.RepairSome(ctx, &core.Repair{}, []*cnm.Network{n}, nil) // if it fails, so does the next step
 			}
 			return retryTime
 		}
@@ -88,10 +88,10 @@ func (r *rotation) look(ctx context.Context) time.Duration {
 
 // say tells the other hosts what the change waits for, and the log what lasts.
 func (r *rotation) say(waits string) {
-	if before := r.encryption.waits.Swap(&waits); before == nil && waits == "" || before != nil && *before == waits {
-		lasts := r.encryption.keys.Load().Age() > greetedTime
+	if before := r.waits.Swap(&waits); before == nil && waits == "" || before != nil && *before == waits {
+		lasts := r.keys.Load().Age() > greetedTime
 		if waits != "" && waits != r.warned && lasts {
-			r.log.Warn("this host's new key for encrypted networks waits; the old one is used until then", "for", waits)
+			r.Log.Warn("this host's new key for encrypted networks waits; the old one is used until then", "for", waits)
 			r.warned = waits
 		}
 		return
@@ -110,23 +110,23 @@ func (r *rotation) due(ctx context.Context, keys *cluster.Keys) (waits string, e
 	switch {
 	case keys.Changing() && r.shared.Away():
 		return "the store, which does not answer", nil // and whose hosts seem to be silent
-	case keys.Changing() && r.anyEncrypted(r.View()) == nil:
+	case keys.Changing() && r.anyEncrypted(r.Core.View()) == nil:
 		return "", nil // nobody sends
 	case keys.Next != nil:
 		return r.unmet(ctx, keys, hosts)
 	case keys.Last != nil:
 		return r.behind(ctx, keys, hosts)
-	case keys.Rotation == 0 || r.asked(hosts) > keys.Rotation:
+	case keys.Rotation == 0 || r.latest(hosts) > keys.Rotation:
 		return "", nil
-	case r.config.RotateKeys > 0 && keys.Age() >= r.config.RotateKeys:
+	case r.RotateAfter > 0 && keys.Age() >= r.RotateAfter:
 		return "", nil
 	}
 	return "", errNotDue
 }
 
-// asked returns the number of the latest request to all hosts for new keys.
-func (e *Engine) asked(hosts []cluster.Host) int {
-	number := int(e.encryption.asked.Load())
+// latest returns the number of the latest request to all hosts for new keys.
+func (w *WireGuard) latest(hosts []cluster.Host) int {
+	number := int(w.asked.Load())
 	for _, h := range hosts {
 		number = max(number, h.Rotation)
 	}
@@ -135,7 +135,7 @@ func (e *Engine) asked(hosts []cluster.Host) int {
 
 // step takes the next step of a change, or begins one.
 func (r *rotation) step(ctx context.Context, keys *cluster.Keys) error {
-	number := max(keys.Rotation, r.asked(r.shared.Others()))
+	number := max(keys.Rotation, r.latest(r.shared.Others()))
 	if keys.Rotation == 0 { // what was asked before this host came does not concern its key
 		learned := *keys
 		learned.Rotation = max(1, number)
@@ -152,19 +152,19 @@ func (r *rotation) step(ctx context.Context, keys *cluster.Keys) error {
 		return err
 	}
 	if !next.Changing() {
-		r.log.Info("this host has a new key for encrypted networks, and the old one is gone")
-		r.events.Add(event.Event{Type: event.Controller, Action: event.Rotate, Detail: "a new key for encrypted networks"})
+		r.Log.Info("this host has a new key for encrypted networks, and the old one is gone")
+		r.Events.Add(event.Event{Type: event.Controller, Action: event.Rotate, Detail: "a new key for encrypted networks"})
 	}
 	return nil
 }
 
 // unmet returns the hosts that this one does not reach by its new link, and does by the old one.
 func (r *rotation) unmet(ctx context.Context, keys *cluster.Keys, hosts []cluster.Host) (string, error) {
-	old, err := r.encryption.Met(ctx, keys.Own.Link())
+	old, err := r.Met(ctx, keys.Own.Link())
 	if err != nil {
 		return "", err
 	}
-	fresh, err := r.encryption.Met(ctx, keys.Next.Link())
+	fresh, err := r.Met(ctx, keys.Next.Link())
 	if err != nil {
 		return "", err
 	}
@@ -193,7 +193,7 @@ func (r *rotation) uses(h cluster.Host, met map[cluster.PublicKey]time.Time, key
 
 // behind returns the hosts that may still send to the old key.
 func (r *rotation) behind(ctx context.Context, keys *cluster.Keys, hosts []cluster.Host) (string, error) {
-	old, err := r.encryption.Met(ctx, keys.Last.Link())
+	old, err := r.Met(ctx, keys.Last.Link())
 	if err != nil {
 		return "", err
 	}
@@ -202,7 +202,7 @@ func (r *rotation) behind(ctx context.Context, keys *cluster.Keys, hosts []clust
 		return "", err
 	}
 	var left []string
-	if behind[r.id] {
+	if behind[r.shared.Node] {
 		left = append(left, "the store, which is to tell the others")
 	}
 	for _, h := range hosts {
@@ -222,10 +222,10 @@ func (r *rotation) behind(ctx context.Context, keys *cluster.Keys, hosts []clust
 }
 
 // anyEncrypted returns an encrypted network; nil if there is none.
-func (e *Engine) anyEncrypted(v *cnm.View) *cnm.Network {
+func (w *WireGuard) anyEncrypted(v *cnm.View) *cnm.Network {
 	all := v.Networks()
 	slices.SortFunc(all, func(a, b *cnm.Network) int { return cmp.Compare(a.ID, b.ID) })
-	if i := slices.IndexFunc(all, func(n *cnm.Network) bool { return n.TunnelID != 0 && e.Plan(n).Encrypted }); i >= 0 {
+	if i := slices.IndexFunc(all, func(n *cnm.Network) bool { return n.TunnelID != 0 && w.Plan(n).Encrypted }); i >= 0 {
 		return all[i]
 	}
 	return nil
@@ -233,76 +233,75 @@ func (e *Engine) anyEncrypted(v *cnm.View) *cnm.Network {
 
 // setKeys makes other keys those of this host: first in its records, which a restart follows, then by its links, and last
 // for the others.
-func (e *Engine) setKeys(ctx context.Context, from, to *cluster.Keys) error {
-	e.encryption.links.Lock()
-	defer e.encryption.links.Unlock()
-	if err := saveKeys(ctx, e.store, to); err != nil {
+func (w *WireGuard) setKeys(ctx context.Context, from, to *cluster.Keys) error {
+	w.links.Lock()
+	defer w.links.Unlock()
+	if err := saveKeys(ctx, w.disk, to); err != nil {
 		return err
 	}
-	err := e.exchangeLinks(ctx, from, to)
-	if err == nil && e.anyEncrypted(e.View()) != nil {
-		if _, err = e.greet(ctx); err != nil {
-			err = errors.Join(err, e.exchangeLinks(context.WithoutCancel(ctx), to, from))
+	err := w.exchangeLinks(ctx, from, to)
+	if err == nil && w.anyEncrypted(w.Core.View()) != nil {
+		if _, err = w.greet(ctx); err != nil {
+			err = errors.Join(err, w.exchangeLinks(context.WithoutCancel(ctx), to, from))
 		}
 	}
 	if err != nil {
-		return errors.Join(err, saveKeys(context.WithoutCancel(ctx), e.store, from))
+		return errors.Join(err, saveKeys(context.WithoutCancel(ctx), w.disk, from))
 	}
-	e.selfChanged()
+	w.Changed()
 	return nil
 }
 
 // exchangeLinks makes the links of other keys what this host encrypts by. The networks stay as they are.
-func (e *Engine) exchangeLinks(ctx context.Context, from, to *cluster.Keys) error {
+func (w *WireGuard) exchangeLinks(ctx context.Context, from, to *cluster.Keys) error {
 	release := func() {}
 	defer func() { release() }()
-	_, err := e.core.Do(ctx, core.Operation{
+	_, err := w.Core.Do(ctx, core.Operation{
 		Locks: func(v *cnm.View) []core.Lock {
-			if n := e.anyEncrypted(v); n != nil {
+			if n := w.anyEncrypted(v); n != nil {
 				return []core.Lock{core.OfNetwork(n)}
 			}
 			return nil
 		},
 		Edit: func(v *cnm.View) (_ *cnm.Change, err error) {
-			if release, err = e.attach.HoldParents(ctx); err != nil {
+			if release, err = w.HoldParents(ctx); err != nil {
 				return nil, err
 			}
-			n := e.anyEncrypted(v)
+			n := w.anyEncrypted(v)
 			if n == nil {
-				e.encryption.keys.Store(to)
+				w.keys.Store(to)
 				return nil, nil
 			}
 			change := &cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Was: n, Is: n}}}
-			before, err := e.core.Parts(v, change)
+			before, err := w.Core.Parts(v, change)
 			if err != nil {
 				return nil, err
 			}
-			e.encryption.keys.Store(to)
+			w.keys.Store(to)
 			change.Found = func([]netstate.Part) []netstate.Part { return before }
 			return change, nil
 		},
 	})
 	if err != nil {
-		e.encryption.keys.Store(from)
+		w.keys.Store(from)
 	}
 	return err
 }
 
-// RotateKeys has all hosts of the cluster replace their keys for encrypted networks. It returns when that has begun. A
-// host has done so when its Rotation is the number that is returned, or a higher one, and it has a single key.
-func (e Cluster) RotateKeys(ctx context.Context) (number int, err error) {
+// Rotate has all hosts of the cluster replace their keys, and returns the number of that request.
+func (w *WireGuard) Rotate() (number int, err error) {
 	const op = "replace the keys of encrypted networks"
-	if e.shared == nil {
+	if w.shared == nil {
 		return 0, cnm.E(op, cnm.Unsupported, errors.New("this host shares no store with others"))
-	} else if e.encryption.refused != nil {
-		return 0, cnm.Wrap(op, e.encryption.refused)
+	} else if w.refused != nil {
+		return 0, cnm.Wrap(op, w.refused)
 	}
-	hosts, keys := e.shared.Others(), e.encryption.keys.Load()
-	if !e.shared.Live() || keys == nil || keys.Rotation == 0 {
+	hosts, keys := w.shared.Others(), w.keys.Load()
+	if !w.shared.Live() || keys == nil || keys.Rotation == 0 {
 		return 0, cnm.E(op, cnm.Unavailable, errors.New("the store that the hosts share has not answered yet; try again in a moment"))
 	}
-	number = max(e.asked(hosts), keys.Rotation) + 1
-	e.encryption.asked.Store(int64(number))
-	e.encryption.look()
+	number = max(w.latest(hosts), keys.Rotation) + 1
+	w.asked.Store(int64(number))
+	w.Look()
 	return number, nil
 }
