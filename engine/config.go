@@ -44,8 +44,8 @@ type Config struct {
 	// Address is this host's for the others of the cluster, which send to containers there. The zero Addr
 	// means the one that packets to the others have: if that changes, the other hosts follow.
 	Address netip.Addr
-	// Toward returns another host of the cluster, by which that address is found. Nil, or the zero Addr, stand for any
-	// address outside.
+	// Toward returns another host of the cluster, by which that address is found. Nil stands for a host in the
+	// shared store, and the zero Addr for any address outside.
 	Toward func() netip.Addr
 	// Site finds paths through NAT. It is the daemon's, and nil in other programs.
 	Site cluster.Site

@@ -44,3 +44,15 @@ func TestVPNRuleIsNamed(t *testing.T) {
 	run(t, two.host, "sh", "-ec", fix[1])
 	two.await("the other host after the fix", func() error { return two.fetch("web", "db") }, two.daemon.log)
 }
+
+// A VPN that takes the default route, as wg-quick does, changes neither a host's address in the cluster nor its MTU.
+func TestVPNKeepsAddress(t *testing.T) {
+	beside(t, 2)
+	hosts := newCluster(t, 2)
+	for _, m := range hosts {
+		run(t, m.host, "sh", "-ec", `ip link add vpn mtu 1420 up type veth peer name far; ip link set far up; ip address add 10.99.0.1/32 dev vpn
+			ip route add default dev vpn table 51820; ip rule add not fwmark 51820 table 51820; ip rule add table main suppress_prefixlength 0
+			ip link set eth0 mtu 1480`)
+	}
+	hosts[1].says("rack1 192.0.2.1 1480 rack2 192.0.2.2 1480", "cluster", "ls", "--format", "{{.Name}} {{.Address}} {{.MTU}}")
+}

@@ -59,6 +59,8 @@ type Underlay struct {
 	way    atomic.Pointer[way]
 	// subnets are those that this host has routes to.
 	subnets atomic.Pointer[[]netip.Prefix]
+	// link is the index of the one that linkMTU has found last.
+	link int
 	// wake has room for one.
 	wake chan struct{}
 }
@@ -148,10 +150,7 @@ func (u *Underlay) leave(ctx context.Context) (own netip.Addr, mtu int) {
 		own, mtu = ownAddress(conn), datagram.PathMTU(conn)
 		_ = conn.Close() // nothing was sent
 	}
-	if u.Toward == nil {
-		return own, mtu
-	}
-	other := u.Toward()
+	other := u.toward(own)
 	if !other.IsValid() {
 		return own, mtu
 	}
@@ -159,10 +158,59 @@ func (u *Underlay) leave(ctx context.Context) (own netip.Addr, mtu int) {
 		return own, mtu
 	}
 	defer conn.Close() //nolint:errcheck // nothing was sent
-	if address := ownAddress(conn); address.IsValid() && address != own {
+	switch address := ownAddress(conn); {
+	case !address.IsValid() || address == own:
+		return own, mtu
+	case address == other: // the route is that of the loopback
+		return address, cmp.Or(u.linkMTU(address), mtu)
+	default:
 		return address, datagram.PathMTU(conn)
 	}
-	return own, mtu
+}
+
+// toward returns an address whose route shows how this host reaches the others, whatever a VPN does to the default route; the zero
+// Addr if none is known. It may be this host's own.
+func (u *Underlay) toward(outside netip.Addr) (lowest netip.Addr) {
+	if u.Address.IsValid() {
+		return u.Address
+	}
+	if u.Toward != nil {
+		return u.Toward()
+	}
+	for _, h := range u.shared.Others() {
+		if h.Address.IsValid() && h.Address.Is4() == outside.Is4() && (!lowest.IsValid() || h.Address.Less(lowest)) {
+			lowest = h.Address
+		}
+	}
+	return lowest
+}
+
+// linkMTU returns that of the link with an address; zero if there is none, or it is the loopback.
+func (u *Underlay) linkMTU(address netip.Addr) (mtu int) {
+	_ = u.Host.Ports().Do(func() error { // without an answer the MTU is that of the default route
+		link, err := net.InterfaceByIndex(u.link)
+		if err != nil || !hasAddress(*link, address) {
+			links, _ := net.Interfaces()
+			i := slices.IndexFunc(links, func(l net.Interface) bool { return hasAddress(l, address) })
+			if i < 0 {
+				return nil
+			}
+			link, u.link = &links[i], links[i].Index
+		}
+		if link.Flags&net.FlagLoopback == 0 {
+			mtu = link.MTU
+		}
+		return nil
+	})
+	return mtu
+}
+
+func hasAddress(link net.Interface, address netip.Addr) bool {
+	all, _ := link.Addrs()
+	return slices.ContainsFunc(all, func(a net.Addr) bool {
+		subnet, is := a.(*net.IPNet)
+		return is && subnet.IP.Equal(address.AsSlice())
+	})
 }
 
 // findWay returns how this host reaches the others now. What cannot be found out stays as it was.

@@ -128,7 +128,7 @@ func (p *part) shared() *backend.Cluster {
 	return out
 }
 
-// toward returns a host that keeps the store, by which this host finds out its own address.
+// toward returns an etcd member, by the route to which this host finds out its own address.
 func (p *part) toward() netip.Addr {
 	host, _ := p.state()
 	if host == nil {
@@ -147,7 +147,7 @@ func (p *part) toward() netip.Addr {
 			return former
 		}
 	}
-	return netip.Addr{}
+	return host.LinkAddress() // the only member keeps its address
 }
 
 // openStore opens the store of the cluster that this host is in.
