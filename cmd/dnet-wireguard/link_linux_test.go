@@ -49,7 +49,7 @@ func startHost(t *testing.T, namespace, underlay, peer string, number, mtu int, 
 		if l.offload && offloads == unknownOffload {
 			t.Error("the kernel's refusal went unnoticed")
 		}
-		d := device.NewDevice(l, fragmenting{inNamespace{conn.NewDefaultBind(), namespace}}, device.NewLogger(device.LogLevelSilent, ""))
+		d := device.NewDevice(l, fragmenting{inNamespace{newFamilies(), namespace}}, device.NewLogger(device.LogLevelSilent, ""))
 		t.Cleanup(d.Close)
 		own, public := wgtypes.Key{1: byte(number)}, wgtypes.Key{1: byte(other)}.PublicKey()
 		err = d.IpcSet(fmt.Sprintf("private_key=%x\nlisten_port=4787\npublic_key=%x\nendpoint=%s\nallowed_ip=fd01::%d/128\n",
@@ -130,7 +130,7 @@ func TestTransfers(t *testing.T) {
 
 func TestRepliesSurviveAnAddressChange(t *testing.T) {
 	lan := kerneltest.NewLan(t)
-	bind := fragmenting{inNamespace{conn.NewDefaultBind(), lan.Host}}
+	bind := fragmenting{inNamespace{newFamilies(), lan.Host}}
 	receivers, port, err := bind.Open(0)
 	check(t, err)
 	defer bind.Close() //nolint:errcheck // datagrams are not buffered

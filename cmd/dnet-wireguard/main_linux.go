@@ -12,7 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.zx2c4.com/wireguard/conn"
 	"golang.zx2c4.com/wireguard/device"
 	"golang.zx2c4.com/wireguard/ipc"
 	"golang.zx2c4.com/wireguard/tun"
@@ -104,7 +103,7 @@ func open(name string) (*device.Device, error) {
 	if err != nil {
 		return nil, fmt.Errorf("interface %q: %w", name, err)
 	}
-	d := device.NewDevice(link, fragmenting{conn.NewDefaultBind()}, device.NewLogger(device.LogLevelSilent, ""))
+	d := device.NewDevice(link, fragmenting{newFamilies()}, device.NewLogger(device.LogLevelSilent, ""))
 	file, err := openSocket(name)
 	if err != nil {
 		d.Close()

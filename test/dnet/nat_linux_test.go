@@ -145,3 +145,19 @@ func TestDetour(t *testing.T) {
 	hub.dnet("cluster", "rm", "--force", "rack3")
 	home.awaitLog(`host=rack2 endpoint="" relay=""`, func() {}) // the relay no longer serves it
 }
+
+// A laptop boots at another private address, and takes part again once a peer has found its old tunnel silent.
+func TestBootBehindOtherNAT(t *testing.T) {
+	beside(t, 2)
+	sites := newSites(t, publicSite, homeSite)
+	hub, laptop := sites[0], sites[1]
+	join(sites)
+	hub.fetches(laptop, "c2")
+	laptop.stop(syscall.SIGKILL)
+	run(t, laptop.host, "sh", "-ec", `rm `+laptop.folder+`/run/cluster-boot; ip link delete $(ip -o link | grep -o 'wg-[0-9a-f]*' | head -1)
+		ip address flush dev eth0; ip address add 192.168.1.77/24 dev eth0; ip route add default via 192.168.1.1`)
+	laptop.changePublicAddress()
+	laptop.start()
+	laptop.awaitLog("this host is not a clone", func() {})
+	hub.fetches(laptop, "c2")
+}

@@ -109,7 +109,7 @@ func (s *search) judge(was cluster.Reach) (testing, blocked bool) {
 	}
 	s.tested = cmp.Or(s.tested, s.now)
 	switch {
-	case answered && !detoured, !asked && was.Testing:
+	case answered && !detoured, was.Testing && (!asked || s.socket == nil):
 		return false, false
 	case was.Testing && s.now-s.tested < testTicks:
 		return true, false

@@ -121,6 +121,9 @@ func (d *daemon) shutDown(servers []*http.Server) {
 	if d.config.Dnet.ShutdownClean {
 		// However long it takes: a second signal ends it.
 		d.clean(context.Background())
+		if err := d.part.relayDirectory().Stop(); err != nil {
+			d.log.Warn("dnet-relay keeps running", "error", err)
+		}
 	}
 }
 

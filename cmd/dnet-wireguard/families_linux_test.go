@@ -1,0 +1,52 @@
+package main
+
+import (
+	"net"
+	"os/exec"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+)
+
+func TestPeersOfBothFamilies(t *testing.T) {
+	kerneltest.RequireRoot(t)
+	namespace := kerneltest.NewNamespace(t)
+	var peers []net.PacketConn
+	err := kerneltest.Do(namespace, func() error {
+		err := exec.Command("sh", "-ec", "ip link set lo up; ip address add 2001:db8::1 dev lo nodad; ip address add 2001:db8::2 dev lo nodad").Run()
+		for _, at := range []string{"127.0.0.1:7", "[2001:db8::1]:7", "127.0.0.2:7", "[2001:db8::2]:7"} {
+			var peer net.PacketConn
+			if err == nil {
+				peer, err = net.ListenPacket("udp", at)
+			}
+			if err == nil {
+				peers = append(peers, peer)
+				t.Cleanup(func() { _ = peer.Close() })
+			}
+		}
+		return err
+	})
+	bind := inNamespace{newFamilies(), namespace}
+	if err == nil {
+		_, _, err = bind.Open(0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer bind.Close() //nolint:errcheck // nothing is buffered
+	for i := range 10 * len(peers) {
+		peer := peers[i%len(peers)]
+		to, err := bind.ParseEndpoint(peer.LocalAddr().String())
+		if err == nil {
+			err = bind.Send([][]byte{{byte(i)}}, to)
+		}
+		got := make([]byte, 1)
+		if _ = peer.SetReadDeadline(time.Now().Add(kerneltest.Limit)); err == nil {
+			_, _, err = peer.ReadFrom(got)
+		}
+		if err != nil || got[0] != byte(i) {
+			t.Fatalf("packet %d to %s: got %v, %v", i, peer.LocalAddr(), got, err)
+		}
+	}
+}
