@@ -25,7 +25,7 @@ import (
 const (
 	defaultPath = "/etc/resolv.conf"
 	// alternatePath has the name servers behind that of systemd-resolved(8), which listens on stubAddress.
-	alternatePath = "/run/systemd/resolve/resolv.conf"
+	alternatePath = resolvconf.ResolvedPath
 	stubAddress   = "127.0.0.53"
 )
 
@@ -126,12 +126,10 @@ func FilterResolvDNS(resolvConf []byte, ipv6Enabled bool) (*File, error) {
 		out = append(out, line...)
 	}
 	if left == 0 {
-		servers := []string{"8.8.8.8", "8.8.4.4"}
-		if ipv6Enabled {
-			servers = append(servers, "2001:4860:4860::8888", "2001:4860:4860::8844")
-		}
 		// The line end comes first as the text before it may have none.
-		out = append(out, "\nnameserver "+strings.Join(servers, "\nnameserver ")...)
+		for _, server := range resolvconf.PublicServers(ipv6Enabled) {
+			out = append(out, "\nnameserver "+server.String()...)
+		}
 	}
 	return newFile(out), nil
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -152,6 +153,33 @@ func TestNameServersThatWereGiven(t *testing.T) {
 				test.n.Name(), test.server, got, asked.Load()-before, test.want, test.asked)
 		}
 	}
+}
+
+// A container without the embedded resolver, as on Docker's default bridge, cannot reach the host's loopback.
+func TestFallbackWithoutEmbeddedResolver(t *testing.T) {
+	l := fixture.NewLAN(t)
+	serveAddress(t, l.Neighbor, kerneltest.NeighborIPv4, "203.0.113.6")
+	const resolved = "/run/systemd/resolve"
+	fixture.OK(t, os.MkdirAll(resolved, 0o755))
+	t.Cleanup(func() { fixture.OK(t, os.RemoveAll(resolved)) })
+	fixture.OK(t, os.WriteFile(resolved+"/resolv.conf", []byte("nameserver "+kerneltest.NeighborIPv4), 0o644))
+	hostResolvConf(t, "nameserver 127.0.0.53")
+	c := l.Open(t)
+	defer fixture.Empty(t, c)
+	n := fixture.Must[libnetwork.Network](t)(c.NewNetwork("bridge", "front", ""))
+	path := t.TempDir() + "/resolv.conf"
+	sb := fixture.Must[libnetwork.Sandbox](t)(c.NewSandbox("web", libnetwork.OptionResolvConfPath(path)))
+	fixture.OK(t, fixture.Must[libnetwork.Endpoint](t)(n.CreateEndpoint("web", libnetwork.CreateOptionDisableResolution())).Join(sb))
+	servers := func() []string { return fixture.Must[*dns.ClientConfig](t)(dns.ClientConfigFromFile(path)).Servers }
+	if got := servers(); len(got) != 1 || got[0] != kerneltest.NeighborIPv4 {
+		t.Fatalf("servers are %v, want the upstream server of systemd-resolved", got)
+	}
+	if got := fixture.Run(t, sb.Key(), "dig", "@"+servers()[0], "+short", "outside.example"); strings.TrimSpace(got) != "203.0.113.6" {
+		t.Errorf("answer %q", got)
+	}
+
+	hostResolvConf(t, "nameserver 127.0.0.1")
+	fixture.Eventually(t, "the file names the public servers", func() bool { return slices.Contains(servers(), "8.8.8.8") })
 }
 
 // Containers that run follow the host's resolv.conf, unless they were given something else or

@@ -294,10 +294,7 @@ func (b *box) writeResolvConf(v *cnm.View, sb *cnm.Sandbox, ipv6, served bool) e
 	case served:
 		b.setNameServers(v, sb, file.Internal(resolverAddress(), resolverNdots, b.place(v)))
 	case sb.Namespace.Kind != cnm.HostNamespace && len(givenNameServers(v, sb)) == 0:
-		file.DropLoopback()
-		if !ipv6 {
-			file.DropIPv6()
-		}
+		file.Direct(ipv6, resolvedUpstreams)
 	}
 	// Whatever has become of the container's file, its questions go where they should.
 	if sb.ResolvConfPath == "" {
@@ -327,6 +324,12 @@ func (b *box) origin(v *cnm.View, sb *cnm.Sandbox) (source string, file resolvco
 	file = resolvconf.Parse(content)
 	err = file.Override(givenNameServers(v, sb), sb.DNSSearch, sb.DNSOptions)
 	return source, file, err
+}
+
+// resolvedUpstreams reads the servers that systemd-resolved forwards to.
+func resolvedUpstreams() []netip.Addr {
+	content, _ := readIfThere(resolvconf.ResolvedPath) // an unreadable file names no servers
+	return resolvconf.Parse(content).Servers
 }
 
 // resolverNdots is how many dots a name has at least that is tried as it is first, where no file

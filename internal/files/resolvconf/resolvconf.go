@@ -8,9 +8,7 @@
 //	file.DropLoopback()
 //	content := file.Render("/etc/resolv.conf")
 //
-// Comments in the text say where it came from and what was changed. If no server is
-// left it says so, and none is made up: a public server would get the container's
-// questions without the operator's decision.
+// Comments in the text say where it came from and what was changed.
 //
 // A resolv.conf has no place where two authors could write side by side, as libc takes
 // the last search line for all. So a file that its user has changed, which Modified

@@ -1,0 +1,52 @@
+package resolvconf
+
+import (
+	"net/netip"
+	"slices"
+)
+
+// ResolvedPath is where systemd-resolved(8) lists its upstream servers.
+const ResolvedPath = "/run/systemd/resolve/resolv.conf"
+
+// Direct adapts a host's file to a container that has no embedded resolver and queries the servers
+// itself. It drops those that the container cannot reach. If none is left, it falls back as Docker
+// does: to the upstream servers of systemd-resolved if the file named its stub, and else to
+// Google Public DNS. resolved returns those upstream servers, and is called only if they are needed.
+// Servers that were given for the container stay as they are.
+func (f *File) Direct(ipv6 bool, resolved func() []netip.Addr) {
+	if f.given {
+		return
+	}
+	stub := slices.ContainsFunc(f.Servers, isResolvedStub)
+	f.dropUnreachable(ipv6)
+	if len(f.Servers) == 0 && stub {
+		f.Servers = resolved()
+		if f.dropUnreachable(ipv6); len(f.Servers) > 0 {
+			f.note("name servers are those of %s", ResolvedPath)
+		}
+	}
+	if len(f.Servers) == 0 {
+		f.Servers = PublicServers(ipv6)
+		f.note("the host has no name server that the container can reach: using Google Public DNS; set --dns to choose another")
+	}
+}
+
+func (f *File) dropUnreachable(ipv6 bool) {
+	f.DropLoopback()
+	if !ipv6 {
+		f.DropIPv6()
+	}
+}
+
+func isResolvedStub(a netip.Addr) bool {
+	return a == netip.AddrFrom4([4]byte{127, 0, 0, 53}) || a == netip.AddrFrom4([4]byte{127, 0, 0, 54})
+}
+
+// PublicServers are Docker's last resort, Google Public DNS.
+func PublicServers(ipv6 bool) []netip.Addr {
+	servers := []netip.Addr{netip.MustParseAddr("8.8.8.8"), netip.MustParseAddr("8.8.4.4")}
+	if ipv6 {
+		servers = append(servers, netip.MustParseAddr("2001:4860:4860::8888"), netip.MustParseAddr("2001:4860:4860::8844"))
+	}
+	return servers
+}
