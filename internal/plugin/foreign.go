@@ -26,7 +26,7 @@ func (r *Registry) foreign(ctx context.Context, name, implements string, wait bo
 	op := fmt.Sprintf("plugin %q", name)
 	var client Client
 	err := r.outside(ctx, func() (err error) {
-		client, err = r.options.Find(name, implements)
+		client, err = r.lookUp(name, implements)
 		return err
 	})
 	switch {
@@ -43,6 +43,42 @@ func (r *Registry) foreign(ctx context.Context, name, implements string, wait bo
 	p.mu.Unlock()
 	p.activations.CompareAndSwap(0, 1)
 	return r.keep(p)
+}
+
+// lookup is a call of Options.Find. Its result is valid once done is closed.
+type lookup struct {
+	implements string
+	done       chan struct{}
+	client     Client
+	err        error
+}
+
+// lookUp calls Options.Find, once at a time for each name. Docker Engine retries the address that
+// it read first, and overlapping lookups inherit that address, so a plugin that has moved would not
+// be found. For the same reason, the failure of a lookup that began before this call does not count.
+func (r *Registry) lookUp(name, implements string) (Client, error) {
+	for fresh := false; r.life.Err() == nil; fresh = true {
+		r.mu.Lock()
+		l, running := r.lookups[name]
+		if !running {
+			l = &lookup{implements: implements, done: make(chan struct{})}
+			r.lookups[name] = l
+		}
+		r.mu.Unlock()
+		if !running {
+			l.client, l.err = r.options.Find(name, implements)
+			r.mu.Lock()
+			delete(r.lookups, name)
+			r.mu.Unlock()
+			close(l.done)
+			return l.client, l.err
+		}
+		<-l.done
+		if l.implements == implements && (l.err == nil || fresh) {
+			return l.client, l.err
+		}
+	}
+	return nil, unsent{errClosed()}
 }
 
 // callForeign asks once, and waits no longer than the options allow: such a client has

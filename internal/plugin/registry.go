@@ -63,11 +63,12 @@ type Registry struct {
 	mu      sync.Mutex // guards what follows
 	closed  bool
 	plugins map[string]*Plugin // by name; those that were found once
+	lookups map[string]*lookup // by name; the calls of Options.Find under way
 }
 
 // New returns a registry. It touches nothing before it is asked for a plugin.
 func New(options Options) *Registry {
-	r := &Registry{options: options.withDefaults(), plugins: make(map[string]*Plugin)}
+	r := &Registry{options: options.withDefaults(), plugins: make(map[string]*Plugin), lookups: make(map[string]*lookup)}
 	r.life, r.end = context.WithCancel(context.Background())
 	return r
 }
