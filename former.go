@@ -23,6 +23,8 @@ const (
 	formerBridges  = "docker/network/v1.0/bridge/"
 	// keyTaken starts the keys that say which of them are taken over, by id.
 	keyTaken = "former/"
+	// takenVersion is the format of their values. Earlier releases wrote an empty value.
+	takenVersion = 1
 	// formerHeader is how many bytes of a value, a counter, come before its JSON.
 	formerHeader = 8
 )
@@ -93,7 +95,11 @@ func (c *controller) former(ctx context.Context) (found []*formerNetwork, err er
 		}
 		for _, entry := range entries {
 			id := strings.Trim(strings.TrimPrefix(entry.Key, formerNetworks), "/")
-			if _, err := tx.Get(keyTaken + id); err == nil || id == "" {
+			if id == "" {
+				continue
+			}
+			if value, err := tx.Get(keyTaken + id); err == nil {
+				errs = append(errs, cnm.Wrap(fmt.Sprintf("record %q", keyTaken+id), checkTaken(value)))
 				continue
 			}
 			n := new(formerNetwork)
@@ -165,7 +171,28 @@ func (c *controller) takeOverNetwork(ctx context.Context, n *formerNetwork) erro
 			return err
 		}
 	}
-	return c.Store.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyTaken+n.ID, nil) })
+	value, err := json.Marshal(taken{Version: takenVersion})
+	if err != nil {
+		return err
+	}
+	return c.Store.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyTaken+n.ID, value) })
+}
+
+// taken marks a network as taken over.
+type taken struct {
+	Version int `json:"version"`
+}
+
+// checkTaken reports a mark that this release cannot read. Its network is not taken over again.
+func checkTaken(value []byte) error {
+	if len(value) == 0 {
+		return nil
+	}
+	var mark taken
+	if err := json.Unmarshal(value, &mark); err != nil {
+		return err
+	}
+	return cnm.CheckVersion(mark.Version, takenVersion)
 }
 
 // options returns what makes the network again, with the subnets that it had.

@@ -3,7 +3,6 @@ package engine
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"maps"
 	"net/netip"
@@ -22,6 +21,8 @@ import (
 const (
 	// keyHandovers is where this host's records have the tunnels by which hosts hand over packets for services.
 	keyHandovers = "handovers"
+	// handoversVersion is the format of that record.
+	handoversVersion = 1
 	// defaultServiceMask has bits that few programs use.
 	defaultServiceMask = 0xff000000
 )
@@ -122,7 +123,7 @@ func (e opening) openHandovers(ctx context.Context) {
 	err := e.store.View(ctx, func(tx cnm.Tx) error {
 		value, err := tx.Get(keyHandovers)
 		if err == nil {
-			err = json.Unmarshal(value, &all)
+			all, err = cnm.UnmarshalList[cluster.Handover](value, handoversVersion)
 		}
 		return err
 	})
@@ -137,7 +138,7 @@ func (e *Engine) setHandovers(ctx context.Context, now []cluster.Handover) error
 	e.encryption.links.Lock() // the repair also concerns the links that encrypt
 	defer e.encryption.links.Unlock()
 	before := e.underlay()
-	value, err := json.Marshal(now)
+	value, err := cnm.MarshalList(now, handoversVersion)
 	if err == nil {
 		err = e.store.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyHandovers, value) })
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -20,6 +19,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/docker/libnetwork/internal/atomicfile"
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // This file is the way into a swarm: certificates, managers, and the agent of swarmkit. The package node of swarmkit does the same, but
@@ -27,6 +27,9 @@ import (
 
 // managersFile has the managers that were known last, in the folder of the settings.
 const managersFile = "state.json"
+
+// directoryVersion is the format of the whole data directory. managersFile records it.
+const directoryVersion = 1
 
 // enter gets a certificate by a token, or takes the one that is there.
 func (s settings) enter(ctx context.Context, join joining, managers *connectionbroker.Broker) (*ca.SecurityConfig, func() error, error) {
@@ -122,7 +125,10 @@ func (h *host) keepCertificate(ctx context.Context, security *ca.SecurityConfig,
 func (s settings) knownManagers() (known []api.Peer, err error) {
 	text, err := os.ReadFile(filepath.Join(s.folder, managersFile))
 	if err == nil {
-		err = json.Unmarshal(text, &known)
+		known, err = cnm.UnmarshalList[api.Peer](text, directoryVersion)
+	}
+	if errors.Is(err, cnm.Unsupported) {
+		return nil, fmt.Errorf("data directory %q: %w", s.folder, err)
 	}
 	if err == nil && len(known) == 0 {
 		err = errors.New("there are none")
@@ -143,7 +149,7 @@ func (h *host) peers() ([]api.Peer, error) {
 	if len(now) == 0 || slices.Equal(now, h.written) {
 		return now, nil
 	}
-	text, err := json.Marshal(now)
+	text, err := cnm.MarshalList(now, directoryVersion)
 	if err == nil {
 		err = atomicfile.Write(h.managersFile, text, 0o600)
 	}

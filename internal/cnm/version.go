@@ -1,6 +1,9 @@
 package cnm
 
-import "fmt"
+import (
+	"encoding/json"
+	"fmt"
+)
 
 // CheckVersion refuses stored data that a later release wrote in a format above the highest known.
 func CheckVersion(stored, highest int) error {
@@ -8,4 +11,40 @@ func CheckVersion(stored, highest int) error {
 		return E("", Unsupported, fmt.Errorf("has format version %d, but this release reads up to %d; use a newer release", stored, highest))
 	}
 	return nil
+}
+
+// MarshalList encodes structs as a JSON array and adds the field "version" to each. The array has
+// no envelope, so releases that know no version still read it.
+func MarshalList[T any](list []T, version int) ([]byte, error) {
+	text, err := json.Marshal(list)
+	if err != nil {
+		return nil, err
+	}
+	var objects []map[string]json.RawMessage
+	if err := json.Unmarshal(text, &objects); err != nil {
+		return nil, err
+	}
+	for _, object := range objects {
+		object["version"] = fmt.Append(nil, version)
+	}
+	return json.Marshal(objects)
+}
+
+// UnmarshalList decodes what MarshalList wrote, or an array without versions. It returns nothing
+// of a list that is damaged or too new.
+func UnmarshalList[T any](text []byte, highest int) ([]T, error) {
+	var heads []struct{ Version int }
+	if err := json.Unmarshal(text, &heads); err != nil {
+		return nil, err
+	}
+	for _, head := range heads {
+		if err := CheckVersion(head.Version, highest); err != nil {
+			return nil, err
+		}
+	}
+	var list []T
+	if err := json.Unmarshal(text, &list); err != nil {
+		return nil, err
+	}
+	return list, nil
 }
