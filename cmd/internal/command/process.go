@@ -50,32 +50,20 @@ func (f *processFlags) process(name string) (p process, err error) {
 	if len(f.environment)+len(f.environmentFiles) > 0 {
 		p.env = os.Environ()
 	}
-	add := func(text string) error {
-		key, _, given := strings.Cut(text, "=")
-		if key == "" {
-			return invalid("environment", text, "want key=value")
-		}
-		if given { // a key alone passes on what this command has, which is there already
-			p.env = append(p.env, text)
-		}
-		return nil
-	}
 	for _, name := range f.environmentFiles {
-		content, err := inputfile.Read(name, nil, inputfile.MaxSize)
+		variables, err := inputfile.Environment(name)
 		if err != nil {
 			return p, cnm.E("read the environment", cnm.Invalid, err)
 		}
-		for line := range strings.Lines(string(content)) {
-			if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
-				if err := add(line); err != nil {
-					return p, err
-				}
-			}
-		}
+		p.env = append(p.env, variables...)
 	}
 	for _, text := range f.environment {
-		if err := add(text); err != nil {
-			return p, err
+		key, _, given := strings.Cut(text, "=")
+		if key == "" {
+			return p, invalid("environment", text, "want key=value")
+		}
+		if given { // a key alone passes on what this command has, which is there already
+			p.env = append(p.env, text)
 		}
 	}
 	p.path, err = findProgram(name)

@@ -3,6 +3,7 @@ package composefile
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -71,5 +72,29 @@ func TestAddressSettings(t *testing.T) {
 	n, a := got.Networks["shop_default"], got.Containers["shop-a-1"].Networks["shop_default"]
 	if n.EnableIPv6 || a.IPv6Address.IsValid() || len(n.IPAM.Config) != 1 || fmt.Sprint(n.IPAM.Config[0].Subnet, a.Ports) != "10.5.0.0/24 [81/tcp]" {
 		t.Errorf("%+v", got)
+	}
+}
+
+func TestEnvironmentWithCR(t *testing.T) {
+	got := read(t, map[string]string{
+		"base.yaml": "services: {web: {image: x, ports: ['${BIND}:80:80']}}",
+		".env":      "# settings\rCOMPOSE_FILE=base.yaml\rBIND=127.0.0.1\r",
+	}, ".")
+	if ports := fmt.Sprint(got.Containers["shop-web-1"].Networks["shop_default"].Ports); ports != "[127.0.0.1:80:80/tcp]" {
+		t.Errorf("ports are %s", ports)
+	}
+}
+
+func TestLargeIncludedEnvironment(t *testing.T) {
+	for _, include := range []string{"other.yaml", "{path: other.yaml, env_file: .env}", "{path: [other.yaml], project_directory: .}"} {
+		paths := files(t, map[string]string{"compose.yaml": "include: [" + include + "]", "other.yaml": "services: {a: {image: x}}", ".env": "", "own.env": ""},
+			"compose.yaml", ".env", "own.env")
+		if err := os.Truncate(paths[1], 5<<20); err != nil {
+			t.Fatal(err)
+		}
+		_, err := declaration.Read(t.Context(), declaration.Source{Files: paths[:1], Compose: inProcess{}, ComposeOptions: declaration.ComposeOptions{EnvFiles: paths[2:]}})
+		if !strings.Contains(fmt.Sprint(err), ".env: is larger than the limit") {
+			t.Errorf("%s: %.200v", include, err)
+		}
 	}
 }

@@ -153,6 +153,11 @@ func (s *sources) inspect(file declaration.File, directory string) ([]*yaml.Node
 				s.places[place] = cmp.Or(s.places[place], fmt.Sprintf("%s:%d", name, pair[0].Line))
 			}
 		}
+		for _, include := range inputfile.Items(top["include"]) {
+			if err := s.checkIncludedEnvironment(directory, include); err != nil {
+				return nil, err
+			}
+		}
 		for _, reference := range references(top) {
 			if err := s.follow(directory, inputfile.Resolved(reference).Value); err != nil {
 				return nil, err
@@ -173,9 +178,37 @@ func references(top map[string]*yaml.Node) (out []*yaml.Node) {
 	return out
 }
 
+// expand substitutes the variables in a path. The loader reports malformed ones.
+func (s *sources) expand(path string) string {
+	path, _ = template.SubstituteWithOptions(path, s.environment.Resolve, template.WithoutLogging)
+	return path
+}
+
+// checkIncludedEnvironment limits the size of an included project's environment files, which the loader reads by itself.
+func (s *sources) checkIncludedEnvironment(directory string, include *yaml.Node) error {
+	fields := inputfile.Fields(include)
+	var paths []string
+	for _, node := range inputfile.Items(fields["env_file"]) {
+		paths = append(paths, s.expand(inputfile.Resolved(node).Value))
+	}
+	if own := fields["project_directory"]; paths == nil && own != nil {
+		paths = []string{filepath.Join(s.expand(own.Value), ".env")}
+	}
+	if files := inputfile.Items(cmp.Or(fields["path"], include)); paths == nil && len(files) > 0 {
+		paths = []string{filepath.Join(filepath.Dir(s.expand(inputfile.Resolved(files[0]).Value)), ".env")}
+	}
+	for _, path := range paths {
+		path = within(directory, path)
+		if info, err := os.Stat(path); err == nil && info.Size() > inputfile.MaxSize {
+			return invalid("%s: is larger than the limit of %d MiB; check that it is the right file", path, inputfile.MaxSize>>20)
+		}
+	}
+	return nil
+}
+
 // follow inspects a referenced file. The loader reports malformed references and missing files.
 func (s *sources) follow(directory, reference string) error {
-	reference, _ = template.SubstituteWithOptions(reference, s.environment.Resolve, template.WithoutLogging)
+	reference = s.expand(reference)
 	path := within(directory, reference)
 	if reference == "" || slices.Contains(s.paths, path) {
 		return nil

@@ -3,6 +3,8 @@ package inputfile
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -47,6 +49,28 @@ func TestParseRefuses(t *testing.T) {
 	} {
 		if _, err := Parse("f", []byte(test[0])); !strings.Contains(fmt.Sprint(err), test[1]) {
 			t.Errorf("%.40q: got %v, want %s", test[0], err, test[1])
+		}
+	}
+}
+
+func TestEnvironment(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "env")
+	for text, want := range map[string]string{
+		"# c\nA=1\nHOME\n\nB=x y=z":          `["A=1" "B=x y=z"]`,
+		"# c\rA=1\rB=2\r":                    `["A=1" "B=2"]`,
+		"\ufeffA=1\r\nB=2\rC=3\n":            `["A=1" "B=2" "C=3"]`,
+		"\xff\xfeA\x00=\x00\r\x00B\x00=\x00": `["A=" "B="]`,
+		"export  A='1'\nexport=2":            `["A='1'" "export=2"]`,
+		"A=1\r\nB = secret":                  "env: line 2: want key=value",
+		"=1":                                 "env: line 1: want key=value",
+		"A\x00=\x001\x00":                    "env: line 1: has a NUL byte",
+	} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		variables, err := Environment(path)
+		if got := fmt.Sprintf("%q %v", variables, err); !strings.Contains(got, want) || strings.Contains(got, "secret") {
+			t.Errorf("%q: got %s, want %s", text, got, want)
 		}
 	}
 }

@@ -32,8 +32,8 @@ func Name(path string) string {
 	return path
 }
 
-// Read returns a file as UTF-8 without a byte order mark. It also reads UTF-16, which PowerShell writes. If stdin is nil,
-// "-" is an ordinary path.
+// Read returns a file as UTF-8 without a byte order mark. It also reads UTF-16, which PowerShell writes, and
+// turns CR line ends into LF. If stdin is nil, "-" is an ordinary path.
 func Read(path string, stdin io.Reader, limit int) ([]byte, error) {
 	from := stdin
 	if path != Stdin || stdin == nil {
@@ -54,9 +54,14 @@ func Read(path string, stdin io.Reader, limit int) ([]byte, error) {
 	case len(text) > limit:
 		return nil, invalid("%s: is larger than the limit of %d MiB; check that it is the right file", Name(path), limit>>20)
 	case bytes.HasPrefix(text, []byte("\xff\xfe")) && len(text)%2 == 0:
-		return fromUTF16(text[2:], binary.LittleEndian), nil
+		text = fromUTF16(text[2:], binary.LittleEndian)
 	case bytes.HasPrefix(text, []byte("\xfe\xff")) && len(text)%2 == 0:
-		return fromUTF16(text[2:], binary.BigEndian), nil
+		text = fromUTF16(text[2:], binary.BigEndian)
+	}
+	for i, b := range text {
+		if b == '\r' && (i+1 == len(text) || text[i+1] != '\n') {
+			text[i] = '\n'
+		}
 	}
 	return bytes.TrimPrefix(text, []byte("\ufeff")), nil
 }
