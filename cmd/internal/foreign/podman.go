@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/docker/libnetwork/cmd/internal/inputfile"
 )
 
 // netavark reads a network as netavark's files have it, which "podman network inspect" prints, too.
@@ -129,7 +131,49 @@ type plugin struct {
 			Gateway     string `json:"gw"`
 		} `json:"routes"`
 	} `json:"ipam"`
+	PortIsolation bool `json:"portIsolation"`
+	DNS           struct {
+		Nameservers []string `json:"nameservers"`
+	} `json:"dns"`
 	Sysctl map[string]string `json:"sysctl"`
+	// ignored are the keys that are set and have no effect here.
+	ignored []string
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (p *plugin) UnmarshalJSON(text []byte) error {
+	type plain plugin
+	var sections struct{ IPAM, DNS json.RawMessage }
+	if err := cmp.Or(json.Unmarshal(text, (*plain)(p)), json.Unmarshal(text, &sections)); err != nil {
+		return err
+	}
+	// Hairpin NAT, the firewall backend and isolation between networks need no setting here.
+	p.ignored = slices.Concat(
+		otherKeys(text, "", "cniVersion name args type capabilities bridge master mode mtu vlan isGateway isDefaultGateway ipMasq ipam "+
+			"portIsolation dns sysctl hairpinMode backend ipMasqBackend ingressPolicy snat"),
+		otherKeys(sections.IPAM, "ipam.", "type subnet rangeStart rangeEnd gateway ranges routes dataDir"),
+		otherKeys(sections.DNS, "dns.", "nameservers"))
+	return nil
+}
+
+// otherKeys returns the keys of a JSON object that are set and not among the known words.
+func otherKeys(text []byte, prefix, known string) (out []string) {
+	var values map[string]json.RawMessage
+	_ = json.Unmarshal(text, &values) // an absent section has no keys
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		unset := slices.Contains([]string{"null", "false", "0", `""`, "[]", "{}"}, string(values[key]))
+		if !unset && !slices.ContainsFunc(strings.Fields(known), func(word string) bool { return strings.EqualFold(word, key) }) {
+			out = append(out, prefix+key)
+		}
+	}
+	return out
+}
+
+// noteIgnored names the settings of a plugin that are not imported.
+func (n *network) noteIgnored(p plugin) {
+	if len(p.ignored) > 0 {
+		n.note("plugin %q: not imported: %s", p.Type, inputfile.Shorten(strings.Join(p.ignored, ", ")))
+	}
 }
 
 // hostLocal is a range of the plugin host-local.
@@ -168,7 +212,9 @@ func (n *network) cni(text []byte) error {
 	for _, p := range in.Plugins[1:] {
 		switch {
 		case slices.Contains([]string{"portmap", "firewall", "dnsname"}, p.Type): // as every network here does
-		case p.Type == "tuning" && len(p.Sysctl) == 0:
+			n.noteIgnored(p)
+		case p.Type == "tuning" && len(p.Sysctl) == 0 && p.MTU == 0:
+			n.noteIgnored(p)
 		default:
 			n.note("no plugin %q", p.Type)
 		}
@@ -205,6 +251,11 @@ func (n *network) interfaces(p plugin) error {
 	n.families(nil)
 	n.link(p.Bridge + p.Master)
 	n.routes(p)
+	n.noteIgnored(p)
+	n.DNS = p.DNS.Nameservers
+	if p.PortIsolation && p.Type == "bridge" {
+		n.DriverOpts[optICC] = "false"
+	}
 	if p.MTU != 0 {
 		n.DriverOpts[optMTU] = strconv.Itoa(p.MTU)
 	}

@@ -23,6 +23,7 @@ const (
 	optMTU        = "com.docker.network.driver.mtu"
 	optBridge     = "com.docker.network.bridge.name"
 	optMasquerade = "com.docker.network.bridge.enable_ip_masquerade"
+	optICC        = "com.docker.network.bridge.enable_icc"
 	optParent     = "parent"
 )
 

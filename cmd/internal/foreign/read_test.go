@@ -190,3 +190,25 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+func TestCNISettingsAreImportedOrNamed(t *testing.T) {
+	var got Networks
+	err := got.Read("here", []byte(`{"name": "a", "plugins": [
+		{"type": "bridge", "hairpinMode": true, "promiscMode": false, "macspoofchk": true, "portIsolation": true,
+		 "dns": {"nameservers": ["192.0.2.53"], "search": ["example"]}, "ipam": {"type": "host-local", "subnet": "10.0.0.0/24", "resolvConf": "/x"}},
+		{"type": "portmap", "capabilities": {"portMappings": true}, "conditionsV4": ["-s", "10.0.0.0/8"]},
+		{"type": "firewall", "backend": ""}, {"type": "tuning", "mtu": 1300}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n := got.ByName["a"]; n.DriverOpts[optICC] != "false" || strings.Join(n.DNS, " ") != "192.0.2.53" {
+		t.Errorf("network is %+v", n)
+	}
+	want := []string{
+		`network "a": plugin "bridge": not imported: macspoofchk, ipam.resolvConf, dns.search`,
+		`network "a": plugin "portmap": not imported: conditionsV4`, `network "a": no plugin "tuning"`,
+	}
+	if diff := cmp.Diff(want, got.Notes); diff != "" {
+		t.Errorf("-want +got:\n%s", diff)
+	}
+}
