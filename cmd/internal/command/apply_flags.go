@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"os"
 	"slices"
 	"time"
@@ -52,7 +53,7 @@ func (a *app) applyLine(f declarationFlags) string {
 	}
 	// Variables may have been set for this one command.
 	line := ""
-	for _, name := range []string{"COMPOSE_FILE", "COMPOSE_PATH_SEPARATOR", "COMPOSE_PROJECT_NAME", "COMPOSE_PROFILES", "COMPOSE_ENV_FILES"} {
+	for _, name := range []string{"COMPOSE_FILE", "COMPOSE_PATH_SEPARATOR", "COMPOSE_PROJECT_NAME", "COMPOSE_PROFILES", "COMPOSE_ENV_FILES", "COMPOSE_DISABLE_ENV_FILE"} {
 		if value := a.Getenv(name); value != "" {
 			line += name + "=" + shellWord(value) + " "
 		}
@@ -64,7 +65,8 @@ func (a *app) applyLine(f declarationFlags) string {
 // commandLine returns a shell command for the daemon that this command uses.
 func (a *app) commandLine(words ...string) string {
 	line := "dnet"
-	for _, word := range slices.Concat(words, flagWords("-H", a.host), flagWords("--tlscacert", a.tlsCA), flagWords("--tlscert", a.tlsCert),
+	host := cmp.Or(a.host, a.Getenv("DNET_HOST")) // the variable may have been set for this one command
+	for _, word := range slices.Concat(words, flagWords("-H", host), flagWords("--tlscacert", a.tlsCA), flagWords("--tlscert", a.tlsCert),
 		flagWords("--tlskey", a.tlsKey), flagWords("--token-file", a.tokenFile)) {
 		line += " " + shellWord(word)
 	}
