@@ -3,7 +3,9 @@ package engine
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -58,7 +60,11 @@ var differences = func() map[string]string {
 	return out
 }()
 
+// onlyVariable replaces the patterns of suites, as in LIBNETWORK_ENGINE_RUN=TestDockerSuite/TestRunDNS.
+const onlyVariable = "LIBNETWORK_ENGINE_RUN"
+
 // TestSuite runs the engine's own tests against the engine that is installed and against the one with this library.
+// Their output goes to installed.log and built.log beside the test programs.
 func TestSuite(t *testing.T) {
 	folder := os.Getenv("LIBNETWORK_ENGINE_SUITE")
 	if folder == "" {
@@ -74,7 +80,7 @@ func TestSuite(t *testing.T) {
 			s.prepareSuite()
 			s.startEngine("--experimental")
 			s.importSuite()
-			results[engine] = s.runSuites(folder)
+			results[engine] = s.runSuites(folder, filepath.Join(folder, engine+".log"))
 			s.killContainers()
 		})
 	}
@@ -107,11 +113,15 @@ func (s *site) killContainers() {
 }
 
 // runSuites returns PASS, FAIL or SKIP for each test.
-func (s *site) runSuites(folder string) map[string]string {
+func (s *site) runSuites(folder, logPath string) map[string]string {
 	s.t.Helper()
+	log, err := os.Create(logPath)
+	ok(s.t, err)
+	defer func() { ok(s.t, log.Close()) }()
+	only := os.Getenv(onlyVariable)
 	results, counts := make(map[string]string), make(map[string]int)
 	for _, suite := range suites {
-		out := s.runSuite(folder, suite.program, suite.run, suite.skip)
+		out := s.runSuite(folder, suite.program, cmp.Or(only, suite.run), suite.skip, log)
 		for _, found := range regexp.MustCompile(`(?m)^ *--- (PASS|FAIL|SKIP): (\S+)`).FindAllStringSubmatch(out, -1) {
 			// Suites in which one test failed are no tests themselves.
 			if !strings.HasSuffix(found[2], "Suite") {
@@ -119,11 +129,14 @@ func (s *site) runSuites(folder string) map[string]string {
 				counts[found[1]]++
 			}
 		}
-		if s.t.Logf("%s:\n%s", suite.program, out); !strings.Contains(out, "--- ") {
-			s.t.Errorf("no test of %s has ended", suite.program)
+		if only == "" && !strings.Contains(out, "--- ") || strings.Contains(out, "panic: test timed out") {
+			s.t.Errorf("%s did not finish; see %s", suite.program, logPath)
 		}
 	}
-	s.t.Logf("%d passed, %d failed, %d skipped", counts["PASS"], counts["FAIL"], counts["SKIP"])
+	if len(results) == 0 {
+		s.t.Errorf("no test has run; see %s", logPath)
+	}
+	s.t.Logf("%d passed, %d failed, %d skipped; see %s", counts["PASS"], counts["FAIL"], counts["SKIP"], logPath)
 	return results
 }
 
@@ -134,6 +147,7 @@ func (s *site) prepareSuite() {
 	ok(s.t, err)
 	ok(s.t, os.MkdirAll("/run/docker/containerd", 0o700))
 	ok(s.t, os.Symlink(s.folder+"/c.sock", "/run/docker/containerd/containerd.sock"))
+	s.t.Cleanup(func() { ok(s.t, os.RemoveAll("/run/docker/containerd")) }) // the next engine has its own
 	// Some tests use subnets that the host's link has.
 	ok(s.t, kerneltest.Do(s.Host, func() error { return exec.Command("ip", "-6", "address", "flush", "dev", kerneltest.LanLink).Run() }))
 	ok(s.t, os.MkdirAll(s.folder+"/bin", 0o755))
@@ -143,7 +157,7 @@ func (s *site) prepareSuite() {
 }
 
 // runSuite runs one program in the folder of its source, where it has its files, and returns what it says.
-func (s *site) runSuite(folder, program, run, skip string) string {
+func (s *site) runSuite(folder, program, run, skip string, log io.Writer) string {
 	s.t.Helper()
 	cache, err := os.UserCacheDir()
 	ok(s.t, err)
@@ -155,7 +169,8 @@ func (s *site) runSuite(folder, program, run, skip string) string {
 	command.Env = append(os.Environ(), "PATH="+s.folder+"/bin:"+os.Getenv("PATH"), "DOCKER_HOST=unix://"+s.folder+"/d.sock", "DOCKER_CONFIG="+s.folder,
 		"DOCKER_INTEGRATION_DAEMON_DEST="+s.folder+"/tests", "TEST_CLIENT_BINARY="+s.docker, "DOCKER_GRAPHDRIVER=vfs", "TMPDIR="+s.folder+"/tmp")
 	var out kerneltest.Log
-	command.Stdout, command.Stderr = &out, &out
+	command.Stdout = io.MultiWriter(&out, log)
+	command.Stderr = command.Stdout
 	ok(s.t, kerneltest.Do(s.Host, command.Start))
 	_ = command.Wait() // the text says which tests failed
 	return out.String()
