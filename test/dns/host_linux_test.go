@@ -169,8 +169,11 @@ func TestFallbackWithoutEmbeddedResolver(t *testing.T) {
 	n := fixture.Must[libnetwork.Network](t)(c.NewNetwork("bridge", "front", ""))
 	path := t.TempDir() + "/resolv.conf"
 	sb := fixture.Must[libnetwork.Sandbox](t)(c.NewSandbox("web", libnetwork.OptionResolvConfPath(path)))
-	fixture.OK(t, fixture.Must[libnetwork.Endpoint](t)(n.CreateEndpoint("web", libnetwork.CreateOptionDisableResolution())).Join(sb))
 	servers := func() []string { return fixture.Must[*dns.ClientConfig](t)(dns.ClientConfigFromFile(path)).Servers }
+	if got := servers(); len(got) != 0 {
+		t.Errorf("a container without networks has the servers %v", got)
+	}
+	fixture.OK(t, fixture.Must[libnetwork.Endpoint](t)(n.CreateEndpoint("web", libnetwork.CreateOptionDisableResolution())).Join(sb))
 	if got := servers(); len(got) != 1 || got[0] != kerneltest.NeighborIPv4 {
 		t.Fatalf("servers are %v, want the upstream server of systemd-resolved", got)
 	}

@@ -85,7 +85,7 @@ func (b *box) followRecord(ctx context.Context) {
 	}
 	ipv6 := b.hasIPv6(ctx, sb)
 	errs := []error{b.writeHosts(v, sb, ipv6)}
-	if served {
+	if served || b.server.Load() == nil && b.queriesDirectly(v) {
 		errs = append(errs, b.writeResolvConf(v, sb, ipv6, served))
 	}
 	b.report(sb, errs...)
@@ -293,8 +293,14 @@ func (b *box) writeResolvConf(v *cnm.View, sb *cnm.Sandbox, ipv6, served bool) e
 	switch {
 	case served:
 		b.setNameServers(v, sb, file.Internal(resolverAddress(), resolverNdots, b.place(v)))
-	case sb.Namespace.Kind != cnm.HostNamespace && len(givenNameServers(v, sb)) == 0:
-		file.Direct(ipv6, resolvedUpstreams)
+	case sb.Namespace.Kind == cnm.HostNamespace || len(givenNameServers(v, sb)) > 0:
+	case b.queriesDirectly(v):
+		file.Direct(b.place(v).IPv6, resolvedUpstreams)
+	default: // no fallback: a program that reads the file once would send it the names of networks joined later
+		file.DropLoopback()
+		if !ipv6 {
+			file.DropIPv6()
+		}
 	}
 	// Whatever has become of the container's file, its questions go where they should.
 	if sb.ResolvConfPath == "" {
@@ -324,6 +330,23 @@ func (b *box) origin(v *cnm.View, sb *cnm.Sandbox) (source string, file resolvco
 	file = resolvconf.Parse(content)
 	err = file.Override(givenNameServers(v, sb), sb.DNSSearch, sb.DNSOptions)
 	return source, file, err
+}
+
+// queriesDirectly reports whether the sandbox has an external network, and no endpoint that asks for the embedded
+// DNS server.
+func (b *box) queriesDirectly(v *cnm.View) bool {
+	external := false
+	for _, ep := range v.Members(b.id) {
+		if !ep.IPv4.IsValid() && !ep.IPv6.IsValid() {
+			continue
+		}
+		if !ep.DisableResolution && !b.f.Silent {
+			return false
+		}
+		n := v.Network(ep.NetworkID)
+		external = external || n != nil && !n.Internal
+	}
+	return external
 }
 
 // resolvedUpstreams reads the servers that systemd-resolved forwards to.
