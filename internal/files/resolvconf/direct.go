@@ -12,9 +12,9 @@ const ResolvedPath = "/run/systemd/resolve/resolv.conf"
 // itself. It drops those that the container cannot reach. If none is left, it falls back as Docker
 // does: to the upstream servers of systemd-resolved if the file named its stub, and else to
 // Google Public DNS. resolved returns those upstream servers, and is called only if they are needed.
-// Servers that were given for the container stay as they are.
+// Servers that were given for the container stay as they are, and a file that names none gets none.
 func (f *File) Direct(ipv6 bool, resolved func() []netip.Addr) {
-	if f.given {
+	if f.given || len(f.Servers) == 0 {
 		return
 	}
 	stub := slices.ContainsFunc(f.Servers, isResolvedStub)

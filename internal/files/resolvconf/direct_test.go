@@ -18,7 +18,7 @@ func TestDirect(t *testing.T) {
 		"one is reachable":      {"nameserver 127.0.0.53\nnameserver 192.0.2.1", "nameserver 192.0.2.2", false, "[192.0.2.1]"},
 		"dnsmasq":               {"nameserver 127.0.0.1\nnameserver ::1", "nameserver 192.0.2.2", false, public4},
 		"unspecified":           {"nameserver 0.0.0.0", "", true, public},
-		"empty":                 {"search example", "", false, public4},
+		"empty":                 {"search example", "", false, "[]"},
 		"IPv6 only":             {"nameserver 2001:db8::1", "", false, public4},
 		"IPv6 works":            {"nameserver 2001:db8::1", "", true, "[2001:db8::1]"},
 		"resolved":              {"nameserver 127.0.0.53", "nameserver 192.0.2.2\nnameserver 2001:db8::2", false, "[192.0.2.2]"},
