@@ -36,18 +36,15 @@ var suites = []struct{ program, run, skip string }{
 var differences = func() map[string]string {
 	out := make(map[string]string)
 	for reason, names := range map[string]string{
-		"it looks for rules of the other library in iptables": "TestHostIPv4BridgeLabel DaemonSuite/TestDaemonIptablesClean DaemonSuite/TestDaemonIptablesCreate " +
+		"it looks for rules of the other library in iptables": "TestHostIPv4BridgeLabel " +
 			"DaemonSuite/TestDaemonLinksIpTablesRulesWhenLinkAndUnlink Suite/TestRunDeallocatePortOnMissingIptablesRule",
 		"the engine beside it puts back its link docker0, which the test deletes": "TestDaemonDefaultNetworkPools DaemonSuite/TestDaemonBridgeIP " +
 			"DaemonSuite/TestDaemonBridgeNone DaemonSuite/TestDaemonIPv6HostMode DaemonSuite/TestDaemonIPv6FixedCIDR DaemonSuite/TestDaemonIPv6FixedCIDRAndMac",
 		"resolv.conf has comments":                  "Suite/TestRunDNSDefaultOptions Suite/TestRunDNSOptions Suite/TestRunDNSRepeatOptions",
 		"an error has other words":                  "DaemonSuite/TestDaemonBridgeFixedCidr DaemonSuite/TestDaemonRestartRestoreBridgeNetwork Suite/TestDockerNetworkInternalMode",
 		"two networks cannot have one name":         "Suite/TestAPINetworkCreateCheckDuplicate",
-		"a bridge that is not there is made":        "DaemonSuite/TestDaemonBridgeExternal",
 		"a subnet of another link is refused":       "DaemonSuite/TestDaemonBridgeFixedCidr2 NetworkSuite/TestDockerNetworkValidateIP",
-		"no program relays ports":                   "DaemonSuite/TestDaemonWithUserlandProxyPath",
 		"namespaces are in another folder":          "DaemonSuite/TestDaemonRestartCleanupNetns",
-		"a plugin is started anew elsewhere":        "NetworkSuite/TestDockerNetworkDriverUngracefulRestart",
 		"a port that the host chose stays as it is": "NetworkSuite/TestDockerNetworkConnectDisconnectWithPortMapping",
 	} {
 		for name := range strings.FieldsSeq(names) {
