@@ -37,6 +37,12 @@ type Admission struct {
 	Worker bool `json:"worker,omitempty"`
 }
 
+// decodeAdmission refuses a record of a later version: it may restrict a host in ways that this release would not enforce.
+func decodeAdmission(value []byte) (a Admission, err error) {
+	err = json.Unmarshal(value, &a)
+	return a, errors.Join(cnm.CheckVersion(a.Schema, cluster.Reads), err)
+}
+
 // admissionOf is the record of a certificate's owner.
 func admissionOf(certificate *x509.Certificate, name string) (*Admission, error) {
 	owner, err := authority.Owner(certificate)
@@ -50,8 +56,8 @@ func admissionOf(certificate *x509.Certificate, name string) (*Admission, error)
 // Identify returns the owner of a certificate, if its record in the store is of the same key. The value is empty if there is none.
 func Identify(certificate *x509.Certificate, value []byte) (owner authority.Host, admitted bool) {
 	own, err := admissionOf(certificate, "")
-	var there Admission
-	if err != nil || json.Unmarshal(value, &there) != nil || there.ID != own.ID || !slices.Equal(there.KeySum, own.KeySum) {
+	there, decodeErr := decodeAdmission(value)
+	if err != nil || decodeErr != nil || there.ID != own.ID || !slices.Equal(there.KeySum, own.KeySum) {
 		return owner, false
 	}
 	return authority.Host{ID: own.ID, Address: own.Address, Worker: own.Worker || there.Worker}, true
@@ -63,8 +69,8 @@ func Admissions(ctx context.Context, store cnm.Store) (map[string]Admission, err
 	err := store.View(ctx, func(tx cnm.Tx) error {
 		all, err := tx.List(cluster.Admissions)
 		for _, entry := range all {
-			var one Admission
-			if err := json.Unmarshal(entry.Value, &one); err != nil {
+			one, err := decodeAdmission(entry.Value)
+			if err != nil {
 				return cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", entry.Key, err))
 			}
 			out[one.ID] = one
@@ -113,8 +119,8 @@ func enter(ctx context.Context, store cnm.Store, certificate *x509.Certificate, 
 			return err
 		}
 		for _, entry := range all {
-			var other Admission
-			if err := json.Unmarshal(entry.Value, &other); err != nil {
+			other, err := decodeAdmission(entry.Value)
+			if err != nil {
 				return cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", entry.Key, err))
 			}
 			replaced, err := meet(own, &other)

@@ -198,7 +198,7 @@ func ask(ctx context.Context, conn *tls.Conn, path string, limit time.Duration, 
 func (a *Admitted) reachStore(ctx context.Context) error {
 	if h := &a.Host; h.NAT {
 		return nil
-	} else if !slices.Contains(h.Stores, netip.AddrPortFrom(h.Door.Addr(), StorePort)) {
+	} else if !slices.ContainsFunc(h.Stores, func(at netip.AddrPort) bool { return at.Addr() == h.Door.Addr() }) {
 		h.Detour = !slices.ContainsFunc(h.Stores, func(at netip.AddrPort) bool {
 			conn, err := (&net.Dialer{Timeout: callTime}).DialContext(ctx, "tcp", at.String())
 			return err == nil && conn.Close() == nil

@@ -373,7 +373,7 @@ func TestOnePlaceForEachHost(t *testing.T) {
 	for _, c := range []struct{ id, address, says string }{
 		{"two", "192.0.2.3", "same identity as this one"},
 		{"three", "192.0.2.2", `host "host" has the address 192.0.2.2`},
-		{"three", "198.51.100.1", "must be this host's"},
+		{"three", "198.51.100.1", "cannot be reached at the address that it names"},
 	} {
 		if _, err := ask(c.id, c.address); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("host %s at %s: %v; want %q", c.id, c.address, err, c.says)
