@@ -218,12 +218,17 @@ func (a *application) applyIndexed(c netstate.Change, theirs foreign) error {
 		if s.request = rtnl.RemoveForward(link.Index, o.MAC, o.Host); add {
 			s.request = rtnl.AddForward(link.Index, o.MAC, o.Host)
 		} else {
-			a.h.removals.add(rtnl.Entry{Link: link.Index, MAC: o.MAC})
-			if link.Master != 0 && !o.MAC.IsZero() {
-				a.add(step{change: c, request: rtnl.RemoveBridgeForward(link.Index, o.MAC), tolerate: gone}, false)
-			}
+			a.leaveBridge(c, link, o.MAC)
 		}
 	}
 	a.add(s, false)
 	return nil
+}
+
+// leaveBridge removes the entry that leads the frames for a MAC address from a bridge to its tunnel.
+func (a *application) leaveBridge(c netstate.Change, tunnel rtnl.Link, mac netstate.MAC) {
+	a.h.removals.add(rtnl.Entry{Link: tunnel.Index, MAC: mac})
+	if tunnel.Master != 0 && !mac.IsZero() {
+		a.add(step{change: c, request: rtnl.RemoveBridgeForward(tunnel.Index, mac), tolerate: gone}, false)
+	}
 }

@@ -224,14 +224,8 @@ func difference(there *wgtypes.Device, want cluster.Encryption, sent map[cluster
 		if !is || have.Endpoint == nil || !p.Steered && outdated(have.Endpoint, sent[p.Key], p.Endpoint) {
 			config.Endpoint = net.UDPAddrFromAddrPort(p.Endpoint)
 		}
-		var greet time.Duration
-		if p.Greet {
-			greet = greetTime
-		} else if p.Steered && have.PersistentKeepaliveInterval != 0 { // it begins when the peer has a path
-			greet = keepaliveTime
-		}
-		if have.PersistentKeepaliveInterval != greet {
-			config.PersistentKeepaliveInterval = &greet
+		if interval := keepalive(p, have.PersistentKeepaliveInterval); have.PersistentKeepaliveInterval != interval {
+			config.PersistentKeepaliveInterval = &interval
 		}
 		if config.ReplaceAllowedIPs || config.Endpoint != nil || config.PersistentKeepaliveInterval != nil {
 			change.Peers = append(change.Peers, config)
@@ -241,6 +235,17 @@ func difference(there *wgtypes.Device, want cluster.Encryption, sent map[cluster
 		change.Peers = append(change.Peers, wgtypes.PeerConfig{PublicKey: wgtypes.Key(key), Remove: true})
 	}
 	return change, differs || len(change.Peers) > 0
+}
+
+// keepalive returns the interval that a peer is to have. Steer begins that of a steered peer, once it has a path.
+func keepalive(p cluster.Peer, have time.Duration) time.Duration {
+	switch {
+	case p.Greet:
+		return greetTime
+	case p.Steered && have != 0:
+		return keepaliveTime
+	}
+	return 0
 }
 
 // outdated reports whether a peer has moved since it was last set, or still leads through a relay.
