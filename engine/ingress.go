@@ -51,6 +51,12 @@ func (e opening) setIngress() {
 			}
 			return e.shared.Others()
 		},
+		Legacy: func() []string {
+			if e.shared == nil {
+				return nil
+			}
+			return e.shared.Legacy()
+		},
 		Address:   e.Inside().Address,
 		Handovers: e.handovers, Connect: e.setHandovers, Apply: e.host.Firewall().Ingress,
 		MTU: func() int {

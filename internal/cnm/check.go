@@ -1,6 +1,7 @@
 package cnm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -193,13 +194,14 @@ func (e *Endpoint) checkIngressPorts() ([]PortBinding, error) {
 		if b.HostPort == 0 {
 			b.HostPort = b.Port
 		}
-		err := b.check()
+		b.HostIP = b.HostIP.Unmap()
+		err := cmp.Or(b.check(), b.checkIngressAddress())
 		switch {
 		case err != nil:
 		case e.Service == "" && !e.Balanced:
 			err = invalid("it is published for a service; name the one that the endpoint is a member of")
-		case b.HostIP.IsValid() || b.IP.IsValid():
-			err = invalid("it is published at all addresses of all hosts; leave the address away")
+		case b.IP.IsValid():
+			err = invalid("it leads to all backends; leave out the container's address")
 		case b.HostPortEnd != 0 && b.HostPortEnd != b.HostPort:
 			err = invalid("all hosts publish the same port; name one, and no range to choose from")
 		case int(b.HostPort)+b.Count()-1 > math.MaxUint16:
@@ -211,10 +213,26 @@ func (e *Endpoint) checkIngressPorts() ([]PortBinding, error) {
 			return nil, fmt.Errorf("port %d of a service: %w", b.Port, err)
 		}
 		for i := range uint16(b.Count()) {
-			out = append(out, PortBinding{Protocol: b.Protocol, Port: b.Port + i, HostPort: b.HostPort + i})
+			out = append(out, PortBinding{Protocol: b.Protocol, Port: b.Port + i, HostIP: b.HostIP, HostPort: b.HostPort + i})
 		}
 	}
 	return out, nil
+}
+
+// checkIngressAddress refuses host addresses at which a service cannot answer.
+func (b PortBinding) checkIngressAddress() error {
+	switch a := b.HostIP; {
+	case !a.IsValid():
+	case a.IsUnspecified():
+		return invalid("%s is no single address; leave it out to publish on all addresses", a)
+	case a == netip.AddrFrom4([4]byte{127, 0, 0, 1}):
+		if netstate.Protocol(b.Protocol) == netstate.SCTP {
+			return invalid("SCTP cannot be published on %s; name another address", a)
+		}
+	case !a.IsGlobalUnicast() || a.Zone() != "":
+		return invalid("a service cannot answer at %s; want 127.0.0.1, or a unicast address that is not link-local", a)
+	}
+	return nil
 }
 
 // mostIngressPorts keeps what each host needs for a service small.

@@ -1,6 +1,7 @@
 package diag
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"strconv"
@@ -209,6 +210,10 @@ func (w *walk) onLink(ep *cnm.Endpoint) {
 		w.drop(network, fmt.Sprintf("no container of ours has the address %s there", w.destination), "", whoHas)
 		return
 	}
+	if isolate, is := w.of(netstate.Isolate, w.portOf(to).Name, false); is {
+		w.drop(network, "its containers reach only each other's published ports", isolate.String(), cmp.Or(w.publishedAs(), "connect both to one other network"))
+		return
+	}
 	if w.portOf(ep).Isolated && w.portOf(to).Isolated {
 		rule := netstate.Intent{Kind: netstate.Separate, Link: bridge}
 		w.drop(network, "its containers are kept apart (com.docker.network.bridge.enable_icc is false)", rule.String(), letTalk)
@@ -302,7 +307,7 @@ func (w *walk) atHost() {
 		return
 	}
 	if w.service != nil && w.destination != netip.IPv6Loopback() {
-		if answer, ok := w.service(w.protocol, w.port, w.destination.Is6()); ok && !answer.Closed {
+		if answer, ok := w.service(w.protocol, w.port, w.destination.Is6()); ok && answer.Serves(w.destination, w.in == "") {
 			if w.destination.IsLoopback() { // the userland proxy connects to the host's own address
 				w.source = w.hostAddress(w.uplink(), false)
 			}

@@ -58,6 +58,8 @@ type Network struct {
 	Internal bool
 	// InterContainer lets the containers of the network talk to each other.
 	InterContainer bool
+	// Hairpin lets them reach each other's published ports without InterContainer, if [Network.IsolatesByRule].
+	Hairpin bool
 	// Trusted are links of the host from which all is let in.
 	Trusted []string
 	// Loopback lets the host reach published ports by its IPv4 loopback addresses.
@@ -81,7 +83,7 @@ func (n Network) Intents() []netstate.Intent {
 	}
 	if n.InterContainer {
 		out = append(out, netstate.Intent{Kind: netstate.Allow, From: n.Bridge, Link: n.Bridge})
-	} else {
+	} else if !n.IsolatesByRule() {
 		out = append(out, netstate.Intent{Kind: netstate.Separate, Link: n.Bridge})
 	}
 	if n.Internal {
@@ -95,6 +97,14 @@ func (n Network) Intents() []netstate.Intent {
 	}
 	return out
 }
+
+// IsolatesByRule reports whether each port of the bridge needs a netstate.Isolate in place of the kernel's port isolation, which
+// would block hairpin NAT. The inbound policy must then drop what containers route to each other.
+func (n Network) IsolatesByRule() bool {
+	return n.Hairpin && !n.InterContainer && n.Guarded && n.IPv4.onlyPublished() && n.IPv6.onlyPublished()
+}
+
+func (f Family) onlyPublished() bool { return !f.Off && (f.Mode == "" || f.Mode == NAT) }
 
 // ReachedByLoopback reports whether packets with an IPv4 loopback address go over the
 // bridge, for which the kernel must route them (route_localnet). It routes none with that

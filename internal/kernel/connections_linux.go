@@ -82,7 +82,7 @@ func (c *connections) followIngress(before, after *netstate.Ingress) {
 	var valid []conntrack.Publication
 	for _, p := range after.Ports {
 		old := was[p.Port]
-		opens := len(p.IPv4) > len(old.IPv4) || len(p.IPv6) > len(old.IPv6) || old.Closed && !p.Closed
+		opens := len(p.IPv4) > len(old.IPv4) || len(p.IPv6) > len(old.IPv6) || old.Closed && !p.Closed || !slices.Equal(old.Addresses, p.Addresses)
 		loses := slices.ContainsFunc(old.Backends, func(b netstate.IngressBackend) bool { return !slices.Contains(p.Backends, b) })
 		if p.Protocol != netstate.UDP || !opens && !loses {
 			continue

@@ -2,12 +2,12 @@ package netstate
 
 import "slices"
 
-// deleteRestricted deletes the bridge ports that have policies and go away. It comes before the change of the firewall, which would
+// deleteRestricted deletes the bridge ports that have policies or an Isolate, and go away. It comes before the change of the firewall, which would
 // leave their containers open to every source until then.
 func (d *differ) deleteRestricted() {
 	restricted := make(map[string]bool)
 	for _, key := range d.from.intents.keys {
-		if key.intent.Kind == Restrict {
+		if key.intent.Kind == Restrict || key.intent.Kind == Isolate {
 			restricted[key.intent.Link] = true
 		}
 	}

@@ -39,7 +39,10 @@ type IngressPort struct {
 	Protocol Protocol
 	Port     uint16
 	// Closed says that this host takes what others hand over, and nothing else: another program has the port here.
-	Closed     bool
+	Closed bool
+	// Addresses are the only ones at which it is published; none means all. With 127.0.0.1, the host's own processes reach
+	// it at any address, because the userland proxy is one of them.
+	Addresses  []netip.Addr
 	IPv4, IPv6 []IngressSlot
 	// Backends, of a UDP port, are all that may keep their flows, draining and unhealthy ones too.
 	Backends []IngressBackend

@@ -109,6 +109,9 @@ const (
 	// their time to live cut short, so that two hosts that lead to each other send nothing around for ever.
 	// The port must be one with Link.Hairpin.
 	Relay IntentKind = "relay"
+	// Isolate drops frames between the port Link of a bridge and other such ports. Unlike Link.Isolated, it passes what
+	// was sent to the host and returned to the bridge by DNAT, which br_netfilter does without routing.
+	Isolate IntentKind = "isolate"
 	// Restrict lets the port Link of a bridge have only what one of its policies permits, and answers to what came from
 	// it. Without it the port has all that gets to the bridge.
 	Restrict IntentKind = "restrict"
@@ -132,7 +135,7 @@ const MostPolicies = 16
 // carries these out, whatever filters the rest.
 func (i Intent) Guards() bool {
 	switch i.Kind {
-	case Guard, Bound, Sender, Tunneled, Admit, Encrypting, Relay:
+	case Guard, Bound, Sender, Tunneled, Admit, Encrypting, Relay, Isolate:
 		return true
 	}
 	return false
@@ -202,7 +205,7 @@ type PortUse struct {
 func (Intent) object() {}
 
 // Is6 reports whether the intent is about IPv6. Allow, Separate, Loopback, Guard, Bound, Tunneled,
-// Encrypting and Relay are about both families, and report false.
+// Encrypting, Relay and Isolate are about both families, and report false.
 func (i Intent) Is6() bool {
 	address := cmp.Or(i.Target, i.Prefix.Addr(), i.Source)
 	return i.IPv6 || address.Is6()
@@ -221,7 +224,7 @@ func (i Intent) String() string {
 		return fmt.Sprintf("confine %s %s", family(i.IPv6), i.Link)
 	case Allow:
 		return fmt.Sprintf("allow %s to %s", i.From, i.Link)
-	case Loopback, Separate, Guard, Bound, Encrypting, Relay:
+	case Loopback, Separate, Guard, Bound, Encrypting, Relay, Isolate:
 		return fmt.Sprintf("%s %s", i.Kind, i.Link)
 	case Sender:
 		return fmt.Sprintf("sender %s %s %s", i.Link, i.MAC, i.Source)

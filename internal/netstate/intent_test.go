@@ -38,6 +38,7 @@ func intents() []netstate.Intent {
 		{Kind: netstate.Tunneled, TunnelID: 5000, Port: 4788, Channeled: true},
 		{Kind: netstate.Encrypting, Link: "wg-1"},
 		{Kind: netstate.Relay, Link: "vx-1"},
+		{Kind: netstate.Isolate, Link: "veth1"},
 		{Kind: netstate.Admit, TunnelID: 5000, Source: address("192.0.2.1")},
 		{Kind: netstate.Restrict, Link: "veth1", PolicyNumber: 0xa},
 		{Kind: netstate.Restrict, Link: "veth1", Place: 15, PolicyNumber: 0xffffffff},

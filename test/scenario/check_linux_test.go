@@ -39,12 +39,6 @@ const silence = 60 * time.Millisecond
 
 // converge gives a change time to reach all hosts: it repeats a check until it holds, with growing timeouts.
 func (l *lab) converge(p model.Probe, a aspect, check func(timeout time.Duration) error) error {
-	if l.excused(p, a) {
-		return nil
-	}
-	if l.reproduces.covers(l.world, p, a) {
-		return l.keepsHolding(p, a, check)
-	}
 	end := time.Now().Add(l.patience)
 	for timeout := 4 * silence; ; timeout = min(2*timeout, 2*time.Second) {
 		err := check(timeout)
@@ -62,10 +56,9 @@ func (l *lab) converge(p model.Probe, a aspect, check func(timeout time.Duration
 // guard returns a function that fails the scenario if a probe reaches any other container than these. The userland proxy
 // retransmits for some seconds, so a later step may have allowed it by then.
 func (l *lab) guard(p model.Probe, may ...string) func(receiver string) {
-	excused := l.excused(p, forbidden)
 	return func(receiver string) {
 		now, sent := l.expected[p]
-		if !excused && sent && !slices.Contains(slices.Concat(may, now.May, l.previous[p].May), receiver) && l.leaked == nil {
+		if sent && !slices.Contains(slices.Concat(may, now.May, l.previous[p].May), receiver) && l.leaked == nil {
 			l.leaked = &mismatch{p, forbidden, fmt.Errorf("%s received it", receiver)}
 		}
 	}
@@ -99,7 +92,7 @@ func (l *lab) check(p model.Probe, before model.Expectation) error {
 	}
 	size := []int{largeStream, largeDatagram}[digit(p.UDP)]
 	if !want.Must {
-		if p.UDP && !l.excused(p, longLived) { // no reply is due, but the servers report what they receive
+		if p.UDP { // no reply is due, but the servers report what they receive
 			_, _ = l.send(r, l.ticket(guard), size, silence/8), l.continueFlow(r, guard, silence/8)
 		}
 		return nil

@@ -26,11 +26,9 @@ type options struct {
 	probes int
 	// spread is how many sockets probe a service with several backends.
 	spread int
-	// only replaces the sample of probes, if it is set.
-	only []model.Probe
-	// reproduces is the known failure that is not excused, if any.
-	reproduces knownFailure
-	totals     *totals
+	// only, if set, selects the probes that are sent and explained in place of a sample.
+	only   func(model.Probe) bool
+	totals *totals
 }
 
 // failure is the first thing that went wrong in a scenario.
@@ -51,7 +49,7 @@ func play(ctx context.Context, s model.Scenario, o options) *failure {
 		f.step++
 		f.cause = l.step(f.step, s.Steps[f.step])
 	}
-	if f.cause == nil && l.world.Outage.Host == 0 && o.only == nil {
+	if f.cause == nil && l.world.Outage.Host == 0 {
 		f.cause = together(l.hosts, (*host).checkHealth)
 	}
 	for _, h := range l.hosts {
@@ -100,7 +98,7 @@ func (l *lab) step(index int, step model.Step) error {
 // sample picks probes evenly from classes, so that rare paths are sent as often as common ones. It depends on the scenario alone.
 func (l *lab) sample(salt, count int, all []model.Probe, was map[model.Probe]model.Expectation) (out []model.Probe) {
 	if l.only != nil {
-		return slices.DeleteFunc(slices.Clone(l.only), func(p model.Probe) bool { return !slices.Contains(all, p) })
+		return slices.DeleteFunc(slices.Clone(all), func(p model.Probe) bool { return !l.only(p) })
 	}
 	type class struct {
 		path                                       model.Path

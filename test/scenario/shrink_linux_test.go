@@ -18,7 +18,7 @@ func shrink(ctx context.Context, s model.Scenario, o options, f *failure, limit 
 	}
 	original, isMismatch := errors.AsType[*mismatch](f.cause)
 	if o.patience, o.totals = o.patience/3, new(totals); isMismatch {
-		o.only = []model.Probe{original.probe}
+		o.only = func(p model.Probe) bool { return p == original.probe }
 	}
 	s.Steps = s.Steps[:f.step+1]
 	last, end := s.Steps[f.step], time.Now().Add(limit)

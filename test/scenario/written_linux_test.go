@@ -6,6 +6,20 @@ import (
 	"github.com/docker/libnetwork/test/scenario/model"
 )
 
+var (
+	clearNet  = model.Network{Name: "app", Host: 1, Overlay: true}
+	secretNet = model.Network{Name: "app", Host: 1, Overlay: true, Encrypted: true}
+	web       = model.Service{Name: "web", Network: "app", Host: 1, Port: 8080}
+)
+
+// backend starts a backend of the service web. Its label "app" is its name.
+func backend(name string, host int) model.Start {
+	return model.Start{
+		Container: model.Container{Name: name, Host: host},
+		Endpoints: []model.Endpoint{{Container: name, Network: "app", App: name, Service: "web"}},
+	}
+}
+
 // TestWritten keeps combinations that need a particular order, whatever the generator makes of the fixed seeds.
 func TestWritten(t *testing.T) {
 	t.Parallel()
@@ -51,14 +65,52 @@ func TestWritten(t *testing.T) {
 			model.Outage{Host: 2, Fault: model.Stopped}, model.Remove{Step: backend("friend", 1)}, backend("stranger", 1), model.Recover{},
 		}},
 	}, func(w written) string { return w.name }, func(t *testing.T, w written) {
-		world := &model.World{Hosts: w.hosts}
-		for _, step := range w.steps {
-			if world = world.After(step); world == nil {
-				t.Fatalf("step %+v is not possible", step)
-			}
-		}
-		if f := play(t.Context(), model.Scenario{Hosts: w.hosts, Steps: w.steps}, o); f != nil {
-			t.Error(f)
-		}
+		playWritten(t, w.hosts, w.steps, o)
 	})
+}
+
+// TestWrittenPaths sends every probe that takes one of the paths that a sample seldom has, in both families.
+func TestWrittenPaths(t *testing.T) {
+	t.Parallel()
+	type written struct {
+		name  string
+		hosts []model.Host
+		steps []model.Step
+		takes func(model.Probe) bool
+	}
+	dual, secret, withPort := clearNet, secretNet, backend("a", 1)
+	dual.IPv6, secret.IPv6, withPort.Port = true, true, 8081
+	office := model.Policy{Name: "office", Network: "app", Host: 1, From: []string{model.Office}}
+	hairpin := []model.Step{
+		dual, model.Network{Name: "other", Host: 1, Overlay: true, IPv6: true}, web, withPort,
+		model.Start{Container: model.Container{Name: "b", Host: 1}, Endpoints: []model.Endpoint{{Container: "b", Network: "other", App: "b"}}},
+		office, model.Policy{Name: "private", Network: "app", Host: 1, From: []string{model.Private}},
+	}
+	onGateway := func(p model.Probe) bool { return p.From.Container != "" && (p.Host != 0 || p.Network == model.Gateway) }
+	atFirst := func(p model.Probe) bool { return p.Path == model.Ingress && p.Host == 1 }
+	common := newOptions(t)
+	subtests(t, []written{
+		{"hairpin NAT on the gateway network", []model.Host{{IPTables: true}}, hairpin, onGateway},
+		{"hairpin NAT with br_netfilter", []model.Host{{BridgeNetfilter: true}}, hairpin, onGateway},
+		{"ingress leads back to the host of the client", []model.Host{{}, {StrictRPFilter: true, BridgeNetfilter: true}},
+			[]model.Step{dual, web, backend("a", 2), office}, func(p model.Probe) bool { return atFirst(p) && p.From.Host == 2 }},
+		{"encrypted ingress carries large datagrams", []model.Host{{}, {IPTables: true}},
+			[]model.Step{secret, web, backend("a", 2)}, func(p model.Probe) bool { return atFirst(p) && p.UDP }},
+	}, func(w written) string { return w.name }, func(t *testing.T, w written) {
+		o := common
+		o.only = w.takes
+		playWritten(t, w.hosts, w.steps, o)
+	})
+}
+
+func playWritten(t *testing.T, hosts []model.Host, steps []model.Step, o options) {
+	world := &model.World{Hosts: hosts}
+	for _, step := range steps {
+		if world = world.After(step); world == nil {
+			t.Fatalf("step %+v is not possible", step)
+		}
+	}
+	if f := play(t.Context(), model.Scenario{Hosts: hosts, Steps: steps}, o); f != nil {
+		t.Error(f)
+	}
 }

@@ -20,7 +20,7 @@ type endpointFlags struct {
 }
 
 // publishServiceUsage is in common to all commands that make members.
-const publishServiceUsage = "publish a service `port` on all hosts, as [PORT:]PORT[/PROTOCOL]; repeatable"
+const publishServiceUsage = "publish a service `port` on all hosts, as [[IP:]PORT:]PORT[/PROTOCOL]; repeatable"
 
 func (f *endpointFlags) bind(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.aliases, "alias", nil, "additional DNS `name`; repeatable")

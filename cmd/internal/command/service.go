@@ -47,7 +47,7 @@ func (a *app) serviceCreateCommand() *cobra.Command {
 	flags.StringVar(&create.HealthCheck, "check", "", `health check: tcp:PORT, http:PORT/PATH or "exec:/PATH ARGUMENTS"`)
 	flags.StringVar(&create.SessionAffinity, "session-affinity", "", "ClientIP sends all connections of a client to one backend (default None)")
 	flags.StringVar(&create.EndpointMode, "endpoint-mode", "", "vip for a virtual IP, or dnsrr for DNS round robin (default vip)")
-	flags.StringArrayVarP(&publish, "publish", "p", nil, "publish a `port` on all hosts, as [PORT:]PORT[/PROTOCOL]; repeatable")
+	flags.StringArrayVarP(&publish, "publish", "p", nil, "publish a `port` on all hosts, as [[IP:]PORT:]PORT[/PROTOCOL]; repeatable")
 	flags.StringSliceVar(&create.IngressHosts, "publish-on", nil, "publish only on these comma-separated `hosts` (default: all)")
 	flags.StringArrayVar(&create.Ports, "port", nil, "named `port` for SRV records, as NAME=PORT[/PROTOCOL]; repeatable")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) (err error) {

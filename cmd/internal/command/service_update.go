@@ -27,7 +27,7 @@ replaces the whole setting, and an empty value clears it.`,
 	flags.StringArrayVar(&aliases, "alias", nil, "additional DNS `name`; repeatable")
 	flags.StringVar(&check, "check", "", `health check: tcp:PORT, http:PORT/PATH or "exec:/PATH ARGUMENTS"`)
 	flags.StringVar(&affinity, "session-affinity", "", "ClientIP sends all connections of a client to one backend, and None does not")
-	flags.StringArrayVarP(&publish, "publish", "p", nil, "publish a `port` on all hosts, as [PORT:]PORT[/PROTOCOL]; repeatable")
+	flags.StringArrayVarP(&publish, "publish", "p", nil, "publish a `port` on all hosts, as [[IP:]PORT:]PORT[/PROTOCOL]; repeatable")
 	flags.StringSliceVar(&hosts, "publish-on", nil, "publish only on these comma-separated `hosts`")
 	flags.StringArrayVar(&ports, "port", nil, "named `port` for SRV records, as NAME=PORT[/PROTOCOL]; repeatable")
 	list := func(flag string, values []string) *[]string {

@@ -121,12 +121,16 @@ func (d *Driver) Attach(network *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.San
 	ep.Gateway4, ep.Gateway6 = o.gateways(network, ep)
 	hostLink := netstate.VethPrefix + ep.ID[:min(hostLinkDigits, len(ep.ID))]
 	sources, sysctls := d.sources(o, ep, e, hostLink)
+	policy := d.policy(network, o)
+	if policy.IsolatesByRule() {
+		sources = append(sources, netstate.Intent{Kind: netstate.Isolate, Link: hostLink})
+	}
 	return []netstate.Part{
 		{
 			Owner: ep.Owner(), Intents: sources, Sysctls: sysctls,
 			Links: []netstate.Link{{
 				Name: hostLink, Kind: netstate.Veth, MTU: o.mtu, Master: o.bridge, NoIPv6: true,
-				Isolated: !o.icc, Hairpin: d.policy(network, o).TurnsRound(),
+				Isolated: !o.icc && !policy.IsolatesByRule(), Hairpin: policy.TurnsRound(),
 				Peer: netstate.Peer{Namespace: sandbox.Namespace.Path, Name: ep.Interface},
 			}},
 			// The container's ingress is the egress of the link's end on the host.

@@ -23,7 +23,7 @@ func (d *Driver) policy(n *cnm.Network, o *network) firewall.Network {
 		IPv4:   family(d.config.NoFilter4, o.mode4, n.Subnets4, o.source4),
 		IPv6:   family(d.config.NoFilter6, o.mode6, n.Subnets6, o.source6),
 
-		Internal: n.Internal, InterContainer: o.icc, Trusted: o.trusted,
+		Internal: n.Internal, InterContainer: o.icc, Hairpin: n.IsGateway(), Trusted: o.trusted,
 		Loopback: !d.config.UserlandProxy, Guarded: d.checksSources() && !o.unchecked,
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"errors"
+	"math"
 	"net/netip"
 
 	"github.com/docker/libnetwork/internal/cluster"
@@ -132,13 +133,19 @@ func clusterMTU(path int, channeled bool) int {
 
 func (c Config) pathMTU() int { return cmp.Or(c.MTU, netstate.DefaultMTU) }
 
-// encryptedMTU returns that of the link that encrypts. Containers always have room for IPv6: what gets too long by that is
+// encryptedMTU returns the size of packets that cross the path in one piece when encrypted. Containers always have room for IPv6: what gets too long by that is
 // sent in pieces, encrypted.
 func (c Config) encryptedMTU() int {
 	if c.Address.Is6() {
 		return max(c.pathMTU()-encrypted6, netstate.LeastIPv6MTU+overhead6)
 	}
 	return max(c.pathMTU()-encrypted4, netstate.LeastIPv6MTU+overhead6)
+}
+
+// encryptingLinkMTU has room for the longest frame of an ingress tunnel. Linux does not fragment VXLAN over IPv6, but it does
+// fragment what WireGuard sends.
+func (c Config) encryptingLinkMTU() int {
+	return max(min(c.pathMTU()+overhead6, math.MaxUint16-encrypted6), c.encryptedMTU())
 }
 
 // Plan implements cnm.Driver.
@@ -225,7 +232,7 @@ func (c Config) encryptedParts() (parts []netstate.Part) {
 	for i, l := range c.Encrypted.Links {
 		part := netstate.Part{
 			Owner:   cnm.ParentOwner(l.Name),
-			Links:   []netstate.Link{{Name: l.Name, Kind: netstate.WireGuard, MTU: c.encryptedMTU(), NoIPv6: true}},
+			Links:   []netstate.Link{{Name: l.Name, Kind: netstate.WireGuard, MTU: c.encryptingLinkMTU(), NoIPv6: true}},
 			Addrs:   []netstate.Addr{{Link: l.Name, Prefix: netip.PrefixFrom(l.Address, l.Address.BitLen())}},
 			Sysctls: linkoption.HostSysctls(l.Name, true),
 			Intents: []netstate.Intent{{Kind: netstate.Encrypting, Link: l.Name}},

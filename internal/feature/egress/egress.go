@@ -23,11 +23,11 @@ import (
 
 // Network is the name of the network. It is that of 2017; its bridge is called otherwise, since a Docker Engine
 // on the same host makes one of that name.
-const Network = "docker_gwbridge"
+const Network = cnm.GatewayNetwork
 
 // network6 is the name of the one for sandboxes with IPv6, which is there besides: that the host forwards IPv6 is a
 // decision of those who have networks with it.
-const network6 = Network + "6"
+const network6 = cnm.GatewayNetwork6
 
 // start is how names of endpoints in it start.
 const start = "gateway_"
@@ -97,7 +97,7 @@ func joinsIPv6(c *cnm.Change, sandboxID string) bool {
 // IsGateway reports whether an endpoint is one that the feature has made, as a way out for others.
 func IsGateway(v *cnm.View, ep *cnm.Endpoint) bool {
 	n := v.Network(ep.NetworkID)
-	return n != nil && (n.Name == Network || n.Name == network6) && strings.HasPrefix(ep.Name, start)
+	return n != nil && n.IsGateway() && strings.HasPrefix(ep.Name, start)
 }
 
 // seeks reports whether a sandbox with these endpoints is to get a way out.

@@ -43,6 +43,8 @@ type Options struct {
 	Encrypted func(*cnm.Network) bool
 	// Others returns the other hosts; nil as long as they are not known, or if this host has no part in a cluster.
 	Others func() []cluster.Host
+	// Legacy returns the names of the hosts that run an earlier release.
+	Legacy func() []string
 	// Handovers returns the tunnels that there are, and Connect makes them others.
 	Handovers func() []cluster.Handover
 	Connect   func(context.Context, []cluster.Handover) error
@@ -72,7 +74,7 @@ type Feature struct {
 	published map[portKey]publication
 
 	// held are the ports of this host that are reserved; only refresh uses them, and what follows.
-	held map[portKey]*portmap.Reservation
+	held map[portKey]*heldPort
 	// applied is what the packet filter does.
 	applied *netstate.Ingress
 	// disconnected says that the last change of the tunnels has failed.
@@ -87,16 +89,22 @@ const Kind = "the published ports of services"
 // New returns the feature, and registers it with the core's queue.
 func New(options Options) *Feature {
 	options.Reached = cnm.ByUplink(options.Reached)
-	f := &Feature{Options: options, due: make(map[string]bool), services: make(map[string][]service), held: make(map[portKey]*portmap.Reservation)}
+	f := &Feature{Options: options, due: make(map[string]bool), services: make(map[string][]service), held: make(map[portKey]*heldPort)}
 	f.Core.Queue.Handle(Kind, func(ctx context.Context, _ string) error { return f.refresh(ctx) })
 	return f
 }
 
 // Reserve implements cnm.Feature.
-func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, _ *cnm.View, c *cnm.Change) error {
+func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	for _, p := range c.Endpoints {
 		if f.Rootless && p.Is != nil && len(p.Is.IngressPorts) > 0 && (p.Was == nil || len(p.Was.IngressPorts) == 0) {
 			return cnm.E("", cnm.Unsupported, errors.New("a rootless daemon cannot publish services; publish the container's port with --publish"))
+		}
+		if p.Is == nil || len(p.Is.IngressPorts) == 0 || c.Repair || c.Here || p.Was != nil && slices.Equal(p.Was.IngressPorts, p.Is.IngressPorts) {
+			continue
+		}
+		if err := f.checkAddresses(v.With(c).Network(p.Is.NetworkID), p.Is.IngressPorts); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -191,6 +199,8 @@ type Answer struct {
 	Own []netip.AddrPort
 	// Closed says that another program has the port here.
 	Closed bool
+	// Addresses are the only ones at which it is published; none means all.
+	Addresses []netip.Addr
 }
 
 // At returns what is published at a port; false if nothing is.
@@ -201,7 +211,7 @@ func (f *Feature) At(protocol netstate.Protocol, port uint16, ipv6 bool) (Answer
 	if !is {
 		return Answer{}, false
 	}
-	out, family := Answer{Network: p.network, Service: p.name, Ready: make(map[string]int), Closed: p.closed}, four
+	out, family := Answer{Network: p.network, Service: p.name, Ready: make(map[string]int), Closed: p.closed, Addresses: p.addresses}, four
 	if ipv6 {
 		family = six
 	}
@@ -257,6 +267,9 @@ func (f *Feature) refresh(ctx context.Context) error {
 	}
 	ports, doubled := published(all)
 	taken := errors.Join(err, doubled, f.reserve(ctx, ports))
+	for _, s := range all { // such a host may have joined since
+		taken = errors.Join(taken, f.checkAddresses(s.network, s.ports))
+	}
 	want := f.plan(ports, tunnels)
 	f.mu.Lock()
 	f.published = ports

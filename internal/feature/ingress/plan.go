@@ -2,22 +2,18 @@ package ingress
 
 import (
 	"cmp"
-	"context"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"maps"
 	"math/bits"
 	"net/netip"
-	"os"
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/feature/policy"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/portmap"
 )
 
 // needsTunnel reports whether a network's hosts hand over packets and probe each other. Those of a swarm do neither.
@@ -113,66 +109,6 @@ func (n *numbers) of(e end) (int, error) {
 	return 0, fmt.Errorf("the mask %#x for marks of connections has room for %d other hosts: give it more bits", n.mask, last)
 }
 
-// reserve takes this host's ports, and notes which it cannot have, so that no program of the host waits for connections there that it never gets.
-func (f *Feature) reserve(ctx context.Context, wanted map[portKey]publication) (err error) {
-	for key, reservation := range f.held {
-		if p, still := wanted[key]; !still || !isNamed(p.hosts) {
-			reservation.Release()
-			delete(f.held, key)
-		}
-	}
-	for _, key := range slices.SortedFunc(maps.Keys(wanted), portKey.compare) {
-		if f.held[key] != nil || !isNamed(wanted[key].hosts) {
-			continue
-		}
-		holder := portmap.Holder{ID: "ingress", Name: fmt.Sprintf("service %q", wanted[key].name)}
-		reservation, reserveErr := f.hold(ctx, holder, key)
-		if reserveErr != nil {
-			err = errors.Join(err, cnm.Wrap("other hosts publish "+holder.Name+", and this one does not", reserveErr))
-			continue
-		}
-		f.held[key] = reservation
-	}
-	for key, p := range wanted {
-		p.closed = f.held[key] == nil
-		wanted[key] = p
-	}
-	return err
-}
-
-// isNamed reports whether this host is among those that are to publish something; none stands for all.
-func isNamed(hosts []string) bool {
-	name, err := os.Hostname()
-	return len(hosts) == 0 || err == nil && slices.Contains(hosts, name)
-}
-
-// hold takes a port of the host, if nobody has it at any address. A proxy leads there from the host's loopback, whose addresses
-// no other host can answer: it asks as any program of the host does. To have the port there keeps others from taking it at all
-// addresses.
-func (f *Feature) hold(ctx context.Context, holder portmap.Holder, key portKey) (*portmap.Reservation, error) {
-	protocol := netstate.Protocol(key.protocol)
-	used, err := f.Sockets.InUse(ctx, protocol, netstate.PortRange{First: key.port, Last: key.port})
-	if err != nil {
-		return nil, err
-	}
-	if len(used) > 0 {
-		return nil, cnm.E("", cnm.Exists, fmt.Errorf("port %d is in use by %s", key.port, used[0].Holder))
-	}
-	binding := cnm.PortBinding{Protocol: key.protocol, HostIP: netip.IPv4Unspecified(), HostPort: key.port, Port: key.port}
-	if own := f.Address(ctx); own.Is4() && protocol != netstate.SCTP {
-		binding.HostIP, binding.IP, binding.Proxy = netip.AddrFrom4([4]byte{127, 0, 0, 1}), own, true
-	}
-	reservation, err := f.Ports.Reserve(ctx, holder, [][]cnm.PortBinding{{binding}})
-	if err != nil {
-		return nil, err
-	}
-	if err := reservation.Serve(); err != nil {
-		reservation.Release()
-		return nil, err
-	}
-	return reservation, nil
-}
-
 func (k portKey) compare(o portKey) int {
 	return cmp.Or(cmp.Compare(k.port, o.port), cmp.Compare(k.protocol, o.protocol))
 }
@@ -199,7 +135,7 @@ func (f *Feature) plan(wanted map[portKey]publication, tunnels []cluster.Handove
 		p := wanted[key]
 		encrypted := f.Encrypted(p.network)
 		number := func(host string) int { return numbers[end{encrypted, host}] }
-		port := netstate.IngressPort{Protocol: netstate.Protocol(key.protocol), Port: key.port, Closed: p.closed}
+		port := netstate.IngressPort{Protocol: netstate.Protocol(key.protocol), Port: key.port, Closed: p.closed, Addresses: p.addresses}
 		port.IPv4, port.IPv6 = slots(p.members, four, p.port, number), slots(p.members, six, p.port, number)
 		if port.Protocol == netstate.UDP {
 			port.Backends = p.backends(number)

@@ -104,7 +104,7 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 		}
 		slices.SortFunc(s.members, func(a, b member) int { return cmp.Compare(a.id, b.id) })
 		slices.SortFunc(s.ports, func(a, b cnm.PortBinding) int {
-			return cmp.Or(cmp.Compare(a.HostPort, b.HostPort), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port))
+			return cmp.Or(cmp.Compare(a.HostPort, b.HostPort), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port), a.HostIP.Compare(b.HostIP))
 		})
 		out = append(out, s)
 	}
@@ -157,7 +157,7 @@ func published(all []service) (out map[portKey]publication, doubled error) {
 			}
 			there, taken := out[key]
 			if !taken {
-				out[key] = publication{service: &all[i], port: p.Port}
+				out[key] = publication{service: &all[i], port: p.Port, addresses: all[i].addressesOf(p)}
 			} else if there.service != &all[i] || there.port != p.Port {
 				doubled = errors.Join(doubled, fmt.Errorf("port %d is published for service %q of network %q, and not for %q of %q: choose another",
 					p.HostPort, there.name, there.network.Name, all[i].name, all[i].network.Name))
@@ -171,6 +171,8 @@ func published(all []service) (out map[portKey]publication, doubled error) {
 type publication struct {
 	*service
 	port uint16
+	// addresses are the only ones at which it is published; none means all.
+	addresses []netip.Addr
 	// closed says that this host does not publish it: another program has the port, or the service names other hosts.
 	closed bool
 }

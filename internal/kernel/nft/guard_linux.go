@@ -21,6 +21,7 @@ const (
 	setEncrypting = "encrypting" // these links
 	setChanneled  = "channeled"  // numbers of tunnels whose frames are encrypted by IPsec
 	setRelay      = "relay"      // ports of bridges that have back what came from them, twice
+	setIsolate    = "isolate"    // ports of bridges that reach each other only by the host
 )
 
 // Chains that others jump to.
@@ -131,8 +132,11 @@ func loadTunnelID(register uint32) match {
 // bridge learns where a MAC address is.
 func (o Options) senders() layout {
 	l := layout{
-		table:  &nftables.Table{Name: o.Table + guardSuffix, Family: nftables.TableFamilyBridge},
-		shapes: []setShape{{name: setBound, key: types(nftables.TypeIFName)}, {name: setRelay, key: types(nftables.TypeIFName, nftables.TypeIFName)}},
+		table: &nftables.Table{Name: o.Table + guardSuffix, Family: nftables.TableFamilyBridge},
+		shapes: []setShape{
+			{name: setBound, key: types(nftables.TypeIFName)}, {name: setRelay, key: types(nftables.TypeIFName, nftables.TypeIFName)},
+			{name: setIsolate, key: types(nftables.TypeIFName)},
+		},
 	}
 	for _, f := range families() {
 		address := nftables.TypeIPAddr
@@ -148,10 +152,20 @@ func (o Options) senders() layout {
 		base("prerouting", nftables.ChainHookPrerouting, bridgeFirst(), nftables.ChainTypeFilter,
 			static("a port with addresses of its own", fromPort, jump(chainBound))),
 	}
+	forward := base("forward", nftables.ChainHookForward, bridgeFilter(), nftables.ChainTypeFilter, isolated())
 	if !o.KeepPackets {
-		l.chains = append(l.chains, relayed())
+		forward.rules = append(forward.rules, relayed()...)
 	}
+	l.chains = append(l.chains, forward)
 	return l
+}
+
+// isolated drops frames between isolated ports. A bridge forwards a frame that was sent to its own MAC address only when
+// br_netfilter has applied DNAT, and the IP forward chain then judges it.
+func isolated() rule {
+	return static("isolated ports reach each other only by the host",
+		meta(expr.MetaKeyIIFNAME, register1), inSet(setIsolate), meta(expr.MetaKeyOIFNAME, register1), inSet(setIsolate),
+		meta(expr.MetaKeyPKTTYPE, register1), match{&expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: []byte{unix.PACKET_HOST}}}, drop())
 }
 
 // relayedHops is the time to live of a packet that a host has sent on to another one. Programs begin with more (64 is
@@ -159,16 +173,17 @@ func (o Options) senders() layout {
 const relayedHops = 31
 
 // relayed judges what goes back to the port of a bridge that it came from.
-func relayed() chain {
+func relayed() []rule {
 	back := all(links(), inSet(setRelay))
 	// The time to live is a byte, and the checksum of IPv4 is of two. Newer kernels let no rule write the byte before the
 	// hop limit of IPv6.
 	v4 := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 8, Len: 2, CsumType: expr.CsumTypeInet, CsumOffset: 10}
 	v6 := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 7, Len: 1}
-	return base("forward", nftables.ChainHookForward, bridgeFilter(), nftables.ChainTypeFilter,
+	return []rule{
 		static("IPv4 that another host takes now", back, toOne(), etherType(unix.ETH_P_IP), cutShort(v4), accept()),
 		static("IPv6 that another host takes now", back, toOne(), etherType(unix.ETH_P_IPV6), cutShort(v6), accept()),
-		static("what went that way before, and all else", back, drop()))
+		static("what went that way before, and all else", back, drop()),
+	}
 }
 
 // toOne matches frames that are for a single receiver (IEEE 802.3 section 3.2.3).

@@ -28,6 +28,7 @@ type ingressLayout struct {
 const (
 	chainCame   = "came"
 	chainDecide = "decide"
+	chainTake   = "take"
 	chainBack   = "back"
 	chainTrue   = "true-source"
 )
@@ -46,10 +47,13 @@ func newIngressLayout(f family, name string, want *netstate.Ingress) ingressLayo
 		{name: setFromAs, key: types(nftables.TypeEtherAddr), data: types(address)},
 		{name: setTo, key: types(nftables.TypeMark, nftables.TypeCTDir), data: types(address)},
 		{name: setServices, key: types(proto, service)},
+		{name: setAddresses, key: types(proto, address, service)},
+		{name: setHostOnly, key: types(proto, service)},
+		{name: setPorts, key: types(proto, service)},
 		{name: setFront, key: types(proto, service, slot), data: types(nftables.TypeVerdict)},
 		{name: setBack, key: types(proto, service, slot), data: types(address, service)},
 	}
-	l.chains = append(l.noting(want.Hosts), l.came(), l.back(), l.decide(), l.trueSource())
+	l.chains = append(l.noting(want.Hosts), l.came(), l.back(), l.take(), l.decide(), l.trueSource())
 	l.chains = append(l.chains, l.deciding()...)
 	l.chains = append(l.chains, l.routing()...)
 	l.chains = append(l.chains, l.restoring(want.MTU)...)
@@ -91,10 +95,28 @@ func (l ingressLayout) back() chain {
 	})}}
 }
 
-// decide looks who takes a new connection.
+// returningZone is the conntrack zone of this host's own connections when another host hands them back. The number is arbitrary.
+const returningZone = 0x6c6e
+
+// returning tracks such a connection a second time. Conntrack would otherwise take its packets for those that the host has
+// sent, and apply no DNAT.
+func (l ingressLayout) returning() chain {
+	return base("returning", nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
+		static("this host's own connections, handed back to a backend here", l.over(expr.MetaKeyIIFNAME),
+			transport(), destinationPort(behindOne), inSet(setPorts), isLocal(&expr.Fib{FlagSADDR: true}), setOriginalZone(returningZone)))
+}
+
+// decide finds new connections to published ports.
 func (l ingressLayout) decide() chain {
 	return chain{name: chainDecide, rules: []rule{
-		static("what is not for a port of a service", transport(), destinationPort(behindOne), notInSet(setServices), leave()),
+		static("ports published on all addresses", transport(), destinationPort(behindOne), inSet(setServices), goTo(chainTake)),
+		static("ports published on this address", l.service(), inSet(setAddresses), goTo(chainTake)),
+	}}
+}
+
+// take looks who takes a new connection.
+func (l ingressLayout) take() chain {
+	return chain{name: chainTake, rules: []rule{
 		static("what is not for this host", isNotLocal(&expr.Fib{FlagDADDR: true}), leave()),
 		static("another host takes it", l.slot(), verdictMap(setFront)),
 		static("this host takes it", l.mark.set(hereUnits), goTo(chainBack)),
@@ -110,6 +132,7 @@ func (l ingressLayout) deciding() []chain {
 			static("what comes from elsewhere", goTo(chainDecide))),
 		base("decide-out", nftables.ChainHookOutput, beside(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT,
 			static("the host's loopback is left to the userland proxy", l.toLoopback(), accept()),
+			static("ports published on the loopback, which the proxy connects to", transport(), destinationPort(behindOne), inSet(setHostOnly), goTo(chainTake)),
 			static("what the host asks itself", goTo(chainDecide))),
 	}
 }

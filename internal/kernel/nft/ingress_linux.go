@@ -10,6 +10,7 @@ import (
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/errno"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -20,6 +21,8 @@ type Ingress struct {
 	Table string
 	// made is what this process has made, by family.
 	made [2]madeIngress
+	// noZones is set for a kernel without CONFIG_NF_CONNTRACK_ZONES.
+	noZones bool
 }
 
 // madeIngress is the layout of a table by its mark, and what is in its sets, by their names.
@@ -30,19 +33,32 @@ type madeIngress struct {
 
 // Sets and maps of the table.
 const (
-	setMesh     = "mesh"     // tunnels by which hosts hand packets over
-	setFrom     = "from"     // a host's MAC address to the chain that notes the host
-	setFromAs   = "fromas"   // the same to the address that its packets are routed as
-	setTo       = "to"       // mark and direction of a connection to the address that it is routed to
-	setServices = "services" // published ports
-	setFront    = "front"    // port and slot to the chain that notes whom the connection is handed to
-	setBack     = "back"     // port and slot to the member of this host
+	setMesh      = "mesh"      // tunnels by which hosts hand packets over
+	setFrom      = "from"      // a host's MAC address to the chain that notes the host
+	setFromAs    = "fromas"    // the same to the address that its packets are routed as
+	setTo        = "to"        // mark and direction of a connection to the address that it is routed to
+	setServices  = "services"  // ports published on all addresses
+	setAddresses = "addresses" // ports published on one address, with that address
+	setHostOnly  = "hostonly"  // ports published on the loopback
+	setPorts     = "ports"     // all of these, and those that only other hosts publish
+	setFront     = "front"     // port and slot to the chain that notes whom the connection is handed to
+	setBack      = "back"      // port and slot to the member of this host
 )
 
 // Apply makes the table in the namespace of the calling thread what it is to be; nil removes it. With check, rules are
 // looked for that other programs have taken away. It reports whether the table was made anew. The function closeSocket may
 // take 10 ms, so callers run it in the background; it is nil if there is an error.
 func (i *Ingress) Apply(want *netstate.Ingress, check bool) (made bool, closeSocket func() error, err error) {
+	made, closeSocket, err = i.applyFamilies(want, check)
+	if errors.Is(err, cnm.Unsupported) && !i.noZones {
+		i.noZones = true
+		made, closeSocket, err = i.applyFamilies(want, check)
+		i.noZones = err == nil
+	}
+	return made, closeSocket, err
+}
+
+func (i *Ingress) applyFamilies(want *netstate.Ingress, check bool) (made bool, closeSocket func() error, err error) {
 	opened, err := dial(Options{})
 	if err != nil {
 		return false, nil, err
@@ -73,6 +89,9 @@ func (i *Ingress) apply(opened socket, f family, state *madeIngress, want *netst
 		return false, conn.Flush()
 	}
 	l := newIngressLayout(f, i.Table, want)
+	if !i.noZones {
+		l.chains = append(l.chains, l.returning())
+	}
 	sets := make(map[string]*nftables.Set)
 	for id, shape := range l.shapes {
 		sets[shape.name] = shape.set(l.table, uint32(id+1))
@@ -149,8 +168,9 @@ func (l ingressLayout) elements(want *netstate.Ingress) map[string]elements {
 		if l.suffix == ipv6 {
 			slots = p.IPv6
 		}
+		out[setPorts].put(nil, protocol, port(p.Port))
 		if !p.Closed {
-			out[setServices].put(nil, protocol, port(p.Port))
+			l.open(out, p)
 		}
 		for number, slot := range slots {
 			key := [][]byte{protocol, port(p.Port), native(uint32(number))}
@@ -163,4 +183,20 @@ func (l ingressLayout) elements(want *netstate.Ingress) map[string]elements {
 		}
 	}
 	return out
+}
+
+// open adds the elements that make a port take new connections.
+func (l ingressLayout) open(sets map[string]elements, p netstate.IngressPort) {
+	if len(p.Addresses) == 0 {
+		sets[setServices].put(nil, number(p.Protocol), port(p.Port))
+	}
+	for _, address := range p.Addresses {
+		switch {
+		case address.Is6() != (l.suffix == ipv6):
+		case address.IsLoopback():
+			sets[setHostOnly].put(nil, number(p.Protocol), port(p.Port))
+		default:
+			sets[setAddresses].put(nil, number(p.Protocol), address.AsSlice(), port(p.Port))
+		}
+	}
 }

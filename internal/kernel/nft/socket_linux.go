@@ -54,7 +54,7 @@ func (s *socket) prepare() error {
 	return errors.Join(controlErr, err, s.raw.SetReadBuffer(socketBuffer), s.raw.SetWriteBuffer(socketBuffer))
 }
 
-// passthrough is a netlink.Socket that changes nothing but the user data of new sets: see [verbatim].
+// passthrough is a netlink.Socket that changes nothing but what the library cannot express: see [verbatim] and [setOriginalZone].
 type passthrough struct{ to *netlink.Conn }
 
 func (p passthrough) Close() error { return cause(p.to.Close()) }
@@ -63,11 +63,13 @@ func (p passthrough) Send(m netlink.Message) error { return p.SendMessages([]net
 
 func (p passthrough) SendMessages(messages []netlink.Message) error {
 	for i := range messages {
-		if messages[i].Header.Type != unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_NEWSET {
-			continue
-		}
-		if err := rewriteSet(&messages[i]); err != nil {
-			return err
+		switch messages[i].Header.Type {
+		case unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWRULE:
+			rewriteZone(&messages[i])
+		case unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWSET:
+			if err := rewriteSet(&messages[i]); err != nil {
+				return err
+			}
 		}
 	}
 	_, err := p.to.SendMessages(messages)

@@ -1,0 +1,35 @@
+package nft
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/google/nftables/expr"
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+)
+
+// zoneStandIn replaces the key of the zone, for which the library sends no direction. It has one for this key, which no
+// valid rule can write.
+const zoneStandIn = expr.CtKeyPROTOSRC
+
+// setOriginalZone is "ct original zone set": the connection's replies stay in the default zone.
+func setOriginalZone(zone uint16) match {
+	return match{
+		immediate(binary.NativeEndian.AppendUint16(nil, zone)),
+		&expr.Ct{Key: zoneStandIn, Direction: original, Register: register1, SourceRegister: true},
+	}
+}
+
+// rewriteZone puts the real key into a rule with [setOriginalZone].
+func rewriteZone(m *netlink.Message) {
+	attribute := func(kind uint16, value uint32) []byte {
+		const length = unix.SizeofNlAttr + 4
+		return binary.BigEndian.AppendUint32(binary.NativeEndian.AppendUint16(binary.NativeEndian.AppendUint16(nil, length), kind), value)
+	}
+	write := slices.Concat(attribute(unix.NFTA_CT_KEY, uint32(zoneStandIn)), attribute(unix.NFTA_CT_SREG, register1), attribute(unix.NFTA_CT_DIRECTION, original))
+	if at := bytes.Index(m.Data, write); at >= 0 {
+		copy(m.Data[at:], attribute(unix.NFTA_CT_KEY, unix.NFT_CT_ZONE))
+	}
+}
