@@ -85,6 +85,7 @@ func (e opening) setFeatures() {
 	e.publish = publish.New(e.ports, e.providers.driver, publish.Policies{View: e.View, Proxied: policies.Proxied}, e.config.Transient, e.log)
 	e.naming = naming.New(naming.Options{
 		Host: e.host, View: e.View, Others: hosts.Others, Withheld: func(ep *cnm.Endpoint, name string) string { return e.service.Withheld(ep, name) }, HasParent: e.attach.HasParent, Files: e.paths.files,
+		Ended:  func(ep *cnm.Endpoint) bool { return e.service.Ended(ep) },
 		Silent: e.config.Transient, Sockets: e.config.Sockets, Log: e.log,
 	})
 	e.service = service.New(service.Options{

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -146,7 +145,7 @@ func (f *Feature) Named(v *cnm.View, ep *cnm.Endpoint) (out Named, is bool) {
 	if name := cnm.NameOfContainer(sb.ContainerID); !ep.Yielded || name != ep.Name {
 		out.Names = append(out.Names, name)
 	}
-	out.Ended = ep.Disabled && !ep.DrainUntil.IsZero() && !time.Now().Before(ep.DrainUntil)
+	out.Ended = ep.Disabled && f.Ended(ep)
 	return out, true
 }
 

@@ -28,6 +28,8 @@ type Options struct {
 	Others func(networkID string) []Named
 	// Withheld returns why an endpoint is not to be found by one of its names now; empty if it is.
 	Withheld func(ep *cnm.Endpoint, name string) string
+	// Ended reports whether connections to a disabled endpoint are to be forgotten.
+	Ended func(*cnm.Endpoint) bool
 	// HasParent reports whether a network's endpoints hang on a link of the host: its gateway is
 	// then another machine.
 	HasParent func(*cnm.Network) bool

@@ -168,6 +168,7 @@ func (f *Feature) ask(ctx context.Context, namespace string, addresses []netip.A
 func (f *Feature) forget(ep *cnm.Endpoint) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	delete(f.ended, ep.ID)
 	for _, name := range ep.MemberOf() {
 		delete(f.members, member{ep.ID, name})
 	}

@@ -73,11 +73,28 @@ func (f *Feature) drain(ctx context.Context, drained *cnm.Endpoint) {
 			return
 		}
 	}
+	if ep := f.still(drained); ep != nil {
+		f.reset(ctx, ep)
+		f.mu.Lock()
+		f.ended[ep.ID] = ep.DrainUntil
+		f.mu.Unlock()
+	}
 	f.note(drained)
 	f.Renamed(drained.NetworkID)
 	if ep := f.still(drained); ep != nil {
-		f.reset(ctx, ep)
+		f.reset(ctx, ep) // those of clients that had not heard of the drain yet
 	}
+}
+
+// Ended reports whether clients are to forget their connections to an endpoint. That waits until these are reset: a client that has
+// forgotten the NAT of a connection does not recognize its RST.
+func (f *Feature) Ended(ep *cnm.Endpoint) bool {
+	if !ep.Disabled || stateOf(ep) != Drained {
+		return false
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.running == nil || f.ended[ep.ID].Equal(ep.DrainUntil)
 }
 
 // still returns the record of an endpoint that is drained, or nil if it is not any more, or by another request.

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
@@ -66,6 +67,8 @@ type Feature struct {
 	// members is what is known of this host's that are checked.
 	members map[member]*health
 	clients map[string]*client // by the ids of sandboxes
+	// ended has the ends of drains whose connections have been reset, by the ids of endpoints.
+	ended map[string]time.Time
 	// running is the context of Run; nil before it.
 	running context.Context
 }
@@ -84,7 +87,7 @@ func New(options Options) *Feature {
 	f := &Feature{
 		Options: options, places: make(chan struct{}, tellers), catalogs: make(map[string]*catalog),
 		due: make(map[string]*pending), networks: make(map[string]bool), served: make(map[key]string),
-		members: make(map[member]*health), clients: make(map[string]*client),
+		members: make(map[member]*health), clients: make(map[string]*client), ended: make(map[string]time.Time),
 	}
 	f.Queue.Handle(kindCatalog, func(_ context.Context, id string) error { f.with(id, func(*catalog) {}); return nil })
 	f.Queue.Handle(kindImplied, f.settleAll)
