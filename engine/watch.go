@@ -204,6 +204,13 @@ func (e watcher) restoreOwner(ctx context.Context, owner string) (restored bool,
 	if len(networks)+len(sandboxes) == 0 {
 		return false, nil
 	}
+	if len(networks) > 0 {
+		// Tunnels and keys change in the records first, and under this lock. The difference until then is our own.
+		if !e.encryption.links.TryLock() {
+			return false, cnm.E("", cnm.Conflict, errors.New("the tunnels are being changed"))
+		}
+		defer e.encryption.links.Unlock()
+	}
 	r := &core.Repair{Try: true}
 	err = e.core.RepairSome(ctx, r, networks, sandboxes)
 	if len(r.Differences) == 0 {
