@@ -10,7 +10,7 @@ import (
 )
 
 // zone keeps our links in a zone of firewalld, which would otherwise reject packets that
-// are forwarded to them.
+// are forwarded to them, and the VXLAN that arrives by WireGuard.
 type zone struct {
 	client *firewalld.Client
 	log    *slog.Logger
@@ -60,7 +60,7 @@ func (z *zone) follow(ctx context.Context, changes netstate.Changes) error {
 	var come, gone []string
 	for _, c := range changes {
 		i, ok := c.Object.(netstate.Intent)
-		if !ok || i.Kind != netstate.Inbound {
+		if !ok || i.Kind != netstate.Inbound && i.Kind != netstate.Encrypting {
 			continue
 		}
 		held := z.links[i.Link]

@@ -60,8 +60,9 @@ type Client struct {
 }
 
 // Open connects to firewalld, and makes zone and policy where they are missing, which
-// takes one reload of firewalld. It is no error if there is no bus, or no firewalld on
-// it: the client is dormant then, and without a bus it remains so. It is an error if
+// takes one reload of firewalld; its runtime configuration is put back after that. It is
+// no error if there is no bus, or no firewalld on it:
+// the client is dormant then, and without a bus it remains so. It is an error if
 // there is a firewalld that refuses or does not answer: Timeout, Unavailable, Forbidden
 // or Unsupported. The context is for opening alone.
 func Open(ctx context.Context, options Options) (*Client, error) {

@@ -16,6 +16,8 @@ const (
 	service         = "org.fedoraproject.FirewallD1"
 	zoneInterface   = service + ".zone"
 	policyInterface = service + ".policy"
+	directInterface = service + ".direct"
+	ipsetInterface  = service + ".ipset"
 	configInterface = service + ".config"
 
 	objectPath = dbus.ObjectPath("/org/fedoraproject/FirewallD1")

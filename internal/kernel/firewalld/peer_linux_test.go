@@ -66,6 +66,7 @@ func (p *peer) methods() map[string]map[string]map[string]any {
 			return zone, p.do(method, func() { change(link) })
 		}
 	}
+	settings := func(string) (map[string]dbus.Variant, *dbus.Error) { return nil, nil }
 	leave := func(link string) {
 		p.joined = slices.DeleteFunc(p.joined, func(l string) bool { return l == link })
 	}
@@ -80,10 +81,11 @@ func (p *peer) methods() map[string]map[string]map[string]any {
 			}},
 			service + ".zone": {
 				"getZones":              list("getZones", &p.zones),
+				"getZoneSettings2":      settings,
 				"changeZoneOfInterface": move("changeZoneOfInterface", func(link string) { leave(link); p.joined = append(p.joined, link) }),
 				"removeInterface":       move("removeInterface", leave),
 			},
-			service + ".policy": {"getPolicies": list("getPolicies", &p.policies)},
+			service + ".policy": {"getPolicies": list("getPolicies", &p.policies), "getPolicySettings": settings},
 		},
 		object + "/config": {service + ".config": {
 			"getZoneNames": list("getZoneNames", &p.permanentZones), "addZone2": add("addZone2", &p.permanentZones),

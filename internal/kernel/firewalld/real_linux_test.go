@@ -236,9 +236,29 @@ func TestOperator(t *testing.T) {
 	noLeaks(t)
 	s := newSite(t)
 	s.begin(t)
+	t.Run("runtime", s.keepsRuntime)
 	t.Run("changes", s.changes)
 	t.Run("deletes", s.deletes)
 	t.Run("panics", s.panics)
+}
+
+// keepsRuntime has runtime rules outlast the reload of the first start.
+func (s *site) keepsRuntime(t *testing.T) {
+	s.must(t, "--zone=work", "--add-port=2386-2388/tcp")
+	s.must(t, "--zone=work", "--add-forward-port=port=81:proto=tcp:toport=80")
+	s.must(t, "--zone=work", "--remove-service=ssh")
+	s.must(t, "--zone=work", "--add-interface=office")
+	s.must(t, "--policy=allow-host-ipv6", "--add-rich-rule=rule family=ipv4 source address=198.51.100.7 drop")
+	s.must(t, "--direct", "--add-rule", "ipv4", "filter", "INPUT", "0", "-s", "198.51.100.8", "-j", "DROP")
+	before := s.must(t, "--info-zone=work")
+	client := open(t, s.bus)
+	awaitReload(t, client)
+	check(t, client.Close())
+	if after := s.must(t, "--info-zone=work"); after != before {
+		t.Errorf("before:\n%s\nafter:\n%s", before, after)
+	}
+	s.must(t, "--policy=allow-host-ipv6", "--query-rich-rule=rule family=ipv4 source address=198.51.100.7 drop")
+	s.must(t, "--direct", "--query-rule", "ipv4", "filter", "INPUT", "0", "-s", "198.51.100.8", "-j", "DROP")
 }
 
 // changes has links put elsewhere, and a zone changed.

@@ -58,8 +58,15 @@ func (c *Client) setUp(ctx context.Context) error {
 	if err != nil || missing == "" {
 		return err
 	}
+	before, err := c.readRuntime(ctx)
+	if err != nil {
+		return c.explain("read the runtime configuration before a reload", err)
+	}
 	if err := c.reload(ctx); err != nil {
 		return err
+	}
+	if err := c.restoreRuntime(context.WithoutCancel(ctx), before); err != nil {
+		c.log.Error("firewalld was reloaded, and a part of its runtime configuration is lost", "error", err)
 	}
 	missing, err = c.missing(ctx)
 	if err == nil && missing != "" {
