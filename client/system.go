@@ -66,6 +66,11 @@ func (c *Client) Doctor(ctx context.Context) ([]httpapi.Finding, error) {
 	return ask[[]httpapi.Finding](ctx, c, get("doctor"))
 }
 
+// CheckFirewall is Doctor for the host's firewall alone. A daemon of an earlier release may return other findings too.
+func (c *Client) CheckFirewall(ctx context.Context) ([]httpapi.Finding, error) {
+	return ask[[]httpapi.Finding](ctx, c, get("doctor").where("only", "firewall"))
+}
+
 // Explain returns the way of a packet to a port, and the rules that decide. Protocol
 // empty is "tcp".
 func (c *Client) Explain(ctx context.Context, from, to string, port uint16, protocol string) (httpapi.Explanation, error) {

@@ -99,6 +99,8 @@ type Finding struct {
 	// nothing to do.
 	Message string `json:"message"`
 	Fix     string `json:"fix,omitempty"`
+	// RunIn is set if Fix is a shell command that "dnet doctor --fix" runs. It identifies the host's boot and network namespace.
+	RunIn string `json:"run_in,omitempty"`
 }
 
 // Levels of findings.

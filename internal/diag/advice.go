@@ -1,7 +1,6 @@
 package diag
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -56,7 +55,7 @@ func (s *scene) samples(c survey.Chain, pattern string) (out []survey.Packet) {
 	for _, link := range links {
 		for _, ipv6 := range []bool{c.Family == "ip6", c.Family != "ip"} {
 			for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP} {
-				out = append(out, survey.Packet{In: link, Out: otherLink, IPv6: ipv6, Protocol: protocol})
+				out = append(out, survey.Packet{In: link, Out: otherLink, IPv6: ipv6, Protocol: protocol, Local: c.Hook == "input"})
 				if c.Hook == "forward" {
 					out = append(out, survey.Packet{In: otherLink, Out: link, IPv6: ipv6, Protocol: protocol})
 				}
@@ -73,34 +72,14 @@ func (s *scene) acceptCommand(c survey.Chain) string {
 	if len(links) == 0 {
 		return ""
 	}
-	keys, flags := []string{"iifname", "oifname"}, []string{"-i", "-o"}
-	if c.Hook == "input" {
-		keys, flags = keys[:1], flags[:1]
-	}
-	var commands []string
-	if program := s.iptablesOf(c); program != "" {
-		where := "-A " + c.Name
-		if first >= 0 {
-			where = fmt.Sprintf("-I %s %d", c.Name, first+1)
+	var openings []opening
+	for _, link := range links {
+		openings = append(openings, opening{link: link})
+		if c.Hook == "forward" {
+			openings = append(openings, opening{link: link, out: true})
 		}
-		for _, link := range links {
-			if prefix, wildcard := strings.CutSuffix(link, "*"); wildcard {
-				link = prefix + "+"
-			}
-			for _, flag := range flags {
-				commands = append(commands, fmt.Sprintf("%s %s %s %s -j ACCEPT", program, where, flag, netstate.ShellWord(link)))
-			}
-		}
-		return strings.Join(commands, "; ")
 	}
-	where := fmt.Sprintf("add rule %s %s %s ", c.Family, c.Table, c.Name)
-	if first >= 0 {
-		where = fmt.Sprintf("insert rule %s %s %s handle %d ", c.Family, c.Table, c.Name, c.Handle(first))
-	}
-	for _, rule := range links.NFTRules(keys...) {
-		commands = append(commands, where+rule)
-	}
-	return "nft " + netstate.ShellWord(strings.Join(commands, "; "))
+	return s.openCommand(c, first, openings)
 }
 
 // iptablesOf returns the iptables command that manages a chain; empty if nft does.

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/engine"
-	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cluster/liveness"
@@ -108,7 +107,7 @@ func (x *examination) checkQueue() (out []complaint) {
 		if n := x.networks[f.ID]; n != nil {
 			subject += fmt.Sprintf(" in network %q", n.Name)
 		}
-		out = append(out, complaint{httpapi.LevelWarning, fmt.Sprintf("%s cannot be applied, for %s: %s", subject, time.Since(f.Since).Round(time.Second), plain(f.Err.Error())), ""})
+		out = append(out, warn("", "%s cannot be applied, for %s: %s", subject, time.Since(f.Since).Round(time.Second), plain(f.Err.Error())))
 	}
 	return out
 }

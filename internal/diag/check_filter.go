@@ -105,13 +105,13 @@ func (x *examination) checkBridgeNetfilter() []complaint {
 func (x *examination) checkForeignChains() []complaint {
 	var out []complaint
 	for _, c := range x.foreignChains("forward") {
-		// firewalld accepts the links that are in our zone, and would discard other rules at a reload.
-		if fix := x.acceptCommand(c); fix != "" && (c.Table != "firewalld" || !x.machine.Firewalld) {
-			out = append(out, warn(fix, "chain %q of table \"%s %s\" drops what is forwarded, packets to and from containers too: %s", c.Name, c.Family, c.Table, whyDropped(c)))
+		if fix := x.acceptCommand(c); fix != "" && !x.ofFirewalld(c) {
+			out = append(out, warn(fix, "chain %q of table \"%s %s\" drops what is forwarded, packets to and from containers too: %s",
+				c.Name, c.Family, c.Table, whyDropped(c)).runnable())
 		}
 	}
 	for _, c := range x.foreignChains("input") {
-		if fix := x.acceptCommand(c); fix != "" {
+		if fix := x.acceptCommand(c); fix != "" && !x.ofFirewalld(c) {
 			out = append(out, inform(fix+" # if containers are to reach the host",
 				"chain %q of table \"%s %s\" drops what is for the host itself, from containers too: %s", c.Name, c.Family, c.Table, whyDropped(c)))
 		}

@@ -6,14 +6,17 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"slices"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/diag/scope"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/membership"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/reach"
 )
 
 // examination is all that checks look at. They are pure functions of it.
@@ -40,11 +43,21 @@ type examination struct {
 	dropped  []complaint
 	diverted []complaint
 	cluster  clusterHealth
+	underlay underlay
+	// namespace identifies the host's network namespace; empty if it is not the daemon's.
+	namespace string
 }
 
 // complaint is what a check finds wrong, without the check's name.
 type complaint struct {
 	level, message, fix string
+	// runs says that fix is a shell command that "doctor --fix" may run.
+	runs bool
+}
+
+func (c complaint) runnable() complaint {
+	c.runs = true
+	return c
 }
 
 // examine is one thing to look at.
@@ -66,6 +79,7 @@ func checks() []examine {
 		{"rp-filter", "answers may come by another link than questions go by", (*examination).checkReversePath},
 		{"bridge-netfilter", "what stays on a bridge does not pass the rules for IP", (*examination).checkBridgeNetfilter},
 		{"foreign-chains", "no other rules drop what they do not accept", (*examination).checkForeignChains},
+		{"cluster-ports", "no other rules drop what the hosts of a cluster send", (*examination).checkClusterPorts},
 		{"other-firewalls", "no other program looks after the packet filter", (*examination).checkOtherFirewalls},
 		{"records", "the kernel holds what the records say, and nothing else that is ours", (*examination).checkRecords},
 		{"settings", "the settings of the host are what the records say", (*examination).checkSettings},
@@ -103,6 +117,10 @@ func checks() []examine {
 func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	const op = "examine the host"
 	records := o.Engine.Inside().Records()
+	if scope.FirewallOnly(ctx) {
+		findings, err := examineFirewall(ctx, o, records)
+		return findings, cnm.Wrap(op, err)
+	}
 	machine, err := o.survey(ctx, records, heldPorts(records))
 	if err != nil {
 		return nil, cnm.Wrap(op, err)
@@ -120,7 +138,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 		out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error()})
 	}
 	x.unmatched, x.runtimes = unmatchedSelectors(o.Engine), runtimeComplaints(o.Engine)
-	x.cluster = healthOf(o.Engine.Inside())
+	x.placeInCluster(ctx, o)
 	x.cluster.findLagging(ctx, o.Engine.Inside())
 	x.dropped, x.diverted = x.droppedSources(ctx, o.Engine), x.divertedTunnel(ctx, o.Engine.Inside())
 	x.crossings = crossings(o.Engine)
@@ -137,15 +155,41 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	return append(out, x.all()...), nil
 }
 
-func (x *examination) all() []httpapi.Finding {
+func examineFirewall(ctx context.Context, o Options, records engine.Records) ([]httpapi.Finding, error) {
+	machine, err := survey.Take(ctx, survey.Options{HostNamespace: o.Engine.Inside().Config.HostNamespace, Bus: o.Bus, PathOnly: true, Firewalld: true})
+	if err != nil {
+		return nil, err
+	}
+	x := &examination{scene: newScene(records, machine, o.Engine.Statistics().Firewall)}
+	x.placeInCluster(ctx, o)
+	if len(x.foreignChains("input")) > 0 {
+		x.etcd = o.etcd(ctx)
+	}
+	return x.findings(slices.DeleteFunc(checks(), func(c examine) bool { return c.name != "foreign-chains" && c.name != "cluster-ports" })), nil
+}
+
+func (x *examination) placeInCluster(ctx context.Context, o Options) {
+	x.cluster, x.underlay = healthOf(o.Engine.Inside()), underlayOf(ctx, o.Engine)
+	if reach.InNamespace(o.Engine.HostNamespace()) {
+		x.namespace = reach.Namespace()
+	}
+}
+
+func (x *examination) all() []httpapi.Finding { return x.findings(checks()) }
+
+func (x *examination) findings(of []examine) []httpapi.Finding {
 	var out []httpapi.Finding
-	for _, c := range checks() {
+	for _, c := range of {
 		found := c.look(x)
 		if len(found) == 0 {
 			found = []complaint{{level: httpapi.LevelOK, message: c.fine}}
 		}
 		for _, f := range found {
-			out = append(out, httpapi.Finding{Check: c.name, Level: f.level, Message: f.message, Fix: f.fix})
+			finding := httpapi.Finding{Check: c.name, Level: f.level, Message: f.message, Fix: f.fix}
+			if f.runs {
+				finding.RunIn = x.namespace
+			}
+			out = append(out, finding)
 		}
 	}
 	return out
@@ -188,13 +232,13 @@ func heldPorts(records engine.Records) []survey.Port {
 }
 
 func warn(fix, format string, values ...any) complaint {
-	return complaint{httpapi.LevelWarning, fmt.Sprintf(format, values...), fix}
+	return complaint{level: httpapi.LevelWarning, message: fmt.Sprintf(format, values...), fix: fix}
 }
 
 func wrong(fix, format string, values ...any) complaint {
-	return complaint{httpapi.LevelError, fmt.Sprintf(format, values...), fix}
+	return complaint{level: httpapi.LevelError, message: fmt.Sprintf(format, values...), fix: fix}
 }
 
 func inform(fix, format string, values ...any) complaint {
-	return complaint{httpapi.LevelInfo, fmt.Sprintf(format, values...), fix}
+	return complaint{level: httpapi.LevelInfo, message: fmt.Sprintf(format, values...), fix: fix}
 }

@@ -207,6 +207,7 @@ func systemStory() []step {
 		{"GET", "/version", "", 200, `"1.2.3"`, ""},
 		{"GET", "/health", "", 200, `"healthy":true`, ""},
 		{"GET", "/doctor", "", 200, `"check":"one"`, ""},
+		{"GET", "/doctor?only=x", "", 400, "want firewall", ""},
 		{"GET", "/why?from=c1&to=mortal&port=80", "", 200, `"protocol":"tcp"`, ""},
 		{"GET", "/why?from=c1", "", 400, `want from=A and to=B`, ""},
 		{"GET", "/why?from=c1&to=x&port=70000", "", 400, `want a number`, ""},

@@ -13,6 +13,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/diag/scope"
 )
 
 func (s *Server) info(*request) (any, error) {
@@ -47,7 +48,15 @@ func (s *Server) doctor(r *request) (any, error) {
 	if s.Doctor == nil {
 		return nil, missing("doctor")
 	}
-	findings, err := s.Doctor(r.Context())
+	ctx := r.Context()
+	switch only := r.query.Get("only"); only {
+	case "":
+	case "firewall":
+		ctx = scope.WithFirewallOnly(ctx)
+	default:
+		return nil, invalid("query: only=%s: want firewall", only)
+	}
+	findings, err := s.Doctor(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -80,19 +80,23 @@ func (a *app) showRepair(report httpapi.RepairReport) {
 }
 
 func (a *app) doctorCommand() *cobra.Command {
-	var all bool
+	var all, fix bool
 	var form formatter
 	cmd := &cobra.Command{
 		Use: "doctor", Short: "Check the host and the daemon for problems",
 		Long: `Check the host and the daemon for problems, and suggest fixes. The exit code is 1 if any finding
 is an error.`,
-		Example: "  dnet doctor\n  dnet doctor --all",
+		Example: "  dnet doctor\n  dnet doctor --all\n  sudo dnet doctor --fix",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	cmd.Flags().BoolVarP(&all, "all", "a", false, "also show the checks that passed")
+	cmd.Flags().BoolVar(&fix, "fix", false, "first run the commands that open this host's firewall")
 	addFormat[httpapi.Finding](a, cmd, &form, "table")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 		findings, err := c.Doctor(ctx)
+		if err == nil && fix {
+			findings, err = a.fixFirewall(ctx, c, findings)
+		}
 		if err != nil {
 			return err
 		}

@@ -56,6 +56,7 @@ reach each other without NAT on TCP ports 2386-2388 and UDP ports 4786-4787.`,
 		a.notef("This host is the first of a cluster. ")
 		a.invite(invitation)
 		a.notef("\nThen make a network for the containers of all hosts:\n\n    dnet network create --driver overlay app\n")
+		a.adviseFirewall(ctx, c)
 		return nil
 	})
 	return cmd
@@ -77,10 +78,12 @@ func (a *app) clusterJoinCommand() *cobra.Command {
 		}
 		joined, err := c.JoinCluster(ctx, httpapi.ClusterJoin{Host: args[0], Token: args[1], Address: own})
 		if err != nil {
+			a.adviseFirewall(ctx, c)
 			return err
 		}
 		a.printf("joined the cluster of host %q; this one is %s there\n", joined.Name, joined.Address)
 		a.notef("\nSee the hosts, and make a network for the containers of all:\n\n    dnet cluster ls\n    dnet network create --driver overlay app\n")
+		a.adviseFirewall(ctx, c)
 		return nil
 	})
 	return cmd

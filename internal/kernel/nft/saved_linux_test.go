@@ -29,7 +29,7 @@ func everyFeature(t *testing.T, options nft.Options) *scratch {
 		t.Fatal(err)
 	}
 	b.apply(changes(netstate.Add, "endpoint/"+strings.Repeat("0123456789abcdef", 4), slices.DeleteFunc(slices.Concat(all(t), parse(t,
-		"separate br-2", "tunneled 4097 port 4788 encrypted", "tunneled 16777215 port 4789 channeled", "encrypting wg-1",
+		"separate br-2", "isolate veth7", "tunneled 4097 port 4788 encrypted", "tunneled 16777215 port 4789 channeled", "encrypting wg-1",
 		"admit 192.0.2.2 to 4097", "admit 2001:db8::2 to 4097", "masquerade 10.9.0.0/24 as 192.0.2.1", "masquerade fd09::/64",
 		"open tcp 172.18.0.2:81", "open udp [fd00::2]:70-80", "publish tcp ["+longAddress+"]:65535 to ["+longAddress+"]:65535",
 		"sender veth0123456789a 02:00:00:00:00:02 "+longAddress, "restrict veth7 place 0 by 00000007", "restrict veth7 place 1 by 80000002",
@@ -42,6 +42,7 @@ func everyFeature(t *testing.T, options nft.Options) *scratch {
 	for table, links := range map[string][]string{"libnetwork-one": {"mesh"}, "libnetwork-two": {"mesh", "mesh-enc"}} {
 		want := m.ingress(1)
 		want.Links, want.Filters = links, parse(t, "filter tcp 172.18.0.2:8080", "clients tcp 172.18.0.2:8080 from 192.0.2.0/24", "filter udp [fd00::2]:8080")
+		want.Ports[0].Addresses = []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("192.0.2.2"), netip.MustParseAddr(longAddress)}
 		m.apply(t, 1, &nft.Ingress{Table: table}, want)
 	}
 	return b.scratch

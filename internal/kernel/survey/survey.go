@@ -31,6 +31,8 @@ type Options struct {
 	Ports []Port
 	// PathOnly limits the report to what a packet meets: links, routes, sysctls, chains and sockets, and the firewall's programs.
 	PathOnly bool
+	// Firewalld asks whether firewalld runs even with PathOnly.
+	Firewalld bool
 }
 
 // Port is a port of one of the host's addresses.

@@ -41,7 +41,7 @@ func Take(ctx context.Context, options Options) (*Report, error) {
 		{"sysctls", t.sysctls, true},
 		{"packet filter", t.chains, true},
 		{"iptables-legacy", t.legacy, true},
-		{"bus", t.bus, false},
+		{"bus", t.bus, options.Firewalld},
 		{"connections", t.connections, false},
 		{"sockets", t.sockets, true},
 		{"programs", t.programs, true},

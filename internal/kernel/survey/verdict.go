@@ -1,6 +1,10 @@
 package survey
 
-import "github.com/docker/libnetwork/internal/netstate"
+import (
+	"slices"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
 
 // Packet is what a chain is evaluated for. Rules that test anything else may or may not match.
 type Packet struct {
@@ -10,6 +14,10 @@ type Packet struct {
 	Protocol netstate.Protocol
 	// Reply is true for a packet of an established connection, and false for its first one.
 	Reply bool
+	// Port is the destination port; zero if it is not known.
+	Port uint16
+	// Local says that the packet is for an address of the host, without NAT.
+	Local bool
 }
 
 // Verdict is the set of things that a chain may do with a packet.
@@ -52,6 +60,26 @@ type rule struct {
 func (r *rule) when(condition func(Packet) match) { r.conditions = append(r.conditions, condition) }
 
 func unknown(Packet) match { return perhaps }
+
+// toPorts matches destination ports in one of the inclusive ranges, or outside of all.
+func toPorts(negated bool, ranges ...netstate.PortRange) func(Packet) match {
+	return func(p Packet) match {
+		if p.Port == 0 {
+			return perhaps
+		}
+		return matchIf(slices.ContainsFunc(ranges, func(r netstate.PortRange) bool { return r.Contains(p.Port) }) != negated)
+	}
+}
+
+// toLocal is "--dst-type" of iptables; local says whether the types include LOCAL.
+func toLocal(local bool) func(Packet) match {
+	return func(p Packet) match {
+		if !p.Local {
+			return perhaps
+		}
+		return matchIf(local)
+	}
+}
 
 // ruleset holds the chains of one table, by name.
 type ruleset map[string][]rule
@@ -101,6 +129,12 @@ func (s ruleset) apply(r rule, p Packet, seen map[string]Verdict) (v Verdict, fi
 		return v &^ Dropped, false
 	}
 	return v, final
+}
+
+// Beside reports whether the chain's table has another chain of that name in use.
+func (c Chain) Beside(name string) bool {
+	_, has := c.rules[name]
+	return has
 }
 
 // Handle returns the nftables handle of the rule at an index.

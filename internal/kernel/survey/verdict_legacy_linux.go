@@ -1,7 +1,10 @@
 package survey
 
 import (
+	"cmp"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -13,6 +16,9 @@ import (
 func parseRules(text string) ruleset {
 	out, word := make(ruleset), regexp.MustCompile(`"(\\.|[^"\\])*"|\S+`)
 	for line := range strings.Lines(text) {
+		if name, _, _ := strings.Cut(line, " "); strings.HasPrefix(name, ":") {
+			out[name[1:]] = nil // chains are declared before all rules
+		}
 		if words := word.FindAllString(line, -1); len(words) > 1 && words[0] == "-A" {
 			out[words[1]] = append(out[words[1]], parseRule(words[2:]))
 		}
@@ -35,6 +41,11 @@ func parseRule(words []string) (r rule) {
 			return r
 		case option == "--comment", option == "-m" && (value == "comment" || value == "conntrack" || value == "state"):
 			i++
+		case option == "-m" && slices.Contains([]string{"tcp", "udp", "multiport", "addrtype"}, value): // their options follow
+		case option == "--dport", option == "--dports":
+			r.when(toPorts(i > 0 && words[i-1] == "!", parsePorts(value)...))
+		case option == "--dst-type":
+			r.when(toLocal(slices.Contains(strings.Split(value, ","), "LOCAL") != (i > 0 && words[i-1] == "!")))
 		case strings.HasPrefix(option, "-"):
 			test, negated := parseCondition(option, value), i > 0 && words[i-1] == "!"
 			if test == nil {
@@ -45,6 +56,17 @@ func parseRule(words []string) (r rule) {
 		}
 	}
 	return r
+}
+
+// parsePorts reads a list such as "22,80:90".
+func parsePorts(list string) (out []netstate.PortRange) {
+	for one := range strings.SplitSeq(list, ",") {
+		first, last, _ := strings.Cut(one, ":")
+		from, _ := strconv.ParseUint(first, 10, 16) // iptables-save prints numbers
+		to, _ := strconv.ParseUint(cmp.Or(last, first), 10, 16)
+		out = append(out, netstate.PortRange{First: uint16(from), Last: uint16(to)})
+	}
+	return out
 }
 
 // parseCondition returns nil for an option that cannot be evaluated.

@@ -3,6 +3,7 @@ package survey
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 	"strings"
 
 	"github.com/google/nftables"
@@ -12,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/kernel/nftrules"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // tableReader translates the rules of an nftables table, which may be one of iptables-nft.
@@ -43,7 +45,7 @@ func (t *tableReader) read(chain string, rules []nftrules.Rule) {
 	}
 }
 
-// register computes what an expression has loaded; nil if Packet does not have it.
+// register computes what an expression has loaded. It is nil, or returns nil, if Packet does not have it.
 type register func(Packet) []byte
 
 func (t *tableReader) decode(e nftrules.Expression, to expr.Any) bool {
@@ -53,13 +55,18 @@ func (t *tableReader) decode(e nftrules.Expression, to expr.Any) bool {
 func (t *tableReader) translate(in nftrules.Rule) (r rule) {
 	r.handle = in.Handle
 	var loaded register
-	for _, e := range in.Expressions {
+	for i, e := range in.Expressions {
 		switch e.Name {
 		case "counter", "log":
-		case "meta", "ct", "bitwise":
+		case "meta", "ct", "bitwise", "payload":
 			loaded = t.load(e, loaded)
 		case "cmp":
 			r.when(t.compare(e, loaded))
+			if i > 0 {
+				t.bothPorts(&r, in.Expressions[i-1], e)
+			}
+		case "range":
+			r.when(t.between(e, loaded))
 		case "lookup":
 			t.lookup(&r, e, loaded)
 		case "match":
@@ -94,7 +101,7 @@ func (p Packet) state() uint32 {
 
 func (t *tableReader) load(e nftrules.Expression, before register) register {
 	name := func(link string) []byte { return append([]byte(link), make([]byte, unix.IFNAMSIZ)...)[:unix.IFNAMSIZ] }
-	meta, ct, bits := new(expr.Meta), new(expr.Ct), new(expr.Bitwise)
+	meta, ct, bits, field := new(expr.Meta), new(expr.Ct), new(expr.Bitwise), new(expr.Payload)
 	switch {
 	case e.Name == "meta" && t.decode(e, meta) && meta.Register == unix.NFT_REG_1:
 		return map[expr.MetaKey]register{
@@ -107,6 +114,11 @@ func (t *tableReader) load(e nftrules.Expression, before register) register {
 		}[meta.Key]
 	case e.Name == "ct" && t.decode(e, ct) && ct.Key == expr.CtKeySTATE && ct.Register == unix.NFT_REG_1:
 		return func(p Packet) []byte { return binary.NativeEndian.AppendUint32(nil, p.state()) }
+	case e.Name == "ct" && ct.Key == expr.CtKeySTATUS && ct.Register == unix.NFT_REG_1:
+		return func(p Packet) []byte { return knownIf(p.Local && !p.Reply, make([]byte, 4)) }
+	case e.Name == "payload" && t.decode(e, field) &&
+		*field == expr.Payload{DestRegister: unix.NFT_REG_1, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2}:
+		return func(p Packet) []byte { return knownIf(p.Port != 0, binary.BigEndian.AppendUint16(nil, p.Port)) }
 	case e.Name == "bitwise" && before != nil && t.decode(e, bits):
 		return func(p Packet) []byte {
 			value := before(p)
@@ -119,12 +131,57 @@ func (t *tableReader) load(e nftrules.Expression, before register) register {
 	return nil
 }
 
-func (t *tableReader) compare(e nftrules.Expression, loaded register) func(Packet) match {
-	c := new(expr.Cmp)
-	if loaded == nil || !t.decode(e, c) || c.Op != expr.CmpOpEq && c.Op != expr.CmpOpNeq {
+func knownIf(known bool, value []byte) []byte {
+	if !known {
+		return nil
+	}
+	return value
+}
+
+// test is a condition on what is loaded.
+func (load register) test(holds func(value []byte) bool) func(Packet) match {
+	if load == nil {
 		return unknown
 	}
-	return func(p Packet) match { return matchIf(bytes.HasPrefix(loaded(p), c.Data) == (c.Op == expr.CmpOpEq)) }
+	return func(p Packet) match {
+		if value := load(p); value != nil {
+			return matchIf(holds(value))
+		}
+		return perhaps
+	}
+}
+
+func (t *tableReader) compare(e nftrules.Expression, loaded register) func(Packet) match {
+	c := new(expr.Cmp)
+	if !t.decode(e, c) {
+		return unknown
+	}
+	return loaded.test(func(value []byte) bool {
+		order := bytes.Compare(value[:min(len(value), len(c.Data))], c.Data)
+		return map[expr.CmpOp]bool{
+			expr.CmpOpEq: order == 0, expr.CmpOpNeq: order != 0, expr.CmpOpLt: order < 0, expr.CmpOpLte: order <= 0, expr.CmpOpGt: order > 0, expr.CmpOpGte: order >= 0,
+		}[c.Op]
+	})
+}
+
+// bothPorts adds the destination's half of one comparison of both ports, which is how "--sport 67 --dport 68" is compiled.
+func (t *tableReader) bothPorts(r *rule, load, compare nftrules.Expression) {
+	field, c := new(expr.Payload), new(expr.Cmp)
+	if load.Name == "payload" && t.decode(load, field) && field.Base == expr.PayloadBaseTransportHeader && field.Offset == 0 &&
+		t.decode(compare, c) && c.Op == expr.CmpOpEq && len(c.Data) == 4 {
+		port := binary.BigEndian.Uint16(c.Data[2:])
+		r.when(toPorts(false, netstate.PortRange{First: port, Last: port}))
+	}
+}
+
+func (t *tableReader) between(e nftrules.Expression, loaded register) func(Packet) match {
+	r := new(expr.Range)
+	if !t.decode(e, r) {
+		return unknown
+	}
+	return loaded.test(func(value []byte) bool {
+		return (bytes.Compare(value, r.FromData) >= 0 && bytes.Compare(value, r.ToData) <= 0) == (r.Op == expr.CmpOpEq)
+	})
 }
 
 func (t *tableReader) lookup(r *rule, e nftrules.Expression, loaded register) {
@@ -146,7 +203,7 @@ func (t *tableReader) lookup(r *rule, e nftrules.Expression, loaded register) {
 		r.when(unknown)
 		return
 	}
-	r.when(func(p Packet) match { return matchIf(contains(elements, set.Interval, loaded(p)) != l.Invert) })
+	r.when(loaded.test(func(key []byte) bool { return contains(elements, set.Interval, key) != l.Invert }))
 }
 
 // contains looks a key up. In a set of intervals, the closest element at or below the key decides.
@@ -172,9 +229,58 @@ func (t *tableReader) extension(e nftrules.Expression) func(Packet) match {
 	if t.decode(e, m) && m.Name == "comment" {
 		return func(Packet) match { return always }
 	}
+	if condition := destination(m); condition != nil {
+		return condition
+	}
 	ct, ok := m.Info.(*xt.ConntrackMtinfo3)
 	if !ok || xt.ConntrackFlags(ct.MatchFlags)&^xt.ConntrackStateAlias != xt.ConntrackState || ct.StateMask&natStates != 0 {
 		return unknown
 	}
 	return func(p Packet) match { return matchIf((uint32(ct.StateMask)&p.state() != 0) == (ct.InvertFlags == 0)) }
+}
+
+// destination evaluates the extensions that test the destination port or address type; nil for others.
+func destination(m *expr.Match) func(Packet) match {
+	// With a further option, a packet to the port may or may not match.
+	ports := func(negated, further bool, to [2]uint16) func(Packet) match {
+		condition := toPorts(negated, netstate.PortRange{First: to[0], Last: to[1]})
+		if !further {
+			return condition
+		}
+		return func(p Packet) match { return min(condition(p), perhaps) }
+	}
+	all := [2]uint16{0, math.MaxUint16}
+	switch info := m.Info.(type) {
+	case *xt.Tcp:
+		return ports(info.InvFlags&xt.TcpInvDestPorts != 0, info.SrcPorts != all || info.Option != 0 || info.FlagsMask != 0, info.DstPorts)
+	case *xt.Udp:
+		return ports(info.InvFlags&xt.UdpInvDestPorts != 0, info.SrcPorts != all, info.DstPorts)
+	case *xt.AddrTypeV1:
+		if info.Source == 0 && info.Flags == 0 {
+			return toLocal(xt.AddrTypeFlags(info.Dest)&xt.AddrTypeLocal != 0)
+		}
+	case *xt.Unknown:
+		if m.Name == "multiport" && m.Rev == 1 {
+			return multiport(*info)
+		}
+	}
+	return nil
+}
+
+// multiport reads struct xt_multiport_v1 (include/uapi/linux/netfilter/xt_multiport.h); nil unless it is about the destination.
+func multiport(data []byte) func(Packet) match {
+	const forDestination, most, ports, startsRange, inverted = 1, 15, 2, 32, 47
+	if len(data) <= inverted || data[0] != forDestination {
+		return nil
+	}
+	var ranges []netstate.PortRange
+	for i := range min(int(data[1]), most) {
+		port := binary.NativeEndian.Uint16(data[ports+2*i:])
+		if i > 0 && data[startsRange+i-1] != 0 {
+			ranges[len(ranges)-1].Last = port
+		} else {
+			ranges = append(ranges, netstate.PortRange{First: port, Last: port})
+		}
+	}
+	return toPorts(data[inverted] != 0, ranges...)
 }

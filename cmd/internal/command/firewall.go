@@ -1,0 +1,69 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/reach"
+)
+
+// needsOpening reports whether a finding says that the host's firewall drops traffic of containers or of the cluster.
+func needsOpening(f httpapi.Finding) bool {
+	return f.Level == httpapi.LevelWarning && (f.Check == "foreign-chains" || f.Check == "cluster-ports")
+}
+
+// fixFirewall runs the fixes of such findings, and returns the findings after that. It runs nothing for a daemon on another
+// machine or in another network namespace: the commands would change the wrong firewall.
+func (a *app) fixFirewall(ctx context.Context, c *client.Client, findings []httpapi.Finding) ([]httpapi.Finding, error) {
+	var commands []string
+	for _, f := range findings {
+		if !needsOpening(f) || slices.Contains(commands, f.Fix) { // ufw has one command for both families
+			continue
+		}
+		if !strings.HasPrefix(c.Address(), "unix://") || f.RunIn == "" || f.RunIn != reach.Namespace() {
+			return nil, errors.New("fix the firewall: the daemon is remote, in another network namespace or of an earlier release; " +
+				`run the commands that "dnet doctor" prints on its host`)
+		}
+		commands = append(commands, f.Fix)
+	}
+	if len(commands) == 0 {
+		return findings, nil
+	}
+	for _, command := range commands {
+		a.notef("+ %s\n", command)
+		if out, err := exec.CommandContext(ctx, "/bin/sh", "-ec", command).CombinedOutput(); err != nil {
+			return nil, fmt.Errorf("fix the firewall: %w: %s", err, strings.TrimSpace(string(out)))
+		}
+	}
+	a.notef("ufw and firewalld keep these rules. Add those of nft and iptables to your firewall's configuration.\n")
+	return c.Doctor(ctx)
+}
+
+// adviceTime bounds the checks that follow another command.
+const adviceTime = 10 * time.Second
+
+// adviseFirewall prints what the host's firewall must accept for a cluster. It is silent if the daemon does not say.
+func (a *app) adviseFirewall(ctx context.Context, c *client.Client) {
+	ctx, cancel := context.WithTimeout(ctx, adviceTime)
+	defer cancel()
+	findings, _ := c.CheckFirewall(ctx)
+	var fixes []string
+	for _, f := range findings {
+		if (needsOpening(f) || f.Check == "cluster-ports" && f.Fix != "") && !slices.Contains(fixes, f.Fix) {
+			fixes = append(fixes, f.Fix)
+		}
+	}
+	if len(fixes) > 0 {
+		a.notef("\nThis host's firewall drops traffic of the cluster or its containers. To allow it, run as root:\n\n")
+	}
+	for _, fix := range fixes {
+		a.notef("    %s\n", fix)
+	}
+}

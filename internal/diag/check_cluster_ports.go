@@ -1,0 +1,101 @@
+package diag
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/drivers/overlay"
+	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/membership"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// underlay is how other hosts reach this one.
+type underlay struct {
+	address netip.Addr
+	// clear says that an overlay network is not encrypted.
+	clear bool
+}
+
+func underlayOf(ctx context.Context, e *engine.Engine) underlay {
+	return underlay{cmp.Or(e.Inside().Address(ctx), netip.IPv4Unspecified()), slices.ContainsFunc(e.View().Networks(), func(n *cnm.Network) bool {
+		return n.TunnelID != 0 && !n.Dynamic && !e.Plan(n).Encrypted
+	})}
+}
+
+// checkClusterPorts reports input chains that are certain to drop what other hosts send. Outside a cluster that is only a note.
+func (x *examination) checkClusterPorts() (out []complaint) {
+	link := otherLink
+	for _, l := range x.machine.Host.Links {
+		if slices.ContainsFunc(l.Addresses, func(p netip.Prefix) bool { return p.Addr() == x.underlay.address }) {
+			link = l.Name
+		}
+	}
+	for _, c := range x.foreignChains("input") {
+		closed, first := x.closedIn(c, link)
+		if len(closed) == 0 {
+			continue
+		}
+		var names []string
+		for _, o := range closed {
+			if o.link == "" {
+				names = append(names, fmt.Sprintf("%s/%s", o.portText("-"), o.protocol))
+			} else {
+				names = append(names, "VXLAN from the links "+o.link)
+			}
+		}
+		fix := x.openCommand(c, first, closed)
+		if x.ofFirewalld(c) {
+			fix = firewalldCommand(link, closed)
+		}
+		const message = "chain %q of table \"%s %s\" drops what %s: %s"
+		if x.cluster.member {
+			out = append(out, warn(fix, message, c.Name, c.Family, c.Table, "other hosts send", strings.Join(names, ", ")).runnable())
+		} else {
+			out = append(out, inform(fix, message, c.Name, c.Family, c.Table, "the hosts of a cluster would send", strings.Join(names, ", ")))
+		}
+	}
+	return out
+}
+
+// closedIn returns what a chain drops, and the index of the first rule that does; -1 if only the policy does.
+func (x *examination) closedIn(c survey.Chain, uplink string) (closed []opening, first int) {
+	first = -1
+	try := func(o opening, p survey.Packet) {
+		dropped := false
+		for port := int(o.ports.First); port <= int(o.ports.Last); port++ {
+			p.Protocol, p.Port, p.Local = o.protocol, uint16(port), true
+			if c.Verdict(p) != survey.Dropped {
+				continue
+			}
+			dropped = true
+			if at := c.Blocker(p); at >= 0 && (first < 0 || at < first) {
+				first = at
+			}
+		}
+		if dropped {
+			closed = append(closed, o)
+		}
+	}
+	vxlan := opening{protocol: netstate.UDP, ports: netstate.PortRange{First: overlay.UDPPort, Last: overlay.UDPPort}}
+	if outer := (survey.Packet{In: uplink, IPv6: x.underlay.address.Is6()}); coversFamily(c.Family, x.underlay.address) {
+		if x.etcd != nil || !x.cluster.member {
+			try(opening{protocol: netstate.TCP, ports: netstate.PortRange{First: membership.DoorPort, Last: membership.PeerPort}}, outer)
+		}
+		try(opening{protocol: netstate.UDP, ports: netstate.PortRange{First: cluster.OtherPort, Last: cluster.EncryptedPort}}, outer)
+		if x.underlay.clear {
+			try(vxlan, outer)
+		}
+	}
+	if vxlan.link = netstate.WireGuardPrefix + "*"; c.Family != "ip" && !x.ofFirewalld(c) {
+		try(vxlan, survey.Packet{In: vxlan.link, IPv6: true})
+	}
+	return closed, first
+}

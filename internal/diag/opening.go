@@ -1,0 +1,117 @@
+package diag
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// opening is what a host firewall must accept: the traffic of links, or else that to ports of the host.
+type opening struct {
+	// link is a pattern, and out selects what leaves by it.
+	link string
+	out  bool
+
+	protocol netstate.Protocol
+	ports    netstate.PortRange
+}
+
+// portText joins the ends of a range with a separator.
+func (o opening) portText(separator string) string {
+	text := strconv.Itoa(int(o.ports.First))
+	if o.ports.Last != o.ports.First {
+		text += separator + strconv.Itoa(int(o.ports.Last))
+	}
+	return text
+}
+
+// interfaceWord is the link as iptables and ufw take it.
+func (o opening) interfaceWord() string {
+	if prefix, wildcard := strings.CutSuffix(o.link, "*"); wildcard {
+		return netstate.ShellWord(prefix + "+")
+	}
+	return netstate.ShellWord(o.link)
+}
+
+func (o opening) ufw(hook string) string {
+	switch {
+	case o.link == "":
+		return fmt.Sprintf("ufw allow %s/%s", o.portText(":"), o.protocol)
+	case hook == "input":
+		return "ufw allow in on " + o.interfaceWord()
+	case o.out:
+		return "ufw route allow out on " + o.interfaceWord()
+	}
+	return "ufw route allow in on " + o.interfaceWord()
+}
+
+func (o opening) iptables() string {
+	switch {
+	case o.link == "":
+		return fmt.Sprintf("-p %s --dport %s -j ACCEPT", o.protocol, o.portText(":"))
+	case o.out:
+		return "-o " + o.interfaceWord() + " -j ACCEPT"
+	}
+	return "-i " + o.interfaceWord() + " -j ACCEPT"
+}
+
+func (o opening) nft() []string {
+	switch {
+	case o.link == "":
+		return []string{fmt.Sprintf("%s dport %s accept", o.protocol, o.portText("-"))}
+	case o.out:
+		return netstate.LinkPatterns{o.link}.NFTRules("oifname")
+	}
+	return netstate.LinkPatterns{o.link}.NFTRules("iifname")
+}
+
+// openCommand returns a shell command that adds accept rules to a chain before the rule at index first, or at the end if that is -1.
+// It goes through ufw if that owns the chain. It deletes and reloads nothing.
+func (s *scene) openCommand(c survey.Chain, first int, openings []opening) string {
+	var commands []string
+	switch program := s.iptablesOf(c); {
+	case c.Beside("ufw-user-"+c.Hook) || c.Beside("ufw6-user-"+c.Hook):
+		for _, o := range openings {
+			commands = append(commands, o.ufw(c.Hook))
+		}
+	case program != "":
+		where := "-A " + c.Name
+		if first >= 0 {
+			where = fmt.Sprintf("-I %s %d", c.Name, first+1)
+		}
+		for _, o := range openings {
+			commands = append(commands, program+" "+where+" "+o.iptables())
+		}
+	default:
+		where := fmt.Sprintf("add rule %s %s %s ", c.Family, c.Table, c.Name)
+		if first >= 0 {
+			where = fmt.Sprintf("insert rule %s %s %s handle %d ", c.Family, c.Table, c.Name, c.Handle(first))
+		}
+		for _, o := range openings {
+			for _, rule := range o.nft() {
+				commands = append(commands, where+rule)
+			}
+		}
+		return "nft " + netstate.ShellWord(strings.Join(commands, "; "))
+	}
+	return strings.Join(commands, "; ")
+}
+
+// ofFirewalld reports whether a running firewalld owns the chain. It accepts the links in our zone, and would discard rules that
+// bypass it at a reload.
+func (s *scene) ofFirewalld(c survey.Chain) bool {
+	return c.Table == "firewalld" && s.machine.Firewalld
+}
+
+// firewalldCommand opens ports in the zone of a link, now and permanently. It needs no reload, which would drop runtime rules.
+func firewalldCommand(link string, openings []opening) string {
+	command := `firewall-cmd --zone="$zone"`
+	for _, o := range openings {
+		command += fmt.Sprintf(" --add-port=%s/%s", o.portText("-"), o.protocol)
+	}
+	return fmt.Sprintf("zone=$(firewall-cmd --get-zone-of-interface=%s 2>/dev/null) || zone=$(firewall-cmd --get-default-zone); %s; %[2]s --permanent",
+		netstate.ShellWord(link), command)
+}
