@@ -205,11 +205,11 @@ func (e watcher) restoreOwner(ctx context.Context, owner string) (restored bool,
 		return false, nil
 	}
 	if len(networks) > 0 {
-		// Tunnels and keys change in the records first, and under this lock. The difference until then is our own.
-		if !e.encryption.links.TryLock() {
+		// The tunnels change in the records first. The difference until then is our own.
+		if !e.changingTunnels.TryLock() {
 			return false, cnm.E("", cnm.Conflict, errors.New("the tunnels are being changed"))
 		}
-		defer e.encryption.links.Unlock()
+		defer e.changingTunnels.Unlock()
 	}
 	r := &core.Repair{Try: true}
 	err = e.core.RepairSome(ctx, r, networks, sandboxes)

@@ -54,11 +54,14 @@ func (l *lab) converge(p model.Probe, a aspect, check func(timeout time.Duration
 }
 
 // guard returns a function that fails the scenario if a probe reaches any other container than these. The userland proxy
-// retransmits for some seconds, so a later step may have allowed it by then.
+// retransmits for some seconds, so a later step may have allowed it by then, or have flushed the ruleset.
 func (l *lab) guard(p model.Probe, may ...string) func(receiver string) {
+	flushes := l.flushes
 	return func(receiver string) {
 		now, sent := l.expected[p]
-		if sent && !slices.Contains(slices.Concat(may, now.May, l.previous[p].May), receiver) && l.leaked == nil {
+		// On the gateway network a packet waits for an ARP reply that only a flush lets through.
+		delayed := (!p.UDP && p.Host == p.From.Host || p.Network == model.Gateway) && l.flushes != flushes
+		if !delayed && sent && !slices.Contains(slices.Concat(may, now.May, l.previous[p].May), receiver) && l.leaked == nil {
 			l.leaked = &mismatch{p, forbidden, fmt.Errorf("%s received it", receiver)}
 		}
 	}

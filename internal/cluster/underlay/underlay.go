@@ -1,0 +1,283 @@
+// Package underlay follows how this host reaches the others of a cluster: its address, the MTU that all have in common, and the subnets
+// that it has routes to.
+package underlay
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/store"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/intervals"
+	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/kernel/datagram"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+const (
+	// keyUnderlay is where this host's records have the least MTU of all hosts.
+	keyUnderlay = "underlay"
+	// leastHostMTU is what each host on the way must be able to take (RFC 791 section 3.1). A record that says less is wrong.
+	leastHostMTU = 576
+)
+
+// way is how a host reaches the others of a cluster.
+type way struct {
+	// Version is that of the record; the first, 0, omits it.
+	Version int `json:"version,omitempty"`
+	// Address is the zero Addr on a host that has none for the others.
+	Address netip.Addr `json:"-"`
+	// Own is the MTU of this host's way, and Least that of all hosts, in bytes.
+	Own   int `json:"-"`
+	Least int `json:"mtu"`
+}
+
+// Underlay has the way as it is. Until Open, the host has none.
+type Underlay struct {
+	Core *core.Core
+	Host kernel.Host
+	// Address, Toward and Site are those of engine.Config.
+	Address netip.Addr
+	Toward  func() netip.Addr
+	Site    cluster.Site
+	// Describe adds to what this host publishes.
+	Describe func(*cluster.Host)
+	Log      *slog.Logger
+
+	shared *store.Table
+	disk   cnm.Store
+	way    atomic.Pointer[way]
+	// subnets are those that this host has routes to.
+	subnets atomic.Pointer[[]netip.Prefix]
+	// wake has room for one.
+	wake chan struct{}
+}
+
+// Self returns what this host publishes of itself.
+func (u *Underlay) Self() cluster.Host {
+	now := u.way.Load()
+	if now == nil {
+		return cluster.Host{}
+	}
+	return u.selfBy(*now)
+}
+
+// selfBy is Self for a host that reaches the others in this way.
+func (u *Underlay) selfBy(now way) cluster.Host {
+	out := cluster.Host{Address: now.Address, MTU: now.Own}
+	if subnets := u.subnets.Load(); subnets != nil {
+		out.Subnets = *subnets
+	}
+	if u.Describe(&out); u.Site != nil {
+		u.Site.Advertise(&out)
+	}
+	return out
+}
+
+// Changed publishes this host's new address or keys.
+func (u *Underlay) Changed() {
+	if u.shared.Report(); u.Site != nil {
+		u.Site.Look()
+	}
+}
+
+// Look has the other hosts looked at again. It does not wait.
+func (u *Underlay) Look() {
+	if u.Site != nil {
+		u.Site.Look()
+	}
+	select {
+	case u.wake <- struct{}{}:
+	default: // it looks already
+	}
+}
+
+// dialOutside returns a connection that shows by which address and link packets to the outside leave. It is one to
+// addresses that no host has (RFC 7600 and RFC 6666), and nothing is sent.
+func (u *Underlay) dialOutside(ctx context.Context) (net.Conn, error) {
+	conn, err := u.Host.Ports().Dial(ctx, "udp", "192.0.0.8:9")
+	if err != nil {
+		conn, err = u.Host.Ports().Dial(ctx, "udp", "[100::1]:9")
+	}
+	return conn, err
+}
+
+// ownAddress returns the host's address for those outside; the zero Addr if there is none.
+func ownAddress(outside net.Conn) netip.Addr {
+	if own, err := netip.ParseAddrPort(outside.LocalAddr().String()); err == nil && !own.Addr().IsLoopback() {
+		return own.Addr().Unmap()
+	}
+	return netip.Addr{}
+}
+
+// Outside returns the address of this host's packets to the outside; the zero Addr without a default route.
+func (u *Underlay) Outside(ctx context.Context) netip.Addr {
+	conn, err := u.dialOutside(ctx)
+	if err != nil {
+		return netip.Addr{}
+	}
+	defer conn.Close() //nolint:errcheck // nothing was sent
+	return ownAddress(conn)
+}
+
+// Source returns the address that this host sends to another one from; the zero Addr if it has no route.
+func (u *Underlay) Source(ctx context.Context, to netip.Addr) netip.Addr {
+	conn, err := u.Host.Ports().Dial(ctx, "udp", netip.AddrPortFrom(to, 9).String())
+	if err != nil {
+		return netip.Addr{}
+	}
+	defer conn.Close() //nolint:errcheck // nothing was sent
+	return ownAddress(conn)
+}
+
+// leave returns by which address and with which MTU packets leave to the others. The way to the outside is asked first: what
+// the kernel knows of the way to a host changes with the messages that it gets from there.
+func (u *Underlay) leave(ctx context.Context) (own netip.Addr, mtu int) {
+	conn, err := u.dialOutside(ctx)
+	if err == nil {
+		own, mtu = ownAddress(conn), datagram.PathMTU(conn)
+		_ = conn.Close() // nothing was sent
+	}
+	if u.Toward == nil {
+		return own, mtu
+	}
+	other := u.Toward()
+	if !other.IsValid() {
+		return own, mtu
+	}
+	if conn, err = u.Host.Ports().Dial(ctx, "udp", netip.AddrPortFrom(other, 9).String()); err != nil {
+		return own, mtu
+	}
+	defer conn.Close() //nolint:errcheck // nothing was sent
+	if address := ownAddress(conn); address.IsValid() && address != own {
+		return address, datagram.PathMTU(conn)
+	}
+	return own, mtu
+}
+
+// findWay returns how this host reaches the others now. What cannot be found out stays as it was.
+func (u *Underlay) findWay(ctx context.Context, was way) way {
+	out := was
+	if u.Address.IsValid() {
+		out.Address = u.Address
+	}
+	if own, mtu := u.leave(ctx); own.IsValid() {
+		out.Own = cmp.Or(mtu, netstate.DefaultMTU)
+		if !u.Address.IsValid() {
+			out.Address = own
+		}
+	}
+	out.Least = min(out.Own, out.Least)
+	if hosts := u.shared.Others(); hosts != nil {
+		out.Least = u.selfBy(out).MTU
+		for _, h := range hosts {
+			if h.MTU >= leastHostMTU {
+				out.Least = min(out.Least, h.MTU)
+			}
+		}
+		if out.Address.Is4() && slices.ContainsFunc(hosts, cluster.Host.UsesIPv6) {
+			out.Least -= cluster.IPv6Room // which the driver of those hosts takes off
+		}
+	}
+	return out
+}
+
+// Open finds this host's way. Until the store has answered, the least MTU is the one that was recorded: containers
+// are not to send longer packets for a moment.
+func (u *Underlay) Open(ctx context.Context, shared *store.Table, disk cnm.Store) {
+	u.shared, u.disk = shared, disk
+	found := u.findWay(ctx, way{Own: netstate.DefaultMTU})
+	err := u.disk.View(ctx, func(tx cnm.Tx) error {
+		value, err := tx.Get(keyUnderlay)
+		if err != nil {
+			return err
+		}
+		var stored way
+		err = json.Unmarshal(value, &stored)
+		if err := errors.Join(cnm.CheckVersion(stored.Version, 0), err); err != nil {
+			return err
+		}
+		found.Least = stored.Least
+		return nil
+	})
+	if err != nil && !errors.Is(err, cnm.NotFound) {
+		u.Log.Warn("restore: the MTU of other hosts is not known until the store answers", "error", err)
+	}
+	if found.Least = min(found.Own, found.Least); found.Least == 0 {
+		found.Least = found.Own
+	}
+	u.readSubnets(ctx)
+	u.way.Store(&found)
+	u.wake = make(chan struct{}, 1)
+}
+
+// Way returns this host's address on a link and the least MTU of all hosts; false before Open.
+func (u *Underlay) Way() (address netip.Addr, mtu int, open bool) {
+	now := u.way.Load()
+	if now == nil {
+		return address, 0, false
+	}
+	return now.Address, now.Least, true
+}
+
+// Follow has networks and other hosts follow when this host gets another address, or a host another MTU.
+func (u *Underlay) Follow(ctx context.Context) {
+	for failed := false; ; {
+		was := *u.way.Load()
+		if is := u.findWay(ctx, was); is != was || failed {
+			if is != was {
+				u.Log.Info("hosts reach each other in another way", "address", is.Address, "before", was.Address, "mtu", is.Least, "mtu before", was.Least)
+			}
+			u.way.Store(&is)
+			u.Changed()
+			err := errors.Join(u.saveWay(ctx, is), u.repairTunnels(ctx))
+			if failed = err != nil; failed && ctx.Err() == nil {
+				u.Log.Error("networks of several hosts do not follow this host's address or MTU; it is tried again", "error", err)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-u.wake:
+		case <-time.After(intervals.Get().Underlay):
+		}
+	}
+}
+
+func (u *Underlay) saveWay(ctx context.Context, w way) error {
+	value, err := json.Marshal(w)
+	if err != nil {
+		return err
+	}
+	return u.disk.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyUnderlay, value) })
+}
+
+// repairTunnels makes the networks that lead to other hosts, and the containers there, what they are to be now.
+func (u *Underlay) repairTunnels(ctx context.Context) error {
+	v := u.Core.View()
+	var networks []*cnm.Network
+	var sandboxes []*cnm.Sandbox
+	there := make(map[string]bool)
+	for _, n := range v.Networks() {
+		if n.TunnelID == 0 {
+			continue
+		}
+		networks = append(networks, n)
+		for _, ep := range v.EndpointsOf(n.ID) {
+			if sb := v.Sandbox(ep.SandboxID); sb != nil && sb.Namespace.Entered() && !there[sb.ID] {
+				there[sb.ID], sandboxes = true, append(sandboxes, sb)
+			}
+		}
+	}
+	return u.Core.RepairSome(ctx, &core.Repair{}, networks, sandboxes)
+}
