@@ -136,16 +136,26 @@ func (c Config) pathMTU() int { return cmp.Or(c.MTU, netstate.DefaultMTU) }
 // encryptedMTU returns the size of packets that cross the path in one piece when encrypted. Containers always have room for IPv6: what gets too long by that is
 // sent in pieces, encrypted.
 func (c Config) encryptedMTU() int {
-	if c.Address.Is6() {
-		return max(c.pathMTU()-encrypted6, netstate.LeastIPv6MTU+overhead6)
-	}
-	return max(c.pathMTU()-encrypted4, netstate.LeastIPv6MTU+overhead6)
+	return max(c.pathMTU()-c.encryptionOverhead(), netstate.LeastIPv6MTU+overhead6)
 }
 
-// encryptingLinkMTU has room for the longest frame of an ingress tunnel. Linux does not fragment VXLAN over IPv6, but it does
-// fragment what WireGuard sends.
+func (c Config) encryptionOverhead() int {
+	if c.Address.Is6() {
+		return encrypted6
+	}
+	return encrypted4
+}
+
+// encryptingLinkMTU has room for the longest frame of an ingress tunnel: Linux does not fragment VXLAN over IPv6, but it does
+// fragment what WireGuard sends. WireGuard pads packets up to the link's MTU, though. Where that would make the longest packets
+// of containers exceed the path, the link gets no such room.
 func (c Config) encryptingLinkMTU() int {
-	return max(min(c.pathMTU()+overhead6, math.MaxUint16-encrypted6), c.encryptedMTU())
+	const padding = 16
+	whole := c.encryptedMTU()
+	if whole%padding != 0 && c.pathMTU() >= whole+c.encryptionOverhead() {
+		return whole
+	}
+	return max(min(c.pathMTU()+overhead6, math.MaxUint16-encrypted6), whole)
 }
 
 // Plan implements cnm.Driver.

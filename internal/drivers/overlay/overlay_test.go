@@ -65,7 +65,7 @@ func TestParts(t *testing.T) {
 				"add tunneled 5000 port 4788 encrypted", "add encrypting wg-1", "add addr fd00::1/128 dev wg-1", "add route fd00::/48 dev wg-1 only",
 			},
 		},
-		{overlay.Config{Address: netip.MustParseAddr("2001:db8::1"), Encrypted: encrypted()}, map[string]string{"encrypted": "true"}, []string{"mtu 1570", "mtu 1350"}},
+		{overlay.Config{Address: netip.MustParseAddr("2001:db8::1"), Encrypted: encrypted()}, map[string]string{"encrypted": "true"}, []string{"mtu 1420", "mtu 1350"}},
 		{overlay.Config{Address: netip.MustParseAddr("192.0.2.1"), Encrypted: encrypted()}, map[string]string{"encrypted": "false"}, []string{"local 192.0.2.1", "mtu 1450"}},
 	} {
 		got := parts(t, with(test.config), network(test.options))
