@@ -53,6 +53,7 @@ func changeAmong(t testing.TB, count int) time.Duration {
 	names := naming.New(naming.Options{
 		View: records.View, Others: func(string) []naming.Named { return nil }, Log: slog.New(slog.DiscardHandler),
 		Withheld: func(ep *cnm.Endpoint, name string) string { return f.Withheld(ep, name) },
+		Ended:    func(ep *cnm.Endpoint) bool { return f.Ended(ep) },
 	})
 	queue := core.NewQueue(slog.New(slog.DiscardHandler))
 	f = New(Options{View: records.View, Queue: queue, Settled: func(*cnm.Network) bool { return true }, Known: names.Known, Named: names.Named, Renamed: func(string) {}, Container: container, Log: slog.New(slog.DiscardHandler)})
