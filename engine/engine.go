@@ -120,8 +120,10 @@ type Engine struct {
 	reach     underlay.Underlay
 	// tunnels are those by which hosts hand over packets for services.
 	tunnels atomic.Pointer[[]cluster.Handover]
-	ingress *ingress.Feature
-	swarm   *swarm.Feature
+	// changingTunnels is held while the kernel follows a change of tunnels.
+	changingTunnels sync.Mutex
+	ingress         *ingress.Feature
+	swarm           *swarm.Feature
 
 	// What the features have to tell besides.
 	claims    *identity.Claims

@@ -52,6 +52,12 @@ func (e opening) setIngress() {
 			}
 			return e.shared.TunnelEnds()
 		},
+		Legacy: func() []string {
+			if e.shared == nil {
+				return nil
+			}
+			return e.shared.Legacy()
+		},
 		Address:   e.Inside().Address,
 		Handovers: e.handovers, Connect: e.setHandovers, Apply: e.host.Firewall().Ingress,
 		MTU: func() int {
@@ -136,6 +142,8 @@ func (e opening) openHandovers(ctx context.Context) {
 // setHandovers makes the tunnels what they are to be. All networks on several hosts have them in common.
 func (e *Engine) setHandovers(ctx context.Context, now []cluster.Handover) error {
 	defer e.wireGuard.Hold()() // the repair also concerns the links that encrypt
+	e.changingTunnels.Lock()
+	defer e.changingTunnels.Unlock()
 	before := e.underlay()
 	value, err := cnm.MarshalList(now, handoversVersion)
 	if err == nil {

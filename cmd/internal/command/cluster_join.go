@@ -61,6 +61,7 @@ ports 2386-2388 and UDP ports 4786-4787. To relay for hosts behind NAT, also ope
 		a.invite(invitation)
 		a.notef("\nOpen TCP ports 2386-2388 and UDP ports 4786-4787 on this host. To relay for hosts behind NAT, also open port 2389, TCP and UDP.\n")
 		a.notef("\nThen make a network for the containers of all hosts:\n\n    dnet network create --driver overlay app\n")
+		a.adviseFirewall(ctx, c)
 		return nil
 	})
 	return cmd
@@ -84,6 +85,7 @@ path to the other hosts.`,
 		}
 		joined, err := c.JoinCluster(ctx, httpapi.ClusterJoin{Host: args[0], Token: args[1], Address: own, AddressName: name})
 		if err != nil {
+			a.adviseFirewall(ctx, c)
 			return err
 		}
 		a.printf("joined the cluster of host %q; this one is %s there\n", joined.Name, joined.Address)
@@ -94,6 +96,7 @@ path to the other hosts.`,
 			a.warn([]string{joined.Warning})
 		}
 		a.notef("\nSee the hosts, and make a network for the containers of all:\n\n    dnet cluster ls\n    dnet network create --driver overlay app\n")
+		a.adviseFirewall(ctx, c)
 		return nil
 	})
 	return cmd
