@@ -92,9 +92,20 @@ func (o Options) replies() layout {
 	answer := all(fromBridge, replying(), translated(), isNotLocal(&expr.Fib{FlagDADDR: true}))
 	for _, f := range families() {
 		l.chains[1].rules = append(l.chains[1].rules,
-			static("answers of published ports are routed with the address that was asked", f.is(), answer, f.originalDestination(), f.write(f.source)))
+			static("answers of published ports are routed with the address that was asked", f.is(), f.notHandedOver(), answer, f.originalDestination(), f.write(f.source)))
 	}
 	return l
+}
+
+// notHandedOver excludes IPv4 packets on their way to an ingress tunnel, whose destination is in the reserved range 240.0.0.0/4. The
+// address that was asked is another host's, and without a route to it they would fail the reverse path check.
+func (f family) notHandedOver() match {
+	if f.suffix == ipv6 {
+		return nil
+	}
+	return append(f.address(f.destination, register1),
+		&expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 4, Mask: []byte{0xf0, 0, 0, 0}, Xor: make([]byte, 4)},
+		&expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: []byte{0xf0, 0, 0, 0}})
 }
 
 // toTunnel matches datagrams with frames of our networks.
