@@ -54,7 +54,7 @@ type knock struct {
 	Proof string `json:"proof,omitempty"`
 	// Request asks for a certificate, in PEM form.
 	Request []byte `json:"request"`
-	// Roles says that the host's release can be a worker.
+	// Roles says that the host's release can be a worker. Releases that cannot also lack NAT traversal.
 	Roles bool `json:"roles,omitempty"`
 	// NAT asks to be let in even if the host cannot be called at Address.
 	NAT bool `json:"nat,omitempty"`
@@ -93,6 +93,8 @@ type Door struct {
 	Enforced func(context.Context) error
 	// Traverses returns an error unless all hosts find paths through NAT; nil admits no host that cannot be called.
 	Traverses func() error
+	// AdmitsOlder returns an error while the cluster uses what a host of an earlier release would get wrong; nil admits these.
+	AdmitsOlder func() error
 
 	folder    Folder
 	authority *authority.Authority
@@ -259,6 +261,11 @@ func (d *Door) admit(ctx context.Context, from string, k *knock, worker bool) (*
 	}
 	if worker {
 		if err := d.checkWorker(ctx, k); err != nil {
+			return nil, err
+		}
+	}
+	if !k.Roles && d.AdmitsOlder != nil {
+		if err := d.AdmitsOlder(); err != nil {
 			return nil, err
 		}
 	}

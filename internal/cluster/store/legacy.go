@@ -34,6 +34,29 @@ func (t *Table) Legacy() (names []string) {
 	return slices.Compact(names)
 }
 
+// AdmitsLegacy returns an error if a legacy host that joined now would not reach a host, or would open a port that is meant for one
+// address on all of its own.
+func (t *Table) AdmitsLegacy() error {
+	refuse := func(format, name string) error {
+		return cnm.E("", cnm.Forbidden, fmt.Errorf(format+", which this host's release does not support; upgrade it before it joins", name))
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, h := range t.others {
+		if h.Reach != nil && h.Reach.NAT {
+			return refuse("host %q is behind NAT", h.Name)
+		}
+	}
+	for _, places := range t.places {
+		for _, p := range places {
+			if slices.ContainsFunc(p.IngressPorts, func(b cnm.PortBinding) bool { return b.HostIP.IsValid() }) {
+				return refuse("service %q is published on one address", cmp.Or(p.MemberOf, p.Name))
+			}
+		}
+	}
+	return nil
+}
+
 func (t *Table) isLegacy(node string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

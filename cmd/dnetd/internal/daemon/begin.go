@@ -65,6 +65,7 @@ func (p *part) newDoor() (*membership.Door, error) {
 	door, err := membership.OpenDoor(p.folder, p.openStore, p.daemon.log)
 	if err == nil {
 		door.Tunnel, door.Enforced, door.Traverses = p.tunnelAnswers, p.enforced, p.traverses
+		door.AdmitsOlder = p.admitsOlder
 	}
 	return door, err
 }

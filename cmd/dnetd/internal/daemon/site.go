@@ -13,6 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/paths"
 	"github.com/docker/libnetwork/internal/cluster/relay"
+	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/membership"
 )
@@ -76,16 +77,34 @@ func (p *part) testPath(ctx context.Context) (warning string) {
 	return fmt.Sprintf("no other host answers, so containers will not reach each other; %s, or TCP port %d on a host that is to relay", open, relay.Port)
 }
 
-// traverses returns an error unless all hosts can find paths through NAT.
-func (p *part) traverses() error {
+// table returns what this host knows of the others, for the door.
+func (p *part) table() (*store.Table, error) {
 	s := p.daemon.gate.current.Load()
 	if s == nil || s.engine.Inside().Shared == nil {
-		return cnm.E("", cnm.Unavailable, errors.New("the daemon is starting; try again"))
+		return nil, cnm.E("", cnm.Unavailable, errors.New("the daemon is starting; try again"))
 	}
-	if old := s.engine.Inside().Shared.Legacy(); len(old) > 0 {
+	return s.engine.Inside().Shared, nil
+}
+
+// traverses returns an error unless all hosts can find paths through NAT.
+func (p *part) traverses() error {
+	t, err := p.table()
+	if err != nil {
+		return err
+	}
+	if old := t.Legacy(); len(old) > 0 {
 		return cnm.E("", cnm.Forbidden, fmt.Errorf("this host is behind NAT, which hosts of an older release cannot reach; upgrade %s", strings.Join(old, ", ")))
 	}
 	return nil
+}
+
+// admitsOlder is a membership.Door.AdmitsOlder.
+func (p *part) admitsOlder() error {
+	t, err := p.table()
+	if err != nil {
+		return err
+	}
+	return t.AdmitsLegacy()
 }
 
 // ownAddress returns the address from which this host reaches the others now; the zero Addr if that is not known.
