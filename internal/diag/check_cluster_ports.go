@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/relay"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/drivers/overlay"
 	"github.com/docker/libnetwork/internal/kernel/survey"
@@ -85,11 +86,16 @@ func (x *examination) closedIn(c survey.Chain, uplink string) (closed []opening,
 		}
 	}
 	vxlan := opening{protocol: netstate.UDP, ports: netstate.PortRange{First: overlay.UDPPort, Last: overlay.UDPPort}}
-	if outer := (survey.Packet{In: uplink, IPv6: x.underlay.address.Is6()}); coversFamily(c.Family, x.underlay.address) {
+	if outer := (survey.Packet{In: uplink, IPv6: x.underlay.address.Is6()}); coversFamily(c.Family, x.underlay.address) && !x.cluster.paths.uncalled() {
 		if x.etcd != nil || !x.cluster.member {
 			try(opening{protocol: netstate.TCP, ports: netstate.PortRange{First: membership.DoorPort, Last: membership.PeerPort}}, outer)
 		}
 		try(opening{protocol: netstate.UDP, ports: netstate.PortRange{First: cluster.OtherPort, Last: cluster.EncryptedPort}}, outer)
+		if x.cluster.paths.mayRelay() {
+			for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP} {
+				try(opening{protocol: protocol, ports: netstate.PortRange{First: relay.Port, Last: relay.Port}}, outer)
+			}
+		}
 		if x.underlay.clear {
 			try(vxlan, outer)
 		}

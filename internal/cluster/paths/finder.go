@@ -18,6 +18,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
+// relayRoom is what a relay may add to a packet, in bytes. It is rounded up to WireGuard's padding of 16, so that a full packet needs none.
+const relayRoom = (relay.Overhead + cluster.IPv6Room + 15) / 16 * 16
+
 // Options say what is known of this host from when it joined.
 type Options struct {
 	// Node is its id, and Key the private half of Reach.Key.
@@ -67,7 +70,7 @@ func (f *Finder) Advertise(h *cluster.Host) {
 	reach := f.reach
 	h.Reach = &reach
 	if f.NAT || f.mixed && h.Address.Is6() {
-		h.MTU = min(h.MTU, netstate.DefaultMTU) - relay.Overhead - cluster.IPv6Room
+		h.MTU = min(h.MTU, netstate.DefaultMTU) - relayRoom
 	}
 	if f.NAT {
 		h.Address = netip.Addr{}
