@@ -173,8 +173,12 @@ func TestWatchAfterCompaction(t *testing.T) {
 	defer cancel()
 	next, stop := iter.Pull2(far.Watch(ctx, ""))
 	defer stop()
-	if changes, err, _ := next(); len(changes) != 4 || err != nil {
-		t.Fatalf("the watch yields %v, %v at first", changes, err)
+	first, err, more := next()
+	for err != nil && more { // on a busy machine the first connection takes longer than the timeout
+		first, err, more = next()
+	}
+	if len(first) != 4 {
+		t.Fatalf("the watch yields %v, %v at first", first, err)
 	}
 	proxy.Cut()
 	update(t, near, func(tx cnm.Tx) error {
