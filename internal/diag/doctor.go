@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/diag/scope"
+	"github.com/docker/libnetwork/internal/doctorscope"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/membership"
@@ -117,7 +117,7 @@ func checks() []examine {
 func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	const op = "examine the host"
 	records := o.Engine.Inside().Records()
-	if scope.FirewallOnly(ctx) {
+	if doctorscope.FirewallOnly(ctx) {
 		findings, err := examineFirewall(ctx, o, records)
 		return findings, cnm.Wrap(op, err)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/diag/scope"
+	"github.com/docker/libnetwork/internal/doctorscope"
 )
 
 func (s *Server) info(*request) (any, error) {
@@ -52,7 +52,7 @@ func (s *Server) doctor(r *request) (any, error) {
 	switch only := r.query.Get("only"); only {
 	case "":
 	case "firewall":
-		ctx = scope.WithFirewallOnly(ctx)
+		ctx = doctorscope.WithFirewallOnly(ctx)
 	default:
 		return nil, invalid("query: only=%s: want firewall", only)
 	}

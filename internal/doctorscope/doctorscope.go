@@ -1,5 +1,5 @@
-// Package scope carries what a request asks doctor to check, so that the HTTP server need not link package diag.
-package scope
+// Package doctorscope carries what a request asks doctor to check, so that the HTTP server need not link package diag.
+package doctorscope
 
 import "context"
 
