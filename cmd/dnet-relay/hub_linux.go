@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/relay"
 )
 
-// hub switches frames between the allocations of hosts. They are in memory only, so the server needs no further port and can send
-// to nobody but its clients. It implements turn.RelayAddressGenerator.
+// hub switches frames between the allocations of hosts. They are in memory only, so the server needs no further port and forwards
+// only to its clients. It implements turn.RelayAddressGenerator.
 type hub struct {
 	mu        sync.RWMutex // guards what follows
 	passwords map[string]string

@@ -11,7 +11,6 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/doctorscope"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/membership"
@@ -117,10 +116,6 @@ func checks() []examine {
 func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	const op = "examine the host"
 	records := o.Engine.Inside().Records()
-	if doctorscope.FirewallOnly(ctx) {
-		findings, err := examineFirewall(ctx, o, records)
-		return findings, cnm.Wrap(op, err)
-	}
 	machine, err := o.survey(ctx, records, heldPorts(records))
 	if err != nil {
 		return nil, cnm.Wrap(op, err)
@@ -155,10 +150,12 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	return append(out, x.all()...), nil
 }
 
-func examineFirewall(ctx context.Context, o Options, records engine.Records) ([]httpapi.Finding, error) {
+// CheckFirewall is Doctor for the host's firewall alone. It is quick, and sends no packet to containers.
+func CheckFirewall(ctx context.Context, o Options) ([]httpapi.Finding, error) {
+	records := o.Engine.Inside().Records()
 	machine, err := survey.Take(ctx, survey.Options{HostNamespace: o.Engine.Inside().Config.HostNamespace, Bus: o.Bus, PathOnly: true, Firewalld: true})
 	if err != nil {
-		return nil, err
+		return nil, cnm.Wrap("examine the host", err)
 	}
 	x := &examination{scene: newScene(records, machine, o.Engine.Statistics().Firewall)}
 	x.placeInCluster(ctx, o)

@@ -80,6 +80,9 @@ func newMember(t testing.TB, shared engine.Store) *daemon {
 	d.handler = httpserver.New(httpserver.Options{
 		Engine: e, Version: "1.2.3", Started: time.Now(),
 		DefaultNetwork: "usual", Lifetimes: d.owners, Membership: membership{},
+		CheckFirewall: func(context.Context) ([]httpapi.Finding, error) {
+			return []httpapi.Finding{{Check: "cluster-ports", Level: httpapi.LevelOK}}, nil
+		},
 		Doctor: func(context.Context) ([]httpapi.Finding, error) {
 			return []httpapi.Finding{{Check: "one", Level: httpapi.LevelOK, Message: "fine"}}, nil
 		},

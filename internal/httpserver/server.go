@@ -33,9 +33,9 @@ type Options struct {
 	// Lifetimes ties sandboxes to processes.
 	Lifetimes Lifetimes
 	// Membership is the host's in a cluster; nil if the program runs no store.
-	Membership Membership
-	Doctor     func(context.Context) ([]httpapi.Finding, error)
-	Explain    func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error)
+	Membership            Membership
+	Doctor, CheckFirewall func(context.Context) ([]httpapi.Finding, error)
+	Explain               func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error)
 	// Reach asks hosts whom they reach, and completes what is known of them.
 	Reach func(context.Context, []httpapi.ReachHost) (httpapi.ClusterReach, error)
 	// Dump writes a support bundle, and State returns what is dumped as JSON.

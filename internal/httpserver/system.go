@@ -13,7 +13,6 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/doctorscope"
 )
 
 func (s *Server) info(*request) (any, error) {
@@ -45,18 +44,18 @@ func missing(what string) error {
 }
 
 func (s *Server) doctor(r *request) (any, error) {
-	if s.Doctor == nil {
-		return nil, missing("doctor")
-	}
-	ctx := r.Context()
+	examine := s.Doctor
 	switch only := r.query.Get("only"); only {
 	case "":
 	case "firewall":
-		ctx = doctorscope.WithFirewallOnly(ctx)
+		examine = s.CheckFirewall
 	default:
 		return nil, invalid("query: only=%s: want firewall", only)
 	}
-	findings, err := s.Doctor(ctx)
+	if examine == nil {
+		return nil, missing("doctor")
+	}
+	findings, err := examine(r.Context())
 	if err != nil {
 		return nil, err
 	}

@@ -56,7 +56,7 @@ type knock struct {
 	Request []byte `json:"request"`
 	// Roles says that the host's release can be a worker. Releases that cannot also lack NAT traversal.
 	Roles bool `json:"roles,omitempty"`
-	// NAT asks to be let in even if the host cannot be called at Address.
+	// NAT asks to join even if Address accepts no inbound connections.
 	NAT bool `json:"nat,omitempty"`
 }
 

@@ -133,8 +133,10 @@ func TestDetour(t *testing.T) {
 	six.says("c1", "network", "inspect", "clear")
 	six.dnet("container", "create", "other")
 	six.refuse("another IP family", "network", "connect", "clear", "other")
-	six.dnet("network", "create", "--driver", "overlay", "--internal", "app")
-	six.serve("app", "c2")
+	six.dnet("network", "create", "--driver", "overlay", "app")
+	six.connect("app", "c2", "--service", "web", "--publish-service", "8080:80")
+	kerneltest.Serve(t, six.namespace(), "c2", 80)
+	hub.answeredBy(hub.host, "192.0.2.1:8080", "c2") // from a host without an IPv4 route
 	home.has("app")
 	home.dnet("network", "connect", "app", "c3")
 	home.fetches(six, "c2")

@@ -46,9 +46,8 @@ type search struct {
 	members []netip.Addr
 	links   links
 	peers   map[relay.HostID]*peer
-	// relaying says that dnet-relay is to run, and broken is why the last refresh failed.
+	// relaying says that dnet-relay is to run.
 	relaying bool
-	broken   error
 	// tested is the tick at which this host's test began.
 	tested int64
 }
@@ -65,7 +64,7 @@ func (f *Finder) Run(ctx context.Context, mesh cluster.Mesh) {
 		if s.socket != nil {
 			received = s.socket.Received()
 		}
-		if s.socket != nil || s.broken != nil {
+		if s.socket != nil || s.Trouble() != nil {
 			ticks = ticker.C
 		}
 		select {
@@ -233,12 +232,12 @@ func (s *search) listen(wanted bool) (err error) {
 }
 
 func (s *search) setTrouble(err error) {
-	if err != nil && (s.broken == nil || err.Error() != s.broken.Error()) {
+	if was := s.Trouble(); err != nil && (was == nil || err.Error() != was.Error()) {
 		s.Log.Error("hosts behind NAT or a firewall may not be reached", "error", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.broken, s.trouble = err, err
+	s.trouble = err
 }
 
 // ping sends the requests that are due.

@@ -240,7 +240,7 @@ func (w *WireGuard) greet(ctx context.Context) (map[netip.Addr]bool, error) {
 	if peers == nil || keys == nil {
 		return reached, nil
 	}
-	// A host sends by its new key as soon as a link here answers it, so the packet filter must admit that key first.
+	// A host sends by its new key as soon as a link here answers it, so the firewall must accept that key first.
 	if slices.ContainsFunc(slices.Collect(maps.Values(peers)), func(p cluster.Peer) bool { return p.Greet }) {
 		if known, err := w.Overlay.Admit(ctx); !known {
 			return reached, err

@@ -81,9 +81,8 @@ func (f *Feature) hold(ctx context.Context, holder portmap.Holder, key portKey, 
 	return reservation, nil
 }
 
-// loopbackBinding needs a port that nobody has at any address. A proxy leads there from the host's loopback, whose addresses
-// no other host can answer: it asks as any program of the host does. To have the port there keeps others from taking it at all
-// addresses.
+// loopbackBinding needs a port that is free on all addresses, and keeps other programs from binding it. The userland proxy serves
+// 127.0.0.1, because a backend on another host cannot reply to a loopback source.
 func (f *Feature) loopbackBinding(ctx context.Context, key portKey) (cnm.PortBinding, error) {
 	protocol := netstate.Protocol(key.protocol)
 	binding := cnm.PortBinding{Protocol: key.protocol, HostIP: netip.IPv4Unspecified(), HostPort: key.port, Port: key.port}

@@ -16,7 +16,8 @@ func (d *daemon) handler(s *session) *httpserver.Server {
 	server := httpserver.New(httpserver.Options{
 		Engine: s.engine, Version: d.options.Version, Started: s.started, Kernel: kernel.Release(),
 		DefaultNetwork: d.config.Daemon.DefaultNetwork, Labels: func() []string { return *d.labels.Load() }, Lifetimes: s.life, Membership: &d.part, Log: d.log,
-		Doctor: func(ctx context.Context) ([]httpapi.Finding, error) { return diag.Doctor(ctx, o) },
+		Doctor:        func(ctx context.Context) ([]httpapi.Finding, error) { return diag.Doctor(ctx, o) },
+		CheckFirewall: func(ctx context.Context) ([]httpapi.Finding, error) { return diag.CheckFirewall(ctx, o) },
 		Explain: func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error) {
 			return diag.Explain(ctx, o, from, to, port, protocol)
 		},
