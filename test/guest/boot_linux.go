@@ -62,7 +62,7 @@ func boot(ctx context.Context, kernelPackage string, next func() job.Program, re
 	cmd := exec.CommandContext(ctx, "qemu-system-x86_64", arguments(kernel, initrd, console, events)...)
 	var complaints bytes.Buffer
 	cmd.Stderr = &complaints
-	if err := cmd.Start(); err != nil {
+	if err := startWithPriority(cmd); err != nil {
 		return errors.Join(fmt.Errorf("start the emulator (Debian's qemu-system-x86): %w", err), pipe.Close())
 	}
 	watchdog := time.AfterFunc(limit, func() { cancel(fmt.Errorf("the guest took more than %s", limit)) })
@@ -101,6 +101,19 @@ func boot(ctx context.Context, kernelPackage string, next func() job.Program, re
 		err = errors.New("its kernel died, or its first process")
 	}
 	return fmt.Errorf("the guest ended before it had done all: %w; %s; its console:\n%s", err, complaints.String(), tail(console))
+}
+
+// startWithPriority starts the emulator ahead of the other tests. A guest's timers run in real time, so one
+// that gets a fraction of a core spends it all on heartbeats and misses deadlines. Autogroup scheduling (sched(7))
+// shares the CPU by session and ignores nice values between sessions, so the emulator gets its own.
+func startWithPriority(cmd *exec.Cmd) error {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	// This needs CAP_SYS_NICE and a kernel with autogroups. Without them the guest is only slower.
+	_ = os.WriteFile(fmt.Sprintf("/proc/%d/autogroup", cmd.Process.Pid), []byte("-15"), 0)
+	return nil
 }
 
 // inTurn returns the programs one by one, for boot.

@@ -105,7 +105,8 @@ func keysChange(t *testing.T) {
 	for _, sb := range []libnetwork.Sandbox{one, two} {
 		fixture.OK(t, sb.Delete())
 	}
-	fixture.OK(t, web.Delete())
+	// A host that times out on etcd deletes its shared endpoint later.
+	fixture.Eventually(t, "the network is deleted", func() bool { return web.Delete() == nil })
 }
 
 // TestKeysChangeWithoutHost: a host whose daemon is away, and whose containers go on, is waited for. One that is off is
