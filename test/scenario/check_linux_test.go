@@ -40,7 +40,7 @@ const silence = 60 * time.Millisecond
 // converge gives a change time to reach all hosts: it repeats a check until it holds, with growing timeouts.
 func (l *lab) converge(p model.Probe, a aspect, check func(timeout time.Duration) error) error {
 	end := time.Now().Add(l.patience)
-	for timeout := 4 * silence; ; timeout = min(2*timeout, 2*time.Second) {
+	for timeout := 4 * silence; ; timeout = min(2*timeout, l.patience/4) {
 		err := check(timeout)
 		if err == nil {
 			l.totals.checked(a)
