@@ -13,6 +13,7 @@ import (
 	"github.com/pion/turn/v5"
 
 	"github.com/docker/libnetwork/internal/cluster/relay"
+	"github.com/docker/libnetwork/internal/kernel/udpbatch"
 	"github.com/docker/libnetwork/internal/membership"
 )
 
@@ -153,16 +154,13 @@ func (c *client) dialTLS(ctx context.Context, server *relay.Server, at netip.Add
 }
 
 // connected is a UDP socket that takes packets from the server only.
-type connected struct{ *net.UDPConn }
-
-// WriteTo implements net.PacketConn.
-func (c connected) WriteTo(packet []byte, _ net.Addr) (int, error) { return c.Write(packet) }
+type connected struct{ *udpbatch.Conn }
 
 // ReadFrom implements net.PacketConn. An ICMP error does not end the session: the server may be starting.
 func (c connected) ReadFrom(packet []byte) (int, net.Addr, error) {
 	for {
-		if n, err := c.Read(packet); !isICMP(err) {
-			return n, c.RemoteAddr(), err
+		if datagram, _, err := c.Receive(); !isICMP(err) {
+			return copy(packet, datagram), c.RemoteAddr(), err
 		}
 	}
 }
@@ -172,8 +170,7 @@ func dialUDP(at netip.AddrPort) (net.PacketConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	widen(conn)
-	return connected{conn}, nil
+	return connected{udpbatch.New(conn)}, nil
 }
 
 // use carries frames until the session fails or ctx is done, and then returns nil; or until there is a better one, which it returns.

@@ -13,9 +13,7 @@ const (
 	longestFrame = 1536
 	// queued is how many frames may wait for one host. More are dropped, so that a slow host holds up no other.
 	queued = 512
-	// socketBuffer is asked for each UDP socket, in bytes.
-	socketBuffer = 4 << 20
-	realm        = "dnet"
+	realm  = "dnet"
 )
 
 // hubAddress is the only TURN peer of every client, so that each needs one permission and one channel. No packet has this address.

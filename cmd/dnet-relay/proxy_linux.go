@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,15 +9,14 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"golang.org/x/net/ipv4"
-
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/relay"
+	"github.com/docker/libnetwork/internal/kernel/udpbatch"
 )
 
 // proxy is the loopback socket at which WireGuard reaches all relayed peers.
 type proxy struct {
-	socket *ipv4.PacketConn
+	socket *udpbatch.Conn
 	routes atomic.Pointer[routes]
 }
 
@@ -44,24 +42,9 @@ func openProxy() (*proxy, error) {
 	if err != nil {
 		return nil, err
 	}
-	widen(conn)
-	p := &proxy{socket: ipv4.NewPacketConn(conn)}
+	p := &proxy{socket: udpbatch.New(conn.(*net.UDPConn))}
 	p.routes.Store(new(routes))
-	return p, p.socket.SetControlMessage(ipv4.FlagDst, true)
-}
-
-// widen gives a UDP socket a buffer that takes a burst, beyond net.core.rmem_max if the process may.
-func widen(conn net.PacketConn) {
-	udp, is := conn.(*net.UDPConn)
-	if !is {
-		return
-	}
-	_ = udp.SetReadBuffer(socketBuffer)
-	if raw, err := udp.SyscallConn(); err == nil {
-		_ = raw.Control(func(fd uintptr) {
-			_ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUFFORCE, socketBuffer)
-		})
-	}
+	return p, p.socket.ReportLocal()
 }
 
 // configure keeps the connections to servers that stay.
@@ -88,31 +71,32 @@ func (p *proxy) configure(c *relay.Config) {
 	}
 }
 
-func isWireGuard(port int) bool { return port == cluster.EncryptedPort || port == cluster.OtherPort }
+func isWireGuard(port uint16) bool { return port == cluster.EncryptedPort || port == cluster.OtherPort }
 
 // forward passes what WireGuard sends to the servers.
 func (p *proxy) forward() {
-	buffer := make(frame, longestFrame+1)
 	for {
-		n, control, source, err := p.socket.ReadFrom(buffer[headerBytes:])
-		from, is := source.(*net.UDPAddr)
-		if err != nil || !is || control == nil || !isWireGuard(from.Port) || headerBytes+n > longestFrame {
+		packet, path, err := p.socket.Receive()
+		if err != nil || !isWireGuard(path.Remote.Port()) || headerBytes+len(packet) > longestFrame {
 			continue
 		}
-		address, _ := netip.AddrFromSlice(control.Dst)
-		if to, known := p.routes.Load().out[address.Unmap()]; known {
-			buffer.setHost(to.host)
-			buffer.setPorts(uint16(from.Port), to.port)
-			offer(to.via.queue, bytes.Clone(buffer[:headerBytes+n]))
+		if to, known := p.routes.Load().out[path.Local]; known {
+			f := append(make(frame, headerBytes, headerBytes+len(packet)), packet...)
+			f.setHost(to.host)
+			f.setPorts(path.Remote.Port(), to.port)
+			offer(to.via.queue, f)
 		}
 	}
 }
 
+// wireGuardData is the first byte of a WireGuard packet with data. Only these are batched: the path finder reads its pings from a raw socket.
+const wireGuardData = 4
+
 // deliver passes a frame from a server to WireGuard, from the address at which WireGuard reaches the sender.
 func (p *proxy) deliver(via *client, f frame) {
 	from, to := f.ports()
-	if address, known := p.routes.Load().in[route{via, f.host(), from}]; known && isWireGuard(int(to)) {
-		// A packet that cannot be sent is lost, as on any path.
-		_, _ = p.socket.WriteTo(f[headerBytes:], &ipv4.ControlMessage{Src: address.AsSlice()}, &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: int(to)})
+	if address, known := p.routes.Load().in[route{via, f.host(), from}]; known && isWireGuard(to) {
+		path := udpbatch.Path{Remote: netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), to), Local: address}
+		p.socket.Send(f[headerBytes:], path, f[headerBytes] != wireGuardData)
 	}
 }

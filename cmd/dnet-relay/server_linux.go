@@ -10,6 +10,7 @@ import (
 	"github.com/pion/turn/v5"
 
 	"github.com/docker/libnetwork/internal/cluster/relay"
+	"github.com/docker/libnetwork/internal/kernel/udpbatch"
 	"github.com/docker/libnetwork/internal/membership"
 )
 
@@ -52,11 +53,11 @@ func (s *server) listen(at string, folder membership.Folder) (*turn.Server, erro
 	if err != nil {
 		return nil, err
 	}
-	udp, err := net.ListenPacket("udp", at)
+	socket, err := net.ListenPacket("udp", at)
 	if err != nil {
 		return nil, err
 	}
-	widen(udp)
+	udp := udpbatch.New(socket.(*net.UDPConn))
 	tcp, err := net.Listen("tcp", at)
 	if err != nil {
 		return nil, errors.Join(err, udp.Close())
