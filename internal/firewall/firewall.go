@@ -90,7 +90,9 @@ func (n Network) Intents() []netstate.Intent {
 		return out
 	}
 	for _, link := range n.Trusted {
-		out = append(out, netstate.Intent{Kind: netstate.Allow, From: link, Link: n.Bridge})
+		if link != n.Bridge { // InterContainer decides that
+			out = append(out, netstate.Intent{Kind: netstate.Allow, From: link, Link: n.Bridge})
+		}
 	}
 	if n.ReachedByLoopback() {
 		out = append(out, netstate.Intent{Kind: netstate.Loopback, Link: n.Bridge})

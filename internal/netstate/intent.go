@@ -71,7 +71,7 @@ const (
 	// Link may be the same: then containers on the bridge may talk to each other.
 	Allow IntentKind = "allow"
 	// Separate forwards nothing from Link back to Link, published ports neither: what is
-	// behind it is kept apart. Allow does not count.
+	// behind it is kept apart. The link has no Allow to itself then.
 	Separate IntentKind = "separate"
 	// Loopback lets the host reach published ports by its IPv4 loopback addresses: packets
 	// from there get the address of Link. For that, packets from Link to 127.0.0.0/8 are

@@ -42,8 +42,8 @@ func trustedInterface() scenario {
 			packet: "A packet that comes by eth1, to 172.18.0.2, TCP port 5432, which is not published",
 			nft: []string{
 				"`prerouting`: 172.18.0.2 is not an address of the host, so nothing is translated.",
-				"`forward` finds br-web in `inbound4`, which sends it to `inbound-published`.",
-				"`inbound-published`: it is no answer and was not translated, but `allow` has the pair eth1 and br-web. It is accepted.",
+				"`forward`: `pairs` has eth1 and br-web.",
+				"It is accepted before `inbound4` is looked at.",
 			},
 			iptables: []string{
 				"`LN-example.PRE`: 172.18.0.2 is not an address of the host, so nothing is translated.",
@@ -53,8 +53,8 @@ func trustedInterface() scenario {
 		}, {
 			packet: "The same packet, by eth0",
 			nft: []string{
-				"`forward` finds br-web in `inbound4`, which sends it to `inbound-published`.",
-				"`inbound-published`: it is no answer and was not translated, and `allow` does not have the pair eth0 and br-web.",
+				"`forward`: `pairs` does not have eth0 and br-web, and `inbound4` sends it to `inbound-published`.",
+				"`inbound-published`: it is no answer and was not translated.",
 				"It is dropped.",
 			},
 			iptables: []string{
@@ -139,7 +139,7 @@ func twoNetworks() scenario {
 			nft: []string{
 				"`prerouting`: 172.19.0.2 is not an address of the host, so nothing is translated.",
 				"`forward`: br-web is confined in nothing. `inbound4` has the bridge it would leave by, br-db, and sends it to `inbound-published`.",
-				"`inbound-published`: it is no answer and was not translated, and `allow` has either bridge only together with itself. It is dropped.",
+				"`inbound-published`: it is no answer and was not translated. It is dropped.",
 			},
 			iptables: []string{
 				"`LN-example.PRE`: 172.19.0.2 is not an address of the host, so nothing is translated.",

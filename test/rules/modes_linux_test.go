@@ -55,7 +55,7 @@ func routed() scenario {
 			nft: []string{
 				"`forward` finds br-web in `inbound4`, which sends it to `inbound-opened`.",
 				"`inbound-opened`: it is no answer and no ping, and neither `open4` nor `openrange4` has the port.",
-				"In `allow` is only what stays on the bridge. It is dropped.",
+				"It is dropped.",
 			},
 			iptables: []string{
 				"`LN-example.IN` sends what leaves by br-web to `LN-example.IN-OPEN`.",
@@ -72,8 +72,8 @@ func locked() []way {
 		packet: "A packet from the container 172.18.0.2 to 203.0.113.5",
 		nft: []string{
 			"The container has no default route. If it sends the packet to the host all the same, this gets to `forward`.",
-			"`forward`: br-web is in `confine4`, and the packet goes to `confined`.",
-			"`confined` drops it: in `allow` is only what stays on the bridge. With IPv6 it is the same, by `confine6`.",
+			"`forward`: `pairs` has only what stays on the bridge, and br-web is in `confine4`. It is dropped.",
+			"With IPv6 it is the same, by `confine6`.",
 		},
 		iptables: []string{
 			"The container has no default route. If it sends the packet to the host all the same, this gets to `FORWARD`, and by `LN-example.FWD` to `LN-example.KEEP`.",
@@ -84,7 +84,7 @@ func locked() []way {
 		packet: "A packet from 198.51.100.7, or from another container network, to 172.18.0.2",
 		nft: []string{
 			"`forward` finds br-web in `inbound4`, which sends it to `inbound-nothing`.",
-			"`inbound-nothing`: in `allow` is only what stays on the bridge.",
+			"`inbound-nothing` accepts no packet.",
 			"It is dropped. Answers are too: there is nothing that they could answer.",
 		},
 		iptables: []string{
@@ -96,8 +96,8 @@ func locked() []way {
 		packet: "A packet from the neighbour 172.18.0.3 to 172.18.0.2",
 		nft: []string{
 			"The bridge passes it on, and the host's rules do not see it, unless br_netfilter is set to show it to them. Then it comes to `forward`, in by br-web and out by br-web.",
-			"`forward`: br-web is in `confine4`, but `confined` lets it go on, since the pair is in `allow`.",
-			"`inbound4` sends it to `inbound-nothing`, which accepts it for the same reason.",
+			"`forward`: `pairs` has br-web and br-web.",
+			"It is accepted before `confine4` is looked at.",
 		},
 		iptables: []string{
 			"The bridge passes it on, and the host's rules do not see it, unless br_netfilter is set to show it to them. Then it comes to `FORWARD`, in by br-web and out by br-web.",
@@ -137,7 +137,7 @@ func interContainerOff() scenario {
 			packet: "A packet from the neighbour 172.18.0.3 to 192.0.2.1, TCP port 8080",
 			nft: []string{
 				"`prerouting`: 192.0.2.1 is an address of the host, so it goes to `publish`, and by `anyport4` the destination becomes 172.18.0.2, port 80.",
-				"The host would send it back by the bridge that it came from. `forward` looks into `separate` first.",
+				"The host would send it back by the bridge that it came from. `forward` looks into `pairs` first.",
 				"The pair br-web and br-web is in there: it is dropped, before the rules look whether it was translated.",
 			},
 			iptables: []string{
@@ -149,7 +149,7 @@ func interContainerOff() scenario {
 			packet: "A packet from 198.51.100.7 to 192.0.2.1, TCP port 8080",
 			nft: []string{
 				"`publish`: by `anyport4` the destination becomes 172.18.0.2, port 80.",
-				"`forward`: it comes by eth0, and `separate` does not have that. `inbound4` sends it to `inbound-published`.",
+				"`forward`: it comes by eth0, and `pairs` does not have that. `inbound4` sends it to `inbound-published`.",
 				"`inbound-published` accepts it: it was translated.",
 			},
 			iptables: []string{

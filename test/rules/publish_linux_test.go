@@ -72,7 +72,7 @@ func straight() way {
 		nft: []string{
 			"`prerouting`: 172.18.0.2 is not an address of the host, so nothing is translated.",
 			"`forward` finds br-web in `inbound4`, which sends it to `inbound-published`.",
-			"`inbound-published`: it is no answer, was not translated, and in `allow` is only what stays on the bridge. It is dropped.",
+			"`inbound-published`: it is no answer and was not translated. It is dropped.",
 		},
 		iptables: []string{
 			"`LN-example.PRE`: 172.18.0.2 is not an address of the host, so nothing is translated.",

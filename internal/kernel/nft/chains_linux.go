@@ -35,15 +35,14 @@ func static(comment string, pieces ...match) rule { return rule{comment, all(pie
 
 // Names of chains that others jump to.
 const (
-	chainPublish  = "publish"
-	chainConfined = "confined"
-	chainUnknown  = "unknown"
+	chainPublish = "publish"
+	chainUnknown = "unknown"
 )
 
 // chains returns the static part of the table, in an order in which each stands before
 // it is jumped to.
 func (o Options) chains() []chain {
-	out := []chain{publishing(), confined(), unknown()}
+	out := []chain{publishing(), unknown()}
 	out = append(out, o.policies()...)
 	return append(out, antispoof(), o.forward(), resets(), prerouting(), o.output(), postrouting())
 }
@@ -88,13 +87,6 @@ func links() match {
 	return all(meta(expr.MetaKeyIIFNAME, register1), meta(expr.MetaKeyOIFNAME, register2))
 }
 
-// confined drops what leaves a bridge that nothing leaves.
-func confined() chain {
-	return chain{name: chainConfined, rules: []rule{
-		static("nothing leaves the bridge, but to where it is let in", links(), notInSet(setAllow), drop()),
-	}}
-}
-
 // unknown drops what a container sends on a connection that the kernel does not know, or no
 // longer, such as a late RST: it would leave with the container's own address.
 func unknown() chain {
@@ -132,9 +124,7 @@ func (o Options) policies() []chain {
 		if p == netstate.Everything {
 			return c
 		}
-		c.rules = append(c.rules,
-			static("neighbours on the bridge, and trusted links", links(), inSet(setAllow), accept()),
-			static("whatever nobody asked to let in", drop()))
+		c.rules = append(c.rules, static("whatever nobody asked to let in", drop()))
 		return c
 	}
 	var opened []rule
@@ -160,17 +150,17 @@ func antispoof() chain {
 	v4 := families()[0]
 	return base("raw", nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
 		static("no container reaches the host's loopback",
-			meta(expr.MetaKeyIIFNAME, register1), inSet(setLoopback), v4.loopback(v4.destination), drop()))
+			v4.loopback(v4.destination), meta(expr.MetaKeyIIFNAME, register1), inSet(setLoopback), drop()))
 }
 
 func (o Options) forward() chain {
 	c := base("forward", nftables.ChainHookForward, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
-		static("neighbours that are kept apart, by published ports too", links(), inSet(setSeparate), drop()),
-		static("of no connection that the kernel knows", invalid(), jump(chainUnknown)))
+		static("of no connection that the kernel knows", invalid(), jump(chainUnknown)),
+		static("neighbours on a bridge, unless they are kept apart, and trusted links", links(), verdictMap(setPairs)))
 	for _, f := range families() {
 		c.rules = append(c.rules,
 			static("from a bridge that nothing leaves",
-				f.is(), meta(expr.MetaKeyIIFNAME, register1), inSet(setConfine+f.suffix), jump(chainConfined)),
+				f.is(), meta(expr.MetaKeyIIFNAME, register1), inSet(setConfine+f.suffix), drop()),
 			static("to a bridge: its policy decides, for good",
 				f.is(), meta(expr.MetaKeyOIFNAME, register1), verdictMap(setInbound+f.suffix)))
 	}

@@ -28,21 +28,24 @@ func elementsOf(i netstate.Intent) ([]element, error) {
 	if i.Restricts() {
 		return restriction(i), nil
 	}
+	if i.Kind == netstate.Tunneled {
+		return tunnelElements(i), nil
+	}
 	e, err := elementOf(i)
 	switch {
-	case i.Kind == netstate.Bound:
-		return []element{e, {set: setBridgePort, item: e.item}}, err
+	case i.Kind == netstate.Bound, i.Kind == netstate.Encrypting:
+		return []element{e, leading(setLinks, e.item.Key, expr.VerdictDrop, "")}, err
+	case i.Kind == netstate.Guard:
+		return []element{e, leading(setLinks, e.item.Key, expr.VerdictJump, chainSpoofed)}, err
 	case i.Kind == netstate.Sender && i.Is6():
 		return []element{e, {set: setTarget, item: e.item}}, err
-	case i.Encrypted || i.Channeled:
-		secret := element{set: setEncrypted}
-		if i.Channeled {
-			secret.set = setChanneled
-		}
-		secret.item.Key = join(tunnelID(i.TunnelID))
-		return []element{e, secret}, err
 	}
 	return []element{e}, err
+}
+
+// leading returns an element of a verdict map.
+func leading(set string, key []byte, verdict expr.VerdictKind, chain string) element {
+	return element{set: set, item: nftables.SetElement{Key: key, VerdictData: &expr.Verdict{Kind: verdict, Chain: chain}}}
 }
 
 func elementOf(i netstate.Intent) (element, error) {
@@ -53,14 +56,15 @@ func elementOf(i netstate.Intent) (element, error) {
 	e := element{}
 	switch i.Kind {
 	case netstate.Inbound:
-		e.set, e.item.Key = setInbound+suffix, linkName(i.Link)
-		e.item.VerdictData = &expr.Verdict{Kind: expr.VerdictGoto, Chain: policyChain(i.Policy)}
+		e = leading(setInbound+suffix, linkName(i.Link), expr.VerdictGoto, policyChain(i.Policy))
 	case netstate.Confine:
 		e.set, e.item.Key = setConfine+suffix, linkName(i.Link)
 	case netstate.Allow:
-		e.set, e.item.Key = setAllow, join(linkName(i.From), linkName(i.Link))
-	case netstate.Separate, netstate.Relay:
-		e.set, e.item.Key = string(i.Kind), join(linkName(i.Link), linkName(i.Link))
+		e = leading(setPairs, join(linkName(i.From), linkName(i.Link)), expr.VerdictAccept, "")
+	case netstate.Separate:
+		e = leading(setPairs, join(linkName(i.Link), linkName(i.Link)), expr.VerdictDrop, "")
+	case netstate.Relay:
+		e.set, e.item.Key = setRelay, join(linkName(i.Link), linkName(i.Link))
 	case netstate.Loopback:
 		e.set, e.item.Key = setLoopback, linkName(i.Link)
 	case netstate.Hairpin:
@@ -79,8 +83,6 @@ func elementOf(i netstate.Intent) (element, error) {
 		e.set, e.item.Key = string(i.Kind), linkName(i.Link) // the sets are called like these kinds
 	case netstate.Sender:
 		e.set, e.item.Key = setSender+suffix, join(linkName(i.Link), i.MAC[:], i.Source.AsSlice())
-	case netstate.Tunneled:
-		e.set, e.item.Key = setTunnel, join(port(i.Port), tunnelID(i.TunnelID))
 	case netstate.Admit:
 		e.set, e.item.Key = setAdmit+suffix, join(i.Source.AsSlice(), tunnelID(i.TunnelID))
 	case netstate.Publish:

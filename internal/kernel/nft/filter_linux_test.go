@@ -210,11 +210,11 @@ func TestWhatSomebodyTookIsMadeAgain(t *testing.T) {
 		{"flush", "map", "inet", "libnetwork-test", "anyport4"},
 		{"delete", "chain", "inet", "libnetwork-test", "raw"},
 		{"delete", "table", "inet", "libnetwork-test"},
-		{"flush", "set", "inet", "libnetwork-test-guard", "bridgeport"},
+		{"flush", "map", "inet", "libnetwork-test-guard", "links"},
 		{"flush", "chain", "bridge", "libnetwork-test-guard", "bound"},
 		{"delete", "table", "bridge", "libnetwork-test-guard"},
 		// As many rules as before, but another one among them.
-		{"flush chain inet libnetwork-test confined; add rule inet libnetwork-test confined accept"},
+		{"flush chain inet libnetwork-test raw; add rule inet libnetwork-test raw accept"},
 	} {
 		t.Run(strings.Join(crime, " "), func(t *testing.T) {
 			s := newScratch(t, nft.Options{})

@@ -11,24 +11,25 @@ import (
 // Sets of the guard tables.
 const (
 	setGuard      = "guard"      // bridges that containers are behind
+	setLinks      = "links"      // our links, to what becomes of packets that come in by them
 	setBound      = "bound"      // ports of bridges that use their own addresses only
-	setBridgePort = "bridgeport" // the same, in the table for packets
 	setSender     = "sender"     // port, MAC address and IP address that go together
 	setTarget     = "target6"    // the same for IPv6, typed as ndTarget loads it
-	setTunnel     = "tunnel"     // port of UDP and number of a tunnel
+	setTunnelIn   = "tunnelin"   // UDP port and VNI of a tunnel, to the chain for its incoming frames
+	setTunnelOut  = "tunnelout"  // the same for outgoing frames
 	setAdmit      = "admit"      // host that may send by a tunnel, and the tunnel's number
-	setEncrypted  = "encrypted"  // numbers of tunnels that lead through links that encrypt
-	setEncrypting = "encrypting" // these links
-	setChanneled  = "channeled"  // numbers of tunnels whose frames are encrypted by IPsec
+	setEncrypting = "encrypting" // links that encrypt
 	setRelay      = "relay"      // ports of bridges that have back what came from them, twice
 	setIsolate    = "isolate"    // ports of bridges that reach each other only by the host
 )
 
 // Chains that others jump to.
 const (
-	chainBound = "bound"
-	chainIPv4  = "checked4"
-	chainIPv6  = "checked6"
+	chainBound   = "bound"
+	chainIPv4    = "checked4"
+	chainIPv6    = "checked6"
+	chainRelayed = "relayed"
+	chainSpoofed = "spoofed"
 )
 
 // Numbers of protocols and messages that would change how others send.
@@ -42,59 +43,39 @@ const (
 	icmp6Redirect    = 137
 )
 
-// replies is the table for packets that leave a bridge by the host.
+// replies is the table for packets that leave a bridge by the host. All of the host's traffic passes its base chains, so these
+// do one lookup at most for a packet that is not ours.
 func (o Options) replies() layout {
+	name, verdict := types(nftables.TypeIFName), types(nftables.TypeVerdict)
 	l := layout{
 		table:  &nftables.Table{Name: o.Table + guardSuffix, Family: tableFamily},
-		shapes: []setShape{{name: setGuard, key: types(nftables.TypeIFName)}, {name: setBridgePort, key: types(nftables.TypeIFName)}},
+		shapes: append(tunnelShapes(), setShape{name: setGuard, key: name}, setShape{name: setLinks, key: name, data: verdict}),
 	}
+	// Behind all who check by which link packets with such a source may come, as firewalld does.
+	answers := base("answers", nftables.ChainHookPrerouting, nftables.ChainPriorityNATSource, nftables.ChainTypeFilter)
 	for _, f := range families() {
-		address := nftables.TypeIPAddr
-		if f.suffix == ipv6 {
-			address = nftables.TypeIP6Addr
+		if !o.KeepPackets {
+			answers.rules = append(answers.rules, static("answers of published ports are routed with the address that was asked",
+				translated(), replying(), f.is(), f.notHandedOver(), meta(expr.MetaKeyIIFNAME, register1), inSet(setGuard), isNotLocal(&expr.Fib{FlagDADDR: true}),
+				f.originalDestination(), f.write(f.source)))
 		}
-		l.shapes = append(l.shapes, setShape{name: setAdmit + f.suffix, key: types(address, typeTunnelID)})
 	}
-	l.shapes = append(l.shapes, setShape{name: setTunnel, key: types(nftables.TypeInetService, typeTunnelID)},
-		setShape{name: setEncrypted, key: types(typeTunnelID)},
-		setShape{name: setChanneled, key: types(typeTunnelID)}, setShape{name: setEncrypting, key: types(nftables.TypeIFName)})
-	fromBridge := all(meta(expr.MetaKeyIIFNAME, register1), inSet(setGuard))
-	l.chains = []chain{
+	l.chains = append([]chain{{name: chainSpoofed, rules: []rule{
+		static("no container sends with an address of the host", isLocal(&expr.Fib{FlagSADDR: true}), drop()),
+	}}}, o.tunnelChains()...)
+	l.chains = append(l.chains,
 		base("raw", nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
-			// A bridge hands them to the link that they came in by, past all rules for frames.
-			static("what containers send as neighbouring switches do", meta(expr.MetaKeyIIFNAME, register1), inSet(setBridgePort), drop()),
-			static("no container sends with an address of the host", fromBridge, isLocal(&expr.Fib{FlagSADDR: true}), drop()),
-			static("frames that did not come encrypted", inClear(expr.MetaKeyIIFNAME), drop())),
-		// Behind all who check by which link packets with such a source may come, as firewalld does.
-		base("answers", nftables.ChainHookPrerouting, nftables.ChainPriorityNATSource, nftables.ChainTypeFilter),
+			static("frames of our tunnels", byTunnel(setTunnelIn)), byLink()),
+		answers,
 		base("sent", nftables.ChainHookOutput, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
-			static("frames that would not leave encrypted", inClear(expr.MetaKeyOIFNAME), drop()),
-			static("the host's own connections to published services", meta(expr.MetaKeyPRIORITY, register1), equals(native(netstate.TunnelPriority)...),
-				toTunnel(), setPriority(0), match{&expr.Notrack{}}, accept()),
-			static("no program of the host makes frames", toTunnel(), ofProcess(), drop()),
-			// The frame inside is tracked where it matters.
-			static("tunnels are no connections", toTunnel(), match{&expr.Notrack{}})),
-	}
-	if o.IPsec {
-		l.chains[0].rules = append(l.chains[0].rules, static("frames that did not come by IPsec", channeled(), meta(metaIPsec, register1), equals(0), drop()))
-		l.chains[2].rules = append(l.chains[2].rules,
-			static("frames that would not leave by IPsec", channeled(), match{&expr.Rt{Key: routeIPsec, Register: register1}}, equals(0), drop()))
-	}
-	for _, f := range families() {
-		l.chains[0].rules = append(l.chains[0].rules,
-			static("frames from the hosts of a network", toTunnel(), f.is(), f.address(f.source, register1), loadTunnelID(f.afterAddress), inSet(setAdmit+f.suffix), match{&expr.Notrack{}}, accept()))
-	}
-	l.chains[0].rules = append(l.chains[0].rules, static("frames from others", toTunnel(), drop()),
-		static("other hosts reach nothing but networks by links that encrypt", meta(expr.MetaKeyIIFNAME, register1), inSet(setEncrypting), drop()))
-	if o.KeepPackets {
-		return l
-	}
-	answer := all(fromBridge, replying(), translated(), isNotLocal(&expr.Fib{FlagDADDR: true}))
-	for _, f := range families() {
-		l.chains[1].rules = append(l.chains[1].rules,
-			static("answers of published ports are routed with the address that was asked", f.is(), f.notHandedOver(), answer, f.originalDestination(), f.write(f.source)))
-	}
+			static("frames of our tunnels", byTunnel(setTunnelOut))))
 	return l
+}
+
+// byLink checks the source of what comes from a bridge. It drops what a bridge hands to the port that it came in by, past all rules
+// for frames, and what other hosts send through WireGuard outside our tunnels.
+func byLink() rule {
+	return static("packets from bridges, their ports and WireGuard links", meta(expr.MetaKeyIIFNAME, register1), verdictMap(setLinks))
 }
 
 // notHandedOver excludes IPv4 packets on their way to an ingress tunnel, whose destination is in the reserved range 240.0.0.0/4. The
@@ -106,37 +87,6 @@ func (f family) notHandedOver() match {
 	return append(f.address(f.destination, register1),
 		&expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 4, Mask: []byte{0xf0, 0, 0, 0}, Xor: make([]byte, 4)},
 		&expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: []byte{0xf0, 0, 0, 0}})
-}
-
-// toTunnel matches datagrams with frames of our networks.
-func toTunnel() match {
-	return all(transport(), equals(byte(netstate.UDP)), destinationPort(register1), loadTunnelID(behindOne), inSet(setTunnel))
-}
-
-// inClear matches frames of encrypted networks that come in, or leave, by another link than one that encrypts.
-func inClear(link expr.MetaKey) match {
-	return all(toTunnel(), loadTunnelID(register1), inSet(setEncrypted), meta(link, register1), notInSet(setEncrypting))
-}
-
-// What the library has no names for: whether a packet was in IPsec, and whether it will be (NFT_META_SECPATH and NFT_RT_XFRM in
-// include/uapi/linux/netfilter/nf_tables.h).
-const (
-	metaIPsec  expr.MetaKey = 25
-	routeIPsec expr.RtKey   = 4
-)
-
-// channeled matches frames of networks that IPsec encrypts.
-func channeled() match { return all(toTunnel(), loadTunnelID(register1), inSet(setChanneled)) }
-
-// ofProcess matches what a socket of the host sends; the kernel's own tunnels have none of a user.
-func ofProcess() match {
-	return append(meta(expr.MetaKeySKUID, register1), &expr.Cmp{Op: expr.CmpOpGte, Register: register1, Data: make([]byte, 4)})
-}
-
-// loadTunnelID loads the number of a network: it is behind the headers of UDP, and the flags of VXLAN (RFC 7348
-// section 5).
-func loadTunnelID(register uint32) match {
-	return match{&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 12, Len: 3, DestRegister: register}}
 }
 
 // senders is the table for frames that come in by ports of bridges. It is asked before the
@@ -165,7 +115,8 @@ func (o Options) senders() layout {
 	}
 	forward := base("forward", nftables.ChainHookForward, bridgeFilter(), nftables.ChainTypeFilter, isolated())
 	if !o.KeepPackets {
-		forward.rules = append(forward.rules, relayed()...)
+		l.chains = append(l.chains, chain{name: chainRelayed, rules: relayed()})
+		forward.rules = append(forward.rules, static("back to the port that it came from", links(), inSet(setRelay), goTo(chainRelayed)))
 	}
 	l.chains = append(l.chains, forward)
 	return l
@@ -185,15 +136,14 @@ const relayedHops = 31
 
 // relayed judges what goes back to the port of a bridge that it came from.
 func relayed() []rule {
-	back := all(links(), inSet(setRelay))
 	// The time to live is a byte, and the checksum of IPv4 is of two. Newer kernels let no rule write the byte before the
 	// hop limit of IPv6.
 	v4 := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 8, Len: 2, CsumType: expr.CsumTypeInet, CsumOffset: 10}
 	v6 := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 7, Len: 1}
 	return []rule{
-		static("IPv4 that another host takes now", back, toOne(), etherType(unix.ETH_P_IP), cutShort(v4), accept()),
-		static("IPv6 that another host takes now", back, toOne(), etherType(unix.ETH_P_IPV6), cutShort(v6), accept()),
-		static("what went that way before, and all else", back, drop()),
+		static("IPv4 that another host takes now", toOne(), etherType(unix.ETH_P_IP), cutShort(v4), accept()),
+		static("IPv6 that another host takes now", toOne(), etherType(unix.ETH_P_IPV6), cutShort(v6), accept()),
+		static("what went that way before, and all else", drop()),
 	}
 }
 

@@ -42,7 +42,6 @@ func newIngressLayout(f family, name string, want *netstate.Ingress) ingressLayo
 	}
 	proto, service, slot := nftables.TypeInetProto, nftables.TypeInetService, typeNumber
 	l.shapes = []setShape{
-		{name: setMesh, key: types(nftables.TypeIFName)},
 		{name: setFrom, key: types(nftables.TypeEtherAddr), data: types(nftables.TypeVerdict)},
 		{name: setFromAs, key: types(nftables.TypeEtherAddr), data: types(address)},
 		{name: setTo, key: types(nftables.TypeMark, nftables.TypeCTDir), data: types(address)},
@@ -193,19 +192,18 @@ func (f family) lend(offset uint32) match {
 	return match{write}
 }
 
-// over matches packets that come in or leave by the tunnels.
-func (l ingressLayout) over(link expr.MetaKey) match {
-	if len(l.links) == 1 { // which is usual, and faster
-		return all(meta(link, register1), equals(linkName(l.links[0])...))
-	}
-	return all(meta(link, register1), inSet(setMesh))
-}
+// over matches packets that come in or leave by the tunnels, and notOver all others.
+func (l ingressLayout) over(link expr.MetaKey) match { return l.compareLink(link, expr.CmpOpEq) }
 
-func (l ingressLayout) notOver(link expr.MetaKey) match {
+func (l ingressLayout) notOver(link expr.MetaKey) match { return l.compareLink(link, expr.CmpOpNeq) }
+
+// compareLink needs no lookup, which all of the host's traffic would pay for: the name of one tunnel is a prefix of the other's.
+func (l ingressLayout) compareLink(link expr.MetaKey, op expr.CmpOp) match {
+	name := []byte(netstate.IngressLink)
 	if len(l.links) == 1 {
-		return append(meta(link, register1), &expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: linkName(l.links[0])})
+		name = linkName(l.links[0])
 	}
-	return all(meta(link, register1), notInSet(setMesh))
+	return append(meta(link, register1), &expr.Cmp{Op: op, Register: register1, Data: name})
 }
 
 // slotSeed makes all hosts choose the same slot: without one, the kernel takes a number by chance for each rule.

@@ -33,7 +33,6 @@ type madeIngress struct {
 
 // Sets and maps of the table.
 const (
-	setMesh      = "mesh"      // tunnels by which hosts hand packets over
 	setFrom      = "from"      // a host's MAC address to the chain that notes the host
 	setFromAs    = "fromas"    // the same to the address that its packets are routed as
 	setTo        = "to"        // mark and direction of a connection to the address that it is routed to
@@ -144,9 +143,6 @@ func (l ingressLayout) elements(want *netstate.Ingress) map[string]elements {
 	out := make(map[string]elements)
 	for _, shape := range l.shapes {
 		out[shape.name] = make(elements)
-	}
-	for _, link := range want.Links {
-		out[setMesh].put(nil, linkName(link))
 	}
 	for _, h := range want.Hosts {
 		address := h.IPv4.AsSlice()

@@ -14,8 +14,7 @@ const (
 	setOpenRange   = "openrange"  // the same for ranges
 	setInbound     = "inbound"    // bridge to the chain of its policy
 	setConfine     = "confine"    // bridges that nothing leaves
-	setAllow       = "allow"      // pairs of links
-	setSeparate    = "separate"   // bridges, twice
+	setPairs       = "pairs"      // pairs of links, to whether packets pass between them
 	setLoopback    = "loopback"   // bridges that the loopback reaches
 	setHairpin     = "hairpin"    // subnets with their bridges
 	setMasquerade  = "masquerade" // subnets that get the address of the way out
@@ -38,8 +37,7 @@ type setShape struct {
 func shapes() []setShape {
 	proto, port, name := nftables.TypeInetProto, nftables.TypeInetService, nftables.TypeIFName
 	all := []setShape{
-		{name: setAllow, key: types(name, name)},
-		{name: setSeparate, key: types(name, name)},
+		{name: setPairs, key: types(name, name), data: types(nftables.TypeVerdict)},
 		{name: setLoopback, key: types(name)},
 	}
 	for _, suffix := range []string{ipv4, ipv6} {

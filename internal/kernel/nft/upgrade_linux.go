@@ -22,10 +22,13 @@ func (f *Filter) upgrade() error {
 			return err
 		}
 		for _, set := range sets {
-			if ours := f.sets[set.Name]; ours == nil || ours.Table != table || ours.Dynamic {
+			if ours := f.sets[set.Name]; ours != nil && ours.Table == table {
+				set = ours
+			}
+			if set.Dynamic || set.HasTimeout {
 				continue
 			}
-			if err := f.count(f.sets[set.Name], found); err != nil {
+			if err := f.count(set, found); err != nil {
 				return err
 			}
 		}

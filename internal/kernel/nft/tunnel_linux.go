@@ -1,0 +1,91 @@
+package nft
+
+import (
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Each tunnel leads to one chain for incoming frames and one for outgoing frames, by how it is protected.
+const (
+	chainIn, chainOut             = "in-", "out-"
+	byNothing, byWireGuard, byESP = "clear", "wireguard", "ipsec"
+	chainAdmitted                 = "admitted"
+)
+
+// What the library has no names for: whether a packet was in IPsec, and whether it will be (NFT_META_SECPATH and NFT_RT_XFRM in
+// include/uapi/linux/netfilter/nf_tables.h).
+const (
+	metaIPsec  expr.MetaKey = 25
+	routeIPsec expr.RtKey   = 4
+)
+
+func tunnelShapes() []setShape {
+	tunnel, verdict := types(nftables.TypeInetService, typeTunnelID), types(nftables.TypeVerdict)
+	return []setShape{
+		{name: setAdmit + ipv4, key: types(nftables.TypeIPAddr, typeTunnelID)}, {name: setAdmit + ipv6, key: types(nftables.TypeIP6Addr, typeTunnelID)},
+		{name: setTunnelIn, key: tunnel, data: verdict}, {name: setTunnelOut, key: tunnel, data: verdict},
+		{name: setEncrypting, key: types(nftables.TypeIFName)},
+	}
+}
+
+// tunnelElements renders a Tunneled.
+func tunnelElements(i netstate.Intent) []element {
+	key, protection := join(port(i.Port), tunnelID(i.TunnelID)), byNothing
+	if i.Channeled {
+		protection = byESP
+	} else if i.Encrypted {
+		protection = byWireGuard
+	}
+	return []element{leading(setTunnelIn, key, expr.VerdictGoto, chainIn+protection), leading(setTunnelOut, key, expr.VerdictGoto, chainOut+protection)}
+}
+
+// byTunnel hands datagrams with frames of our networks to their chain.
+func byTunnel(set string) match {
+	return all(transport(), equals(byte(netstate.UDP)), destinationPort(register1), loadTunnelID(behindOne), verdictMap(set))
+}
+
+// tunnelChains returns those chains, each before any that leads to it.
+func (o Options) tunnelChains() []chain {
+	admitted := chain{name: chainAdmitted}
+	for _, f := range families() {
+		admitted.rules = append(admitted.rules, static("frames from the hosts of a network",
+			f.is(), f.address(f.source, register1), loadTunnelID(f.afterAddress), inSet(setAdmit+f.suffix), match{&expr.Notrack{}}, accept()))
+	}
+	admitted.rules = append(admitted.rules, static("frames from others", drop()))
+	inClear := func(link expr.MetaKey) match { return all(meta(link, register1), notInSet(setEncrypting)) }
+	var cameClear, leavesClear match // without IPsec, all frames
+	if o.IPsec {
+		cameClear, leavesClear = all(meta(metaIPsec, register1), equals(0)), all(match{&expr.Rt{Key: routeIPsec, Register: register1}}, equals(0))
+	}
+	unless := func(name, comment string, dropped match, next string) chain {
+		return chain{name: name, rules: []rule{static(comment, dropped, drop()), static("the others", goTo(next))}}
+	}
+	return []chain{
+		admitted,
+		{name: chainIn + byNothing, rules: []rule{byLink(), static("the others", goTo(chainAdmitted))}},
+		unless(chainIn+byWireGuard, "frames that did not come encrypted", inClear(expr.MetaKeyIIFNAME), chainAdmitted),
+		unless(chainIn+byESP, "frames that did not come by IPsec", cameClear, chainIn+byNothing),
+		{name: chainOut + byNothing, rules: []rule{
+			static("the host's own connections to published services", meta(expr.MetaKeyPRIORITY, register1), equals(native(netstate.TunnelPriority)...),
+				setPriority(0), match{&expr.Notrack{}}, accept()),
+			static("no program of the host makes frames", ofProcess(), drop()),
+			// The frame inside is tracked where it matters.
+			static("tunnels are no connections", match{&expr.Notrack{}}),
+		}},
+		unless(chainOut+byWireGuard, "frames that would not leave encrypted", inClear(expr.MetaKeyOIFNAME), chainOut+byNothing),
+		unless(chainOut+byESP, "frames that would not leave by IPsec", leavesClear, chainOut+byNothing),
+	}
+}
+
+// ofProcess matches what a socket of the host sends; the kernel's own tunnels have none of a user.
+func ofProcess() match {
+	return append(meta(expr.MetaKeySKUID, register1), &expr.Cmp{Op: expr.CmpOpGte, Register: register1, Data: make([]byte, 4)})
+}
+
+// loadTunnelID loads the number of a network: it is behind the headers of UDP, and the flags of VXLAN (RFC 7348
+// section 5).
+func loadTunnelID(register uint32) match {
+	return match{&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 12, Len: 3, DestRegister: register}}
+}
