@@ -2,6 +2,7 @@ package dnet
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -21,6 +22,17 @@ func TestSubnetAvoidsOtherHosts(t *testing.T) {
 				t.Errorf("the subnet is %s, want %s", got, want)
 			}
 		})
+	}
+}
+
+func TestJoinReportsSubnetCollision(t *testing.T) {
+	beside(t, 2)
+	hosts := newHosts(t, 2)
+	line := joinLine(t, hosts[0].dnet("cluster", "init"))
+	hosts[0].dnet("network", "create", "--driver", "overlay", "--encrypt=false", "app")
+	run(t, hosts[1].host, "ip", "route", "add", "10.0.0.0/16", "via", "192.0.2.254")
+	if out := hosts[1].dnet(line...); !strings.Contains(out, `network "app" overlaps this host's route to 10.0.0.0/16`) {
+		t.Errorf("join says:\n%s", out)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -334,7 +335,7 @@ func (p *part) Join(ctx context.Context, asked httpapi.ClusterJoin) (out httpapi
 		out.Warning = fmt.Sprintf("etcd does not answer this host yet; open TCP port %d on its members", membership.StorePort)
 		return out, nil
 	}
-	out.Warning = p.testPath(ctx)
+	out.Warning = strings.TrimSuffix(strings.Join(append(p.collisions(), p.testPath(ctx)), "; "), "; ")
 	return out, nil
 }
 
