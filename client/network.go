@@ -31,6 +31,11 @@ func (c *Client) CreateNetwork(ctx context.Context, network httpapi.NetworkCreat
 	return ask[string](ctx, c, post(network, "networks"))
 }
 
+// UpdateNetwork changes a network on all hosts.
+func (c *Client) UpdateNetwork(ctx context.Context, network string, update httpapi.NetworkUpdate) error {
+	return c.execute(ctx, post(update, "networks", network, "update"))
+}
+
 // DeleteNetwork deletes a network that has no endpoints. Without force, the daemon's default
 // network is an error.
 func (c *Client) DeleteNetwork(ctx context.Context, network string, force bool) error {

@@ -102,12 +102,14 @@ func (e opening) setFeatures() {
 		Renamed: func(networkID string) { e.naming.Changed(networkID); hosts.Renamed(); e.ingress.Changed(networkID) },
 	})
 	e.setIngress()
+	e.setAccess()
 	e.hosts = hosts
 	e.core.Queue.Handle(kindRules, e.restoreRules)
 	e.core.Use(
 		e.events,
 		e.identity,
 		e.addresses,
+		e.access,
 		e.overlay,
 		hosts,
 		e.calls,

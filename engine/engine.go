@@ -29,6 +29,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/underlay"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/feature/access"
 	"github.com/docker/libnetwork/internal/feature/address"
 	"github.com/docker/libnetwork/internal/feature/attach"
 	hosts "github.com/docker/libnetwork/internal/feature/cluster"
@@ -136,6 +137,7 @@ type Engine struct {
 	naming    *naming.Feature
 	service   *service.Feature
 	overlay   *overlay.Feature
+	access    *access.Feature
 	events    *event.Feature
 
 	statistics opstats.Recorder[cnm.Kind]

@@ -56,7 +56,7 @@ func (e opening) openAgent(replica func() (cnm.IPAM, error)) (err error) {
 // connectHosts gives the cluster's feature what hosts tell each other by.
 func (e opening) connectHosts(ctx context.Context) {
 	options := encrypt.Options{Core: e.core, Host: e.host, Plan: e.Plan, HoldParents: e.attach.HoldParents, Overlay: e.overlay, Events: e.events, Log: e.log}
-	e.wireGuard = encrypt.WireGuard{Options: options, RotateAfter: e.config.RotateKeys, Changed: e.reach.Changed}
+	e.wireGuard = encrypt.WireGuard{Options: options, RotateAfter: e.config.RotateKeys, Changed: e.reach.Changed, Down: e.agent.DownEncrypted}
 	e.channels = encrypt.Channels{Options: options, Address: e.clusterAddress}
 	e.reach = underlay.Underlay{
 		Core: e.core, Host: e.host, Address: e.config.Address, Toward: e.config.Toward, Site: e.config.Site, Describe: e.wireGuard.Describe, Log: e.log,
@@ -170,4 +170,12 @@ func (e *Engine) applying(networkID string, policies int) (applied func()) {
 		return func() {}
 	}
 	return e.shared.Applying(networkID, policies)
+}
+
+// legacyHosts returns the names of the hosts that run an earlier release.
+func (e *Engine) legacyHosts() []string {
+	if e.shared == nil {
+		return nil
+	}
+	return e.shared.Legacy()
 }

@@ -52,12 +52,7 @@ func (e opening) setIngress() {
 			}
 			return e.shared.TunnelEnds()
 		},
-		Legacy: func() []string {
-			if e.shared == nil {
-				return nil
-			}
-			return e.shared.Legacy()
-		},
+		Legacy:    e.legacyHosts,
 		Address:   e.Inside().Address,
 		Handovers: e.handovers, Connect: e.setHandovers, Apply: e.host.Firewall().Ingress,
 		MTU: func() int {

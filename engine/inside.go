@@ -14,6 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/feature/access"
 	"github.com/docker/libnetwork/internal/feature/identity"
 	"github.com/docker/libnetwork/internal/feature/ingress"
 	"github.com/docker/libnetwork/internal/feature/naming"
@@ -29,6 +30,7 @@ type Inside struct {
 	Claims *identity.Claims
 	Outbox *outbox.Outbox
 	Naming *naming.Feature
+	Access *access.Feature
 	Shared *store.Table // nil without a store in common
 	Agent  *agent.Agent // likewise
 	Store  Store
@@ -38,7 +40,7 @@ type Inside struct {
 
 // Inside returns what the engine consists of. It is for this module alone, and may change any day.
 func (e *Engine) Inside() Inside {
-	return Inside{Engine: e, Claims: e.claims, Outbox: e.outbox, Naming: e.naming, Shared: e.shared, Agent: e.agent, Store: e.store, Config: e.config}
+	return Inside{Engine: e, Claims: e.claims, Outbox: e.outbox, Naming: e.naming, Access: e.access, Shared: e.shared, Agent: e.agent, Store: e.store, Config: e.config}
 }
 
 // Records are all that an engine has at one moment, each list sorted by id. They are shared, and must not

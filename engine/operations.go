@@ -304,7 +304,7 @@ func (e Inside) UpdateSandbox(ctx context.Context, sb *Sandbox, draft Sandbox) (
 	err = e.core.EditSandbox(ctx, sb.ID, func(v *cnm.View, was *cnm.Sandbox) (*cnm.Change, error) {
 		is := draft
 		is.Schema, is.ID, is.ContainerID, is.Created = cnm.SchemaVersion, was.ID, was.ContainerID, was.Created
-		is.Namespace = was.Namespace
+		is.Namespace, is.Access = was.Namespace, was.Access
 		if err := is.Check(); err != nil {
 			return nil, err
 		}

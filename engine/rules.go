@@ -26,7 +26,7 @@ const (
 // lackingRules returns the features whose rules a sandbox lacks, by what these do.
 func (e *Engine) lackingRules(ctx context.Context, sb *cnm.Sandbox) map[string]insideRules {
 	out := make(map[string]insideRules)
-	for what, f := range map[string]insideRules{"the redirect to the DNS server": e.naming, "the rules for VIPs": e.service} {
+	for what, f := range map[string]insideRules{"the redirect to the DNS server": e.naming, "the rules for VIPs": e.service, "the gateway for its client": e.access} {
 		if lacks, _ := f.LacksRules(ctx, sb); lacks { // an error says that the namespace has just gone
 			out[what] = f
 		}

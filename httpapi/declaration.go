@@ -46,6 +46,8 @@ type DeclaredNetwork struct {
 	Policies map[string]DeclaredPolicy `json:"policies,omitempty"`
 	// External declares only the policies of a network that already exists.
 	External bool `json:"external,omitempty"`
+	// HostAccess lets the processes of all hosts reach an overlay network.
+	HostAccess bool `json:"host_access,omitempty"`
 }
 
 // DeclaredPolicy is a policy of a network. Its fields are as in PolicyRule.

@@ -37,6 +37,8 @@ type Network struct {
 	HostLinks []string `json:"host_links,omitempty"`
 	// Encryption is Encrypted or NotEncrypted for overlay networks, and otherwise empty.
 	Encryption string `json:"encryption,omitempty"`
+	// HostAccess says that the processes of all hosts reach the overlay network.
+	HostAccess bool `json:"host_access,omitempty"`
 }
 
 // Values of Network.Encryption.
@@ -108,6 +110,13 @@ type NetworkCreate struct {
 	// leaves it to the driver.
 	Scope string   `json:"scope,omitempty"`
 	DNS   []string `json:"dns,omitempty"`
+	// HostAccess lets the processes of all hosts reach an overlay network.
+	HostAccess bool `json:"host_access,omitempty"`
+}
+
+// NetworkUpdate is the body of POST /networks/{network}/update. Fields that are left out stay as they are.
+type NetworkUpdate struct {
+	HostAccess *bool `json:"host_access,omitempty"`
 }
 
 // IPAMConfig asks for one pool. Empty fields leave the choice to the address manager. Its

@@ -77,6 +77,8 @@ type Place struct {
 	Rights string `json:"rights,omitempty"`
 	// Declared has what else a host needs to take a service over.
 	Declared Declared `json:"declared,omitzero"`
+	// HostAccess says that it is its host's own, and is deleted with the network.
+	HostAccess bool `json:"hostAccess,omitempty"`
 	// HandedOver says that Node has been given the service, and may have no record of it yet.
 	HandedOver bool `json:"handedOver,omitempty"`
 }
@@ -131,7 +133,7 @@ func ShortNode(node string) string {
 func (p *Place) Equal(o *Place) bool {
 	return p.Node == o.Node && p.Name == o.Name && p.MAC == o.MAC && p.Host == o.Host && p.Container == o.Container && p.Ended == o.Ended &&
 		maps.Equal(p.Labels, o.Labels) && slices.Equal(p.Networks, o.Networks) && slices.Equal(p.Names, o.Names) && slices.Equal(p.Addresses, o.Addresses) &&
-		p.Rights == o.Rights && p.sameService(o) && p.sameBackend(o)
+		p.Rights == o.Rights && p.HostAccess == o.HostAccess && p.sameService(o) && p.sameBackend(o)
 }
 
 func (p *Place) sameService(o *Place) bool {

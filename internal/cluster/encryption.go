@@ -71,9 +71,10 @@ func (k PublicKey) Address() netip.Addr {
 }
 
 // MarshalText implements encoding.TextMarshaler, in the form that tools for WireGuard have.
-func (k PublicKey) MarshalText() ([]byte, error) {
-	return base64.StdEncoding.AppendEncode(nil, k[:]), nil
-}
+func (k PublicKey) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
+
+// String returns the key in base64.
+func (k PublicKey) String() string { return base64.StdEncoding.EncodeToString(k[:]) }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (k *PublicKey) UnmarshalText(text []byte) error {
@@ -97,6 +98,11 @@ type Peer struct {
 	Greet bool `json:"-"`
 	// Steered says that Endpoint is only a first guess: a Site chooses the peer's endpoint.
 	Steered bool `json:"-"`
+	// Down says that the host answers no probes by this tunnel.
+	Down bool `json:"-"`
+	// Client4 and Client6 are the addresses that a client may send from, which has no Endpoint. A host has the address of its key.
+	Client4 netip.Addr `json:"-"`
+	Client6 netip.Addr `json:"-"`
 }
 
 // Encryption is what a link of kind netstate.WireGuard is to have.

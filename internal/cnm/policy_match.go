@@ -69,7 +69,7 @@ func RightsOf(ep *Endpoint, sb *Sandbox) string {
 // SamePolicies reports whether two records of a network have the same policies at the same revision. Each host numbers policies
 // by itself, so their numbers do not count.
 func SamePolicies(a, b *Network) bool {
-	return a.PolicyRevision == b.PolicyRevision && a.Source == b.Source && slices.EqualFunc(a.Policies, b.Policies, func(p, q Policy) bool {
+	return a.PolicyRevision == b.PolicyRevision && a.Source == b.Source && a.HostAccess == b.HostAccess && slices.EqualFunc(a.Policies, b.Policies, func(p, q Policy) bool {
 		p.Number, q.Number = 0, 0
 		one, _ := json.Marshal(p) // records have a form in JSON, where empty and missing lists are equal
 		other, _ := json.Marshal(q)

@@ -50,6 +50,8 @@ type Network struct {
 	// DNS are the name servers that containers ask which were given none of their own.
 	DNS        []string `json:"dns,omitempty"`
 	Attachable bool     `json:"attachable,omitempty"`
+	// HostAccess lets the processes of all hosts reach the containers and VIPs of an overlay network.
+	HostAccess bool `json:"hostAccess,omitempty"`
 	// Ingress says that the network carries connections to the published ports of a manager's cluster. BalancerIP is the
 	// address that the manager keeps for this host's load balancer; only an Ingress network uses it.
 	Ingress    bool       `json:"ingress,omitempty"`
@@ -71,7 +73,7 @@ type Network struct {
 
 	// Policies say who may reach the network's containers, sorted by name.
 	Policies []Policy `json:"policies,omitempty"`
-	// PolicyRevision grows with each change of them, or of Source.
+	// PolicyRevision grows with each change of them, of Source or of HostAccess.
 	PolicyRevision int `json:"policyRevision,omitempty"`
 	// Source is the absolute path of the file that declared the object, if there is one.
 	Source string `json:"source,omitempty"`
@@ -302,6 +304,8 @@ type Sandbox struct {
 	FlatNamespace `json:"-"`
 	// Ingress says that the sandbox is the host's load balancer in an Ingress network.
 	Ingress bool `json:"ingress,omitempty"`
+	// Access is set by the engine, for host access and WireGuard peers.
+	Access Access `json:"access,omitzero"`
 
 	Hostname   string `json:"hostname,omitempty"`
 	Domainname string `json:"domainname,omitempty"`

@@ -176,7 +176,9 @@ func (d *Declared) Plan(v *cnm.View) ([]Step, *cnm.Change, error) {
 		p.networks[n.Name] = n
 	}
 	for _, sb := range v.Sandboxes() {
-		p.sandboxes[sb.ContainerID] = sb
+		if sb.Access.Kind == "" {
+			p.sandboxes[sb.ContainerID] = sb
+		}
 	}
 	for _, ep := range p.all {
 		p.named[inNetwork{ep.NetworkID, ep.Name}] = ep
@@ -263,10 +265,10 @@ func (p *planner) editNetwork(d *DeclaredNetwork, was *cnm.Network) {
 	case len(fixed) > 0:
 		p.refuse(d.Where, cnm.Forbidden, step, "%s: cannot be changed while the network is there; leave the network out, apply that, and apply this again", list(fixed))
 	default:
-		draft.Labels, draft.Attachable, draft.Source = d.Labels, d.Attachable, p.sourceAfter(was.Source)
+		draft.Labels, draft.Attachable, draft.HostAccess, draft.Source = d.Labels, d.Attachable, d.HostAccess, p.sourceAfter(was.Source)
 	}
 	sameSources := slices.EqualFunc(was.Policies, policies, func(a, b cnm.Policy) bool { return a.Source == b.Source })
-	if len(changed) > 0 || !sameSources || draft.Source != was.Source {
+	if len(changed) > 0 || !sameSources || draft.Source != was.Source || draft.HostAccess != was.HostAccess {
 		draft.Policies, draft.PolicyRevision = policies, was.PolicyRevision+1
 		draft.NumberPoliciesAmong(p.numbers)
 	} else if len(free) == 0 {
@@ -354,6 +356,8 @@ func (p *planner) prune(networks []*cnm.Network) {
 	for _, ep := range p.all {
 		switch {
 		case p.stays[ep.ID]:
+		case gone[ep.NetworkID] != nil && p.before.IsHostAccess(ep):
+			p.change.Endpoints = append(p.change.Endpoints, cnm.Pair[cnm.Endpoint]{Was: ep})
 		case p.removesEndpoint(ep), ep.Implied && gone[ep.NetworkID] != nil:
 			p.change.Endpoints = append(p.change.Endpoints, cnm.Pair[cnm.Endpoint]{Was: ep})
 			if !ep.Implied {

@@ -92,10 +92,11 @@ func compareNetworks(was, is *cnm.Network) (fixed, free differences) {
 	fixed.options("ipam options", was.IPAM.Options, is.IPAM.Options)
 	fixed.subnets(was.Subnets4, was.IPAM.IPv4, is.IPAM.IPv4)
 	fixed.subnets(was.Subnets6, was.IPAM.IPv6, is.IPAM.IPv6)
+	free.add("host_access", was.HostAccess, is.HostAccess)
 	if was.Scope == cnm.Global { // other hosts have copies
 		fixed.labels(was.Labels, is.Labels)
 		fixed.add("attachable", was.Attachable, is.Attachable)
-		return fixed, nil
+		return fixed, free
 	}
 	free.labels(was.Labels, is.Labels)
 	free.add("attachable", was.Attachable, is.Attachable)

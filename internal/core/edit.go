@@ -30,17 +30,37 @@ func (c *Core) CreateNetwork(ctx context.Context, draft *cnm.Network, here bool)
 	return err
 }
 
-// DeleteNetwork deletes a network without endpoints. One of global scope goes from all hosts,
+// DeleteNetwork deletes a network without endpoints, but for those of host access. One of global scope goes from all hosts,
 // unless here says that only this host's copy does.
 func (c *Core) DeleteNetwork(ctx context.Context, id string, here bool) error {
-	_, err := c.Do(ctx, Operation{Locks: lockNetwork(id), Edit: func(v *cnm.View) (*cnm.Change, error) {
-		n := v.Network(id)
+	deletion := func(v *cnm.View) (*cnm.Change, error) {
+		change, n := &cnm.Change{Here: here}, v.Network(id)
 		if n == nil {
-			return nil, cnm.ErrNoSuchNetwork(id)
+			return change, cnm.ErrNoSuchNetwork(id)
 		}
-		return &cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Was: n}}, Here: here}, nil
+		change.Networks = []cnm.Pair[cnm.Network]{{Was: n}}
+		for _, ep := range v.EndpointsOf(id) {
+			if v.IsHostAccess(ep) {
+				change.Endpoints = append(change.Endpoints, cnm.Pair[cnm.Endpoint]{Was: ep})
+			}
+		}
+		return change, nil
+	}
+	_, err := c.Do(ctx, Operation{Edit: deletion, Locks: func(v *cnm.View) []Lock {
+		change, _ := deletion(v) // Edit returns the error
+		return locksOf(v, change)
 	}})
 	return err
+}
+
+// SetHostAccess changes Network.HostAccess on all hosts.
+func (c *Core) SetHostAccess(ctx context.Context, id string, on bool) error {
+	return c.setPolicies(ctx, id, false, func(draft *cnm.Network) error {
+		if draft.HostAccess != on {
+			draft.HostAccess, draft.PolicyRevision = on, draft.PolicyRevision+1
+		}
+		return nil
+	})
 }
 
 // EditPolicies replaces a network's policies, on all hosts that have it, by what edit makes of a copy of them.
@@ -63,7 +83,7 @@ func (c *Core) TakePolicies(ctx context.Context, id string, read func(own *cnm.N
 	return c.setPolicies(ctx, id, true, func(draft *cnm.Network) error {
 		there, err := read(draft)
 		if there != nil {
-			draft.Policies, draft.Source, draft.PolicyRevision = there.Policies, there.Source, there.PolicyRevision
+			draft.Policies, draft.Source, draft.HostAccess, draft.PolicyRevision = there.Policies, there.Source, there.HostAccess, there.PolicyRevision
 		}
 		return err
 	})

@@ -155,7 +155,7 @@ func (x *examination) checkSubnets() []complaint {
 		own := slices.ContainsFunc(x.machine.Host.Links, func(l survey.Link) bool {
 			return l.Name == r.Link && slices.ContainsFunc(l.Addresses, func(a netip.Prefix) bool { return a.Masked() == r.Destination })
 		})
-		if !own {
+		if !own && !(netstate.Route{Gateway: r.Gateway}).IsHostAccess() {
 			report(r.Link, r.Destination, fmt.Sprintf("a route by the link %q", r.Link), true)
 		}
 	}

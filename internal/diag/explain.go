@@ -55,6 +55,7 @@ func Explain(ctx context.Context, o Options, from, to string, port int, protocol
 	if err := w.sender(from); err != nil {
 		return httpapi.Explanation{}, cnm.Wrap(op, err)
 	}
+	w.byHostAccess(to)
 	known, err := w.target(to)
 	if err != nil {
 		return httpapi.Explanation{}, cnm.Wrap(op, err)
@@ -63,7 +64,7 @@ func Explain(ctx context.Context, o Options, from, to string, port int, protocol
 	if known {
 		out.Address = w.destination.String()
 		w.service = o.Engine.Inside().PublishedAt
-		if w.toService(o.Engine.Inside()) {
+		if w.withinAccess() && w.toService(o.Engine.Inside()) {
 			w.start()
 		}
 		w.listening(ctx)

@@ -97,7 +97,8 @@ func (w *walk) route() {
 	}
 	ep := w.holder(w.destination)
 	if n, inside := w.inSubnet(w.destination); ep == nil && inside && n.TunnelID != 0 {
-		w.drop(placeHost, fmt.Sprintf("%s is an address of network %q, which only its own containers reach", w.destination, n.Name), "", asContainer(n.Name))
+		w.drop(placeHost, fmt.Sprintf("%s is an address of network %q, which only its own containers reach", w.destination, n.Name), "",
+			asContainer(n.Name)+"; or let hosts in: dnet network update --host-access "+netstate.ShellWord(n.Name))
 		return
 	}
 	if ep != nil && w.parented(ep).Name != "" {

@@ -126,7 +126,7 @@ func (s *Server) declaredNetwork(name string, in httpapi.DeclaredNetwork) (out e
 	out.Shared = name == s.DefaultNetwork
 	create := httpapi.NetworkCreate{
 		Name: name, NetworkType: in.Driver, DriverOpts: in.DriverOpts, EnableIPv4: in.EnableIPv4, EnableIPv6: in.EnableIPv6, Internal: in.Internal,
-		Attachable: in.Attachable, Scope: in.Scope, DNS: in.DNS, IPAMDriver: in.IPAM.Driver, IPAMOpts: in.IPAM.Options, Labels: in.Labels,
+		Attachable: in.Attachable, HostAccess: in.HostAccess, Scope: in.Scope, DNS: in.DNS, IPAMDriver: in.IPAM.Driver, IPAMOpts: in.IPAM.Options, Labels: in.Labels,
 	}
 	for _, subnet := range in.IPAM.Config {
 		if !subnet.Subnet.IsValid() {
@@ -242,7 +242,7 @@ func declarationOf(v *engine.View, owner string) httpapi.Declaration {
 			continue
 		}
 		sb := v.Sandbox(ep.SandboxID)
-		if sb == nil || ep.Anonymous {
+		if sb == nil || ep.Anonymous || sb.Access.Kind != "" {
 			continue
 		}
 		if out.Containers[sb.ContainerID].Networks == nil {
@@ -280,7 +280,7 @@ func addContainerSettings(to map[string]httpapi.DeclaredContainer, v *engine.Vie
 
 func declarationOfNetwork(n *engine.Network, owner string) httpapi.DeclaredNetwork {
 	out := httpapi.DeclaredNetwork{
-		Driver: n.Driver, DriverOpts: n.Options, EnableIPv6: n.EnableIPv6, Internal: n.Internal, Attachable: n.Attachable, DNS: n.DNS,
+		Driver: n.Driver, DriverOpts: n.Options, EnableIPv6: n.EnableIPv6, Internal: n.Internal, Attachable: n.Attachable, HostAccess: n.HostAccess, DNS: n.DNS,
 		IPAM: httpapi.DeclaredIPAM{Options: n.IPAM.Options}, Labels: usersLabels(n.Labels),
 		Policies: declarationOfPolicies(n, owner),
 	}

@@ -15,7 +15,7 @@ import (
 func networkDraft(in *httpapi.NetworkCreate) (engine.Network, error) {
 	draft := engine.Network{
 		ID: in.ID, Name: in.Name, Driver: in.NetworkType, Scope: cnm.Scope(in.Scope), Labels: in.Labels,
-		EnableIPv4: true, Attachable: in.Attachable, DNS: in.DNS,
+		EnableIPv4: true, Attachable: in.Attachable, HostAccess: in.HostAccess, DNS: in.DNS,
 		IPAM: engine.IPAMConfig{Driver: in.IPAMDriver, AddressSpace: in.AddressSpace, Options: in.IPAMOpts},
 	}
 	for _, options := range []map[string]string{in.NetworkOpts, in.DriverOpts} {

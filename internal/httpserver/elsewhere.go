@@ -196,7 +196,7 @@ func (s *Server) serveHost(ctx context.Context, asked *serviceRequest) (*service
 	}
 	switch asked.Action {
 	case actionDelete:
-		return reply, s.engine.DeleteEndpoint(ctx, ep, asked.Force)
+		return reply, s.deleteOwn(ctx, ep, asked.Force)
 	case actionLeave:
 		sb, err := s.sandbox(asked.Sandbox)
 		if err != nil {

@@ -120,7 +120,7 @@ func (s *Server) deleteEndpoint(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, s.engine.DeleteEndpoint(r.Context(), ep, force)
+	return nil, s.deleteOwn(r.Context(), ep, force)
 }
 
 func (s *Server) join(r *request) (any, error) {
@@ -142,7 +142,7 @@ func (s *Server) attachService(r *request) (any, error) {
 
 func (s *Server) joinService(r *request, x service) (any, error) {
 	in := r.body.(*httpapi.EndpointJoin)
-	sb, err := s.sandbox(in.SandboxID)
+	sb, err := s.container(in.SandboxID)
 	if err != nil {
 		return nil, err
 	}
@@ -173,7 +173,7 @@ func (s *Server) leave(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	sb, err := s.sandbox(r.PathValue("sandbox"))
+	sb, err := s.container(r.PathValue("sandbox"))
 	if err != nil {
 		return nil, err
 	}
@@ -219,7 +219,7 @@ func (s *Server) deleteService(r *request) (any, error) {
 		_, err := s.askHost(r.Context(), x, serviceRequest{Action: actionDelete, Force: in.Force})
 		return nil, err
 	}
-	return nil, s.engine.DeleteEndpoint(r.Context(), x.here, in.Force)
+	return nil, s.deleteOwn(r.Context(), x.here, in.Force)
 }
 
 // backends lists the sandbox that the service is in, if it is in one.

@@ -72,7 +72,7 @@ func (s *Server) deleteNetwork(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !force && len(s.endpoints(n.ID)) == 0 {
+	if !force && !s.engine.View().InUse(n.ID) {
 		if err := s.checkUnneeded(n); err != nil {
 			return nil, cnm.E("delete "+quote("network", n.Name), cnm.Forbidden, err)
 		}
@@ -97,7 +97,7 @@ func (s *Server) pruneNetworks(r *request) (any, error) {
 	report := httpapi.PruneReport{Deleted: []httpapi.Network{}}
 	var errs []error
 	for _, n := range s.engine.View().Networks() {
-		if s.checkUnneeded(n) != nil || !r.matchLabels(n.Labels) || len(s.endpoints(n.ID)) > 0 {
+		if s.checkUnneeded(n) != nil || !r.matchLabels(n.Labels) || s.engine.View().InUse(n.ID) {
 			continue
 		}
 		view := s.networkView(n, false) // while it still has its links
@@ -184,7 +184,7 @@ func hasLabels(n *engine.Network, wanted map[string]string) error {
 func (s *Server) sandboxToConnect(r *request, u *undo.Stack) (*engine.Sandbox, error) {
 	in := r.body.(*httpapi.NetworkConnect)
 	if in.Sandbox == nil {
-		return s.sandbox(in.Container)
+		return s.container(in.Container)
 	}
 	if in.Container != "" {
 		return nil, invalid("container %q: is there beside a sandbox to be made; give one of them", in.Container)
@@ -209,7 +209,7 @@ func (s *Server) disconnect(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	sb, err := s.sandbox(in.Container)
+	sb, err := s.container(in.Container)
 	if err != nil {
 		return nil, err
 	}

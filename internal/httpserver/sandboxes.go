@@ -102,7 +102,7 @@ func (s *Server) deleteSandbox(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	sb, err := s.sandbox(r.PathValue("sandbox"))
+	sb, err := s.container(r.PathValue("sandbox"))
 	if err != nil {
 		return nil, err
 	}

@@ -22,7 +22,7 @@ func (s *Server) networkView(n *engine.Network, holders bool) httpapi.Network {
 	out := httpapi.Network{
 		Name: n.Name, ID: n.ID, Type: n.Driver, Endpoints: []httpapi.EndpointSummary{},
 		Scope: string(n.Scope), Created: n.Created, Labels: n.Labels, DriverOpts: n.Options,
-		EnableIPv4: n.EnableIPv4, EnableIPv6: n.EnableIPv6, Internal: n.Internal, Attachable: n.Attachable,
+		EnableIPv4: n.EnableIPv4, EnableIPv6: n.EnableIPv6, Internal: n.Internal, Attachable: n.Attachable, HostAccess: n.HostAccess,
 		DNS: n.DNS, IPAMDriver: n.IPAM.Driver, IPAMOpts: n.IPAM.Options, Subnets: []httpapi.Subnet{},
 	}
 	out.HostLinks, out.Encryption = hostLinks(s.engine.Parts(n.Owner())), encryptionOf(s.engine.Plan(n))

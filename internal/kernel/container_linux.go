@@ -91,7 +91,7 @@ func (s *space) subnets(ctx context.Context, names map[int]string) ([]netstate.R
 	}
 	for _, r := range routes {
 		route := netstate.Route{Destination: r.Destination, Gateway: r.Gateway, Link: names[r.Link], Metric: r.Metric}
-		if !route.IsDefault() && !r.Unreachable {
+		if !route.IsDefault() && !r.Unreachable && !route.IsHostAccess() {
 			out = append(out, route)
 		}
 	}

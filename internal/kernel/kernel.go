@@ -40,6 +40,8 @@ type Host interface {
 	Namespaces() Namespaces
 	// Container returns the part of the host that acts inside a namespace.
 	Container() Container
+	// Gateways returns the part of the host that makes namespaces forward for a client.
+	Gateways() Gateways
 	// Firewall returns the host's packet filter.
 	Firewall() Firewall
 	// Features returns the prober of the kernel's features.
@@ -165,7 +167,7 @@ type Container interface {
 	Statistics(ctx context.Context, namespace string, links []string) (map[string]Statistics, error)
 	// Prefixes returns what the namespace has a route to, default routes aside (see
 	// netstate.Route.IsDefault): the subnets of its addresses, and the destinations of its
-	// routes.
+	// routes other than those of host access.
 	Prefixes(ctx context.Context, namespace string) ([]netip.Prefix, error)
 	// Subnets is Prefixes with the links, for which it reads all links too. A route over
 	// several links has an empty one.
@@ -208,6 +210,18 @@ type Container interface {
 	HasIPv6(ctx context.Context, namespace string) (bool, error)
 }
 
+// Gateways are namespaces that forward the connections of a client into networks.
+type Gateways interface {
+	// Set replaces a namespace's rules for that. Open connections go on.
+	Set(ctx context.Context, namespace string, want netstate.Gateway) error
+	// Present reports whether the namespace has these rules, and the link to its client.
+	Present(ctx context.Context, namespace, link string) (bool, error)
+	// Do runs do on a thread in the namespace, to open sockets.
+	Do(namespace string, do func() error) error
+	// SplitDNS has systemd-resolved, if it runs, ask a server behind a link of the host for the domains.
+	SplitDNS(ctx context.Context, link string, server netip.Addr, domains []string) error
+}
+
 // Services are what containers reach by the addresses of services.
 type Services struct {
 	// Targets are the addresses behind that of each service, one for each slot. There are as many slots as one of
@@ -221,6 +235,8 @@ type Services struct {
 	Gone []netip.Addr
 	// Unreachable are backends whose UDP flows are forgotten. TCP connections stay, and survive a short outage.
 	Unreachable []netip.Addr
+	// Forwarded also balances what the namespace forwards. It must be the same in all calls for a namespace.
+	Forwarded bool
 }
 
 // Statistics are a link's counters since it was made.

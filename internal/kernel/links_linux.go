@@ -159,6 +159,8 @@ func (a *application) createLink(c netstate.Change, link netstate.Link) error {
 // makeLink makes the link and gets to know it, its peer and its master.
 func (a *application) makeLink(link netstate.Link, attributes rtnl.Attributes) error {
 	switch {
+	case link.Kind == netstate.WireGuard && a.space.name != "":
+		return a.moveWireGuard(link, attributes)
 	case link.Kind == netstate.WireGuard && !a.h.ipv6:
 		return cnm.E("", cnm.Unsupported, choiceError{errors.New("hosts reach each other encrypted by IPv6, which this kernel does not have, or was started " +
 			"without (ipv6.disable=1); create the network without encryption, by the option encrypted=false")})
@@ -186,7 +188,7 @@ func (a *application) makeLink(link netstate.Link, attributes rtnl.Attributes) e
 	}
 	switch {
 	case errors.Is(errs[0], unix.EOPNOTSUPP) && link.Kind == netstate.WireGuard:
-		if made, err = a.startWireGuard(link.Name); err != nil {
+		if made, err = a.startWireGuard(a.space, link.Name); err != nil {
 			return err
 		}
 	case errors.Is(errs[0], unix.EOPNOTSUPP):

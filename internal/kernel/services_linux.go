@@ -37,7 +37,7 @@ func (c container) within(op, namespace string, do func() error) error {
 // Balance implements Container.
 func (c container) Balance(ctx context.Context, namespace string, services Services) error {
 	return c.within("balance services", namespace, func() error {
-		fresh, closeSocket, err := nft.Balance{Table: balanceTable, Targets: services.Targets, Was: services.Was}.Apply()
+		fresh, closeSocket, err := nft.Balance{Table: balanceTable, Targets: services.Targets, Was: services.Was, Forwarded: services.Forwarded}.Apply()
 		if errors.Is(err, nft.ErrOtherwise) {
 			return cnm.E("", cnm.Conflict, err)
 		}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -41,15 +43,15 @@ func findWireGuard() (string, error) {
 	return path, nil
 }
 
-// startWireGuard has the program make a link in the current namespace.
-func (a *application) startWireGuard(name string) (made rtnl.Link, err error) {
+// startWireGuard has the program make a link in a namespace.
+func (a *application) startWireGuard(in *space, name string) (made rtnl.Link, err error) {
 	program, err := findWireGuard()
 	if err != nil {
 		return made, err
 	}
 	ctx, cancel := context.WithTimeout(a.ctx, programTime)
 	defer cancel()
-	err = a.space.namespace.Do(func() error {
+	err = in.namespace.Do(func() error {
 		// A process that is started here is in the namespace of this thread.
 		command := exec.CommandContext(ctx, program, name)
 		command.WaitDelay = time.Second
@@ -60,11 +62,45 @@ func (a *application) startWireGuard(name string) (made rtnl.Link, err error) {
 		return nil
 	})
 	// Another one may have been faster, that a process has started which was killed meanwhile.
-	if there := a.space.conn.Execute(a.ctx, rtnl.GetLink(name, &made)); there != nil || made.Kind != programKind {
+	if there := in.conn.Execute(a.ctx, rtnl.GetLink(name, &made)); there != nil || made.Kind != programKind {
 		return made, cnm.E("", cnm.Internal, fmt.Errorf("%s: %w", program, errors.Join(err, there)))
 	}
 	// The kernel's own links have the group from the start.
-	return made, a.space.conn.Execute(a.ctx, rtnl.SetLinkGroup(made.Index, a.h.group))
+	return made, in.conn.Execute(a.ctx, rtnl.SetLinkGroup(made.Index, a.h.group))
+}
+
+// moveWireGuard creates a link on the host and moves it into the current namespace. Its UDP socket stays the host's.
+func (a *application) moveWireGuard(link netstate.Link, attributes rtnl.Attributes) error {
+	if err := a.lookUp([]string{link.Name}); err != nil {
+		return err
+	}
+	if _, exists := a.known[a.key(link.Name)]; exists {
+		return unix.EEXIST
+	}
+	host, err := a.h.space("")
+	if err != nil {
+		return err
+	}
+	defer host.release()
+	var made rtnl.Link
+	switch err = host.conn.Execute(a.ctx, rtnl.NewPlain(link.Name, attributes, link.Kind)); {
+	case errors.Is(err, unix.EOPNOTSUPP):
+		made, err = a.startWireGuard(host, link.Name)
+	case err == nil, errors.Is(err, unix.EEXIST): // a process was killed before it moved the link
+		err = host.conn.Execute(a.ctx, rtnl.GetLink(link.Name, &made))
+	}
+	if err != nil {
+		return err
+	}
+	if err := host.conn.Execute(a.ctx, rtnl.MoveLink(made.Index, link.Name, a.space.namespace.FD())); err != nil {
+		return errors.Join(err, host.conn.Execute(context.WithoutCancel(a.ctx), rtnl.DeleteLink(made.Index)))
+	}
+	if err := a.space.conn.Execute(a.ctx, rtnl.GetLink(link.Name, &made)); err != nil {
+		return err
+	}
+	made.Alias = attributes.Alias
+	a.known[a.key(link.Name)] = made
+	return nil
 }
 
 // kindOf returns the kind of a link of ours.

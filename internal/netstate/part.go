@@ -82,7 +82,7 @@ const (
 	// where a Forward says, and others nowhere.
 	VXLAN Kind = "vxlan"
 	// WireGuard carries IP packets to other hosts, encrypted. Who the others are is not said here. Where the
-	// kernel has none, the program dnet-wireguard carries them.
+	// kernel has none, the program dnet-wireguard carries them. Its UDP socket is the host's, whichever namespace it is in.
 	WireGuard Kind = "wireguard"
 	// IFB is a link that queues what another link receives, for a Limit.
 	IFB Kind = "ifb"

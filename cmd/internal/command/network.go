@@ -14,8 +14,27 @@ import (
 
 func (a *app) networkCommand() *cobra.Command {
 	return group(&cobra.Command{Use: "network", Short: "Manage networks"},
-		a.networkCreateCommand(), a.networkRemoveCommand(), a.networkListCommand(), a.networkInfoCommand(),
+		a.networkCreateCommand(), a.networkUpdateCommand(), a.networkRemoveCommand(), a.networkListCommand(), a.networkInfoCommand(),
 		a.networkInspectCommand(), a.networkConnectCommand(), a.networkDisconnectCommand(), a.networkPruneCommand())
+}
+
+const hostAccessUsage = "let the processes of all hosts reach the overlay network's containers and VIPs"
+
+func (a *app) networkUpdateCommand() *cobra.Command {
+	var hostAccess bool
+	cmd := &cobra.Command{
+		Use: "update NETWORK", Short: "Change a network on all hosts",
+		Example: "  dnet network update --host-access app\n  dnet network update --host-access=false app",
+		Args:    exactly("NETWORK"), ValidArgsFunction: a.completeNetworks,
+	}
+	cmd.Flags().BoolVar(&hostAccess, "host-access", false, hostAccessUsage)
+	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
+		if !cmd.Flags().Changed("host-access") {
+			return invalid("network", args[0], "nothing to change; see: dnet network update --help")
+		}
+		return c.UpdateNetwork(ctx, args[0], httpapi.NetworkUpdate{HostAccess: &hostAccess})
+	})
+	return cmd
 }
 
 func (a *app) networkRemoveCommand() *cobra.Command {

@@ -28,7 +28,7 @@ type networkFlags struct {
 	auxiliary                 []string
 	ipamDriver, addressSpace  string
 	ipamOptions               []string
-	attachable                bool
+	attachable, hostAccess    bool
 	scope                     string
 	dns                       []string
 	encrypt, encryptGiven     bool
@@ -65,6 +65,7 @@ func (a *app) networkCreateCommand() *cobra.Command {
 	flags.BoolVar(&f.encrypt, "encrypt", true, "encrypt overlay traffic with WireGuard; turn off with --encrypt=false")
 	flags.IntVar(&f.mtu, "mtu", 0, "MTU in bytes (default: 1500 for bridge, the parent's for macvlan and ipvlan, the smallest host MTU minus tunnel overhead for overlay)")
 	flags.BoolVar(&f.attachable, "attachable", false, "mark the network as attachable by standalone containers")
+	flags.BoolVar(&f.hostAccess, "host-access", false, hostAccessUsage)
 	flags.StringArrayVar(&f.dns, "dns", nil, "default upstream DNS server `address` for containers; repeatable")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
 		f.ipv6Given, f.encryptGiven = flags.Changed("ipv6"), flags.Changed("encrypt")
@@ -86,7 +87,7 @@ func (a *app) networkCreateCommand() *cobra.Command {
 func (f *networkFlags) body(name string) (n httpapi.NetworkCreate, err error) {
 	n = httpapi.NetworkCreate{
 		Name: name, ID: f.id, NetworkType: f.driver, IPAMDriver: f.ipamDriver, AddressSpace: f.addressSpace,
-		EnableIPv6: f.ipv6, Internal: f.internal, Attachable: f.attachable, Scope: f.scope, DNS: f.dns,
+		EnableIPv6: f.ipv6, Internal: f.internal, Attachable: f.attachable, HostAccess: f.hostAccess, Scope: f.scope, DNS: f.dns,
 	}
 	if err := checkNewNames("network", name); err != nil {
 		return n, err

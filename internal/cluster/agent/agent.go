@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -155,7 +156,7 @@ func (a *Agent) yield(ctx context.Context, id string) error {
 	return err
 }
 
-// common returns the networks that all hosts have, and this host's endpoints there.
+// common returns the networks that all hosts have, and this host's endpoints there, but for those of host access.
 func (a *Agent) common() (networks []*cnm.Network, endpoints []*cnm.Endpoint) {
 	v := a.core.View()
 	for _, n := range v.Networks() {
@@ -163,7 +164,7 @@ func (a *Agent) common() (networks []*cnm.Network, endpoints []*cnm.Endpoint) {
 			networks, endpoints = append(networks, n), append(endpoints, v.EndpointsOf(n.ID)...)
 		}
 	}
-	return networks, endpoints
+	return networks, slices.DeleteFunc(endpoints, v.IsHostAccess)
 }
 
 // Leave hands this host's services to another, and deletes its other endpoints on the networks of all hosts and its copies of these.

@@ -59,6 +59,11 @@ func (a *Agent) Down(n *cnm.Network, node string) bool {
 	return a.Fences(n.ID, node) || a.monitor.State(liveness.Path{Node: node, Encrypted: a.options.Plan(n).Encrypted}) == liveness.Down
 }
 
+// DownEncrypted reports whether a host answers no probes by the encrypted tunnel.
+func (a *Agent) DownEncrypted(node string) bool {
+	return a.monitor.State(liveness.Path{Node: node, Encrypted: true}) == liveness.Down
+}
+
 // Fences reports whether a host is cut off from a network here, because addresses that it knows have been used again.
 func (a *Agent) Fences(networkID, node string) bool { return a.claims.Fences(networkID, node) }
 

@@ -87,7 +87,7 @@ func unlessDeleted(id string, err error) error {
 // missing deletes this host's copy of a network that the store lacks. One that is in use here is claimed again: the store has been
 // restored, or a container has started without quorum.
 func (a *Agent) missing(ctx context.Context, id string) error {
-	if len(a.core.View().EndpointsOf(id)) > 0 {
+	if a.core.View().InUse(id) {
 		if err := a.Table.ForgetTaken(ctx); err != nil { // another host may have deleted its services
 			return err
 		}
@@ -97,7 +97,7 @@ func (a *Agent) missing(ctx context.Context, id string) error {
 		if stored, err := a.Table.ReadNetwork(ctx, id); stored != nil || err != nil {
 			return err
 		}
-		if unused = len(a.core.View().EndpointsOf(id)) == 0; unused {
+		if unused = !a.core.View().InUse(id); unused {
 			return nil
 		}
 		return a.reclaim(ctx, n)
@@ -185,7 +185,7 @@ func (a *Agent) settle(ctx context.Context, m *cnm.Message) error {
 // withdraw deletes a network whose creation has failed from the store, unless a host has begun to use it.
 func (a *Agent) withdraw(ctx context.Context, n *cnm.Network) error {
 	stored, err := a.Table.ReadNetwork(ctx, n.ID)
-	if stored == nil || !stored.Created.Equal(n.Created) || len(a.core.View().EndpointsOf(n.ID)) > 0 {
+	if stored == nil || !stored.Created.Equal(n.Created) || a.core.View().InUse(n.ID) {
 		return err
 	}
 	if err := a.Table.ReleaseNetwork(ctx, n); err != nil {

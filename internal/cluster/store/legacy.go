@@ -34,8 +34,8 @@ func (t *Table) Legacy() (names []string) {
 	return slices.Compact(names)
 }
 
-// AdmitsLegacy returns an error if a legacy host that joined now would not reach a host, or would open a port that is meant for one
-// address on all of its own.
+// AdmitsLegacy returns an error if a legacy host that joined now would not reach a host, would drop a network's host access, or would
+// open a port that is meant for one address on all of its own.
 func (t *Table) AdmitsLegacy() error {
 	refuse := func(format, name string) error {
 		return cnm.E("", cnm.Forbidden, fmt.Errorf(format+", which this host's release does not support; upgrade it before it joins", name))
@@ -45,6 +45,11 @@ func (t *Table) AdmitsLegacy() error {
 	for _, h := range t.others {
 		if h.Reach != nil && h.Reach.NAT {
 			return refuse("host %q is behind NAT", h.Name)
+		}
+	}
+	for _, n := range t.networks {
+		if n != nil && n.HostAccess {
+			return refuse("network %q has host access", n.Name)
 		}
 	}
 	for _, places := range t.places {

@@ -73,7 +73,7 @@ func (t *Table) ReleaseNetwork(ctx context.Context, n *cnm.Network) error {
 	}
 }
 
-// onlyOwn returns this host's endpoints in a network, by key, or an error that names the hosts that have others.
+// onlyOwn returns this host's endpoints in a network and those for host access, by key, or an error that names the hosts that have others.
 func (t *Table) onlyOwn(tx cnm.Tx, n *cnm.Network) (map[string]*cluster.Place, error) {
 	entries, err := tx.List(keyPlace + n.ID + "/")
 	if err != nil {
@@ -85,7 +85,7 @@ func (t *Table) onlyOwn(tx cnm.Tx, n *cnm.Network) (map[string]*cluster.Place, e
 		if err := json.Unmarshal(entry.Value, p); err != nil {
 			return nil, cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", entry.Key, err))
 		}
-		if p.Node == t.Node && !p.HandedOver {
+		if p.Node == t.Node && !p.HandedOver || p.HostAccess {
 			own[entry.Key] = p
 		} else {
 			hosts[p.Node]++
@@ -121,6 +121,7 @@ func (t *Table) ChangePolicies(ctx context.Context, from int, to *cnm.Network) e
 			return cnm.E("", cnm.Conflict, errors.New("another host has changed the network's policies at the same time; try again"))
 		}
 		common.Schema, common.Policies, common.Source, common.PolicyRevision = max(stored.Schema, cluster.RecordVersion), to.Policies, to.Source, from+1
+		common.HostAccess = to.HostAccess
 		edited, err := rewrite(value, stored, &common)
 		if err != nil {
 			return cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", keyNetwork+to.ID, err))

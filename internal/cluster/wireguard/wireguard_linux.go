@@ -215,13 +215,16 @@ func difference(there *wgtypes.Device, want cluster.Encryption, sent map[cluster
 	for _, p := range want.Peers {
 		have, is := known[p.Key]
 		delete(known, p.Key)
-		own := p.Key.Address()
-		allowed := net.IPNet{IP: own.AsSlice(), Mask: net.CIDRMask(own.BitLen(), own.BitLen())}
-		config := wgtypes.PeerConfig{PublicKey: wgtypes.Key(p.Key)}
-		if !is || len(have.AllowedIPs) != 1 || have.AllowedIPs[0].String() != allowed.String() {
-			config.ReplaceAllowedIPs, config.AllowedIPs = true, []net.IPNet{allowed}
+		if p.Down && have.LastHandshakeTime.After(time.Now()) {
+			// The clock was set back. If the peer's was too, its handshakes look like replays until its last one is forgotten.
+			change.Peers = append(change.Peers, wgtypes.PeerConfig{PublicKey: have.PublicKey, Remove: true})
+			have, is = wgtypes.Peer{}, false
 		}
-		if !is || have.Endpoint == nil || !p.Steered && outdated(have.Endpoint, sent[p.Key], p.Endpoint) {
+		config := wgtypes.PeerConfig{PublicKey: wgtypes.Key(p.Key)}
+		if allowed := allowedIPs(p); !is || !sameIPs(have.AllowedIPs, allowed) {
+			config.ReplaceAllowedIPs, config.AllowedIPs = true, allowed
+		}
+		if !p.Client4.IsValid() && (!is || have.Endpoint == nil || !p.Steered && outdated(have.Endpoint, sent[p.Key], p.Endpoint)) {
 			config.Endpoint = net.UDPAddrFromAddrPort(p.Endpoint)
 		}
 		if interval := keepalive(p, have.PersistentKeepaliveInterval); have.PersistentKeepaliveInterval != interval {
@@ -235,6 +238,23 @@ func difference(there *wgtypes.Device, want cluster.Encryption, sent map[cluster
 		change.Peers = append(change.Peers, wgtypes.PeerConfig{PublicKey: wgtypes.Key(key), Remove: true})
 	}
 	return change, differs || len(change.Peers) > 0
+}
+
+func allowedIPs(p cluster.Peer) (out []net.IPNet) {
+	addresses := []netip.Addr{p.Client4, p.Client6}
+	if !p.Client4.IsValid() {
+		addresses = []netip.Addr{p.Key.Address()}
+	}
+	for _, own := range addresses {
+		out = append(out, net.IPNet{IP: own.AsSlice(), Mask: net.CIDRMask(own.BitLen(), own.BitLen())})
+	}
+	return out
+}
+
+func sameIPs(have, want []net.IPNet) bool {
+	return len(have) == len(want) && !slices.ContainsFunc(want, func(w net.IPNet) bool {
+		return !slices.ContainsFunc(have, func(h net.IPNet) bool { return h.String() == w.String() })
+	})
 }
 
 // keepalive returns the interval that a peer is to have. Steer begins that of a steered peer, once it has a path.

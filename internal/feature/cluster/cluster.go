@@ -135,7 +135,7 @@ func (f *Feature) Own() cluster.Places {
 			}
 			out[n.ID][ep.ID] = p
 			if sb := v.Sandbox(ep.SandboxID); sb != nil {
-				p.Container = sb.ContainerID
+				p.Container, p.HostAccess = sb.ContainerID, sb.Access.Kind == cnm.AccessHost
 			}
 		}
 	}

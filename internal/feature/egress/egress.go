@@ -53,7 +53,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	}
 	after := v.With(c)
 	for _, id := range c.SandboxIDs() {
-		if sb := after.Sandbox(id); sb == nil || sb.Namespace.Kind == cnm.Handover { // the engine that takes the interfaces has a way out of its own
+		if sb := after.Sandbox(id); sb == nil || sb.Namespace.Kind == cnm.Handover || sb.Access.Kind != "" { // these have a way out of their own
 			continue
 		}
 		var own []*cnm.Endpoint

@@ -49,6 +49,8 @@ type WireGuard struct {
 	RotateAfter time.Duration
 	// Changed publishes this host's new keys.
 	Changed func()
+	// Down reports whether a host answers no probes by the encrypted tunnel.
+	Down func(node string) bool
 
 	cluster.Encrypter
 	shared *store.Table
@@ -249,7 +251,7 @@ func (w *WireGuard) greet(ctx context.Context) (map[netip.Addr]bool, error) {
 	var all []cluster.Peer
 	for _, address := range slices.SortedFunc(maps.Keys(peers), netip.Addr.Compare) {
 		p := peers[address]
-		p.Greet = p.Greet || keys.Changing()
+		p.Greet, p.Down = p.Greet || keys.Changing(), w.Down(p.Node)
 		all, reached[address] = append(all, p), true
 	}
 	for _, k := range keys.All() {

@@ -71,7 +71,9 @@ func (f *Feature) network(u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[
 			}
 			var names []string
 			for _, ep := range v.EndpointsOf(p.Was.ID) {
-				names = append(names, ep.Name)
+				if !v.IsHostAccess(ep) {
+					names = append(names, ep.Name)
+				}
 			}
 			return &cnm.ActiveEndpointsError{Name: p.Was.Name, ID: p.Was.ID, Endpoints: names}
 		}

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/docker/libnetwork/internal/atomicfile"
@@ -47,6 +48,7 @@ type Feature struct {
 	Options
 	// forwarder asks name servers outside for the DNS servers of all sandboxes.
 	forwarder *resolver.Forwarder
+	upstreams atomic.Pointer[readUpstreams]
 
 	mu       sync.Mutex // guards the maps
 	networks map[string]*networkNames

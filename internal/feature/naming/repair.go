@@ -39,3 +39,12 @@ func (f *Feature) socketsOf(sandboxID string) *sockets {
 	}
 	return nil
 }
+
+// ServerAddresses returns where a sandbox's DNS server listens; zero without one.
+func (f *Feature) ServerAddresses(sandboxID string) (udp, tcp netip.AddrPort) {
+	if s := f.socketsOf(sandboxID); s != nil {
+		udp, _ = netip.ParseAddrPort(s.packets.LocalAddr().String()) // it is one of a socket
+		tcp, _ = netip.ParseAddrPort(s.streams.Addr().String())
+	}
+	return udp, tcp
+}

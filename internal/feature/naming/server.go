@@ -100,9 +100,13 @@ func (b *box) open(ctx context.Context, sb *cnm.Sandbox) (net.PacketConn, net.Li
 }
 
 func (b *box) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.Listener) {
+	upstreams := b.nameServers
+	if sb.Access.Kind != "" {
+		upstreams = b.f.hostUpstreams
+	}
 	b.sockets.Store(&sockets{packets, streams})
 	b.server.Store(resolver.Serve(datagram.New(packets), streams, resolver.Options{
-		View: b.look, Upstreams: b.nameServers, Forwarder: b.f.forwarder, Log: b.f.Log.With("container", sb.ContainerID),
+		View: b.look, Upstreams: upstreams, Forwarder: b.f.forwarder, Log: b.f.Log.With("container", sb.ContainerID),
 	}))
 }
 
@@ -230,6 +234,9 @@ func (f *Feature) askAddress(address netip.Addr) bool {
 // come in by a container's namespace, where it may forge them, are kept for that container only;
 // those that the host gets are for all.
 func (b *box) setNameServers(v *cnm.View, sb *cnm.Sandbox, outside resolvconf.Outside) {
+	if sb.Access.Kind != "" {
+		return
+	}
 	inside := !slices.ContainsFunc(v.Members(b.id), func(ep *cnm.Endpoint) bool {
 		n := v.Network(ep.NetworkID)
 		return n != nil && !n.Internal

@@ -145,6 +145,7 @@ func (f *Feature) reaches(own []*cnm.Endpoint) bool {
 // give writes what a sandbox does not know yet, or all that it is to have.
 func (f *Feature) give(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c *client, services kernel.Services) error {
 	own := v.Members(sb.ID)
+	services.Forwarded = sb.Access.Kind != ""
 	services.Gone = slices.DeleteFunc(slices.Clone(services.Gone), func(a netip.Addr) bool {
 		return slices.ContainsFunc(own, func(ep *cnm.Endpoint) bool { return slices.Contains(core.Addresses(ep), a) })
 	})

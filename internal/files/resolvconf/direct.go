@@ -17,7 +17,7 @@ func (f *File) Direct(ipv6 bool, resolved func() []netip.Addr) {
 	if f.given || len(f.Servers) == 0 {
 		return
 	}
-	stub := slices.ContainsFunc(f.Servers, isResolvedStub)
+	stub := slices.ContainsFunc(f.Servers, IsResolvedStub)
 	f.dropUnreachable(ipv6)
 	if len(f.Servers) == 0 && stub {
 		f.Servers = resolved()
@@ -38,7 +38,8 @@ func (f *File) dropUnreachable(ipv6 bool) {
 	}
 }
 
-func isResolvedStub(a netip.Addr) bool {
+// IsResolvedStub reports whether systemd-resolved listens at the address.
+func IsResolvedStub(a netip.Addr) bool {
 	return a == netip.AddrFrom4([4]byte{127, 0, 0, 53}) || a == netip.AddrFrom4([4]byte{127, 0, 0, 54})
 }
 

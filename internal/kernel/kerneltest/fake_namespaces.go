@@ -209,3 +209,19 @@ func (c fakeContainer) HasIPv6(_ context.Context, namespace string) (bool, error
 	s := c.f.spaces[namespace]
 	return s != nil && !s.links["lo"].Down, nil
 }
+
+// Gateways implements kernel.Host.
+func (*Fake) Gateways() kernel.Gateways { return fakeGateways{} }
+
+// fakeGateways has no traffic to forward.
+type fakeGateways struct{}
+
+func (fakeGateways) Set(context.Context, string, netstate.Gateway) error { return nil }
+
+func (fakeGateways) Present(context.Context, string, string) (bool, error) { return true, nil }
+
+func (fakeGateways) Do(string, func() error) error {
+	return cnm.E("", cnm.Unsupported, errors.New("a fake host has no sockets"))
+}
+
+func (fakeGateways) SplitDNS(context.Context, string, netip.Addr, []string) error { return nil }

@@ -26,6 +26,8 @@ type Balance struct {
 	// between the two is written, and all other services stay. If it is nil, the namespace is read, and has those in Targets
 	// afterwards and no others.
 	Was map[netip.Addr][]netip.Addr
+	// Forwarded also balances what the namespace forwards.
+	Forwarded bool
 }
 
 // chainBalance is the chain's name. A table without a chain of this name, as an earlier version may have left it, is made anew.
@@ -97,7 +99,7 @@ func (b Balance) replace(conn *nftables.Conn) (fresh []netip.Addr, err error) {
 		if len(b.Targets) == 0 {
 			return nil, nil
 		}
-		if err := makeBalance(conn, table, all); err != nil {
+		if err := b.make(conn, table, all); err != nil {
 			return nil, errno.Wrap("nftables: make the table of services", err)
 		}
 	}
@@ -166,14 +168,18 @@ func slottedMaps(table *nftables.Table) (out []slotted) {
 	return out
 }
 
-// makeBalance makes the table with empty maps, in place of one that is not whole.
-func makeBalance(conn *nftables.Conn, table *nftables.Table, maps []slotted) error {
+// make makes the table with empty maps, in place of one that is not whole.
+func (b Balance) make(conn *nftables.Conn, table *nftables.Table, maps []slotted) error {
 	conn.AddTable(table)
 	conn.DelTable(table)
 	conn.AddTable(table)
-	chain := conn.AddChain(&nftables.Chain{
-		Name: chainBalance, Table: table, Type: nftables.ChainTypeNAT, Hooknum: nftables.ChainHookOutput, Priority: nftables.ChainPriorityNATDest,
-	})
+	at := func(name string, hook *nftables.ChainHook) *nftables.Chain {
+		return conn.AddChain(&nftables.Chain{Name: name, Table: table, Type: nftables.ChainTypeNAT, Hooknum: hook, Priority: nftables.ChainPriorityNATDest})
+	}
+	chains := []*nftables.Chain{at(chainBalance, nftables.ChainHookOutput)}
+	if b.Forwarded {
+		chains = append(chains, at("forwarded", nftables.ChainHookPrerouting))
+	}
 	for _, m := range maps {
 		if err := conn.AddSet(m.set, nil); err != nil {
 			return err
@@ -181,7 +187,9 @@ func makeBalance(conn *nftables.Conn, table *nftables.Table, maps []slotted) err
 		rule := static("to one of those behind the address of a service", m.is(), m.target(), match{
 			&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(m.protocol), RegAddrMin: register1},
 		})
-		conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: rule.expressions, UserData: rule.userData()})
+		for _, chain := range chains {
+			conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: rule.expressions, UserData: rule.userData()})
+		}
 	}
 	return conn.Flush()
 }

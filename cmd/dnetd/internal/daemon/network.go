@@ -103,6 +103,9 @@ func (d *daemon) bridgeAddress(ctx context.Context) (netip.Prefix, error) {
 
 // clean deletes all that the engine has, and says how far it has come.
 func (d *daemon) clean(ctx context.Context) {
+	if err := d.engine().Access.Close(ctx); err != nil {
+		d.log.Warn("clean up: the WireGuard peers stay", "error", err)
+	}
 	v := d.engine().View()
 	sandboxes, networks := v.Sandboxes(), v.Networks()
 	total, done := len(sandboxes)+len(networks), 0

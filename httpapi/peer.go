@@ -1,0 +1,40 @@
+package httpapi
+
+import (
+	"net/netip"
+	"time"
+)
+
+// PeerCreate is the body of POST /peers; the answer is the Peer.
+type PeerCreate struct {
+	Name string `json:"name"`
+	// Networks are the names or IDs of those that the peer may reach.
+	Networks []string `json:"networks"`
+	// PublicKey is the client's WireGuard key, in base64.
+	PublicKey string `json:"public_key"`
+	// Port is the UDP port on which this host listens for the peer; 0 chooses a free one.
+	Port uint16 `json:"port,omitempty"`
+	// Labels are those by which policies select the peer.
+	Labels map[string]string `json:"labels,omitempty"`
+}
+
+// Peer is a WireGuard client that reaches networks through this host.
+type Peer struct {
+	Name      string            `json:"name"`
+	Created   time.Time         `json:"created"`
+	Networks  []string          `json:"networks"`
+	Labels    map[string]string `json:"labels,omitempty"`
+	PublicKey string            `json:"public_key"`
+	// HostKey is the public key that this host has for the peer.
+	HostKey string `json:"host_key"`
+	// HostAddress is the one that other hosts know this one by, or else that of its default route.
+	HostAddress netip.Addr `json:"host_address,omitzero"`
+	Port        uint16     `json:"port"`
+	// Addresses, AllowedIPs, DNS and MTU are the values of the client's WireGuard configuration.
+	Addresses  []netip.Addr   `json:"addresses"`
+	AllowedIPs []netip.Prefix `json:"allowed_ips"`
+	DNS        netip.Addr     `json:"dns"`
+	MTU        int            `json:"mtu"`
+	// LatestHandshake is left out if there was none since the host booted.
+	LatestHandshake time.Time `json:"latest_handshake,omitzero"`
+}

@@ -1,0 +1,41 @@
+package diag
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// byHostAccess makes the host's access sandbox the sender, if the host sends to one of that sandbox's networks.
+func (w *walk) byHostAccess(to string) {
+	i := slices.IndexFunc(w.records.Sandboxes, func(sb *cnm.Sandbox) bool { return sb.Access.Kind == cnm.AccessHost })
+	if w.from != placeHost || to == placeHost || i < 0 {
+		return
+	}
+	sb := w.records.Sandboxes[i]
+	if address, err := netip.ParseAddr(strings.Trim(to, "[]")); err == nil {
+		if !w.inNetworksOf(sb, address.Unmap()) {
+			return
+		}
+	} else if answer, err := w.resolve(sb.ID, to); err != nil || !answer.Known {
+		return
+	}
+	w.step(placeHost, fmt.Sprintf("the network has host access: the host's connections enter it through sandbox %q, with that sandbox's address", sb.ContainerID), "", translate)
+	w.from, w.container, w.source = placeContainer, sb, netip.Addr{}
+}
+
+func (w *walk) inNetworksOf(sb *cnm.Sandbox, address netip.Addr) bool {
+	return slices.ContainsFunc(w.members[sb.ID], func(ep *cnm.Endpoint) bool { return ep.IPv4.Contains(address) || ep.IPv6.Contains(address) })
+}
+
+// withinAccess reports whether the packet goes on. An access sandbox forwards only to its networks.
+func (w *walk) withinAccess() bool {
+	if w.from != placeContainer || w.container.Access.Kind == "" || w.inNetworksOf(w.container, w.destination) {
+		return true
+	}
+	w.drop(w.place(), fmt.Sprintf("it forwards only to its own networks, and %s is in none of them", w.destination), "", "see the networks of each peer: dnet peer ls")
+	return false
+}

@@ -1,0 +1,212 @@
+// Package access lets clients that are no containers into networks: the processes of a host, and WireGuard peers such as
+// laptops. Each client has a sandbox with an endpoint in each of its networks, which forwards its connections with SNAT.
+//
+// The sandboxes follow from Network.HostAccess and from the stored peers, and are created again after a reboot.
+package access
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Options are what the feature works with.
+type Options struct {
+	Core *core.Core
+	Host kernel.Host
+	// Disk has this host's records, and Node is its ID.
+	Disk cnm.Store
+	Node string
+	// CreateSandbox and DraftEndpoint complete drafts as they do for containers.
+	CreateSandbox func(context.Context, cnm.Sandbox) (*cnm.Sandbox, error)
+	DraftEndpoint func(cnm.Endpoint) (*cnm.Endpoint, error)
+	// Attached returns the parts of a sandbox's endpoints.
+	Attached func(*cnm.View, *cnm.Sandbox) ([]netstate.Part, error)
+	// Resolver returns the sockets of a sandbox's DNS server; zero without one.
+	Resolver func(sandboxID string) (udp, tcp netip.AddrPort)
+	// Encrypter is nil if the program has not linked WireGuard.
+	Encrypter func(cluster.Sockets) cluster.Encrypter
+	// Legacy returns the names of the hosts that run an earlier release.
+	Legacy func() []string
+}
+
+// Feature implements cnm.Feature.
+type Feature struct {
+	Options
+
+	changing sync.Mutex // held while access sandboxes or peers change; guards closed
+	closed   bool
+}
+
+// Kinds of scope in the core's queue.
+const (
+	kindHost  = "host access"
+	kindPeers = "WireGuard peers"
+)
+
+// New returns the feature, and queues its first run.
+func New(options Options) *Feature {
+	f := &Feature{Options: options}
+	for kind, apply := range map[string]func(context.Context) error{kindHost: f.applyHost, kindPeers: f.applyPeers} {
+		f.Core.Queue.Handle(kind, func(ctx context.Context, _ string) error {
+			f.changing.Lock()
+			defer f.changing.Unlock()
+			if f.closed {
+				return nil
+			}
+			return apply(ctx)
+		})
+		f.Core.Queue.Add(kind, "")
+	}
+	return f
+}
+
+// Close deletes all peers, and keeps access sandboxes from being created again by this process.
+func (f *Feature) Close(ctx context.Context) error {
+	f.changing.Lock()
+	defer f.changing.Unlock()
+	f.closed = true
+	return f.save(ctx, nil)
+}
+
+func kindOf(sb *cnm.Sandbox) string {
+	if sb.Access.Kind == cnm.AccessHost {
+		return kindHost
+	}
+	return kindPeers
+}
+
+// Follow implements cnm.Feature.
+func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
+	for _, p := range c.Networks {
+		was, is := p.Was != nil && p.Was.HostAccess, p.Is != nil && p.Is.HostAccess
+		if was != is && !c.Here {
+			c.Later(func(ctx context.Context) { f.Core.Queue.Wait(ctx, kindHost, "") })
+		} else if was != is {
+			f.Core.Queue.Add(kindHost, "")
+		}
+	}
+	for _, p := range c.Sandboxes {
+		if p.Is == nil && p.Was.Access.Kind != "" {
+			f.Core.Queue.Add(kindOf(p.Was), "")
+		}
+	}
+	if c.Repair && len(c.Applied) == 0 {
+		return
+	}
+	for _, id := range c.SandboxIDs() {
+		if sb := v.Sandbox(id); sb != nil && sb.Access.Kind != "" {
+			f.Core.Queue.Add(kindOf(sb), "")
+		}
+	}
+}
+
+// LacksRules reports whether an access sandbox has lost its firewall or the link to its client.
+func (f *Feature) LacksRules(ctx context.Context, sb *cnm.Sandbox) (bool, error) {
+	if sb.Access.Kind == "" || f.Core.Queue.Busy(kindOf(sb), "") || !f.changing.TryLock() {
+		return false, nil
+	}
+	defer f.changing.Unlock()
+	there, err := f.Host.Gateways().Present(ctx, sb.Namespace.Path, clientLink(sb))
+	return !there && err == nil, err
+}
+
+// RestoreRules restores both.
+func (f *Feature) RestoreRules(ctx context.Context, sb *cnm.Sandbox) error {
+	err := f.Core.RepairSome(ctx, &core.Repair{}, nil, []*cnm.Sandbox{sb})
+	f.Core.Queue.Wait(ctx, kindOf(sb), "")
+	return err
+}
+
+// client is what an access sandbox is to be.
+type client struct {
+	// name is that of the sandbox's container.
+	name     string
+	access   cnm.Access
+	endpoint cnm.Endpoint
+	networks []*cnm.Network
+}
+
+// sandboxes returns the access sandboxes of a kind, by name.
+func (f *Feature) sandboxes(kind cnm.AccessKind) map[string]*cnm.Sandbox {
+	out := make(map[string]*cnm.Sandbox)
+	for _, sb := range f.Core.View().Sandboxes() {
+		if sb.Access.Kind == kind {
+			out[sb.ContainerID] = sb
+		}
+	}
+	return out
+}
+
+func (f *Feature) deleteSandbox(ctx context.Context, sb *cnm.Sandbox) error {
+	if sb == nil {
+		return nil
+	}
+	if err := f.Core.DeleteSandbox(ctx, sb.ID); !errors.Is(err, cnm.NotFound) {
+		return err
+	}
+	return nil
+}
+
+// connect creates a client's sandbox if it is missing, and connects it to its networks and no others. A network that fails does
+// not stop the rest. The firewall comes before the first endpoint, since a new namespace may inherit IP forwarding.
+func (f *Feature) connect(ctx context.Context, c client) (sb *cnm.Sandbox, err error) {
+	if sb = f.sandboxes(c.access.Kind)[c.name]; sb == nil {
+		if sb, err = f.CreateSandbox(ctx, cnm.Sandbox{ContainerID: c.name, Access: c.access}); err != nil {
+			return nil, err
+		}
+	}
+	if err := f.setFirewall(ctx, sb, c.networks); err != nil {
+		return sb, err
+	}
+	missing := slices.Clone(c.networks)
+	for _, ep := range f.Core.View().Members(sb.ID) {
+		if i := slices.IndexFunc(missing, func(n *cnm.Network) bool { return n.ID == ep.NetworkID }); i >= 0 {
+			missing = slices.Delete(missing, i, i+1)
+		} else if deleted := f.Core.DeleteEndpoint(ctx, ep, true); !errors.Is(deleted, cnm.NotFound) {
+			err = errors.Join(err, deleted)
+		}
+	}
+	var errs []error
+	for _, n := range missing {
+		errs = append(errs, cnm.Wrap(fmt.Sprintf("network %q", n.Name), f.join(ctx, sb, n, c.endpoint)))
+	}
+	if len(missing) > 0 { // the DNS server starts with the first endpoint
+		errs = append(errs, f.setFirewall(ctx, sb, c.networks))
+	}
+	return sb, errors.Join(append(errs, err)...)
+}
+
+func (f *Feature) join(ctx context.Context, sb *cnm.Sandbox, n *cnm.Network, draft cnm.Endpoint) error {
+	draft.NetworkID = n.ID
+	ep, err := f.DraftEndpoint(draft)
+	if err != nil {
+		return err
+	}
+	return f.Core.Join(ctx, core.Attachment{Endpoint: ep, NewEndpoint: true, Sandbox: sb})
+}
+
+func (f *Feature) setFirewall(ctx context.Context, sb *cnm.Sandbox, networks []*cnm.Network) error {
+	four, _ := gatewayOf(sb.Access)
+	want := netstate.Gateway{Link: clientLink(sb), Address: four.Addr(), Subnets: subnetsOf(networks...)}
+	want.DNSOverUDP, want.DNSOverTCP = f.Resolver(sb.ID)
+	return f.Host.Gateways().Set(ctx, sb.Namespace.Path, want)
+}
+
+func subnetsOf(networks ...*cnm.Network) (out []netip.Prefix) {
+	for _, n := range networks {
+		for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
+			out = append(out, subnet.Pool.Prefix)
+		}
+	}
+	return out
+}

@@ -1,0 +1,107 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/undo"
+)
+
+// hostContainer is the name of the host's access sandbox.
+const hostContainer = "dnet-host"
+
+// Reserve implements cnm.Feature: it refuses host access where it cannot work.
+func (f *Feature) Reserve(ctx context.Context, _ *undo.Stack, _ *cnm.View, c *cnm.Change) error {
+	if c.Repair || c.Here {
+		return nil
+	}
+	for _, p := range c.Networks {
+		if p.Is == nil || !p.Is.HostAccess || p.Was != nil && p.Was.HostAccess {
+			continue
+		}
+		if err := f.checkHostAccess(ctx, p.Is); err != nil {
+			return c.About(p.Is.ID, cnm.Wrap("host access", err))
+		}
+	}
+	return nil
+}
+
+func (f *Feature) checkHostAccess(ctx context.Context, n *cnm.Network) error {
+	if n.Driver != "overlay" || n.Dynamic {
+		return cnm.E("", cnm.Invalid, errors.New("only for overlay networks outside a swarm; a host reaches its bridge networks without it, and macvlan has the option host_shim"))
+	}
+	if hosts := f.Legacy(); len(hosts) > 0 {
+		return cnm.E("", cnm.Unsupported, fmt.Errorf("hosts %s run an earlier release; upgrade or remove them", strings.Join(hosts, ", ")))
+	}
+	routes, err := f.Host.Container().Subnets(ctx, "")
+	if err != nil {
+		return err
+	}
+	return checkRoutes(n, routes)
+}
+
+// checkRoutes refuses a network whose routes would take traffic from one of the host's.
+func checkRoutes(n *cnm.Network, routes []netstate.Route) error {
+	for _, subnet := range subnetsOf(n) {
+		if i := slices.IndexFunc(routes, func(r netstate.Route) bool { return r.Destination.Overlaps(subnet) }); i >= 0 {
+			return cnm.E("", cnm.Forbidden, fmt.Errorf("subnet %s overlaps this host's route to %s on link %q; delete that route, or use a network with another subnet",
+				subnet, routes[i].Destination, routes[i].Link))
+		}
+	}
+	return nil
+}
+
+// applyHost connects the host to the networks with host access.
+func (f *Feature) applyHost(ctx context.Context) error {
+	sb := f.sandboxes(cnm.AccessHost)[hostContainer]
+	networks := slices.DeleteFunc(f.Core.View().Networks(), func(n *cnm.Network) bool { return !n.HostAccess })
+	if len(networks) == 0 {
+		return f.deleteSandbox(ctx, sb)
+	}
+	routes, err := f.Host.Container().Subnets(ctx, "")
+	if err != nil {
+		return err
+	}
+	gateway, _ := netstate.HostGateway()
+	for _, r := range routes {
+		if r.Destination == gateway.Masked() && (sb == nil || r.Link != hostLink(sb)) {
+			return fmt.Errorf("link %q has the subnet %s, which host access needs; only one daemon on a host can provide it", r.Link, r.Destination)
+		}
+	}
+	var errs []error
+	var domains []string
+	networks = slices.DeleteFunc(networks, func(n *cnm.Network) bool {
+		err := checkRoutes(n, routes)
+		if errs = append(errs, cnm.Wrap(fmt.Sprintf("network %q", n.Name), err)); err == nil && isDomain(n.Name) {
+			domains = append(domains, n.Name)
+		}
+		return err != nil
+	})
+	name, _ := os.Hostname() // without one, policies cannot select this host by name
+	sb, err = f.connect(ctx, client{
+		name: hostContainer, access: cnm.Access{Kind: cnm.AccessHost}, networks: networks,
+		endpoint: cnm.Endpoint{
+			Name: hostContainer + "-" + cluster.ShortNode(f.Node), Anonymous: true,
+			Labels: map[string]string{cnm.LabelAccess: string(cnm.AccessHost), cnm.LabelHost: name},
+		},
+	})
+	if errs = append(errs, err); sb != nil {
+		errs = append(errs, f.Host.Gateways().SplitDNS(ctx, hostLink(sb), gateway.Addr(), domains))
+	}
+	return errors.Join(errs...)
+}
+
+// isDomain reports whether a network's name can be a routing domain.
+func isDomain(name string) bool {
+	const longestLabel = 63 // RFC 1035 section 2.3.4
+	return !slices.ContainsFunc(strings.Split(name, "."), func(label string) bool {
+		return label == "" || len(label) > longestLabel || strings.ContainsAny(label, `\ `)
+	})
+}

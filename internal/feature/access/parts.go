@@ -1,0 +1,135 @@
+package access
+
+import (
+	"cmp"
+	"net/netip"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/firewall"
+	"github.com/docker/libnetwork/internal/linkoption"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+const (
+	// peerNumbers is how many /30 subnets peers have in 198.19.0.0/17, a part of the benchmarking range (RFC 2544) that no LAN uses.
+	peerNumbers = 1 << 13
+	// peerMTU is WireGuard's usual one, for a path of 1500 bytes.
+	peerMTU = 1420
+)
+
+// gatewayOf returns the sandbox's addresses on the link to its client, which has the next ones.
+func gatewayOf(a cnm.Access) (four, six netip.Prefix) {
+	if four, six = netstate.HostGateway(); a.Kind == cnm.AccessHost {
+		return four, six
+	}
+	high, low := byte(a.Number>>6), byte(a.Number<<2)+1
+	address := six.Addr().As16()
+	address[7], address[14], address[15] = 1, high, low
+	return netip.PrefixFrom(netip.AddrFrom4([4]byte{198, 19, high, low}), four.Bits()), netip.PrefixFrom(netip.AddrFrom16(address), six.Bits())
+}
+
+// clientLink is the link in the sandbox that leads to its client.
+func clientLink(sb *cnm.Sandbox) string {
+	if sb.Access.Kind == cnm.AccessHost {
+		return "host0"
+	}
+	return netstate.WireGuardPrefix + sb.ID[:12]
+}
+
+// hostLink is the host's end of that link, for host access.
+func hostLink(sb *cnm.Sandbox) string { return netstate.VethPrefix + sb.ID[:11] }
+
+// reach is what the networks of a sandbox have in common.
+type reach struct {
+	subnets []netip.Prefix
+	ipv6    bool
+	mtu     int
+}
+
+func (f *Feature) reachOf(v *cnm.View, sb *cnm.Sandbox) (reach, error) {
+	r := reach{mtu: netstate.DefaultMTU}
+	if sb.Access.Kind == cnm.AccessPeer {
+		r.mtu = peerMTU
+	}
+	for _, ep := range v.Members(sb.ID) {
+		if n := v.Network(ep.NetworkID); n != nil {
+			r.subnets, r.ipv6 = append(r.subnets, subnetsOf(n)...), r.ipv6 || n.EnableIPv6
+		}
+	}
+	parts, err := f.Attached(v, sb)
+	for _, part := range parts {
+		for _, link := range part.Links {
+			r.mtu = min(r.mtu, cmp.Or(link.MTU, netstate.DefaultMTU))
+		}
+	}
+	r.mtu = max(r.mtu, netstate.LeastIPv6MTU) // the sandbox reports a smaller path MTU
+	return r, err
+}
+
+// Parts implements cnm.Feature.
+func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, err error) {
+	for _, id := range c.SandboxIDs() {
+		sb := v.Sandbox(id)
+		if sb == nil || sb.Access.Kind == "" {
+			continue
+		}
+		r, err := f.reachOf(v, sb)
+		if err != nil {
+			return nil, err
+		}
+		if out = append(out, r.inside(sb)); sb.Access.Kind == cnm.AccessHost {
+			out = append(out, r.onHost(sb))
+		}
+	}
+	return out, nil
+}
+
+// gateways returns the sandbox's addresses in the families that its networks have. IPv4 is always there, for DNS.
+func (r reach) gateways(sb *cnm.Sandbox) []netip.Prefix {
+	four, six := gatewayOf(sb.Access)
+	if r.ipv6 {
+		return []netip.Prefix{four, six}
+	}
+	return []netip.Prefix{four}
+}
+
+func (r reach) inside(sb *cnm.Sandbox) netstate.Part {
+	link := netstate.Link{Name: clientLink(sb), Kind: netstate.Veth, MTU: r.mtu}
+	if sb.Access.Kind == cnm.AccessPeer {
+		link.Kind, link.NoIPv6 = netstate.WireGuard, true
+	}
+	part := netstate.Part{
+		Owner: sb.Owner(), Namespace: sb.Namespace.Path, Links: []netstate.Link{link},
+		Sysctls: append(linkoption.Sysctls(link.Name, r.ipv6),
+			netstate.Sysctl{Key: netstate.Forwarding4, Value: "1"},
+			// The DNS server is on the loopback.
+			netstate.Sysctl{Key: "net/ipv4/conf/" + link.Name + "/route_localnet", Value: "1"}),
+	}
+	if r.ipv6 {
+		part.Sysctls = append(part.Sysctls, netstate.Sysctl{Key: netstate.Forwarding6, Value: "1"})
+	}
+	for _, gateway := range r.gateways(sb) {
+		part.Addrs = append(part.Addrs, netstate.Addr{Link: link.Name, Prefix: gateway})
+	}
+	return part
+}
+
+// onHost routes the networks to the sandbox. The host forwards nothing that way, so neither its LAN nor its other containers get in.
+func (r reach) onHost(sb *cnm.Sandbox) netstate.Part {
+	link := hostLink(sb)
+	part := netstate.Part{
+		Owner:   sb.Owner(),
+		Links:   []netstate.Link{{Name: link, Kind: netstate.Veth, MTU: r.mtu, Peer: netstate.Peer{Namespace: sb.Namespace.Path, Name: clientLink(sb)}}},
+		Sysctls: linkoption.HostSysctls(link, r.ipv6),
+		Intents: firewall.Network{Bridge: link, Internal: true}.Intents(),
+	}
+	for _, gateway := range r.gateways(sb) {
+		part.Addrs = append(part.Addrs, netstate.Addr{Link: link, Prefix: netip.PrefixFrom(gateway.Addr().Next(), gateway.Bits())})
+		for _, subnet := range r.subnets {
+			if subnet.Addr().Is4() == gateway.Addr().Is4() {
+				part.Routes = append(part.Routes, netstate.Route{Destination: subnet, Gateway: gateway.Addr(), Link: link})
+			}
+		}
+	}
+	return part
+}

@@ -1,0 +1,228 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/spelling"
+)
+
+const (
+	// keyPeers is where this host's store has the peers, in format peersVersion.
+	keyPeers     = "peers"
+	peersVersion = 1
+	// firstPeerPort is the one after WireGuard's usual port, which the host may use itself.
+	firstPeerPort = 51821
+	mostPeers     = 256
+)
+
+// Peer is a WireGuard client of this host. Each has its own link, key and UDP port, apart from those of the cluster.
+type Peer struct {
+	Name       string            `json:"name"`
+	Created    time.Time         `json:"created"`
+	NetworkIDs []string          `json:"networkIDs"`
+	Labels     map[string]string `json:"labels,omitempty"`
+	// Key is the client's.
+	Key cluster.PublicKey `json:"key"`
+	// Port is where this host listens for it; zero in a draft chooses one.
+	Port uint16 `json:"port"`
+}
+
+// storedPeer is a peer with what was allocated for it.
+type storedPeer struct {
+	Peer
+	HostKey cluster.PrivateKey `json:"hostKey"`
+	Number  uint16             `json:"number"`
+}
+
+func (f *Feature) load(ctx context.Context) (peers []storedPeer, err error) {
+	err = f.Disk.View(ctx, func(tx cnm.Tx) error {
+		value, err := tx.Get(keyPeers)
+		if err == nil {
+			peers, err = cnm.UnmarshalList[storedPeer](value, peersVersion)
+		}
+		return err
+	})
+	if errors.Is(err, cnm.NotFound) {
+		return nil, nil
+	}
+	return peers, cnm.Wrap("read the stored peers", err)
+}
+
+func (f *Feature) save(ctx context.Context, peers []storedPeer) error {
+	if len(peers) == 0 {
+		return f.Disk.Update(ctx, func(tx cnm.Tx) error { return tx.Delete(keyPeers) })
+	}
+	value, err := cnm.MarshalList(peers, peersVersion)
+	if err != nil {
+		return err
+	}
+	return f.Disk.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyPeers, value) })
+}
+
+// AddPeer lets a client in. It is stored last, so that nothing stays of a call that fails or is killed.
+func (f *Feature) AddPeer(ctx context.Context, draft Peer) error {
+	f.changing.Lock()
+	defer f.changing.Unlock()
+	peers, err := f.load(ctx)
+	if err != nil {
+		return err
+	}
+	if err := f.checkPeer(draft, peers); err != nil {
+		return err
+	}
+	p, err := f.allocate(ctx, draft, peers)
+	if err != nil {
+		return err
+	}
+	if err = f.applyPeer(ctx, p); err == nil {
+		err = f.save(ctx, append(peers, p))
+	}
+	if err != nil {
+		return errors.Join(err, f.deleteSandbox(context.WithoutCancel(ctx), f.sandboxes(cnm.AccessPeer)[p.Name]))
+	}
+	return nil
+}
+
+func (f *Feature) checkPeer(draft Peer, others []storedPeer) error {
+	invalid := func(format, text string) error { return cnm.E("", cnm.Invalid, fmt.Errorf(format, text)) }
+	switch {
+	case f.Encrypter == nil:
+		return cnm.E("", cnm.Unsupported, errors.New("this program has not linked encryption: import github.com/docker/libnetwork/encryption"))
+	case len(others) >= mostPeers:
+		return cnm.E("", cnm.Exhausted, fmt.Errorf("this host has %d peers already; add it on another host", mostPeers))
+	case slices.ContainsFunc(others, func(o storedPeer) bool { return o.Name == draft.Name }):
+		return cnm.E("", cnm.Exists, errors.New("this host has a peer of that name; remove it, or choose another name"))
+	case draft.Name == hostContainer:
+		return invalid("name %q: is reserved for host access", draft.Name)
+	case len(draft.NetworkIDs) == 0:
+		return invalid("peer %q: needs at least one network", draft.Name)
+	case draft.Key == cluster.PublicKey{}:
+		return invalid("peer %q: needs a public key", draft.Name)
+	}
+	for key := range draft.Labels {
+		if strings.HasPrefix(key, "dnet.") {
+			return invalid(`label %q: those that begin with "dnet." are the daemon's own`, key)
+		}
+	}
+	for i, id := range draft.NetworkIDs {
+		switch n := f.Core.View().Network(id); {
+		case n == nil:
+			return cnm.ErrNoSuchNetwork(id)
+		case n.Driver != "overlay" && n.Driver != "bridge" || n.Dynamic:
+			return invalid("network %q: peers need a bridge or overlay network outside a swarm", n.Name)
+		case slices.Contains(draft.NetworkIDs[:i], id):
+			return invalid("network %q: is given twice", n.Name)
+		}
+	}
+	return cnm.CheckNewName("peer", draft.Name)
+}
+
+// allocate chooses a peer's port, key and tunnel addresses. These are random, so that one laptop can be a peer of several hosts.
+func (f *Feature) allocate(ctx context.Context, draft Peer, others []storedPeer) (p storedPeer, err error) {
+	draft.Created = time.Now().UTC().Truncate(time.Millisecond)
+	p = storedPeer{Peer: draft, Number: rand.N[uint16](peerNumbers)} //nolint:gosec // it is no secret
+	ports := netstate.PortRange{First: draft.Port, Last: draft.Port}
+	if draft.Port == 0 {
+		ports = netstate.PortRange{First: firstPeerPort, Last: firstPeerPort + 2*mostPeers}
+	}
+	for port := int(ports.First); port <= int(ports.Last); port++ {
+		p.Port = uint16(port)
+		if err = f.checkPort(ctx, p.Port, others); !errors.Is(err, cnm.Exists) {
+			break
+		}
+	}
+	if err == nil {
+		p.HostKey, err = cluster.NewPrivateKey()
+	}
+	return p, err
+}
+
+func (f *Feature) checkPort(ctx context.Context, port uint16, others []storedPeer) error {
+	if port == cluster.EncryptedPort || port == cluster.OtherPort || slices.ContainsFunc(others, func(o storedPeer) bool { return o.Port == port }) {
+		return cnm.E("", cnm.Exists, fmt.Errorf("UDP port %d: belongs to the cluster or to another peer; choose another", port))
+	}
+	socket, err := f.Host.Ports().Bind(ctx, netstate.UDP, netip.AddrPortFrom(netip.IPv4Unspecified(), port), false)
+	if err != nil {
+		return cnm.Wrap(fmt.Sprintf("UDP port %d", port), err)
+	}
+	return socket.Close()
+}
+
+// RemovePeer deletes a peer with its link and key, which ends its connections.
+func (f *Feature) RemovePeer(ctx context.Context, name string) error {
+	f.changing.Lock()
+	defer f.changing.Unlock()
+	peers, err := f.load(ctx)
+	if err != nil {
+		return err
+	}
+	names := make([]string, len(peers))
+	for i, p := range peers {
+		names[i] = p.Name
+	}
+	i := slices.Index(names, name)
+	if i < 0 {
+		return cnm.E("", cnm.NotFound, errors.New("not found on this host; "+spelling.Advice(name, names)))
+	}
+	if err := f.save(ctx, slices.Delete(peers, i, i+1)); err != nil {
+		return err
+	}
+	f.Core.Queue.Add(kindPeers, "") // which tries again if this fails
+	return f.deleteSandbox(context.WithoutCancel(ctx), f.sandboxes(cnm.AccessPeer)[name])
+}
+
+// applyPeers gives each stored peer its sandbox, and deletes all others. A peer whose networks are all gone stays listed.
+func (f *Feature) applyPeers(ctx context.Context) error {
+	peers, err := f.load(ctx)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for name, sb := range f.sandboxes(cnm.AccessPeer) {
+		if !slices.ContainsFunc(peers, func(p storedPeer) bool { return p.Name == name }) {
+			errs = append(errs, f.deleteSandbox(ctx, sb))
+		}
+	}
+	for _, p := range peers {
+		errs = append(errs, cnm.Wrap(fmt.Sprintf("peer %q", p.Name), f.applyPeer(ctx, p)))
+	}
+	return errors.Join(errs...)
+}
+
+func (f *Feature) networksOf(p storedPeer) (out []*cnm.Network) {
+	for _, id := range p.NetworkIDs {
+		if n := f.Core.View().Network(id); n != nil {
+			out = append(out, n)
+		}
+	}
+	return out
+}
+
+func (f *Feature) applyPeer(ctx context.Context, p storedPeer) error {
+	if f.Encrypter == nil {
+		return cnm.E("", cnm.Unsupported, errors.New("this program has not linked encryption"))
+	}
+	labels := map[string]string{cnm.LabelAccess: string(cnm.AccessPeer)}
+	maps.Copy(labels, p.Labels)
+	access := cnm.Access{Kind: cnm.AccessPeer, Number: p.Number}
+	sb, err := f.connect(ctx, client{name: p.Name, access: access, endpoint: cnm.Endpoint{Name: p.Name, Labels: labels}, networks: f.networksOf(p)})
+	if sb == nil {
+		return err
+	}
+	four, six := gatewayOf(access)
+	return errors.Join(err, f.encrypter(sb).Set(ctx, cluster.Encryption{
+		Link: clientLink(sb), Key: p.HostKey, Port: p.Port,
+		Peers: []cluster.Peer{{Key: p.Key, Client4: four.Addr().Next(), Client6: six.Addr().Next()}},
+	}))
+}

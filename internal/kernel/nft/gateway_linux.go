@@ -1,0 +1,80 @@
+package nft
+
+import (
+	"net"
+	"net/netip"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/errno"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+const (
+	gatewayTable = "libnetwork-gateway"
+	chainGateway = "forward"
+	portDNS      = 53
+)
+
+// Gateway replaces the gateway table in the namespace of the calling thread, atomically. The function closeSocket may take 10 ms,
+// so callers run it in the background; it is nil if there is an error.
+func Gateway(want netstate.Gateway) (closeSocket func() error, err error) {
+	opened, err := dial(Options{})
+	if err != nil {
+		return nil, err
+	}
+	gatewayLayout(want).make(opened.conn, nil)
+	if err := opened.conn.Flush(); err != nil {
+		_ = opened.conn.CloseLasting() // the error that matters is the other one
+		return nil, errno.Wrap("nftables: gateway", err)
+	}
+	return opened.conn.CloseLasting, nil
+}
+
+// HasGateway reports whether the namespace of the calling thread has the gateway table.
+func HasGateway() (bool, error) {
+	there, err := hasChain(unix.NFPROTO_INET, gatewayTable, chainGateway)
+	return there, errno.Wrap("nftables: look for the gateway", err)
+}
+
+func gatewayLayout(want netstate.Gateway) layout {
+	by := func(link expr.MetaKey) match { return all(meta(link, register1), equals(linkName(want.Link)...)) }
+	fromClient, v4 := by(expr.MetaKeyIIFNAME), families()[0]
+	queries := base("dns", nftables.ChainHookPrerouting, beside(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT)
+	for protocol, server := range map[netstate.Protocol]netip.AddrPort{netstate.UDP: want.DNSOverUDP, netstate.TCP: want.DNSOverTCP} {
+		if !server.IsValid() {
+			continue
+		}
+		queries.rules = append(queries.rules, static("the client's DNS queries",
+			fromClient, v4.is(), v4.address(v4.destination, register1), equals(want.Address.AsSlice()...),
+			transport(), equals(byte(protocol)), destinationPort(register1), equals(port(portDNS)...),
+			match{
+				immediate(server.Addr().AsSlice()), &expr.Immediate{Register: register2, Data: port(server.Port())},
+				&expr.NAT{Type: expr.NATTypeDestNAT, Family: unix.NFPROTO_IPV4, RegAddrMin: register1, RegProtoMin: register2},
+			}))
+	}
+	forward := base(chainGateway, nftables.ChainHookForward, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
+		static("open connections", answers(), accept()))
+	for _, subnet := range want.Subnets {
+		forward.rules = append(forward.rules, static("the client's connections into a network", fromClient, bits(expr.CtKeySTATE, stateNew), toSubnet(subnet), accept()))
+	}
+	forward.rules = append(forward.rules, static("all other traffic", drop()))
+	return layout{table: &nftables.Table{Name: gatewayTable, Family: tableFamily}, chains: []chain{
+		queries, forward,
+		base("postrouting", nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource, nftables.ChainTypeNAT,
+			static("networks see the endpoint's address", fromClient, masquerade())),
+	}}
+}
+
+func toSubnet(subnet netip.Prefix) match {
+	f := families()[0]
+	if subnet.Addr().Is6() {
+		f = families()[1]
+	}
+	mask := net.CIDRMask(subnet.Bits(), subnet.Addr().BitLen())
+	return all(f.is(), f.address(f.destination, register1),
+		match{&expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: f.bytes, Mask: mask, Xor: make([]byte, f.bytes)}},
+		equals(subnet.Masked().Addr().AsSlice()...))
+}
