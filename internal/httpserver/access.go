@@ -8,8 +8,8 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/feature/access"
 )
 
 // accessRoutes are those of host access and WireGuard peers.
@@ -52,7 +52,7 @@ func (s *Server) peers(ctx context.Context) ([]httpapi.Peer, error) {
 func (s *Server) createPeer(r *request) (any, error) {
 	in := r.body.(*httpapi.PeerCreate)
 	op := "add " + quote("peer", in.Name)
-	draft := access.Peer{Name: in.Name, Labels: in.Labels, Port: in.Port}
+	draft := cluster.Client{Name: in.Name, Labels: in.Labels, Port: in.Port}
 	if err := draft.Key.UnmarshalText([]byte(in.PublicKey)); err != nil {
 		return nil, cnm.Wrap(op, err)
 	}

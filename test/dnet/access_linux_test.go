@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -175,7 +176,12 @@ func laptop(t *testing.T, namespace, name, configuration string) (dns string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	run(t, namespace, "env", "PATH="+folder+":"+os.Getenv("PATH"), "WG_QUICK_USERSPACE_IMPLEMENTATION="+binaries.Path(t, "dnet-wireguard"), "wg-quick", "up", file)
+	up, log := exec.Command("wg-quick", "up", file), new(kerneltest.Log)
+	up.Env = append(os.Environ(), "PATH="+folder+":"+os.Getenv("PATH"), "WG_QUICK_USERSPACE_IMPLEMENTATION="+binaries.Path(t, "dnet-wireguard"))
+	up.Stderr = log.File(t)
+	if err := kerneltest.Do(namespace, up.Run); err != nil {
+		t.Fatalf("wg-quick: %v\n%s", err, log)
+	}
 	t.Cleanup(func() { run(t, namespace, "ip", "link", "delete", name) })
 	text, err := os.ReadFile(servers)
 	fields := strings.Fields(string(text))

@@ -26,21 +26,9 @@ const (
 	mostPeers     = 256
 )
 
-// Peer is a WireGuard client of this host. Each has its own link, key and UDP port, apart from those of the cluster.
-type Peer struct {
-	Name       string            `json:"name"`
-	Created    time.Time         `json:"created"`
-	NetworkIDs []string          `json:"networkIDs"`
-	Labels     map[string]string `json:"labels,omitempty"`
-	// Key is the client's.
-	Key cluster.PublicKey `json:"key"`
-	// Port is where this host listens for it; zero in a draft chooses one.
-	Port uint16 `json:"port"`
-}
-
 // storedPeer is a peer with what was allocated for it.
 type storedPeer struct {
-	Peer
+	cluster.Client
 	HostKey cluster.PrivateKey `json:"hostKey"`
 	Number  uint16             `json:"number"`
 }
@@ -71,7 +59,7 @@ func (f *Feature) save(ctx context.Context, peers []storedPeer) error {
 }
 
 // AddPeer lets a client in. It is stored last, so that nothing stays of a call that fails or is killed.
-func (f *Feature) AddPeer(ctx context.Context, draft Peer) error {
+func (f *Feature) AddPeer(ctx context.Context, draft cluster.Client) error {
 	f.changing.Lock()
 	defer f.changing.Unlock()
 	peers, err := f.load(ctx)
@@ -94,7 +82,7 @@ func (f *Feature) AddPeer(ctx context.Context, draft Peer) error {
 	return nil
 }
 
-func (f *Feature) checkPeer(draft Peer, others []storedPeer) error {
+func (f *Feature) checkPeer(draft cluster.Client, others []storedPeer) error {
 	invalid := func(format, text string) error { return cnm.E("", cnm.Invalid, fmt.Errorf(format, text)) }
 	switch {
 	case f.Encrypter == nil:
@@ -129,9 +117,9 @@ func (f *Feature) checkPeer(draft Peer, others []storedPeer) error {
 }
 
 // allocate chooses a peer's port, key and tunnel addresses. These are random, so that one laptop can be a peer of several hosts.
-func (f *Feature) allocate(ctx context.Context, draft Peer, others []storedPeer) (p storedPeer, err error) {
+func (f *Feature) allocate(ctx context.Context, draft cluster.Client, others []storedPeer) (p storedPeer, err error) {
 	draft.Created = time.Now().UTC().Truncate(time.Millisecond)
-	p = storedPeer{Peer: draft, Number: rand.N[uint16](peerNumbers)} //nolint:gosec // it is no secret
+	p = storedPeer{Client: draft, Number: rand.N[uint16](peerNumbers)} //nolint:gosec // it is no secret
 	ports := netstate.PortRange{First: draft.Port, Last: draft.Port}
 	if draft.Port == 0 {
 		ports = netstate.PortRange{First: firstPeerPort, Last: firstPeerPort + 2*mostPeers}

@@ -15,7 +15,7 @@ import (
 
 // PeerStatus is a peer with what its WireGuard configuration needs.
 type PeerStatus struct {
-	Peer
+	cluster.Client
 	Networks []*cnm.Network
 	HostKey  cluster.PublicKey
 	// Addresses are the client's in the tunnel, and Routes what it sends there. DNS is among them.
@@ -35,7 +35,7 @@ func (f *Feature) Peers(ctx context.Context) ([]PeerStatus, error) {
 	for i, p := range peers {
 		networks := f.networksOf(p)
 		four, six := gatewayOf(cnm.Access{Kind: cnm.AccessPeer, Number: p.Number})
-		s := PeerStatus{Peer: p.Peer, Networks: networks, HostKey: p.HostKey.Public(), DNS: four.Addr(), MTU: peerMTU, Routes: subnetsOf(networks...)}
+		s := PeerStatus{Client: p.Client, Networks: networks, HostKey: p.HostKey.Public(), DNS: four.Addr(), MTU: peerMTU, Routes: subnetsOf(networks...)}
 		for _, gateway := range []netip.Addr{four.Addr(), six.Addr()} {
 			if gateway.Is4() || slices.ContainsFunc(networks, func(n *cnm.Network) bool { return n.EnableIPv6 }) {
 				s.Addresses, s.Routes = append(s.Addresses, gateway.Next()), append(s.Routes, netip.PrefixFrom(gateway, gateway.BitLen()))
