@@ -17,6 +17,8 @@ const (
 	// keyKnown is where a host says which endpoints of others it leads frames to: the ids of the network
 	// and of its engine follow.
 	keyKnown = "global/known/"
+	// knownVersion is the entry of such a record that has its format. The first format, 0, omits it.
+	knownVersion = "version"
 	// awaitTime is how long a container waits at most until other hosts know it: after a second TCP sends a
 	// segment again that was lost at first (RFC 6298 section 2.1).
 	awaitTime = time.Second
@@ -181,7 +183,7 @@ func listKnown(tx cnm.Tx, prefix string) (map[string]known, error) {
 	out := make(map[string]known)
 	for _, entry := range entries {
 		var k known
-		if json.Unmarshal(entry.Value, &k) != nil {
+		if json.Unmarshal(entry.Value, &k) != nil || k[knownVersion] != 0 {
 			k = nil
 		}
 		out[strings.TrimPrefix(entry.Key, prefix)] = k

@@ -30,8 +30,10 @@ const (
 
 // reply is a host's answer in the store.
 type reply struct {
-	Serial int64           `json:"serial"`
-	Text   json.RawMessage `json:"text,omitempty"`
+	// Version is that of the record; the first, 0, omits it.
+	Version int             `json:"version,omitempty"`
+	Serial  int64           `json:"serial"`
+	Text    json.RawMessage `json:"text,omitempty"`
 }
 
 // questions are those of this host, and those of others.
@@ -205,7 +207,7 @@ func (t *Table) answers(ctx context.Context, serial int64) (map[string]json.RawM
 	defer t.questions.mu.Unlock()
 	for _, entry := range there {
 		var r reply
-		if len(entry.Value) > longestAnswer || json.Unmarshal(entry.Value, &r) != nil {
+		if len(entry.Value) > longestAnswer || json.Unmarshal(entry.Value, &r) != nil || r.Version != 0 {
 			continue // a host that writes that has not answered
 		}
 		id := strings.TrimPrefix(entry.Key, prefix)

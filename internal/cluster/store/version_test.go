@@ -59,3 +59,14 @@ func TestPolicyChangeKeepsUnknownFields(t *testing.T) {
 		t.Errorf("a newer record became %s, error %v", got, err)
 	}
 }
+
+func TestNewerAcknowledgementCountsAsNone(t *testing.T) {
+	table := newTable()
+	err := table.store.Update(t.Context(), func(tx cnm.Tx) error {
+		return errors.Join(tx.Put(knownKey("a", "same"), []byte(`{"here":7}`)), tx.Put(knownKey("a", "newer"), []byte(`{"here":7,"version":1}`)))
+	})
+	got, readErr := table.readKnown(t.Context(), keyKnown+"a/")
+	if err != nil || readErr != nil || got["same"]["here"] != 7 || got["newer"] != nil {
+		t.Errorf("got %v, %v, %v", got, err, readErr)
+	}
+}
