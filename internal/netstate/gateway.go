@@ -17,7 +17,7 @@ type Gateway struct {
 // HostGateway returns the addresses by which a host reaches the networks with host access, with the prefix length of the link.
 // The host has the next address of each. The IPv4 address is also the DNS server, which users write into their configuration.
 func HostGateway() (four, six netip.Prefix) {
-	return netip.MustParsePrefix("169.254.53.53/30"), netip.MustParsePrefix("fd48:abaf:7438::1/126")
+	return netip.MustParsePrefix("169.254.53.53/30"), netip.MustParsePrefix("fd48:abaf:743a::1/126")
 }
 
 // IsHostAccess reports whether the route leads to a network with host access.

@@ -92,6 +92,7 @@ func TestHostAccess(t *testing.T) {
 	m.refuse("only for overlay networks", "network", "create", "--host-access", "bridged")
 	m.dnet("network", "create", "--driver", "overlay", "--ipv6", "--host-access", "--subnet", "10.77.0.0/24", "app")
 	m.dnet("network", "create", "--driver", "overlay", "--ipv6", "--subnet", "10.78.0.0/24", "later")
+	m.dnet("service", "create", "--publish", "8081:80", "web.app")
 	m.backend("app", "one")
 	other.backend("app", "two")
 	other.backend("later", "three")
@@ -144,10 +145,11 @@ func TestHostAccess(t *testing.T) {
 	}
 }
 
-// wantOnlyHost checks that neither the LAN nor other containers get into a network by its host access, nor its containers out.
+// wantOnlyHost checks that the LAN gets into a network only by its published port, and that host access lets no container in or out.
 func wantOnlyHost(m *machine, vip string) {
 	m.t.Helper()
 	lan := outside(m.t, m)
+	m.answeredBy(lan, "[2001:db8::1]:8081", "one", "two")
 	run(m.t, lan, "ip", "route", "add", "default", "via", "192.0.2.1")
 	m.dnet("network", "create", "bridged")
 	m.connect("bridged", "stranger")
