@@ -133,6 +133,7 @@ func (e Cluster) MayLeave() error {
 // there, and its copies of the networks. Other hosts keep theirs. The engine must be closed after it, and opened again without the
 // store; ForgetHost does the rest.
 func (e Cluster) Leave(ctx context.Context) error {
+	defer e.access.Hold()() // or peers would join the networks again
 	if e.agent != nil {
 		if err := e.agent.Leave(ctx); err != nil {
 			return err

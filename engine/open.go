@@ -157,6 +157,7 @@ func (e opening) start(ctx context.Context) {
 		e.background.run(e.addresses.KeepLeases)
 	}
 	e.replayPlugins()
+	e.access.Load(ctx)
 	e.followHosts(ctx)
 	if nodes := e.config.Nodes; nodes != nil {
 		e.background.run(func(ctx context.Context) {

@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -45,6 +46,8 @@ type Feature struct {
 
 	changing sync.Mutex // held while access sandboxes or peers change; guards closed
 	closed   bool
+	// peers is nil until they have been read.
+	peers atomic.Pointer[[]storedPeer]
 }
 
 // Kinds of scope in the core's queue.
@@ -53,7 +56,7 @@ const (
 	kindPeers = "WireGuard peers"
 )
 
-// New returns the feature, and queues its first run.
+// New returns the feature, and registers it with the core's queue.
 func New(options Options) *Feature {
 	f := &Feature{Options: options}
 	for kind, apply := range map[string]func(context.Context) error{kindHost: f.applyHost, kindPeers: f.applyPeers} {
@@ -65,7 +68,6 @@ func New(options Options) *Feature {
 			}
 			return apply(ctx)
 		})
-		f.Core.Queue.Add(kind, "")
 	}
 	return f
 }
@@ -76,6 +78,12 @@ func (f *Feature) Close(ctx context.Context) error {
 	defer f.changing.Unlock()
 	f.closed = true
 	return f.save(ctx, nil)
+}
+
+// Hold keeps access sandboxes as they are until release is called.
+func (f *Feature) Hold() (release func()) {
+	f.changing.Lock()
+	return f.changing.Unlock
 }
 
 func kindOf(sb *cnm.Sandbox) string {

@@ -33,7 +33,19 @@ type storedPeer struct {
 	Number  uint16             `json:"number"`
 }
 
+// Load reads the stored peers, once the records are loaded, and queues what these and the networks need.
+func (f *Feature) Load(ctx context.Context) {
+	f.Core.Queue.Add(kindHost, "")
+	if peers, err := f.load(ctx); err != nil || len(peers)+len(f.sandboxes(cnm.AccessPeer)) > 0 {
+		f.Core.Queue.Add(kindPeers, "")
+	}
+}
+
+// load returns the peers in a list that the caller may change. It reads the store until that has worked once.
 func (f *Feature) load(ctx context.Context) (peers []storedPeer, err error) {
+	if known := f.peers.Load(); known != nil {
+		return slices.Clone(*known), nil
+	}
 	err = f.Disk.View(ctx, func(tx cnm.Tx) error {
 		value, err := tx.Get(keyPeers)
 		if err == nil {
@@ -41,21 +53,28 @@ func (f *Feature) load(ctx context.Context) (peers []storedPeer, err error) {
 		}
 		return err
 	})
-	if errors.Is(err, cnm.NotFound) {
-		return nil, nil
+	if err != nil && !errors.Is(err, cnm.NotFound) {
+		return nil, cnm.Wrap("read the stored peers", err)
 	}
-	return peers, cnm.Wrap("read the stored peers", err)
+	f.peers.CompareAndSwap(nil, &peers)
+	return slices.Clone(peers), nil
 }
 
 func (f *Feature) save(ctx context.Context, peers []storedPeer) error {
-	if len(peers) == 0 {
-		return f.Disk.Update(ctx, func(tx cnm.Tx) error { return tx.Delete(keyPeers) })
-	}
 	value, err := cnm.MarshalList(peers, peersVersion)
 	if err != nil {
 		return err
 	}
-	return f.Disk.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyPeers, value) })
+	err = f.Disk.Update(ctx, func(tx cnm.Tx) error {
+		if len(peers) == 0 {
+			return tx.Delete(keyPeers)
+		}
+		return tx.Put(keyPeers, value)
+	})
+	if err == nil {
+		f.peers.Store(&peers)
+	}
+	return err
 }
 
 // AddPeer lets a client in. It is stored last, so that nothing stays of a call that fails or is killed.
