@@ -6,7 +6,7 @@ GO ?= go
 export GOFLAGS := $(GOFLAGS) -buildvcs=false
 
 .DEFAULT_GOAL := help
-.PHONY: help build dnet dnet-cni dnet-swarm install uninstall deb packages check test long engine engine-suite lint bench bench-page fuzz demo
+.PHONY: help build dnet dnet-cni dnet-swarm install uninstall deb rpm packages check test long engine engine-suite lint bench bench-page fuzz demo
 
 help: ## list the verbs
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -64,11 +64,16 @@ uninstall: ## delete the files that make install wrote; data and networks stay (
 		share/man/man8/dnet.8 share/man/man8/dnet-*.8 share/bash-completion/completions/dnet
 	rm -f '$(DESTDIR)/etc/NetworkManager/conf.d/10-dnet.conf'
 
-deb: ## build a Debian package, and a tarball of static programs, into bin/ (VERSION=, ARCHITECTURE=arm64 for another machine's)
-	@VERSION='$(VERSION)' ./scripts/deb
+deb: ## build a Debian package and a tarball into bin/ (VERSION=, ARCHITECTURE=arm64 for another machine's)
+	@OUT='$(OUT)' VERSION='$(VERSION)' ./scripts/package deb tar
 
-packages: ## build these for amd64 and arm64
-	@for architecture in amd64 arm64; do ARCHITECTURE=$$architecture VERSION='$(VERSION)' ./scripts/deb || exit 1; done
+rpm: ## build an rpm into bin/ (VERSION=, ARCHITECTURE=)
+	@OUT='$(OUT)' VERSION='$(VERSION)' ./scripts/package rpm
+
+ARCHITECTURES ?= amd64 arm64
+
+packages: ## build the deb, the rpm and the tarball for amd64 and arm64 (ARCHITECTURES=)
+	@for architecture in $(ARCHITECTURES); do ARCHITECTURE=$$architecture OUT='$(OUT)' VERSION='$(VERSION)' ./scripts/package deb rpm tar || exit 1; done
 
 # Without root, tests that need it or other programs skip. A namespace of users takes it from root.
 check: ## build, vet, and run the tests that need neither root nor other programs; installs nothing

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -31,54 +32,103 @@ func TestStoredSocketsFit(t *testing.T) {
 	}
 }
 
-// TestPackage builds the Debian package and looks at what is in it. As root, it installs and purges it in a scratch root.
+// TestPackage builds all formats and checks their contents. As root, it installs, upgrades and removes the packages in a scratch root.
 func TestPackage(t *testing.T) {
 	if _, err := exec.LookPath("dpkg-deb"); err != nil {
 		t.Skip("there is no dpkg-deb, which comes with Debian only")
 	}
-	t.Setenv("DPKG_DEB_COMPRESSOR_TYPE", "none") // xz takes a minute
-	out, err := exec.Command("make", "-C", "..", "--no-print-directory", "deb", "VERSION=0.0.1test").CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	built, err := filepath.Glob("../bin/libnetwork-dnet_0.0.1test_*.deb")
-	if err != nil || len(built) != 1 {
-		t.Fatalf("built %q: %v", built, err)
-	}
-	defer os.Remove(built[0]) //nolint:errcheck // it is the test's own
-	out, err = exec.Command("dpkg-deb", "--contents", built[0]).CombinedOutput()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, wanted := range []string{
-		"./usr/bin/dnet\n", "./usr/bin/libnetwork-dnet -> dnet\n", "./usr/share/bash-completion/completions/dnet\n",
-		"./usr/libexec/dnet/dnetd\n", "./usr/libexec/dnet/dnet-compose\n", "./usr/libexec/dnet/dnet-store\n", "./usr/libexec/dnet/dnet-wireguard\n", "./usr/libexec/dnet/dnet-relay\n",
-		"./usr/bin/dnet-hook\n", "./usr/bin/libnetwork-setkey -> dnet-hook\n",
-		"./lib/systemd/system/libnetwork-dnet.service -> dnet.service\n", "./lib/systemd/system/libnetwork-dnet.socket -> dnet.socket\n",
-		"./lib/systemd/system/libnetwork-dnet-plugin.service -> dnet-plugin.service\n",
-		"./lib/systemd/network/10-libnetwork-dnet.network\n", "./usr/lib/NetworkManager/conf.d/10-libnetwork-dnet.conf\n",
-		"./usr/lib/cni/dnet-cni\n", "./usr/lib/cni/dnet-cni-client\n", "./usr/libexec/netavark/dnet\n", "./usr/share/doc/libnetwork-dnet/examples/10-dnet.conflist\n",
-		"./usr/share/man/man8/libnetwork-dnet.8.gz -> dnet.8.gz\n", "./usr/share/doc/libnetwork-dnet/examples/libnetwork.toml\n",
-	} {
-		if !strings.Contains(string(out), wanted) {
-			t.Errorf("%q is not in the package:\n%s", strings.TrimSpace(wanted), out)
+	const version = "0.0.1~git1.test"
+	dir := t.TempDir()
+	output(t, exec.Command("make", "-C", "..", "--no-print-directory", "packages", "ARCHITECTURES="+runtime.GOARCH, "COMPRESSION=none", "VERSION="+version, "OUT="+dir))
+	built := func(pattern string) string {
+		found, err := filepath.Glob(filepath.Join(dir, pattern))
+		if err != nil || len(found) != 1 {
+			t.Fatalf("%s matches %q: %v", pattern, found, err)
 		}
+		return found[0]
 	}
-	unit, err := os.ReadFile("dnet.service")
-	if err != nil {
-		t.Fatal(err)
-	}
-	started := regexp.MustCompile(`(?m)^ExecStart=(\S+)`).FindSubmatch(unit)
-	if started == nil || !strings.Contains(string(out), " ."+string(started[1])+"\n") {
-		t.Errorf("what the unit starts, %q, is not in the package:\n%s", started, out)
-	}
-	t.Run("Lifecycle", func(t *testing.T) {
+	top := "dnet-" + version + "-linux-" + runtime.GOARCH
+	deb, rpm, tarball := built("libnetwork-dnet_"+version+"_*.deb"), built("libnetwork-dnet-"+version+"-1.*.rpm"), built(top+".tar")
+
+	t.Run("deb", func(t *testing.T) {
+		wantFiles(t, output(t, exec.Command("dpkg-deb", "--contents", deb)), " .", append(common(t),
+			"/usr/bin/libnetwork-dnet -> dnet", "/usr/share/man/man8/libnetwork-dnet.8.gz -> dnet.8.gz",
+			"/lib/systemd/system/libnetwork-dnet.service -> dnet.service", "/lib/systemd/system/libnetwork-dnet.socket -> dnet.socket",
+			"/lib/systemd/system/libnetwork-dnet-plugin.service -> dnet-plugin.service",
+			"/lib/systemd/network/10-libnetwork-dnet.network", "/usr/share/zsh/vendor-completions/_dnet"))
+		if got := output(t, exec.Command("dpkg-deb", "--show", "--showformat=${Version} ${Recommends}", deb)); got != version+" nftables" {
+			t.Errorf("the version and recommendations are %q", got)
+		}
+		lifecycle(t, deb)
+	})
+	t.Run("rpm", func(t *testing.T) {
 		kerneltest.RequireRoot(t)
-		lifecycle := exec.Command("unshare", "--mount", "--net", "--uts", "--pid", "--fork", "--kill-child", "sh", "testdata/lifecycle.sh", built[0], t.TempDir())
-		if out, err := lifecycle.CombinedOutput(); err != nil {
-			t.Errorf("%v:\n%s", err, out[max(0, len(out)-8000):])
+		wantFiles(t, output(t, exec.Command("rpm", "--dbpath", t.TempDir(), "--query", "--list", "--verbose", "--package", rpm)), " ", append(common(t),
+			"/usr/lib/systemd/system/dnet.service", "/usr/lib/systemd/system/dnet.socket", "/usr/lib/systemd/system/dnet-plugin.service",
+			"/usr/lib/systemd/network/10-libnetwork-dnet.network", "/usr/share/zsh/site-functions/_dnet"))
+		lifecycle(t, rpm)
+	})
+	t.Run("tar", func(t *testing.T) {
+		wantFiles(t, output(t, exec.Command("tar", "-tvf", tarball)), " "+top+"/", []string{
+			"dnet", "dnetd", "dnet-store", "dnet-cni", "dnet-netavark", "teardown", "README.md", "LICENSE", "completions/_dnet", "man/dnet.8.gz", "systemd/dnet.socket",
+		})
+		if unit := output(t, exec.Command("tar", "-xOf", tarball, top+"/systemd/dnet.service")); !strings.Contains(unit, "\nExecStart=/usr/local/bin/dnetd\n") {
+			t.Errorf("the unit does not start /usr/local/bin/dnetd:\n%s", unit)
 		}
 	})
+}
+
+// common returns the files of both the deb and the rpm, including the program that the unit starts.
+func common(t *testing.T) []string {
+	t.Helper()
+	unit, err := os.ReadFile("dnet.service")
+	started := regexp.MustCompile(`(?m)^ExecStart=(\S+)`).FindSubmatch(unit)
+	if started == nil {
+		t.Fatalf("the unit starts nothing: %v", err)
+	}
+	return []string{
+		string(started[1]), "/usr/bin/dnet", "/usr/bin/dnet-hook", "/usr/bin/libnetwork-setkey -> dnet-hook",
+		"/usr/libexec/dnet/dnet-compose", "/usr/libexec/dnet/dnet-store", "/usr/libexec/dnet/dnet-wireguard", "/usr/libexec/dnet/dnet-relay",
+		"/usr/lib/cni/dnet-cni", "/usr/lib/cni/dnet-cni-client", "/usr/libexec/netavark/dnet", "/usr/lib/NetworkManager/conf.d/10-libnetwork-dnet.conf",
+		"/usr/share/man/man8/dnet.8.gz", "/usr/share/bash-completion/completions/dnet", "/usr/share/fish/vendor_completions.d/dnet.fish",
+		"/usr/share/doc/libnetwork-dnet/examples/10-dnet.conflist", "/usr/share/doc/libnetwork-dnet/examples/libnetwork.toml",
+	}
+}
+
+// wantFiles checks a listing in the style of ls -l, whose paths start with prefix.
+func wantFiles(t *testing.T, listing, prefix string, files []string) {
+	t.Helper()
+	for _, file := range files {
+		if !strings.Contains(listing, prefix+file+"\n") {
+			t.Errorf("%s is missing", file)
+		}
+	}
+	allowed := regexp.MustCompile(`^(l\S+|[-d]rwxr-xr-x|-rw-r--r--) +(\d+ )?root[ /]+root `)
+	for line := range strings.Lines(listing) {
+		if !allowed.MatchString(line) {
+			t.Errorf("wrong mode or owner: %s", line)
+		}
+	}
+}
+
+func lifecycle(t *testing.T, file string) {
+	t.Helper()
+	kerneltest.RequireRoot(t)
+	script := exec.Command("unshare", "--mount", "--net", "--uts", "--pid", "--fork", "--kill-child", "sh", "testdata/scratch.sh", file, t.TempDir())
+	if out, err := script.CombinedOutput(); err != nil {
+		t.Errorf("%v:\n%s", err, out[max(0, len(out)-8000):])
+	}
+}
+
+func output(t *testing.T, c *exec.Cmd) string {
+	t.Helper()
+	var stderr strings.Builder
+	c.Stderr = &stderr
+	out, err := c.Output()
+	if err != nil {
+		t.Fatalf("%s: %v:\n%s%s", c, err, out, &stderr)
+	}
+	return string(out)
 }
 
 // Versions rise with time, whatever the commits' hashes and the committers' time zones.
