@@ -211,16 +211,6 @@ func InNamespace(path string) (pid int, err error) {
 	return 0, nil
 }
 
-// Monotonic returns the reading of the clock that never goes back, CLOCK_MONOTONIC, which
-// systemd asks for.
-func Monotonic() (time.Duration, error) {
-	var t unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &t); err != nil {
-		return 0, errno.Wrap("read clock", err)
-	}
-	return time.Duration(t.Nano()), nil
-}
-
 // BootID returns the identity that each boot of the machine makes anew (random(4)): numbers of
 // processes, and of other things of the kernel's, begin again with it.
 func BootID() (string, error) {

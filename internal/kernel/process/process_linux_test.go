@@ -170,16 +170,6 @@ func TestInNamespace(t *testing.T) {
 	}
 }
 
-func TestMonotonicGoesOn(t *testing.T) {
-	first, err := Monotonic()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if second, _ := Monotonic(); first <= 0 || second < first {
-		t.Errorf("%v, then %v", first, second)
-	}
-}
-
 func FuzzParseStart(f *testing.F) {
 	f.Add("1 (a) b) S 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 4711 20")
 	f.Add("")

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -44,9 +43,6 @@ func Name(int) string { return "" }
 
 // InNamespace returns Unsupported.
 func InNamespace(string) (pid int, err error) { return 0, errUnsupported }
-
-// Monotonic returns Unsupported.
-func Monotonic() (time.Duration, error) { return 0, errUnsupported }
 
 // BootID returns Unsupported.
 func BootID() (string, error) { return "", errUnsupported }

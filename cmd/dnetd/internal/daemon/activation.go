@@ -5,42 +5,21 @@ import (
 	"net"
 	"os"
 	"strconv"
-	"strings"
+
+	"github.com/coreos/go-systemd/v22/activation"
 
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// firstActivated is the descriptor of the first socket that systemd passes on
-// (SD_LISTEN_FDS_START of sd_listen_fds(3)).
-const firstActivated = 3
-
-// passedFiles returns the sockets that systemd has for this process, with the names that it
-// knows them by; none is no error. It works once: the environment is cleared, so that no other
-// process takes them.
+// passedFiles returns the sockets that systemd has for this process, with their names; none is no error. It clears the
+// environment, so that no other process takes them.
 func passedFiles() ([]*os.File, error) {
-	pid, count := os.Getenv("LISTEN_PID"), os.Getenv("LISTEN_FDS")
-	names := strings.Split(os.Getenv("LISTEN_FDNAMES"), ":")
-	if pid != strconv.Itoa(os.Getpid()) {
-		return nil, nil // it is for another process, or for nobody
+	ours, count := os.Getenv("LISTEN_PID") == strconv.Itoa(os.Getpid()), os.Getenv("LISTEN_FDS")
+	files := activation.Files(true)
+	if ours && len(files) == 0 && count != "0" { // the library ignores a bad count
+		return nil, cnm.E("sockets of systemd", cnm.Invalid, fmt.Errorf("$LISTEN_FDS is %q; want a number", count))
 	}
-	for _, name := range []string{"LISTEN_PID", "LISTEN_FDS", "LISTEN_FDNAMES"} {
-		if err := os.Unsetenv(name); err != nil {
-			return nil, cnm.E("sockets of systemd", cnm.Internal, err)
-		}
-	}
-	n, err := strconv.Atoi(count)
-	if err != nil || n < 0 {
-		return nil, cnm.E("sockets of systemd", cnm.Invalid, fmt.Errorf("$LISTEN_FDS is %q, which is no number", count))
-	}
-	var all []*os.File
-	for i := range n {
-		name := "unnamed"
-		if i < len(names) && names[i] != "" {
-			name = names[i]
-		}
-		all = append(all, os.NewFile(uintptr(firstActivated+i), name))
-	}
-	return all, nil
+	return files, nil
 }
 
 // activatedListeners listens at sockets that systemd has opened, if they are protected enough.

@@ -1,14 +1,13 @@
 package daemon
 
 import (
-	"fmt"
 	"net"
 	"os"
-	"strconv"
 	"time"
 
+	systemd "github.com/coreos/go-systemd/v22/daemon"
+
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/kernel/process"
 )
 
 // notifier tells systemd how the daemon is, by the datagrams of sd_notify(3). Without
@@ -21,19 +20,13 @@ type notifier struct {
 
 // newNotifier reads the environment and clears it, so that no child speaks for the daemon.
 func newNotifier() (notifier, error) {
-	n := notifier{socket: os.Getenv("NOTIFY_SOCKET")}
-	usec, pid := os.Getenv("WATCHDOG_USEC"), os.Getenv("WATCHDOG_PID")
-	if usec != "" && (pid == "" || pid == strconv.Itoa(os.Getpid())) {
-		number, err := strconv.ParseUint(usec, 10, 53)
-		if err != nil || number == 0 {
-			return n, cnm.E("systemd", cnm.Invalid, fmt.Errorf("$WATCHDOG_USEC is %q, which is no number above 0", usec))
-		}
-		n.watchdog = time.Duration(number) * time.Microsecond
+	watchdog, err := systemd.SdWatchdogEnabled(true)
+	if err != nil {
+		return notifier{}, cnm.E("systemd", cnm.Invalid, err)
 	}
-	for _, name := range []string{"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"} {
-		if err := os.Unsetenv(name); err != nil {
-			return n, cnm.E("systemd", cnm.Internal, err)
-		}
+	n := notifier{socket: os.Getenv("NOTIFY_SOCKET"), watchdog: watchdog}
+	if err := os.Unsetenv("NOTIFY_SOCKET"); err != nil {
+		return n, cnm.E("systemd", cnm.Internal, err)
 	}
 	return n, nil
 }
@@ -43,6 +36,7 @@ const sendTime = 10 * time.Second
 
 // send tells systemd; the state has one assignment a line, and a control message passes on
 // descriptors. A name that begins with @ is one of the abstract name space, which net knows.
+// SdNotify cannot do this: it passes no descriptors, has no deadline, and needs $NOTIFY_SOCKET to stay set.
 func (n notifier) send(state string, control ...byte) error {
 	if n.socket == "" {
 		return nil
@@ -62,9 +56,5 @@ func (n notifier) send(state string, control ...byte) error {
 
 // reloading is the state that a reload begins with; READY=1 ends it.
 func (n notifier) reloading() error {
-	now, err := process.Monotonic()
-	if err != nil {
-		return err
-	}
-	return n.send(fmt.Sprintf("RELOADING=1\nMONOTONIC_USEC=%d", now.Microseconds()))
+	return n.send(systemd.SdNotifyReloading + "\n" + systemd.SdNotifyMonotonicUsec())
 }
