@@ -4,32 +4,11 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 )
-
-func (x *examination) checkNeighbors() []complaint {
-	endpoints := 0
-	for _, members := range x.members {
-		endpoints += len(members)
-	}
-	var out []complaint
-	for _, family := range []struct{ name, key string }{{"IPv4", keyThresh4}, {"IPv6", keyThresh6}} {
-		most, err := strconv.Atoi(x.machine.Sysctls[family.key])
-		// The host and the containers share it, whatever namespaces they are in: each
-		// container is an entry of the host's, and the host one of each container's.
-		if err != nil || 2*endpoints < most*8/10 {
-			continue
-		}
-		key := strings.ReplaceAll(family.key, "/", ".")
-		out = append(out, warn(fmt.Sprintf("sysctl -w %s=%d", key, 4*max(most, endpoints)),
-			"%d endpoints may need %d entries of the neighbour table for %s, which has room for %d on the whole machine (gc_thresh3)", endpoints, 2*endpoints, family.name, most))
-	}
-	return out
-}
 
 func (x *examination) checkConnections() []complaint {
 	used, most := x.machine.Connections, x.machine.MaxConnections

@@ -1,31 +1,22 @@
 package diag
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
 // What is one for the whole machine cannot be made bad in a namespace: here the numbers
 // are given.
 func TestChecksOfTheWholeMachine(t *testing.T) {
-	var records engine.Records
-	for i := range 450 {
-		records.Endpoints = append(records.Endpoints, &cnm.Endpoint{ID: fmt.Sprint(i), SandboxID: fmt.Sprint(i)})
-	}
 	able := []survey.Ability{{Name: "network namespaces", Present: true}, {Name: "connection tracking", Module: "nf_conntrack"}}
 	for _, c := range []struct {
 		check, level string
 		machine      survey.Report
 	}{
-		{"neighbours", httpapi.LevelWarning, survey.Report{Sysctls: map[string]string{keyThresh4: "1024"}}},
-		{"neighbours", httpapi.LevelOK, survey.Report{Sysctls: map[string]string{keyThresh4: "4096", keyThresh6: "4096"}}},
-		{"neighbours", httpapi.LevelOK, survey.Report{}},
 		{"connections", httpapi.LevelOK, survey.Report{Connections: 79, MaxConnections: 100}},
 		{"connections", httpapi.LevelWarning, survey.Report{Connections: 80, MaxConnections: 100}},
 		{"connections", httpapi.LevelError, survey.Report{Connections: 95, MaxConnections: 100}},
@@ -41,7 +32,7 @@ func TestChecksOfTheWholeMachine(t *testing.T) {
 		{"disk", httpapi.LevelError, survey.Report{Folders: []survey.Folder{{Path: "/data", ReadOnly: true}}}},
 		{"disk", httpapi.LevelWarning, survey.Report{Folders: []survey.Folder{{Path: "/data", Available: 1 << 30, Files: 9999, FilesAvailable: 9}}}},
 	} {
-		x := &examination{scene: newScene(records, &c.machine, "nftables"), dataDir: "/data", instance: "123"}
+		x := &examination{scene: newScene(engine.Records{}, &c.machine, "nftables"), dataDir: "/data", instance: "123"}
 		found := false
 		for _, f := range x.all() {
 			if f.Check == c.check {

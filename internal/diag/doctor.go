@@ -37,6 +37,8 @@ type examination struct {
 	handsOver bool
 	// unmatched describes the selectors of policies that match no container.
 	unmatched []string
+	// remoteEndpoints counts the containers of other hosts, by network ID.
+	remoteEndpoints map[string]int
 	// runtimes is what Docker or podman keeps from working.
 	runtimes []complaint
 	dropped  []complaint
@@ -133,6 +135,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 		out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error()})
 	}
 	x.unmatched, x.runtimes = unmatchedSelectors(o.Engine), runtimeComplaints(o.Engine)
+	x.remoteEndpoints = remoteEndpoints(o.Engine)
 	x.placeInCluster(ctx, o)
 	x.cluster.findLagging(ctx, o.Engine.Inside())
 	x.dropped, x.diverted = x.droppedSources(ctx, o.Engine), x.divertedTunnel(ctx, o.Engine.Inside())

@@ -26,3 +26,6 @@ func Features(context.Context) ([]FeatureStatus, error) {
 func RemoveBridge(_ context.Context, _, name string) error {
 	return cnm.E("remove bridge "+name, cnm.Unsupported, errors.New("this system is not Linux"))
 }
+
+// GrowNeighborTables changes nothing.
+func GrowNeighborTables(string) ([]string, error) { return nil, nil }

@@ -36,6 +36,7 @@ func optionalPrograms() []optionalProgram {
 	_, err := exec.LookPath("dpkg")
 	all := []optionalProgram{
 		{"dpkg-", err != nil, "this is not Debian"},
+		{kerneltest.NeedsLong, kerneltest.Count(0, 1) == 0, "slow tests (make long ONLY=full)"},
 		{"LIBNETWORK_ENGINE=", os.Getenv("LIBNETWORK_ENGINE") == "", "Docker Engine on this library (make long ONLY=engine)"},
 		{"LIBNETWORK_ENGINE_SUITE=", os.Getenv("LIBNETWORK_ENGINE_SUITE") == "", "Docker Engine's own tests (make long ONLY=engine-suite)"},
 	}

@@ -61,6 +61,8 @@ type Report struct {
 	// Connections are the entries of the table of connections, and MaxConnections the most
 	// that there can be; both are zero on a kernel that does not track any.
 	Connections, MaxConnections int
+	// ARP and NDP are the neighbour tables of the whole machine; zero unless the host is the initial namespace.
+	ARP, NDP NeighborTable
 	// Sockets are those that listen by TCP, and all of UDP.
 	Sockets []Port
 	// Free are those of Options.Ports that are not in use.
@@ -71,6 +73,13 @@ type Report struct {
 	Folders []Folder
 	// Errors say what could not be read, and why.
 	Errors []error
+}
+
+// NeighborTable has the counters of a neighbour table.
+type NeighborTable struct {
+	Entries int
+	// Overflows counts the entries that did not fit, since the boot.
+	Overflows uint64
 }
 
 // Ability is something that a kernel can do or not.

@@ -43,6 +43,7 @@ func Take(ctx context.Context, options Options) (*Report, error) {
 		{"iptables-legacy", t.legacy, true},
 		{"bus", t.bus, options.Firewalld},
 		{"connections", t.connections, false},
+		{"neighbour tables", t.neighborTables, false},
 		{"sockets", t.sockets, true},
 		{"programs", t.programs, true},
 		{"folders", t.folders, false},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/docker/libnetwork/cmd/dnetd/internal/backend"
 	"github.com/docker/libnetwork/cmd/dnetd/internal/plugin"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/runtimes"
@@ -21,6 +22,7 @@ func (d *daemon) startPlugin(ctx context.Context) (stop func(), err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
 	group.Go(func() { runtimes.Follow(ctx, options) })
+	group.Go(func() { backend.GrowNeighborTables(ctx, options.Engine, d.log) })
 	return func() {
 		stopServing()
 		cancel()

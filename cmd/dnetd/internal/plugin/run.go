@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"time"
 
@@ -80,5 +81,10 @@ func Run(ctx context.Context, o Options) (err error) {
 	defer func() { err = errors.Join(err, p.Close()) }()
 	v := e.View()
 	log.Info("restored", "networks", len(v.Networks()), "endpoints", len(v.Endpoints()), "data", cfg.Daemon.DataDir, "version", o.Version)
+	var group sync.WaitGroup
+	defer group.Wait()
+	serving, cancel := context.WithCancel(ctx)
+	defer cancel()
+	group.Go(func() { backend.GrowNeighborTables(serving, e, log) })
 	return p.Serve(ctx, grace)
 }
