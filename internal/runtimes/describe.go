@@ -17,6 +17,9 @@ import (
 // largestLabels bounds the labels of a container, in bytes. Every host of a cluster stores them.
 const largestLabels = 32 << 10
 
+// errAgain asks for another attempt, whose reason is recorded already.
+var errAgain = errors.New("the service is not ready for the container")
+
 // describe asks a runtime about a container once, and records the answer.
 func (f *follower) describe(ctx context.Context, r *runtime, sb *cnm.Sandbox) error {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
@@ -49,7 +52,31 @@ func (f *follower) describe(ctx context.Context, r *runtime, sb *cnm.Sandbox) er
 		}
 	}
 	f.readService(ctx, r, sb, c, &d)
-	err = f.record(ctx, sb, d)
+	return f.recordWithService(ctx, sb, d)
+}
+
+// recordWithService records a description; without its service, and with the reason, if that is refused.
+func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d description) error {
+	if d.service.check != "" {
+		if sb.Runtime.ID == "" { // policies must not wait for the cluster store, which the check may need
+			first := d
+			first.service = service{}
+			if err := f.record(ctx, sb, first); err != nil {
+				return err
+			}
+			if sb = f.Engine.View().Sandbox(sb.ID); sb == nil {
+				return nil
+			}
+		}
+		if err := f.declareCheck(ctx, d.service, d.members); err != nil {
+			d.service, d.Problem = service{}, err.Error()
+			if errors.Is(err, cnm.Invalid) || errors.Is(err, cnm.Unsupported) {
+				return f.record(ctx, sb, d)
+			}
+			return errors.Join(f.record(ctx, sb, d), errAgain)
+		}
+	}
+	err := f.record(ctx, sb, d)
 	if d.service.name != "" && (errors.Is(err, cnm.Exists) || errors.Is(err, cnm.Invalid) || errors.Is(err, cnm.Unsupported)) {
 		d.service, d.Problem = service{}, fmt.Sprintf("label %s is not applied: %v", labelService, err)
 		err = f.record(ctx, sb, d)

@@ -1,8 +1,8 @@
-// Package runtimes asks Docker and podman for what their plugin protocols omit: a container's name, aliases, labels and health.
+// Package runtimes asks Docker, podman and containerd for what their plugin protocols omit: a container's name, aliases, labels and health.
 // It keeps the answers in the records of the container's sandbox and endpoints.
 //
 // A runtime holds a container's lock while it calls a plugin, so it is asked afterwards, in the background. Until it answers,
-// the endpoint is marked as cnm.LabelsPending.
+// the endpoint is marked as cnm.LabelsPending. Containerd is the exception.
 package runtimes
 
 import (
@@ -150,7 +150,7 @@ func (f *follower) work(ctx context.Context, r *runtime, id string) {
 		if sb := f.Engine.View().Sandbox(id); sb != nil && lives(sb) {
 			err := f.describe(ctx, r, sb)
 			// The first failures are usual: a start that fails, or a container that ends at once.
-			if err != nil && (pause == longestPause || absent(r)) {
+			if err != nil && !errors.Is(err, errAgain) && (pause == longestPause || absent(r)) {
 				f.failed(ctx, r, sb, err)
 			}
 			if err != nil && !absent(r) { // if it is, watch wakes the sandbox when the socket appears

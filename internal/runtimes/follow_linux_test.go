@@ -93,7 +93,8 @@ func (h *host) wantReach(from, to member, want bool) {
 	}
 }
 
-// serve plays a podman whose containers have their name as the label "role". Inspections wait until started is closed.
+// serve plays a podman whose containers have their name as the label "role". Those named port-N are backends of the
+// service "shop", checked at port N. Inspections wait until started is closed.
 func (h *host) serve(started <-chan struct{}) {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /events", func(w http.ResponseWriter, r *http.Request) {
@@ -106,7 +107,11 @@ func (h *host) serve(started <-chan struct{}) {
 		case <-r.Context().Done():
 		}
 		name := strings.TrimPrefix(r.PathValue("id"), "id-")
-		_, _ = fmt.Fprintf(w, `{"Id": %q, "Name": "/%s", "Config": {"Labels": {"role": %[2]q}}}`, r.PathValue("id"), name)
+		more := ""
+		if port, is := strings.CutPrefix(name, "port-"); is {
+			more = fmt.Sprintf(`, "dnet.service": "shop", "dnet.service.check": "tcp:%s"`, port)
+		}
+		_, _ = fmt.Fprintf(w, `{"Id": %q, "Name": "/%s", "Config": {"Labels": {"role": %[2]q%s}}}`, r.PathValue("id"), name, more)
 	})
 	listener, err := net.Listen("unix", h.socket)
 	ok(h.t, err)
@@ -142,4 +147,39 @@ func TestSocketAppearsLater(t *testing.T) {
 	h.serve(started)
 	h.awaitMark("", db, other)
 	h.wantReach(other, db, false)
+}
+
+func TestCheckLabel(t *testing.T) {
+	h, started := newHost(t), make(chan struct{})
+	close(started)
+	h.serve(started)
+	client := h.start("client")
+	h.awaitMark("", client)
+	shop := func(members int) (s engine.ServiceStatus) {
+		await(t, fmt.Sprint(members, " backends"), func() bool {
+			all := h.Services(t.Context(), h.network.ID)
+			if len(all) == 1 {
+				s = all[0]
+			}
+			return len(s.Members) == members
+		})
+		return s
+	}
+	h.start("port-81") // nothing listens there
+	await(t, "the check to fail", func() bool { return strings.Contains(shop(1).Members[0].Reason, "refused") })
+	vip := member{address: shop(1).Addresses[0].String() + ":80"}
+
+	h.start("port-80")
+	await(t, "both to pass the new check", func() bool { return shop(2).Ready() == 2 })
+	await(t, "an answer", func() bool {
+		_, err := kerneltest.Ask(client.namespace, "tcp", vip.address, time.Second)
+		return err == nil
+	})
+
+	bad := h.start("port-x")
+	h.awaitMark("", bad)
+	ep := h.View().Endpoint(bad.endpoint)
+	if problem := h.View().Sandbox(ep.SandboxID).Runtime.Problem; ep.Service != "" || !strings.Contains(problem, labelCheck) {
+		t.Errorf("a bad check gives the service %q and the problem %q", ep.Service, problem)
+	}
 }

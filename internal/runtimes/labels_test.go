@@ -23,7 +23,10 @@ func TestParseService(t *testing.T) {
 	}
 	for want, c := range map[string]struct{ labels, image map[string]string }{
 		"is empty":             {labels: map[string]string{labelPublish: "80"}},
-		"is unknown":           {labels: map[string]string{labelService: "web", labelService + ".check": "tcp:80"}},
+		"is unknown":           {labels: map[string]string{labelService: "web", labelService + ".alias": "www"}},
+		`is "tcp"`:             {labels: map[string]string{labelService: "web", labelCheck: "tcp"}},
+		`is ""`:                {labels: map[string]string{labelService: "web", labelCheck: ""}},
+		`is "exec:/bin/true"`:  {labels: map[string]string{labelService: "web", labelCheck: "exec:/bin/true"}},
 		labelPublish:           {labels: map[string]string{labelService: "web", labelPublish: "http"}},
 		"comes from the image": {map[string]string{labelService: "web", labelPublish: "22"}, map[string]string{labelPublish: "22"}},
 	} {

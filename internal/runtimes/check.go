@@ -1,0 +1,51 @@
+package runtimes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// declareCheck gives the service its health check before the endpoints become its backends, so that none gets connections
+// unchecked. Backends do not declare it again, so the container that starts last decides.
+func (f *follower) declareCheck(ctx context.Context, s service, members []*cnm.Endpoint) error {
+	if s.check == "" {
+		return nil
+	}
+	v := f.Engine.View()
+	name, backends := s.backends(v, members)
+	for _, ep := range backends {
+		n := v.Network(ep.NetworkID)
+		if n == nil || ep.Service == name {
+			continue
+		}
+		err := f.setCheck(ctx, n, name, s.check)
+		if errors.Is(err, cnm.Exists) { // another container was faster
+			err = f.setCheck(ctx, n, name, s.check)
+		}
+		if err != nil {
+			return fmt.Errorf("label %s is not applied, so the container is no backend: %w", labelCheck, err)
+		}
+	}
+	return nil
+}
+
+func (f *follower) setCheck(ctx context.Context, n *cnm.Network, name, check string) (err error) {
+	e := f.Engine.Inside()
+	all := e.WithServices().EndpointsOf(n.ID)
+	i := slices.IndexFunc(all, func(ep *cnm.Endpoint) bool { return ep.Balanced && ep.Name == name })
+	var service *cnm.Endpoint
+	if i < 0 {
+		service, err = e.CreateEndpoint(ctx, engine.Endpoint{Name: name, NetworkID: n.ID, Balanced: true, ServiceOptions: cnm.ServiceOptions{HealthCheck: check}})
+	} else if service = all[i]; service.HealthCheck != check {
+		err = e.UpdateService(ctx, n, service.ID, func(draft *cnm.Endpoint) error { draft.HealthCheck = check; return nil })
+	}
+	if err == nil {
+		e.Service(ctx, n.ID, service.ID) // brings this host's catalog up to date, which says who must pass the check
+	}
+	return err
+}
