@@ -9,7 +9,7 @@ type Sandbox struct {
 	Key         string `json:"key"`
 	ContainerID string `json:"container_id"`
 
-	// RuntimeName is what Docker or podman calls the container.
+	// RuntimeName is what Docker, podman or containerd calls the container.
 	RuntimeName string    `json:"runtime_name,omitempty"`
 	Created     time.Time `json:"created"`
 	// NamespaceIdentity tells a namespace that another program has made from others that come

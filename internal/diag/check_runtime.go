@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// runtimeComplaints reports what Docker or podman keeps from working.
+// runtimeComplaints reports what a container runtime keeps from working.
 func runtimeComplaints(e *engine.Engine) (out []complaint) {
 	v := e.View()
 	services := make(map[[2]string]bool) // by network ID and name
@@ -55,5 +55,23 @@ func runtimeComplaints(e *engine.Engine) (out []complaint) {
 			}
 		}
 	}
-	return out
+	return append(out, unlabelled(v)...)
+}
+
+// unlabelled reports the CNI containers whose labels no runtime has told.
+func unlabelled(v *cnm.View) []complaint {
+	var names []string
+	for _, sb := range v.Sandboxes() {
+		lacks := func(ep *cnm.Endpoint) bool {
+			return cnm.LabelsOf(ep, sb)[cnm.LabelRuntimeLabels] == cnm.LabelsUnavailable
+		}
+		if sb.Runtime.Problem == "" && slices.ContainsFunc(v.Members(sb.ID), lacks) {
+			names = append(names, sb.Called())
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []complaint{inform("select them with name=; for ctr and nerdctl, set CONTAINERD_ADDRESS in the daemon's environment",
+		"policies and services cannot use the labels of %d containers, such as %q: CNI passes none, and only those of ctr and nerdctl are read from containerd", len(names), slices.Min(names))}
 }

@@ -147,12 +147,17 @@ func (s *Server) connect(r *request) (_ any, err error) {
 		return nil, err
 	}
 	draft.Name = cmp.Or(draft.Name, sb.ContainerID)
+	// What is not recorded yet is so with the join, in one commit.
+	isNew := in.Sandbox != nil && s.engine.View().Sandbox(sb.ID) == nil
+	if s.Describe != nil {
+		if err := s.Describe(r.Context(), n, sb, isNew, &draft); err != nil {
+			return nil, err
+		}
+	}
 	ep, err := s.engine.DraftEndpoint(draft)
 	if err != nil {
 		return nil, err
 	}
-	// What is not recorded yet is so with the join, in one commit.
-	isNew := in.Sandbox != nil && s.engine.View().Sandbox(sb.ID) == nil
 	err = s.engine.Join(r.Context(), engine.Attachment{
 		Endpoint: ep, NewEndpoint: true, Sandbox: sb, NewSandbox: isNew, Priorities: map[string]int{ep.ID: in.Priority},
 	})

@@ -32,6 +32,8 @@ type Options struct {
 	DefaultNetwork string
 	// Lifetimes ties sandboxes to processes.
 	Lifetimes Lifetimes
+	// Describe adds what a container's runtime knows to the drafts of an endpoint and, if isNew, its sandbox. It may be nil.
+	Describe func(_ context.Context, _ *engine.Network, _ *engine.Sandbox, isNew bool, _ *engine.Endpoint) error
 	// Membership is the host's in a cluster; nil if the program runs no store.
 	Membership            Membership
 	Doctor, CheckFirewall func(context.Context) ([]httpapi.Finding, error)
