@@ -66,7 +66,16 @@ func TestPackage(t *testing.T) {
 		wantFiles(t, output(t, exec.Command("rpm", "--dbpath", t.TempDir(), "--query", "--list", "--verbose", "--package", rpm)), " ", append(common(t),
 			"/usr/lib/systemd/system/dnet.service", "/usr/lib/systemd/system/dnet.socket", "/usr/lib/systemd/system/dnet-plugin.service",
 			"/usr/lib/systemd/network/10-libnetwork-dnet.network", "/usr/share/zsh/site-functions/_dnet"))
-		lifecycle(t, rpm)
+		for tag, file := range map[string]string{"POSTIN": "postinstall", "PREUN": "rpm/preun", "POSTUN": "rpm/postun"} {
+			got := output(t, exec.Command("rpm", "--dbpath", t.TempDir(), "--query", "--queryformat", "%{"+tag+"}", "--package", rpm))
+			if want, err := os.ReadFile(file); err != nil || got != string(want) {
+				t.Errorf("the scriptlet %s is not %s (%v):\n%s", tag, file, err, got)
+			}
+		}
+		t.Run("Lifecycle", func(t *testing.T) {
+			kerneltest.NeedLong(t)
+			lifecycle(t, rpm)
+		})
 	})
 	t.Run("tar", func(t *testing.T) {
 		wantFiles(t, output(t, exec.Command("tar", "-tvf", tarball)), " "+top+"/", []string{
