@@ -48,12 +48,11 @@ func TestCostOfAttach(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rest, began := strings.Cut(string(text), fmt.Sprintf("getpgid(%d", beforeAttach))
+	_, rest, began := strings.Cut(withoutNewNamespaces(string(text)), fmt.Sprintf("getpgid(%d", beforeAttach))
 	during, _, ended := strings.Cut(rest, fmt.Sprintf("getpgid(%d", afterAttach))
 	if !began || !ended {
 		t.Fatalf("the attachment is not in the list of system calls, which begins with %.500s", text)
 	}
-	during = withoutNewNamespaces(during)
 	count := func(call string) int { return len(regexp.MustCompile(`(?m)^\d+ +`+call).FindAllString(during, -1)) }
 	processes := count(`execve\(`)
 	// A commit waits for the disk twice: for its pages, and for the page that says which ones count.
@@ -68,14 +67,17 @@ func TestCostOfAttach(t *testing.T) {
 }
 
 // withoutNewNamespaces leaves out what threads do from when they make a namespace until they leave it: the engine makes
-// one for the next container soon after it has taken one, and on a busy machine the attachment still goes on then.
+// one for the next container soon after it has taken one, and on a busy machine that overlaps either end of the attachment.
 func withoutNewNamespaces(calls string) string {
 	var out strings.Builder
 	making := make(map[string]bool)
 	for line := range strings.Lines(calls) {
 		thread, call, _ := strings.Cut(line, " ")
 		switch call = strings.TrimSpace(call); {
-		case strings.HasPrefix(call, "unshare("):
+		case strings.HasPrefix(call, "getpgid("):
+			making[thread] = false
+			out.WriteString(line)
+		case strings.HasPrefix(call, "unshare(CLONE_NEWNET"):
 			making[thread] = true
 		case making[thread]:
 			making[thread] = !strings.HasPrefix(call, "setns(")
