@@ -49,7 +49,9 @@ func etcd(t testing.TB, members int, certificates *Certificates) []*Server {
 			"--listen-peer-urls", peer(i), "--initial-advertise-peer-urls", peer(i),
 			"--initial-cluster", strings.Join(cluster, ","), "--initial-cluster-state", "new",
 			// A member that is paused or killed is to be missed soon.
-			"--heartbeat-interval", "50", "--election-timeout", "500"}, more...)
+			"--heartbeat-interval", "50", "--election-timeout", "500",
+			// At the default cost, a login outlasts the client's timeout on a busy machine.
+			"--bcrypt-cost", "4"}, more...)
 		s.ready = func() error { return healthy(client, scheme+s.Address+"/health") }
 		servers[i] = s
 		s.begin()
