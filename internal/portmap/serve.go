@@ -25,7 +25,7 @@ func (r *Reservation) route(protocol netstate.Protocol, target netip.AddrPort) f
 		switch allowed, restricted := r.Check(port, client.Unmap().WithZone("")); {
 		case !allowed:
 			return nil
-		case restricted:
+		case restricted, protocol == netstate.UDP: // the firewall would judge an open flow by the host's address once a policy comes
 			return r.mapper.sockets.DialChecked
 		}
 		return r.mapper.sockets.Dial

@@ -94,6 +94,11 @@ func TestWrittenPaths(t *testing.T) {
 		{"hairpin NAT with br_netfilter", []model.Host{{BridgeNetfilter: true}}, hairpin, onGateway},
 		{"ingress leads back to the host of the client", []model.Host{{}, {StrictRPFilter: true, BridgeNetfilter: true}},
 			[]model.Step{dual, web, backend("a", 2), office}, func(p model.Probe) bool { return atFirst(p) && p.From.Host == 2 }},
+		{"a proxied UDP flow outlasts a policy that allows it", []model.Host{{}}, []model.Step{
+			model.Network{Name: "app", Host: 1},
+			model.Start{Container: model.Container{Name: "a", Host: 1, Port: 8081}, Endpoints: []model.Endpoint{{Container: "a", Network: "app", App: "a"}}},
+			office,
+		}, func(p model.Probe) bool { return p.UDP && p.IPv6 && p.Host == 1 }},
 		{"encrypted ingress carries large datagrams", []model.Host{{}, {IPTables: true}},
 			[]model.Step{secret, web, backend("a", 2)}, func(p model.Probe) bool { return atFirst(p) && p.UDP }},
 	}, func(w written) string { return w.name }, func(t *testing.T, w written) {

@@ -63,7 +63,7 @@ type Options struct {
 	// Dial reaches the target; nil stands for a net.Dialer.
 	Dial Dialer
 	// Route, if set, chooses the Dialer for each new client. It returns nil to refuse one, which then takes nothing
-	// from the budget.
+	// from the budget. It is asked again while a UDP flow lasts.
 	Route func(client netip.Addr) Dialer
 	// Log gets the failures; nil means no log.
 	Log *slog.Logger

@@ -39,7 +39,12 @@ type flow struct {
 	ended  bool // guarded by the relay
 	// active is when something was sent last, in nanoseconds since 1970.
 	active atomic.Int64
+	// routed is when Route last allowed the client; only the goroutine that serves uses it.
+	routed time.Time
 }
+
+// routeAgain is how long a flow goes on after Route has begun to refuse its client.
+const routeAgain = 250 * time.Millisecond
 
 func newRelay(p *Proxy, conn *net.UDPConn) *relay {
 	return &relay{proxy: p, socket: newSocket(conn), flows: make(map[client]*flow)}
@@ -93,13 +98,21 @@ func (r *relay) flow(from client) *flow {
 	r.mu.Lock()
 	f := r.flows[from]
 	r.mu.Unlock()
-	if f != nil {
+	if f != nil && time.Since(f.routed) < routeAgain {
 		f.place.Use()
 		return f
 	}
 	dialer := r.proxy.options.Route(from.from.Addr())
-	if dialer == nil {
+	switch {
+	case dialer == nil && f != nil:
+		r.end(f)
 		return nil
+	case dialer == nil:
+		return nil
+	case f != nil:
+		f.routed = time.Now()
+		f.place.Use()
+		return f
 	}
 	conn, err := r.proxy.dial(r.proxy.ctx, dialer, "udp")
 	if err != nil {
@@ -113,7 +126,7 @@ func (r *relay) flow(from client) *flow {
 	}
 	r.proxy.open.Add(1)
 	r.proxy.total.Add(1)
-	f = &flow{client: from, server: server}
+	f = &flow{client: from, server: server, routed: time.Now()}
 	f.active.Store(time.Now().UnixNano())
 	f.place, _ = r.proxy.enter(from.from.Addr(), places.SilentFirst, func() { r.end(f) })
 	r.mu.Lock()

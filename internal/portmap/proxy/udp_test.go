@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -218,5 +219,27 @@ func BenchmarkUDP(b *testing.B) {
 	conn := dial(b, "udp", netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port).String())
 	for b.Loop() {
 		ask(b, conn, "question")
+	}
+}
+
+func TestRefusedClientLosesItsFlow(t *testing.T) {
+	var refused atomic.Bool
+	p, port := startUDP(t, "udp4", net.IPv4(127, 0, 0, 1), addressOf(echoUDP(t, "127.0.0.1:0")), proxy.Options{Route: func(netip.Addr) proxy.Dialer {
+		if refused.Load() {
+			return nil
+		}
+		return new(net.Dialer).DialContext
+	}})
+	conn, err := net.DialUDP("udp4", nil, &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: int(port)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close() //nolint:errcheck // a test's socket
+	ask(t, conn, "allowed")
+	refused.Store(true)
+	for end := time.Now().Add(waitLimit); p.Statistics().Open > 0; time.Sleep(10 * time.Millisecond) {
+		if _, err := conn.Write([]byte("refused")); err != nil || time.Now().After(end) {
+			t.Fatalf("the flow is still open: %v", err)
+		}
 	}
 }
