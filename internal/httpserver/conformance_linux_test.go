@@ -321,7 +321,7 @@ func TestConformance(t *testing.T) {
 					}
 					return text
 				}
-				for i, s := range slices.Concat(applyStory(), balancedStory(), policyStory(), story(), carelessStory(), connectStory(), systemStory()) {
+				for i, s := range slices.Concat(applyStory(), balancedStory(), policyStory(), accessStory(), story(), carelessStory(), connectStory(), systemStory()) {
 					path := fill(s.path)
 					answer := d.ask(s.method, prefix+path, fill(s.body), "Accept: "+accept)
 					text := answer.Body.String()
