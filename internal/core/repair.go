@@ -100,8 +100,9 @@ func (c *Core) Repair(ctx context.Context, r *Repair) error {
 		return joinKinds(append(errs, c.RepairSome(ctx, r, networks, sandboxes)))
 	}
 	defer c.underWay.follow()()
+	changed := c.underWay.mark()
 	s, observed, err := c.look(ctx, sandboxes)
-	others := c.underWay.sinceFollowed()
+	others := changed()
 	if err != nil {
 		return joinKinds(append(errs, err))
 	}

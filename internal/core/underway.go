@@ -14,9 +14,10 @@ type owners struct {
 	mu    sync.Mutex
 	count map[string]int
 	// followers counts the calls of follow that have not ended, and ended has the owners whose operations
-	// have ended since the first of them.
+	// have ended since the first of them, each with the value that endings had then.
 	followers int
-	ended     map[string]bool
+	ended     map[string]int
+	endings   int
 }
 
 // follow keeps the owners of operations that end from now on, until the returned function is called.
@@ -33,20 +34,30 @@ func (o *owners) follow() (end func()) {
 	}
 }
 
-// sinceFollowed returns the owners for which there were operations since follow was called, or are now.
-func (o *owners) sinceFollowed() map[string]bool {
-	out := o.owners()
+// mark returns a function that returns the owners for which there were operations since the call, or are now. It needs a call
+// of follow, and ignores what ended earlier, which another follower may have kept.
+func (o *owners) mark() (since func() map[string]bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	maps.Copy(out, o.ended)
-	return out
+	marked := o.endings
+	return func() map[string]bool {
+		out := o.owners()
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		for name, at := range o.ended {
+			if at > marked {
+				out[name] = true
+			}
+		}
+		return out
+	}
 }
 
-// touched is sinceFollowed for some owners: whether it has one of them.
+// touched reports whether one of the owners had an operation since follow was called, or has one now.
 func (o *owners) touched(names []string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return slices.ContainsFunc(names, func(name string) bool { return o.ended[name] || o.count[name] > 0 })
+	return slices.ContainsFunc(names, func(name string) bool { return o.ended[name] > 0 || o.count[name] > 0 })
 }
 
 // add counts an operation until the returned function is called.
@@ -69,15 +80,16 @@ func (o *owners) add(change *cnm.Change, wanted []netstate.Part) (done func()) {
 	return func() {
 		o.mu.Lock()
 		defer o.mu.Unlock()
+		o.endings++
 		for name := range names {
 			if o.count[name]--; o.count[name] == 0 {
 				delete(o.count, name)
 			}
 			if o.followers > 0 {
 				if o.ended == nil {
-					o.ended = make(map[string]bool)
+					o.ended = make(map[string]int)
 				}
-				o.ended[name] = true
+				o.ended[name] = o.endings
 			}
 		}
 	}
