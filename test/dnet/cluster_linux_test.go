@@ -265,7 +265,7 @@ func TestClusterRefuses(t *testing.T) {
 func (m *machine) keep(count int) {
 	m.t.Helper()
 	var err error
-	for range kerneltest.Poll(kerneltest.Limit) {
+	for range kerneltest.Poll(3 * kerneltest.Limit) { // etcd adds and promotes members one at a time
 		var out string
 		if out, err = m.try("cluster", "ls", "--format", "{{.Store}}"); err == nil && strings.Count(out, "true") == count {
 			return
