@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -27,6 +28,8 @@ type layout struct {
 	chains []chain
 	// optional says that the table is there only as long as it has elements: those of intents that restrict.
 	optional bool
+	// marked, if it is set, returns the result of mark, which takes milliseconds to compute.
+	marked func() string
 }
 
 // layouts returns our tables.
@@ -38,12 +41,18 @@ func (o Options) layouts() []layout {
 	if o.Tables != FilterTable {
 		out = append(out, o.replies(), o.senders(), o.restrictions(), o.published())
 	}
+	for i, l := range out {
+		out[i].marked = sync.OnceValue(l.mark)
+	}
 	return out
 }
 
 // mark is the name of an empty chain that says which static part the table has, so that one
 // of another version, or of other options, is made anew.
 func (l layout) mark() string {
+	if l.marked != nil {
+		return l.marked()
+	}
 	hash := sha256.New()
 	_, _ = fmt.Fprintf(hash, "%s %d %+v", l.table.Name, l.table.Family, l.shapes)
 	for _, c := range l.chains {
