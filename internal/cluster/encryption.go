@@ -139,8 +139,11 @@ type OwnKey struct {
 const linkDigits = 12
 
 // Link returns the name of the key's link.
-func (k *OwnKey) Link() string {
-	address := k.Key.Public().Address().As16()
+func (k *OwnKey) Link() string { return k.Key.Public().Link() }
+
+// Link returns the name of the link that the key's owner has for it.
+func (k PublicKey) Link() string {
+	address := k.Address().As16()
 	return netstate.WireGuardPrefix + hex.EncodeToString(address[EncryptedHosts().Bits()/8:])[:linkDigits]
 }
 

@@ -147,25 +147,33 @@ func (w *WireGuard) Encrypted() overlaydriver.Encrypted {
 
 // derivedLinks are the WireGuard links of a set of keys.
 type derivedLinks struct {
-	keys  *cluster.Keys
-	links []overlaydriver.EncryptingLink
+	keys   *cluster.Keys
+	links  []overlaydriver.EncryptingLink
+	public []cluster.PublicKey
 }
 
-// ownLinks returns this host's WireGuard links, the sending one first. Every call of the overlay driver needs them, and deriving a
-// public key takes longer than the rest of such a call.
+// ownLinks returns this host's WireGuard links, the sending one first.
 func (w *WireGuard) ownLinks() []overlaydriver.EncryptingLink {
-	keys, derived := w.keys.Load(), w.derived.Load()
-	if keys == nil {
-		return nil
+	if keys := w.keys.Load(); keys != nil {
+		return w.derive(keys).links
 	}
+	return nil
+}
+
+// derive keeps its last result: every call of the overlay driver needs it, and deriving a public key takes longer than the rest of
+// such a call.
+func (w *WireGuard) derive(keys *cluster.Keys) *derivedLinks {
+	derived := w.derived.Load()
 	if derived == nil || derived.keys != keys {
 		derived = &derivedLinks{keys: keys}
 		for _, k := range keys.All() {
-			derived.links = append(derived.links, overlaydriver.EncryptingLink{Name: k.Link(), Address: k.Key.Public().Address()})
+			public := k.Key.Public()
+			derived.links = append(derived.links, overlaydriver.EncryptingLink{Name: public.Link(), Address: public.Address()})
+			derived.public = append(derived.public, public)
 		}
 		w.derived.Store(derived)
 	}
-	return derived.links
+	return derived
 }
 
 // Describe adds this host's keys to what it publishes.
@@ -174,8 +182,8 @@ func (w *WireGuard) Describe(h *cluster.Host) {
 	if keys == nil || !h.Address.IsValid() {
 		return
 	}
-	for _, k := range keys.All() {
-		h.Keys = append(h.Keys, cluster.Peer{Key: k.Key.Public(), Endpoint: netip.AddrPortFrom(h.Address, k.Port)})
+	for i, k := range keys.All() {
+		h.Keys = append(h.Keys, cluster.Peer{Key: w.derive(keys).public[i], Endpoint: netip.AddrPortFrom(h.Address, k.Port)})
 	}
 	h.Rotation = keys.Rotation
 	if waits := w.waits.Load(); waits != nil {
