@@ -31,6 +31,8 @@ const (
 type Client struct {
 	client *clientv3.Client
 	worker bool
+	// own is the connection to this host's member; nil until it is needed, and after an error.
+	own *grpc.ClientConn
 	// Store is the number of the one that was asked last: a store that was begun anew has another one.
 	Store uint64
 }
@@ -59,7 +61,35 @@ func endpoints(stores []netip.AddrPort) (out []string) {
 func (c *Client) Use(stores []netip.AddrPort) { c.client.SetEndpoints(endpoints(stores)...) }
 
 // Close ends the client.
-func (c *Client) Close() { _ = c.client.Close() } // nothing is lost
+func (c *Client) Close() {
+	c.closeOwn()
+	_ = c.client.Close() // nothing is lost
+}
+
+func (c *Client) closeOwn() {
+	if c.own != nil {
+		_ = c.own.Close() // nothing is lost
+		c.own = nil
+	}
+}
+
+// leads reports whether this host's member leads. It is asked every few seconds, so it saves the TLS handshake of status.
+func (c *Client) leads(ctx context.Context, own netip.Addr) bool {
+	ctx, cancel := context.WithTimeout(ctx, connectTime)
+	defer cancel()
+	if c.own == nil {
+		conn, err := c.client.Dial(endpoints([]netip.AddrPort{netip.AddrPortFrom(own, membership.StorePort)})[0])
+		if err != nil {
+			return false
+		}
+		c.own = conn
+	}
+	s, err := pb.NewMaintenanceClient(c.own).Status(ctx, &pb.StatusRequest{})
+	if err != nil {
+		c.closeOwn()
+	}
+	return err == nil && s.Leader == s.Header.MemberId
+}
 
 func wrap(op string, err error) error {
 	if err == nil {
@@ -113,9 +143,8 @@ func (c *Client) status(ctx context.Context, of netip.Addr) (*clientv3.StatusRes
 // Lead changes the list of members as the hosts of the cluster need it, if this host's member leads. It reports whether
 // there was something to change.
 func (c *Client) Lead(ctx context.Context, own netip.Addr, hosts func(context.Context) ([]Host, error)) (changed bool, err error) {
-	leader, err := c.status(ctx, own)
-	if err != nil || leader.Leader != leader.Header.MemberId {
-		return false, nil //nolint:nilerr // another host leads, or will
+	if !c.leads(ctx, own) {
+		return false, nil
 	}
 	members, err := c.List(ctx)
 	if err != nil {
