@@ -30,6 +30,9 @@ func (h *host) Apply(ctx context.Context, changes netstate.Changes) error {
 	}
 	a := &application{h: h, ctx: ctx, known: make(map[netstate.Peer]rtnl.Link)}
 	defer a.leave()
+	if slices.ContainsFunc(changes, changesSubnets) {
+		defer h.keepPrecedence(ctx)
+	}
 	for len(changes) > 0 {
 		n := runLength(changes)
 		if err := a.apply(changes[:n]); err != nil {

@@ -34,6 +34,8 @@ type host struct {
 	cancel   context.CancelFunc
 	watchers sync.WaitGroup
 	removals removals
+	// precedence is held while routing rules are compared and changed.
+	precedence sync.Mutex
 
 	mu     sync.Mutex // guards all below
 	open   map[string]*space

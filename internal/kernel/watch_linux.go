@@ -24,7 +24,7 @@ const watchPause = 5 * time.Millisecond
 // watchGroups are the multicast groups of what Watch reports.
 const watchGroups = 1<<(unix.RTNLGRP_LINK-1) | 1<<(unix.RTNLGRP_IPV4_IFADDR-1) | 1<<(unix.RTNLGRP_IPV6_IFADDR-1) |
 	1<<(unix.RTNLGRP_IPV4_ROUTE-1) | 1<<(unix.RTNLGRP_IPV6_ROUTE-1) | 1<<(unix.RTNLGRP_NEIGH-1) |
-	1<<(unix.RTNLGRP_TC-1) | 1<<(unix.RTNLGRP_IPV4_NETCONF-1)
+	1<<(unix.RTNLGRP_TC-1) | 1<<(unix.RTNLGRP_IPV4_NETCONF-1) | 1<<(unix.RTNLGRP_IPV4_RULE-1) | 1<<(unix.RTNLGRP_IPV6_RULE-1)
 
 func (h *host) Watch(ctx context.Context, notify func([]string)) error {
 	s, err := h.space("")
@@ -44,6 +44,7 @@ func (h *host) Watch(ctx context.Context, notify func([]string)) error {
 	if err := links.scan(ctx); err != nil {
 		return errors.Join(cnm.Wrap("watch", err), socket.Close())
 	}
+	h.keepPrecedence(ctx)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
@@ -91,19 +92,24 @@ func watchSocket(protocol int, groups uint32) (*os.File, error) {
 // watch waits for a loss, gathers more for a moment, and reports them once.
 func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, notify func([]string)) {
 	buffer := make([]byte, datagramSize)
-	lost, overrun := links.lost, false
+	lost, overrun, rules := links.lost, false, false
 	for {
 		n, err := socket.Read(buffer)
-		before := len(lost)
+		gathering := len(lost) > 0 || rules
 		switch {
 		case errors.Is(err, unix.ENOBUFS):
-			lost[""], overrun = true, true // some messages were
+			lost[""], overrun, rules = true, true, true // some messages were
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			if socket.SetReadDeadline(time.Time{}) != nil || ctx.Err() != nil {
 				return
 			}
 			overrun = overrun && links.scan(ctx) != nil
-			notify(slices.Sorted(maps.Keys(lost)))
+			if rules {
+				h.keepPrecedence(ctx)
+			}
+			if rules = false; len(lost) > 0 {
+				notify(slices.Sorted(maps.Keys(lost)))
+			}
 			clear(lost)
 			continue
 		case err != nil:
@@ -117,7 +123,8 @@ func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, n
 		for _, event := range rtnl.ParseLinkEvents(buffer[:max(n, 0)]) {
 			links.follow(event)
 		}
-		if before == 0 && len(lost) > 0 && socket.SetReadDeadline(time.Now().Add(watchPause)) != nil {
+		rules = rules || rtnl.ChangesRules(buffer[:max(n, 0)])
+		if !gathering && (len(lost) > 0 || rules) && socket.SetReadDeadline(time.Now().Add(watchPause)) != nil {
 			return
 		}
 	}

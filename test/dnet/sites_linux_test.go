@@ -1,6 +1,8 @@
 package dnet
 
 import (
+	"errors"
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -36,8 +38,8 @@ func TestJoinReportsSubnetCollision(t *testing.T) {
 	}
 }
 
-// Doctor names a VPN whose routing rule captures the tunnel, and its fix works.
-func TestVPNRuleIsNamed(t *testing.T) {
+// Routes to containers come before a VPN's routing rule while there is one. Doctor names a rule for the tunnel itself, and its fix works.
+func TestVPNRules(t *testing.T) {
 	beside(t, 2)
 	hosts := newCluster(t, 2)
 	one, two := hosts[0], hosts[1]
@@ -47,6 +49,22 @@ func TestVPNRuleIsNamed(t *testing.T) {
 	two.await("the other host", func() error { return two.fetch("web", "db") }, two.daemon.log)
 	run(t, two.host, "sh", "-ec", `ip link add vpn0 up type veth peer name vpn1; ip link set vpn1 up; ip address add fd7a::2/128 dev vpn0 nodad
 		ip -6 route add default dev vpn0 table 52; ip -6 rule add pref 5270 lookup 52`)
+	rules := func(want bool) {
+		t.Helper()
+		two.await(fmt.Sprint("rules of ours: ", want), func() error {
+			if all := run(t, two.host, "ip", "-6", "rule"); strings.Contains(all, "5269:") != want {
+				return errors.New(all)
+			}
+			return nil
+		}, two.daemon.log)
+	}
+	rules(true)
+	run(t, two.host, "ip", "-6", "rule", "del", "pref", "5269") // as systemd-networkd does when it starts
+	two.await("the other host beside the VPN", func() error { return two.fetch("web", "db") }, two.daemon.log)
+	run(t, two.host, "ip", "-6", "rule", "del", "pref", "5270")
+	rules(false)
+
+	run(t, two.host, "ip", "-6", "rule", "add", "pref", "5270", "to", "fd48:abaf:7437::/48", "lookup", "52")
 	two.reaches("web", one.address("app", "db"), false)
 	out, _ := two.try("doctor")
 	fix := regexp.MustCompile(`by link "vpn0".*\s+fix: (.*)`).FindStringSubmatch(out)

@@ -1,0 +1,120 @@
+package kernel
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/rtnl"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// mainPriority is that of the kernel's rule for the main table.
+const mainPriority = 32766
+
+// keepPrecedence keeps our routes in force where a routing rule, such as that of a VPN's exit node, asks another table before the
+// main one. Each subnet of ours then gets a rule just before it. Other hosts get none, because each rule slows down all route lookups.
+// A failure is only logged: networks work without these rules wherever they did before.
+func (h *host) keepPrecedence(ctx context.Context) {
+	h.precedence.Lock()
+	defer h.precedence.Unlock()
+	if err := h.updateRules(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, unix.EOPNOTSUPP) {
+		h.log.Warn("cannot put the routes to containers before other routing rules", "error", err)
+	}
+}
+
+func (h *host) updateRules(ctx context.Context) error {
+	s, err := h.space("")
+	if err != nil {
+		return err
+	}
+	defer s.release()
+	// Rules are read before routes, so that no rule is deleted which another instance adds meanwhile.
+	rules, err := s.conn.Rules(ctx)
+	if err != nil || !slices.ContainsFunc(rules, func(r rtnl.Rule) bool { return r.Ours || r.Diverts }) {
+		return err
+	}
+	subnets, err := s.ownSubnets(ctx)
+	if err != nil {
+		return err
+	}
+	var requests []rtnl.Request
+	wanted := precedingRules(rules, subnets)
+	for _, r := range wanted {
+		if !slices.Contains(rules, r) {
+			requests = append(requests, rtnl.AddRule(r.Priority, r.Destination))
+		}
+	}
+	for _, r := range rules {
+		if r.Ours && !slices.Contains(wanted, r) {
+			requests = append(requests, rtnl.RemoveRule(r.Priority, r.Destination))
+		}
+	}
+	for packet := range slices.Chunk(requests, rtnl.MaxRequests) {
+		errs, err := s.conn.ExecuteAll(ctx, packet...)
+		errs = slices.DeleteFunc(errs, func(err error) bool { return gone(err) || errors.Is(err, unix.EEXIST) })
+		if err := errors.Join(append(errs, err)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ownSubnets returns the destinations of the host's routes to containers and tunnels. They are those of all instances, since a
+// rule cannot name its owner.
+func (s *space) ownSubnets(ctx context.Context) (out []netip.Prefix, err error) {
+	links, err := s.conn.Links(ctx)
+	if err != nil {
+		return nil, err
+	}
+	marked := make(map[int]bool)
+	for _, link := range links {
+		marked[link.Index] = strings.HasPrefix(link.Alias, markPrefix)
+	}
+	routes, err := s.conn.Routes(ctx)
+	for _, r := range routes {
+		to := r.Destination
+		ours := r.Protocol == rtnl.Protocol || r.Protocol == unix.RTPROT_KERNEL && marked[r.Link]
+		if ours && !to.Addr().IsLinkLocalUnicast() && !(netstate.Route{Destination: to}).IsDefault() {
+			out = append(out, to)
+		}
+	}
+	return out, err
+}
+
+// precedingRules returns a rule for each subnet that another rule takes from the main table. A rule for that very subnet, or a part
+// of it, is the operator's choice.
+func precedingRules(rules []rtnl.Rule, subnets []netip.Prefix) (out []rtnl.Rule) {
+	covers := func(wide, narrow netip.Prefix) bool {
+		return wide.Bits() < narrow.Bits() && wide.Contains(narrow.Addr())
+	}
+	for _, subnet := range subnets {
+		first := uint32(mainPriority)
+		for _, r := range rules {
+			if r.Diverts && covers(r.Destination, subnet) {
+				first = min(first, r.Priority)
+			}
+		}
+		rule := rtnl.Rule{Priority: first - 1, Destination: subnet, Ours: true}
+		inWider := slices.ContainsFunc(subnets, func(wide netip.Prefix) bool { return covers(wide, subnet) })
+		if first > 0 && first < mainPriority && !inWider && !slices.Contains(out, rule) {
+			out = append(out, rule)
+		}
+	}
+	return out
+}
+
+// changesSubnets reports whether a change can add or delete one of ownSubnets. Attaching a container does not.
+func changesSubnets(c netstate.Change) bool {
+	switch o := c.Object.(type) {
+	case netstate.Addr, netstate.Route:
+		return c.Namespace == ""
+	case netstate.Link:
+		return c.Namespace == "" && c.Verb == netstate.Delete && (o.Kind != netstate.Veth || o.Master == "")
+	}
+	return false
+}

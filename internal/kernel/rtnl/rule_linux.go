@@ -1,0 +1,103 @@
+package rtnl
+
+import (
+	"context"
+	"net/netip"
+	"syscall"
+
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+)
+
+// Rule is a routing policy rule (ip-rule(8)).
+type Rule struct {
+	Priority uint32
+	// Destination is 0.0.0.0/0 or ::/0 in a rule for all.
+	Destination netip.Prefix
+	// Ours says that AddRule has added it.
+	Ours bool
+	// Diverts says that it leads away from the main table whatever the sender is: it selects by no source, firewall mark, VRF or
+	// link other than the loopback, or is inverted.
+	Diverts bool
+}
+
+// AddRule has packets to a destination routed by the main table, if that has a route which is at least as specific.
+func AddRule(priority uint32, destination netip.Prefix) Request {
+	return Request{message: ruleRequest(unix.RTM_NEWRULE, unix.NLM_F_CREATE|unix.NLM_F_EXCL, priority, destination)}
+}
+
+// RemoveRule deletes a rule of AddRule.
+func RemoveRule(priority uint32, destination netip.Prefix) Request {
+	return Request{message: ruleRequest(unix.RTM_DELRULE, 0, priority, destination)}
+}
+
+// ruleRequest uses struct rtmsg for struct fib_rule_hdr, which has the action in the place of the type.
+func ruleRequest(kind, flags int, priority uint32, destination netip.Prefix) *nl.NetlinkRequest {
+	r := nl.NewNetlinkRequest(kind, flags)
+	r.AddData(&nl.RtMsg{RtMsg: unix.RtMsg{
+		Family: uint8(family(destination.Addr())), Dst_len: uint8(destination.Bits()), Table: unix.RT_TABLE_MAIN, Type: unix.FR_ACT_TO_TBL,
+	}})
+	r.AddData(nl.NewRtAttr(unix.FRA_DST, destination.Addr().AsSlice()))
+	r.AddData(nl.NewRtAttr(unix.FRA_PRIORITY, nl.Uint32Attr(priority)))
+	r.AddData(nl.NewRtAttr(unix.FRA_SUPPRESS_PREFIXLEN, nl.Uint32Attr(uint32(destination.Bits()-1))))
+	r.AddData(nl.NewRtAttr(unix.FRA_PROTOCOL, nl.Uint8Attr(Protocol)))
+	return r
+}
+
+// Rules returns those of IPv4 and IPv6.
+func (c *Conn) Rules(ctx context.Context) ([]Rule, error) {
+	r := nl.NewNetlinkRequest(unix.RTM_GETRULE, 0)
+	r.AddData(&nl.RtMsg{})
+	return dump(ctx, c, Request{message: r}, parseRule)
+}
+
+func parseRule(body []byte) (rule Rule, ok bool) {
+	if len(body) < unix.SizeofRtMsg {
+		return rule, false
+	}
+	header := nl.DeserializeRtMsg(body)
+	attributes, err := parseAttributes(body[unix.SizeofRtMsg:])
+	if err != nil || header.Family != unix.AF_INET && header.Family != unix.AF_INET6 {
+		return rule, false
+	}
+	destination, selective := netip.IPv4Unspecified(), header.Src_len > 0
+	if header.Family == unix.AF_INET6 {
+		destination = netip.IPv6Unspecified()
+	}
+	all := destination
+	for _, a := range attributes {
+		switch a.kind {
+		case unix.FRA_DST:
+			destination, _ = netip.AddrFromSlice(a.value)
+		case unix.FRA_PRIORITY:
+			rule.Priority = number(a.value)
+		case unix.FRA_PROTOCOL:
+			rule.Ours = len(a.value) > 0 && a.value[0] == Protocol
+		case unix.FRA_FWMARK:
+			selective = selective || number(a.value) != 0
+		case unix.FRA_IIFNAME:
+			selective = selective || unix.ByteSliceToString(a.value) != "lo"
+		case unix.FRA_OIFNAME, unix.FRA_L3MDEV:
+			selective = true
+		}
+	}
+	rule.Destination = netip.PrefixFrom(destination, int(header.Dst_len))
+	if header.Flags&unix.FIB_RULE_INVERT != 0 {
+		rule.Destination, selective = netip.PrefixFrom(all, 0), false
+	}
+	// The header has RT_TABLE_COMPAT for tables above 255.
+	usual := header.Table == unix.RT_TABLE_MAIN || header.Table == unix.RT_TABLE_LOCAL || header.Table == unix.RT_TABLE_DEFAULT
+	rule.Diverts = !selective && header.Type == unix.FR_ACT_TO_TBL && !usual
+	return rule, rule.Destination.IsValid()
+}
+
+// ChangesRules reports whether a datagram of notifications has one about a rule.
+func ChangesRules(datagram []byte) bool {
+	messages, _ := syscall.ParseNetlinkMessage(datagram) // what cannot be read is no change
+	for _, m := range messages {
+		if m.Header.Type == unix.RTM_NEWRULE || m.Header.Type == unix.RTM_DELRULE {
+			return true
+		}
+	}
+	return false
+}
