@@ -59,7 +59,8 @@ func (e opening) connectHosts(ctx context.Context) {
 	e.wireGuard = encrypt.WireGuard{Options: options, RotateAfter: e.config.RotateKeys, Changed: e.reach.Changed, Down: e.agent.DownEncrypted}
 	e.channels = encrypt.Channels{Options: options, Address: e.clusterAddress}
 	e.reach = underlay.Underlay{
-		Core: e.core, Host: e.host, Address: e.config.Address, Toward: e.config.Toward, Site: e.config.Site, Describe: e.wireGuard.Describe, Log: e.log,
+		Core: e.core, Host: e.host, Address: e.config.Address, Toward: e.config.Toward, Site: e.config.Site, Describe: e.wireGuard.Describe,
+		Changing: &e.changingTunnels, Log: e.log,
 	}
 	var tables []cluster.Table
 	if e.shared != nil {
@@ -93,6 +94,7 @@ func (e opening) followHosts(ctx context.Context) {
 		e.background.run(e.agent.Run)
 		e.background.run(e.reach.Follow)
 		e.background.run(e.reach.FollowSubnets)
+		e.background.run(e.reach.Measure)
 		if e.wireGuard.Keys() != nil {
 			e.background.run(e.wireGuard.Run)
 			e.background.run(e.findPaths)
@@ -114,11 +116,11 @@ func (e *Engine) findPaths(ctx context.Context) {
 
 // underlay says how this host reaches the others, for the driver.
 func (e *Engine) underlay() overlaydriver.Config {
-	address, mtu, open := e.reach.Way()
+	address, mtu, aligned, open := e.reach.Way()
 	if !open {
 		return overlaydriver.Config{}
 	}
-	return overlaydriver.Config{Address: address, MTU: mtu, Encrypted: e.wireGuard.Encrypted(), Handovers: e.handovers(), Host: e.id}
+	return overlaydriver.Config{Address: address, MTU: mtu, Aligned: aligned, Encrypted: e.wireGuard.Encrypted(), Handovers: e.handovers(), Host: e.id}
 }
 
 // tunnelAddress is where this host takes a network's frames.

@@ -93,6 +93,9 @@ func (e Inside) Failures() []core.Failure {
 // Self returns what this host tells the others of a cluster of itself.
 func (e Inside) Self() cluster.Host { return e.reach.Self() }
 
+// PathMTUs returns those that were measured to other hosts, by host id.
+func (e Inside) PathMTUs() map[string]int { return e.reach.PathMTUs() }
+
 // Elsewhere returns the endpoints that other hosts have in a network.
 func (e Inside) Elsewhere(networkID string) []*cluster.Place {
 	return slices.Collect(maps.Values(e.hosts.Places(networkID)))

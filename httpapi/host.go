@@ -38,6 +38,8 @@ type Host struct {
 	Relay    string         `json:"relay,omitempty"`
 	// MTU is the size of the longest packet that it sends to other hosts, in bytes.
 	MTU int `json:"mtu,omitempty"`
+	// PathMTU is that from the host that answers to this one, if it could be measured.
+	PathMTU int `json:"pathMTU,omitempty"`
 }
 
 // Values of Host.Path.

@@ -122,7 +122,9 @@ func (s *Server) addPaths(out []httpapi.ReachHost, hosts []engine.ClusterHost) {
 	if site := s.engine.Config.Site; site != nil {
 		paths = site.Paths()
 	}
+	mtus := s.engine.PathMTUs()
 	for i, h := range hosts {
+		out[i].PathMTU = mtus[h.ID]
 		path, steered := paths[h.ID]
 		if !steered && len(h.Keys) > 0 {
 			path.Endpoint = h.Keys[0].Endpoint

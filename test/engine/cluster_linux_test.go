@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -47,6 +48,20 @@ func TestDockerOnClusterNetworks(t *testing.T) {
 	s.await("the name", func() error { return s.says("db", "ps") })
 	s.policies()
 	s.services()
+	s.followsMTU()
+}
+
+// followsMTU lowers the host's MTU under a running container.
+func (s *clusterSite) followsMTU() {
+	ok(s.t, kerneltest.Do(s.Host, exec.Command("ip", "link", "set", kerneltest.LanLink, "mtu", "1436").Run))
+	s.await("the container's MTU", func() error {
+		if links := s.inside("db", "ip", "link"); !strings.Contains(links, "mtu 1306 ") {
+			return errors.New(links)
+		}
+		return nil
+	})
+	s.awaitWeb(s.client, s.addressOf("db", "app")+":80", "db")
+	s.await("the kernel to match the records", func() error { _, err := s.tryDnet("repair", "--dry-run"); return err })
 }
 
 func (s *clusterSite) field(container, format string) string {

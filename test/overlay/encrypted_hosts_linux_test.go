@@ -143,7 +143,7 @@ func TestEncryptedBesideOthers(t *testing.T) {
 func TestHostsFollow(t *testing.T) {
 	t.Run("encrypted", func(t *testing.T) {
 		kerneltest.NeedWireGuard(t)
-		hostsFollow(t, 60, encrypted())
+		hostsFollow(t, 64, encrypted())
 	})
 	t.Run("in clear", func(t *testing.T) { hostsFollow(t, 300) })
 }

@@ -48,7 +48,7 @@ func hostMTU(h httpapi.Host) string {
 	if h.MTU == 0 {
 		return ""
 	}
-	return strconv.Itoa(h.MTU)
+	return strconv.Itoa(cmp.Or(h.PathMTU, h.MTU))
 }
 
 func hostView() view[httpapi.Host] {

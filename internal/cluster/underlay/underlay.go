@@ -11,14 +11,13 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/intervals"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/datagram"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -40,6 +39,10 @@ type way struct {
 	// Own is the MTU of this host's way, and Least that of all hosts, in bytes.
 	Own   int `json:"-"`
 	Least int `json:"mtu"`
+	// Path is the least path MTU to another host, if one is below Own.
+	Path int `json:"path,omitempty"`
+	// Aligned says that all hosts round the MTU of encrypted networks down to WireGuard's padding. Earlier releases do not.
+	Aligned bool `json:"aligned,omitempty"`
 }
 
 // Underlay has the way as it is. Until Open, the host has none.
@@ -52,11 +55,14 @@ type Underlay struct {
 	Site    cluster.Site
 	// Describe adds to what this host publishes.
 	Describe func(*cluster.Host)
+	// Changing is held while the kernel follows a new address or MTU.
+	Changing sync.Locker
 	Log      *slog.Logger
 
 	shared *store.Table
 	disk   cnm.Store
 	way    atomic.Pointer[way]
+	paths  paths
 	// subnets are those that this host has routes to.
 	subnets atomic.Pointer[[]netip.Prefix]
 	// link is the index of the one that linkMTU has found last.
@@ -76,7 +82,7 @@ func (u *Underlay) Self() cluster.Host {
 
 // selfBy is Self for a host that reaches the others in this way.
 func (u *Underlay) selfBy(now way) cluster.Host {
-	out := cluster.Host{Address: now.Address, MTU: now.Own}
+	out := cluster.Host{Address: now.Address, MTU: min(now.Own, cmp.Or(now.Path, now.Own))}
 	if subnets := u.subnets.Load(); subnets != nil {
 		out.Subnets = *subnets
 	}
@@ -225,9 +231,10 @@ func (u *Underlay) findWay(ctx context.Context, was way) way {
 			out.Address = own
 		}
 	}
-	out.Least = min(out.Own, out.Least)
+	out.Least, out.Path = min(out.Own, out.Least), u.paths.narrowest(was.Path)
 	if hosts := u.shared.Others(); hosts != nil {
 		out.Least = u.selfBy(out).MTU
+		out.Aligned = !slices.ContainsFunc(hosts, func(h cluster.Host) bool { return !h.Current() })
 		for _, h := range hosts {
 			if h.MTU >= leastHostMTU {
 				out.Least = min(out.Least, h.MTU)
@@ -255,7 +262,7 @@ func (u *Underlay) Open(ctx context.Context, shared *store.Table, disk cnm.Store
 		if err := errors.Join(cnm.CheckVersion(stored.Version, 0), err); err != nil {
 			return err
 		}
-		found.Least = stored.Least
+		found.Least, found.Path, found.Aligned = stored.Least, stored.Path, stored.Aligned
 		return nil
 	})
 	if err != nil && !errors.Is(err, cnm.NotFound) {
@@ -269,63 +276,11 @@ func (u *Underlay) Open(ctx context.Context, shared *store.Table, disk cnm.Store
 	u.wake = make(chan struct{}, 1)
 }
 
-// Way returns this host's address on a link and the least MTU of all hosts; false before Open.
-func (u *Underlay) Way() (address netip.Addr, mtu int, open bool) {
+// Way returns this host's address on a link, the least MTU of all hosts and whether these align it; false before Open.
+func (u *Underlay) Way() (address netip.Addr, mtu int, aligned, open bool) {
 	now := u.way.Load()
 	if now == nil {
-		return address, 0, false
+		return address, 0, false, false
 	}
-	return now.Address, now.Least, true
-}
-
-// Follow has networks and other hosts follow when this host gets another address, or a host another MTU.
-func (u *Underlay) Follow(ctx context.Context) {
-	for failed := false; ; {
-		was := *u.way.Load()
-		if is := u.findWay(ctx, was); is != was || failed {
-			if is != was {
-				u.Log.Info("hosts reach each other in another way", "address", is.Address, "before", was.Address, "mtu", is.Least, "mtu before", was.Least)
-			}
-			u.way.Store(&is)
-			u.Changed()
-			err := errors.Join(u.saveWay(ctx, is), u.repairTunnels(ctx))
-			if failed = err != nil; failed && ctx.Err() == nil {
-				u.Log.Error("networks of several hosts do not follow this host's address or MTU; it is tried again", "error", err)
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-u.wake:
-		case <-time.After(intervals.Get().Underlay):
-		}
-	}
-}
-
-func (u *Underlay) saveWay(ctx context.Context, w way) error {
-	value, err := json.Marshal(w)
-	if err != nil {
-		return err
-	}
-	return u.disk.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyUnderlay, value) })
-}
-
-// repairTunnels makes the networks that lead to other hosts, and the containers there, what they are to be now.
-func (u *Underlay) repairTunnels(ctx context.Context) error {
-	v := u.Core.View()
-	var networks []*cnm.Network
-	var sandboxes []*cnm.Sandbox
-	there := make(map[string]bool)
-	for _, n := range v.Networks() {
-		if n.TunnelID == 0 {
-			continue
-		}
-		networks = append(networks, n)
-		for _, ep := range v.EndpointsOf(n.ID) {
-			if sb := v.Sandbox(ep.SandboxID); sb != nil && sb.Namespace.Entered() && !there[sb.ID] {
-				there[sb.ID], sandboxes = true, append(sandboxes, sb)
-			}
-		}
-	}
-	return u.Core.RepairSome(ctx, &core.Repair{}, networks, sandboxes)
+	return now.Address, now.Least, now.Aligned, true
 }

@@ -17,6 +17,9 @@ func (c Config) HandoverMTU() int {
 	return c.pathMTU() - overhead6
 }
 
+// handoverLinkMTU has room for what clients send, also where the path to another host is narrower than theirs.
+func (c Config) handoverLinkMTU() int { return max(c.pathMTU(), netstate.DefaultMTU) }
+
 // handoverParts returns the tunnel by which hosts hand over packets for services of such networks, if there is one.
 func (c Config) handoverParts(encrypted bool) []netstate.Part {
 	for _, h := range c.Handovers {
@@ -41,7 +44,7 @@ func (c Config) HandoverPart(h cluster.Handover) netstate.Part {
 	part := netstate.Part{
 		Owner: cnm.ParentOwner(link),
 		Links: []netstate.Link{{
-			Name: link, Kind: netstate.VXLAN, MAC: h.MAC(c.Host), MTU: c.pathMTU(), NoIPv6: !h.IPv6,
+			Name: link, Kind: netstate.VXLAN, MAC: h.MAC(c.Host), MTU: c.handoverLinkMTU(), NoIPv6: !h.IPv6,
 			Tunnel: netstate.Tunnel{ID: h.TunnelID(), Port: UDPPort, Local: local},
 		}},
 		Addrs:   []netstate.Addr{{Link: link, Prefix: netip.PrefixFrom(netstate.ProbeAddress(), netstate.ProbeAddress().BitLen())}},

@@ -37,6 +37,8 @@ const (
 	overhead4, overhead6 = 50, 70
 	// What encryption adds besides: the headers of WireGuard, UDP and IP, and a check value.
 	encrypted4, encrypted6 = 60, 80
+	// WireGuard pads packets to a multiple of this, in bytes.
+	padding = 16
 	// What a channel adds, in bytes, and what the rest is a multiple of, as Docker Engines count it.
 	channelOverhead, channelBlock = 26, 4
 )
@@ -51,6 +53,8 @@ type Config struct {
 	Channels []netstate.Channel
 	// MTU, in bytes, is that of the way to the other hosts; zero means netstate.DefaultMTU.
 	MTU int
+	// Aligned rounds the MTU of encrypted networks down to WireGuard's padding. All hosts must agree on it.
+	Aligned bool
 	// Encrypted is for networks that are encrypted.
 	Encrypted Encrypted
 	// Handovers are the tunnels by which this host takes part in publishing ports of services on all hosts, and Host is the id of
@@ -114,6 +118,9 @@ func (c Config) parse(n *cnm.Network) (o options, _ error) {
 		default:
 			o.mtu = c.pathMTU() - overhead4
 		}
+		if n.EnableIPv6 { // the tunnel's packets are fragmented instead
+			o.mtu = max(o.mtu, netstate.LeastIPv6MTU)
+		}
 	}
 	o.multicast = decoder.Bool(optMulticast, false)
 	o.tunnelID = decoder.Int(optTunnelID, 1, cluster.LastNetworkTunnelID, 0)
@@ -136,7 +143,11 @@ func (c Config) pathMTU() int { return cmp.Or(c.MTU, netstate.DefaultMTU) }
 // encryptedMTU returns the size of packets that cross the path in one piece when encrypted. Containers always have room for IPv6: what gets too long by that is
 // sent in pieces, encrypted.
 func (c Config) encryptedMTU() int {
-	return max(c.pathMTU()-c.encryptionOverhead(), netstate.LeastIPv6MTU+overhead6)
+	mtu := c.pathMTU() - c.encryptionOverhead()
+	if c.Aligned {
+		mtu -= mtu % padding
+	}
+	return max(mtu, netstate.LeastIPv6MTU+overhead6)
 }
 
 func (c Config) encryptionOverhead() int {
@@ -148,14 +159,13 @@ func (c Config) encryptionOverhead() int {
 
 // encryptingLinkMTU has room for the longest frame of an ingress tunnel: Linux does not fragment VXLAN over IPv6, but it does
 // fragment what WireGuard sends. WireGuard pads packets up to the link's MTU, though. Where that would make the longest packets
-// of containers exceed the path, the link gets no such room.
+// of containers exceed the path, the link gets no such room, unless all hosts are Aligned.
 func (c Config) encryptingLinkMTU() int {
-	const padding = 16
 	whole := c.encryptedMTU()
-	if whole%padding != 0 && c.pathMTU() >= whole+c.encryptionOverhead() {
+	if !c.Aligned && whole%padding != 0 && c.pathMTU() >= whole+c.encryptionOverhead() {
 		return whole
 	}
-	return max(min(c.pathMTU()+overhead6, math.MaxUint16-encrypted6), whole)
+	return max(min(c.handoverLinkMTU()+overhead6, math.MaxUint16-encrypted6), whole)
 }
 
 // Plan implements cnm.Driver.

@@ -66,6 +66,8 @@ func TestParts(t *testing.T) {
 			},
 		},
 		{overlay.Config{Address: netip.MustParseAddr("2001:db8::1"), Encrypted: encrypted()}, map[string]string{"encrypted": "true"}, []string{"mtu 1420", "mtu 1350"}},
+		{overlay.Config{Address: netip.MustParseAddr("192.0.2.1"), MTU: 1492, Aligned: true, Encrypted: encrypted()}, map[string]string{"encrypted": ""}, []string{"wireguard mtu 1570", "mtu 1354"}},
+		{overlay.Config{Address: netip.MustParseAddr("192.0.2.1"), MTU: 1492, Encrypted: encrypted()}, map[string]string{"encrypted": ""}, []string{"wireguard mtu 1432", "mtu 1362"}},
 		{overlay.Config{Address: netip.MustParseAddr("192.0.2.1"), Encrypted: encrypted()}, map[string]string{"encrypted": "false"}, []string{"local 192.0.2.1", "mtu 1450"}},
 	} {
 		got := parts(t, with(test.config), network(test.options))
@@ -131,5 +133,13 @@ func TestOfClusterManager(t *testing.T) {
 	n.Dynamic = true
 	if _, err := with(overlay.Config{Cluster: netip.MustParseAddr("2001:db8::1")}).Network(n); !errors.Is(err, cnm.Unsupported) {
 		t.Errorf("hosts that reach each other by IPv6: %v, want unsupported", err)
+	}
+}
+
+func TestNarrowPathKeepsIPv6(t *testing.T) {
+	n := network(nil)
+	n.EnableIPv6 = true
+	if got := parts(t, with(overlay.Config{Address: netip.MustParseAddr("192.0.2.1"), MTU: 1280}), n); !strings.Contains(got, "br-0123456789ab mtu 1280") {
+		t.Errorf("the links are\n%s", got)
 	}
 }

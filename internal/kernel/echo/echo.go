@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/net/icmp"
@@ -43,11 +44,20 @@ type Request struct {
 // Ask sends requests from a namespace, all at once, and returns how long the answer to each took; zero for one that was
 // not answered within Limit. An error means that nothing could be sent.
 func Ask(ctx context.Context, namespace string, requests []Request) ([]time.Duration, error) {
+	return ask(ctx, namespace, requests, false)
+}
+
+// AskWhole is Ask with requests that must not be fragmented, whatever path MTU the kernel knows.
+func AskWhole(ctx context.Context, namespace string, requests []Request) ([]time.Duration, error) {
+	return ask(ctx, namespace, requests, true)
+}
+
+func ask(ctx context.Context, namespace string, requests []Request, whole bool) ([]time.Duration, error) {
 	out := make([]time.Duration, len(requests))
 	var group sync.WaitGroup
 	errs := make([]error, 2)
 	for i, is6 := range []bool{false, true} {
-		a := &asking{requests: requests, answered: out, is6: is6, id: int(rand.Uint32() & 0xffff)}
+		a := &asking{requests: requests, answered: out, is6: is6, whole: whole, id: int(rand.Uint32() & 0xffff)}
 		for _, r := range requests {
 			if r.To.Is6() == is6 {
 				a.left++
@@ -65,6 +75,7 @@ func Ask(ctx context.Context, namespace string, requests []Request) ([]time.Dura
 type asking struct {
 	requests []Request
 	is6      bool
+	whole    bool
 	id       int
 	conn     *net.IPConn
 
@@ -90,6 +101,11 @@ func (a *asking) run(ctx context.Context, namespace string) error {
 	}
 	defer a.conn.Close()                 //nolint:errcheck // nothing to lose
 	_ = a.conn.SetReadBuffer(readBuffer) // the default works for fewer requests
+	if a.whole {
+		if err := dontFragment(a.conn, a.is6); err != nil {
+			return err
+		}
+	}
 	stop := context.AfterFunc(ctx, func() { _ = a.conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	a.sent = make(map[int]time.Time)
@@ -148,6 +164,9 @@ func (a *asking) read() {
 	buffer := make([]byte, longestPacket)
 	for {
 		n, from, err := a.conn.ReadFrom(buffer)
+		if errors.Is(err, syscall.EMSGSIZE) {
+			continue // a router has refused a long request
+		}
 		if err != nil {
 			return
 		}

@@ -1,0 +1,71 @@
+package underlay
+
+import (
+	"net/netip"
+	"testing"
+)
+
+func TestSearch(t *testing.T) {
+	for name, path := range map[string]struct {
+		// own is the host's MTU, router that of a hop which reports it, and wire that of one which does not.
+		own, router, wire int
+		noPings           bool
+		// lossy loses each second long ping.
+		lossy        bool
+		want, rounds int
+	}{
+		"wide":                            {own: 1500, router: 1500, wire: 1500, want: 1500, rounds: 1},
+		"reported":                        {own: 1500, router: 1492, wire: 1500, want: 1492, rounds: 2},
+		"reported, and pings are dropped": {own: 1500, router: 1420, wire: 1500, noPings: true, want: 1420, rounds: 4},
+		"forged report":                   {own: 1500, router: 552, wire: 1500, want: 1280, rounds: 4},
+		"black hole":                      {own: 1500, router: 1500, wire: 1492, want: 1492, rounds: 28},
+		"black hole at the least MTU":     {own: 1500, router: 1500, wire: 1280, want: 1280, rounds: 28},
+		"black hole behind a report":      {own: 9000, router: 1500, wire: 1400, want: 1400, rounds: 29},
+		"jumbo frames into a switch":      {own: 9000, router: 9000, wire: 1500, want: 1500, rounds: 43},
+		"only short pings pass":           {own: 1500, router: 1500, wire: 1024, rounds: 6},
+		"silent":                          {own: 1500, router: 1500, wire: 1500, noPings: true, rounds: 3},
+		"loss is no black hole":           {own: 1500, router: 1500, wire: 1500, lossy: true, want: 1500, rounds: 2},
+		"own MTU below the least":         {own: 1200, router: 1200, wire: 1200, want: 1200, rounds: 1},
+	} {
+		s, known, rounds := newSearch(path.own), path.own, 0
+		for ended := false; !ended && rounds < 100; rounds++ {
+			if s.size > path.router {
+				known = path.router
+			}
+			lost := path.noPings || path.lossy && rounds%2 == 0
+			ended = s.advance(!lost && s.size <= min(path.router, path.wire), !path.noPings, known)
+		}
+		if s.result != path.want || rounds > path.rounds {
+			t.Errorf("%s: %d after %d rounds, want %d within %d", name, s.result, rounds, path.want, path.rounds)
+		}
+	}
+}
+
+func TestNarrowestPath(t *testing.T) {
+	near, far := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
+	both := []netip.Addr{near, far}
+	var p paths
+	is := func(when string, want int) {
+		t.Helper()
+		if got := p.narrowest(1400); got != want {
+			t.Errorf("%s: %d, want %d", when, got, want)
+		}
+	}
+	if due := p.due(both, 1500); len(due) != 2 {
+		t.Fatalf("due at first: %v", due)
+	}
+	p.note(near, 1500, 1500)
+	is("until all are measured, the stored one", 1400)
+	p.note(far, 1492, 1500)
+	if due := p.due(both, 1500); len(due) != 0 {
+		t.Fatalf("due again at once: %v", due)
+	}
+	is("measured", 1492)
+	p.note(far, 0, 1500)
+	is("while the host is down", 1492)
+	if due := p.due(both[:1], 9000); len(due) != 1 {
+		t.Fatalf("due after this host's MTU has changed: %v", due)
+	}
+	p.note(near, 0, 9000)
+	is("after the host has left, and with the other silent", 0)
+}

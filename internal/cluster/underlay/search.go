@@ -1,0 +1,65 @@
+package underlay
+
+import "github.com/docker/libnetwork/internal/netstate"
+
+const (
+	// leastPathMTU bounds results, because ICMP errors can be forged, and some firewalls drop long pings only.
+	leastPathMTU = netstate.LeastIPv6MTU
+	// mostProbes is how often a size is tried before it counts as too long (MAX_PROBES in RFC 8899 section 5.1.2).
+	mostProbes = 3
+)
+
+// search finds a path MTU by pings that must not be fragmented. It follows ICMP errors (RFC 1191), and bisects where long pings
+// vanish without one.
+type search struct {
+	// size is that of the next long ping, in bytes.
+	size int
+	// passes is the longest size that was answered, and limit the longest that may be.
+	passes, limit int
+	// reported is the MTU in an ICMP error; zero without one.
+	reported int
+	// lost counts the rounds in which only the short ping was answered, and silent those in which none was.
+	lost, silent int
+	// result is zero if nothing could be found out.
+	result int
+}
+
+func newSearch(ceiling int) *search { return &search{size: ceiling, limit: ceiling} }
+
+// advance takes which pings of a round were answered and the kernel's path MTU, and reports whether the search has ended.
+func (s *search) advance(long, short bool, reported int) (ended bool) {
+	switch {
+	case long:
+		s.passes = s.size
+	case reported != 0 && max(reported, leastPathMTU) < s.size:
+		s.reported = max(reported, leastPathMTU, s.passes)
+		s.size, s.limit, s.lost, s.silent = s.reported, s.reported, 0, 0
+		if s.passes < s.limit {
+			return false
+		}
+	case !short:
+		if s.silent++; s.silent == mostProbes && s.passes == 0 {
+			s.result = s.reported
+		}
+		return s.silent == mostProbes
+	default:
+		if s.lost++; s.lost < mostProbes {
+			return false
+		}
+		s.limit = s.size - 1
+	}
+	s.lost, s.silent = 0, 0
+	switch {
+	case s.passes >= s.limit:
+		s.result = s.passes
+	case s.passes != 0:
+		s.size = (s.passes + s.limit + 1) / 2
+		return false
+	case s.limit >= leastPathMTU:
+		s.size = leastPathMTU
+		return false
+	default:
+		s.result = s.reported
+	}
+	return true
+}
