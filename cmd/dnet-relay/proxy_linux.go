@@ -18,6 +18,7 @@ import (
 type proxy struct {
 	socket *udpbatch.Conn
 	routes atomic.Pointer[routes]
+	parts  joiner
 }
 
 // routes never change once they are stored.
@@ -64,6 +65,7 @@ func (p *proxy) configure(c *relay.Config) {
 		}
 	}
 	p.routes.Store(now)
+	p.parts.forget() // their senders may be gone
 	for id, c := range before.clients {
 		if now.clients[id] == nil {
 			c.stop()
@@ -75,16 +77,17 @@ func isWireGuard(port uint16) bool { return port == cluster.EncryptedPort || por
 
 // forward passes what WireGuard sends to the servers.
 func (p *proxy) forward() {
-	for {
+	for serial := uint16(0); ; serial++ {
 		packet, path, err := p.socket.Receive()
-		if err != nil || !isWireGuard(path.Remote.Port()) || headerBytes+len(packet) > longestFrame {
+		if err != nil || !isWireGuard(path.Remote.Port()) {
 			continue
 		}
 		if to, known := p.routes.Load().out[path.Local]; known {
-			f := append(make(frame, headerBytes, headerBytes+len(packet)), packet...)
-			f.setHost(to.host)
-			f.setPorts(path.Remote.Port(), to.port)
-			offer(to.via.queue, f)
+			for _, f := range split(packet, serial) {
+				f.setHost(to.host)
+				f.setPorts(path.Remote.Port(), to.port)
+				offer(to.via.queue, f)
+			}
 		}
 	}
 }
@@ -95,8 +98,13 @@ const wireGuardData = 4
 // deliver passes a frame from a server to WireGuard, from the address at which WireGuard reaches the sender.
 func (p *proxy) deliver(via *client, f frame) {
 	from, to := f.ports()
-	if address, known := p.routes.Load().in[route{via, f.host(), from}]; known && isWireGuard(to) {
+	sender := route{via, f.host(), from}
+	address, known := p.routes.Load().in[sender]
+	if !known || !isWireGuard(to) {
+		return
+	}
+	if packet := p.parts.join(sender, f[headerBytes:]); packet != nil {
 		path := udpbatch.Path{Remote: netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), to), Local: address}
-		p.socket.Send(f[headerBytes:], path, f[headerBytes] != wireGuardData)
+		p.socket.Send(packet, path, packet[0] != wireGuardData)
 	}
 }
