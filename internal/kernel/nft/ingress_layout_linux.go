@@ -33,6 +33,9 @@ const (
 	chainTrue   = "true-source"
 )
 
+// icmp6TooBig is the ICMPv6 type of Packet Too Big (RFC 4443 section 3.2).
+const icmp6TooBig = 2
+
 // newIngressLayout returns the table of a family. One for both would ask each packet of which it is, again and again.
 func newIngressLayout(f family, name string, want *netstate.Ingress) ingressLayout {
 	l := ingressLayout{family: f, links: want.Links, mark: markFields{want.Mask}}
@@ -80,11 +83,19 @@ func (l ingressLayout) noting(hosts []netstate.IngressHost) []chain {
 
 // came has packets of tunnels routed as if they were from the host that hands them over.
 func (l ingressLayout) came() chain {
-	return chain{name: chainCame, rules: []rule{
+	return chain{name: chainCame, rules: append(l.sparingTooBig(),
 		static("answers go back to it", isOriginal(), sourceMAC(), verdictMap(setFrom)),
 		static("as from the host that hands it over", sourceMAC(), inMap(setFromAs), l.lend(l.source), leave()),
 		static("whoever else sends frames", drop()),
-	}}
+	)}
+}
+
+// sparingTooBig leaves the source of a router's Packet Too Big message alone. It could not be restored, and the ICMPv6 checksum covers it.
+func (l ingressLayout) sparingTooBig() []rule {
+	if l.suffix != ipv6 {
+		return nil
+	}
+	return []rule{static("Packet Too Big keeps its source", icmp6(icmp6TooBig), bits(expr.CtKeySTATE, stateRelated), isOriginal(), leave())}
 }
 
 // back translates to the member of this host that has the slot.
@@ -100,9 +111,22 @@ const returningZone = 0x6c6e
 // returning tracks such a connection a second time. Conntrack would otherwise take its packets for those that the host has
 // sent, and apply no DNAT.
 func (l ingressLayout) returning() chain {
-	return base("returning", nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
-		static("this host's own connections, handed back to a backend here", l.over(expr.MetaKeyIIFNAME),
-			transport(), destinationPort(behindOne), inSet(setPorts), isLocal(&expr.Fib{FlagSADDR: true}), setOriginalZone(returningZone)))
+	rules := []rule{
+		static("what no other host hands over", l.notOver(expr.MetaKeyIIFNAME), accept()),
+		static("this host's own connections, handed back to a backend here",
+			transport(), destinationPort(behindOne), inSet(setPorts), isLocal(&expr.Fib{FlagSADDR: true}), setOriginalZone(returningZone)),
+	}
+	if l.suffix == ipv6 {
+		// The client is the destination of the quoted packet, but fib only looks at the outer header. The quoted source restores that.
+		quoted := func(offset uint32) match {
+			const icmpHeader = 8
+			return match{&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: icmpHeader + offset, Len: l.bytes, DestRegister: register1}}
+		}
+		rules = append(rules,
+			static("Packet Too Big about their replies", icmp6(icmp6TooBig), quoted(l.destination), l.lend(l.destination), toHost(), setOriginalZone(returningZone)),
+			static("to the address that was asked", icmp6(icmp6TooBig), quoted(l.source), l.lend(l.destination)))
+	}
+	return base("returning", nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter, rules...)
 }
 
 // decide finds new connections to published ports.
@@ -176,10 +200,10 @@ func (l ingressLayout) restoring(mtu int) []chain {
 
 // trueSource gives packets of tunnels the address back that they are from.
 func (l ingressLayout) trueSource() chain {
-	return chain{name: chainTrue, rules: []rule{
+	return chain{name: chainTrue, rules: append(l.sparingTooBig(),
 		static("from the client", isOriginal(), l.originalSource(), l.lend(l.source), leave()),
 		static("from the address that was asked", l.originalDestination(), l.lend(l.source)),
-	}}
+	)}
 }
 
 // lend writes an address that the packet has for a while, or its own again. The checksum of the transport stays as it is: it is
