@@ -23,12 +23,18 @@ type underlay struct {
 	address netip.Addr
 	// clear says that an overlay network is not encrypted.
 	clear bool
+	// peerPorts are those at which this host listens for WireGuard peers.
+	peerPorts []uint16
 }
 
 func underlayOf(ctx context.Context, e *engine.Engine) underlay {
-	return underlay{cmp.Or(e.Inside().Address(ctx), netip.IPv4Unspecified()), slices.ContainsFunc(e.View().Networks(), func(n *cnm.Network) bool {
-		return n.TunnelID != 0 && !n.Dynamic && !e.Plan(n).Encrypted
-	})}
+	out := underlay{address: cmp.Or(e.Inside().Address(ctx), netip.IPv4Unspecified())}
+	out.clear = slices.ContainsFunc(e.View().Networks(), func(n *cnm.Network) bool { return n.TunnelID != 0 && !n.Dynamic && !e.Plan(n).Encrypted })
+	peers, _ := e.Inside().Access.Peers(ctx) // the queue reports what cannot be read
+	for _, p := range peers {
+		out.peerPorts = append(out.peerPorts, p.Port)
+	}
+	return out
 }
 
 // checkClusterPorts reports input chains that are certain to drop what other hosts send. Outside a cluster that is only a note.
@@ -40,6 +46,7 @@ func (x *examination) checkClusterPorts() (out []complaint) {
 		}
 	}
 	for _, c := range x.foreignChains("input") {
+		out = append(out, x.closedToPeers(c, link)...)
 		closed, first := x.closedIn(c, link)
 		if len(closed) == 0 {
 			continue
@@ -52,10 +59,7 @@ func (x *examination) checkClusterPorts() (out []complaint) {
 				names = append(names, "VXLAN from the links "+o.link)
 			}
 		}
-		fix := x.openCommand(c, first, closed)
-		if x.ofFirewalld(c) {
-			fix = firewalldCommand(link, closed)
-		}
+		fix := x.openInput(c, link, first, closed)
 		const message = "chain %q of table \"%s %s\" drops what %s: %s"
 		if x.cluster.member {
 			out = append(out, warn(fix, message, c.Name, c.Family, c.Table, "other hosts send", strings.Join(names, ", ")).runnable())
@@ -64,6 +68,27 @@ func (x *examination) checkClusterPorts() (out []complaint) {
 		}
 	}
 	return out
+}
+
+// closedToPeers reports the ports of WireGuard peers that a chain drops.
+func (x *examination) closedToPeers(c survey.Chain, uplink string) (out []complaint) {
+	for _, port := range x.underlay.peerPorts {
+		p := survey.Packet{In: uplink, IPv6: x.underlay.address.Is6(), Protocol: netstate.UDP, Port: port, Local: true}
+		if !coversFamily(c.Family, x.underlay.address) || c.Verdict(p) != survey.Dropped {
+			continue
+		}
+		closed := []opening{{protocol: netstate.UDP, ports: netstate.PortRange{First: port, Last: port}}}
+		out = append(out, warn(x.openInput(c, uplink, c.Blocker(p), closed),
+			"chain %q of table \"%s %s\" drops what a WireGuard peer sends: %d/udp", c.Name, c.Family, c.Table, port).runnable())
+	}
+	return out
+}
+
+func (x *examination) openInput(c survey.Chain, uplink string, first int, closed []opening) string {
+	if x.ofFirewalld(c) {
+		return firewalldCommand(uplink, closed)
+	}
+	return x.openCommand(c, first, closed)
 }
 
 // closedIn returns what a chain drops, and the index of the first rule that does; -1 if only the policy does.

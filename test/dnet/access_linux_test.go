@@ -220,6 +220,10 @@ func TestPeer(t *testing.T) {
 	// The client routes more into the tunnel than it was given.
 	configuration := strings.Replace(m.addPeer("laptop", "--network", "app", "--label", "team=dev"), "AllowedIPs = ", "AllowedIPs = 10.79.0.0/24, ", 1)
 	m.refuse("has a peer of that name", "peer", "add", "laptop", "--network", "app")
+	run(t, m.host, "nft", "table inet own { chain in { type filter hook input priority 0; udp dport 51821-51899 drop; }; }")
+	m.says("drops what a WireGuard peer sends: 51822/udp", "doctor")
+	advice, _ := m.try("doctor")
+	run(t, m.host, "sh", "-ec", regexp.MustCompile(`51822/udp\s+fix: (.*)`).FindStringSubmatch(advice)[1])
 	dns := laptop(t, client, "testpeer", configuration)
 	vip := m.reachesByName(client, dns, "web.app", "one", "two")
 	m.says("ago", "peer", "ls", "--filter", "name=laptop")
