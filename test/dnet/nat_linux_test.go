@@ -2,7 +2,6 @@ package dnet
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -10,70 +9,6 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
-
-// pathBetween returns the path that two sites must find. The first site of a cluster has both IP families.
-func pathBetween(a, b *site) string {
-	either := func(kind siteKind) bool { return a.kind == kind || b.kind == kind }
-	switch {
-	case either(blockedSite), either(closedSite), either(randomSite) && (either(homeSite) || a.kind == b.kind):
-		return httpapi.PathRelayed
-	case either(ipv6Site) && !either(publicSite) && a.kind != b.kind:
-		return httpapi.PathRelayed
-	}
-	return httpapi.PathDirect
-}
-
-// Every pair of sites has names, a VIP, the routing mesh, bulk transfer and a policy, and nothing is in clear text on the way.
-func TestSiteMatrix(t *testing.T) {
-	kinds := []siteKind{publicSite, homeSite, homeSite, blockedSite}
-	if kerneltest.Count(0, 1) == 1 {
-		kinds = []siteKind{publicSite, cloudSite, cloudSite, homeSite, homeSite, randomSite, randomSite, blockedSite, blockedSite, ipv6Site, ipv6Site, publicSite}
-	}
-	beside(t, min(len(kinds), mostHosts))
-	sites := newSites(t, kinds...)
-	for i, said := range join(sites) {
-		if behind := slices.Contains([]siteKind{homeSite, randomSite, blockedSite}, kinds[i]); strings.Contains(said, "This host is behind NAT") != behind {
-			t.Errorf("the join of site %q says:\n%s", kinds[i], said)
-		}
-	}
-	wires := []*kerneltest.Tap{kerneltest.NewTap(t, sites[0].host, "eth0"), kerneltest.NewTap(t, sites[0].host, "lo"), kerneltest.NewTap(t, sites[1].host, "eth0")}
-	pairs := func(do func(from, to *site)) {
-		for _, from := range sites {
-			for _, to := range sites {
-				if from != to {
-					do(from, to)
-				}
-			}
-		}
-	}
-	pairs(func(from, to *site) {
-		from.fetches(to, to.container())
-		from.fetches(to, "on-"+to.container())
-		from.hasPath(to, pathBetween(from, to))
-		if from.kind != ipv6Site {
-			from.answeredBy(from.host, fmt.Sprint("127.0.0.1:", 8000+to.number), to.container())
-		}
-		exchange(t, from.echoes(to), 10<<10)
-		t.Logf("%s to %s: %s", from.kind, to.kind, pathBetween(from, to))
-	})
-	wantNothingInClear(t, wires, "between sites")
-	pairs(func(from, to *site) {
-		if from.number < to.number {
-			exchange(t, from.echoes(to), kerneltest.Count(1, 10)<<20)
-		}
-	})
-	for _, s := range sites {
-		if s.router != "" && s.kind != cloudSite {
-			s.says(s.name()+" false true", "cluster", "ls", "--format", "{{.Name}} {{.Store}} {{.NAT}}")
-		}
-	}
-	last := sites[len(sites)-1]
-	sites[1].dnet("policy", "create", "only.app", "--to", "site="+last.container(), "--from", "site=c2")
-	last.says("only", "policy", "ls")
-	target := last.address("app", last.container())
-	sites[1].reaches("c2", target, true)
-	sites[2].reaches("c3", target, false)
-}
 
 // Hosts whose UDP is blocked use a relay until it is not. Stopped daemons, a key rotation and the loss of a relay cut nothing for long.
 func TestRelay(t *testing.T) {

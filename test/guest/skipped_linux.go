@@ -111,7 +111,7 @@ func buildTests(ctx context.Context, parent string, tests []skippedTest) (p job.
 		p.Env = append(p.Env, name+"="+os.Getenv(name))
 	}
 	// The guest is too slow for the compiler and for the race detector.
-	starts := map[string][]string{enginePackage: {"dnet", "dnetd", "dnet-swarm"}, "test/dnet": {"dnet", "dnetd", "dnet-store"}}
+	starts := map[string][]string{enginePackage: {"dnet", "dnetd", "dnet-swarm"}, "test/dnet": {"dnet", "dnetd", "dnet-store", "dnet-relay"}}
 	return p, binaries.Options{RealIntervals: true}.Build(folder, starts[pkg]...)
 }
 
