@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -158,6 +159,9 @@ func (l *lab) explainer(r route) (h *host, from string) {
 func (l *lab) checkWhy(p model.Probe) error {
 	r := l.route(p)
 	h, from := l.explainer(r)
+	if p.Host != 0 && !p.Loopback {
+		r.to = netip.AddrPortFrom(h.local(p.IPv6), r.to.Port())
+	}
 	return l.converge(p, why, func(time.Duration) error {
 		e, err := h.api.Explain(l.ctx, from, r.to.Addr().String(), r.to.Port(), p.Protocol())
 		agrees := (e.Outcome == httpapi.OutcomeArrives) == l.expected[p].Must

@@ -16,7 +16,7 @@ func (l *lab) do(step model.Step, before *model.World) error {
 	case model.Network:
 		command := []string{"network", "create", s.Name, fmt.Sprint("--internal=", s.Internal), fmt.Sprint("--ipv6=", s.IPv6)}
 		if s.Overlay {
-			command = append(command, "--driver=overlay", fmt.Sprint("--encrypt=", s.Encrypted))
+			command = append(command, "--driver=overlay", fmt.Sprint("--encrypt=", s.Encrypted), fmt.Sprint("--host-access=", s.HostAccess))
 		}
 		return l.host(s.Host).dnet(command...)
 	case model.Service:
@@ -137,6 +137,7 @@ func (l *lab) apply(a model.Apply) error {
 			n := file.at("networks", s.Name)
 			if n["internal"], n["enable_ipv6"] = s.Internal, s.IPv6; s.Overlay {
 				n["driver"], n.at("driver_opts")["encrypted"] = "overlay", fmt.Sprint(s.Encrypted)
+				n["host_access"] = s.HostAccess
 			}
 		case model.Service:
 			file.at("services", s.Name)["network"] = s.Network

@@ -44,7 +44,7 @@ func TestFixedSeedsCoverEverything(t *testing.T) {
 	for _, seed := range fixedSeeds {
 		maps.Copy(fixed, kinds(model.Generate(seed)))
 	}
-	for seed := range uint64(200) {
+	for seed := range uint64(model.LANSeeds) {
 		for kind := range kinds(model.Generate(seed + 1)) {
 			if !fixed[kind] {
 				fixed[kind] = true

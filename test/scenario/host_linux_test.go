@@ -27,6 +27,9 @@ type host struct {
 	power  io.Closer // init ends when this is closed, also if the test is killed
 	daemon *exec.Cmd
 	api    *client.Client
+	// router is nil for a host on the LAN.
+	router      *exec.Cmd
+	routerPower io.Closer
 }
 
 func (h *host) String() string { return fmt.Sprint("h", h.number) }
@@ -65,21 +68,7 @@ func (h *host) boot() error {
 	if h.api, err = client.New(h.socket()); err != nil {
 		return err
 	}
-	return inOrder(
-		func() error {
-			return shell(h.lab.router, fmt.Sprintf("ip link add %s up master lan type veth peer name eth0 netns %s", h, h.namespace()))
-		},
-		func() error {
-			return shell(h.init, fmt.Sprintf(`sysctl -q net.ipv6.conf.eth0.accept_dad=0; ip -batch - <<-end
-				link set lo up
-				link set eth0 address 02:00:00:00:00:0%d up
-				addr add %s/24 dev eth0
-				addr add %s/64 dev eth0 nodad
-				route add default via 192.0.2.254
-				route add default via 2001:db8::254
-			end`, h.number, lanAddress(h.number, false), lanAddress(h.number, true)))
-		},
-		h.dropForward, h.start, h.followAdvice)
+	return inOrder(h.plugIn, h.useExitNode, h.dropForward, h.start, h.followAdvice)
 }
 
 // machine starts the first process of new namespaces, and waits until it has run a script.
@@ -168,8 +157,11 @@ func (h *host) powerOff() error {
 	if h.daemon != nil {
 		_ = h.daemon.Wait() // it was killed
 	}
+	if h.router != nil {
+		err = errors.Join(err, h.routerPower.Close(), h.router.Wait())
+	}
 	h.api.Close()
-	h.init, h.daemon = nil, nil
+	h.init, h.daemon, h.router = nil, nil, nil
 	h.lab.closeSockets(func(s model.Source) bool { return s.Host == h.number })
 	return err
 }

@@ -24,7 +24,7 @@ import (
 var ranges = map[string][]string{
 	model.Office:   {"203.0.113.0/24", "2001:db8:1::/64"},
 	model.Stranger: {"198.51.100.0/24", "2001:db8:2::/64"},
-	model.LAN:      {"192.0.2.0/24", "2001:db8::/64"},
+	model.LAN:      {"192.0.2.0/24", "2001:db8::/64", "100.64.0.0/24", "2001:db8:3::/64"},
 	model.Private:  {"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fd00::/8"},
 }
 
@@ -131,10 +131,10 @@ func (l *lab) open(hosts []model.Host) (err error) {
 
 func (l *lab) formCluster() error {
 	l.note("h1$ dnet cluster init # and the other hosts join")
-	invitation, err := l.host(1).api.CreateCluster(l.ctx, httpapi.ClusterCreate{})
+	invitation, err := l.host(1).api.CreateCluster(l.ctx, httpapi.ClusterCreate{Address: l.host(1).addressFlag()})
 	for _, h := range l.hosts[1:] {
 		if err == nil {
-			_, err = h.api.JoinCluster(l.ctx, httpapi.ClusterJoin{Host: lanAddress(1, false).String(), Token: invitation.Token})
+			_, err = h.api.JoinCluster(l.ctx, httpapi.ClusterJoin{Host: lanAddress(1, false).String(), Token: invitation.Token, Address: h.addressFlag()})
 		}
 	}
 	return err
@@ -163,7 +163,7 @@ func (l *lab) awaitQuorum() error {
 		return l.await(h.String()+" has quorum", func(ctx context.Context) error {
 			all, err := h.api.Hosts(ctx)
 			members := slices.DeleteFunc(slices.Clone(all), func(h httpapi.Host) bool { return !h.Store })
-			if err == nil && (len(all) != len(l.hosts) || len(all) >= 3 && len(members) < 3) {
+			if err == nil && (len(all) != len(l.hosts) || len(members) < l.world.Members()) {
 				err = fmt.Errorf("%d hosts, %d etcd members", len(all), len(members))
 			}
 			if slices.ContainsFunc(all, func(h httpapi.Host) bool { return h.Status == httpapi.HostNoQuorum }) {

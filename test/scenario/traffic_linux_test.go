@@ -46,6 +46,8 @@ func (l *lab) route(p model.Probe) route {
 		address = outsideAddress(model.Office, p.IPv6)
 	case p.Loopback:
 		address, port = netip.MustParseAddr([]string{"127.0.0.1", "::1"}[digit(p.IPv6)]), p.Port
+	case p.Host != 0 && p.Host == p.From.Host:
+		address, port = l.host(p.Host).local(p.IPv6), p.Port
 	case p.Host != 0:
 		address, port = lanAddress(p.Host, p.IPv6), p.Port
 	}

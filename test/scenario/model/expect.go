@@ -82,7 +82,7 @@ func (w *World) expect(p Probe) Expectation {
 		return w.resolve(p)
 	case p.Path == Direct:
 		return w.direct(p, p.Name)
-	case p.Path == VIP && w.connected(p.From.Container, p.Network):
+	case p.Path == VIP && w.connected(w.sender(p), p.Network):
 		return w.balance(p, p.From.Host, func(backend string) (Expectation, bool) { return w.direct(p, backend), true })
 	case p.Path == VIP || !routed || !w.Linked(p.From.Host, p.Host):
 		return Expectation{}
@@ -94,9 +94,9 @@ func (w *World) expect(p Probe) Expectation {
 	return w.ingress(p)
 }
 
-// direct is for a container's own address: its network and its host reach it, but hosts have no address on overlay networks.
+// direct is for a container's own address: its network and its host reach it, but an overlay network needs host access for that.
 func (w *World) direct(p Probe, container string) Expectation {
-	host, from := w.Container(container).Host, p.From.Container
+	host, from := w.Container(container).Host, w.sender(p)
 	if from != "" && !w.connected(from, p.Network) || from == "" && w.Network(p.Network).Overlay || !w.Linked(p.From.Host, host) {
 		return Expectation{}
 	}

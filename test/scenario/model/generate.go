@@ -15,11 +15,16 @@ type Scenario struct {
 // randomSteps is how many steps follow those that create two of each object.
 const randomSteps = 14
 
+// LANSeeds is the last seed whose hosts are all on the LAN, without a VPN or host access.
+const LANSeeds = 200
+
 type generator struct {
 	*rand.Rand
 	world  *World
 	steps  []Step
 	serial int
+	// sites says that the seed is above LANSeeds.
+	sites bool
 }
 
 // Generate returns the scenario of a seed.
@@ -27,6 +32,9 @@ func Generate(seed uint64) Scenario {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), world: &World{}}
 	for range pick(g, 1, 1, 2, 2, 2, 3, 4) {
 		g.world.Hosts = append(g.world.Hosts, Host{BridgeNetfilter: g.percent(60), IPTables: g.percent(30), StrictRPFilter: g.percent(30), ForwardDrop: g.percent(25)})
+	}
+	if g.sites = seed > LANSeeds; g.sites {
+		g.spread()
 	}
 	if g.percent(50) {
 		g.add(1, g.file)
@@ -44,6 +52,20 @@ func Generate(seed uint64) Scenario {
 		g.steps = append(g.steps, Recover{})
 	}
 	return Scenario{g.world.Hosts, g.steps}
+}
+
+// spread puts at least two hosts at sites. The others can call all but the last.
+func (g *generator) spread() {
+	if len(g.world.Hosts) == 1 {
+		g.world.Hosts = append(g.world.Hosts, g.world.Hosts[0])
+	}
+	for i := range g.world.Hosts {
+		h := &g.world.Hosts[i]
+		if h.Site = pick(g, OnLAN, OnLAN, CloudNAT); i == len(g.world.Hosts)-1 {
+			h.Site = pick(g, OnLAN, CloudNAT, HomeNAT, HomeNAT, UDPBlocked)
+		}
+		h.Narrow, h.ExitNode = h.Site != OnLAN && g.percent(50), g.percent(35)
+	}
 }
 
 // add draws steps until count of them were possible.
@@ -97,7 +119,9 @@ func (g *generator) step() Step {
 }
 
 func (g *generator) network(host int, overlay bool) Network {
-	return Network{Name: g.name("net"), Host: host, Overlay: overlay, Encrypted: overlay && g.percent(50), Internal: g.percent(15), IPv6: g.percent(50)}
+	n := Network{Name: g.name("net"), Host: host, Overlay: overlay, Encrypted: overlay && (g.percent(50) || g.world.crossesNAT()), Internal: g.percent(15), IPv6: g.percent(50)}
+	n.HostAccess = g.sites && overlay && g.percent(40)
+	return n
 }
 
 func (g *generator) service(n Network, host int) Service {

@@ -67,7 +67,8 @@ func (w *World) reroute(container string, released bool) {
 
 func (n Network) apply(w *World) bool {
 	w.Networks = append(w.Networks, n)
-	return w.editable(n, n.Host)
+	w.note(n.Name, false)
+	return w.editable(n, n.Host) && (!n.Overlay || n.Encrypted || !w.crossesNAT())
 }
 
 func (s Service) apply(w *World) bool {

@@ -10,13 +10,31 @@ import (
 // Host is the setup of a host before its daemon starts.
 type Host struct {
 	BridgeNetfilter, IPTables, StrictRPFilter, ForwardDrop bool
+	Site                                                   Site
+	// Narrow gives the router of a site the MTU of PPPoE, and ExitNode the host a VPN that takes its default route.
+	Narrow, ExitNode bool
 }
+
+// Site is what lies between a host and the LAN. Routers forward the published ports.
+type Site string
+
+// Sites.
+const (
+	OnLAN      Site = ""
+	CloudNAT   Site = "1:1 NAT"
+	HomeNAT    Site = "home NAT"
+	UDPBlocked Site = "UDP blocked"
+)
+
+func (h Host) callable() bool { return h.Site == OnLAN || h.Site == CloudNAT }
 
 // Network is a bridge network of Host, or an overlay network that was created there. Hosts count from 1.
 type Network struct {
 	Name                               string
 	Host                               int
 	Overlay, Encrypted, Internal, IPv6 bool
+	// HostAccess opens an overlay network to the processes of all hosts.
+	HostAccess bool
 }
 
 // On reports whether a host has the network.
@@ -148,16 +166,40 @@ func (w *World) endpoint(container, network string) Endpoint {
 	return first(w.Endpoints, func(e Endpoint) bool { return e.Container == container && e.Network == network })
 }
 
+// accessSandbox is the container that a host is on networks with host access.
+const accessSandbox = "dnet-host"
+
 func (w *World) connected(container, network string) bool {
-	return w.endpoint(container, network) != Endpoint{}
+	return w.endpoint(container, network) != Endpoint{} || container == accessSandbox && w.Network(network).HostAccess
+}
+
+// sender returns the container that a probe comes from on its network; empty for a host without access.
+func (w *World) sender(p Probe) string {
+	if p.From.Container == "" && w.Network(p.Network).HostAccess {
+		return accessSandbox
+	}
+	return p.From.Container
 }
 
 // Has reports whether a host has a fault.
 func (w *World) Has(host int, fault Fault) bool { return w.Outage == Outage{host, fault} }
 
-// Quorum reports whether a host can change the cluster. With fewer than three hosts, etcd runs on the first only.
+// Members returns the number of etcd members. With fewer than three hosts that can be called, etcd runs on the first only.
+func (w *World) Members() int {
+	if len(where(w.Hosts, Host.callable)) < 3 {
+		return 1
+	}
+	return 3
+}
+
+// crossesNAT reports whether only encrypted overlay networks are possible.
+func (w *World) crossesNAT() bool {
+	return slices.ContainsFunc(w.Hosts, func(h Host) bool { return h.Site != OnLAN })
+}
+
+// Quorum reports whether a host can change the cluster.
 func (w *World) Quorum(host int) bool {
-	return w.Outage.Host != host && (len(w.Hosts) >= 3 || w.Outage.Host != 1)
+	return w.Outage.Host != host && (w.Members() == 3 || w.Outage.Host != 1)
 }
 
 // Linked reports whether packets pass between two hosts. Zero is the outside, which a partition does not cut off.
