@@ -204,13 +204,11 @@ func (e watcher) restoreOwner(ctx context.Context, owner string) (restored bool,
 	if len(networks)+len(sandboxes) == 0 {
 		return false, nil
 	}
-	if len(networks) > 0 {
-		// The tunnels change in the records first. The difference until then is our own.
-		if !e.changingTunnels.TryLock() {
-			return false, cnm.E("", cnm.Conflict, errors.New("the tunnels are being changed"))
-		}
-		defer e.changingTunnels.Unlock()
+	// The tunnels and their MTU change in the records first. The difference until then is our own.
+	if !e.changingTunnels.TryLock() {
+		return false, cnm.E("", cnm.Conflict, errors.New("the tunnels are being changed"))
 	}
+	defer e.changingTunnels.Unlock()
 	r := &core.Repair{Try: true}
 	err = e.core.RepairSome(ctx, r, networks, sandboxes)
 	if len(r.Differences) == 0 {

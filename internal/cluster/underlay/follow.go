@@ -41,7 +41,8 @@ func (u *Underlay) adopt(ctx context.Context, is way) error {
 	u.way.Store(&is)
 	u.Changed()
 	networks, sandboxes := u.tunneled()
-	err := u.Core.RepairSome(ctx, &core.Repair{}, networks, sandboxes)
+	// A daemon that stopped halfway would leave two MTUs in one network.
+	err := u.Core.RepairSome(context.WithoutCancel(ctx), &core.Repair{}, networks, sandboxes)
 	u.Changing.Unlock()
 	return errors.Join(err, u.resizeHandedOver(ctx), u.saveWay(ctx, is))
 }

@@ -1,13 +1,13 @@
 package underlay
 
 import (
+	"cmp"
 	"context"
-	"maps"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/kernel/datagram"
 	"github.com/docker/libnetwork/internal/kernel/echo"
 )
@@ -21,11 +21,12 @@ const (
 	measurePause, measuredAtOnce = time.Second, 64
 )
 
-// measured is what is known of the path to an address.
+// measured is what is known of the path to a host.
 type measured struct {
-	// mtu is zero until a measurement has had a result. It stays while the address answers no pings.
+	// mtu is zero until a measurement has had a result. It stays while the host is down, so that an outage changes no network.
 	mtu int
-	// ceiling is this host's own MTU at that time.
+	// address is where the last pings went, and ceiling this host's own MTU at that time. Both are zero before the first.
+	address netip.Addr
 	ceiling int
 	due     time.Time
 	pause   time.Duration
@@ -34,19 +35,13 @@ type measured struct {
 // paths has the path MTUs to other hosts.
 type paths struct {
 	mu sync.Mutex // guards what follows
-	to map[netip.Addr]measured
-	// complete says that each path has been tried since this process started.
+	to map[string]measured
+	// complete says that each path has had a result since this process started, or that patience has run out.
 	complete bool
+	patience time.Time
 }
 
-// of returns the path MTU to an address; zero if it is not known.
-func (p *paths) of(address netip.Addr) int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.to[address].mtu
-}
-
-// narrowest returns the least path MTU that is below this host's own; zero if there is none. Until all paths are tried, before counts too.
+// narrowest returns the least path MTU that is below this host's own; zero if there is none. Until all paths are measured, before counts too.
 func (p *paths) narrowest(before int) (mtu int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -61,57 +56,67 @@ func (p *paths) narrowest(before int) (mtu int) {
 	return mtu
 }
 
-// due forgets the paths to all other addresses, and returns some that are to be measured.
-func (p *paths) due(addresses []netip.Addr, ceiling int) (out []netip.Addr) {
+// due forgets the paths to all other hosts, and returns the searches for some that are to be measured.
+func (p *paths) due(destinations map[string]netip.Addr, ceiling int) (out []*probe) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	known := make(map[netip.Addr]measured, len(addresses))
-	for _, address := range addresses {
-		m := p.to[address]
-		if known[address] = m; (m.ceiling != ceiling || time.Now().After(m.due)) && len(out) < measuredAtOnce {
-			out = append(out, address)
+	known, now, all := make(map[string]measured, len(destinations)), time.Now(), true
+	for id, address := range destinations {
+		m := p.to[id]
+		known[id], all = m, all && m.mtu != 0
+		if address.IsValid() && (m.address != address || m.ceiling != ceiling || now.After(m.due)) && len(out) < measuredAtOnce {
+			out = append(out, &probe{id, address, newSearch(ceiling)})
 		}
 	}
-	p.to, p.complete = known, p.complete || len(out) == 0
+	p.patience = cmp.Or(p.patience, now.Add(remeasure))
+	p.to, p.complete = known, p.complete || all || now.After(p.patience)
 	return out
 }
 
-func (p *paths) note(address netip.Addr, mtu, ceiling int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	m := p.to[address]
-	if mtu != 0 || m.ceiling != ceiling && m.mtu == m.ceiling {
-		m.mtu = mtu
-	}
-	if m.pause = min(max(2*m.pause, retryTime), remeasure); mtu != 0 {
-		m.pause = remeasure
-	}
-	m.ceiling, m.due = ceiling, time.Now().Add(m.pause)
-	p.to[address] = m
+// probe is the search for the path MTU to a host.
+type probe struct {
+	host    string
+	address netip.Addr
+	*search
 }
 
-// destinations returns where tunnel packets are sent, by host id. A relayed host has none: the path to its relay counts.
-func (u *Underlay) destinations() map[string]netip.Addr {
-	out := make(map[string]netip.Addr)
-	for _, h := range u.shared.Others() {
-		out[h.ID] = h.Address
+func (p *paths) note(ended *probe, ceiling int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	m := p.to[ended.host]
+	if ended.result != 0 || m.ceiling != ceiling && m.mtu == m.ceiling {
+		m.mtu = ended.result
 	}
+	if m.pause = min(max(2*m.pause, retryTime), remeasure); ended.result != 0 {
+		m.pause = remeasure
+	}
+	m.address, m.ceiling, m.due = ended.address, ceiling, time.Now().Add(m.pause)
+	p.to[ended.host] = m
+}
+
+// destinations returns where tunnel packets are sent, by host id. A relayed host has no address: the path to its relay counts.
+func (u *Underlay) destinations(hosts []cluster.Host) map[string]netip.Addr {
+	var steered map[string]cluster.Path
 	if u.Site != nil {
-		for id, path := range u.Site.Paths() {
-			out[id] = path.Endpoint.Addr()
+		steered = u.Site.Paths()
+	}
+	out := make(map[string]netip.Addr)
+	for _, h := range hosts {
+		out[h.ID] = h.Address
+		if path, is := steered[h.ID]; is {
+			out[h.ID] = path.Endpoint.Addr()
 		}
 	}
-	maps.DeleteFunc(out, func(_ string, address netip.Addr) bool { return !address.IsValid() })
 	return out
 }
 
 // PathMTUs returns the measured ones by host id.
 func (u *Underlay) PathMTUs() map[string]int {
+	u.paths.mu.Lock()
+	defer u.paths.mu.Unlock()
 	out := make(map[string]int)
-	if u.shared != nil {
-		for id, address := range u.destinations() {
-			out[id] = u.paths.of(address)
-		}
+	for id, m := range u.paths.to {
+		out[id] = m.mtu
 	}
 	return out
 }
@@ -124,40 +129,35 @@ func (u *Underlay) Measure(ctx context.Context) {
 			return
 		case <-time.After(measurePause):
 		}
-		if u.shared.Others() == nil {
+		hosts, ceiling := u.shared.Others(), u.way.Load().Own
+		if hosts == nil {
 			continue
 		}
-		ceiling := u.way.Load().Own
-		addresses := slices.Compact(slices.SortedFunc(maps.Values(u.destinations()), netip.Addr.Compare))
-		searches := make(map[netip.Addr]*search)
-		for _, address := range u.paths.due(addresses, ceiling) {
-			searches[address] = newSearch(ceiling)
-		}
-		for len(searches) > 0 && ctx.Err() == nil {
-			u.round(ctx, searches, ceiling)
+		for probes := u.paths.due(u.destinations(hosts), ceiling); len(probes) > 0 && ctx.Err() == nil; {
+			probes = u.round(ctx, probes, ceiling)
 		}
 	}
 }
 
-// round takes one step of each search, and deletes those that end.
-func (u *Underlay) round(ctx context.Context, searches map[netip.Addr]*search, ceiling int) {
+// round takes one step of each search, and returns those that go on.
+func (u *Underlay) round(ctx context.Context, probes []*probe, ceiling int) (left []*probe) {
 	var requests []echo.Request
-	addresses := slices.Collect(maps.Keys(searches))
-	for _, to := range addresses {
+	for _, p := range probes {
 		// The short ping comes second: once it is answered, the long one is not merely late.
-		requests = append(requests, echo.Request{To: to, Size: searches[to].size}, echo.Request{To: to})
+		requests = append(requests, echo.Request{To: p.address, Size: p.size}, echo.Request{To: p.address})
 	}
 	took, err := echo.AskWhole(ctx, u.Host.Namespaces().HostPath(), requests)
 	if err != nil {
 		u.Log.Debug("measure path MTUs", "error", err)
 	}
-	for i, to := range addresses {
-		s := searches[to]
-		if err != nil || s.advance(took[2*i] != 0, took[2*i+1] != 0, u.reportedMTU(ctx, to)) {
-			u.paths.note(to, s.result, ceiling)
-			delete(searches, to)
+	for i, p := range probes {
+		if err != nil || p.advance(took[2*i] != 0, took[2*i+1] != 0, u.reportedMTU(ctx, p.address)) {
+			u.paths.note(p, ceiling)
+		} else {
+			left = append(left, p)
 		}
 	}
+	return left
 }
 
 // reportedMTU returns the path MTU that the kernel has from routes and ICMP errors; zero without a route.

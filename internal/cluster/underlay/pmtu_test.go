@@ -43,29 +43,29 @@ func TestSearch(t *testing.T) {
 
 func TestNarrowestPath(t *testing.T) {
 	near, far := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
-	both := []netip.Addr{near, far}
 	var p paths
-	is := func(when string, want int) {
+	// measure gives the paths that are due these results.
+	measure := func(when string, hosts map[string]netip.Addr, ceiling int, results map[string]int, want int) {
 		t.Helper()
+		due := p.due(hosts, ceiling)
+		if len(due) != len(results) {
+			t.Errorf("%s: %d paths are due, want %d", when, len(due), len(results))
+		}
+		for _, probe := range due {
+			probe.result = results[probe.host]
+			p.note(probe, ceiling)
+		}
+		if again := p.due(hosts, ceiling); len(again) != 0 {
+			t.Errorf("%s: %d paths are due again at once", when, len(again))
+		}
 		if got := p.narrowest(1400); got != want {
 			t.Errorf("%s: %d, want %d", when, got, want)
 		}
 	}
-	if due := p.due(both, 1500); len(due) != 2 {
-		t.Fatalf("due at first: %v", due)
-	}
-	p.note(near, 1500, 1500)
-	is("until all are measured, the stored one", 1400)
-	p.note(far, 1492, 1500)
-	if due := p.due(both, 1500); len(due) != 0 {
-		t.Fatalf("due again at once: %v", due)
-	}
-	is("measured", 1492)
-	p.note(far, 0, 1500)
-	is("while the host is down", 1492)
-	if due := p.due(both[:1], 9000); len(due) != 1 {
-		t.Fatalf("due after this host's MTU has changed: %v", due)
-	}
-	p.note(near, 0, 9000)
-	is("after the host has left, and with the other silent", 0)
+	both, withoutPath := map[string]netip.Addr{"near": near, "far": far}, map[string]netip.Addr{"near": near, "far": {}}
+	measure("until all are measured, the stored one", withoutPath, 1500, map[string]int{"near": 1500}, 1400)
+	measure("measured", both, 1500, map[string]int{"far": 1492}, 1492)
+	measure("while a host has no path", withoutPath, 1500, nil, 1492)
+	measure("while it is silent at a new address", map[string]netip.Addr{"near": near, "far": far.Next()}, 1500, map[string]int{"far": 0}, 1492)
+	measure("after it has left, and this host's MTU has changed", map[string]netip.Addr{"near": near}, 9000, map[string]int{"near": 0}, 0)
 }
