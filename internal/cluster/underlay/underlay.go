@@ -20,6 +20,7 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/datagram"
+	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -128,8 +129,14 @@ func ownAddress(outside net.Conn) netip.Addr {
 	return netip.Addr{}
 }
 
-// Outside returns the address of this host's packets to the outside; the zero Addr without a default route.
+// Outside returns the address of this host's packets to the outside, or what it would be without a VPN's exit node; the zero Addr
+// without a default route.
 func (u *Underlay) Outside(ctx context.Context) netip.Addr {
+	if gateway, err := survey.BypassedGateway(ctx, u.Host.Namespaces().HostPath()); err == nil && gateway.IsValid() {
+		if own := u.Source(ctx, gateway); own.IsValid() {
+			return own
+		}
+	}
 	conn, err := u.dialOutside(ctx)
 	if err != nil {
 		return netip.Addr{}

@@ -5,6 +5,7 @@ package survey
 import (
 	"context"
 	"errors"
+	"net/netip"
 
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -28,6 +29,9 @@ func Rules(context.Context, string) (string, error) { return "", errUnsupported 
 
 // Chains returns Unsupported.
 func Chains(context.Context, string) ([]Chain, error) { return nil, errUnsupported }
+
+// BypassedGateway returns Unsupported.
+func BypassedGateway(context.Context, string) (netip.Addr, error) { return netip.Addr{}, errUnsupported }
 
 // Bridged returns Unsupported.
 func Bridged(context.Context, string, string) ([]BridgedLink, error) { return nil, errUnsupported }
