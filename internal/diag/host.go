@@ -96,6 +96,11 @@ func (w *walk) route() {
 		return
 	}
 	ep := w.holder(w.destination)
+	if ep == nil && w.mesh != nil && w.container != nil && w.in == way.Link && w.container.Runtime.Uplink.Gateway != "" {
+		w.drop(placeHost, fmt.Sprintf("the backend is on the sender's own bridge %q, on which Docker provides no hairpin NAT", w.in), "",
+			"use the service's name instead of its published port")
+		return
+	}
 	if n, inside := w.inSubnet(w.destination); ep == nil && inside && n.TunnelID != 0 {
 		w.drop(placeHost, fmt.Sprintf("%s is an address of network %q, which only its own containers reach", w.destination, n.Name), "",
 			asContainer(n.Name)+"; or let hosts in: dnet network update --host-access "+netstate.ShellWord(n.Name))

@@ -127,6 +127,9 @@ func (w *walk) fromContainer() {
 		return
 	}
 	ep, hop, found := w.wayOut(w.destination)
+	if !found && w.byRuntimeBridge() {
+		return
+	}
 	if !found {
 		w.drop(w.place(), fmt.Sprintf("it has no route to %s: %s", w.destination, w.whyNoRoute()), "", w.wayOutside())
 		return
@@ -151,6 +154,19 @@ func (w *walk) fromContainer() {
 	}
 	w.in = w.bridge(ep)
 	w.atHost()
+}
+
+// byRuntimeBridge follows the default route that Docker gives a container on a bridge of its own, and reports whether there is one.
+func (w *walk) byRuntimeBridge() bool {
+	for _, own := range w.container.Runtime.Uplink.Addresses() {
+		if way, found := w.machine.Host.Way(own); found && own.Is4() == w.destination.Is4() {
+			w.source, w.in = own, way.Link
+			w.step(w.place(), fmt.Sprintf("sends from %s by its runtime's bridge %q, for which the runtime provides NAT", own, way.Link), "", "")
+			w.atHost()
+			return true
+		}
+	}
+	return false
 }
 
 func (w *walk) owns(sb *cnm.Sandbox, address netip.Addr) bool {
