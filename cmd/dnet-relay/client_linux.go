@@ -118,7 +118,7 @@ func (c *client) reach(ctx context.Context, server *relay.Server, at netip.AddrP
 		return nil, err
 	}
 	s.turn, err = turn.NewClient(&turn.ClientConfig{
-		STUNServerAddr: at.String(), TURNServerAddr: at.String(), Conn: s.socket, Net: new(stdnet.Net),
+		STUNServerAddr: at.String(), TURNServerAddr: at.String(), Conn: s.socket, Net: new(stdnet.Net), LoggerFactory: silent(),
 		Username: c.node, Password: server.Password, Realm: realm, RequestedAddressFamily: turn.RequestedAddressFamilyIPv4,
 	})
 	if err != nil {

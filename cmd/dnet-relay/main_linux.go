@@ -5,9 +5,12 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"time"
+
+	"github.com/pion/logging"
 
 	"github.com/docker/libnetwork/internal/cluster/relay"
 )
@@ -33,6 +36,9 @@ func complain(err error) {
 		fmt.Fprintln(os.Stderr, "dnet-relay:", err)
 	}
 }
+
+// silent keeps pion's errors about single connections out of that file, where they would pass for a lasting fault.
+func silent() logging.LoggerFactory { return &logging.DefaultLoggerFactory{Writer: io.Discard} }
 
 func run(directory relay.Directory) error {
 	local, err := openProxy()

@@ -65,6 +65,7 @@ func (s *server) listen(at string, folder membership.Folder) (*turn.Server, erro
 	onlyHub := func(_ net.Addr, peer net.IP) bool { return peer.Equal(hubAddress().IP) }
 	one, err := turn.NewServer(turn.ServerConfig{
 		Realm: realm, AuthHandler: s.hub.authenticate, StrictAddressFamily: true, // the hub has an IPv4 address at IPv6 sockets too
+		LoggerFactory:     silent(),
 		PacketConnConfigs: []turn.PacketConnConfig{{PacketConn: udp, RelayAddressGenerator: s.hub, PermissionHandler: onlyHub}},
 		ListenerConfigs: []turn.ListenerConfig{
 			{Listener: streams{membership.Bound(tcp, mostStreams), config}, RelayAddressGenerator: s.hub, PermissionHandler: onlyHub},
