@@ -95,6 +95,9 @@ func (l *lab) check(p model.Probe, before model.Expectation) error {
 		return err
 	}
 	size := []int{largeStream, largeDatagram}[digit(p.UDP)]
+	if want.Unfragmented {
+		size = 1200
+	}
 	if !want.Must {
 		if p.UDP { // no reply is due, but the servers report what they receive
 			_, _ = l.send(r, l.ticket(guard), size, silence/8), l.continueFlow(r, guard, silence/8)

@@ -75,6 +75,9 @@ func (l *lab) connect(e model.Endpoint) error {
 
 // startContainer starts the server last, as a runtime does.
 func (l *lab) startContainer(c model.Container) error {
+	if c.Runtime != model.NoRuntime {
+		return l.runContainer(c)
+	}
 	h := l.host(c.Host)
 	if err := h.dnet(append([]string{"container", "create", c.Name}, flags("--publish", ports(c.Port)...)...)...); err != nil {
 		return err
@@ -103,7 +106,7 @@ func (l *lab) remove(step model.Step) error {
 		return l.host(l.world.Container(s.Container).Host).dnet("network", "disconnect", s.Network, s.Container)
 	case model.Start:
 		l.closeSockets(func(source model.Source) bool { return source.Container == s.Name })
-		return l.host(s.Host).dnet("container", "rm", s.Name)
+		return l.removeContainer(s.Container)
 	case model.Apply:
 		return l.apply(model.Apply{File: s.File, Host: s.Host})
 	}

@@ -56,11 +56,15 @@ func digit(on bool) int {
 
 // boot powers the host on and starts its daemon.
 func (h *host) boot() error {
-	script := fmt.Sprintf(`mkdir -p %[1]s; mount --bind %[1]s /var/lib; mount -t proc proc /proc
+	own := ""
+	if h.Runtime != model.NoRuntime {
+		own = fmt.Sprintf(ownRun, h.lab.programs)
+	}
+	script := fmt.Sprintf(`mkdir -p %[1]s; mount --bind %[1]s /var/lib; mount -t proc proc /proc; %[5]s
 		mkdir -p /run/libnetwork; mount -t tmpfs -o mode=755 run /run/libnetwork; echo %[2]s >/proc/sys/kernel/hostname
 		sysctl -qe net.bridge.bridge-nf-call-iptables=%[3]d net.bridge.bridge-nf-call-ip6tables=%[3]d \
 			net.ipv4.conf.all.rp_filter=%[4]d net.ipv4.conf.default.rp_filter=%[4]d net.ipv4.ip_forward=0`,
-		h.dir(), h, digit(h.BridgeNetfilter), digit(h.StrictRPFilter))
+		h.dir(), h, digit(h.BridgeNetfilter), digit(h.StrictRPFilter), own)
 	var err error
 	if h.init, h.power, err = machine(script); err != nil {
 		return err
@@ -68,7 +72,7 @@ func (h *host) boot() error {
 	if h.api, err = client.New(h.socket()); err != nil {
 		return err
 	}
-	return inOrder(h.plugIn, h.useExitNode, h.dropForward, h.start, h.followAdvice)
+	return inOrder(h.plugIn, h.useExitNode, h.dropForward, h.start, h.startRuntime, h.followAdvice)
 }
 
 // machine starts the first process of new namespaces, and waits until it has run a script.
@@ -106,7 +110,7 @@ func (h *host) dropForward() error {
 
 // followAdvice runs the commands that doctor prints for a firewall that drops forwarded packets.
 func (h *host) followAdvice() error {
-	if !h.ForwardDrop {
+	if !h.ForwardDrop && h.Runtime != model.Docker { // which sets that policy itself
 		return nil
 	}
 	findings, err := h.api.Doctor(h.lab.ctx)
@@ -123,10 +127,14 @@ func (h *host) start() error {
 	if h.IPTables {
 		backend = "iptables"
 	}
-	if err := os.WriteFile(filepath.Join(h.dir(), "settings"), fmt.Appendf(nil, "[daemon]\nfirewallbackend = %q\n", backend), 0o600); err != nil {
+	settings := fmt.Appendf(nil, "[daemon]\nfirewallbackend = %q\n", backend)
+	if h.Runtime == model.Docker {
+		settings = fmt.Appendf(settings, "[dnet]\nplugin = \"dnet\"\ndns = %q\n", dockerBridge)
+	}
+	if err := os.WriteFile(filepath.Join(h.dir(), "settings"), settings, 0o600); err != nil {
 		return err
 	}
-	h.daemon = enter(h.init, fmt.Sprintf("echo $$ >/var/lib/pid; exec '%s/dnetd' -c /var/lib/settings >>/var/lib/log 2>&1", h.lab.programs))
+	h.daemon = enter(h.init, fmt.Sprintf("echo $$ >/var/lib/pid; exec '%s/dnetd' -c /var/lib/settings >>/var/lib/log 2>&1", h.programs()))
 	if err := h.daemon.Start(); err != nil {
 		return err
 	}

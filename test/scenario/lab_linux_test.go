@@ -47,8 +47,10 @@ type lab struct {
 	flushes int
 	// addresses are those of containers and VIPs, by name and network.
 	addresses map[[2]string][]netip.Prefix
-	servers   map[model.Source]*server
-	sockets   atomic.Uint32
+	// containers are the names of those that a runtime has started, by sandbox id.
+	containers map[string]string
+	servers    map[model.Source]*server
+	sockets    atomic.Uint32
 
 	mu      sync.Mutex // guards what follows
 	journal []string
@@ -106,7 +108,7 @@ func (l *lab) await(what string, holds func(context.Context) error) error {
 // open boots the hosts and forms a cluster.
 func (l *lab) open(hosts []model.Host) (err error) {
 	l.world, l.addresses = &model.World{Hosts: hosts}, make(map[[2]string][]netip.Prefix)
-	l.servers, l.flows = make(map[model.Source]*server), make(map[model.Probe]*flow)
+	l.servers, l.flows, l.containers = make(map[model.Source]*server), make(map[model.Probe]*flow), make(map[string]string)
 	if l.dir, err = os.MkdirTemp("/run", "lab"); err != nil {
 		return err
 	}
@@ -149,7 +151,7 @@ func (l *lab) close() error {
 	if l.router != nil {
 		errs = append(errs, l.routerPower.Close(), l.router.Wait())
 	}
-	return errors.Join(append(errs, os.RemoveAll(l.dir))...)
+	return errors.Join(append(errs, l.removeCgroups(), os.RemoveAll(l.dir))...)
 }
 
 // connected returns the hosts that reach an etcd with quorum.
@@ -220,6 +222,9 @@ func (l *lab) readAddresses() error {
 			return err
 		}
 		for _, e := range endpoints {
+			if name, is := l.containers[e.SandboxID]; is {
+				e.Name, e.Container = name, name
+			}
 			if strings.HasPrefix(e.Network, model.Gateway) {
 				e.Name, e.Network = e.Container, model.Gateway
 			}

@@ -19,7 +19,8 @@ import (
 const watchedEachStep, probesEachWhy = 3, 16
 
 type options struct {
-	programs string
+	// programs is the directory of ours, and podman that of podman 5.
+	programs, podman string
 	// patience is how long a change may take to reach all hosts.
 	patience time.Duration
 	// probes is how many are sent after each step.
@@ -55,7 +56,7 @@ func play(ctx context.Context, s model.Scenario, o options) *failure {
 	for _, h := range l.hosts {
 		f.logs += h.warnings()
 		if f.cause != nil && *inspect != "" && h.init != nil {
-			out, _ := enter(h.init, fmt.Sprintf("set +e; PATH='%s':$PATH; %s", l.programs, *inspect)).CombinedOutput()
+			out, _ := enter(h.init, fmt.Sprintf("set +e; PATH='%s':$PATH; %s", h.programs(), *inspect)).CombinedOutput()
 			f.logs += fmt.Sprintf("%s$ %s\n%s", h, *inspect, out)
 		}
 	}

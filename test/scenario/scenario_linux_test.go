@@ -55,7 +55,10 @@ func TestGenerated(t *testing.T) {
 		}
 	}
 	subtests(t, all, func(seed uint64) string { return fmt.Sprint("seed=", seed) }, func(t *testing.T, seed uint64) {
-		s := model.Generate(seed)
+		s, o := model.Generate(seed), o
+		if seed > model.SiteSeeds {
+			o.programs, o.podman = binaries.Dir(t, "dnet-netavark"), kerneltest.Conda(t, "podman")
+		}
 		if f := play(t.Context(), s, o); f != nil {
 			t.Errorf("seed %d, step %d: %s\nrepeat: go test ./test/scenario -run 'Generated/seed=%[1]d$' -args -seeds %[1]d",
 				seed, f.step, shrink(t.Context(), s, o, f, *shrinkTime))

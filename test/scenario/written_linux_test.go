@@ -101,7 +101,7 @@ func TestWrittenPaths(t *testing.T) {
 		}, func(p model.Probe) bool { return p.UDP && p.IPv6 && p.Host == 1 }},
 		{"encrypted ingress carries large datagrams", []model.Host{{}, {IPTables: true}},
 			[]model.Step{secret, web, backend("a", 2)}, func(p model.Probe) bool { return atFirst(p) && p.UDP }},
-		{"ingress by a relayed host behind PPPoE and an exit node", []model.Host{{}, {Site: model.UDPBlocked, Narrow: true, ExitNode: true, StrictRPFilter: true}},
+		{"ingress by a relayed host behind PPPoE and an exit node", []model.Host{{ExitNode: true}, {Site: model.UDPBlocked, Narrow: true, ExitNode: true, StrictRPFilter: true}},
 			[]model.Step{secret, web, backend("a", 1)}, func(p model.Probe) bool { return p.Path == model.Ingress && p.Host == 2 }},
 	}, func(w written) string { return w.name }, func(t *testing.T, w written) {
 		o := common

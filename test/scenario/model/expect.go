@@ -15,6 +15,8 @@ type Expectation struct {
 	Policy, Detour bool
 	// Outdated says that a DNS answer may also have backends that were removed during the outage.
 	Outdated bool
+	// Unfragmented says that only datagrams which need no fragments must be answered.
+	Unfragmented bool
 }
 
 // client is the source as a container sees it.
@@ -92,6 +94,19 @@ func (w *World) expect(p Probe) Expectation {
 		return w.published(p)
 	}
 	return w.ingress(p)
+}
+
+// losesFragments is for IPv6 datagrams that cross a narrow router outside a tunnel: br_netfilter fragments them again at the
+// MTU of its own link, whatever the container has learned of the path.
+func (w *World) losesFragments(p Probe, receivers []string) bool {
+	narrow := func(host int) bool { return host != 0 && w.Hosts[host-1].Narrow }
+	if !p.UDP || !p.IPv6 || p.Host == 0 && p.Path != Egress || p.Host == p.From.Host || !narrow(p.Host) && !narrow(p.From.Host) {
+		return false
+	}
+	return slices.ContainsFunc(append(slices.Clone(receivers), p.From.Container), func(name string) bool {
+		c := w.Container(name)
+		return c.Name != "" && w.Hosts[c.Host-1].BridgeNetfilter
+	})
 }
 
 // direct is for a container's own address: its network and its host reach it, but an overlay network needs host access for that.
@@ -186,15 +201,35 @@ func (w *World) ingress(p Probe) Expectation {
 		if entry != p.Network {
 			others = w.selecting(backend, p.Network)
 		}
-		return w.enter(p, backend, entry, others), entry != ""
+		out := w.enter(p, backend, entry, others)
+		onDockerBridge := func(name string) bool {
+			c := w.Container(name)
+			return c.Runtime == Docker && c.Host == p.Host && w.DefaultRoute(name, p.IPv6) == Gateway
+		}
+		out.Must = out.Must && (!onDockerBridge(backend) || !onDockerBridge(p.From.Container)) // it has no hairpin NAT
+		return out, entry != ""
 	})
 }
 
 // resolve is for names, which the daemon answers within a network, whatever the policies are.
 func (w *World) resolve(p Probe) Expectation {
-	if !w.connected(p.From.Container, p.Network) || p.IPv6 && !w.Network(p.Network).IPv6 || w.Has(p.From.Host, Stopped) {
+	n, own := w.Network(p.Network), w.connected(p.From.Container, p.Network)
+	// Docker forwards to the host's DNS server, which has all networks. On an internal network, or without the daemon, it knows only its own.
+	if w.Container(p.From.Container).Runtime == Docker && (!own || n.Internal || w.Has(p.From.Host, Stopped)) {
+		out := w.lookup(p)
+		if !own { // a VIP would not work, so a service has the addresses of its backends
+			out.May = append(out.May, w.tasks(p).May...)
+		}
+		out.Must, out.Outdated = false, out.Outdated || w.Service(p.Name).Name != "" && w.Outage.Host != 0
+		return out
+	}
+	if !own || p.IPv6 && !n.IPv6 || w.Has(p.From.Host, Stopped) {
 		return Expectation{}
 	}
+	return w.lookup(p)
+}
+
+func (w *World) lookup(p Probe) Expectation {
 	if p.Path == Tasks {
 		return w.tasks(p)
 	}

@@ -15,15 +15,15 @@ type Scenario struct {
 // randomSteps is how many steps follow those that create two of each object.
 const randomSteps = 14
 
-// LANSeeds is the last seed whose hosts are all on the LAN, without a VPN or host access.
-const LANSeeds = 200
+// Seeds up to LANSeeds have all hosts on the LAN. Those up to SiteSeeds add NAT, VPNs and host access, and higher ones Docker and podman.
+const LANSeeds, SiteSeeds = 200, 230
 
 type generator struct {
 	*rand.Rand
 	world  *World
 	steps  []Step
 	serial int
-	// sites says that the seed is above LANSeeds.
+	// sites says that the seed is one of those with sites.
 	sites bool
 }
 
@@ -33,8 +33,15 @@ func Generate(seed uint64) Scenario {
 	for range pick(g, 1, 1, 2, 2, 2, 3, 4) {
 		g.world.Hosts = append(g.world.Hosts, Host{BridgeNetfilter: g.percent(60), IPTables: g.percent(30), StrictRPFilter: g.percent(30), ForwardDrop: g.percent(25)})
 	}
-	if g.sites = seed > LANSeeds; g.sites {
+	if g.sites = seed > LANSeeds && seed <= SiteSeeds; g.sites {
 		g.spread()
+	}
+	if seed > SiteSeeds {
+		for i := range g.world.Hosts {
+			h := &g.world.Hosts[i]
+			h.Runtime = []Runtime{Docker, Podman}[(seed+uint64(i))%2]
+			h.BridgeNetfilter = h.BridgeNetfilter || h.Runtime == Docker // which turns it on
+		}
 	}
 	if g.percent(50) {
 		g.add(1, g.file)
@@ -163,6 +170,10 @@ func (g *generator) start() Step {
 	networks := where(g.world.Networks, func(n Network) bool { return n.On(s.Host) })
 	for _, i := range g.Perm(len(networks))[:min(pick(g, 1, 2, 2, 3), len(networks))] {
 		s.Endpoints = append(s.Endpoints, g.endpoint(s.Name, networks[i]))
+	}
+	if runtime := g.world.Hosts[s.Host-1].Runtime; runtime != NoRuntime && len(s.Endpoints) > 0 && g.percent(60) {
+		s.Runtime, s.Port, s.Endpoints = runtime, 0, s.Endpoints[:1]
+		s.Endpoints[0].Port = 0
 	}
 	return s
 }

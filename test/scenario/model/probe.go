@@ -88,7 +88,9 @@ func (w *World) Probes() map[Probe]Expectation {
 		for _, from := range sources {
 			for _, p := range []Probe{{from, to, false, false}, {from, to, false, true}, {from, to, true, false}, {from, to, true, true}} {
 				if !w.Has(from.Host, PoweredOff) && w.addressable(p) {
-					out[p] = w.expect(p)
+					e := w.expect(p)
+					e.Unfragmented = w.losesFragments(p, e.May)
+					out[p] = e
 				}
 			}
 		}
@@ -133,7 +135,7 @@ func (w *World) addressable(p Probe) bool {
 	case p.From.Host == 0 || p.From.Container == p.Name:
 		return false
 	case p.Network == Gateway:
-		return w.DefaultRoute(p.Name, p.IPv6) == Gateway && w.Container(p.Name).Host == p.From.Host
+		return w.DefaultRoute(p.Name, p.IPv6) == Gateway && w.Container(p.Name).Host == p.From.Host && w.Container(p.Name).Runtime != Docker
 	}
 	return n.On(p.From.Host) && (n.IPv6 || !p.IPv6)
 }

@@ -62,7 +62,7 @@ func (w *World) reroute(container string, released bool) {
 		w.note(e.Network, released)
 		c.gateway6 = c.gateway6 || w.Network(e.Network).IPv6
 	}
-	c.gateway6 = c.gateway6 && w.DefaultRoute(container, false) == Gateway
+	c.gateway6 = c.gateway6 && w.DefaultRoute(container, false) == Gateway && c.Runtime != Docker
 }
 
 func (n Network) apply(w *World) bool {
@@ -91,6 +91,7 @@ func (p Policy) apply(w *World) bool {
 func (e Endpoint) apply(w *World) bool {
 	c, n := w.Container(e.Container), w.Network(e.Network)
 	possible := w.editable(n, c.Host) || e.Spare && n.Overlay && w.Outage.Host != c.Host
+	possible = possible && (c.Runtime == NoRuntime || len(w.EndpointsOf(c.Name)) == 0)
 	if c.Name == "" || !possible || w.connected(e.Container, e.Network) || w.Service(e.Service).Name != e.Service {
 		return false
 	}
@@ -124,7 +125,7 @@ func (r Remove) apply(w *World) bool {
 	case Network:
 		return w.removeNetwork(o)
 	case Endpoint:
-		return w.disconnect(o)
+		return w.Container(o.Container).Runtime == NoRuntime && w.disconnect(o)
 	case Start:
 		for _, e := range w.EndpointsOf(o.Name) {
 			w.disconnect(e)
@@ -160,7 +161,10 @@ func (w *World) disconnect(e Endpoint) bool {
 
 func (Restart) apply(w *World) bool { return w.Outage.Host == 0 }
 
-func (f Flush) apply(w *World) bool { return !w.Has(f.Host, Stopped) && !w.Has(f.Host, PoweredOff) }
+// Docker does not restore its own rules.
+func (f Flush) apply(w *World) bool {
+	return !w.Has(f.Host, Stopped) && !w.Has(f.Host, PoweredOff) && w.Hosts[f.Host-1].Runtime != Docker
+}
 
 func (r Reboot) apply(w *World) bool {
 	for i, c := range w.Containers {

@@ -13,7 +13,18 @@ type Host struct {
 	Site                                                   Site
 	// Narrow gives the router of a site the MTU of PPPoE, and ExitNode the host a VPN that takes its default route.
 	Narrow, ExitNode bool
+	Runtime          Runtime
 }
+
+// Runtime starts containers beside those of dnet.
+type Runtime string
+
+// Runtimes.
+const (
+	NoRuntime Runtime = ""
+	Docker    Runtime = "docker"
+	Podman    Runtime = "podman"
+)
 
 // Site is what lies between a host and the LAN. Routers forward the published ports.
 type Site string
@@ -61,6 +72,8 @@ type Container struct {
 	Host int
 	// Port is a host port that is published for the whole container; zero for none.
 	Port int
+	// Runtime, if it is not dnet, starts it on one network and without ports.
+	Runtime Runtime
 	// gateway6 says that its gateway network is the dual-stack one.
 	gateway6 bool
 }

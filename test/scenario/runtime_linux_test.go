@@ -1,0 +1,151 @@
+package scenario
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/test/scenario/model"
+)
+
+// dockerBridge is the address of docker0, at which the daemon serves DNS.
+const dockerBridge = "10.254.0.1"
+
+// ownRun hides the machine's sockets from a runtime. The programs may be in /run too.
+const ownRun = `mkdir -p /var/lib/bin; mount --bind '%s' /var/lib/bin; mount -t tmpfs -o mode=755 run /run; mkdir /run/lock
+	! test -d /etc/docker || mount -t tmpfs etc /etc/docker
+	`
+
+const podmanSettings = `[engine]
+cgroup_manager = "cgroupfs"
+events_logger = "file"
+runtime = "%[1]s/bin/runc"
+conmon_path = ["%[1]s/bin/conmon"]
+helper_binaries_dir = ["%[1]s/lib/podman"]
+[network]
+network_backend = "netavark"
+netavark_plugin_dirs = ["/var/lib/drivers"]
+[containers]
+default_ulimits = ["nofile=1024:1024", "nproc=4096:4096"]
+log_driver = "k8s-file"
+`
+
+// programs returns where the host finds ours.
+func (h *host) programs() string {
+	if h.Runtime != model.NoRuntime {
+		return "/var/lib/bin"
+	}
+	return h.lab.programs
+}
+
+// cgroup is the parent of all the lab's containers.
+func (l *lab) cgroup() string { return "libnetwork-" + filepath.Base(l.dir) }
+
+// removeCgroups waits for the processes of hosts that were powered off.
+func (l *lab) removeCgroups() error {
+	roots, _ := filepath.Glob("/sys/fs/cgroup/*/" + l.cgroup())
+	return l.await("the cgroups are empty", func(context.Context) error {
+		var dirs []string
+		for _, root := range append(roots, "/sys/fs/cgroup/"+l.cgroup()) {
+			_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+				if err == nil && entry.IsDir() {
+					dirs = append(dirs, path)
+				}
+				return nil
+			})
+		}
+		for _, dir := range slices.Backward(dirs) {
+			if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// engine runs a script on the host in which $engine is the runtime's command.
+func (h *host) engine(script string) (string, error) {
+	prefix := "engine=" + string(h.Runtime) + "\n"
+	if h.Runtime == model.Podman {
+		prefix += fmt.Sprintf("export PATH='%s/bin':$PATH CONTAINERS_CONF=/var/lib/containers.conf PODMAN_IGNORE_CGROUPSV1_WARNING=1\n", h.lab.podman)
+	}
+	var said strings.Builder
+	command := enter(h.init, prefix+script)
+	command.Stderr = &said
+	out, err := command.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %s: %w: %s", h, script, err, said.String())
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+// startRuntime starts the runtime's API after the daemon, as the units do, and imports an image.
+func (h *host) startRuntime() error {
+	if h.Runtime == model.NoRuntime {
+		return nil
+	}
+	start := fmt.Sprintf("dockerd --bip %s/24 --dns %[1]s --exec-opt native.cgroupdriver=cgroupfs", dockerBridge)
+	if h.Runtime == model.Podman {
+		if err := os.WriteFile(filepath.Join(h.dir(), "containers.conf"), fmt.Appendf(nil, podmanSettings, h.lab.podman), 0o600); err != nil {
+			return err
+		}
+		start = `umount /sys/fs/cgroup/unified 2>/dev/null || true; mkdir -p /run/podman /var/lib/drivers; ln -sf ../bin/dnet-netavark /var/lib/drivers/dnet
+			podman system service --time 0 unix:///run/podman/podman.sock`
+	}
+	if _, err := h.engine(start + " </dev/null >>/var/lib/engine.log 2>&1 &"); err != nil {
+		return err
+	}
+	return h.lab.await(h.String()+" runs "+string(h.Runtime), func(context.Context) error {
+		_, err := h.engine(`test -S /run/docker.sock -o -S /run/podman/podman.sock
+			$engine image inspect busybox >/dev/null || tar -cC "$(dirname "$(command -v busybox)")" busybox | $engine import - busybox`)
+		return err
+	})
+}
+
+// runContainer creates a container by the host's runtime, or starts it again after a reboot.
+func (l *lab) runContainer(c model.Container) error {
+	h, e := l.host(c.Host), l.world.EndpointsOf(c.Name)[0]
+	network := "--driver dnet"
+	if c.Runtime == model.Docker {
+		network = fmt.Sprintf("--driver dnet --ipam-driver null --opt network=%s --internal=%t", e.Network, l.world.Network(e.Network).Internal)
+	}
+	labels := "--label app=" + e.App
+	if e.Service != "" {
+		labels += " --label dnet.service=" + e.Service
+	}
+	l.note("%s$ %s run --detach --name %s --network %s %s busybox", h, c.Runtime, c.Name, e.Network, labels)
+	pid, err := h.engine(fmt.Sprintf(`{
+			$engine network inspect %[2]s || $engine network create %[3]s %[2]s
+			$engine container inspect %[1]s || $engine create --name %[1]s --network %[2]s %[4]s --cgroup-parent /%[5]s/%[6]s busybox /busybox sleep 1000000
+			$engine start %[1]s
+		} >/dev/null
+		$engine container inspect --format '{{.State.Pid}}' %[1]s`, c.Name, e.Network, network, labels, l.cgroup(), h))
+	if err != nil {
+		return err
+	}
+	if err := l.serve(model.Source{Container: c.Name, Host: c.Host}, c.Name, h.path("/proc/"+pid+"/ns/net")); err != nil {
+		return err
+	}
+	return l.await(h.String()+" knows the name "+c.Name, func(ctx context.Context) error {
+		sandbox, err := h.api.Sandbox(ctx, c.Name)
+		if err == nil {
+			l.containers[sandbox.ID] = c.Name
+		}
+		return err
+	})
+}
+
+func (l *lab) removeContainer(c model.Container) error {
+	h := l.host(c.Host)
+	if c.Runtime == model.NoRuntime {
+		return h.dnet("container", "rm", c.Name)
+	}
+	l.note("%s$ %s rm --force %s", h, c.Runtime, c.Name)
+	_, err := h.engine(fmt.Sprintf("$engine kill %s; $engine rm --force %[1]s", c.Name))
+	return err
+}
