@@ -147,6 +147,7 @@ func calls() []call {
 		{func(x ctx, c C) error { return discard(c.Doctor(x)) }, "GET /doctor", "[]"},
 		{func(x ctx, c C) error { return discard(c.CheckFirewall(x)) }, "GET /doctor?only=firewall", "[]"},
 		{func(x ctx, c C) error { return discard(c.Explain(x, "a", "b", 80, "udp")) }, "GET /why?from=a&port=80&protocol=udp&to=b", ""},
+		{func(x ctx, c C) error { return discard(c.ExplainOn(x, "h", "a", "b", 80, "")) }, "GET /why?from=a&host=h&port=80&to=b", ""},
 		{func(x ctx, c C) error { return discard(c.State(x)) }, "GET /debug/state", ""},
 		{func(x ctx, c C) error { return c.Goroutines(x, io.Discard) }, "GET /debug/goroutines", ""},
 		{func(x ctx, c C) error { return c.Bundle(x, io.Discard) }, "GET /debug/bundle", ""},

@@ -74,8 +74,14 @@ func (c *Client) CheckFirewall(ctx context.Context) ([]httpapi.Finding, error) {
 // Explain returns the way of a packet to a port, and the rules that decide. Protocol
 // empty is "tcp".
 func (c *Client) Explain(ctx context.Context, from, to string, port uint16, protocol string) (httpapi.Explanation, error) {
+	return c.ExplainOn(ctx, "", from, to, port, protocol)
+}
+
+// ExplainOn is Explain for a sender on a host of the cluster, given by name or ID; empty is the daemon's own. Another host answers
+// for its containers on cluster networks, "host" and "outside", and needs the cluster store to be asked.
+func (c *Client) ExplainOn(ctx context.Context, host, from, to string, port uint16, protocol string) (httpapi.Explanation, error) {
 	return ask[httpapi.Explanation](ctx, c, get("why").where(
-		"from", from, "to", to, "port", strconv.Itoa(int(port)), "protocol", protocol))
+		"host", host, "from", from, "to", to, "port", strconv.Itoa(int(port)), "protocol", protocol))
 }
 
 // State returns the daemon's records and statistics, for debugging: its form may change

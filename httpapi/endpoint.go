@@ -23,11 +23,17 @@ type Endpoint struct {
 	// SandboxID and Container are empty while the endpoint is in no sandbox.
 	SandboxID string `json:"sandbox_id,omitempty"`
 	Container string `json:"container_id,omitempty"`
+	// ContainerName is what Docker, podman or containerd calls the container. Other hosts publish that name among the aliases: for
+	// their endpoints it is the latest alias.
+	ContainerName string `json:"container_name,omitempty"`
+	// Policies are the names of the network's policies that select the container.
+	Policies []string `json:"policies,omitempty"`
 	// Interface is the name of the interface in the sandbox.
 	Interface string `json:"interface,omitempty"`
 	// Host is the name of the host that has the endpoint, if it is another one: /services lists those too, with what is
-	// known of them.
-	Host string `json:"host,omitempty"`
+	// known of them. HostID distinguishes hosts with the same name.
+	Host   string `json:"host,omitempty"`
+	HostID string `json:"host_id,omitempty"`
 	// HostLinks are the names of the endpoint's links on the host: its end of a pair.
 	HostLinks []string `json:"host_links,omitempty"`
 	// NetworkLinks are the names of the network's links on the host, such as its bridge.

@@ -112,7 +112,7 @@ const (
 )
 
 // Explanation is the answer of GET /why?from=A&to=B&port=N&protocol=tcp: the way of a packet
-// and what decides.
+// and what decides. With host=NAME, that host of the cluster answers.
 type Explanation struct {
 	// From and To are as asked for; Address is where the packet goes.
 	From     string `json:"from"`

@@ -93,6 +93,7 @@ func (s *Server) placeView(x service) httpapi.Endpoint {
 	out := httpapi.Endpoint{
 		EndpointSummary: httpapi.EndpointSummary{Name: x.name, ID: x.id, Network: s.networkName(x.networkID)},
 		NetworkID:       x.networkID, Container: printable(x.there.Container), Host: s.hostName(x.there.Node), HealthCheck: printable(x.there.HealthCheck),
+		HostID: printable(x.there.Node), ContainerName: printable(latestAlias(x.there)),
 	}
 	if !x.there.MAC.IsZero() {
 		out.MAC = x.there.MAC.String()
@@ -107,12 +108,25 @@ func (s *Server) placeView(x service) httpapi.Endpoint {
 		}
 		out.Addresses = append(out.Addresses, prefix)
 	}
+	if x.there.Container != "" {
+		out.Policies = selecting(n, x.there.Labels)
+	}
 	if x.there.Service {
 		for _, member := range s.engine.Naming.Members(x.networkID, x.name) {
 			out.Members = append(out.Members, member.Names[0])
 		}
 	}
 	return out
+}
+
+// latestAlias returns the name that was added last to an endpoint of another host, as a runtime's name for its container is.
+func latestAlias(p *cluster.Place) string {
+	for _, name := range slices.Backward(strings.Split(p.Labels[cnm.LabelName], "\n")) {
+		if name != p.Name && name != p.MemberOf {
+			return name
+		}
+	}
+	return ""
 }
 
 // hostName returns the name of another host, or its id if it has not said it.
@@ -148,9 +162,10 @@ const (
 	actionTaken = "taken"
 )
 
-// hostRequest is what a daemon asks of another one. Other questions between hosts do not have the field.
+// hostRequest is what a daemon asks of another one. Other questions between hosts have neither field.
 type hostRequest struct {
 	Service *serviceRequest `json:"service,omitempty"`
+	Why     *whyRequest     `json:"why,omitempty"`
 }
 
 type serviceRequest struct {
@@ -162,6 +177,7 @@ type serviceRequest struct {
 
 type hostReply struct {
 	Service *serviceReply `json:"service,omitempty"`
+	Why     *whyReply     `json:"why,omitempty"`
 }
 
 type serviceReply struct {
@@ -170,17 +186,20 @@ type serviceReply struct {
 	Endpoint  *engine.Endpoint  `json:"endpoint,omitempty"`
 }
 
-// AnswerHost does what another host asks, if the question is one about services here.
+// AnswerHost does what another host asks, if the question is one about services here or a packet from here.
 func (s *Server) AnswerHost(ctx context.Context, question json.RawMessage) (answer any, is bool) {
 	var asked hostRequest
-	if err := json.Unmarshal(question, &asked); err != nil || asked.Service == nil {
+	if err := json.Unmarshal(question, &asked); err != nil || asked.Service == nil && asked.Why == nil {
 		return nil, false
+	}
+	if asked.Why != nil {
+		return hostReply{Why: s.explainForHost(ctx, *asked.Why)}, true
 	}
 	reply, err := s.serveHost(ctx, asked.Service)
 	if err != nil {
 		reply = &serviceReply{Error: &httpapi.Error{Message: err.Error(), Kind: cnm.KindOf(err)}}
 	}
-	return hostReply{reply}, true
+	return hostReply{Service: reply}, true
 }
 
 func (s *Server) serveHost(ctx context.Context, asked *serviceRequest) (*serviceReply, error) {
@@ -250,7 +269,7 @@ func (s *Server) askHost(ctx context.Context, x service, asked serviceRequest) (
 	asked.ID = x.id
 	ctx, cancel := context.WithTimeout(ctx, hostTime)
 	defer cancel()
-	text, err := s.engine.Shared.AskOne(ctx, x.there.Node, hostRequest{&asked})
+	text, err := s.engine.Shared.AskOne(ctx, x.there.Node, hostRequest{Service: &asked})
 	if err != nil {
 		return nil, cnm.Wrap(op, err)
 	}
@@ -263,12 +282,17 @@ func (s *Server) askHost(ctx context.Context, x service, asked serviceRequest) (
 		return nil, cnm.E(op, cnm.Unsupported, fmt.Errorf("its host %q runs an earlier version; do it there", host))
 	}
 	if failure := reply.Service.Error; failure != nil {
-		if !slices.Contains(cnm.Kinds(), failure.Kind) {
-			failure.Kind = cnm.Internal
-		}
-		return nil, cnm.E(fmt.Sprintf("host %q", host), failure.Kind, errors.New(printable(failure.Message)))
+		return nil, errorOfHost(host, *failure)
 	}
 	return reply.Service, nil
+}
+
+// errorOfHost returns the error with which another host has answered.
+func errorOfHost(host string, failure httpapi.Error) error {
+	if !slices.Contains(cnm.Kinds(), failure.Kind) {
+		failure.Kind = cnm.Internal
+	}
+	return cnm.E(quote("host", host), failure.Kind, errors.New(printable(failure.Message)))
 }
 
 // takeOver puts an endpoint of another host, where it is in no sandbox, into one here. It is this host's from then on.

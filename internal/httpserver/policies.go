@@ -147,6 +147,16 @@ func (s *Server) policyView(n *engine.Network, p *engine.Policy) httpapi.Policy 
 	return out
 }
 
+// selecting returns the names of the policies that select a container with these labels.
+func selecting(n *engine.Network, labels map[string]string) (names []string) {
+	for i := range n.Policies {
+		if cnm.Selected(n.Policies[i].To, labels) {
+			names = append(names, n.Policies[i].Name)
+		}
+	}
+	return names
+}
+
 func declaredPolicies(in map[string]httpapi.DeclaredPolicy) (out []engine.Policy, err error) {
 	for _, name := range slices.Sorted(maps.Keys(in)) {
 		if err := ownLabels(in[name].Labels); err != nil {

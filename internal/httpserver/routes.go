@@ -175,7 +175,7 @@ func systemRoutes() []route {
 		{method: "GET", path: "/health", summary: "say whether all is well: 503 if not", out: httpapi.Health{}, unwell: httpapi.Health{}, status: 200, handle: (*Server).health},
 		{method: "GET", path: "/doctor", summary: "look for what is wrong on the host", query: []string{"only"}, out: []httpapi.Finding{}, status: 200, handle: (*Server).doctor},
 		{
-			method: "GET", path: "/why", summary: "explain the way of a packet", query: []string{"from", "to", "port", "protocol"},
+			method: "GET", path: "/why", summary: "explain the way of a packet, from this host or another one", query: []string{"from", "to", "port", "protocol", "host"},
 			out: httpapi.Explanation{}, status: 200, handle: (*Server).why,
 		},
 		{

@@ -80,6 +80,9 @@ func (s *Server) why(r *request) (any, error) {
 	if protocol == "" {
 		protocol = "tcp"
 	}
+	if host := r.query.Get("host"); host != "" {
+		return s.explainOn(r.Context(), host, whyRequest{From: from, To: to, Port: int(port), Protocol: protocol})
+	}
 	return s.Explain(r.Context(), from, to, int(port), protocol)
 }
 

@@ -97,7 +97,10 @@ func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 	parts := s.engine.Parts(e.Owner())
 	out.HostLinks, out.MTU = hostLinks(parts), mtuInside(parts)
 	if sb := v.Sandbox(e.SandboxID); sb != nil {
-		out.Container = sb.ContainerID
+		out.Container, out.ContainerName = sb.ContainerID, cnm.RuntimeName(sb, []*engine.Endpoint{e})
+		if n := v.Network(e.NetworkID); n != nil && len(n.Policies) > 0 {
+			out.Policies = selecting(n, cnm.LabelsOf(e, sb))
+		}
 	}
 	if n := v.Network(e.NetworkID); n != nil {
 		out.NetworkLinks = hostLinks(s.engine.Parts(n.Owner()))

@@ -1,0 +1,166 @@
+package httpserver
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Only a sender's host has the routes and rules that decide about its packets, so that host is asked, through the cluster store.
+
+// whyTime is how long another host may take to explain a packet. It sends pings, and asks the receiver's host in turn.
+const whyTime = 2 * hostTime
+
+// Ends of a packet's way that are no containers.
+const (
+	whyHost    = "host"
+	whyOutside = "outside"
+)
+
+type whyRequest struct {
+	From     string `json:"from"`
+	To       string `json:"to"`
+	Port     int    `json:"port"`
+	Protocol string `json:"protocol"`
+}
+
+type whyReply struct {
+	Error       *httpapi.Error      `json:"error,omitempty"`
+	Explanation httpapi.Explanation `json:"explanation,omitzero"`
+}
+
+// explainOn has a host of the cluster explain a packet that it sends.
+func (s *Server) explainOn(ctx context.Context, key string, asked whyRequest) (out httpapi.Explanation, err error) {
+	hosts, _, err := s.readHosts(ctx, true)
+	if err != nil {
+		return out, err
+	}
+	h, err := find("host", key, hosts, func(h engine.ClusterHost) string { return h.ID }, func(h engine.ClusterHost) []string { return []string{h.Name} })
+	if err != nil {
+		return out, err
+	}
+	if h.ID == s.engine.ID() {
+		return s.Explain(ctx, asked.From, asked.To, asked.Port, asked.Protocol)
+	}
+	name := s.hostName(h.ID)
+	ctx, cancel := context.WithTimeout(ctx, whyTime)
+	defer cancel()
+	text, err := s.engine.Shared.AskOne(ctx, h.ID, hostRequest{Why: &asked})
+	if err != nil {
+		return out, cnm.Wrap("ask "+quote("host", name), err)
+	}
+	if text == nil {
+		return out, cnm.E(quote("host", name), cnm.Unavailable, errors.New("its daemon does not answer; check it with: dnet cluster ls"))
+	}
+	var reply hostReply
+	if err := json.Unmarshal(text, &reply); err != nil || reply.Why == nil {
+		return out, cnm.E(quote("host", name), cnm.Unsupported, errors.New("it runs an earlier release; run dnet why there"))
+	}
+	if reply.Why.Error != nil {
+		return out, errorOfHost(name, *reply.Why.Error)
+	}
+	return printableExplanation(reply.Why.Explanation), nil
+}
+
+func printableExplanation(e httpapi.Explanation) httpapi.Explanation {
+	texts := []*string{&e.From, &e.To, &e.Address, &e.Protocol, &e.Outcome, &e.Next, &e.Source}
+	e.Steps = append([]httpapi.Step{}, e.Steps...)
+	for i := range e.Steps {
+		step := &e.Steps[i]
+		texts = append(texts, &step.Where, &step.What, &step.Rule, &step.Verdict)
+	}
+	for _, text := range texts {
+		*text = printable(*text)
+	}
+	return e
+}
+
+// explainForHost answers another host. That may be a worker, so the networks of this host alone are not open to questions.
+func (s *Server) explainForHost(ctx context.Context, asked whyRequest) *whyReply {
+	ctx, cancel := context.WithTimeout(ctx, whyTime)
+	defer cancel()
+	var out httpapi.Explanation
+	from, err := s.sharedSender(asked.From)
+	switch {
+	case s.Explain == nil:
+		err = missing("why")
+	case err != nil:
+	case !s.sharedTarget(asked.To):
+		err = notShared(asked.To)
+	default:
+		if out, err = s.Explain(ctx, from, asked.To, asked.Port, asked.Protocol); errors.Is(err, cnm.NotFound) {
+			// The daemon's own advice would list this host's containers.
+			err = cnm.E(quote("container", asked.To), cnm.NotFound, errors.New("not on this host; give its address"))
+		}
+	}
+	if err != nil {
+		return &whyReply{Error: &httpapi.Error{Message: err.Error(), Kind: cnm.KindOf(err)}}
+	}
+	out.From = asked.From
+	return &whyReply{Explanation: out}
+}
+
+func notShared(name string) error {
+	return cnm.E("", cnm.Forbidden, fmt.Errorf("%q is not on a cluster network here; for anything else, run dnet why on that host", name))
+}
+
+// sharedSender returns the ID of the container on a cluster network that has a name or address, or "host" or "outside".
+func (s *Server) sharedSender(key string) (string, error) {
+	if key == whyHost || key == whyOutside {
+		return key, nil
+	}
+	v := s.engine.View()
+	var found []string
+	for _, ep := range v.Endpoints() {
+		n, sb := v.Network(ep.NetworkID), v.Sandbox(ep.SandboxID)
+		if n == nil || n.Scope != cnm.Global || sb == nil {
+			continue
+		}
+		if sb.ContainerID == key {
+			return key, nil
+		}
+		names := append([]string{ep.Name, cmp.Or(sb.Runtime.Name, ep.Name)}, ep.MyAliases...)
+		address, err := netip.ParseAddr(key)
+		has := err == nil && (address == ep.IPv4.Addr() || address == ep.IPv6.Addr())
+		if (has || slices.Contains(names, key)) && !slices.Contains(found, sb.ContainerID) {
+			found = append(found, sb.ContainerID)
+		}
+	}
+	switch len(found) {
+	case 0:
+		return "", notShared(key)
+	case 1:
+		return found[0], nil
+	}
+	return "", invalid("container %q: is ambiguous; name one of %s", key, strings.Join(found, ", "))
+}
+
+// sharedTarget reports whether a destination is the host, a name on a cluster network, or an address outside this host's own networks.
+func (s *Server) sharedTarget(key string) bool {
+	v := s.engine.View()
+	address, err := netip.ParseAddr(strings.Trim(key, "[]"))
+	address = address.Unmap().WithZone("")
+	for _, n := range v.Networks() {
+		if n.Scope != cnm.Global {
+			if slices.ContainsFunc(slices.Concat(n.Subnets4, n.Subnets6), func(subnet cnm.Subnet) bool { return subnet.Pool.Prefix.Contains(address) }) {
+				return false
+			}
+			continue
+		}
+		for _, one := range s.engine.Naming.Known(v, n.ID) {
+			if slices.ContainsFunc(one.Names, func(name string) bool { return strings.EqualFold(name, key) || strings.EqualFold(name+"."+n.Name, key) }) {
+				return true
+			}
+		}
+	}
+	return err == nil || key == whyHost
+}
