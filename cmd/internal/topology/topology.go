@@ -27,11 +27,19 @@ type Topology struct {
 
 // Host is a machine with containers.
 type Host struct {
+	// ID is empty for a host that is known only by its containers.
+	ID   string `json:"id,omitempty"`
 	Name string `json:"name"`
 	// Address is where other hosts reach it; invalid if there are no others.
 	Address netip.Addr `json:"address,omitzero"`
 	// Away says that its daemon has not reported for a while. Its containers may go on.
 	Away bool `json:"away"`
+	// State is one of the State constants, and Silent when a host that is not up was last heard. Etcd says that it is an etcd member,
+	// and Relay names the host that relays packets to it. Only an Overview has these.
+	State  string    `json:"state,omitempty"`
+	Silent time.Time `json:"silent,omitzero"`
+	Etcd   bool      `json:"etcd,omitempty"`
+	Relay  string    `json:"relay,omitempty"`
 	// Networks are all that the daemon has, or for another host those that it has containers in, sorted by name.
 	Networks []Network `json:"networks"`
 	// Apart are the containers without a network.
@@ -56,6 +64,9 @@ type Container struct {
 	// ID is what other commands take. Name is to be shown: a name that somebody chose, if there is one.
 	ID   string `json:"id"`
 	Name string `json:"name"`
+	// Endpoint is the ID of its endpoint in the network, and Policies are the names of those that select it there.
+	Endpoint string   `json:"endpoint,omitempty"`
+	Policies []string `json:"policies,omitempty"`
 	// Interface is the name of the one in the container; empty for containers of other hosts.
 	Interface string       `json:"interface,omitempty"`
 	Addresses []netip.Addr `json:"addresses"`
@@ -81,7 +92,8 @@ type Service struct {
 
 // Member is a container behind a service.
 type Member struct {
-	Name string `json:"name"`
+	Name     string `json:"name"`
+	Endpoint string `json:"endpoint"`
 	// Host is the name of the host that it is on; empty if there is one host only.
 	Host string `json:"host,omitempty"`
 	// State is as in httpapi.Membership, and so is Reason.
@@ -92,23 +104,29 @@ type Member struct {
 // Read asks the daemon. What changes between its answers may be in the picture in part.
 func Read(ctx context.Context, c *client.Client) (Topology, error) {
 	var b builder
-	var err error
-	if b.networks, err = c.Networks(ctx, client.NetworkFilter{}); err != nil {
-		return Topology{}, err
-	}
-	if b.endpoints, err = c.Services(ctx, client.EndpointFilter{}); err != nil {
-		return Topology{}, err
-	}
-	if b.sandboxes, err = apart(ctx, c, b.endpoints); err != nil {
-		return Topology{}, err
-	}
-	if b.services, err = c.BalancedServices(ctx, ""); err != nil {
+	err := b.read(ctx, c)
+	if err != nil {
 		return Topology{}, err
 	}
 	if b.hosts, err = c.Hosts(ctx); err != nil && !errors.Is(err, cnm.Unsupported) {
 		return Topology{}, err
 	}
 	return b.build(), nil
+}
+
+// read asks for everything that the daemon knows without the cluster store.
+func (b *builder) read(ctx context.Context, c *client.Client) (err error) {
+	if b.networks, err = c.Networks(ctx, client.NetworkFilter{}); err != nil {
+		return err
+	}
+	if b.endpoints, err = c.Services(ctx, client.EndpointFilter{}); err != nil {
+		return err
+	}
+	if b.sandboxes, err = apart(ctx, c, b.endpoints); err != nil {
+		return err
+	}
+	b.services, err = c.BalancedServices(ctx, "")
+	return err
 }
 
 // apart returns the sandboxes, unless all of them are in a network: then the endpoints tell as much, and the list is the
@@ -154,11 +172,12 @@ func (b *builder) build() Topology {
 			continue
 		}
 		one := container(e)
-		if names[one.ID] == "" {
-			names[one.ID] = one.Name
+		key := e.Host + "/" + one.ID
+		if names[key] == "" {
+			names[key] = one.Name
 		}
 		if one.ID != "" {
-			one.Name = names[one.ID] // the same one in each of its networks
+			one.Name = names[key] // the same one in each of its networks
 		}
 		at := place{e.Host, e.NetworkID}
 		within[at] = append(within[at], one)
@@ -179,7 +198,7 @@ func (b *builder) build() Topology {
 	}
 	for _, s := range b.sandboxes {
 		if len(s.Endpoints) == 0 {
-			out.Hosts[0].Apart = append(out.Hosts[0].Apart, Container{ID: s.ContainerID, Name: shown(s.ContainerID), Addresses: []netip.Addr{}, Ports: list(s.Ports), Exposed: list(s.ExposedPorts)})
+			out.Hosts[0].Apart = append(out.Hosts[0].Apart, Container{ID: s.ContainerID, Name: cmp.Or(s.RuntimeName, shown(s.ContainerID)), Addresses: []netip.Addr{}, Ports: list(s.Ports), Exposed: list(s.ExposedPorts)})
 		}
 	}
 	return out
@@ -196,7 +215,7 @@ func (b *builder) places() []Host {
 		return slices.ContainsFunc(others, func(h Host) bool { return h.Name == name })
 	}
 	for _, h := range b.hosts {
-		one := Host{Name: cmp.Or(h.Name, short(h.ID)), Address: h.Address, Away: !h.Self && time.Since(h.Seen) > quietTime, Networks: []Network{}, Apart: []Container{}}
+		one := Host{ID: h.ID, Name: cmp.Or(h.Name, short(h.ID)), Address: h.Address, Away: !h.Self && time.Since(h.Seen) > quietTime, Networks: []Network{}, Apart: []Container{}}
 		if h.Self {
 			own = one
 		} else if !known(one.Name) { // endpoints tell hosts by name only
@@ -233,7 +252,7 @@ func (b *builder) balanced() []Service {
 			if m.Host != "" {
 				host = cmp.Or(hosts[m.Host], short(m.Host))
 			}
-			one.Members = append(one.Members, Member{Name: shown(m.Name), Host: host, State: m.State, Reason: m.Reason})
+			one.Members = append(one.Members, Member{Name: shown(m.Name), Endpoint: m.ID, Host: host, State: m.State, Reason: m.Reason})
 		}
 		slices.SortFunc(one.Members, func(a, b Member) int { return cmp.Or(natural(a.Name, b.Name), natural(a.Host, b.Host)) })
 		out = append(out, one)
@@ -256,7 +275,7 @@ func network(n httpapi.Network, containers []Container) Network {
 
 func container(e httpapi.Endpoint) Container {
 	out := Container{
-		ID: e.Container, Name: name(e), Interface: e.Interface, Addresses: []netip.Addr{},
+		ID: e.Container, Name: name(e), Endpoint: e.ID, Policies: e.Policies, Interface: e.Interface, Addresses: []netip.Addr{},
 		Ports: together(e.Ports), Exposed: list(e.ExposedPorts), Service: e.Service,
 	}
 	for _, prefix := range e.Addresses {
@@ -289,7 +308,7 @@ func together(ports []httpapi.PortMapping) []httpapi.PortMapping {
 
 // name returns what people call a container. Engines give containers ids, and their names to endpoints.
 func name(e httpapi.Endpoint) string {
-	for _, name := range append([]string{e.Container, e.Name}, e.MyAliases...) {
+	for _, name := range append([]string{e.Container, e.ContainerName, e.Name}, e.MyAliases...) {
 		if name != "" && !isID(name) {
 			return name
 		}
