@@ -51,7 +51,7 @@ func Handler(ctx context.Context, c *client.Client, name string) http.Handler {
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(page))
-	mux.HandleFunc("GET /topology", answer(s, func(r *http.Request) (topology.Topology, error) { return topology.Read(r.Context(), c) }))
+	mux.HandleFunc("GET /topology", answer(s, func(r *http.Request) (topology.Overview, error) { return topology.ReadOverview(r.Context(), c) }))
 	mux.HandleFunc("GET /traffic", answer(s, s.traffic))
 	mux.HandleFunc("GET /why", answer(s, s.why))
 	mux.HandleFunc("GET /events", func(w http.ResponseWriter, r *http.Request) { s.events(ctx, w, r) })
@@ -115,7 +115,7 @@ func (s *server) why(r *http.Request) (httpapi.Explanation, error) {
 	if err != nil || port == 0 {
 		return httpapi.Explanation{}, cnm.E("", cnm.Invalid, fmt.Errorf("port %q: want a number from 1 to 65535", query.Get("port")))
 	}
-	return s.client.Explain(r.Context(), query.Get("from"), query.Get("to"), uint16(port), query.Get("protocol"))
+	return s.client.ExplainOn(r.Context(), query.Get("host"), query.Get("from"), query.Get("to"), uint16(port), query.Get("protocol"))
 }
 
 // events passes on what happens, as server-sent events. It goes on when the daemon is back after it was away.

@@ -1,127 +1,99 @@
-// What keeps the page alive: it reads the network, its traffic and its events, and follows the mouse and the keys.
-import { Picture, count, digits, element } from "./picture.js";
+// Keeps the page current: reads the topology, traffic and events, and follows the mouse and the keys.
+import { all, byId, clock, count, digits, element } from "./dom.js";
+import { showHealth } from "./health.js";
+import { Model } from "./model.js";
+import { Picture } from "./picture.js";
+import { Traffic } from "./traffic.js";
 import { Why } from "./why.js";
 
-const byId = (id) => document.getElementById(id);
-const picture = new Picture(byId("picture"));
-const why = new Why(picture);
-const eventsShown = 30;
-const trafficPause = 2000; // milliseconds between two looks at the counters
-const readPause = 500; // milliseconds at least between two readings of the network
+/** @typedef {{time: string, type: string, action: string, name?: string, network?: string, container_id?: string, detail?: string}} DaemonEvent */
 
-let topology = null;
+const eventsShown = 30;
+// In milliseconds:
+const trafficPause = 2000; // between two looks at the counters
+const readPause = 500; // at least between two readings of the topology
+const pollPause = 3000; // at most: health and other hosts change without events
+const slowTime = 5000; // after which a reading no longer counts as current
+
+const root = byId("picture");
+const search = /** @type {HTMLInputElement} */ (byId("search"));
+const traffic = new Traffic();
+const why = new Why(root);
+/** @type {import("./health.js").Contact} */
+const contact = { error: "", slow: false, at: null };
+/** @type {Picture | null} */
+let picture = null;
+let lastAnswer = "";
 let reading = false;
 let stale = false;
-let away = false;
-let counters = null;
+let poll = 0;
 
+/** @param {string} path @returns {Promise<string>} JSON */
 async function ask(path) {
-	const response = await fetch(path);
-	const answer = await response.json();
-	if (!response.ok) throw new Error(answer.message);
-	return answer;
+	const response = await fetch(path).catch(() => Promise.reject(new Error("no connection; does “dnet web” still run?")));
+	if (!response.ok) throw new Error((await response.json()).message);
+	return response.text();
 }
 
-/** read gets the network anew, and draws it. Calls that come close together have one reading in common. */
+/** read gets the topology, and draws it if it has changed. Calls that come close together share one reading. */
 function read() {
 	stale = true;
 	if (reading) return;
 	reading = true;
+	clearTimeout(poll);
 	setTimeout(async () => {
 		stale = false; // what changes from now on may be missing in the answer
+		const slow = setTimeout(() => showHealth(picture?.model ?? null, Object.assign(contact, { slow: true })), slowTime);
 		try {
-			topology = await ask("topology");
-			state("");
-			draw();
+			const answer = await ask("topology");
+			if (answer !== lastAnswer) draw(new Model(JSON.parse(answer)));
+			[lastAnswer, contact.error, contact.at] = [answer, "", new Date()];
 		} catch (error) {
-			state(error.message);
+			contact.error = /** @type {Error} */ (error).message;
 		}
-		reading = false;
+		clearTimeout(slow);
+		reading = contact.slow = false;
+		showHealth(picture?.model ?? null, contact);
 		if (stale) read();
-	}, topology ? readPause : 0);
+		else poll = setTimeout(read, document.hidden ? 10 * pollPause : pollPause); // a hidden page still has its title
+	}, picture ? readPause : 0);
 }
 
-/** state shows that the daemon is there, or why not. */
-function state(problem) {
-	const text = problem ? `No news from the daemon: ${problem}` : "Live";
-	const line = byId("state");
-	if (line.textContent !== text) line.textContent = text;
-	line.className = problem ? "away" : "";
-	if (away && !problem) read();
-	away = problem !== "";
-}
-
-function draw() {
-	const focused = document.activeElement?.dataset?.key;
-	const { all, found } = picture.draw(topology, byId("search").value);
-	if (focused && document.activeElement === document.body) why.tile(focused)?.focus();
-	const networks = new Set(topology.hosts.flatMap((host) => host.networks.map((network) => network.id))).size;
-	const parts = [count(networks, "network", "networks"), count(all, "container", "containers")];
-	if (topology.hosts.length > 1) parts.unshift(count(topology.hosts.length, "host", "hosts"));
-	if (topology.services.length) parts.push(count(topology.services.length, "service", "services"));
-	if (byId("search").value.trim()) parts.push(`${digits(found)} found`);
+/** @param {Model} model */
+function draw(model) {
+	for (const host of model.hosts) {
+		const was = picture?.model.hosts.find((other) => other.key === host.key);
+		if (was && was.state !== host.state) log(new Date(), `host ${host.name} is ${host.state}`);
+	}
+	picture ??= new Picture(root, model);
+	const focused = /** @type {HTMLElement | null} */ (document.activeElement)?.dataset.key;
+	const found = picture.draw(model, search.value);
+	if (focused && document.activeElement === document.body) why.tile(focused)?.focus({ preventScroll: true });
+	const { services, policies } = model.overview;
+	const parts = [count(model.networks.length, "network", "networks"), count(model.containers.size, "container", "containers")];
+	if (services.length) parts.push(count(services.length, "service", "services"));
+	if (policies.length) parts.push(count(policies.length, "policy", "policies"));
+	if (search.value.trim()) parts.push(`${digits(found)} found`);
 	byId("summary").textContent = parts.join(", ");
-	const names = topology.hosts[0].networks.flatMap((network) => network.containers.map((one) => one.id)).filter(Boolean);
-	const list = (first, more) => [...new Set([...first, ...more])].slice(0, 200).map((value) => element("option", { value }));
-	byId("senders").replaceChildren(...list(["outside", "host"], names));
-	byId("receivers").replaceChildren(...list(["host"], [...topology.services.map((service) => service.name), ...names]));
-	showRates();
-	why.mark();
+	traffic.show(picture);
+	why.update(model);
 }
-
-const rates = new Map(); // bytes a second, by container and interface
 
 async function measure() {
 	if (document.hidden) return;
 	try {
-		const now = { at: performance.now(), by: new Map() };
-		for (const c of await ask("traffic")) now.by.set(`${c.container}/${c.interface}`, c);
-		rates.clear();
-		for (const [key, c] of counters ? now.by : []) {
-			const was = counters.by.get(key) ?? { received: 0, sent: 0 };
-			const seconds = (now.at - counters.at) / 1000;
-			const since = (a, b) => (a >= b ? a - b : a) / seconds;
-			rates.set(key, [since(c.received, was.received), since(c.sent, was.sent)]);
-		}
-		counters = now;
-		state("");
-		showRates();
-	} catch (error) {
-		state(error.message);
+		traffic.add(JSON.parse(await ask("traffic")));
+	} catch {
+		traffic.rates.clear();
+		read(); // which reports the error
 	}
+	if (picture) traffic.show(picture);
 }
 
-/** amount writes a number of bytes in three digits. */
-function amount(bytes) {
-	let unit = 0;
-	while (bytes >= 999.5 && unit < 4) [bytes, unit] = [bytes / 1000, unit + 1];
-	return `${unit && bytes < 9.95 ? bytes.toFixed(1) : Math.round(bytes)} ${["B", "kB", "MB", "GB", "TB"][unit]}`;
-}
+/** @type {Record<string, string>} */
+const verbs = { create: "was created", delete: "was deleted", join: "joined", leave: "left", rename: "was renamed", ready: "is ready", repair: "was repaired", refresh: "was refreshed", rotate: "has new keys" };
 
-const idle = 100; // bytes a second that are no traffic worth a word
-
-function showRates() {
-	for (const tile of picture.root.querySelectorAll(".tile.container")) {
-		const [received, sent] = rates.get(`${tile.dataset.id}/${tile.dataset.interface}`) ?? [0, 0];
-		const text = received + sent < idle ? "" : `↓${amount(received)} ↑${amount(sent)}/s`;
-		const line = tile.lastElementChild;
-		if (line.textContent !== text) line.textContent = text;
-		tile.classList.toggle("busy", text !== "");
-	}
-	for (const dot of picture.root.querySelectorAll(".dots i")) {
-		const [received, sent] = rates.get(dot.traffic) ?? [0, 0];
-		dot.classList.toggle("busy", received + sent >= idle);
-	}
-	const own = topology?.hosts[0];
-	for (const network of own?.networks ?? []) {
-		const total = network.containers.reduce((sum, one) => sum + (rates.get(`${one.id}/${one.interface}`)?.[1] ?? 0), 0);
-		const line = picture.drawn.get(`0/${network.id}`)?.element.querySelector("h3 .rate");
-		if (line) line.textContent = total < idle ? "" : amount(total) + "/s";
-	}
-}
-
-const verbs = { create: "was made", delete: "was deleted", join: "joined", leave: "left", rename: "has a new name", ready: "is ready", repair: "was repaired", refresh: "was refreshed", rotate: "has new keys" };
-
+/** @param {DaemonEvent} e */
 function told(e) {
 	const who = e.type === "sandbox" ? `container ${e.container_id || e.name}` : `${e.type} ${e.name || ""}`.trim();
 	if (e.type === "endpoint" && (e.action === "join" || e.action === "leave")) return `${e.container_id || e.name} ${verbs[e.action]} ${e.network}`;
@@ -129,16 +101,21 @@ function told(e) {
 	return `${who} ${verbs[e.action] ?? e.action}${e.detail ? ": " + e.detail : ""}`;
 }
 
+/** @param {Date} time @param {string} text */
+function log(time, text) {
+	const list = byId("log");
+	list.querySelector(".hint")?.remove();
+	list.prepend(element("li", null, element("time", { datetime: time.toISOString() }, clock(time)), element("bdi", null, text)));
+	list.children[eventsShown]?.remove();
+}
+
 function follow() {
 	const events = new EventSource("events");
 	events.onopen = read; // what has changed meanwhile
 	events.onmessage = (message) => {
+		/** @type {DaemonEvent} */
 		const event = JSON.parse(message.data);
-		const time = new Date(event.time);
-		const log = byId("log");
-		log.querySelector(".hint")?.remove();
-		log.prepend(element("li", null, element("time", { datetime: event.time }, time.toLocaleTimeString("en-GB")), element("bdi", null, told(event))));
-		while (log.children.length > eventsShown) log.lastElementChild.remove();
+		if (!/^docker_gwbridge6?$/.test(event.network || event.name || "")) log(new Date(event.time), told(event));
 		read();
 	};
 	events.onerror = () => {
@@ -146,53 +123,55 @@ function follow() {
 	};
 }
 
-picture.root.addEventListener("click", (event) => {
-	const button = event.target.closest("button");
-	if (button?.dataset.open) {
-		const { open } = button.dataset;
-		const opens = !picture.open.delete(open);
-		if (opens) picture.open.add(open);
-		draw();
-		const buttons = picture.drawn.get(open)?.element.querySelectorAll(".bus button") ?? [];
-		if (opens) buttons[picture.room]?.focus({ preventScroll: true }); // the first that was folded
-		else buttons[buttons.length - 1]?.focus();
-	} else if (button) {
-		why.choose(button);
-	}
+/** @param {Event} event @param {string} selector */
+const around = (event, selector) => /** @type {HTMLElement | null} */ (/** @type {Element} */ (event.target).closest(selector));
+
+root.addEventListener("click", (event) => {
+	const button = around(event, "button");
+	if (!button || !picture) return;
+	const { open } = button.dataset;
+	if (open === undefined) return why.choose(button);
+	const opens = !picture.open.delete(open);
+	if (opens) picture.open.add(open);
+	const before = new Set(all(root, ".tile").map((tile) => tile.dataset.key));
+	draw(picture.model);
+	if (opens) all(root, ".tile").find((tile) => !before.has(tile.dataset.key))?.focus({ preventScroll: true });
+	else why.tile(`more/${open}`)?.focus();
 });
 
-/** same marks a container in all its networks. */
+/** @param {Event} event marks a container in all its networks */
 function same(event) {
-	const id = event.type === "mouseout" || event.type === "focusout" ? null : event.target.closest?.(".tile.container")?.dataset.id;
-	for (const tile of picture.root.querySelectorAll(".tile.container")) tile.classList.toggle("same", tile.dataset.id === id);
+	const who = event.type === "mouseout" || event.type === "focusout" ? null : around(event, ".tile.container")?.dataset.who;
+	for (const tile of all(root, ".tile.container")) tile.classList.toggle("same", tile.dataset.who === who);
 }
-for (const name of ["mouseover", "mouseout", "focusin", "focusout"]) picture.root.addEventListener(name, same);
+for (const name of ["mouseover", "mouseout", "focusin", "focusout"]) root.addEventListener(name, same);
 
-picture.root.addEventListener("keydown", (event) => {
-	const step = { ArrowRight: 1, ArrowDown: 1, ArrowLeft: -1, ArrowUp: -1 }[event.key];
-	const buttons = [...(event.target.closest(".bus")?.querySelectorAll("button") ?? [])];
-	const at = buttons.indexOf(event.target);
-	const next = event.key === "Home" ? buttons[0] : event.key === "End" ? buttons.at(-1) : step && buttons[at + step];
-	if (at < 0 || !next) return;
+root.addEventListener("keydown", (event) => {
+	const [list, button] = [around(event, "[data-arrows]"), around(event, "button")];
+	if (!list || !button) return;
+	const buttons = all(list, "button");
+	const at = buttons.indexOf(button);
+	const to = { ArrowRight: at + 1, ArrowDown: at + 1, ArrowLeft: at - 1, ArrowUp: at - 1, Home: 0, End: buttons.length - 1 }[event.key];
+	const next = buttons[to ?? -1];
+	if (!next) return;
 	event.preventDefault();
-	event.target.tabIndex = -1;
+	button.tabIndex = -1;
 	next.tabIndex = 0;
 	next.focus();
 });
 
 document.addEventListener("keydown", (event) => {
-	const writing = event.target.matches("input, select");
-	if (event.key === "/" && !writing) {
+	if (event.key === "/" && !around(event, "input, select")) {
 		event.preventDefault();
-		byId("search").focus();
-	} else if (event.key === "Escape" && event.target.id !== "search") {
+		search.focus();
+	} else if (event.key === "Escape" && event.target !== search) {
 		why.form.reset();
 	}
 });
 
-byId("search").addEventListener("input", () => topology && draw());
-document.addEventListener("visibilitychange", measure);
-new ResizeObserver(() => why.mark()).observe(picture.root);
+search.addEventListener("input", () => picture && draw(picture.model));
+document.addEventListener("visibilitychange", read);
+new ResizeObserver(() => why.mark()).observe(root);
 
 read();
 follow();

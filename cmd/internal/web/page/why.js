@@ -1,175 +1,249 @@
 // The question whether packets arrive: its form, what is chosen in the picture, and the answer.
-import { element } from "./picture.js";
+import { all, byId, element } from "./dom.js";
+import { subjects } from "./tiles.js";
 
-const outcomes = {
-	arrives: "arrives",
-	unheard: "arrives, but nothing listens",
-	dropped: "does not arrive",
-	unknown: "not known, since the name is known outside only",
-};
+/**
+ * @import { Host, Model } from "./model.js"
+ * @import { Subject } from "./tiles.js"
+ * @typedef {{where: string, what: string, rule?: string, verdict?: string}} Step
+ * @typedef {{from: string, to: string, address: string, port: number, protocol: string, outcome: string, next?: string, steps: Step[]}} Explanation
+ * @typedef {{x: number, y: number, w: number, h: number}} Box
+ */
 
-/** Why asks about two things. Each is a tile's key, or null for what was written into the form. */
+/** @type {Record<string, string>} */
+const outcomes = { arrives: "arrives", unheard: "arrives, but nothing listens", dropped: "does not arrive", unknown: "not known" };
+const mostSuggestions = 200;
+
 export class Why {
-	constructor(picture) {
-		this.picture = picture;
-		this.form = document.getElementById("why");
-		this.from = this.to = null;
-		this.asked = 0;
+	/** @type {Model | null} */
+	model = null;
+	/** The keys of the chosen tiles; empty for what was typed into the form. */
+	chosen = { from: "", to: "" };
+	outcome = "";
+	asking = new AbortController();
+
+	/** @param {HTMLElement} root has the tiles */
+	constructor(root) {
+		this.root = root;
+		this.form = /** @type {HTMLFormElement} */ (byId("why"));
 		this.form.addEventListener("submit", (event) => {
 			event.preventDefault();
 			this.ask();
 		});
 		this.form.addEventListener("reset", () => this.clear());
-		for (const name of ["from", "to"]) {
-			this.form.elements[name].addEventListener("input", () => {
-				this[name] = null;
-				this.mark();
-			});
-		}
+		this.form.addEventListener("input", ({ target }) => {
+			if (target === this.field("from")) this.followSender();
+			if (target === this.field("from") || target === this.field("host")) this.chosen.from = "";
+			if (target === this.field("to")) this.chosen.to = "";
+			this.mark();
+		});
 	}
 
-	/** choose takes a tile: the first is the sender, the second the receiver. */
+	/** @param {"host" | "from" | "to" | "port" | "protocol"} name */
+	field(name) {
+		return /** @type {HTMLInputElement | HTMLSelectElement} */ (this.form.elements.namedItem(name));
+	}
+
+	/** @param {Model} model has the hosts and names that the form offers */
+	update(model) {
+		this.model = model;
+		const hosts = this.field("host");
+		const was = hosts.value;
+		hosts.replaceChildren(...model.hosts.map((host) => element("option", { value: host.key }, (host.name || "this host") + (host.state === "down" ? " (down)" : ""))));
+		if (model.hosts.some((host) => host.key === was)) hosts.value = was;
+		byId("on").hidden = model.hosts.length === 1;
+		const names = [...model.containers.values()].map((one) => one.name);
+		/** @param {string[]} values */
+		const options = (values) => [...new Set(values)].slice(0, mostSuggestions).map((value) => element("option", { value }));
+		byId("senders").replaceChildren(...options(["outside", "host", ...names]));
+		byId("receivers").replaceChildren(...options(["host", ...model.overview.services.map((service) => service.name), ...names]));
+		this.mark();
+	}
+
+	/** senders are the containers that the form's "From" may mean, those of the daemon's host first. */
+	senders() {
+		const text = this.field("from").value;
+		return [...(this.model?.containers.values() ?? [])].filter((one) => one.id === text || one.name === text || one.addresses.includes(text));
+	}
+
+	/** followSender selects the host of the container that was typed. */
+	followSender() {
+		const [hosts, field] = [this.senders().map((one) => one.host.key), this.field("host")];
+		if (hosts.length && !hosts.includes(field.value)) field.value = hosts[0];
+	}
+
+	/** @param {HTMLElement} tile is the sender if it is the first, and otherwise the receiver */
 	choose(tile) {
-		const key = tile.dataset.key;
-		if (this.from === key && !this.to) {
+		const [key, subject] = [tile.dataset.key ?? "", subjects.get(tile)];
+		if (!subject) return;
+		const sender = this.chosen.to ? undefined : subjects.get(this.tile(this.chosen.from) ?? this.root);
+		if (sender && this.chosen.from === key) {
 			this.form.reset();
-		} else if (this.from && !this.to) {
-			if (key === "outside") return this.say("Packets to the outside need an address: write it behind “To”.", "");
-			this.to = key;
-			this.fill(this.tile(this.from), tile);
+		} else if (sender) {
+			if (!this.fill(sender, subject)) return this.say("That has no address here: type one under “To”.", "");
+			this.chosen.to = key;
 			this.ask();
-		} else if (tile.subject?.kind === "service") {
-			this.say("A service receives only. Click first on who sends.", "");
-		} else if (tile.subject?.elsewhere) {
-			this.say(`Ask about what “${tile.subject.one.name}” sends on its host, ${tile.subject.host.name}.`, "");
-		} else if (tile.subject?.kind === "container" && !tile.subject.one.id) {
+		} else if (subject.kind === "service") {
+			this.say("A service only receives. Click the source first.", "");
+		} else if (subject.kind === "container" && !subject.one.id) {
 			this.say("An endpoint without a container sends nothing.", "");
 		} else {
 			this.form.reset();
-			this.from = key;
-			this.form.elements.from.value = tile.dataset.id;
-			this.say(`${tile.dataset.id} sends. Now click on who is to receive.`, "");
+			this.chosen.from = key;
+			this.field("from").value = subject.kind === "container" ? subject.one.id : subject.kind;
+			this.field("host").value = hostOf(subject)?.key ?? "";
+			this.say(`${tile.querySelector("b")?.textContent} sends. Now click the destination.`, "");
 			this.mark();
 		}
 	}
 
-	/** fill writes into the form what the sender would ask for: a name in a network of its own, otherwise an address. */
+	/**
+	 * fill writes into the form what the sender would ask for: a name in a network of its own, otherwise an address. It
+	 * returns false if the receiver has neither.
+	 * @param {Subject} from @param {Subject} to
+	 */
 	fill(from, to) {
-		const fields = this.form.elements;
-		const { kind, network, one, service } = to.subject ?? {};
-		const near = kind && from?.subject?.near?.some((n) => n.id === network.id);
-		const receiver = one ?? service;
-		const published = receiver?.ports.find((port) => port.host_port);
-		if (!kind) {
-			fields.to.value = to.dataset.id;
-		} else if (from?.dataset.id === "outside" && published) {
-			fields.to.value = "host";
-			[fields.port.value, fields.protocol.value] = [published.host_port, published.protocol || "tcp"];
-			return;
-		} else {
-			fields.to.value = near ? receiver.id || receiver.name : receiver.addresses[0] ?? receiver.id ?? receiver.name;
+		if (to.kind === "outside") return false;
+		/** @param {string | undefined} name @param {number | string} [port] @param {string} [protocol] */
+		const set = (name, port, protocol) => {
+			this.field("to").value = name ?? "";
+			if (port) [this.field("port").value, this.field("protocol").value] = [String(port), protocol || "tcp"];
+			return Boolean(name);
+		};
+		if (from.kind === "outside") {
+			const publisher = to.kind === "service" ? this.model?.hosts.find((host) => to.service.port_hosts.includes(host.name)) : hostOf(to);
+			this.field("host").value = publisher?.key ?? "";
 		}
-		const listener = one ?? this.picture.topology.hosts.flatMap((host) => host.networks.find((n) => n.id === network?.id)?.containers ?? [])
-			.find((member) => service && member.service === service.name);
-		const [port, protocol] = (listener?.exposed[0] ?? "").split("/");
-		const inner = receiver?.ports[0];
-		if (inner) [fields.port.value, fields.protocol.value] = [inner.container_port, inner.protocol || "tcp"];
-		else if (port) [fields.port.value, fields.protocol.value] = [port.split("-")[0], protocol || "tcp"];
+		if (to.kind === "host") return set(this.field("host").value === to.host.key ? "host" : to.host.address);
+		const receiver = to.kind === "service" ? to.service : to.one;
+		const published = receiver.ports.find((port) => port.host_port);
+		if (from.kind === "outside" && published) return set("host", published.host_port, published.protocol);
+		const near = from.kind === "container" && this.model?.networksOf(from.one).some((network) => network.id === to.network.id);
+		const resolves = to.kind === "service" || (to.one.id === to.one.name && to.network.containers.filter((one) => one.name === to.one.name).length === 1);
+		const name = near && resolves ? receiver.name : receiver.addresses[0] ?? receiver.name;
+		if (receiver.ports.length) return set(name, receiver.ports[0].container_port, receiver.ports[0].protocol);
+		const listener = to.kind === "container" ? to.one : to.network.containers.find((one) => one.exposed.length && to.service.members.some((m) => m.endpoint === one.endpoint));
+		// Other hosts do not publish what their containers expose, but a policy may name a port.
+		const allowed = to.network.policies.filter((policy) => listener?.policies?.includes(policy.name)).flatMap((policy) => policy.ports ?? []);
+		const [port, protocol] = (listener?.exposed[0] ?? allowed.find((text) => text.includes("/")) ?? "").split("/");
+		return set(name, port.split("-")[0], protocol);
 	}
 
 	async ask() {
-		const number = ++this.asked;
-		const question = new URLSearchParams(new FormData(this.form));
-		this.say("Looking…", "");
+		this.asking.abort();
+		const { signal } = (this.asking = new AbortController());
+		const question = new URLSearchParams([...new FormData(this.form)].map(([name, value]) => [name, String(value)]));
+		const host = this.model?.hosts.find((host) => !host.own && host.key === question.get("host"));
+		const sender = this.senders().find((one) => one.host.key === question.get("host"));
+		this.say(host ? `Asking ${host.name}${host.state === "down" ? ", which is down" : ""}…` : "Looking…", "");
 		this.mark();
-		let answer, ok;
 		try {
-			const response = await fetch("why?" + question);
-			[answer, ok] = [await response.json(), response.ok];
+			const response = await fetch("why?" + question, { signal });
+			const answer = await response.json();
+			if (response.ok) this.show(answer, sender?.name, host);
+			else this.say(answer.message, "unknown");
 		} catch {
-			[answer, ok] = [{ message: "There is no answer. Does “dnet web” still run?" }, false];
+			if (signal.aborted) return; // there is a newer question
+			this.say("There is no answer. Does “dnet web” still run?", "unknown");
 		}
-		if (number !== this.asked) return; // there is a newer question
-		if (!ok) return this.say(answer.message, "dropped");
-		const address = answer.address && answer.address !== answer.to ? ` (${answer.address})` : "";
-		this.say(`${answer.from} to ${answer.to}${address} port ${answer.port}/${answer.protocol}: ${outcomes[answer.outcome] ?? answer.outcome}`, answer.outcome);
-		const steps = answer.steps.map((step) => element("li", { class: step.verdict || null },
-			element("b", null, step.where), ": " + step.what, step.verdict === "drop" ? element("span", { class: "hidden" }, " It is dropped here.") : null,
-			step.rule ? element("code", null, step.rule) : null));
-		const show = [element("ol", null, ...steps)];
-		if (answer.next) show.unshift(this.next(answer.next));
-		document.getElementById("answer").replaceChildren(...show);
 		this.mark();
 	}
 
-	/** next shows what to do. A question that it has can be asked here. */
-	next(text) {
-		const out = element("div", { class: "next" }, element("p", null, element("b", null, "Next: "), text));
+	/** @param {Explanation} answer @param {string} [sender] is its name @param {Host} [host] has answered, unless it was the daemon's own */
+	show(answer, sender, host) {
+		const address = answer.address && answer.address !== answer.to ? ` (${answer.address})` : "";
+		const from = (sender ?? answer.from) + (host ? ` on ${host.name}` : "");
+		const known = Object.hasOwn(outcomes, answer.outcome) ? answer.outcome : "unknown";
+		this.say(`${from} to ${answer.to}${address} port ${answer.port}/${answer.protocol}: ${outcomes[known]}`, known);
+		const steps = answer.steps.map((step) => element("li", { "data-verdict": step.verdict },
+			element("b", null, step.where), ": " + step.what, step.verdict === "drop" ? element("span", { class: "hidden" }, " It is dropped here.") : null,
+			step.rule ? element("code", null, step.rule) : null));
+		byId("answer").replaceChildren(answer.next ? this.next(answer.next, host) : "", element("ol", null, ...steps));
+	}
+
+	/**
+	 * next shows what to do. If that is another question, it can be asked here.
+	 * @param {string} text @param {Host} [host]
+	 */
+	next(text, host) {
+		const out = element("div", { class: "next" }, element("p", null, element("b", null, host ? `Next, on ${host.name}: ` : "Next: "), text));
 		const found = text.match(/dnet why (\S+) (\S+):(\d+)(?:\/(\w+))?$/);
 		if (found) {
 			const button = element("button", { type: "button" }, "Ask that");
 			button.addEventListener("click", () => {
-				const fields = this.form.elements;
-				[fields.from.value, fields.to.value, fields.port.value, fields.protocol.value] = [found[1], found[2].replace(/^\[|\]$/g, ""), found[3], found[4] ?? "tcp"];
+				this.field("host").value = host?.key ?? "";
+				this.field("from").value = found[1];
+				this.field("to").value = found[2].replace(/^\[|\]$/g, "");
+				this.field("port").value = found[3];
+				this.field("protocol").value = found[4] ?? "tcp";
 				this.ask();
-				fields.to.focus();
+				this.field("to").focus();
 			});
 			out.append(button);
 		}
 		return out;
 	}
 
+	/** @param {string} text @param {string} outcome */
 	say(text, outcome) {
-		const line = document.getElementById("outcome");
+		const line = byId("outcome");
 		line.textContent = text;
 		line.className = this.outcome = outcome;
-		document.getElementById("answer").replaceChildren();
+		byId("answer").replaceChildren();
 	}
 
 	clear() {
-		this.asked++;
-		this.from = this.to = null;
+		this.asking.abort();
+		this.chosen = { from: "", to: "" };
 		this.say("", "");
 		this.mark();
 	}
 
+	/** @param {string} key */
 	tile(key) {
-		return key && [...this.picture.root.querySelectorAll("[data-key]")].find((tile) => tile.dataset.key === key);
+		return key ? all(this.root, "[data-key]").find((tile) => tile.dataset.key === key) : undefined;
 	}
 
 	/** mark shows in the picture who sends and who receives, with an arrow in the colour of the answer. */
 	mark() {
-		for (const tile of this.picture.root.querySelectorAll("[data-role]")) {
+		for (const tile of all(this.root, "[data-role]")) {
 			delete tile.dataset.role;
 			tile.setAttribute("aria-pressed", "false");
 		}
-		const [from, to] = [this.tile(this.from), this.tile(this.to)];
-		for (const [tile, role] of [[from, "from"], [to, "to"]]) {
-			if (!tile) continue;
-			tile.dataset.role = tile === from && tile === to ? "both" : role;
-			tile.setAttribute("aria-pressed", "true");
+		const [from, to] = [this.tile(this.chosen.from), this.tile(this.chosen.to)];
+		for (const tile of [from, to]) {
+			tile?.setAttribute("data-role", tile === from ? "from" : "to");
+			tile?.setAttribute("aria-pressed", "true");
 		}
-		const way = document.getElementById("way");
-		way.setAttribute("class", from && to && from !== to ? `drawn ${this.outcome}` : "");
-		if (!from || !to || from === to) return;
+		const way = byId("way");
+		way.setAttribute("class", from && to ? `drawn ${this.outcome}` : "");
+		if (!from || !to) return;
 		const origin = way.getBoundingClientRect();
+		/** @param {HTMLElement} tile */
 		const box = (tile) => {
 			const r = tile.getBoundingClientRect();
 			return { x: r.x - origin.x, y: r.y - origin.y, w: r.width, h: r.height };
 		};
-		document.getElementById("line").setAttribute("d", curve(box(from), box(to)));
+		byId("line").setAttribute("d", curve(box(from), box(to)));
 	}
 }
 
-/** curve leads from one box to another, from edge to edge. */
+/** @param {Subject} subject */
+const hostOf = (subject) => (subject.kind === "host" ? subject.host : subject.kind === "container" ? subject.one.host : undefined);
+
+/**
+ * curve leads from one box to another, from edge to edge.
+ * @param {Box} a @param {Box} b
+ */
 function curve(a, b) {
+	/** @param {Box} r */
 	const middle = (r) => ({ x: r.x + r.w / 2, y: r.y + r.h / 2 });
 	const [p, q] = [middle(a), middle(b)];
 	const gap = 4;
 	if (Math.abs(p.y - q.y) < a.h / 2 + b.h / 2) {
 		const right = q.x > p.x;
 		const [x1, x2] = right ? [a.x + a.w, b.x - gap] : [a.x, b.x + b.w + gap];
-		if (Math.abs(x2 - x1) < 60) return `M${x1} ${p.y}L${x2} ${q.y}`;
+		if (Math.abs(x2 - x1) < 60) return `M${x1} ${Math.min(p.y, q.y)}H${x2}`;
 		const [y1, y2] = [a.y + a.h, b.y + b.h + gap]; // below what is between them
 		const depth = Math.max(y1, y2) + 40;
 		return `M${p.x} ${y1}C${p.x} ${depth} ${q.x} ${depth} ${q.x} ${y2}`;
