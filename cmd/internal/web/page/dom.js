@@ -30,7 +30,7 @@ export const all = (root, selector) => /** @type {HTMLElement[]} */ ([...root.qu
  */
 export function oneTabStop(list) {
 	list.dataset.arrows = "";
-	all(list, "button").forEach((button, i) => (button.tabIndex = i === 0 ? 0 : -1));
+	for (const [i, button] of all(list, "button").entries()) button.tabIndex = i === 0 ? 0 : -1;
 	return list;
 }
 
@@ -42,8 +42,8 @@ export function portText(port) {
 	/** @param {number} [first] @param {number} [end] */
 	const range = (first, end) => (end ? `${first}-${end}` : `${first || "any"}`);
 	const ip = port.host_ip && port.host_ip !== "0.0.0.0" && port.host_ip !== "::" ? port.host_ip : "";
-	const host = ip.includes(":") ? `[${ip}]:` : ip && ip + ":";
-	const protocol = port.protocol && port.protocol !== "tcp" ? "/" + port.protocol : "";
+	const host = ip.includes(":") ? `[${ip}]:` : ip && `${ip}:`;
+	const protocol = port.protocol && port.protocol !== "tcp" ? `/${port.protocol}` : "";
 	return `${host}${range(port.host_port, port.host_port_end)} → ${range(port.container_port, port.container_port_end)}${protocol}`;
 }
 

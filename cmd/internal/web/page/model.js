@@ -52,7 +52,7 @@ export class Model {
 		}
 		this.networks = [...networks.values()].sort((a, b) => Number(b.shared) - Number(a.shared));
 		this.cluster = this.hosts.length > 1 || this.hosts[0].name !== "";
-		if (this.hosts.length > 1) this.networks.forEach((network) => network.containers.sort(byName));
+		if (this.hosts.length > 1) for (const network of this.networks.values()) network.containers.sort(byName);
 	}
 
 	/** @param {NetworkFacts} about @returns {Network} */

@@ -98,7 +98,7 @@ function told(e) {
 	const who = e.type === "sandbox" ? `container ${e.container_id || e.name}` : `${e.type} ${e.name || ""}`.trim();
 	if (e.type === "endpoint" && (e.action === "join" || e.action === "leave")) return `${e.container_id || e.name} ${verbs[e.action]} ${e.network}`;
 	if (e.action === "missed") return "Some events were missed.";
-	return `${who} ${verbs[e.action] ?? e.action}${e.detail ? ": " + e.detail : ""}`;
+	return `${who} ${verbs[e.action] ?? e.action}${e.detail ? `: ${e.detail}` : ""}`;
 }
 
 /** @param {Date} time @param {string} text */

@@ -63,7 +63,7 @@ export class Picture {
 		this.drawn = new Map();
 		for (const network of [...model.networks, apart]) {
 			const shown = network.containers.filter((one) => this.matches(network, one));
-			shown.forEach((one) => found.add(one.who));
+			for (const one of shown) found.add(one.who);
 			if (shown.length || (!searching && network.services.length + network.policies.length)) {
 				const made = JSON.stringify([network, shown.map((one) => this.others(network, one)), this.room, this.hue(network), this.open.has(network.id), this.wanted, model.cluster]);
 				const was = before.get(network.id);
@@ -138,7 +138,7 @@ export class Picture {
 			const endpoints = new Set(service.members.map((member) => member.endpoint));
 			const inside = visible.filter((one) => endpoints.has(one.endpoint ?? ""));
 			if (inside.length === 0 && this.wanted.length) continue;
-			inside.forEach((one) => loose.delete(one));
+			for (const one of inside) loose.delete(one);
 			const backends = element("ul", { "aria-label": `Backends of ${service.name}` }, ...inside.map((one) => this.container(network, one, service)));
 			items.push({ failed: inside.some(failed), item: element("li", null, element("div", { class: "group" }, serviceTile(network, service), backends)) });
 		}

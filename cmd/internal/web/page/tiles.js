@@ -68,12 +68,12 @@ export function containerTile(network, one, { within, cluster, member, others })
 		if (cluster && network.shared) line(out, `on ${one.host.name || "this host"}`);
 		if (member && member.state !== "ready") line(out, member.reason ? `${member.state}: ${member.reason}` : member.state, "failing");
 	}
-	one.ports.slice(0, 2).forEach((port) => line(out, portText(port), "port"));
+	for (const port of one.ports.slice(0, 2)) line(out, portText(port), "port");
 	if (one.ports.length > 2) line(out, `and ${one.ports.length - 2} more ports`, "port");
 	if (one.policies) line(out, `${one.policies.length > 1 ? "policies" : "policy"} ${some(one.policies, 3)}`, "guarded");
 	if (others.length) {
 		const marks = others.slice(0, 4).map((n) => element("i", { class: n.hue }));
-		out.append(element("small", { class: "also" }, ...marks, "also in " + some(others.map((n) => n.name), 4)));
+		out.append(element("small", { class: "also" }, ...marks, `also in ${some(others.map((n) => n.name), 4)}`));
 	}
 	out.append(element("small", { class: "rate" }));
 	return out;
@@ -85,7 +85,7 @@ export function serviceTile(network, service) {
 	const out = tile({ kind: "service", network, service }, service.name, `service/${network.id}/${service.name}`, service.name);
 	line(out, "service");
 	line(out, service.addresses.join(" "));
-	for (const port of service.ports) line(out, portText(port) + " on " + (service.port_hosts.join(", ") || "all hosts"), "port");
+	for (const port of service.ports) line(out, `${portText(port)} on ${service.port_hosts.join(", ") || "all hosts"}`, "port");
 	line(out, `${ready} of ${service.members.length} ready`, ready < service.members.length || ready === 0 ? "failing" : undefined);
 	return out;
 }

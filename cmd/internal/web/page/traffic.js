@@ -43,7 +43,7 @@ export class Traffic {
 		for (const network of picture.model.networks) {
 			const total = network.containers.reduce((sum, one) => sum + (this.rates.get(`${one.id}/${one.interface}`)?.[1] ?? 0), 0);
 			const line = picture.drawn.get(network.id)?.element.querySelector("h3 .rate");
-			if (line) line.textContent = total < idle ? "" : amount(total) + "/s";
+			if (line) line.textContent = total < idle ? "" : `${amount(total)}/s`;
 		}
 	}
 }

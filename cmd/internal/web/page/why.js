@@ -131,14 +131,15 @@ export class Why {
 
 	async ask() {
 		this.asking.abort();
-		const { signal } = (this.asking = new AbortController());
+		this.asking = new AbortController();
+		const { signal } = this.asking;
 		const question = new URLSearchParams([...new FormData(this.form)].map(([name, value]) => [name, String(value)]));
 		const host = this.model?.hosts.find((host) => !host.own && host.key === question.get("host"));
 		const sender = this.senders().find((one) => one.host.key === question.get("host"));
 		this.say(host ? `Asking ${host.name}${host.state === "down" ? ", which is down" : ""}…` : "Looking…", "");
 		this.mark();
 		try {
-			const response = await fetch("why?" + question, { signal });
+			const response = await fetch(`why?${question}`, { signal });
 			const answer = await response.json();
 			if (response.ok) this.show(answer, sender?.name, host);
 			else this.say(answer.message, "unknown");
@@ -156,7 +157,7 @@ export class Why {
 		const known = Object.hasOwn(outcomes, answer.outcome) ? answer.outcome : "unknown";
 		this.say(`${from} to ${answer.to}${address} port ${answer.port}/${answer.protocol}: ${outcomes[known]}`, known);
 		const steps = answer.steps.map((step) => element("li", { "data-verdict": step.verdict },
-			element("b", null, step.where), ": " + step.what, step.verdict === "drop" ? element("span", { class: "hidden" }, " It is dropped here.") : null,
+			element("b", null, step.where), `: ${step.what}`, step.verdict === "drop" ? element("span", { class: "hidden" }, " It is dropped here.") : null,
 			step.rule ? element("code", null, step.rule) : null));
 		byId("answer").replaceChildren(answer.next ? this.next(answer.next, host) : "", element("ol", null, ...steps));
 	}
