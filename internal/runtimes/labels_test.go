@@ -4,6 +4,8 @@ import (
 	"maps"
 	"strings"
 	"testing"
+
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 func TestSelectable(t *testing.T) {
@@ -33,5 +35,16 @@ func TestParseService(t *testing.T) {
 		if got, err := parseService(c.labels, c.image); err == nil || !strings.Contains(err.Error(), want) || got.name != "" {
 			t.Errorf("%v: got %+v, %v; want %q", c.labels, got, err, want)
 		}
+	}
+}
+
+func TestGatewayEndpointIsNoBackend(t *testing.T) {
+	v := new(cnm.View).With(&cnm.Change{Networks: []cnm.Pair[cnm.Network]{
+		{Is: &cnm.Network{ID: "1", Name: cnm.GatewayNetwork}}, {Is: &cnm.Network{ID: "2", Name: "shop"}},
+	}})
+	gateway, own := &cnm.Endpoint{Name: "gateway_1", NetworkID: "1", Order: 1, Anonymous: true}, &cnm.Endpoint{Name: "nginx", NetworkID: "2", Order: 2}
+	service{name: "web", ports: []cnm.PortBinding{{Port: 80}}}.apply(v, []*cnm.Endpoint{gateway, own})
+	if gateway.Service != "" || own.Service != "web" || len(own.IngressPorts) != 1 {
+		t.Errorf("the gateway endpoint is in service %q, and the other in %q with the ports %v", gateway.Service, own.Service, own.IngressPorts)
 	}
 }

@@ -90,6 +90,11 @@ func parseService(labels, image map[string]string) (service, error) {
 // backends returns the service's name without a network, and those of a container's endpoints that it is for, in the order of joining.
 func (s service) backends(v *cnm.View, members []*cnm.Endpoint) (name string, out []*cnm.Endpoint) {
 	name, out = s.name, slices.SortedFunc(slices.Values(members), func(a, b *cnm.Endpoint) int { return cmp.Compare(a.Order, b.Order) })
+	// Containers of unrelated networks share the gateway network, where the service would shadow the real one.
+	out = slices.DeleteFunc(out, func(ep *cnm.Endpoint) bool {
+		n := v.Network(ep.NetworkID)
+		return ep.Anonymous && n != nil && n.IsGateway()
+	})
 	if dot := strings.LastIndexByte(name, '.'); dot > 0 {
 		if n := v.NetworkByName(name[dot+1:]); n != nil {
 			return name[:dot], slices.DeleteFunc(out, func(ep *cnm.Endpoint) bool { return ep.NetworkID != n.ID })
