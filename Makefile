@@ -85,7 +85,7 @@ check: ## build, vet, and run the tests that need neither root nor other program
 test: ## install what the tests need, then run all checks and tests (as root: with the kernel)
 	@./scripts/test
 
-long: ## run the long forms, which take hours (as root; ONLY=cross,goals,scenario,full,stress,fuzz,engine,engine-suite,bare)
+long: ## run the long forms, which take hours (as root; ONLY=cross,goals,scenario,full,stress,fuzz,engine,engine-suite,systemd,bare)
 	@./scripts/long $(ONLY)
 
 engine: ## the same as make long ONLY=engine

@@ -39,6 +39,7 @@ func optionalPrograms() []optionalProgram {
 		{kerneltest.NeedsLong, kerneltest.Count(0, 1) == 0, "slow tests (make long ONLY=full)"},
 		{"LIBNETWORK_ENGINE=", os.Getenv("LIBNETWORK_ENGINE") == "", "Docker Engine on this library (make long ONLY=engine)"},
 		{"LIBNETWORK_ENGINE_SUITE=", os.Getenv("LIBNETWORK_ENGINE_SUITE") == "", "Docker Engine's own tests (make long ONLY=engine-suite)"},
+		{"LIBNETWORK_SYSTEMD_ROOT=", os.Getenv("LIBNETWORK_SYSTEMD_ROOT") == "", "three hosts with systemd (make long ONLY=systemd)"},
 	}
 	for _, name := range []string{"podman", "consul", "compose"} {
 		_, err := kerneltest.CondaDir(name)

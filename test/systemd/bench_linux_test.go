@@ -1,0 +1,69 @@
+package systemd
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"testing"
+)
+
+// slowest is the goal: the median of the ratios of this tree's time to the previous release's.
+const slowest = 1.10
+
+// BenchmarkGoalStart compares how long a container waits for its network on two hosts, one with each release. They take turns.
+func BenchmarkGoalStart(b *testing.B) {
+	c := newCluster(b, "LIBNETWORK_PREVIOUS_DEB", "docker", "docker")
+	c.hosts[1].download(b, "LIBNETWORK_DEB")
+	for _, h := range c.hosts {
+		h.installAsBefore(b)
+		h.run(b, `
+			libnetwork-dnet cluster init
+			libnetwork-dnet network create --driver overlay shop
+			docker network create -d dnet --ipam-driver null -o network=shop shop
+			docker run -d --network shop nginx`)
+	}
+	const docker = "docker run -d --name timed --network shop --label app=web nginx sleep 100"
+	b.Run("docker run", func(b *testing.B) { c.compare(b, 40, "true", docker, "docker rm -f timed") })
+	for _, plugin := range []struct{ name, program, settings string }{
+		{"CNI ADD with the daemon", "dnet-cni-client", `"driver": "overlay", "network": "shop", "socket": "/run/libnetwork/dnet.sock"`},
+		{"CNI ADD alone", "dnet-cni", `"subnets": ["10.85.0.0/16"]`},
+	} {
+		call := func(verb, pod string) string {
+			return fmt.Sprintf(`CNI_COMMAND=%s CNI_CONTAINERID=%s CNI_NETNS=/run/netns/%[2]s CNI_IFNAME=eth0 CNI_PATH=/usr/lib/cni /usr/lib/cni/%s `+
+				`<<<'{"cniVersion": "1.0.0", "name": "pods", "type": "%[3]s", %s}'`, verb, pod, plugin.program, plugin.settings)
+		}
+		for _, h := range c.hosts { // the first container also creates the network
+			h.run(b, "ip netns add "+plugin.program+"; "+call("ADD", plugin.program))
+		}
+		b.Run(plugin.name, func(b *testing.B) {
+			c.compare(b, 200, "ip netns add pod", call("ADD", "pod"), call("DEL", "pod")+"; ip netns delete pod")
+		})
+	}
+}
+
+// compare times a command on the first two hosts.
+func (c *cluster) compare(b *testing.B, pairs int, before, timed, after string) {
+	// The pause lets the kernel finish deleting what the other host has had.
+	script := fmt.Sprintf("%s; sleep 0.1; from=${EPOCHREALTIME/.}; %s >/dev/null; echo $((${EPOCHREALTIME/.} - from)); { %s; } >/dev/null", before, timed, after)
+	var previous, current, ratios []float64
+	for b.Loop() {
+		for i := range pairs {
+			var took [2]float64
+			for _, n := range []int{i % 2, 1 - i%2} {
+				microseconds, err := strconv.ParseFloat(c.hosts[n].run(b, script), 64)
+				check(b, err)
+				took[n] = microseconds / 1000
+			}
+			previous, current, ratios = append(previous, took[0]), append(current, took[1]), append(ratios, took[1]/took[0])
+		}
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(median(previous), "previous-ms")
+	b.ReportMetric(median(current), "ms")
+	b.ReportMetric(median(ratios), "ratio")
+	if median(ratios) > slowest {
+		b.Errorf("takes %.2f times as long as in the previous release (%.1f and %.1f ms); the goal is %.2f", median(ratios), median(current), median(previous), slowest)
+	}
+}
+
+func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }

@@ -1,0 +1,186 @@
+package systemd
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+)
+
+// router is the test's own address on the hosts' LAN. Nothing lies behind it.
+const router = "192.0.2.254"
+
+func TestMain(m *testing.M) { kerneltest.Main(m) }
+
+// cluster is the three hosts of the guide.
+type cluster struct {
+	hosts []*host
+	token string
+}
+
+// newLAN creates the bridge of the hosts, and returns their base root.
+func newLAN(t testing.TB) string {
+	t.Helper()
+	base := os.Getenv("LIBNETWORK_SYSTEMD_ROOT")
+	if base == "" {
+		t.Skip("needs LIBNETWORK_SYSTEMD_ROOT=DIRECTORY, which make long ONLY=systemd sets")
+	}
+	kerneltest.RequireRoot(t)
+	ip(t, "link", "add", "lan", "up", "address", "02:00:00:00:00:fe", "type", "bridge")
+	t.Cleanup(func() { ip(t, "link", "delete", "lan") })
+	ip(t, "address", "add", router+"/24", "dev", "lan")
+	return base
+}
+
+// newCluster boots hosts that have the images, and in root's home directory the package that a variable names.
+func newCluster(t testing.TB, variable string, runtimes ...string) *cluster {
+	t.Helper()
+	c, base := &cluster{}, newLAN(t)
+	for i, runtime := range runtimes {
+		h := newHost(t, base, i+1, runtime)
+		c.hosts = append(c.hosts, h)
+		h.powerOn(t)
+	}
+	for _, h := range c.hosts {
+		h.run(t, "systemctl is-system-running --wait || { systemctl --failed; false; }")
+		h.download(t, variable)
+		h.pull(t, "nginx", `CMD ["nginx"]`)
+		if h.runtime == "docker" {
+			h.pull(t, "redis", `CMD ["redis-server", "--protected-mode", "no"]`)
+		}
+	}
+	return c
+}
+
+// download replaces the package in root's home directory with the one that a variable names.
+func (h *host) download(t testing.TB, variable string) {
+	t.Helper()
+	content, err := os.ReadFile(os.Getenv(variable))
+	if err != nil {
+		t.Fatalf("%s must name a deb; see scripts/long: %v", variable, err)
+	}
+	h.write(t, "libnetwork-dnet_test.deb", content)
+}
+
+// pull stands in for a registry. Each call makes a new version of the image.
+func (h *host) pull(t testing.TB, image, command string) {
+	t.Helper()
+	h.run(t, fmt.Sprintf("date +%%s%%N >/images/%[1]s/version; tar -c -C /images/%[1]s . | %s import --change '%s' --change 'ENV PATH=/bin' - %[1]s",
+		image, h.runtime, command))
+}
+
+// inNginx returns the command that runs a program in the host's nginx container.
+func (h *host) inNginx(program string) string {
+	if h.runtime == "docker" {
+		return "docker exec -i shop-nginx-1 " + program
+	}
+	return "podman exec -i systemd-nginx " + program
+}
+
+// backends returns the host names of the hosts' nginx containers, which they answer requests with.
+func backends(t testing.TB, hosts ...*host) (names []string) {
+	t.Helper()
+	for _, h := range hosts {
+		await(t, "nginx on "+h.name, func() error {
+			name, err := h.try(h.inNginx("hostname"))
+			if err == nil {
+				names = append(names, name)
+			}
+			return err
+		})
+	}
+	return slices.Sorted(slices.Values(names))
+}
+
+// get sends one request to the host's published port, on a new connection, and returns the backend's name.
+func (h *host) get() (string, error) {
+	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	reply, err := client.Get("http://" + h.address + ":8080/")
+	if err != nil {
+		return "", err
+	}
+	defer reply.Body.Close() //nolint:errcheck // read only
+	body, err := io.ReadAll(reply.Body)
+	if err == nil && reply.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s: %s", h.name, reply.Status)
+	}
+	return strings.TrimSpace(string(body)), err
+}
+
+// balanced checks that the answers come from all these backends and no others.
+func balanced(answers, want []string) error {
+	counts := make(map[string]int)
+	for _, name := range answers {
+		counts[name]++
+	}
+	if !slices.Equal(slices.Sorted(maps.Keys(counts)), want) {
+		return fmt.Errorf("the answers are %v, want some from each of %v", counts, want)
+	}
+	return nil
+}
+
+// awaitPublished waits until the port of each of the hosts balances over their backends, with no failure in 30 requests.
+func awaitPublished(t testing.TB, hosts ...*host) {
+	t.Helper()
+	want := backends(t, hosts...)
+	for _, h := range hosts {
+		await(t, "port 8080 of "+h.name, func() error {
+			var answers []string
+			for range 30 {
+				name, err := h.get()
+				if err != nil {
+					return err
+				}
+				answers = append(answers, name)
+			}
+			return balanced(answers, want)
+		})
+	}
+}
+
+// awaitApplication waits until the published port, the VIP of web and the VIP of db work on every host.
+func (c *cluster) awaitApplication(t testing.TB) {
+	t.Helper()
+	awaitPublished(t, c.hosts...)
+	want := backends(t, c.hosts...)
+	for _, h := range c.hosts {
+		await(t, "the service web on "+h.name, func() error {
+			out, err := h.try(h.inNginx(`sh -ec 'for i in $(seq 30); do timeout 10 wget -q -O - http://web/; done'`))
+			if err != nil {
+				return err
+			}
+			return balanced(strings.Fields(out), want)
+		})
+		h.await(t, h.inNginx(`sh -c 'printf "PING\r\nQUIT\r\n" | timeout 10 nc db 6379'`)+" | grep PONG")
+	}
+}
+
+// checkPolicy checks on every host that a container without the label reaches nginx, but not redis.
+func (c *cluster) checkPolicy(t testing.TB) {
+	t.Helper()
+	for _, h := range c.hosts {
+		network := map[string]string{"docker": "shop_default", "podman": "shop"}[h.runtime]
+		out := h.run(t, h.runtime+" run --rm --network "+network+
+			` nginx sh -c 'until wget -q -O /dev/null http://web/; do sleep 0.2; done; printf "PING\r\nQUIT\r\n" | nc -w 2 db 6379 || true'`)
+		if !strings.Contains(out, "timed out") {
+			t.Errorf("%s: a container without the label gets this from redis: %q", h.name, out)
+		}
+	}
+}
+
+// awaitHealthy wants no failed unit, three etcd members, no stale backend, and no warning but that the hosts have no DNS server.
+func (c *cluster) awaitHealthy(t testing.TB) {
+	t.Helper()
+	for _, h := range c.hosts {
+		h.run(t, "systemctl is-system-running --wait || { systemctl --failed; false; }")
+		h.await(t, `dnet doctor | tee /run/doctor; grep -q '3 of 3 etcd members' /run/doctor; [ -z "$(grep ^warning /run/doctor | grep -v resolv-conf)" ]`)
+		h.await(t, `dnet service ls --balanced | tee /run/services; [ "$(awk 'NR > 1 {print $1, $4}' /run/services | xargs)" = "db 1/1 web 3/3" ]`)
+	}
+}

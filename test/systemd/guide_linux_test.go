@@ -1,0 +1,62 @@
+package systemd
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const guidePath = "../../docs/guides/compose-quadlet.md"
+
+// block is a code block of the guide. Its first line is "# HOST, HOST" for commands, and "# HOST, HOST: PATH" for a file.
+type block struct {
+	hosts      []string
+	path, text string
+}
+
+// section returns the blocks below a heading of the guide.
+func section(t testing.TB, heading string) (out []block) {
+	t.Helper()
+	page, err := os.ReadFile(guidePath)
+	check(t, err)
+	_, text, _ := strings.Cut(string(page), "\n## "+heading+"\n")
+	text, _, _ = strings.Cut(text, "\n## ")
+	for _, m := range regexp.MustCompile("(?s)```\\w+\n# (host\\d(?:, host\\d)*)(?:: (\\S+))?\n(.*?)```").FindAllStringSubmatch(text, -1) {
+		out = append(out, block{hosts: strings.Split(m[1], ", "), path: m[2], text: m[3]})
+	}
+	if len(out) == 0 || 2*len(out) != strings.Count(text, "```") {
+		t.Fatalf("%s: section %q has no code blocks, or one that names no hosts", guidePath, heading)
+	}
+	return out
+}
+
+// follow types a section of the guide, on one host after the other, and returns what the commands print.
+func (c *cluster) follow(t testing.TB, heading string) (printed string) {
+	t.Helper()
+	for _, b := range section(t, heading) {
+		for _, h := range c.hosts {
+			printed += c.typeOn(t, h, b)
+		}
+	}
+	return printed
+}
+
+// typeOn types a block if it is for the host. It fills in the join token that an earlier command has printed.
+func (c *cluster) typeOn(t testing.TB, h *host, b block) string {
+	t.Helper()
+	if !slices.Contains(b.hosts, h.name) {
+		return ""
+	}
+	if b.path != "" {
+		h.write(t, b.path, []byte(b.text))
+		return ""
+	}
+	out := h.run(t, strings.ReplaceAll(b.text, "dnet-1-...", c.token))
+	t.Logf("%s# %s%s", h.name, b.text, out)
+	if token := regexp.MustCompile(`dnet-1-\S+`).FindString(out); token != "" {
+		c.token = token
+	}
+	return out + "\n"
+}

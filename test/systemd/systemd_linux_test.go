@@ -1,0 +1,154 @@
+package systemd
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// stage runs a subtest that the later ones build on.
+func stage(t *testing.T, name string, run func(t *testing.T)) {
+	t.Helper()
+	if !t.Run(name, run) {
+		t.FailNow()
+	}
+}
+
+func TestGuide(t *testing.T) {
+	c := newCluster(t, "LIBNETWORK_DEB", "docker", "docker", "podman")
+	before := c.traces(t)
+	for _, heading := range []string{"Install", "Connect the runtimes", "Create the cluster", "Start the application"} {
+		c.follow(t, heading)
+	}
+	stage(t, "policy", func(t *testing.T) {
+		c.awaitApplication(t)
+		c.restrict(t)
+		c.awaitHealthy(t)
+	})
+	stage(t, "rolling update", c.rollingUpdate)
+	for _, order := range []string{"123", "132", "213", "231", "312", "321"} {
+		stage(t, "power cut, boot "+order, func(t *testing.T) { c.bootInOrder(t, order) })
+	}
+	stage(t, "power cut, boot together", c.bootTogether)
+	stage(t, "purge", func(t *testing.T) { c.purge(t, before) })
+}
+
+func (c *cluster) restrict(t *testing.T) {
+	if out := c.follow(t, "Restrict access"); !strings.Contains(out, "PONG") {
+		t.Errorf("redis does not answer: %s", out)
+	}
+	c.awaitApplication(t)
+	c.checkPolicy(t)
+}
+
+// The load is at least this many requests, from one client for each host, and lasts for the whole update.
+const (
+	requests     = 10_000
+	requestPause = 2 * time.Millisecond
+)
+
+func (c *cluster) rollingUpdate(t *testing.T) {
+	old := backends(t, c.hosts...)
+	for _, h := range c.hosts {
+		h.pull(t, "nginx", `CMD ["nginx"]`)
+	}
+	var (
+		clients  sync.WaitGroup
+		mu       sync.Mutex
+		answers  []string
+		failures []error
+		updated  bool
+	)
+	for _, h := range c.hosts {
+		clients.Go(func() {
+			for more := true; more; time.Sleep(requestPause) {
+				name, err := h.get()
+				mu.Lock()
+				if err != nil {
+					failures = append(failures, fmt.Errorf("%s: %w", time.Now().Format(time.StampMilli), err))
+				} else {
+					answers = append(answers, name)
+				}
+				more = (!updated || len(answers) < requests) && len(failures) < 20
+				mu.Unlock()
+			}
+		})
+	}
+	finish := sync.OnceFunc(func() {
+		mu.Lock()
+		updated = true
+		mu.Unlock()
+		clients.Wait()
+	})
+	defer finish()
+	c.follow(t, "Update nginx")
+	awaitPublished(t, c.hosts...)
+	mu.Lock()
+	t.Logf("%d requests during the update", len(answers))
+	mu.Unlock()
+	finish()
+	t.Logf("%d of %d requests failed", len(failures), len(answers)+len(failures))
+	check(t, errors.Join(failures...))
+	// Three old and three new backends have answered.
+	check(t, balanced(answers, slices.Sorted(slices.Values(append(old, backends(t, c.hosts...)...)))))
+	c.awaitApplication(t)
+}
+
+// bootInOrder boots each host only when those before it serve requests, so the first has no quorum.
+func (c *cluster) bootInOrder(t *testing.T, order string) {
+	for _, h := range c.hosts {
+		h.cutPower(t)
+	}
+	var up []*host
+	for _, digit := range order {
+		h := c.hosts[digit-'1']
+		h.powerOn(t)
+		up = append(up, h)
+		awaitPublished(t, up...)
+	}
+	c.awaitRecovery(t)
+}
+
+func (c *cluster) bootTogether(t *testing.T) {
+	for _, h := range c.hosts {
+		h.cutPower(t)
+	}
+	for _, h := range c.hosts {
+		h.powerOn(t)
+	}
+	c.awaitRecovery(t)
+}
+
+func (c *cluster) awaitRecovery(t *testing.T) {
+	c.awaitApplication(t)
+	c.checkPolicy(t)
+	c.awaitHealthy(t)
+}
+
+// traces lists, for each host, what the package could leave behind.
+func (c *cluster) traces(t *testing.T) (out []string) {
+	for _, h := range c.hosts {
+		out = append(out, h.run(t, `
+			ps -e -o comm= | grep dnet || true
+			ss -Hlntu | awk '$5 !~ /^127.0.0.1:/ {print $1, $5}' | sort
+			ls /sys/class/net | grep -vx docker_gwbridge
+			{ ip rule; ip -6 rule; ip route show table all; } | grep -v docker
+			{ nft list tables; iptables-save; ip6tables-save; } | grep -e libnetwork -e LN- || true
+			find /etc /opt /run /usr /var -xdev '(' -name '*dnet*' -o -name '*libnetwork*' -o -path /etc/docker/daemon.json ')' -not -path '/run/docker/libnetwork*' | sort
+			systemctl --failed --no-legend`))
+	}
+	return out
+}
+
+func (c *cluster) purge(t *testing.T, before []string) {
+	c.follow(t, "Remove everything")
+	for i, after := range c.traces(t) {
+		if after != before[i] {
+			t.Errorf("%s has\n%s\nand had before the installation\n%s", c.hosts[i].name, after, before[i])
+		}
+	}
+}
