@@ -165,3 +165,25 @@ func TestBackground(t *testing.T) {
 	}
 	m.dnet("container", "rm", "bare")
 }
+
+// TestStopByPackageName: a container that was started as libnetwork-dnet, the deb's other name for dnet, can be stopped.
+func TestStopByPackageName(t *testing.T) {
+	beside(t, 1)
+	m := newMachine(t, kerneltest.NewNamespace(t))
+	m.start()
+	link, started := filepath.Join(m.folder, "libnetwork-dnet"), filepath.Join(m.folder, "started")
+	if err := os.Symlink(program(t), link); err != nil {
+		t.Fatal(err)
+	}
+	run := exec.CommandContext(t.Context(), link, "run", "--name", "www", "--", "sh", "-c", `: >"$0"; exec sleep 1000`, started)
+	run.Env = append(os.Environ(), "DNET_HOST=unix://"+m.socket)
+	if err := run.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = run.Wait() }) // it ends by a signal
+	m.await("the program", func() error { _, err := os.Stat(started); return err }, m.daemon.log)
+	m.dnet("stop", "www")
+	if out := m.dnet("ps", "-q"); out != "" {
+		t.Errorf("ps shows %q after the stop", out)
+	}
+}

@@ -156,9 +156,9 @@ func runnerOf(ctx context.Context, c *client.Client, name string) (id string, ru
 	if err != nil {
 		return "", nil, refuse(err.Error())
 	}
-	// The process is held now: what has its number is still the same one after this.
+	// The process is held now: what has its number is still the same one after this. The deb also installs dnet as libnetwork-dnet.
 	called, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(s.OwnerPID), "comm"))
-	if program := strings.TrimSpace(string(called)); err == nil && program != "dnet" {
+	if program := strings.TrimSpace(string(called)); err == nil && program != "dnet" && program != "libnetwork-dnet" {
 		return "", nil, refuse(fmt.Sprintf("it belongs to the program %q, process %d; end it there", program, s.OwnerPID))
 	}
 	return s.ID, process, nil
