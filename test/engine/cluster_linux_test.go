@@ -158,7 +158,7 @@ func (s *clusterSite) services() {
 	s.dnetDo("service", "disable", "front")
 	s.await("the connection to be counted", func() error { return s.says(`"connections": 1`, "service", "inspect", "shop.app") })
 	ok(s.t, conn.Close())
-	ok(s.t, s.says("drained", "service", "drain", "--for", "1m", "front"))
+	ok(s.t, s.says("front.app: drained", "service", "drain", "--for", "1m", "front"))
 
 	s.await("the kernel to match the records", func() error { _, err := s.tryDnet("repair", "--dry-run"); return err })
 	s.dockerDo("rename", "front", "shop")

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,10 @@ func findMembers(ctx context.Context, c *client.Client, argument string) ([]http
 	if err == nil {
 		if len(sandbox.Endpoints) == 0 {
 			return nil, cnm.E("", cnm.NotFound, fmt.Errorf("container %q: is in no network", argument))
+		}
+		// Runtimes name endpoints by ID, which says nothing in a message.
+		for i, endpoint := range sandbox.Endpoints {
+			sandbox.Endpoints[i].Name = cmp.Or(sandbox.RuntimeName, endpoint.Name)
 		}
 		return sandbox.Endpoints, nil
 	}
