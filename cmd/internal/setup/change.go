@@ -74,7 +74,11 @@ func (p *Plan) Apply() error {
 
 func (c Change) write(content string) error {
 	if content == "" {
-		return os.Remove(c.Path)
+		err := os.Remove(c.Path)
+		if dir := filepath.Dir(c.Path); strings.Contains(dir, "/systemd/") && filepath.Ext(dir) == ".d" {
+			_ = os.Remove(dir) // a drop-in directory stays if it has other files
+		}
+		return err
 	}
 	if err := os.MkdirAll(filepath.Dir(c.Path), 0o755); err != nil {
 		return err
