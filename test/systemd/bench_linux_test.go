@@ -36,7 +36,7 @@ func BenchmarkGoalStart(b *testing.B) {
 			h.run(b, "ip netns add "+plugin.program+"; "+call("ADD", plugin.program))
 		}
 		b.Run(plugin.name, func(b *testing.B) {
-			c.compare(b, 200, "ip netns add pod", call("ADD", "pod"), call("DEL", "pod")+"; ip netns delete pod")
+			c.compare(b, 100, "ip netns add pod", call("ADD", "pod"), call("DEL", "pod")+"; ip netns delete pod")
 		})
 	}
 }

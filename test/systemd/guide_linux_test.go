@@ -32,6 +32,24 @@ func section(t testing.TB, heading string) (out []block) {
 	return out
 }
 
+// TestSections fails in make test if the guide gets a section or a block that the long form would not type.
+func TestSections(t *testing.T) {
+	page, err := os.ReadFile(guidePath)
+	check(t, err)
+	var headings []string
+	for _, m := range regexp.MustCompile(`(?m)^## (.*)$`).FindAllStringSubmatch(string(page), -1) {
+		headings = append(headings, m[1])
+		section(t, m[1])
+	}
+	typed := []string{
+		"Install", "Connect the runtimes", "Create the cluster", "Start the application",
+		"Restrict access", "Update nginx", "Upgrade dnet", "Remove everything",
+	}
+	if !slices.Equal(headings, typed) {
+		t.Errorf("%s has the sections %q; TestGuide and TestUpgrade type %q", guidePath, headings, typed)
+	}
+}
+
 // follow types a section of the guide, on one host after the other, and returns what the commands print.
 func (c *cluster) follow(t testing.TB, heading string) (printed string) {
 	t.Helper()

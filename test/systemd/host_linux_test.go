@@ -96,6 +96,7 @@ func newHost(t testing.TB, base string, number int, runtime string) *host {
 		"hostname":                       h.name,
 		"machine-id":                     fmt.Sprintf("%032d", number),
 		"hosts":                          "127.0.0.1 localhost " + h.name,
+		"apt/apt.conf.d/90quiet":         `Dpkg::Use-Pty "false";`,
 		"systemd/network/10-lan.network": "[Match]\nName=host0\n[Network]\nAddress=" + h.address + "/24\nGateway=" + router,
 		// These hosts may have no cgroup controllers, and cannot raise limits.
 		"containers/containers.conf": "[containers]\npids_limit = 0\ndefault_ulimits = [\"nofile=1024:1024\", \"nproc=1024:1024\"]",

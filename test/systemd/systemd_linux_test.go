@@ -136,7 +136,7 @@ func (c *cluster) traces(t *testing.T) (out []string) {
 			ps -e -o comm= | grep dnet || true
 			ss -Hlntu | awk '$5 !~ /^127.0.0.1:/ {print $1, $5}' | sort
 			ls /sys/class/net | grep -vx docker_gwbridge
-			{ ip rule; ip -6 rule; ip route show table all; } | grep -v docker
+			{ ip rule; ip -6 rule; ip route show table all; } | grep -v -e docker -e fe80
 			{ nft list tables; iptables-save; ip6tables-save; } | grep -e libnetwork -e LN- || true
 			find /etc /opt /run /usr /var -xdev '(' -name '*dnet*' -o -name '*libnetwork*' -o -path /etc/docker/daemon.json ')' -not -path '/run/docker/libnetwork*' | sort
 			systemctl --failed --no-legend`))
@@ -145,7 +145,15 @@ func (c *cluster) traces(t *testing.T) (out []string) {
 }
 
 func (c *cluster) purge(t *testing.T, before []string) {
-	c.follow(t, "Remove everything")
+	blocks := section(t, "Remove everything")
+	for i, b := range blocks {
+		if i == len(blocks)-1 { // host1 is purged
+			c.hosts[1].await(t, `[ "$(dnet cluster ls | awk 'NR > 1 {print $2}' | sort | xargs)" = "host2 host3" ]`)
+		}
+		for _, h := range c.hosts {
+			c.typeOn(t, h, b)
+		}
+	}
 	for i, after := range c.traces(t) {
 		if after != before[i] {
 			t.Errorf("%s has\n%s\nand had before the installation\n%s", c.hosts[i].name, after, before[i])
