@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/iptables"
 	"github.com/docker/libnetwork/internal/kernel/nft"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -53,6 +54,14 @@ func (g guarded) Apply(ctx context.Context, changes netstate.Changes) error {
 		return nil
 	}
 	return g.guard.Apply(ctx, last)
+}
+
+// keepLead keeps Docker's rules from accepting what ours would drop.
+func (g guarded) keepLead(ctx context.Context) error {
+	if tables, is := g.filter.(*iptables.Filter); is {
+		return tables.KeepLead(ctx)
+	}
+	return nil
 }
 
 // splitGuarded sorts changes into those of nftables before iptables, of iptables, and of nftables after it.

@@ -148,6 +148,9 @@ func (f *firewall) Restore(ctx context.Context) (int, error) {
 	}
 	f.connections.follow(changes)
 	made, err := f.restoreIngress(ctx)
+	if g, is := filter.(guarded); is {
+		err = cmp.Or(g.keepLead(ctx), err)
+	}
 	if len(changes) > 0 {
 		err = cmp.Or(f.zone.follow(ctx, changes), err)
 	}

@@ -40,6 +40,8 @@ type Filter struct {
 	seen int
 	// own counts the changes made by us.
 	own int
+	// leadDue says that the leading jumps were found to be outdated.
+	leadDue bool
 }
 
 // Open looks for the programs; it changes nothing. Without any it is Unsupported, and
@@ -330,6 +332,7 @@ func (f *Filter) load(ctx context.Context, p programs) (*state, error) {
 		return nil, err
 	}
 	s := f.options.read(p.family, text)
+	f.leadDue = f.leadDue || f.options.lead(p.family, text) != ""
 	if s.whole {
 		f.seal.use(p.family)
 	}

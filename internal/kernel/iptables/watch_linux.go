@@ -53,7 +53,7 @@ func (o Options) concerned(m nftevents.Message) bool {
 	case unix.NFT_MSG_NEWRULE, unix.NFT_MSG_DELRULE:
 		name := m.Text(attributeRuleChain)
 		leads := slices.ContainsFunc(f.jumps(table(m), true), func(r rule) bool { return r.chain == name })
-		return strings.HasPrefix(name, o.prefix()) || leads && m.Kind == unix.NFT_MSG_DELRULE
+		return strings.HasPrefix(name, o.prefix()) || leads && m.Kind == unix.NFT_MSG_DELRULE || name == chainDockerBridge
 	}
 	return false
 }

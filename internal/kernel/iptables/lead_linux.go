@@ -1,0 +1,93 @@
+package iptables
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Docker inserts rules at the top of FORWARD that accept all traffic from its bridges, to ours too. While they precede our jump, leading
+// jumps have that traffic judged by our inbound policies first. Our whole chain stays behind: it accepts what Docker 28 would drop.
+
+// Chains of Docker. The second holds the jumps to the first since version 28.
+const chainDocker, chainDockerBridge = "DOCKER", "DOCKER-BRIDGE"
+
+// leadComment begins with staticMark, so that a leading jump is deleted with our other jumps.
+func (o Options) leadComment() string { return o.staticMark() + "lead" }
+
+// linkAfter returns the argument of an option such as -o; empty if the rule lacks or negates it.
+func (l line) linkAfter(option string) string {
+	all := words(l.spec)
+	if i := slices.Index(all, option); i > 0 && i+1 < len(all) && all[i-1] != "!" {
+		return all[i+1]
+	}
+	return ""
+}
+
+// lead returns the script that gives each of Docker's bridges its leading jumps; an empty one if they are as they should be.
+func (o Options) lead(f family, saved string) string {
+	chains, lines := parseSave(saved)
+	var bridges, led []string
+	var old []line
+	found, overtaken, displaced := false, false, false
+	for _, l := range lines {
+		if l.table != tableFilter {
+			continue
+		}
+		if bridge := l.linkAfter("-o"); l.target == chainDocker && bridge != "" && !slices.Contains(bridges, bridge) {
+			bridges = append(bridges, bridge)
+		}
+		switch {
+		case l.chain != builtinForward:
+		case l.comment == o.leadComment():
+			if old, displaced = append(old, l), displaced || overtaken; l.target != chainUser {
+				led = append(led, l.linkAfter("-i"))
+			}
+		case l.target == o.prefix()+chainForward:
+			found = true
+		case strings.HasPrefix(l.target, chainDocker) && l.target != chainUser:
+			overtaken = overtaken || !found
+		}
+	}
+	if !found || !overtaken {
+		bridges = nil
+	}
+	if !displaced && slices.Equal(bridges, led) {
+		return ""
+	}
+	s := newScript(o, f)
+	for _, l := range old {
+		s.add(tableFilter, "-D", l.spec)
+	}
+	for _, bridge := range slices.Backward(bridges) {
+		match := "-i " + bridge + " -m conntrack ! --ctstate RELATED,ESTABLISHED,DNAT"
+		s.put(to(tableFilter, builtinForward, match, chainInbound).first(), o.leadComment())
+		if chains[place{tableFilter, chainUser}] {
+			s.put(does(tableFilter, builtinForward, match, chainUser).first(), o.leadComment())
+		}
+	}
+	return s.String()
+}
+
+// KeepLead updates the leading jumps, if Observe has found them outdated.
+func (f *Filter) KeepLead(ctx context.Context) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.leadDue {
+		return nil
+	}
+	f.leadDue = false
+	var errs []error
+	for i, p := range f.families {
+		saved, err := f.run(ctx, "", p.save)
+		if script := f.options.lead(p.family, saved); err == nil && script != "" {
+			f.states[i] = nil // it has other jumps now
+			err = f.restore(ctx, p, script)
+		}
+		errs = append(errs, err)
+	}
+	return cnm.Wrap("iptables: precede Docker's rules", errors.Join(errs...))
+}
