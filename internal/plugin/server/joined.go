@@ -21,6 +21,8 @@ import (
 const (
 	// optNetwork is the option by which a network of the engine stands for one that is there already.
 	optNetwork = "network"
+	// optInternal is the engine's --internal.
+	optInternal = "com.docker.network.internal"
 	// optAlias, of an endpoint, is a further name of its container: an engine tells a plugin of none.
 	optAlias = "alias"
 	// LabelNetwork has, of an endpoint on such a network, the id that the engine has given the network.
@@ -47,7 +49,7 @@ func joinedNetwork(r *protocol.CreateNetworkRequest) (string, error) {
 		return "", invalid("option %q: is empty; name a network of dnet network ls", optNetwork)
 	}
 	for key := range options {
-		if !slices.Contains([]string{optNetwork, protocol.LabelEnableIPv4, protocol.LabelEnableIPv6}, key) {
+		if !slices.Contains([]string{optNetwork, optInternal, protocol.LabelEnableIPv4, protocol.LabelEnableIPv6}, key) {
 			return "", invalid("option %q: network %q is there, with the options that it has; leave it away", key, name)
 		}
 	}
@@ -60,7 +62,9 @@ func joinedNetwork(r *protocol.CreateNetworkRequest) (string, error) {
 }
 
 // joinNetwork has an id of the engine stand for a network.
-func (s *Server) joinNetwork(ctx context.Context, engineID, name string) error {
+func (s *Server) joinNetwork(ctx context.Context, r *protocol.CreateNetworkRequest, name string) error {
+	engineID := r.NetworkID
+	options, _ := label.Texts(r.Options) // joinedNetwork has read them
 	if s.Leases == nil {
 		return cnm.E("", cnm.Unsupported, errors.New("this plugin manages no addresses, and so cannot remember which network it is"))
 	}
@@ -74,6 +78,8 @@ func (s *Server) joinNetwork(ctx context.Context, engineID, name string) error {
 		return cnm.E("", cnm.NotFound, fmt.Errorf("network %q: there is none; make it by dnet network create", name))
 	case !slices.Contains([]string{driverBridge, driverOverlay}, n.Driver):
 		return cnm.E("", cnm.Unsupported, fmt.Errorf("network %q: is of driver %q; engines take part in those of %s and %s", name, n.Driver, driverBridge, driverOverlay))
+	case !n.Internal && options[optInternal] != "" && options[optInternal] != "false":
+		return invalid("network %q is not internal; omit --internal, or create it with dnet network create --internal", name)
 	}
 	joined, err := s.joined(ctx)
 	if err != nil {

@@ -30,6 +30,12 @@ func TestJoinedNetwork(t *testing.T) {
 	s.refuse(protocol.CreateNetwork, request(1, "none"), `network "none": there is none`)
 	s.refuse(protocol.CreateNetwork, request(1, ""), "is empty")
 	s.refuse(protocol.CreateNetwork, request(1, "app", "com.docker.network.driver.mtu"), "leave it away")
+	s.refuse(protocol.CreateNetwork, request(1, "app", "com.docker.network.internal"), "is not internal")
+	inner, err := s.controller.CreateNetwork(t.Context(), engine.Network{Name: "inner", Driver: "bridge", EnableIPv4: true, Internal: true})
+	ok(t, err)
+	s.call(protocol.CreateNetwork, request(2, "inner", "com.docker.network.internal"), new(protocol.Empty))
+	s.call(protocol.DeleteNetwork, &protocol.DeleteNetworkRequest{NetworkID: networkID(2)}, new(protocol.Empty))
+	ok(t, s.controller.DeleteNetwork(t.Context(), inner))
 	own := request(1, "app")
 	own.IPv4Data[0].Pool = "172.18.0.0/16"
 	s.refuse(protocol.CreateNetwork, own, "--ipam-driver null")

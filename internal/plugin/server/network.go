@@ -79,7 +79,7 @@ func (s *Server) createNetwork(ctx context.Context, r *protocol.CreateNetworkReq
 	}
 	if name, err := joinedNetwork(r); err != nil || name != "" {
 		if err == nil {
-			err = s.joinNetwork(ctx, r.NetworkID, name)
+			err = s.joinNetwork(ctx, r, name)
 		}
 		return &protocol.Empty{}, cnm.Wrap(op, err)
 	}
