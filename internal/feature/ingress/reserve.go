@@ -1,6 +1,7 @@
 package ingress
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,12 +89,27 @@ func (f *Feature) loopbackBinding(ctx context.Context, key portKey) (cnm.PortBin
 	binding := cnm.PortBinding{Protocol: key.protocol, HostIP: netip.IPv4Unspecified(), HostPort: key.port, Port: key.port}
 	used, err := f.Sockets.InUse(ctx, protocol, netstate.PortRange{First: key.port, Last: key.port})
 	if err == nil && len(used) > 0 {
-		err = cnm.E("", cnm.Exists, fmt.Errorf("port %d is in use by %s", key.port, used[0].Holder))
+		err = cnm.E("", cnm.Exists, fmt.Errorf("port %d is in use by %s", key.port, cmp.Or(f.publisherOf(key), used[0].Holder)))
 	}
 	if own := f.Address(ctx); own.Is4() && protocol != netstate.SCTP {
 		binding.HostIP, binding.IP, binding.Proxy = netip.AddrFrom4([4]byte{127, 0, 0, 1}), own, true
 	}
 	return binding, err
+}
+
+// publisherOf names the container that publishes a port on this host, whose socket is the daemon's; empty if none does.
+func (f *Feature) publisherOf(key portKey) string {
+	v := f.Core.View()
+	for _, sb := range v.Sandboxes() {
+		for _, ep := range v.Members(sb.ID) {
+			if slices.ContainsFunc(ep.Published, func(b cnm.PortBinding) bool {
+				return b.Protocol == key.protocol && b.HostPort <= key.port && key.port <= max(b.HostPort, b.HostPortEnd)
+			}) {
+				return fmt.Sprintf("container %q", sb.Called())
+			}
+		}
+	}
+	return ""
 }
 
 // has reports whether the host has an address. In doubt it has, so that the reservation reports the error.
