@@ -29,7 +29,7 @@ func (s *scene) droppedSources(ctx context.Context, e *engine.Engine) (out []com
 				}
 			}
 		}
-		if len(checked) == 0 {
+		if len(checked) == 0 || !sb.Namespace.Entered() { // Docker renames the interfaces
 			continue
 		}
 		space, err := survey.Look(ctx, e.Inside().Key(sb))
