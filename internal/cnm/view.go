@@ -14,16 +14,18 @@ type Records struct {
 	networks  map[string]*Network
 	endpoints map[string]*Endpoint
 	sandboxes map[string]*Sandbox
-	// of and in index the endpoints, by the ids of their networks and of their
-	// sandboxes.
-	of, in map[string]map[string]*Endpoint
+	// of and in index the endpoints, by the ids of their networks and of their sandboxes. The lists of of are sorted by name, and
+	// byContainer has the sandboxes sorted: most operations read them, and change one entry.
+	of          map[string][]*Endpoint
+	in          map[string]map[string]*Endpoint
+	byContainer []*Sandbox
 }
 
 // NewRecords returns an empty set.
 func NewRecords() *Records {
 	return &Records{
 		networks: make(map[string]*Network), endpoints: make(map[string]*Endpoint), sandboxes: make(map[string]*Sandbox),
-		of: make(map[string]map[string]*Endpoint), in: make(map[string]map[string]*Endpoint),
+		of: make(map[string][]*Endpoint), in: make(map[string]map[string]*Endpoint),
 	}
 }
 
@@ -35,15 +37,20 @@ func (r *Records) Put(c *Change) {
 		put(r.networks, p, func(n *Network) string { return n.ID })
 	}
 	for _, p := range c.Sandboxes {
+		r.byContainer = replace(r.byContainer, r.sandboxes[p.one().ID], p.Is, compareSandboxes)
 		put(r.sandboxes, p, func(s *Sandbox) string { return s.ID })
 	}
 	for _, p := range c.Endpoints {
+		if was := r.endpoints[p.one().ID]; was != nil {
+			if r.of[was.NetworkID] = replace(r.of[was.NetworkID], was, nil, compareEndpoints); len(r.of[was.NetworkID]) == 0 {
+				delete(r.of, was.NetworkID)
+			}
+		}
 		if p.Was != nil {
-			forget(r.of, p.Was.NetworkID, p.Was.ID)
 			forget(r.in, p.Was.SandboxID, p.Was.ID)
 		}
 		if p.Is != nil {
-			remember(r.of, p.Is.NetworkID, p.Is)
+			r.of[p.Is.NetworkID] = replace(r.of[p.Is.NetworkID], nil, p.Is, compareEndpoints)
 			remember(r.in, p.Is.SandboxID, p.Is)
 		}
 		put(r.endpoints, p, func(e *Endpoint) string { return e.ID })
@@ -56,6 +63,28 @@ func put[R any](into map[string]*R, p Pair[R], id func(*R) string) {
 		return
 	}
 	into[id(p.Is)] = p.Is
+}
+
+// replace takes one record out of a sorted list and puts another in. Either may be nil.
+func replace[R any](sorted []*R, was, is *R, compare func(a, b *R) int) []*R {
+	if was != nil {
+		if i := slices.Index(sorted, was); i >= 0 {
+			sorted = slices.Delete(sorted, i, i+1)
+		}
+	}
+	if is == nil {
+		return sorted
+	}
+	i, _ := slices.BinarySearchFunc(sorted, is, compare)
+	return slices.Insert(sorted, i, is)
+}
+
+func compareEndpoints(a, b *Endpoint) int {
+	return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
+}
+
+func compareSandboxes(a, b *Sandbox) int {
+	return cmp.Or(cmp.Compare(a.ContainerID, b.ContainerID), cmp.Compare(a.ID, b.ID))
 }
 
 func forget(index map[string]map[string]*Endpoint, key, id string) {
@@ -149,16 +178,15 @@ func (v *View) Networks() []*Network {
 // Sandboxes returns all sandboxes, sorted by container.
 func (v *View) Sandboxes() []*Sandbox {
 	v.records.mu.RLock()
-	all := maps.Clone(v.records.sandboxes)
+	out := append([]*Sandbox(nil), v.records.byContainer...)
 	v.records.mu.RUnlock()
 	for _, c := range v.changes {
 		for _, p := range c.Sandboxes {
-			put(all, p, func(s *Sandbox) string { return s.ID })
+			id := p.one().ID
+			out = replace(slices.DeleteFunc(out, func(s *Sandbox) bool { return s.ID == id }), nil, p.Is, compareSandboxes)
 		}
 	}
-	return slices.SortedFunc(maps.Values(all), func(a, b *Sandbox) int {
-		return cmp.Or(cmp.Compare(a.ContainerID, b.ContainerID), cmp.Compare(a.ID, b.ID))
-	})
+	return out
 }
 
 // NetworkByName returns the network of the name, or nil.
@@ -178,8 +206,10 @@ func (v *View) NetworkByName(name string) *Network {
 
 // EndpointsOf returns the endpoints of a network, sorted by name.
 func (v *View) EndpointsOf(networkID string) []*Endpoint {
-	out := v.endpoints(func(r *Records) map[string]*Endpoint { return r.of[networkID] }, func(ep *Endpoint) bool { return ep.NetworkID == networkID })
-	slices.SortFunc(out, func(a, b *Endpoint) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	out := v.endpoints(func(r *Records) []*Endpoint { return slices.Clone(r.of[networkID]) }, func(ep *Endpoint) bool { return ep.NetworkID == networkID })
+	if len(v.changes) > 0 {
+		slices.SortFunc(out, compareEndpoints)
+	}
 	return out
 }
 
@@ -188,20 +218,20 @@ func (v *View) Members(sandboxID string) []*Endpoint {
 	if sandboxID == "" {
 		return nil
 	}
-	out := v.endpoints(func(r *Records) map[string]*Endpoint { return r.in[sandboxID] }, func(ep *Endpoint) bool { return ep.SandboxID == sandboxID })
+	out := v.endpoints(func(r *Records) []*Endpoint { return slices.Collect(maps.Values(r.in[sandboxID])) }, func(ep *Endpoint) bool { return ep.SandboxID == sandboxID })
 	slices.SortFunc(out, func(a, b *Endpoint) int { return cmp.Or(cmp.Compare(a.Order, b.Order), cmp.Compare(a.ID, b.ID)) })
 	return out
 }
 
 // Endpoints returns all endpoints, in no particular order.
 func (v *View) Endpoints() []*Endpoint {
-	return v.endpoints(func(r *Records) map[string]*Endpoint { return r.endpoints }, func(*Endpoint) bool { return true })
+	return v.endpoints(func(r *Records) []*Endpoint { return slices.Collect(maps.Values(r.endpoints)) }, func(*Endpoint) bool { return true })
 }
 
-// endpoints returns the endpoints of an index, with the changes applied.
-func (v *View) endpoints(index func(*Records) map[string]*Endpoint, belongs func(*Endpoint) bool) []*Endpoint {
+// endpoints returns the copy that index makes of some endpoints, with the changes applied.
+func (v *View) endpoints(index func(*Records) []*Endpoint, belongs func(*Endpoint) bool) []*Endpoint {
 	v.records.mu.RLock()
-	out := slices.Collect(maps.Values(index(v.records)))
+	out := index(v.records)
 	v.records.mu.RUnlock()
 	for _, c := range v.changes {
 		for _, p := range c.Endpoints {
