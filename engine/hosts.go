@@ -38,7 +38,9 @@ func (e *Engine) hostsChanged() {
 }
 
 func (e *Engine) tableOptions() cluster.Options {
-	return cluster.Options{Node: e.id, MTU: e.config.GossipMTU, Self: e.reach.Self, Own: e.hosts.Own, Changed: e.learn, HostsChanged: e.hostsChanged}
+	return cluster.Options{
+		Node: e.id, MTU: e.config.GossipMTU, Self: e.reach.Self, Own: e.hosts.Own, OwnPlace: e.hosts.OwnPlace, Changed: e.learn, HostsChanged: e.hostsChanged,
+	}
 }
 
 // openAgent connects the store that hosts share.

@@ -220,7 +220,7 @@ type Table interface {
 	Run(ctx context.Context)
 	// Look notifies the table that Own may return something else than before.
 	Look()
-	// Places returns the endpoints of other hosts in a network, by their ids; nil as long as they are not known.
+	// Places returns the endpoints of other hosts in a network, by their ids; nil as long as they are not known. The map is the caller's.
 	Places(networkID string) map[string]*Place
 }
 
@@ -235,6 +235,8 @@ type Options struct {
 	Self func() Host
 	// Own returns this host's places on networks of all hosts.
 	Own func() Places
+	// OwnPlace returns one of these; nil if there is no such endpoint.
+	OwnPlace func(networkID, id string) *Place
 	// Changed is called when places of other hosts in a network have changed. It must not block.
 	Changed func(networkID string)
 	// HostsChanged is called when other hosts have changed what they say of themselves. It must not block.

@@ -70,7 +70,6 @@ func New(options Options) (_ *Agent, err error) {
 	a := &Agent{options: options, core: options.Core, matched: make(chan struct{})}
 	a.markMatched = sync.OnceFunc(func() { close(a.matched) })
 	table := options.Options
-	table.Changed = func(networkID string) { a.changed(); options.Changed(networkID) }
 	table.HostsChanged = func() { a.changed(); options.HostsChanged() }
 	a.Table = store.New(options.Shared, table, options.Log)
 	a.pools, err = shared.New(a.Table.Store(), options.Replica, shared.Options{Node: options.Node, Log: options.Log, NoReplay: !options.Transient})
@@ -95,6 +94,7 @@ func New(options Options) (_ *Agent, err error) {
 	}
 	local := store.Local{
 		Tunneled: a.tunneled, Down: a.monitor.Down, Quiet: a.allUp, Yield: a.yield, Forget: a.core.ForgetService, Adopt: a.adopt, Resync: a.resync,
+		Noted: a.changed,
 	}
 	if _, onServers := options.Disk.(cnm.Watcher); !onServers { // such records may be away with the shared ones
 		local.Disk = options.Disk

@@ -20,6 +20,11 @@ func placeKey(networkID, id string) string { return keyPlace + networkID + "/" +
 
 func idOf(key string) string { return key[strings.LastIndexByte(key, '/')+1:] }
 
+func networkOf(key string) string {
+	id, _, _ := strings.Cut(strings.TrimPrefix(key, keyPlace), "/")
+	return id
+}
+
 func endNameKey(networkID, name string) string {
 	return keyEndName + networkID + "/" + url.PathEscape(name)
 }
@@ -35,7 +40,8 @@ func (t *Table) hold(key string) (release func()) {
 		if t.claimed[key]--; t.claimed[key] == 0 {
 			delete(t.claimed, key)
 		}
-		t.Look()
+		t.stale[key] = true
+		notify(t.wake)
 	})
 }
 
@@ -214,7 +220,7 @@ func (t *Table) ReleaseEndpoints(ctx context.Context, gone []*cnm.Endpoint) {
 	for _, ep := range gone {
 		places[placeKey(ep.NetworkID, ep.ID)] = &cluster.Place{Node: t.Node, NetworkID: ep.NetworkID, Name: ep.Name}
 	}
-	defer t.Look()
+	defer t.LookAt(gone)
 	if t.Away() || len(places) == 0 {
 		return
 	}

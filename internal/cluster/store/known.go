@@ -69,7 +69,7 @@ func (t *Table) Applying(networkID string, policies int) (applied func()) {
 		t.mu.Lock()
 		t.applied[networkID] = newest
 		t.mu.Unlock()
-		t.Look()
+		notify(t.wake)
 	}
 }
 

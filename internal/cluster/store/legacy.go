@@ -25,7 +25,10 @@ func (t *Table) Legacy() (names []string) {
 	}
 	for _, places := range t.places {
 		for _, p := range places {
-			if _, reports := t.others[keyHost+p.Node]; !reports && p.Node != t.Node && p.Schema == cluster.FirstVersion {
+			if p.Schema != cluster.FirstVersion || p.Node == t.Node {
+				continue
+			}
+			if _, reports := t.others[keyHost+p.Node]; !reports {
 				names = append(names, cluster.ShortNode(p.Node))
 			}
 		}

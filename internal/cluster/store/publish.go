@@ -24,6 +24,12 @@ type findings struct {
 // Compare publishes the differences between this host's endpoints and what the store has of them, once. It also settles conflicts:
 // a name belongs to the endpoint that has it in the store.
 func (t *Table) Compare(ctx context.Context) error {
+	t.allStale.Store(true)
+	return t.compareStale(ctx)
+}
+
+// compareStale is Compare for the endpoints that may differ.
+func (t *Table) compareStale(ctx context.Context) error {
 	found, err := t.compare(ctx)
 	if found.lacking {
 		t.resync()
@@ -54,35 +60,42 @@ func (t *Table) Flush(ctx context.Context) error {
 	if !t.Live() {
 		return cnm.E("", cnm.Unavailable, errors.New("the cluster store has not answered yet; try again"))
 	}
+	t.allStale.Store(true)
 	_, err := t.compare(ctx)
 	return err
 }
 
+// compare writes the stale endpoints that differ. These stay stale until they are found equal.
 func (t *Table) compare(ctx context.Context) (found findings, err error) {
 	unlock, err := t.lockPublishing(ctx)
 	if err != nil {
 		return found, err
 	}
 	defer unlock()
-	there, held := t.snapshot()
+	there, held, stale := t.snapshot()
 	if there == nil {
 		return found, nil // the store was not read yet
 	}
 	found.outnamed, found.handed = make(map[string]*cluster.Place), make(map[string]*cluster.Place)
 	// Our own records are read last: an endpoint without a pending operation has its record by now,
 	// or none any more.
-	changed := make(map[string]*cluster.Place)
-	for networkID, places := range t.Own() {
-		for id, p := range places {
-			key := placeKey(networkID, id)
-			stored := there[key]
-			if delete(there, key); !held[key] && (stored == nil || !stored.Equal(p)) {
-				// A clock that was set back makes others seem to know what they do not, and nothing is waited for.
-				t.published = max(t.published+1, time.Now().UnixNano())
-				p.Schema, p.Published, changed[key] = placeVersion(p), t.published, p
-			}
+	changed, again := make(map[string]*cluster.Place), []string(nil)
+	for key, p := range t.own(stale) {
+		stored := there[key]
+		if delete(there, key); !held[key] && (stored == nil || !stored.Equal(p)) {
+			// A clock that was set back makes others seem to know what they do not, and nothing is waited for.
+			t.published = max(t.published+1, time.Now().UnixNano())
+			p.Schema, p.Published, changed[key] = placeVersion(p), t.published, p
+		}
+		if changed[key] != nil || len(p.Withheld) > 0 { // the reasons change without notice
+			again = append(again, key)
 		}
 	}
+	t.mu.Lock()
+	for _, key := range slices.AppendSeq(again, maps.Keys(there)) {
+		t.stale[key] = true
+	}
+	t.mu.Unlock()
 	maps.DeleteFunc(there, func(key string, p *cluster.Place) bool {
 		if p.HandedOver {
 			found.handed[key] = p
@@ -109,25 +122,53 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 	return found, nil
 }
 
-// snapshot returns this host's endpoints as the store has them, and the keys that operations hold.
-func (t *Table) snapshot() (there map[string]*cluster.Place, held map[string]bool) {
+// snapshot takes the stale keys, of which nil stands for all. It returns what the store has there of this host, and the keys that
+// operations hold.
+func (t *Table) snapshot() (there map[string]*cluster.Place, held, stale map[string]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	stale, t.stale = t.stale, make(map[string]bool)
 	if !t.placesLive {
-		return nil, nil
+		return nil, nil, nil // all are stale when it answers
 	}
 	there, held = make(map[string]*cluster.Place), make(map[string]bool)
-	for networkID, places := range t.places {
-		for id, p := range places {
-			if p.Node == t.Node {
-				there[placeKey(networkID, id)] = p
+	if t.allStale.Swap(false) || t.OwnPlace == nil {
+		stale = nil
+		for networkID, places := range t.places {
+			for id, p := range places {
+				if p.Node == t.Node {
+					there[placeKey(networkID, id)] = p
+				}
 			}
+		}
+	}
+	for key := range stale {
+		if p := t.places[networkOf(key)][idOf(key)]; p != nil && p.Node == t.Node {
+			there[key] = p
 		}
 	}
 	for key := range t.claimed {
 		held[key] = true
 	}
-	return there, held
+	return there, held, stale
+}
+
+// own returns this host's endpoints with some keys, or for nil all, by their records.
+func (t *Table) own(keys map[string]bool) map[string]*cluster.Place {
+	out := make(map[string]*cluster.Place)
+	if keys == nil {
+		for networkID, places := range t.Own() {
+			for id, p := range places {
+				out[placeKey(networkID, id)] = p
+			}
+		}
+	}
+	for key := range keys {
+		if p := t.OwnPlace(networkOf(key), idOf(key)); p != nil {
+			out[key] = p
+		}
+	}
+	return out
 }
 
 // write writes an endpoint, and claims its name if the store lacks that.

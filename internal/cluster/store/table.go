@@ -47,6 +47,8 @@ type Local struct {
 	// host has taken over, and Adopt creates that of one which was handed to this host.
 	Yield, Forget func(ctx context.Context, id string) error
 	Adopt         func(ctx context.Context, networkID, id string) error
+	// Noted is called after any change of endpoints in the store, also one that Changed of the options leaves out. It must not block.
+	Noted func()
 	// Resync is called when the store may lack something that this host has claimed. It must not block.
 	Resync func()
 }
@@ -63,6 +65,7 @@ type Table struct {
 	// These have room for one. due says that this host is to report at once, and outdated at the next heartbeat.
 	wake, recheck, unsaved chan struct{}
 	due, outdated          atomic.Bool
+	allStale               atomic.Bool // the next comparison is of all endpoints
 	questions              *questions
 	// publishing is held, by a value in it, from when this host's endpoints are read until they are in the store.
 	publishing chan struct{}
@@ -72,6 +75,8 @@ type Table struct {
 	view
 	// claimed counts operations that have claimed a key and have no record yet.
 	claimed map[string]int
+	// stale has the keys of this host's endpoints that may differ from the store.
+	stale map[string]bool
 	// applied is what this host knows of others by network, and silent what hosts knew of this one that have
 	// not answered in time.
 	applied map[string]known
@@ -100,7 +105,7 @@ func New(store cnm.Store, options cluster.Options, log *slog.Logger) *Table {
 	signal := func() chan struct{} { return make(chan struct{}, 1) }
 	t := &Table{
 		Options: options, log: log, wake: signal(), recheck: signal(), unsaved: signal(), publishing: signal(), questions: newQuestions(),
-		view: newView(), claimed: make(map[string]int), applied: make(map[string]known), silent: make(known),
+		view: newView(), claimed: make(map[string]int), stale: make(map[string]bool), applied: make(map[string]known), silent: make(known),
 	}
 	t.store = watched{watchable(store), t}
 	return t
@@ -128,6 +133,7 @@ func (t *Table) lockPublishing(ctx context.Context) (unlock func(), err error) {
 
 func (t *Table) resync() {
 	t.reread.Store(true)
+	t.allStale.Store(true)
 	if t.local.Resync != nil {
 		t.local.Resync()
 	}

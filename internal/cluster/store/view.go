@@ -154,15 +154,19 @@ func (t *Table) note(first bool, changes []cnm.StoreChange) {
 	for id := range touched {
 		t.Changed(id)
 	}
+	if t.local.Noted != nil {
+		t.local.Noted()
+	}
 	if first {
 		t.HostsChanged() // networks without endpoints are known now, too
 		t.resync()
 	}
 	notify(t.unsaved)
-	t.Look()
+	notify(t.wake)
 }
 
-// notePlaces applies changes, adds those that it could read to dirty, and returns the networks concerned. The caller holds mu.
+// notePlaces applies changes, adds those that it could read to dirty, and returns the networks in which features are concerned.
+// The caller holds mu.
 func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) (touched map[string]bool) {
 	touched = make(map[string]bool)
 	if t.places == nil {
@@ -171,6 +175,7 @@ func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) (
 	for _, change := range changes {
 		rest, counts := strings.CutPrefix(change.Key, keyReleased)
 		networkID, id, _ := strings.Cut(strings.TrimPrefix(rest, keyPlace), "/")
+		was := t.places[networkID][id]
 		switch {
 		case counts && change.Deleted:
 			delete(t.released, rest)
@@ -183,17 +188,38 @@ func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) (
 		default:
 			p, err := decode[cluster.Place](change.Value)
 			if err != nil {
-				if last := t.places[networkID][id]; last != nil && last.Node == t.Node {
+				if was != nil && was.Node == t.Node {
 					t.setPlace(networkID, id, nil) // so that Compare writes it again
+					t.stale[change.Key] = true
 				}
 				t.log.Error("an endpoint of another host cannot be read", "key", change.Key, "error", err)
 				continue
 			}
 			t.setPlace(networkID, id, p)
 		}
-		touched[networkID], dirty[change.Key] = true, change.Value
+		dirty[change.Key] = change.Value
+		if counts && id != t.Node {
+			touched[networkID] = true
+		}
+		for _, p := range []*cluster.Place{was, t.places[networkID][id]} {
+			if p != nil && p.Node == t.Node {
+				t.stale[change.Key] = true
+			}
+			if p != nil && t.concernsFeatures(p) {
+				touched[networkID] = true
+			}
+		}
 	}
 	return touched
+}
+
+// concernsFeatures is false for a mere claim of a name, and for this host's containers that are no backends: features have these
+// from the records.
+func (t *Table) concernsFeatures(p *cluster.Place) bool {
+	if p.Service || p.HandedOver || p.Backend || len(p.IngressPorts) > 0 {
+		return true
+	}
+	return p.Node != t.Node && (len(p.Names) > 0 || len(p.Addresses) > 0 || !p.MAC.IsZero())
 }
 
 func (v *view) setPlace(networkID, id string, p *cluster.Place) {
@@ -278,7 +304,7 @@ func (t *Table) Save(ctx context.Context) error {
 	}
 	if !maps.Equal(t.savedReleased, released) {
 		t.savedReleased = released
-		t.Look() // they can be acknowledged now
+		notify(t.wake) // they can be acknowledged now
 	}
 	return nil
 }

@@ -20,7 +20,20 @@ const (
 )
 
 // Look implements cluster.Table.
-func (t *Table) Look() { notify(t.wake) }
+func (t *Table) Look() {
+	t.allStale.Store(true)
+	notify(t.wake)
+}
+
+// LookAt is Look for some endpoints, which may have been deleted. Its cost does not depend on how many others there are.
+func (t *Table) LookAt(endpoints []*cnm.Endpoint) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, ep := range endpoints {
+		t.stale[placeKey(ep.NetworkID, ep.ID)] = true
+	}
+	notify(t.wake)
+}
 
 // Report tells other hosts at once what has changed about this one.
 func (t *Table) Report() {
@@ -58,6 +71,7 @@ func (t *Table) Run(ctx context.Context) {
 			return
 		case <-t.wake:
 		case <-compare.C:
+			t.allStale.Store(true)
 		case <-heartbeat.C:
 			if t.outdated.Swap(false) {
 				t.resync()
@@ -78,7 +92,7 @@ func (t *Table) publish(ctx context.Context) error {
 		}
 	}
 	// An endpoint that cannot be published must not hold back what other hosts wait for.
-	err := t.Compare(ctx)
+	err := t.compareStale(ctx)
 	for _, step := range []func(context.Context) error{t.acknowledge, t.sweepAnswers, t.sweepReleased} {
 		if !t.Away() {
 			err = errors.Join(err, step(ctx))

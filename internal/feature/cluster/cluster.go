@@ -59,25 +59,31 @@ func (*Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return 
 
 // Follow implements cnm.Feature.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
-	global := slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool {
-		return isGlobal(p.Is) || isGlobal(p.Was)
-	})
-	for _, p := range c.Endpoints {
-		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
-			if ep != nil {
-				global = global || isGlobal(v.Network(ep.NetworkID))
-			}
-		}
-	}
 	if f.claims != nil {
 		f.awaitOthers(v, c)
 	}
+	if slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool { return isGlobal(p.Is) || isGlobal(p.Was) }) {
+		f.Renamed()
+		return
+	}
+	var concerned []*cnm.Endpoint
+	for _, p := range c.Endpoints {
+		concerned = append(concerned, p.Was, p.Is)
+	}
 	// Other hosts also learn a container's labels, and the families in which its other networks reach it.
 	for _, id := range c.SandboxIDs() {
-		global = global || slices.ContainsFunc(v.Members(id), func(ep *cnm.Endpoint) bool { return isGlobal(v.Network(ep.NetworkID)) })
+		concerned = append(concerned, v.Members(id)...)
 	}
-	if global {
-		f.Renamed()
+	concerned = slices.DeleteFunc(concerned, func(ep *cnm.Endpoint) bool { return ep == nil || !isGlobal(v.Network(ep.NetworkID)) })
+	if len(concerned) == 0 {
+		return
+	}
+	for _, table := range f.tables {
+		if table == cluster.Table(f.claims) {
+			f.claims.LookAt(concerned)
+		} else {
+			table.Look()
+		}
 	}
 }
 
@@ -114,32 +120,47 @@ func (f *Feature) Own() cluster.Places {
 		}
 		out[n.ID] = make(map[string]*cluster.Place)
 		for _, ep := range v.EndpointsOf(n.ID) {
-			p := &cluster.Place{Schema: cluster.RecordVersion, Node: f.Node, NetworkID: n.ID, Name: ep.Name}
-			if ep.Yielded {
-				p.Name = cluster.YieldedName(ep.Name, ep.ID)
-			}
-			if ep.Balanced {
-				p.Declared = cluster.Declared{Created: ep.Created, Labels: ep.Labels, Source: ep.Source}
-			}
-			if one, is := f.Named(v, ep); is {
-				p.Backend, p.Rights = !one.Service && len(ep.MemberOf()) > 0, cnm.RightsOf(ep, v.Sandbox(ep.SandboxID))
-				p.Names, p.Addresses, p.Service, p.ServiceOptions, p.Withheld, p.Ended = one.Names, one.Addresses, one.Service, one.ServiceOptions, one.Withheld, one.Ended
-				p.Implied, p.Task = ep.Implied, ep.Task
-				if n.TunnelID != 0 && !one.Service {
-					p.MAC, p.Host, p.Bits = ep.MAC, f.Host(n), ep.IPv4.Bits()
-					p.Labels, p.Networks = cnm.LabelsOf(ep, v.Sandbox(ep.SandboxID)), cnm.SharedNetworks(v, ep.SandboxID, n)
-				}
-				p.IngressPorts, p.MemberOf = ep.IngressPorts, ep.Service
-				four, six := f.Reached(v, ep.SandboxID)
-				p.Reached4, p.Reached6 = four.IsValid(), six.IsValid()
-			}
-			out[n.ID][ep.ID] = p
-			if sb := v.Sandbox(ep.SandboxID); sb != nil {
-				p.Container, p.HostAccess = sb.ContainerID, sb.Access.Kind == cnm.AccessHost
-			}
+			out[n.ID][ep.ID] = f.place(v, n, ep)
 		}
 	}
 	return out
+}
+
+// OwnPlace returns one of the endpoints of Own; nil if there is none.
+func (f *Feature) OwnPlace(networkID, id string) *cluster.Place {
+	v := f.View()
+	n, ep := v.Network(networkID), v.Endpoint(id)
+	if !isGlobal(n) || ep == nil || ep.NetworkID != networkID {
+		return nil
+	}
+	return f.place(v, n, ep)
+}
+
+// place returns an endpoint as others are to know it. Follow must cover each record that it reads, and Renamed all else.
+func (f *Feature) place(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) *cluster.Place {
+	p := &cluster.Place{Schema: cluster.RecordVersion, Node: f.Node, NetworkID: n.ID, Name: ep.Name}
+	if ep.Yielded {
+		p.Name = cluster.YieldedName(ep.Name, ep.ID)
+	}
+	if ep.Balanced {
+		p.Declared = cluster.Declared{Created: ep.Created, Labels: ep.Labels, Source: ep.Source}
+	}
+	if one, is := f.Named(v, ep); is {
+		p.Backend, p.Rights = !one.Service && len(ep.MemberOf()) > 0, cnm.RightsOf(ep, v.Sandbox(ep.SandboxID))
+		p.Names, p.Addresses, p.Service, p.ServiceOptions, p.Withheld, p.Ended = one.Names, one.Addresses, one.Service, one.ServiceOptions, one.Withheld, one.Ended
+		p.Implied, p.Task = ep.Implied, ep.Task
+		if n.TunnelID != 0 && !one.Service {
+			p.MAC, p.Host, p.Bits = ep.MAC, f.Host(n), ep.IPv4.Bits()
+			p.Labels, p.Networks = cnm.LabelsOf(ep, v.Sandbox(ep.SandboxID)), cnm.SharedNetworks(v, ep.SandboxID, n)
+		}
+		p.IngressPorts, p.MemberOf = ep.IngressPorts, ep.Service
+		four, six := f.Reached(v, ep.SandboxID)
+		p.Reached4, p.Reached6 = four.IsValid(), six.IsValid()
+	}
+	if sb := v.Sandbox(ep.SandboxID); sb != nil {
+		p.Container, p.HostAccess = sb.ContainerID, sb.Access.Kind == cnm.AccessHost
+	}
+	return p
 }
 
 // Places returns the endpoints of other hosts in a network, by id; nil as long as none of the tables knows them.
@@ -147,8 +168,9 @@ func (f *Feature) Places(networkID string) map[string]*cluster.Place {
 	var all map[string]*cluster.Place
 	for _, table := range f.tables {
 		there := table.Places(networkID)
-		if all == nil && there != nil {
-			all = make(map[string]*cluster.Place)
+		if all == nil {
+			all = there
+			continue
 		}
 		for id, p := range there {
 			if all[id] == nil {

@@ -358,12 +358,17 @@ func (f *Feature) noteServices(u *update, v *cnm.View, networkID string) {
 		}
 	}
 	f.mu.Unlock()
+	renamed := false
 	for _, name := range fresh {
 		for _, id := range slices.Collect(maps.Keys(u.called[name])) {
 			if ep := v.Endpoint(id); ep != nil {
 				f.awaitReady(ep, true)
 				f.again(u, v, id)
+				renamed = true
 			}
 		}
+	}
+	if renamed { // names are withheld only where they are those of services
+		f.Renamed(networkID)
 	}
 }
