@@ -351,7 +351,7 @@ func (t *Table) ForgetHost(ctx context.Context, id string, free func(ctx context
 	for network := range acknowledged {
 		acknowledged[network] = nil
 	}
-	if err := errors.Join(t.writeKnown(ctx, id, acknowledged), t.deleteAnswers(ctx, id), free(ctx, id)); err != nil {
+	if err := errors.Join(t.writeKnown(ctx, id, acknowledged), t.forgetReceipts(ctx, id), t.deleteAnswers(ctx, id), free(ctx, id)); err != nil {
 		return err
 	}
 	// What it was told of its services stays: a host that returns must not publish them again.

@@ -5,34 +5,25 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
-	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
 const (
-	// keyKnown is where a host says which endpoints of others it leads frames to: the ids of the network
+	// keyKnown is where a host says which policies it enforces, and for legacy hosts what its receipts say: the ids of the network
 	// and of its engine follow.
 	keyKnown = "global/known/"
 	// knownVersion is the entry of such a record that has its format. The first format, 0, omits it.
 	knownVersion = "version"
-	// awaitTime is how long a container waits at most until other hosts know it: after a second TCP sends a
-	// segment again that was lost at first (RFC 6298 section 2.1).
-	awaitTime = time.Second
-	// firstPause is the time between the first two looks at what other hosts say. Each one is longer by half, up to
-	// lastPause: many hosts take longer, and need the store themselves.
-	firstPause = 3 * time.Millisecond
-	lastPause  = 25 * time.Millisecond
 )
 
 // known says for each host which of its endpoints are known: those that were published until then, as in
 // cluster.Place.
 type known map[string]int64
 
-// advances reports whether there is something in k that is not in before. Counts and revisions also go back, with a restored store.
+// advances reports whether there is something in k that is not in before. Revisions also go back, with a restored store.
 func (k known) advances(before known) bool {
 	for key, value := range k {
 		if value > before[key] || value != before[key] && strings.Contains(key, "/") {
@@ -105,6 +96,16 @@ func (t *Table) acknowledge(ctx context.Context) error {
 	}
 	if t.reread.Swap(false) {
 		t.acknowledged = nil
+		t.doubtReceipts()
+	}
+	if err := t.writeReceipts(ctx, t.toReceipts(wanted)); err != nil {
+		return err
+	}
+	legacy := len(wanted) > 0 && len(t.Legacy()) > 0
+	for _, k := range wanted {
+		maps.DeleteFunc(k, func(entry string, _ int64) bool {
+			return entry != knownPolicies && (!legacy || strings.HasPrefix(entry, knownReleased))
+		})
 	}
 	if t.acknowledged == nil {
 		acknowledged, err := t.acknowledgedBy(ctx, t.Node)
@@ -182,101 +183,15 @@ func listKnown(tx cnm.Tx, prefix string) (map[string]known, error) {
 	entries, err := tx.List(prefix)
 	out := make(map[string]known)
 	for _, entry := range entries {
-		var k known
-		if json.Unmarshal(entry.Value, &k) != nil || k[knownVersion] != 0 {
-			k = nil
-		}
-		out[strings.TrimPrefix(entry.Key, prefix)] = k
+		out[strings.TrimPrefix(entry.Key, prefix)] = decodeKnown(entry.Value)
 	}
 	return out, err
 }
 
-// Await waits until the hosts that have containers in a network lead frames to an endpoint of this host. A host that
-// has not answered in time is not waited for again until it says something new.
-func (t *Table) Await(ctx context.Context, networkID, id string) {
-	var left known
-	pause := firstPause
-	for end := time.Now().Add(awaitTime); time.Now().Before(end); pause = min(pause*3/2, lastPause) {
-		if t.Away() {
-			return
-		}
-		var err error
-		if left, err = t.unaware(ctx, networkID, id); err != nil || len(left) == 0 {
-			return // without the store the hosts cannot answer
-		}
-		time.Sleep(pause)
+func decodeKnown(value []byte) (k known) {
+	if json.Unmarshal(value, &k) != nil || k[knownVersion] != 0 {
+		return nil
 	}
-	t.mu.Lock()
-	maps.Copy(t.silent, left)
-	t.mu.Unlock()
-	for node := range left {
-		t.log.Warn("a host does not say that it knows a new container; the container's first packets to it may be lost", "host", node, "network", networkID)
-	}
+	return k
 }
 
-// unaware returns the hosts that do not know the endpoint yet, and what they know of this host.
-func (t *Table) unaware(ctx context.Context, networkID, id string) (known, error) {
-	var published int64
-	hosts := make(map[string]bool)
-	t.mu.Lock()
-	for key, p := range t.places[networkID] {
-		switch {
-		case p.MAC.IsZero():
-		case p.Node != t.Node:
-			hosts[p.Node] = true
-		case key == id:
-			published = p.Published
-		}
-	}
-	t.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, releaseTime)
-	defer cancel()
-	left := make(known)
-	if len(hosts) == 0 {
-		return left, nil
-	}
-	there, err := t.readKnown(ctx, knownKey(networkID, ""))
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for node := range hosts {
-		knows := there[node][t.Node]
-		before, silent := t.silent[node]
-		if silent && knows > before {
-			delete(t.silent, node)
-			silent = false
-		}
-		if !silent && (published == 0 || knows < published) {
-			left[node] = knows
-		}
-	}
-	return left, err
-}
-
-// Behind returns the hosts, by the ids of their engines, that may lead frames for this one to an address where it takes
-// none any more. This host is among them until it has published others.
-func (t *Table) Behind(ctx context.Context, address netip.Addr) (map[string]bool, error) {
-	there, err := t.readKnown(ctx, keyKnown)
-	out := make(map[string]bool)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !t.placesLive {
-		out[t.Node] = true
-	}
-	for networkID, places := range t.places {
-		var newest int64
-		for _, p := range places {
-			if p.Node != t.Node || p.MAC.IsZero() {
-				continue
-			}
-			if newest = max(newest, p.Published); p.Host == address {
-				out[t.Node] = true
-			}
-		}
-		for _, p := range places {
-			if p.Node != t.Node && !p.MAC.IsZero() && there[networkID+"/"+p.Node][t.Node] < newest {
-				out[p.Node] = true
-			}
-		}
-	}
-	return out, err
-}

@@ -64,8 +64,15 @@ func (t *Table) ReleaseNetwork(ctx context.Context, n *cnm.Network) error {
 			}
 			return errors.Join(tx.Delete(keyName+url.PathEscape(n.Name)), tx.Delete(releasedKey(n.ID, t.Node)), tx.Delete(keyNetwork+n.ID))
 		})
-		if err != nil || len(own) <= together {
+		if err != nil {
 			return err
+		}
+		if len(own) <= together {
+			// A host leaves its receipts behind if its daemon was down when its last container ended.
+			if err := t.deleteAll(ctx, keyReceipt+n.ID+"/", ""); err != nil {
+				t.log.Info("acknowledgements for a deleted network stay in the store", "network", n.Name, "error", err)
+			}
+			return nil
 		}
 		if err := t.remove(ctx, own); err != nil {
 			return err

@@ -284,8 +284,13 @@ func (t *Table) deleteAnswers(ctx context.Context, node string) error {
 
 // deleteAll deletes the keys with a prefix and a suffix.
 func (t *Table) deleteAll(ctx context.Context, prefix, suffix string) error {
+	return t.deleteSome(ctx, prefix, func(key string) bool { return strings.HasSuffix(key, suffix) })
+}
+
+// deleteSome deletes the keys with a prefix that match.
+func (t *Table) deleteSome(ctx context.Context, prefix string, match func(key string) bool) error {
 	there, err := t.list(ctx, prefix)
-	there = slices.DeleteFunc(there, func(entry cnm.KeyValue) bool { return !strings.HasSuffix(entry.Key, suffix) })
+	there = slices.DeleteFunc(there, func(entry cnm.KeyValue) bool { return !match(entry.Key) })
 	for some := range slices.Chunk(there, together) {
 		if err != nil {
 			break

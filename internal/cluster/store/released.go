@@ -75,12 +75,12 @@ func (t *Table) Unaware(ctx context.Context, r Release, urgent bool) ([]string, 
 	if len(nodes) == 0 {
 		return nil, nil
 	}
-	var there map[string]known
+	var there map[string]receipt
 	err := t.store.View(ctx, func(tx cnm.Tx) error {
 		value, err := get(tx, releasedKey(r.NetworkID, r.Node))
 		if err == nil {
 			r.Count = min(r.Count, decodeCount(value)) // the store may have been restored, or the host removed
-			there, err = listKnown(tx, knownKey(r.NetworkID, ""))
+			there, err = listReceipts(tx, r.NetworkID, r.Node)
 		}
 		return err
 	})
@@ -88,7 +88,7 @@ func (t *Table) Unaware(ctx context.Context, r Release, urgent bool) ([]string, 
 		if t.isLegacy(node) {
 			return t.legacyKnows(node, r.At, urgent)
 		}
-		return there[node][knownReleased+r.Node] >= r.Count
+		return there[node].Released >= r.Count
 	}), err
 }
 

@@ -98,6 +98,8 @@ type Table struct {
 	// acknowledged is what the store has of applied; nil before it was read. Only Run uses it, and reread makes it read again.
 	acknowledged map[string]known
 	reread       atomic.Bool
+	// receipts are those that this host has written, by key; zero if that is in doubt. Only Run uses them.
+	receipts map[string]receipt
 }
 
 // New returns a table over a store.
@@ -106,6 +108,7 @@ func New(store cnm.Store, options cluster.Options, log *slog.Logger) *Table {
 	t := &Table{
 		Options: options, log: log, wake: signal(), recheck: signal(), unsaved: signal(), publishing: signal(), questions: newQuestions(),
 		view: newView(), claimed: make(map[string]int), stale: make(map[string]bool), applied: make(map[string]known), silent: make(known),
+		receipts: make(map[string]receipt),
 	}
 	t.store = watched{watchable(store), t}
 	return t

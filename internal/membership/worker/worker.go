@@ -24,6 +24,7 @@ const (
 	names     = "global/endname/"           // NETWORK/NAME
 	known     = "global/known/"             // NETWORK/HOST
 	released  = "global/endpoint-released/" // NETWORK/HOST
+	receipts  = "global/receipt/"           // NETWORK/PUBLISHER/HOST
 	taken     = "global/taken/"             // HOST/ENDPOINT
 	answers   = "global/answer/"            // ASKER/HOST
 	pools     = "ipam/pools/"               // POOL
@@ -70,7 +71,7 @@ var (
 func (c *commit) check(w remotestore.Write) error {
 	for prefix, rule := range map[string]func(string, remotestore.Write) error{
 		hosts: c.host, cluster.Admissions: c.admission, endpoints: c.endpoint, names: c.name,
-		known: c.perNetwork, released: c.perNetwork, taken: c.notice, answers: c.answer, addresses: c.address,
+		known: c.perNetwork, released: c.perNetwork, receipts: c.receipt, taken: c.notice, answers: c.answer, addresses: c.address,
 	} {
 		if rest, is := strings.CutPrefix(w.Key, prefix); is {
 			return rule(rest, w)
@@ -223,6 +224,12 @@ func (c *commit) perNetwork(rest string, _ remotestore.Write) error {
 		return errForeign
 	}
 	return nil
+}
+
+// receipt lets a worker acknowledge other hosts' endpoints, and delete the receipts for its own.
+func (c *commit) receipt(rest string, w remotestore.Write) error {
+	_, hosts, _ := strings.Cut(rest, "/")
+	return c.answer(hosts, w)
 }
 
 // notice lets a worker delete the notice that another host has taken one of its services over.

@@ -1,0 +1,149 @@
+package store
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+const (
+	// awaitTime is how long a container waits at most until other hosts know it: after a second TCP sends a
+	// segment again that was lost at first (RFC 6298 section 2.1).
+	awaitTime = time.Second
+	// firstPause is the time between the first two looks at what other hosts say. Each one is longer by half, up to
+	// lastPause: many hosts take longer, and need the store themselves.
+	firstPause = 3 * time.Millisecond
+	lastPause  = 25 * time.Millisecond
+	// sampleSize is how many of the missing receipts must have come before all are read again.
+	sampleSize = 4
+)
+
+// Await waits until the hosts that have containers in a network lead frames to an endpoint of this host. A host that
+// has not answered in time is not waited for again until it says something new.
+func (t *Table) Await(ctx context.Context, networkID, id string) {
+	var left known
+	var sample []string
+	for pause, end := firstPause, time.Now().Add(awaitTime); ; pause = min(pause*3/2, lastPause) {
+		if t.Away() {
+			return
+		}
+		late := !time.Now().Before(end)
+		if sample = t.stillUnaware(ctx, networkID, id, sample); len(sample) == 0 || late {
+			var err error
+			if left, err = t.unaware(ctx, networkID, id); err != nil || len(left) == 0 {
+				return // without the store the hosts cannot answer
+			}
+			sample = slices.Collect(maps.Keys(left))[:min(sampleSize, len(left))]
+		}
+		if late {
+			break
+		}
+		time.Sleep(pause)
+	}
+	t.mu.Lock()
+	maps.Copy(t.silent, left)
+	t.mu.Unlock()
+	for node := range left {
+		t.log.Warn("a host does not say that it knows a new container; the container's first packets to it may be lost", "host", node, "network", networkID)
+	}
+}
+
+// publishedAs returns the cluster.Place.Published of a container of this host; zero while the store lacks it.
+func (t *Table) publishedAs(networkID, id string) int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if p := t.places[networkID][id]; p != nil && p.Node == t.Node && !p.MAC.IsZero() {
+		return p.Published
+	}
+	return 0
+}
+
+// stillUnaware returns the hosts from the first one on that has containers in the network and does not know the endpoint; none after
+// an error.
+func (t *Table) stillUnaware(ctx context.Context, networkID, id string, nodes []string) []string {
+	if len(nodes) == 0 {
+		return nil
+	}
+	concerned := t.withContainers(networkID, t.Node)
+	nodes = slices.DeleteFunc(nodes, func(node string) bool { return !slices.Contains(concerned, node) })
+	published := t.publishedAs(networkID, id)
+	if published == 0 {
+		return nodes
+	}
+	ctx, cancel := context.WithTimeout(ctx, releaseTime)
+	defer cancel()
+	err := t.store.View(ctx, func(tx cnm.Tx) error {
+		for ; len(nodes) > 0; nodes = nodes[1:] {
+			if knows, err := t.knowsUntil(tx, networkID, nodes[0]); err != nil || knows < published {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil
+	}
+	return nodes
+}
+
+// unaware returns the hosts that do not know the endpoint yet, and what they know of this host.
+func (t *Table) unaware(ctx context.Context, networkID, id string) (known, error) {
+	published, nodes := t.publishedAs(networkID, id), t.withContainers(networkID, t.Node)
+	if len(nodes) == 0 {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, releaseTime)
+	defer cancel()
+	there, err := t.knowUntil(ctx, networkID, nodes)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	left := make(known)
+	for node, knows := range there {
+		before, silent := t.silent[node]
+		if silent && knows > before {
+			delete(t.silent, node)
+			silent = false
+		}
+		if !silent && (published == 0 || knows < published) {
+			left[node] = knows
+		}
+	}
+	return left, err
+}
+
+// Behind returns the hosts, by the ids of their engines, that may lead frames for this one to an address where it takes
+// none any more. This host is among them until it has published others.
+func (t *Table) Behind(ctx context.Context, address netip.Addr) (map[string]bool, error) {
+	out, newest := make(map[string]bool), make(map[string]int64)
+	t.mu.Lock()
+	if !t.placesLive {
+		out[t.Node] = true
+	}
+	for networkID, places := range t.places {
+		for _, p := range places {
+			if p.Node != t.Node || p.MAC.IsZero() {
+				continue
+			}
+			if newest[networkID] = max(newest[networkID], p.Published); p.Host == address {
+				out[t.Node] = true
+			}
+		}
+	}
+	t.mu.Unlock()
+	for networkID, published := range newest {
+		there, err := t.knowUntil(ctx, networkID, t.withContainers(networkID, t.Node))
+		if err != nil {
+			return out, err
+		}
+		for node, knows := range there {
+			if knows < published {
+				out[node] = true
+			}
+		}
+	}
+	return out, nil
+}
