@@ -45,9 +45,13 @@ func (e *Engine) tableOptions() cluster.Options {
 
 // openAgent connects the store that hosts share.
 func (e opening) openAgent(replica func() (cnm.IPAM, error)) (err error) {
+	mostHosts := 0
+	if e.config.Site == nil { // a host with a site was admitted by another
+		mostHosts = cluster.MostHosts(e.config.ServiceMask)
+	}
 	e.agent, err = agent.New(agent.Options{
 		Options: e.tableOptions(), Core: e.core, Host: e.host, Shared: e.config.Shared, Disk: e.store, Replica: replica,
-		Plan: e.Plan, Tunnels: e.handovers, Applied: e.overlay.Applied, Transient: e.config.Transient, Log: e.log,
+		Plan: e.Plan, Tunnels: e.handovers, Applied: e.overlay.Applied, MostHosts: mostHosts, Transient: e.config.Transient, Log: e.log,
 	})
 	if err == nil {
 		e.shared = e.agent.Table

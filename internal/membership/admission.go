@@ -83,11 +83,16 @@ func Admissions(ctx context.Context, store cnm.Store) (map[string]Admission, err
 // Admit lets the owner of a certificate use the store, under the name that people call it. A host that would take the place of
 // another one is refused, unless it begins the store: then the other one is what a backup has of it.
 func Admit(ctx context.Context, store cnm.Store, certificate []byte, name string, begins bool) error {
+	return admitAmong(ctx, store, certificate, name, begins, 0)
+}
+
+// admitAmong is Admit for a cluster with at most so many hosts; zero is no limit.
+func admitAmong(ctx context.Context, store cnm.Store, certificate []byte, name string, begins bool, most int) error {
 	parsed, err := authority.ParseCertificate(certificate)
 	if err != nil {
 		return err
 	}
-	return enter(ctx, store, parsed, name, func(own, other *Admission) (replaced bool, err error) {
+	return enter(ctx, store, parsed, name, most, func(own, other *Admission) (replaced bool, err error) {
 		if err = collision(own, other); begins {
 			return err != nil, nil
 		}
@@ -97,7 +102,7 @@ func Admit(ctx context.Context, store cnm.Store, certificate []byte, name string
 
 // Move notes the address that the owner of a certificate has now. An address of another host is refused.
 func Move(ctx context.Context, store cnm.Store, certificate *x509.Certificate, name string) error {
-	return enter(ctx, store, certificate, name, func(own, other *Admission) (replaced bool, err error) {
+	return enter(ctx, store, certificate, name, 0, func(own, other *Admission) (replaced bool, err error) {
 		if own.ID != other.ID {
 			err = collision(own, other)
 		} else if other.Worker {
@@ -108,7 +113,8 @@ func Move(ctx context.Context, store cnm.Store, certificate *x509.Certificate, n
 }
 
 // enter writes the record of a certificate's owner. It asks of each host that is there whether the new record replaces it.
-func enter(ctx context.Context, store cnm.Store, certificate *x509.Certificate, name string, meet func(own, other *Admission) (replaced bool, err error)) error {
+// The limit of most hosts is only for one that has no record yet.
+func enter(ctx context.Context, store cnm.Store, certificate *x509.Certificate, name string, most int, meet func(own, other *Admission) (replaced bool, err error)) error {
 	own, err := admissionOf(certificate, name)
 	if err != nil {
 		return err
@@ -128,6 +134,11 @@ func enter(ctx context.Context, store cnm.Store, certificate *x509.Certificate, 
 				err = tx.Delete(entry.Key)
 			}
 			if err != nil {
+				return err
+			}
+		}
+		if !slices.ContainsFunc(all, func(entry cnm.KeyValue) bool { return entry.Key == cluster.Admissions+own.ID }) {
+			if err := cluster.CheckRoom(len(all), most); err != nil {
 				return err
 			}
 		}

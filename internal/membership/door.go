@@ -95,6 +95,8 @@ type Door struct {
 	Traverses func() error
 	// AdmitsOlder returns an error while the cluster uses what a host of an earlier release would get wrong; nil admits these.
 	AdmitsOlder func() error
+	// MostHosts is the size at which the cluster admits no new host; zero is no limit.
+	MostHosts int
 
 	folder    Folder
 	authority *authority.Authority
@@ -291,7 +293,9 @@ func (d *Door) admit(ctx context.Context, from string, k *knock, worker bool) (*
 	if err != nil {
 		return nil, err
 	}
-	err = d.withStore(ctx, func(ctx context.Context, store cnm.Store) error { return Admit(ctx, store, certificate, k.Name, false) })
+	err = d.withStore(ctx, func(ctx context.Context, store cnm.Store) error {
+		return admitAmong(ctx, store, certificate, k.Name, false, d.MostHosts)
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -166,6 +166,23 @@ func TestJoin(t *testing.T) {
 	}
 }
 
+// A full cluster admits no new host, and still those that it has.
+func TestFullCluster(t *testing.T) {
+	f := found(t)
+	token := f.invite(t, time.Hour)
+	full := open(t, f.folder, f.store, func(d *membership.Door) { d.MostHosts = 1 })
+	_, err := join(t, full.at, token)
+	hosts, listErr := membership.Admissions(t.Context(), f.store)
+	if !errors.Is(err, cnm.Forbidden) || !strings.Contains(err.Error(), "its limit is 1") || !strings.Contains(err.Error(), "servicemask") || len(hosts) != 1 {
+		t.Errorf("got %v, and the hosts %v: %v", err, hosts, listErr)
+	}
+	for _, at := range []string{f.at, full.at} { // the second time the cluster is past its limit
+		if _, err := join(t, at, token); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 // Hosts that are in the cluster renew their certificates, and those that keep the store can let others in.
 func TestMembersAreServed(t *testing.T) {
 	f := found(t)

@@ -59,19 +59,27 @@ func (h *host) open() {
 	h.inside = e.Inside()
 }
 
+func hostID(i int) string { return fmt.Sprintf("%04x%060x", i+1, i+1) }
+
+// newHost opens the engine of a host with a store, counted from zero.
+func newHost(t testing.TB, store string, i int) *host {
+	t.Helper()
+	machine := kerneltest.NewFake()
+	h := &host{t: t, store: store, machine: machine, config: engine.Config{
+		Machine: machine, ID: hostID(i), Store: kept{memory.New()}, ExecRoot: t.TempDir(),
+		Address: netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}), Log: slog.New(slog.DiscardHandler),
+	}}
+	h.open()
+	t.Cleanup(func() { h.Close() })
+	return h
+}
+
 // newHosts returns hosts that have an overlay network in common.
 func newHosts(t testing.TB, count int) (all []*host, network string) {
 	t.Helper()
 	etcd := storeserver.Etcd(t, nil)
 	for i := range count {
-		machine := kerneltest.NewFake()
-		h := &host{t: t, store: etcd.Address, machine: machine, config: engine.Config{
-			Machine: machine, ID: fmt.Sprintf("%04x%060x", i+1, i+1), Store: kept{memory.New()}, ExecRoot: t.TempDir(),
-			Address: netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}), Log: slog.New(slog.DiscardHandler),
-		}}
-		h.open()
-		t.Cleanup(func() { h.Close() })
-		all = append(all, h)
+		all = append(all, newHost(t, etcd.Address, i))
 	}
 	n, err := all[0].CreateNetwork(t.Context(), engine.Network{Name: "app", Driver: "overlay", EnableIPv4: true, Internal: true})
 	if err != nil {

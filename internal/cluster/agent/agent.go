@@ -36,6 +36,8 @@ type Options struct {
 	Tunnels func() []cluster.Handover
 	// Applied waits until the kernel has a network's entries for other hosts.
 	Applied func(ctx context.Context, networkID string) error
+	// MostHosts is the size at which a cluster has no room for a new host; zero if that was checked when it joined.
+	MostHosts int
 	// Transient is for a process that ends with one operation: it needs the store, and keeps nothing for later.
 	Transient bool
 	Log       *slog.Logger
@@ -121,6 +123,10 @@ func (a *Agent) Load(ctx context.Context, messages []*cnm.Message, isShared func
 
 // Run follows the store and probes the other hosts until ctx is done.
 func (a *Agent) Run(ctx context.Context) {
+	// A host with a last view or a network is a member, even if the store has lost its record.
+	if networks, _ := a.common(); a.options.MostHosts > 0 && len(networks) == 0 && a.Table.Others() == nil {
+		a.Table.AwaitRoom(ctx, a.options.MostHosts)
+	}
 	var group sync.WaitGroup
 	group.Go(func() { a.Table.FollowNetworks(ctx, func() { a.core.Queue.Add(kindNetworks, "") }) })
 	group.Go(func() { a.monitor.Run(ctx) })

@@ -53,6 +53,9 @@ func (w watched) View(ctx context.Context, fn func(cnm.Tx) error) error {
 
 // Update implements cnm.Store.
 func (w watched) Update(ctx context.Context, fn func(cnm.Tx) error) error {
+	if refusal := w.t.refusal.Load(); refusal != nil {
+		return *refusal
+	}
 	return w.note(ctx, w.Store.Update(ctx, fn))
 }
 
@@ -63,12 +66,17 @@ func (w watched) note(ctx context.Context, err error) error {
 	return err
 }
 
-func (t *Table) disconnected(err error) {
+// noteOutage reports whether the outage is new.
+func (t *Table) noteOutage(err error) bool {
 	now := &Outage{err, time.Now()}
 	if before := t.outage.Load(); before != nil {
 		now.Since = before.Since
 	}
-	if t.outage.Swap(now) == nil {
+	return t.outage.Swap(now) == nil
+}
+
+func (t *Table) disconnected(err error) {
+	if t.noteOutage(err) {
 		t.log.Warn("the cluster store does not answer; this host works from its last view", "error", err)
 		notify(t.recheck)
 	}

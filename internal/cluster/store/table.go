@@ -62,6 +62,8 @@ type Table struct {
 	// outage is set while the store does not answer, and trouble while this host's records are not published.
 	outage  atomic.Pointer[Outage]
 	trouble atomic.Pointer[error]
+	// refusal is set while the cluster has no room for this host.
+	refusal atomic.Pointer[error]
 	// These have room for one. due says that this host is to report at once, and outdated at the next heartbeat.
 	wake, recheck, unsaved chan struct{}
 	due, outdated          atomic.Bool

@@ -9,7 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/configfile"
 	"github.com/docker/libnetwork/internal/membership"
 	"github.com/docker/libnetwork/internal/membership/members"
 )
@@ -65,7 +67,8 @@ func (p *part) newDoor() (*membership.Door, error) {
 	door, err := membership.OpenDoor(p.folder, p.openStore, p.daemon.log)
 	if err == nil {
 		door.Tunnel, door.Enforced, door.Traverses = p.tunnelAnswers, p.enforced, p.traverses
-		door.AdmitsOlder = p.admitsOlder
+		mask, _ := configfile.ParseServiceMask(p.daemon.config.Dnet.ServiceMask) // it was checked
+		door.AdmitsOlder, door.MostHosts = p.admitsOlder, cluster.MostHosts(mask)
 	}
 	return door, err
 }
