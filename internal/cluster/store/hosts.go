@@ -137,14 +137,10 @@ func (t *Table) Sources(host netip.Addr) []netip.Addr {
 // on disk before they take effect: a restart must not bring back a key that has been replaced.
 func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreChange) []cluster.Host {
 	t.mu.Lock()
-	before, address, dirty := t.others, t.recorded, make(map[string][]byte)
-	read := t.setHosts(first, t.remember(keyHost, first, changes), dirty)
+	address, dirty := t.recorded, make(map[string][]byte)
+	read, changed := t.setHosts(first, t.remember(keyHost, first, changes), dirty)
 	t.hostsLive = true
-	changed := first || address != t.recorded || !maps.EqualFunc(before, t.others, func(a, b cluster.Host) bool {
-		return a.Address == b.Address && a.MTU == b.MTU && a.Rotation == b.Rotation && a.Reads == b.Reads && a.Name == b.Name &&
-			slices.Equal(a.Keys, b.Keys) && a.Reach.Equal(b.Reach)
-	})
-	if changed {
+	if changed = changed || address != t.recorded; changed {
 		maps.Copy(t.dirty, dirty)
 	}
 	t.mu.Unlock()
@@ -160,21 +156,25 @@ func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreCh
 	return read
 }
 
-// setHosts applies changes, and adds those that it could read to dirty. The caller holds mu.
-func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string][]byte) (read []cluster.Host) {
+// sameHost reports whether a report says nothing new that features depend on.
+func sameHost(a, b cluster.Host) bool {
+	return a.Address == b.Address && a.MTU == b.MTU && a.Rotation == b.Rotation && a.Reads == b.Reads && a.Name == b.Name &&
+		slices.Equal(a.Keys, b.Keys) && a.Reach.Equal(b.Reach)
+}
+
+// setHosts applies changes, and adds those that it could read to dirty. A mere heartbeat is not a change, and costs the same among any
+// number of hosts. The caller holds mu.
+func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string][]byte) (read []cluster.Host, changed bool) {
 	before, now := t.others, time.Now()
-	if first {
-		t.listening, t.heard = now, make(map[string]time.Time)
-	}
-	t.others = make(map[string]cluster.Host)
-	if !first {
-		maps.Copy(t.others, before)
+	if changed = first; first {
+		t.listening, t.heard, t.others = now, make(map[string]time.Time), make(map[string]cluster.Host)
 	}
 	own := t.Self().Keys
 	for _, change := range changes {
+		last, known := before[change.Key]
 		delete(t.others, change.Key)
 		if delete(t.heard, change.Key); change.Deleted {
-			dirty[change.Key] = nil
+			dirty[change.Key], changed = nil, changed || known
 			continue
 		}
 		if !first {
@@ -182,7 +182,7 @@ func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string
 		}
 		h, err := decode[cluster.Host](change.Value)
 		if err != nil {
-			if last, known := before[change.Key]; known {
+			if known {
 				last.Seen = now
 				t.others[change.Key] = last
 			}
@@ -195,11 +195,18 @@ func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string
 			return !p.Endpoint.IsValid() || p.Key == cluster.PublicKey{} || slices.ContainsFunc(own, func(o cluster.Peer) bool { return o.Key == p.Key })
 		})
 		if h.Seen = now; h.ID != t.Node {
-			t.others[change.Key] = *h
+			t.others[change.Key], changed = *h, changed || !known || !sameHost(last, *h)
 		} else {
-			t.recorded = h.Address
+			t.recorded, changed = h.Address, changed || known
 		}
 	}
+	if changed {
+		t.setSources()
+	}
+	return read, changed
+}
+
+func (t *Table) setSources() {
 	t.sources = make(map[netip.Addr][]netip.Addr)
 	for _, h := range t.others {
 		if len(h.Keys) < 2 {
@@ -213,7 +220,6 @@ func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string
 			t.sources[address] = all
 		}
 	}
-	return read
 }
 
 // Hosts returns the hosts that share the store, sorted by name, with the number of their endpoints. Those that
