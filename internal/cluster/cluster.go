@@ -170,6 +170,8 @@ type Host struct {
 	Seen time.Time `json:"seen"`
 	// Reads is the highest version of shared records that the host reads; zero stands for RecordVersion or less.
 	Reads int `json:"reads,omitempty"`
+	// Receipts says that the host can acknowledge endpoints in a record for each pair of hosts, and lets workers write these.
+	Receipts bool `json:"receipts,omitempty"`
 	// Quiet says that no heartbeats follow: its probes show that its daemon runs.
 	Quiet bool `json:"quiet,omitempty"`
 	// Questions are those that the host waits for answers to.

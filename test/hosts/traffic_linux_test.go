@@ -173,7 +173,7 @@ func newAgents(b *testing.B, count int) (all []*bare, stop func()) {
 		first := placeOf(n, i, fmt.Sprint("first", i))
 		all = append(all, &bare{network: n, places: map[string]cluster.Place{hostID(i): first}})
 		records["global/endpoint/"+n.ID+"/"+hostID(i)] = first
-		records["global/host/"+hostID(i)] = cluster.Host{Schema: cluster.RecordVersion, ID: hostID(i), Reads: cluster.Reads}
+		records["global/host/"+hostID(i)] = cluster.Host{Schema: cluster.RecordVersion, ID: hostID(i), Reads: cluster.Reads, Receipts: true}
 		tunnel.Hosts = append(tunnel.Hosts, cluster.HandoverHost{ID: hostID(i)})
 	}
 	shared, err := etcd.Open(server.Address, etcd.Options{})

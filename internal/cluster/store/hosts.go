@@ -40,7 +40,7 @@ func (t *Table) report(ctx context.Context) error {
 	}
 	own := t.Self()
 	own.Schema, own.ID, own.Name, own.Seen = cluster.RecordVersion, t.Node, name, time.Now().UTC().Truncate(time.Second)
-	own.Reads, own.Quiet = cluster.Reads, t.quiet()
+	own.Reads, own.Receipts, own.Quiet = cluster.Reads, true, t.quiet()
 	t.questions.reporting.Lock()
 	defer t.questions.reporting.Unlock()
 	own.Questions = t.questions.pending()
@@ -153,13 +153,16 @@ func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreCh
 	if first {
 		t.resync()
 	}
+	if changed {
+		t.Look() // the form of acknowledgements depends on the hosts
+	}
 	return read
 }
 
 // sameHost reports whether a report says nothing new that features depend on.
 func sameHost(a, b cluster.Host) bool {
 	return a.Address == b.Address && a.MTU == b.MTU && a.Rotation == b.Rotation && a.Reads == b.Reads && a.Name == b.Name &&
-		slices.Equal(a.Keys, b.Keys) && a.Reach.Equal(b.Reach)
+		a.Receipts == b.Receipts && slices.Equal(a.Keys, b.Keys) && a.Reach.Equal(b.Reach)
 }
 
 // setHosts applies changes, and adds those that it could read to dirty. A mere heartbeat is not a change, and costs the same among any

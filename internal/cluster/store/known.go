@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// keyKnown is where a host says which policies it enforces, and for legacy hosts what its receipts say: the ids of the network
-	// and of its engine follow.
+	// keyKnown is where a host says which policies it enforces, and unless all hosts use receipts which endpoints it knows. The ids of
+	// the network and of its engine follow.
 	keyKnown = "global/known/"
 	// knownVersion is the entry of such a record that has its format. The first format, 0, omits it.
 	knownVersion = "version"
@@ -68,7 +68,7 @@ func (t *Table) Applying(networkID string, policies int) (applied func()) {
 func (t *Table) toAcknowledge() map[string]known {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.placesLive {
+	if !t.placesLive || !t.hostsLive {
 		return nil
 	}
 	wanted := make(map[string]known)
@@ -98,14 +98,14 @@ func (t *Table) acknowledge(ctx context.Context) error {
 		t.acknowledged = nil
 		t.doubtReceipts()
 	}
-	if err := t.writeReceipts(ctx, t.toReceipts(wanted)); err != nil {
-		return err
-	}
-	legacy := len(wanted) > 0 && len(t.Legacy()) > 0
-	for _, k := range wanted {
-		maps.DeleteFunc(k, func(entry string, _ int64) bool {
-			return entry != knownPolicies && (!legacy || strings.HasPrefix(entry, knownReleased))
-		})
+	receipts := t.usesReceipts()
+	if receipts {
+		if err := t.writeReceipts(ctx, t.toReceipts(wanted)); err != nil {
+			return err
+		}
+		for _, k := range wanted {
+			maps.DeleteFunc(k, func(entry string, _ int64) bool { return entry != knownPolicies })
+		}
 	}
 	if t.acknowledged == nil {
 		acknowledged, err := t.acknowledgedBy(ctx, t.Node)
@@ -121,7 +121,9 @@ func (t *Table) acknowledge(ctx context.Context) error {
 		}
 	}
 	for id, newest := range wanted {
-		if newest.advances(t.acknowledged[id]) {
+		// A list that is no longer kept up is removed: its counts would be wrong after a host has left and joined again.
+		outdated := receipts && newest != nil && len(t.acknowledged[id]) > len(newest)
+		if outdated || newest.advances(t.acknowledged[id]) {
 			changes[id] = newest
 		}
 	}
@@ -194,4 +196,3 @@ func decodeKnown(value []byte) (k known) {
 	}
 	return k
 }
-

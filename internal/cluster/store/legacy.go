@@ -90,12 +90,6 @@ func (t *Table) legacyKnows(node string, changed time.Time, urgent bool) bool {
 	return !changed.IsZero() && t.heard[keyHost+node].After(changed)
 }
 
-// legacyKnowsUntil is knowsUntil for a legacy host, which has one record for all others.
-func (t *Table) legacyKnowsUntil(tx cnm.Tx, networkID, node string) (int64, error) {
-	value, err := get(tx, knownKey(networkID, node))
-	return decodeKnown(value)[t.Node], err
-}
-
 // placeVersion returns the lowest version that expresses an endpoint. Hosts of 5e3af66 know names and addresses.
 func placeVersion(p *cluster.Place) int {
 	if p.Service || !p.MAC.IsZero() || len(p.IngressPorts) > 0 {

@@ -102,6 +102,7 @@ func TestOneChangeAmongMany(t *testing.T) {
 		for i := range many {
 			here.set(fmt.Sprint(i), fmt.Sprint("c", i))
 		}
+		write(t, shared, endNameKey("app", "renamed"), `"7"`) // a lost claim would have all compared
 		here.locked(func() { here.derived, here.told = 0, 0 })
 		for _, name := range []string{"renamed", ""} {
 			if here.set("7", name); there.nameAt("7") != name {

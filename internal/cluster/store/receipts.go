@@ -41,7 +41,7 @@ func (t *Table) toReceipts(networks map[string]known) map[string]receipt {
 	for networkID, k := range networks {
 		for entry := range k {
 			if node := strings.TrimPrefix(entry, knownReleased); entry != knownPolicies {
-				out[receiptsOf(networkID, node)+t.Node] = receipt{cluster.FirstVersion, k[node], k[knownReleased+node]}
+				out[receiptsOf(networkID, node)+t.Node] = k.receiptFor(node)
 			}
 		}
 	}
@@ -88,10 +88,35 @@ func (t *Table) writeReceipts(ctx context.Context, wanted map[string]receipt) er
 	return nil
 }
 
-// listReceipts returns what the other hosts know of a host's endpoints in a network, by their ids.
-func listReceipts(tx cnm.Tx, networkID, node string) (map[string]receipt, error) {
+// usesReceipts reports whether all hosts can. Until then each host lists all others in its record of keyKnown, and writes no receipt:
+// an administrator host without them would refuse those of a worker. While hosts disagree on the form, acknowledgements are only late.
+func (t *Table) usesReceipts() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, h := range t.others {
+		if !h.Receipts {
+			return false
+		}
+	}
+	return true
+}
+
+// receiptFor returns what a list says of a host's endpoints.
+func (k known) receiptFor(node string) receipt {
+	return receipt{Schema: cluster.FirstVersion, Published: k[node], Released: k[knownReleased+node]}
+}
+
+// readReceipts returns what the other hosts know of a host's endpoints in a network, by their ids.
+func (t *Table) readReceipts(tx cnm.Tx, networkID, node string) (map[string]receipt, error) {
+	out := make(map[string]receipt)
+	if !t.usesReceipts() {
+		lists, err := listKnown(tx, knownKey(networkID, ""))
+		for writer, k := range lists {
+			out[writer] = k.receiptFor(node)
+		}
+		return out, err
+	}
 	entries, err := tx.List(receiptsOf(networkID, node))
-	out := make(map[string]receipt, len(entries))
 	for _, entry := range entries {
 		out[idOf(entry.Key)] = decodeReceipt(entry.Value)
 	}
@@ -100,8 +125,9 @@ func listReceipts(tx cnm.Tx, networkID, node string) (map[string]receipt, error)
 
 // knowsUntil returns up to which cluster.Place.Published a host knows this one's endpoints in a network.
 func (t *Table) knowsUntil(tx cnm.Tx, networkID, node string) (int64, error) {
-	if t.isLegacy(node) {
-		return t.legacyKnowsUntil(tx, networkID, node)
+	if !t.usesReceipts() {
+		value, err := get(tx, knownKey(networkID, node))
+		return decodeKnown(value)[t.Node], err
 	}
 	value, err := get(tx, receiptsOf(networkID, t.Node)+node)
 	return decodeReceipt(value).Published, err
@@ -109,22 +135,25 @@ func (t *Table) knowsUntil(tx cnm.Tx, networkID, node string) (int64, error) {
 
 // knowUntil is knowsUntil for many hosts, by their ids.
 func (t *Table) knowUntil(ctx context.Context, networkID string, nodes []string) (known, error) {
-	out := make(known)
-	err := t.store.View(ctx, func(tx cnm.Tx) error {
-		there, err := listReceipts(tx, networkID, t.Node)
-		for _, node := range nodes {
-			if out[node] = there[node].Published; err == nil && t.isLegacy(node) {
-				out[node], err = t.legacyKnowsUntil(tx, networkID, node)
-			}
-		}
+	var there map[string]receipt
+	err := t.store.View(ctx, func(tx cnm.Tx) (err error) {
+		there, err = t.readReceipts(tx, networkID, t.Node)
 		return err
 	})
+	out := make(known)
+	for _, node := range nodes {
+		out[node] = there[node].Published
+	}
 	return out, err
 }
 
 // forgetReceipts deletes the receipts of a host, and those for its endpoints.
 func (t *Table) forgetReceipts(ctx context.Context, node string) error {
-	return t.deleteSome(ctx, keyReceipt, func(key string) bool { return slices.Contains(strings.Split(key[len(keyReceipt):], "/")[1:], node) })
+	err := t.deleteSome(ctx, keyReceipt, func(key string) bool { return slices.Contains(strings.Split(key[len(keyReceipt):], "/")[1:], node) })
+	if errors.Is(err, cnm.Forbidden) && !t.usesReceipts() {
+		return nil // a worker can still leave by an administrator host that knows no receipts
+	}
+	return err
 }
 
 // doubtReceipts has all receipts written again, since the store may have lost some.

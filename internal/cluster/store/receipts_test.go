@@ -50,9 +50,9 @@ func write(t *testing.T, shared cnm.Store, pairs ...string) {
 }
 
 // addHost writes the record and a container of a host that runs no table.
-func addHost(t *testing.T, shared cnm.Store, node string, reads int) {
+func addHost(t *testing.T, shared cnm.Store, node string, reads int, receipts bool) {
 	t.Helper()
-	write(t, shared, keyHost+node, fmt.Sprintf(`{"schema":3,"id":%q,"reads":%d}`, node, reads),
+	write(t, shared, keyHost+node, fmt.Sprintf(`{"schema":3,"id":%q,"reads":%d,"receipts":%t}`, node, reads, receipts),
 		placeKey("app", node), fmt.Sprintf(`{"schema":3,"node":%q,"networkID":"app","name":%[1]q,"mac":"02:00:00:00:00:09","published":1}`, node))
 }
 
@@ -116,7 +116,7 @@ func TestAwaitMany(t *testing.T) {
 		here := newMember(t, shared, "here")
 		const hosts, apart = 3 * sampleSize, 2 * lastPause
 		for i := range hosts {
-			addHost(t, shared, fmt.Sprint(i), 4)
+			addHost(t, shared, fmt.Sprint(i), 4, true)
 		}
 		for id, answering := range []int{hosts, hosts - 1} {
 			id, took := fmt.Sprint("c", id), make(chan time.Duration)
@@ -143,7 +143,7 @@ func TestAcknowledgementsOfLegacyHost(t *testing.T) {
 		shared := newShared(t)
 		here := newMember(t, shared, "here")
 		here.set("web", "web")
-		addHost(t, shared, "old", 0)
+		addHost(t, shared, "old", 0, false)
 		if got := here.keysBelow(t, keyKnown)["app/here"]; got != `{"old":1}` {
 			t.Errorf("the legacy host reads %q", got)
 		}
@@ -155,6 +155,55 @@ func TestAcknowledgementsOfLegacyHost(t *testing.T) {
 		}
 		if took := here.awaited(t, "web"); took != 0 {
 			t.Errorf("it is waited for %v", took)
+		}
+	})
+}
+
+// While one host lacks receipts, all acknowledge releases in lists and read only these. An address is not free before that.
+func TestHostWithoutReceipts(t *testing.T) {
+	faketime.Test(t, func(t *testing.T) {
+		shared := newShared(t)
+		addHost(t, shared, "old", 4, false)
+		here, there := newMember(t, shared, "here"), newMember(t, shared, "there")
+		here.set("web", "web")
+		there.set("db", "db")
+		write(t, shared, releasedKey("app", "old"), `{"schema":1,"count":7}`)
+		release := func(id string) Release {
+			here.set(id, id)
+			here.set(id, "")
+			r, done, err := here.Released(t.Context(), "app", id, netip.Addr{})
+			if time.Sleep(2 * saveTime); !done || err != nil {
+				t.Fatal(done, err)
+			}
+			return r
+		}
+		wantUnaware := func(when string, r Release, want ...string) {
+			t.Helper()
+			if got, err := here.Unaware(t.Context(), r, true); err != nil || !slices.Equal(got, want) {
+				t.Errorf("%s, %q are unaware, want %q: %v", when, got, want, err)
+			}
+		}
+		listOfThere := func() known { return decodeKnown([]byte(here.keysBelow(t, keyKnown)["app/there"])) }
+
+		first := release("a")
+		wantUnaware("at first", first, "old")
+		write(t, shared, knownKey("app", "old"), `{"released/here":1}`)
+		wantUnaware("with its list", first)
+		if list, receipts := listOfThere(), here.keysBelow(t, keyReceipt); list["old"] != 1 || list["released/old"] != 7 || len(receipts) > 0 {
+			t.Errorf("the list is %v, and the receipts are %q", list, receipts)
+		}
+
+		addHost(t, shared, "old", 4, true)
+		second := release("b")
+		wantUnaware("after its upgrade", second, "old")
+		write(t, shared, receiptsOf("app", "here")+"old", `{"schema":1,"released":2}`)
+		if wantUnaware("with its receipt", second); len(listOfThere()) > 0 {
+			t.Errorf("the list %v is left", listOfThere())
+		}
+
+		addHost(t, shared, "old", 4, false)
+		if wantUnaware("after its downgrade", release("c"), "old"); listOfThere()["released/old"] != 7 {
+			t.Errorf("the list is %v", listOfThere())
 		}
 	})
 }

@@ -80,7 +80,7 @@ func (t *Table) Unaware(ctx context.Context, r Release, urgent bool) ([]string, 
 		value, err := get(tx, releasedKey(r.NetworkID, r.Node))
 		if err == nil {
 			r.Count = min(r.Count, decodeCount(value)) // the store may have been restored, or the host removed
-			there, err = listReceipts(tx, r.NetworkID, r.Node)
+			there, err = t.readReceipts(tx, r.NetworkID, r.Node)
 		}
 		return err
 	})

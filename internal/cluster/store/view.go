@@ -198,8 +198,11 @@ func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) (
 			t.setPlace(networkID, id, p)
 		}
 		dirty[change.Key] = change.Value
-		if counts && id != t.Node {
-			touched[networkID] = true
+		if counts {
+			if id != t.Node {
+				touched[networkID] = true
+			}
+			continue
 		}
 		for _, p := range []*cluster.Place{was, t.places[networkID][id]} {
 			if p != nil && p.Node == t.Node {
