@@ -162,6 +162,7 @@ func BenchmarkGoalStoreTraffic(b *testing.B) {
 			return traffic
 		}
 		few, many := among(3), among(len(hosts))
+		b.Log(few, many) // a benchmark that fails reports no metrics
 		for unit := range few {
 			if few[unit] <= 0 || many[unit] > flat*few[unit] {
 				b.Errorf("%s: %.0f among 3 hosts and %.0f among %d; want at most %v times as much", unit, few[unit], many[unit], len(hosts), flat)

@@ -33,13 +33,13 @@ func sh(t *testing.T, namespace, script string) string {
 	return string(out)
 }
 
-var attributes = regexp.MustCompile(`,UP\b|alias .*|net\..*|\b(mtu|master|group|link/ether|hairpin|isolated|\w*learning|\w*flood|neigh_suppress|addrgenmode|no_linklocal_learn|rate|dst|local) \S+`)
+var attributes = regexp.MustCompile(`,UP\b|alias .*|net\..*|\b(mtu|master|group|link/ether|hairpin|isolated|\w*learning|\w*flood|neigh_suppress|addrgenmode|no_linklocal_learn|rate|dst|local|inet|via) \S+|masquerade`)
 
-// state returns the attributes of a namespace's links as iproute2 and sysctl show them.
+// state returns the attributes of a namespace's links, its IPv4 addresses, gateways and NAT, as iproute2, nft and sysctl show them.
 func state(t *testing.T, namespace string) string {
 	t.Helper()
 	return strings.Join(attributes.FindAllString(sh(t, namespace,
-		"ip -d link; tc qdisc; bridge fdb | grep 02:00:00:00:00:07 || true; cd /proc/sys; "+
+		"ip -d link; ip -4 -o address; ip -4 route; nft list ruleset | grep -o masquerade || true; tc qdisc; bridge fdb | grep 02:00:00:00:00:07 || true; cd /proc/sys; "+
 			"grep . net/ipv4/ip_forward net/ipv4/conf/*/rp_filter net/ipv4/conf/*/accept_local net/ipv6/conf/*/accept_ra | tr / ."), -1), "\n")
 }
 
@@ -74,6 +74,15 @@ func TestBridgeNetwork(t *testing.T) {
 		{command: "sysctl net.ipv6.conf.web0.accept_ra=2", named: "accept_ra", silent: true},
 		{command: "sysctl net.ipv4.ip_forward=0", named: "ip_forward", silent: true},
 		{command: "ip link set eth0 address 02:00:00:00:00:09 mtu 1000", named: "changed: address mtu", silent: true, inside: true},
+	})
+}
+
+func TestDeleted(t *testing.T) {
+	run(t, nil, []change{
+		{command: "ip -4 address flush dev web0", named: "add addr"},
+		{command: "nft flush ruleset", named: "masquerade"},
+		{command: "ip -4 address flush dev eth0", named: "add addr", silent: true, inside: true},
+		{command: "ip route delete default", named: "add route 0.0.0.0/0", silent: true, inside: true},
 	})
 }
 

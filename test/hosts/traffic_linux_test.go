@@ -254,6 +254,7 @@ func BenchmarkGoalAgentTraffic(b *testing.B) {
 	large := number("AGENTS", 500)
 	for b.Loop() {
 		few, many := agentTraffic(b, small), agentTraffic(b, large)
+		b.Log(few, many) // a benchmark that fails reports no metrics
 		for _, unit := range slices.Sorted(maps.Keys(few)) {
 			b.ReportMetric(few[unit], fmt.Sprint(unit, "/", small))
 			if b.ReportMetric(many[unit], fmt.Sprint(unit, "/", large)); few[unit] <= 0 || many[unit] > flat*few[unit] {
