@@ -36,6 +36,8 @@ type Options struct {
 	Tunnels func() []cluster.Handover
 	// Applied waits until the kernel has a network's entries for other hosts.
 	Applied func(ctx context.Context, networkID string) error
+	// MostHosts is the size at which a cluster has no room for a new host; zero if that was checked when it joined.
+	MostHosts int
 	// Transient is for a process that ends with one operation: it needs the store, and keeps nothing for later.
 	Transient bool
 	Log       *slog.Logger
@@ -70,7 +72,6 @@ func New(options Options) (_ *Agent, err error) {
 	a := &Agent{options: options, core: options.Core, matched: make(chan struct{})}
 	a.markMatched = sync.OnceFunc(func() { close(a.matched) })
 	table := options.Options
-	table.Changed = func(networkID string) { a.changed(); options.Changed(networkID) }
 	table.HostsChanged = func() { a.changed(); options.HostsChanged() }
 	a.Table = store.New(options.Shared, table, options.Log)
 	a.pools, err = shared.New(a.Table.Store(), options.Replica, shared.Options{Node: options.Node, Log: options.Log, NoReplay: !options.Transient})
@@ -95,6 +96,7 @@ func New(options Options) (_ *Agent, err error) {
 	}
 	local := store.Local{
 		Tunneled: a.tunneled, Down: a.monitor.Down, Quiet: a.allUp, Yield: a.yield, Forget: a.core.ForgetService, Adopt: a.adopt, Resync: a.resync,
+		Noted: a.changed,
 	}
 	if _, onServers := options.Disk.(cnm.Watcher); !onServers { // such records may be away with the shared ones
 		local.Disk = options.Disk
@@ -121,6 +123,10 @@ func (a *Agent) Load(ctx context.Context, messages []*cnm.Message, isShared func
 
 // Run follows the store and probes the other hosts until ctx is done.
 func (a *Agent) Run(ctx context.Context) {
+	// A host with a last view or a network is a member, even if the store has lost its record.
+	if networks, _ := a.common(); a.options.MostHosts > 0 && len(networks) == 0 && a.Table.Others() == nil {
+		a.Table.AwaitRoom(ctx, a.options.MostHosts)
+	}
 	var group sync.WaitGroup
 	group.Go(func() { a.Table.FollowNetworks(ctx, func() { a.core.Queue.Add(kindNetworks, "") }) })
 	group.Go(func() { a.monitor.Run(ctx) })

@@ -47,6 +47,8 @@ type Local struct {
 	// host has taken over, and Adopt creates that of one which was handed to this host.
 	Yield, Forget func(ctx context.Context, id string) error
 	Adopt         func(ctx context.Context, networkID, id string) error
+	// Noted is called after any change of endpoints in the store, also one that Changed of the options leaves out. It must not block.
+	Noted func()
 	// Resync is called when the store may lack something that this host has claimed. It must not block.
 	Resync func()
 }
@@ -60,9 +62,12 @@ type Table struct {
 	// outage is set while the store does not answer, and trouble while this host's records are not published.
 	outage  atomic.Pointer[Outage]
 	trouble atomic.Pointer[error]
+	// refusal is set while the cluster has no room for this host.
+	refusal atomic.Pointer[error]
 	// These have room for one. due says that this host is to report at once, and outdated at the next heartbeat.
 	wake, recheck, unsaved chan struct{}
 	due, outdated          atomic.Bool
+	allStale               atomic.Bool // the next comparison is of all endpoints
 	questions              *questions
 	// publishing is held, by a value in it, from when this host's endpoints are read until they are in the store.
 	publishing chan struct{}
@@ -72,6 +77,8 @@ type Table struct {
 	view
 	// claimed counts operations that have claimed a key and have no record yet.
 	claimed map[string]int
+	// stale has the keys of this host's endpoints that may differ from the store.
+	stale map[string]bool
 	// applied is what this host knows of others by network, and silent what hosts knew of this one that have
 	// not answered in time.
 	applied map[string]known
@@ -93,6 +100,8 @@ type Table struct {
 	// acknowledged is what the store has of applied; nil before it was read. Only Run uses it, and reread makes it read again.
 	acknowledged map[string]known
 	reread       atomic.Bool
+	// receipts are those that this host has written, by key; zero if that is in doubt. Only Run uses them.
+	receipts map[string]receipt
 }
 
 // New returns a table over a store.
@@ -100,7 +109,8 @@ func New(store cnm.Store, options cluster.Options, log *slog.Logger) *Table {
 	signal := func() chan struct{} { return make(chan struct{}, 1) }
 	t := &Table{
 		Options: options, log: log, wake: signal(), recheck: signal(), unsaved: signal(), publishing: signal(), questions: newQuestions(),
-		view: newView(), claimed: make(map[string]int), applied: make(map[string]known), silent: make(known),
+		view: newView(), claimed: make(map[string]int), stale: make(map[string]bool), applied: make(map[string]known), silent: make(known),
+		receipts: make(map[string]receipt),
 	}
 	t.store = watched{watchable(store), t}
 	return t
@@ -128,6 +138,7 @@ func (t *Table) lockPublishing(ctx context.Context) (unlock func(), err error) {
 
 func (t *Table) resync() {
 	t.reread.Store(true)
+	t.allStale.Store(true)
 	if t.local.Resync != nil {
 		t.local.Resync()
 	}
