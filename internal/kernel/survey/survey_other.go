@@ -31,7 +31,9 @@ func Rules(context.Context, string) (string, error) { return "", errUnsupported 
 func Chains(context.Context, string) ([]Chain, error) { return nil, errUnsupported }
 
 // BypassedGateway returns Unsupported.
-func BypassedGateway(context.Context, string) (netip.Addr, error) { return netip.Addr{}, errUnsupported }
+func BypassedGateway(context.Context, string) (netip.Addr, error) {
+	return netip.Addr{}, errUnsupported
+}
 
 // Bridged returns Unsupported.
 func Bridged(context.Context, string, string) ([]BridgedLink, error) { return nil, errUnsupported }
