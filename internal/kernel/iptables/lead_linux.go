@@ -27,21 +27,27 @@ func (l line) linkAfter(option string) string {
 	return ""
 }
 
+func dockerBridges(lines []line) (out []string) {
+	for _, l := range lines {
+		if l.table != tableFilter || l.target != chainDocker {
+			continue
+		}
+		if bridge := l.linkAfter("-o"); bridge != "" && !slices.Contains(out, bridge) {
+			out = append(out, bridge)
+		}
+	}
+	return out
+}
+
 // lead returns the script that gives each of Docker's bridges its leading jumps; an empty one if they are as they should be.
 func (o Options) lead(f family, saved string) string {
 	chains, lines := parseSave(saved)
-	var bridges, led []string
+	var led []string
 	var old []line
 	found, overtaken, displaced := false, false, false
 	for _, l := range lines {
-		if l.table != tableFilter {
-			continue
-		}
-		if bridge := l.linkAfter("-o"); l.target == chainDocker && bridge != "" && !slices.Contains(bridges, bridge) {
-			bridges = append(bridges, bridge)
-		}
 		switch {
-		case l.chain != builtinForward:
+		case l.table != tableFilter || l.chain != builtinForward:
 		case l.comment == o.leadComment():
 			if old, displaced = append(old, l), displaced || overtaken; l.target != chainUser {
 				led = append(led, l.linkAfter("-i"))
@@ -52,8 +58,9 @@ func (o Options) lead(f family, saved string) string {
 			overtaken = overtaken || !found
 		}
 	}
-	if !found || !overtaken {
-		bridges = nil
+	var bridges []string
+	if found && overtaken {
+		bridges = dockerBridges(lines)
 	}
 	if !displaced && slices.Equal(bridges, led) {
 		return ""

@@ -3,6 +3,7 @@ package rtnl
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"syscall"
 
 	"github.com/vishvananda/netlink/nl"
@@ -86,7 +87,7 @@ func parseRule(body []byte) (rule Rule, ok bool) {
 		rule.Destination, selective = netip.PrefixFrom(all, 0), false
 	}
 	// The header has RT_TABLE_COMPAT for tables above 255.
-	usual := header.Table == unix.RT_TABLE_MAIN || header.Table == unix.RT_TABLE_LOCAL || header.Table == unix.RT_TABLE_DEFAULT
+	usual := slices.Contains([]uint8{unix.RT_TABLE_MAIN, unix.RT_TABLE_LOCAL, unix.RT_TABLE_DEFAULT}, header.Table)
 	rule.Diverts = !selective && header.Type == unix.FR_ACT_TO_TBL && !usual
 	return rule, rule.Destination.IsValid()
 }

@@ -16,7 +16,10 @@ type Scenario struct {
 const randomSteps = 14
 
 // Seeds up to LANSeeds have all hosts on the LAN. Those up to SiteSeeds add NAT, VPNs and host access, and higher ones Docker and podman.
-const LANSeeds, SiteSeeds = 200, 230
+const (
+	LANSeeds  = 200
+	SiteSeeds = 230
+)
 
 type generator struct {
 	*rand.Rand
