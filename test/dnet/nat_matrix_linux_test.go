@@ -25,18 +25,25 @@ func pathBetween(a, b *site) string {
 
 // Every pair of sites has names, a VIP, the routing mesh, bulk transfer and a policy, and nothing is in clear text on the way.
 func TestSiteMatrix(t *testing.T) {
-	kinds := []siteKind{publicSite, homeSite, homeSite, blockedSite}
 	if kerneltest.Count(0, 1) == 1 {
-		kinds = []siteKind{publicSite, cloudSite, cloudSite, homeSite, homeSite, randomSite, randomSite, blockedSite, blockedSite, ipv6Site, ipv6Site, publicSite}
+		beside(t, mostHosts)
+		allPairs(t)
+		return
 	}
-	beside(t, min(len(kinds), mostHosts))
+	kinds := []siteKind{publicSite, homeSite, homeSite, blockedSite}
+	beside(t, len(kinds))
 	newMatrix(t, kinds, func(_, _ *site) bool { return true }).check()
 }
 
-// The same by the kernel's WireGuard. The guest has one emulated CPU, so the pairs are spread over small clusters.
+// The same by the kernel's WireGuard.
 func TestSiteMatrixByKernel(t *testing.T) {
 	kerneltest.NeedLong(t)
 	kerneltest.NeedFeature(t, kerneltest.FeatureWireGuard)
+	allPairs(t)
+}
+
+// allPairs spreads the pairs over small clusters, since all their hosts share one CPU or two.
+func allPairs(t *testing.T) {
 	tried := make(map[[2]siteKind]bool)
 	for i, kinds := range [][]siteKind{
 		{publicSite, homeSite, randomSite, blockedSite, ipv6Site, cloudSite},
