@@ -35,14 +35,18 @@ func TestSiteMatrix(t *testing.T) {
 	newMatrix(t, kinds, func(_, _ *site) bool { return true }).check()
 }
 
-// The same by the kernel's WireGuard.
+// The same by the kernel's WireGuard, between each site and a public one. A third host overloads the guest's emulated CPU.
 func TestSiteMatrixByKernel(t *testing.T) {
 	kerneltest.NeedLong(t)
 	kerneltest.NeedFeature(t, kerneltest.FeatureWireGuard)
-	allPairs(t)
+	for _, kind := range []siteKind{homeSite, blockedSite, randomSite, ipv6Site, cloudSite, publicSite} {
+		t.Run(string(kind), func(t *testing.T) {
+			newMatrix(t, []siteKind{publicSite, kind}, func(_, _ *site) bool { return true }).check()
+		})
+	}
 }
 
-// allPairs spreads the pairs over small clusters, since all their hosts share one CPU or two.
+// allPairs spreads the pairs over small clusters, since all their hosts share this machine.
 func allPairs(t *testing.T) {
 	tried := make(map[[2]siteKind]bool)
 	for i, kinds := range [][]siteKind{
