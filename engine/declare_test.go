@@ -161,11 +161,11 @@ func TestDeclareRefuses(t *testing.T) {
 		says string
 	}{
 		{"a subnet", engine.Declared{Owner: "shop", Networks: []engine.DeclaredNetwork{moved}}, engine.Forbidden, `shop.yaml:7: network "web": subnet is 10.88.0.0/24 and not 10.89.0.0/24`},
-		{"a network made by hand", engine.Declared{Owner: "shop", Networks: []engine.DeclaredNetwork{network("web", ""), closed}}, engine.Exists, "made by hand"},
+		{"a network made by hand", engine.Declared{Owner: "shop", Networks: []engine.DeclaredNetwork{network("web", ""), closed}}, engine.Exists, "created manually"},
 		{"another owner's", engine.Declared{Owner: "else", Networks: []engine.DeclaredNetwork{moved}}, engine.Exists, `belongs to "shop"`},
 		{"no container", engine.Declared{Owner: "shop", Networks: before.Networks, Endpoints: []engine.DeclaredEndpoint{member("gone", "web")}}, engine.NotFound, "no such container"},
-		{"no network", engine.Declared{Owner: "shop", Networks: before.Networks, Endpoints: []engine.DeclaredEndpoint{member("www", "gone")}}, engine.NotFound, `no network "gone"`},
-		{"others are in it", engine.Declared{Owner: "shop"}, engine.Forbidden, `["other"] are in it`},
+		{"no network", engine.Declared{Owner: "shop", Networks: before.Networks, Endpoints: []engine.DeclaredEndpoint{member("www", "gone")}}, engine.NotFound, `network "gone" not found`},
+		{"others are in it", engine.Declared{Owner: "shop"}, engine.Forbidden, `["other"] are connected to it`},
 		{"no owner", engine.Declared{}, engine.Invalid, "owner"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

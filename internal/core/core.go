@@ -20,8 +20,8 @@ import (
 )
 
 var (
-	errBusy    = errors.New("another operation is under way")
-	errStopped = errors.New("the controller was stopped; make a new one")
+	errBusy    = errors.New("another operation is in progress")
+	errStopped = errors.New("the controller was stopped; create a new one")
 )
 
 // Core holds the records of one host. It is safe for concurrent use.
@@ -203,7 +203,7 @@ func (c *Core) carryOut(ctx context.Context, u *undo.Stack, change *cnm.Change, 
 		if err := c.record(ctx, change, false); err != nil {
 			return err
 		}
-		u.Push("take the records back", recordBack)
+		u.Push("roll back the records", recordBack)
 		return c.apply(ctx, u, change, from, to)
 	}
 	recorded := make(chan error, 1)
@@ -212,7 +212,7 @@ func (c *Core) carryOut(ctx context.Context, u *undo.Stack, change *cnm.Change, 
 	if recordErr := <-recorded; recordErr != nil {
 		return recordErr
 	}
-	u.Push("take the records back", recordBack)
+	u.Push("roll back the records", recordBack)
 	return err
 }
 
@@ -261,7 +261,7 @@ func (c *Core) apply(ctx context.Context, u *undo.Stack, change *cnm.Change, fro
 		return nil
 	}
 	if !change.Repair {
-		u.Push("take the changes back", func(ctx context.Context) error {
+		u.Push("roll back the changes", func(ctx context.Context) error {
 			return c.host.Apply(ctx, netstate.Diff(to, append(from, change.Keep...)))
 		})
 	}

@@ -263,7 +263,7 @@ func (p *planner) editNetwork(d *DeclaredNetwork, was *cnm.Network) {
 		}
 		p.refuseOthers(d.Where, step, was.Labels, slices.Concat(fixed, free))
 	case len(fixed) > 0:
-		p.refuse(d.Where, cnm.Forbidden, step, "%s: cannot be changed while the network is there; leave the network out, apply that, and apply this again", list(fixed))
+		p.refuse(d.Where, cnm.Forbidden, step, "%s: cannot be changed while the network exists; remove the network from the file, apply that, and apply this again", list(fixed))
 	default:
 		draft.Labels, draft.Attachable, draft.HostAccess, draft.Source = d.Labels, d.Attachable, d.HostAccess, p.sourceAfter(was.Source)
 	}
@@ -285,7 +285,7 @@ func (p *planner) refuseOthers(where string, step Step, labels map[string]string
 	if len(differences) == 0 {
 		return
 	}
-	whose := "was made by hand"
+	whose := "was created manually"
 	if owner := labels[cnm.LabelOwner]; owner != "" {
 		whose = fmt.Sprintf("belongs to %q", owner)
 	}
@@ -311,13 +311,13 @@ func (p *planner) find() []looked {
 			f.step.Kind, f.step.Name = kindContainer, f.Container
 		}
 		if f.network = p.networks[f.Network]; f.network == nil {
-			p.refuse(f.Where, cnm.NotFound, f.step, "there is no network %q; declare it, or choose one that there is", f.Network)
+			p.refuse(f.Where, cnm.NotFound, f.step, "network %q not found; declare it, or choose an existing one", f.Network)
 			continue
 		}
 		if f.Balanced {
 			f.was = p.named[inNetwork{f.network.ID, f.Name}]
 		} else if f.sandbox = p.sandboxes[f.Container]; f.sandbox == nil {
-			p.refuse(f.Where, cnm.NotFound, f.step, "there is no such container; start it first, or leave it out")
+			p.refuse(f.Where, cnm.NotFound, f.step, "no such container; start it first, or omit it")
 			continue
 		} else if f.was = p.attached[inNetwork{f.network.ID, f.sandbox.ID}]; f.was == nil {
 			// It may have left its container meanwhile.
@@ -377,7 +377,7 @@ func (p *planner) prune(networks []*cnm.Network) {
 		step := Step{Kind: kindNetwork, Name: n.Name, Disruptive: len(n.Policies) > 0}
 		if names := others[n.ID]; len(names) > 0 {
 			slices.Sort(names)
-			p.refuse("", cnm.Forbidden, step, "is not declared any more, but %q are in it, which this declaration of %q has not put there; disconnect them first, or declare the network", names, p.Owner)
+			p.refuse("", cnm.Forbidden, step, "is no longer declared, but %q are connected to it outside this declaration of %q; disconnect them first, or declare the network", names, p.Owner)
 			continue
 		}
 		p.change.Networks = append(p.change.Networks, cnm.Pair[cnm.Network]{Was: n})
@@ -426,7 +426,7 @@ func (p *planner) endpoint(f looked) {
 		return
 	}
 	if len(fixed) > 0 {
-		p.refuse(f.Where, cnm.Forbidden, f.step, "%s: cannot be changed in place; leave it out, apply that, and apply this again", list(fixed))
+		p.refuse(f.Where, cnm.Forbidden, f.step, "%s: cannot be changed in place; remove it from the file, apply that, and apply this again", list(fixed))
 		return
 	}
 	if source := p.sourceAfter(f.was.Source); source != f.was.Source {

@@ -206,7 +206,7 @@ func compareEndpoints(was, is *cnm.Endpoint, priority int) (fixed, free differen
 		free.add("aliases", strings.Join(was.MyAliases, " "), strings.Join(is.MyAliases, " "))
 	}
 	if was.Service != is.Service {
-		free.add("member of service", was.Service, is.Service)
+		free.add("backend of service", was.Service, is.Service)
 	}
 	free.add("health_check", was.HealthCheck, is.HealthCheck)
 	free.add("session_affinity", was.Affinity, is.Affinity)

@@ -30,7 +30,7 @@ func (p *planner) containers(attachments []looked) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(declared)) {
 		if c := declared[id]; p.sandboxes[id] == nil && len(c.Labels)+len(c.Ports) > 0 {
-			p.refuse(c.Where, cnm.NotFound, Step{Kind: kindContainer, Name: id}, "there is no such container; start it first, or leave it out")
+			p.refuse(c.Where, cnm.NotFound, Step{Kind: kindContainer, Name: id}, "no such container; start it first, or omit it")
 		}
 	}
 	var concerned []string

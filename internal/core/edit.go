@@ -165,7 +165,7 @@ func (a *Attachment) change(v *cnm.View) (*cnm.Change, error) {
 	case current != nil && current.SandboxID == a.Sandbox.ID:
 		return nil, cnm.E("", cnm.Forbidden, errors.New("the endpoint is in the sandbox already"))
 	case current != nil && current.Balanced:
-		return nil, cnm.E("", cnm.Forbidden, errors.New("the endpoint is a service, which containers are behind; connect the container as a member of it"))
+		return nil, cnm.E("", cnm.Forbidden, errors.New("the endpoint is a load-balanced service; connect the container as a backend of it"))
 	case current != nil && current.SandboxID != "":
 		return nil, cnm.E("", cnm.Forbidden, fmt.Errorf("the endpoint is in the sandbox of container %q; leave it first", containerOf(v, current)))
 	}
@@ -188,7 +188,7 @@ func (a *Attachment) change(v *cnm.View) (*cnm.Change, error) {
 }
 
 func errSandboxGone() error {
-	return cnm.E("", cnm.NotFound, errors.New("the sandbox does not exist any more"))
+	return cnm.E("", cnm.NotFound, errors.New("the sandbox no longer exists"))
 }
 
 func containerOf(v *cnm.View, ep *cnm.Endpoint) string {
@@ -449,7 +449,7 @@ func (c *Core) SetNamespace(ctx context.Context, sandboxID, source string) error
 		case cnm.Bound:
 			return nil, cnm.E("", cnm.Forbidden, errors.New("the sandbox has its namespace already"))
 		default:
-			return nil, cnm.E("", cnm.Forbidden, errors.New("the sandbox has a namespace of its own; make it with OptionUseExternalKey"))
+			return nil, cnm.E("", cnm.Forbidden, errors.New("the sandbox has a namespace of its own; create it with OptionUseExternalKey"))
 		}
 		draft := *sb
 		draft.Namespace.Kind = cnm.Bound

@@ -28,7 +28,7 @@ func CheckNamespace(ctx context.Context, namespaces kernel.Namespaces, sb *cnm.S
 	}
 	alive, err := Alive(ctx, namespaces, sb.Namespace)
 	if err == nil && !alive {
-		err = cnm.E("", cnm.NotFound, fmt.Errorf("namespace %q: has gone, or is another container's by now; delete the sandbox", sb.Namespace.Path))
+		err = cnm.E("", cnm.NotFound, fmt.Errorf("namespace %q: no longer exists, or now belongs to another container; delete the sandbox", sb.Namespace.Path))
 	}
 	return err
 }

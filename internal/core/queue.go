@@ -178,7 +178,7 @@ func (q *Queue) note(s Scope, err error) {
 		q.retries[s] = r
 	}
 	if !errors.Is(err, ErrPending) && (r.err == nil || r.err.Error() != err.Error()) {
-		q.log.Error("apply "+s.Kind+"; it is tried again", "id", s.ID, "error", err)
+		q.log.Error("apply "+s.Kind+"; retrying", "id", s.ID, "error", err)
 	}
 	r.err, r.pause = err, min(max(2*r.pause, firstRetry), lastRetry)
 	r.timer = time.AfterFunc(r.pause, func() { q.add(s) })

@@ -342,7 +342,7 @@ func (c *Core) deleteDead(ctx context.Context, r *Repair) error {
 			errs = append(errs, err)
 			continue
 		}
-		if alive && wanted || !r.Note(OfSandbox(sb).Subject, "delete: its namespace is gone, or it is not wanted any more") {
+		if alive && wanted || !r.Note(OfSandbox(sb).Subject, "delete: its namespace is gone, or it is no longer wanted") {
 			continue
 		}
 		c.log.Info("delete sandbox", "container", sb.ContainerID, "namespace alive", alive)

@@ -110,7 +110,7 @@ func (c *Core) Load(ctx context.Context) ([]*cnm.Message, error) {
 	}
 	l.connect()
 	for key, damage := range l.damaged {
-		c.log.Error("load: a record is damaged; it is set aside, and what was its is removed", "record", key, "error", damage.err)
+		c.log.Error("load: a record is damaged; it is set aside, and its resources are removed", "record", key, "error", damage.err)
 	}
 	if err := c.setAside(ctx, &l); err != nil {
 		c.log.Error("load: damaged records stay where they are", "error", err)
@@ -195,7 +195,7 @@ func readAll[R any](tx cnm.Tx, l *loaded, prefix string, check func(r *R, key st
 			return nil, tooNew(entry.Key, schema)
 		}
 		if schema < 1 || !fits {
-			l.damaged[entry.Key] = damage{entry.Value, errors.New("it does not say what it is")}
+			l.damaged[entry.Key] = damage{entry.Value, errors.New("its schema version or identity is invalid")}
 			continue
 		}
 		if s, ok := any(r).(*cnm.Sandbox); ok && schema < 3 {

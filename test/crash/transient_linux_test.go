@@ -359,7 +359,7 @@ func TestNamespaceOfAnother(t *testing.T) {
 	fixture.OK(t, os.Remove(path))
 	fixture.OK(t, os.Symlink(other, path))
 	ep := fixture.Must[libnetwork.Endpoint](t)(n.CreateEndpoint("one"))
-	if err := ep.Join(sb); !errors.Is(err, cnm.NotFound) || !strings.Contains(err.Error(), "another container's") {
+	if err := ep.Join(sb); !errors.Is(err, cnm.NotFound) || !strings.Contains(err.Error(), "belongs to another container") {
 		t.Errorf("joined: %v", err)
 	}
 	if _, err := c.(libnetwork.Inspector).RepairWith(context.Background(), libnetwork.RepairOptions{Sandbox: sb.ID()}); !errors.Is(err, cnm.NotFound) {

@@ -197,7 +197,7 @@ func TestJoinDuringALeaveMessage(t *testing.T) {
 	m.Called()
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if err := ep.(libnetwork.EndpointContext).JoinContext(ctx, sb); !errors.Is(err, cnm.Timeout) || !strings.Contains(err.Error(), "another operation is under way") {
+	if err := ep.(libnetwork.EndpointContext).JoinContext(ctx, sb); !errors.Is(err, cnm.Timeout) || !strings.Contains(err.Error(), "another operation is in progress") {
 		t.Errorf("joining while the plugin hears that it has left: %v", err)
 	}
 	m.Want()
