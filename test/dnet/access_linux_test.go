@@ -211,7 +211,7 @@ func TestPeer(t *testing.T) {
 	m.backend("private", "secret")
 	m.refuse("--network", "peer", "add", "laptop")
 	m.refuse("endpoint", "peer", "add", "laptop", "--network", "app", "--endpoint", "a\nPostUp = id")
-	m.refuse("the network has an endpoint of that name", "peer", "add", "two", "--network", "private", "--network", "app")
+	m.refuse("an endpoint with that name already exists in the network", "peer", "add", "two", "--network", "private", "--network", "app")
 	m.refuse("UDP port 4787", "peer", "add", "laptop", "--network", "app", "--port", "4787")
 	if out := m.dnet("peer", "ls", "-q") + m.dnet("ps"); strings.Contains(out, "two") || strings.Contains(out, "laptop") {
 		t.Errorf("refused peers have left:\n%s", out)
@@ -219,7 +219,7 @@ func TestPeer(t *testing.T) {
 	m.addPeer("second", "--network", "private")
 	// The client routes more into the tunnel than it was given.
 	configuration := strings.Replace(m.addPeer("laptop", "--network", "app", "--label", "team=dev"), "AllowedIPs = ", "AllowedIPs = 10.79.0.0/24, ", 1)
-	m.refuse("has a peer of that name", "peer", "add", "laptop", "--network", "app")
+	m.refuse("a peer with that name already exists", "peer", "add", "laptop", "--network", "app")
 	run(t, m.host, "nft", "table inet own { chain in { type filter hook input priority 0; udp dport 51821-51899 drop; }; }")
 	m.says("drops what a WireGuard peer sends: 51822/udp", "doctor")
 	advice, _ := m.try("doctor")

@@ -102,7 +102,7 @@ func TestServiceOutlivesItsHost(t *testing.T) {
 	two.connect("app", "member", "--service", "web")
 	kerneltest.Serve(t, two.dnet("sandbox", "key", "member"), "member", 80)
 	three.await("the network", func() error { _, err := three.try("network", "inspect", "app"); return err }, three.daemon.log)
-	three.refuse("must not have others run programs", "service", "create", "--check", "exec:/bin/true", "shop.app")
+	three.refuse("exec health checks are not allowed on cluster networks", "service", "create", "--check", "exec:/bin/true", "shop.app")
 	three.dnet("service", "create", "--alias", "store", "--port", "http=80", "shop.app")
 	two.connect("app", "keeper", "--alias", "shop")
 	kerneltest.Serve(t, two.dnet("sandbox", "key", "keeper"), "keeper", 80)

@@ -71,7 +71,7 @@ func TestService(t *testing.T) {
 		t.Errorf("the members are %s", all)
 	}
 	m.dnet("container", "create", "late")
-	m.refuse("which is no service", "network", "connect", "--service", "client", "net", "late")
+	m.refuse("which is not a service", "network", "connect", "--service", "client", "net", "late")
 
 	m.stop(syscall.SIGKILL)
 	m.daemon = nil

@@ -118,7 +118,7 @@ func TestServiceNames(t *testing.T) {
 	if got := m.answers("client", "10.9.0.200:80"); !slices.Equal(got, []string{"one", "three", "two"}) {
 		t.Errorf("answers are from %v", got)
 	}
-	m.refuse("which is no service", "service", "create", "--alias", "client", "x.net")
+	m.refuse("which is not a service", "service", "create", "--alias", "client", "x.net")
 	m.refuse("another service of the network has the name", "service", "create", "--alias", "www", "x.net")
 	m.dnet("container", "create", "www")
 	m.refuse("a service of the network has the name", "network", "connect", "net", "www")

@@ -80,7 +80,7 @@ func TestMacvlanPassthru(t *testing.T) {
 	}
 	for _, mode := range []string{"bridge", "passthru"} {
 		_, err := c.NewNetwork("macvlan", "other", "", libnetwork.NetworkOptionDriverOpts(map[string]string{"parent": "phys0", "macvlan_mode": mode}))
-		if !errors.Is(err, cnm.Forbidden) || !strings.Contains(err.Error(), `network "lan" has it for itself`) {
+		if !errors.Is(err, cnm.Forbidden) || !strings.Contains(err.Error(), `network "lan" uses it exclusively`) {
 			t.Errorf("%s beside it: error %v", mode, err)
 		}
 	}

@@ -130,7 +130,7 @@ func TestKeysChangeWithoutHost(t *testing.T) {
 	number := fixture.Must[int](t)(clusterOf(near).RotateKeys(t.Context()))
 	fixture.Eventually(t, "the first host waits for the other one", func() bool {
 		return slices.ContainsFunc(fixture.Must[[]engine.ClusterHost](t)(clusterOf(near).Hosts(t.Context())), func(h engine.ClusterHost) bool {
-			return h.ID == near.ID() && strings.Contains(h.Waits, "not reached by UDP port 4786")
+			return h.ID == near.ID() && strings.Contains(h.Waits, "unreachable on UDP port 4786")
 		})
 	})
 	far = open(1)

@@ -109,7 +109,7 @@ func (f *Feature) checkPeer(draft cluster.Client, others []storedPeer) error {
 	case len(others) >= mostPeers:
 		return cnm.E("", cnm.Exhausted, fmt.Errorf("this host has %d peers already; add it on another host", mostPeers))
 	case slices.ContainsFunc(others, func(o storedPeer) bool { return o.Name == draft.Name }):
-		return cnm.E("", cnm.Exists, errors.New("this host has a peer of that name; remove it, or choose another name"))
+		return cnm.E("", cnm.Exists, errors.New("a peer with that name already exists on this host; remove it, or choose another name"))
 	case draft.Name == hostContainer:
 		return invalid("name %q: is reserved for host access", draft.Name)
 	case len(draft.NetworkIDs) == 0:
@@ -119,7 +119,7 @@ func (f *Feature) checkPeer(draft cluster.Client, others []storedPeer) error {
 	}
 	for key := range draft.Labels {
 		if strings.HasPrefix(key, "dnet.") {
-			return invalid(`label %q: those that begin with "dnet." are the daemon's own`, key)
+			return invalid(`label %q: the prefix "dnet." is reserved for the daemon`, key)
 		}
 	}
 	for i, id := range draft.NetworkIDs {

@@ -81,7 +81,7 @@ func (f *Feature) hold(u *undo.Stack, owner string) (before bool) {
 		return true
 	}
 	f.held[owner] = true
-	u.Push("hold no addresses", func(context.Context) error { f.drop(owner); return nil })
+	u.Push("drop the held addresses", func(context.Context) error { f.drop(owner); return nil })
 	return false
 }
 
@@ -149,7 +149,7 @@ func (f *Feature) announce(c *cnm.Change, allocations []*cnm.Message) {
 // repair.
 func (f *Feature) replay(ctx context.Context, owner string, do func(context.Context) error) {
 	if err := do(ctx); err != nil {
-		f.Log.Error("restore addresses; they are tried again at the next repair", "owner", owner, "error", err)
+		f.Log.Error("cannot restore addresses; retrying at the next repair", "owner", owner, "error", err)
 		f.drop(owner)
 	}
 }

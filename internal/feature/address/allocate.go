@@ -47,7 +47,7 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, c *cnm.Change, n *
 		return invalid("IPv4 subnet: IPv4 is not enabled on the network")
 	}
 	if !n.EnableIPv6 && len(n.IPAM.IPv6) > 0 {
-		return invalid("IPv6 subnet: IPv6 is not enabled on the network; enable it, or leave the subnet away")
+		return invalid("IPv6 subnet: IPv6 is not enabled on the network; enable it, or omit the subnet")
 	}
 	plan, err := f.Plan(ctx, n)
 	if err != nil {

@@ -167,7 +167,7 @@ func (f *Feature) giveLeasesBack(ctx context.Context, before time.Time) {
 			err = lender.Return(ctx, lease)
 		}
 		if err != nil {
-			f.Log.Warn("the DHCP server does not learn that an address is free before the lease ends", "address", lease.Address, "client", lease.ClientID, "error", err)
+			f.Log.Warn("cannot release a DHCP lease; the address stays leased until it expires", "address", lease.Address, "client", lease.ClientID, "error", err)
 		}
 	}
 }
@@ -219,7 +219,7 @@ func (f *Feature) failed(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint, 
 	}
 	if left := ep.Lease.End.Sub(now); left > 0 {
 		wait = min(max(left/2, leastRetry), left, mostRetry)
-		f.Log.Warn("renew the lease of a DHCP server; it is tried again", "endpoint", ep.Name, "network", n.Name, "address", ep.IPv4, "ends", ep.Lease.End, "error", err)
+		f.Log.Warn("cannot renew a DHCP lease; retrying", "endpoint", ep.Name, "network", n.Name, "address", ep.IPv4, "ends", ep.Lease.End, "error", err)
 	} else if f.leases.due(ep).Before(ep.Lease.End.Add(time.Nanosecond)) {
 		f.tell(n, ep, fmt.Sprintf("the lease of %s has ended, and the address may be another machine's: %v", ep.IPv4.Addr(), err))
 	}

@@ -61,7 +61,7 @@ func (f *Feature) borrow(ctx context.Context, u *undo.Stack, v *cnm.View, lender
 	if err := accept(v, n, ep, &lease); err != nil {
 		return err
 	}
-	u.Push("give the lease back", func(ctx context.Context) error { return lender.Return(ctx, lease) })
+	u.Push("release the lease", func(ctx context.Context) error { return lender.Return(ctx, lease) })
 	return nil
 }
 
@@ -71,11 +71,11 @@ func accept(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint, lease *cnm.Lease) err
 	subnet, address := n.Subnets4[0], lease.Address.Addr()
 	for _, other := range v.Endpoints() {
 		if other.ID != ep.ID && other.Lease != nil && other.Lease.Segment == lease.Segment && other.IPv4.Addr() == address {
-			return cnm.E("", cnm.Conflict, fmt.Errorf("address %s: DHCP server %s lends it to endpoint %q, too; see whether the server tells clients by their ids", address, lease.Server, other.Name))
+			return cnm.E("", cnm.Conflict, fmt.Errorf("address %s: DHCP server %s also leased it to endpoint %q; check that the server honours client ids", address, lease.Server, other.Name))
 		}
 	}
 	if !subnet.Pool.Prefix.Contains(address) || address == subnet.Gateway.Addr() {
-		return cnm.E("", cnm.Conflict, fmt.Errorf("address %s of DHCP server %s: is none for containers in subnet %s with gateway %s; if the LAN has other addresses now, make the network again",
+		return cnm.E("", cnm.Conflict, fmt.Errorf("address %s of DHCP server %s: not usable for containers in subnet %s with gateway %s; if the LAN was renumbered, re-create the network",
 			lease.Address, lease.Server, subnet.Pool.Prefix, subnet.Gateway.Addr()))
 	}
 	ep.Published = slices.Clone(ep.Published) // the record that it is from is not to change
@@ -115,7 +115,7 @@ func (f *Feature) lender(n *cnm.Network) (cnm.Lender, error) {
 	}
 	lender, lends := manager.(cnm.Lender)
 	if !lends {
-		return nil, cnm.E("", cnm.Unsupported, fmt.Errorf("address manager %q: this program has not linked it", n.IPAM.Driver))
+		return nil, cnm.E("", cnm.Unsupported, fmt.Errorf("IPAM driver %q: this program has not linked it", n.IPAM.Driver))
 	}
 	return lender, nil
 }
@@ -144,7 +144,7 @@ func (f *Feature) renewed(ctx context.Context, lender cnm.Lender, n *cnm.Network
 
 // tell reports what has become of a lease.
 func (f *Feature) tell(n *cnm.Network, ep *cnm.Endpoint, what string) {
-	f.Log.Warn("lease of a DHCP server", "endpoint", ep.Name, "network", n.Name, "what", what)
+	f.Log.Warn("DHCP lease", "endpoint", ep.Name, "network", n.Name, "what", what)
 	f.LeaseChanged(n, ep, what)
 }
 

@@ -74,7 +74,7 @@ func replayNetwork(ctx context.Context, manager cnm.IPAM, n *cnm.Network) error 
 			return err
 		}
 		if pool.ID != subnet.Pool.ID {
-			return cnm.E("", cnm.Internal, fmt.Errorf("pool %q: the address manager now calls it %q", subnet.Pool.ID, pool.ID))
+			return cnm.E("", cnm.Internal, fmt.Errorf("pool %q: the IPAM driver now calls it %q", subnet.Pool.ID, pool.ID))
 		}
 		for _, address := range Reserved(subnet) {
 			request := cnm.AddressRequest{PoolID: pool.ID, Address: address, Options: n.IPAM.Options}

@@ -90,7 +90,7 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	}
 	for _, name := range hostLinks(p.Is, parts) {
 		if !f.claims.Take(u, ofLink(name)) {
-			return cnm.E("", cnm.Exists, fmt.Errorf("link %q: another network of ours has it; choose another name", name))
+			return cnm.E("", cnm.Exists, fmt.Errorf("link %q: in use by another dnet network; choose another name", name))
 		}
 	}
 	if err := f.checkTaken(ctx, p.Is, parts); err != nil {
@@ -216,7 +216,7 @@ func (f *Feature) endpoint(ctx context.Context, after *cnm.View, c *cnm.Change, 
 		return err
 	}
 	if sb.Namespace.Kind == cnm.Handover && p.Is.Interface != core.WaitingInterface(p.Is) {
-		return cnm.E("", cnm.Invalid, fmt.Errorf("interface %q: the engine that takes the interface over chooses its name; leave it away", p.Is.Interface))
+		return cnm.E("", cnm.Invalid, fmt.Errorf("interface %q: the container engine that takes over the interface chooses its name; omit it", p.Is.Interface))
 	}
 	return nil
 }
@@ -236,7 +236,7 @@ func checkInterface(v *cnm.View, ep *cnm.Endpoint) error {
 func (f *Feature) Identify(ctx context.Context, n *cnm.Namespace) (err error) {
 	namespaces := f.host.Namespaces()
 	if n.Identity, err = namespaces.Identity(ctx, n.Path); core.IsNoNamespace(err) {
-		return cnm.E("", cnm.Invalid, fmt.Errorf("namespace %q: is not there, or no network namespace", n.Path))
+		return cnm.E("", cnm.Invalid, fmt.Errorf("namespace %q: does not exist, or is not a network namespace", n.Path))
 	} else if err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func (f *Feature) holdParents(ctx context.Context, u *undo.Stack, c *cnm.Change)
 	if err != nil {
 		return err
 	}
-	u.Push("let other networks at their parents", func(context.Context) error { release(); return nil })
+	u.Push("unlock the parent links", func(context.Context) error { release(); return nil })
 	c.Later(func(context.Context) { release() })
 	return nil
 }
@@ -48,7 +48,7 @@ func (f *Feature) HoldParents(ctx context.Context) (release func(), err error) {
 	case f.parents <- struct{}{}:
 		return sync.OnceFunc(func() { <-f.parents }), nil
 	case <-ctx.Done():
-		return func() {}, cnm.E("", cnm.Timeout, fmt.Errorf("another network is coming to a parent, or leaving one: %w", ctx.Err()))
+		return func() {}, cnm.E("", cnm.Timeout, fmt.Errorf("another network is attaching to or detaching from a parent: %w", ctx.Err()))
 	}
 }
 
@@ -109,11 +109,11 @@ func checkLoads(load, there netstate.Load) error {
 	case load.Kind != there.Kind:
 		return fmt.Errorf("uses it for %s, and it cannot carry %s beside that", there.Kind, load.Kind)
 	case there.Alone:
-		return fmt.Errorf("has it for itself, in mode %s", netstate.ModePassthru)
+		return fmt.Errorf("uses it exclusively, in mode %s", netstate.ModePassthru)
 	case load.Alone:
-		return fmt.Errorf("uses it, and in mode %s there can be no other", netstate.ModePassthru)
+		return fmt.Errorf("uses it, and mode %s needs it exclusively", netstate.ModePassthru)
 	case load.Mode != there.Mode || load.Flag != there.Flag:
-		return fmt.Errorf("uses it in mode %s with flag %s, which all on one parent have in common", there.Mode, there.Flag)
+		return fmt.Errorf("uses it in mode %s with flag %s, which all networks on one parent must share", there.Mode, there.Flag)
 	}
 	return nil
 }
@@ -201,7 +201,7 @@ func (f *Feature) WarnTaken(ctx context.Context, v *cnm.View) {
 		for _, s := range slices.Concat(n.Subnets4, n.Subnets6) {
 			if by, taken := subnets.Taken(s.Pool.Prefix, bridge, reached); taken {
 				f.log.Warn("restore: the host reaches the subnet of a network by another link too, and may lose one of the two; "+
-					"give that link another subnet, or delete the network and make it anew with another --subnet",
+					"give that link another subnet, or re-create the network with another --subnet",
 					"network", n.Name, "subnet", s.Pool.Prefix, "link", by.Link, "reaches", by.Destination)
 			}
 		}

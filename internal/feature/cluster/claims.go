@@ -67,7 +67,7 @@ func (f *Feature) changePolicies(u *undo.Stack, c *cnm.Change, p cnm.Pair[cnm.Ne
 		if err := f.claims.ChangePolicies(ctx, p.Was.PolicyRevision, p.Is); err != nil {
 			return err
 		}
-		u.Push("give other hosts the policies back", func(ctx context.Context) error { return f.claims.ChangePolicies(ctx, p.Is.PolicyRevision, p.Was) })
+		u.Push("roll back the policies on other hosts", func(ctx context.Context) error { return f.claims.ChangePolicies(ctx, p.Is.PolicyRevision, p.Was) })
 		c.Done(func() { f.outbox.Drop(ctx, m) })
 		return nil
 	})

@@ -80,7 +80,7 @@ func (w *WireGuard) Open(ctx context.Context, shared *store.Table, disk cnm.Stor
 	}
 	keys, err := loadKeys(ctx, disk)
 	if err != nil {
-		w.Log.Error("restore: there can be no encrypted networks", "error", err)
+		w.Log.Error("restore: encrypted networks are unavailable", "error", err)
 		w.refused = err
 		return
 	}
@@ -201,7 +201,7 @@ func (w *WireGuard) Counts(ctx context.Context) map[cluster.PublicKey]int64 {
 	for _, k := range keys {
 		by, err := w.Received(ctx, k.Link())
 		if err != nil {
-			w.Log.Debug("count what comes from other hosts", "error", err)
+			w.Log.Debug("read the counters of traffic from other hosts", "error", err)
 		}
 		for key, bytes := range by {
 			received[key] += bytes

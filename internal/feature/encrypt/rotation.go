@@ -91,7 +91,7 @@ func (r *rotation) say(waits string) {
 	if before := r.waits.Swap(&waits); before == nil && waits == "" || before != nil && *before == waits {
 		lasts := r.keys.Load().Age() > greetedTime
 		if waits != "" && waits != r.warned && lasts {
-			r.Log.Warn("this host's new key for encrypted networks waits; the old one is used until then", "for", waits)
+			r.Log.Warn("this host's new key for encrypted networks is pending; the old one stays in use", "for", waits)
 			r.warned = waits
 		}
 		return
@@ -174,7 +174,7 @@ func (r *rotation) unmet(ctx context.Context, keys *cluster.Keys, hosts []cluste
 		if reached || !r.uses(h, old, keys) {
 			continue
 		}
-		left = append(left, fmt.Sprintf("host %q, which is not reached by UDP port %d: see that its daemon runs, and that no packet filter drops ports %d and %d",
+		left = append(left, fmt.Sprintf("host %q, which is unreachable on UDP port %d: check that its daemon runs, and that no firewall drops ports %d and %d",
 			h.Name, keys.Next.Port, cluster.OtherPort, cluster.EncryptedPort))
 	}
 	slices.Sort(left)
@@ -203,11 +203,11 @@ func (r *rotation) behind(ctx context.Context, keys *cluster.Keys, hosts []clust
 	}
 	var left []string
 	if behind[r.shared.Node] {
-		left = append(left, "the store, which is to tell the others")
+		left = append(left, "the store, which has yet to notify the other hosts")
 	}
 	for _, h := range hosts {
 		if behind[h.ID] && r.uses(h, old, keys) {
-			left = append(left, fmt.Sprintf("host %q, which may still send to the old key: see that its daemon runs", h.Name))
+			left = append(left, fmt.Sprintf("host %q, which may still send to the old key: check that its daemon runs", h.Name))
 		}
 	}
 	if len(left) > 0 {
@@ -290,15 +290,15 @@ func (w *WireGuard) exchangeLinks(ctx context.Context, from, to *cluster.Keys) e
 
 // Rotate has all hosts of the cluster replace their keys, and returns the number of that request.
 func (w *WireGuard) Rotate() (number int, err error) {
-	const op = "replace the keys of encrypted networks"
+	const op = "rotate the keys of encrypted networks"
 	if w.shared == nil {
-		return 0, cnm.E(op, cnm.Unsupported, errors.New("this host shares no store with others"))
+		return 0, cnm.E(op, cnm.Unsupported, errors.New("this host has no cluster store"))
 	} else if w.refused != nil {
 		return 0, cnm.Wrap(op, w.refused)
 	}
 	hosts, keys := w.shared.Others(), w.keys.Load()
 	if !w.shared.Live() || keys == nil || keys.Rotation == 0 {
-		return 0, cnm.E(op, cnm.Unavailable, errors.New("the store that the hosts share has not answered yet; try again in a moment"))
+		return 0, cnm.E(op, cnm.Unavailable, errors.New("the cluster store has not answered yet; try again in a moment"))
 	}
 	number = max(w.latest(hosts), keys.Rotation) + 1
 	w.asked.Store(int64(number))

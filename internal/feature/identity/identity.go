@@ -63,7 +63,7 @@ func (f *Feature) network(u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[
 	switch {
 	case p.Is == nil:
 		if f.single(p.Was) {
-			return cnm.E("", cnm.Forbidden, fmt.Errorf("the network of driver %q stays", p.Was.Driver))
+			return cnm.E("", cnm.Forbidden, fmt.Errorf("the network of driver %q cannot be deleted", p.Was.Driver))
 		}
 		if !f.claims.Take(u, ofUse(p.Was.ID)) && !f.claims.TakeOver(u, ofUse(p.Was.ID), len(c.DeletedFrom(p.Was.ID))) {
 			if p.Was.ConfigOnly {
@@ -81,9 +81,9 @@ func (f *Feature) network(u *undo.Stack, v *cnm.View, c *cnm.Change, p cnm.Pair[
 	case !f.claims.Take(u, ofName(p.Is)):
 		return cnm.NetworkNameError(p.Is.Name)
 	case !f.claims.Take(u, ofID(p.Is)):
-		return cnm.E("", cnm.Exists, fmt.Errorf("id %q: a network has it already; choose another or none", p.Is.ID))
+		return cnm.E("", cnm.Exists, fmt.Errorf("id %q: already in use by a network; choose another or omit it", p.Is.ID))
 	case f.single(p.Is) && !f.claims.Take(u, ofDriver(p.Is)):
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("driver %q: has its one network already", p.Is.Driver))
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("driver %q: allows only one network, which already exists", p.Is.Driver))
 	default:
 		// A copy of another host's network has its settings from there.
 		if from := settings(v, p.Is); from != nil && !f.claims.Use(u, ofUse(from.ID)) {
@@ -127,14 +127,14 @@ func (f *Feature) endpoint(u *undo.Stack, after *cnm.View, p cnm.Pair[cnm.Endpoi
 		return gone
 	}
 	if !f.claims.Take(u, ofEndpoint(p.Is)) {
-		return cnm.E("", cnm.Exists, errors.New("the network has an endpoint of that name; choose another or delete it"))
+		return cnm.E("", cnm.Exists, errors.New("an endpoint with that name already exists in the network; choose another name or delete it"))
 	}
 	if p.Was != nil || p.Is.MAC.IsZero() {
 		return nil
 	}
 	for _, other := range after.EndpointsOf(p.Is.NetworkID) {
 		if other.ID != p.Is.ID && other.MAC == p.Is.MAC {
-			return cnm.E("", cnm.Exists, fmt.Errorf("MAC address %q: endpoint %q has it; choose another or none", p.Is.MAC, other.Name))
+			return cnm.E("", cnm.Exists, fmt.Errorf("MAC address %q: in use by endpoint %q; choose another or omit it", p.Is.MAC, other.Name))
 		}
 	}
 	return nil

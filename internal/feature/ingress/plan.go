@@ -106,7 +106,7 @@ func (n *numbers) of(e end) (int, error) {
 			return next, nil
 		}
 	}
-	return 0, fmt.Errorf("the mask %#x for marks of connections has room for %d other hosts: give it more bits", n.mask, last)
+	return 0, fmt.Errorf("the connection mark mask %#x has room for %d other hosts: give it more bits", n.mask, last)
 }
 
 func (k portKey) compare(o portKey) int {

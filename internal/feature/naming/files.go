@@ -402,7 +402,7 @@ func readOrigin(path string) ([]byte, error) {
 	return content, originError(err)
 }
 
-func originError(err error) error { return cnm.Wrap("read the file to start from", err) }
+func originError(err error) error { return cnm.Wrap("read the origin file", err) }
 
 // removeFiles removes the files that are in a place of ours. Others are the caller's. It does not
 // wait for the lock of the files: followRecord looks behind it.

@@ -171,7 +171,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 				return err
 			})
 		case p.Was.Namespace.Kind == p.Is.Namespace.Kind:
-			u.Push("write the files as they were", func(ctx context.Context) error { return b.write(ctx, v, p.Was) })
+			u.Push("roll back the files", func(ctx context.Context) error { return b.write(ctx, v, p.Was) })
 			c.Then(func(ctx context.Context) error {
 				// A file that is too large was made so by the container: the log says it when the
 				// file is written again.

@@ -43,7 +43,7 @@ func (f *Feature) ServeOutside(ctx context.Context, address netip.Addr) {
 	server := resolver.Serve(datagram.New(packets), streams, resolver.Options{
 		View: all.look, ViewOf: all.lookAs, Upstreams: func() []resolver.Upstream { return *servers.Load() }, Forwarder: f.forwarder, Log: f.Log.With("address", address),
 	})
-	f.Log.Info("answering for the names of containers", "address", address)
+	f.Log.Info("serving DNS for container names", "address", address)
 	filewatch.Watch(ctx, hostResolvConf, read)
 	_ = server.Close() // the error is always nil
 }
@@ -67,7 +67,7 @@ func (f *Feature) listenOutside(ctx context.Context, at netip.AddrPort) (packets
 		}
 		if ctx.Err() == nil && err.Error() != said {
 			said = err.Error()
-			f.Log.Warn("answer for the names of containers; it is tried again each second", "address", at, "error", err)
+			f.Log.Warn("cannot serve DNS for container names; retrying every second", "address", at, "error", err)
 		}
 		select {
 		case <-ctx.Done():

@@ -155,7 +155,7 @@ func (b *box) takeSockets(ctx context.Context, sb *cnm.Sandbox) (net.PacketConn,
 	if err == nil {
 		return packets, streams
 	}
-	b.f.Log.Warn("the sockets of a container's DNS server cannot be used again", "container", sb.ContainerID,
+	b.f.Log.Warn("cannot reuse the sockets of a container's DNS server", "container", sb.ContainerID,
 		"error", errors.Join(err, packets.Close(), streams.Close(), b.f.Sockets.Remove(sb.ID)))
 	return nil, nil
 }
@@ -175,7 +175,7 @@ func (b *box) stop() bool {
 func (b *box) end() {
 	if b.stop() && b.f.Sockets != nil {
 		if err := b.f.Sockets.Remove(b.id); err != nil {
-			b.f.Log.Warn("the sockets of a DNS server that has ended are still kept, and the container's namespace with them", "sandbox", b.id, "error", err)
+			b.f.Log.Warn("the sockets of a stopped DNS server are still kept, and the container's namespace with them", "sandbox", b.id, "error", err)
 		}
 	}
 }

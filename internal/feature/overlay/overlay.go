@@ -106,7 +106,7 @@ func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.
 		}
 		if p.Is.TunnelID = plan.TunnelID; p.Is.TunnelID != 0 {
 			if taken(p.Is.TunnelID) {
-				return cnm.E("", cnm.Exists, fmt.Errorf("tunnel %d: another network has this number; choose another, or none", p.Is.TunnelID))
+				return cnm.E("", cnm.Exists, fmt.Errorf("tunnel %d: another network uses this VNI; choose another, or omit it", p.Is.TunnelID))
 			}
 			continue
 		}

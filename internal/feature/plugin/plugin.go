@@ -101,7 +101,7 @@ func (f *Feature) deleteNetwork(ctx context.Context, u *undo.Stack, c *cnm.Chang
 	switch {
 	case err == nil:
 	case refused(err) && before:
-		f.Log.Warn("a plugin does not let go of what it may have ended already; it is not asked again", "network", n.Name, "driver", n.Driver, "error", err)
+		f.Log.Warn("a plugin refused to release what it may have released already; not retrying", "network", n.Name, "driver", n.Driver, "error", err)
 	case plugin.MayHaveHappened(err):
 		f.Outbox.Keep(m)
 		return err
@@ -169,9 +169,9 @@ func (f *Feature) leave(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 	away := err != nil && !refused(err)
 	switch {
 	case away:
-		f.Log.Warn("a plugin cannot be reached; the call is tried again", "endpoint", p.Was.Name, "driver", n.Driver, "error", err)
+		f.Log.Warn("a plugin cannot be reached; retrying", "endpoint", p.Was.Name, "driver", n.Driver, "error", err)
 	case err != nil:
-		f.Log.Error("a plugin does not let go; it is not asked again", "endpoint", p.Was.Name, "driver", n.Driver, "error", err)
+		f.Log.Error("a plugin refused to release an endpoint; not retrying", "endpoint", p.Was.Name, "driver", n.Driver, "error", err)
 	default:
 		joined := *p.Was
 		u.Push("join in the driver", func(ctx context.Context) error { return d.Join(ctx, n, &joined, sb) })

@@ -62,7 +62,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	if err != nil {
 		return err
 	}
-	u.Push("let containers join networks", func(context.Context) error { release(); return nil })
+	u.Push("unblock joins to networks", func(context.Context) error { release(); return nil })
 	c.Done(release)
 	if c.Repair {
 		return nil
@@ -100,7 +100,7 @@ func (f *Feature) check(v, after *cnm.View, c *cnm.Change) error {
 		}
 		for _, port := range ports {
 			if err := port.check(sb); err != nil && c.Here {
-				f.Log.Error("a policy that was made on another host is stricter here than it says", "error", err)
+				f.Log.Error("a policy that was created on another host is stricter here than it says", "error", err)
 			} else if err != nil {
 				return err
 			}
@@ -115,7 +115,7 @@ func (f *Feature) supports(n *cnm.Network) error {
 		return cnm.E("", kind, fmt.Errorf("network %q: %s", n.Name, text))
 	}
 	if n.Dynamic {
-		return refuse(cnm.Unsupported, "a cluster's manager has made it, which does not tell the labels of containers; make policies for networks of \"dnet cluster\"")
+		return refuse(cnm.Unsupported, "it was created by a cluster manager, which does not share container labels; use policies on networks of \"dnet cluster\"")
 	}
 	parts, err := f.Network(n)
 	if err != nil {
@@ -128,9 +128,9 @@ func (f *Feature) supports(n *cnm.Network) error {
 	}
 	switch {
 	case !bridged:
-		return refuse(cnm.Unsupported, fmt.Sprintf("policies are carried out at a bridge of the host, and networks of driver %q have none; use driver bridge or overlay", n.Driver))
+		return refuse(cnm.Unsupported, fmt.Sprintf("policies are enforced on a host bridge, and networks of driver %q have none; use driver bridge or overlay", n.Driver))
 	case !guarded:
-		return refuse(cnm.Forbidden, "its containers may send from any address, so that policies would be worth nothing; make it without com.docker.network.bridge.source_check=false")
+		return refuse(cnm.Forbidden, "its containers may send from any address, which would bypass policies; create it without com.docker.network.bridge.source_check=false")
 	}
 	return nil
 }
@@ -215,10 +215,10 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 // check returns an error if the port cannot have what policies ask for.
 func (p port) check(sb *cnm.Sandbox) error {
 	if len(p.by) > netstate.MostPolicies {
-		return cnm.E("", cnm.Exhausted, fmt.Errorf("container %q: %d policies select it, and %d can; name several senders in one policy", sb.ContainerID, len(p.by), netstate.MostPolicies))
+		return cnm.E("", cnm.Exhausted, fmt.Errorf("container %q: %d policies select it, and the limit is %d; list several sources in one policy", sb.ContainerID, len(p.by), netstate.MostPolicies))
 	}
 	if !p.bound && (len(p.by) > 0 || p.policies > 0) {
-		return cnm.E("", cnm.Forbidden, errors.New("container \""+sb.ContainerID+"\": may send from any address, so that policies of its network would be worth nothing; connect it without com.docker.network.endpoint.source_check=false"))
+		return cnm.E("", cnm.Forbidden, errors.New("container \""+sb.ContainerID+"\": may send from any address, which would bypass its network's policies; connect it without com.docker.network.endpoint.source_check=false"))
 	}
 	return nil
 }

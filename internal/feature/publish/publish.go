@@ -47,7 +47,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	for _, id := range c.SandboxIDs() {
 		if c.Repair {
 			if err := f.restore(ctx, v.With(c), id); err != nil && (c.Found != nil || f.assume) {
-				f.log.Error("restore published ports; they are tried again at the next repair", "error", err)
+				f.log.Error("cannot restore published ports; retrying at the next repair", "error", err)
 			}
 			if c.Found != nil {
 				c.Then(func(context.Context) error { f.serveAgain(v.With(c), id); return nil })
@@ -76,7 +76,7 @@ func (f *Feature) giveUp(u *undo.Stack, v *cnm.View, c *cnm.Change) {
 		return
 	}
 	for _, ep := range leaves {
-		u.Push("take the ports again", func(ctx context.Context) error {
+		u.Push("reserve the ports again", func(ctx context.Context) error {
 			err := f.restore(ctx, v, ep.SandboxID)
 			f.serveAgain(v, ep.SandboxID)
 			return err

@@ -113,11 +113,11 @@ func (f *Feature) checkOne(ctx context.Context, ep *cnm.Endpoint, sb *cnm.Sandbo
 	case ctx.Err() != nil:
 		return
 	case changed:
-		f.Log.Info("a member of a service has changed", "service", m.service, "endpoint", ep.Name, "ready", err == nil, "check", check, "error", cause)
+		f.Log.Info("a service backend has changed", "service", m.service, "endpoint", ep.Name, "ready", err == nil, "check", check, "error", cause)
 		f.Renamed(ep.NetworkID)
 		f.note(ep)
 	case news:
-		f.Log.Debug("a member of a service is not ready", "endpoint", ep.Name, "check", check, "error", cause)
+		f.Log.Debug("a service backend is not ready", "endpoint", ep.Name, "check", check, "error", cause)
 	}
 }
 
@@ -132,7 +132,7 @@ func (f *Feature) ask(ctx context.Context, namespace string, addresses []netip.A
 		return f.Container.Run(ctx, namespace, check.Command)
 	}
 	if len(addresses) == 0 {
-		return errors.New("the member has no address")
+		return errors.New("the backend has no address")
 	}
 	conn, err := f.Container.Dial(ctx, namespace, "tcp", netip.AddrPortFrom(addresses[0], check.Port).String())
 	if err != nil || check.Protocol == "tcp" {
@@ -156,7 +156,7 @@ func (f *Feature) ask(ctx context.Context, namespace string, addresses []netip.A
 	}
 	fields := strings.Fields(string(line))
 	if err != nil || len(fields) < 2 || !strings.HasPrefix(fields[0], "HTTP/1.") {
-		return fmt.Errorf("its answer is no HTTP: %q", line)
+		return fmt.Errorf("its answer is not HTTP: %q", line)
 	}
 	if status, err := strconv.Atoi(fields[1]); err != nil || status < 200 || status > 399 {
 		return fmt.Errorf("it answers with status %s", fields[1])

@@ -52,7 +52,7 @@ func TestAsk(t *testing.T) {
 		}
 	}
 	to = other.Addr().String()
-	if err := ask("http:80"); err == nil || !strings.Contains(err.Error(), "no HTTP") {
+	if err := ask("http:80"); err == nil || !strings.Contains(err.Error(), "not HTTP") {
 		t.Errorf("a server of something else: %v", err)
 	}
 }

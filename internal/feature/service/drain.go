@@ -122,7 +122,7 @@ func (f *Feature) reset(ctx context.Context, ep *cnm.Endpoint) {
 		return
 	}
 	if err := f.Container.Reset(ctx, sb.NamespacePath(), core.Addresses(ep)); err != nil && ctx.Err() == nil {
-		f.Log.Warn("connections to a member that is drained end when something is sent by them", "endpoint", ep.Name, "error", err)
+		f.Log.Warn("cannot reset the connections to a drained backend; they end with their next packet", "endpoint", ep.Name, "error", err)
 	}
 }
 

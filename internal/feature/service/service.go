@@ -125,7 +125,7 @@ func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.
 func (f *Feature) check(after *cnm.View, p cnm.Pair[cnm.Endpoint]) error {
 	service, was := p.Is, cmp.Or(p.Was, &cnm.Endpoint{})
 	if service.HealthCheck != was.HealthCheck && strings.HasPrefix(service.HealthCheck, cnm.CheckByProgram) && after.Network(service.NetworkID).Scope == cnm.Global {
-		return cnm.E("", cnm.Unsupported, fmt.Errorf("health check %q: one host must not have others run programs; in a network of several hosts use tcp:PORT or http:PORT/PATH", service.HealthCheck))
+		return cnm.E("", cnm.Unsupported, fmt.Errorf("health check %q: exec health checks are not allowed on cluster networks; use tcp:PORT or http:PORT/PATH", service.HealthCheck))
 	}
 	added := slices.DeleteFunc(slices.Clone(service.MyAliases), func(alias string) bool { return slices.Contains(was.MyAliases, alias) })
 	for _, alias := range added {
@@ -143,7 +143,7 @@ func notContainers(v *cnm.View, networkID string, names ...string) error {
 	}
 	for _, ep := range v.EndpointsOf(networkID) {
 		if !ep.Balanced && slices.Contains(names, ep.Name) {
-			return cnm.E("", cnm.Exists, fmt.Errorf("service %q: the network has an endpoint of that name, which is no service; choose another", ep.Name))
+			return cnm.E("", cnm.Exists, fmt.Errorf("service %q: the network has an endpoint of that name, which is not a service; choose another", ep.Name))
 		}
 	}
 	return nil
@@ -274,7 +274,7 @@ func (f *Feature) settle(ctx context.Context, networkID, name string) error {
 		err = f.Delete(ctx, own)
 	}
 	if errors.Is(err, cnm.Exists) {
-		f.Log.Debug("another host makes the service", "service", name, "network", networkID, "error", err)
+		f.Log.Debug("another host is creating the service", "service", name, "network", networkID, "error", err)
 		return nil
 	}
 	if errors.Is(err, cnm.NotFound) {
