@@ -24,7 +24,7 @@ func Channels(local netip.Addr, others []netip.Addr, port uint16, keys []Key) ([
 		return nil, err
 	}
 	if len(keys) == 0 {
-		return nil, cnm.E("", cnm.Unavailable, errors.New("the cluster's manager has given no keys for encrypted networks yet"))
+		return nil, cnm.E("", cnm.Unavailable, errors.New("the cluster manager has not provided keys for encrypted networks yet"))
 	}
 	keys, err := SortKeys(keys)
 	if err != nil {
@@ -52,7 +52,7 @@ func CheckChannel(local netip.Addr) error {
 	if local.Is4() {
 		return nil
 	}
-	return cnm.E("", cnm.Unsupported, fmt.Errorf("this host takes frames of the cluster's networks at %s, and encrypted networks are for hosts that reach each other by IPv4; "+
+	return cnm.E("", cnm.Unsupported, fmt.Errorf("this host's data path address is %s, and encrypted networks need IPv4 between hosts; "+
 		"have it join with an IPv4 address (--data-path-addr), or create the network without the option encrypted", local))
 }
 

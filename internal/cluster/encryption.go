@@ -46,7 +46,7 @@ func (k *PrivateKey) UnmarshalText(text []byte) error { return (*PublicKey)(k).U
 func NewPrivateKey() (PrivateKey, error) {
 	key, err := ecdh.X25519().GenerateKey(rand.Reader)
 	if err != nil {
-		return PrivateKey{}, cnm.E("make a key", cnm.Internal, err)
+		return PrivateKey{}, cnm.E("generate a key", cnm.Internal, err)
 	}
 	out := PrivateKey(key.Bytes())
 	// WireGuard keeps keys in this form (RFC 7748 section 5): another one would look like a change of the key.

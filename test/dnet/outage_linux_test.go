@@ -95,11 +95,11 @@ func TestHostStartsWithoutQuorum(t *testing.T) {
 		two.reaches("stranger", two.lookup("client", name), false)
 	}
 	two.answeredBy(two.dnet("sandbox", "key", "client"), "10.9.0.100:80", "far")
-	two.refuse("has an endpoint of that name", "endpoint", "create", "app", "far")
+	two.refuse("an endpoint with that name already exists", "endpoint", "create", "app", "far")
 
 	one.start()
 	one.await("a container that started without quorum", func() error { return one.fetch("far", "stranger") }, one.daemon.log)
-	one.refuse("has an endpoint of that name", "endpoint", "create", "app", "stranger")
+	one.refuse("an endpoint with that name already exists", "endpoint", "create", "app", "stranger")
 }
 
 // lookup returns the IPv4 address that a container gets for a name.
@@ -126,7 +126,7 @@ func TestHostIsDown(t *testing.T) {
 	one.says("rack2=up", status...)
 
 	two.stop(syscall.SIGKILL)
-	one.refuse("has an endpoint of that name", "endpoint", "create", "app", "db")
+	one.refuse("an endpoint with that name already exists", "endpoint", "create", "app", "db")
 	one.says(`"rack2"`, "policy", "create", "open.app", "--from", "all")
 	one.says("does not enforce the current policies", "doctor")
 	one.answeredBy(client, "10.9.0.100:80", "db", "near")

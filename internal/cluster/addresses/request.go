@@ -264,7 +264,7 @@ func (k *Keeper) fence(ctx context.Context, release store.Release, hosts []strin
 		})
 		if i < 0 {
 			k.fences = append(k.fences, fence{host, release})
-			k.Log.Warn("a host that is down is cut off from a network until its daemon is back, since addresses that it knows are used again",
+			k.Log.Warn("a host that is down is cut off from a network until its daemon is back, because addresses that it knows are being reused",
 				"host", k.Table.NameOf(host), "network", release.NetworkID)
 		} else if k.fences[i].Count < release.Count {
 			k.fences[i].Release = release

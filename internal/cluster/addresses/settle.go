@@ -236,7 +236,7 @@ func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Id
 	case c.state == used:
 		c.lost = true
 		if ep := k.Core.View().Endpoint(c.endpoint); ep != nil && !ep.Balanced { // a VIP moves with its service
-			k.Log.Error("another host has the address of a container here, which does not get all that is sent to it; disconnect it from the network, and connect it again",
+			k.Log.Error("another host uses the address of a local container, which loses traffic; disconnect the container from the network, and reconnect it",
 				"endpoint", ep.Name, "address", at.Address)
 		}
 	case k.claims[at] == c:

@@ -205,7 +205,7 @@ func (a *Agent) MayLeave() error {
 		}
 	}
 	if len(left) > 0 {
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("%d endpoints of this host are on networks of all hosts, such as %q; delete them first", len(left), left[0].Name))
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("%d endpoints of this host are on cluster networks, such as %q; delete them first", len(left), left[0].Name))
 	}
 	return nil
 }

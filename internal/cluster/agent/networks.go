@@ -129,7 +129,7 @@ func (a *Agent) reclaim(ctx context.Context, n *cnm.Network) error {
 		err = a.Table.ClaimNetwork(ctx, n)
 	}
 	if err != nil {
-		return fmt.Errorf("the cluster store has lost it, and does not take it back; disconnect its containers here: %w", err)
+		return fmt.Errorf("the cluster store has lost it, and refuses to store it again; disconnect its containers here: %w", err)
 	}
 	a.options.Log.Warn("the cluster store lacked a network of this host, which has claimed it again", "network", n.Name)
 	a.claims.Verify()

@@ -254,7 +254,7 @@ func (a *Agent) note(event networkdb.Event) (network string) {
 		})
 	}
 	if err != nil {
-		a.log.Warn("a record of another node is passed over", "node", owner, "table", table, "network", network, "endpoint", id, "error", err)
+		a.log.Warn("ignoring a record of another node", "node", owner, "table", table, "network", network, "endpoint", id, "error", err)
 	}
 	if !changed {
 		return ""

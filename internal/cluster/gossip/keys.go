@@ -40,7 +40,7 @@ func (a *Agent) Rotate(keys [][]byte) error {
 		if len(a.keys) == len(keys) {
 			return nil
 		}
-		return cnm.E("rotate keys", cnm.Forbidden, fmt.Errorf("the node has %d keys and is to have %d: encryption begins and ends with the cluster; start the agent anew", len(a.keys), len(keys)))
+		return cnm.E("rotate keys", cnm.Forbidden, fmt.Errorf("the node has %d keys and was given %d: restart the agent to turn encryption on or off", len(a.keys), len(keys)))
 	}
 	for _, key := range keys {
 		if err := a.db.SetKey(key); err != nil {

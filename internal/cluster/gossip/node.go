@@ -183,7 +183,7 @@ func (n *Node) Run(ctx context.Context) {
 	for {
 		err := n.match(ctx)
 		if text := fmt.Sprint(err); err != nil && text != logged && ctx.Err() == nil {
-			n.log.Error("take part in the cluster; it is tried again", "error", err)
+			n.log.Error("cannot join the cluster; retrying", "error", err)
 			logged = text
 		} else if err == nil {
 			logged = ""

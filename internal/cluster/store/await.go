@@ -48,7 +48,7 @@ func (t *Table) Await(ctx context.Context, networkID, id string) {
 	maps.Copy(t.silent, left)
 	t.mu.Unlock()
 	for node := range left {
-		t.log.Warn("a host does not say that it knows a new container; the container's first packets to it may be lost", "host", node, "network", networkID)
+		t.log.Warn("a host has not acknowledged a new container; the container's first packets to it may be lost", "host", node, "network", networkID)
 	}
 }
 

@@ -132,7 +132,7 @@ func yield(p *cluster.Place, id string) {
 }
 
 func errNameTaken() error {
-	return cnm.E("", cnm.Exists, errors.New("the network has an endpoint of that name, here or on another host; choose another or delete it"))
+	return cnm.E("", cnm.Exists, errors.New("an endpoint with that name already exists in the network, on this or another host; choose another name or delete it"))
 }
 
 // ClaimEndpoint makes the endpoint's name its own on all hosts, on a network that is still there. Without quorum a container gets a
@@ -169,7 +169,7 @@ func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network
 		release()
 		return nil, err
 	}
-	u.Push("take the endpoint from other hosts", func(ctx context.Context) error {
+	u.Push("withdraw the endpoint from other hosts", func(ctx context.Context) error {
 		defer release()
 		if t.Away() {
 			return nil // Compare does it
@@ -209,7 +209,7 @@ func (t *Table) Rename(ctx context.Context, u *undo.Stack, networkID, id, from, 
 	if err := move(ctx, from, to); err != nil {
 		return nil, err
 	}
-	u.Push("take the name back on all hosts", func(ctx context.Context) error { return move(ctx, to, from) })
+	u.Push("roll back the name on all hosts", func(ctx context.Context) error { return move(ctx, to, from) })
 	return release, nil
 }
 
@@ -227,7 +227,7 @@ func (t *Table) ReleaseEndpoints(ctx context.Context, gone []*cnm.Endpoint) {
 	ctx, cancel := context.WithTimeout(ctx, releaseTime)
 	defer cancel()
 	if err := t.remove(ctx, places); err != nil {
-		t.log.Warn("take endpoints from other hosts; it is tried again", "error", err)
+		t.log.Warn("cannot withdraw endpoints from other hosts; retrying", "error", err)
 	}
 }
 

@@ -313,7 +313,7 @@ func (t *Table) MayRemove(h cluster.Host, force bool) error {
 	if quiet := time.Since(h.Seen); h.ID == t.Node {
 		return cnm.E("", cnm.Forbidden, errors.New("it is this host; delete its endpoints instead"))
 	} else if quiet < quietAfter && !force {
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("its daemon was there %s ago; stop it for good, and try again in %s, or use --force",
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("its daemon was last seen %s ago; stop it permanently and try again in %s, or use --force",
 			max(quiet, 0).Round(time.Second), (quietAfter-quiet).Round(time.Second)))
 	}
 	return nil

@@ -29,7 +29,7 @@ func (t *Table) ClaimNetwork(ctx context.Context, n *cnm.Network) error {
 		if err := absent(tx, keyName+url.PathEscape(n.Name), cnm.NetworkNameError(n.Name)); err != nil {
 			return err
 		}
-		if err := absent(tx, keyNetwork+n.ID, cnm.E("", cnm.Exists, fmt.Errorf("id %q: a network has it already; choose another or none", n.ID))); err != nil {
+		if err := absent(tx, keyNetwork+n.ID, cnm.E("", cnm.Exists, fmt.Errorf("id %q: already in use by a network; choose another or omit it", n.ID))); err != nil {
 			return err
 		}
 		if err := put(tx, keyName+url.PathEscape(n.Name), n.ID); err != nil {

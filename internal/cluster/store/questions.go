@@ -91,7 +91,7 @@ func (t *Table) Ask(ctx context.Context, to []string, text any, expected []strin
 // ask completes the question, and asks it.
 func (t *Table) ask(ctx context.Context, own *cluster.Question, text any, expected []string) (map[string]json.RawMessage, error) {
 	if t.Away() {
-		return nil, cnm.E("", cnm.Unavailable, errors.New("the store by which hosts ask each other does not answer; try again when it does"))
+		return nil, cnm.E("", cnm.Unavailable, errors.New("the cluster store, which carries requests between hosts, does not answer; try again when it does"))
 	}
 	body, err := json.Marshal(text)
 	if err != nil {
@@ -255,7 +255,7 @@ func (t *Table) answer(ctx context.Context, first bool, h cluster.Host, run func
 				})
 			}
 			if err != nil && ctx.Err() == nil {
-				t.log.Warn("answer what another host asks", "host", h.ID, "error", err)
+				t.log.Warn("answer another host's request", "host", h.ID, "error", err)
 			}
 		})
 	}

@@ -31,7 +31,7 @@ func (t *Table) AwaitRoom(ctx context.Context, most int) {
 			t.disconnected(err)
 		default:
 			if pause = intervals.Get().Heartbeat; t.refusal.Swap(&refusal) == nil {
-				t.log.Error("this host takes no part in the cluster until it has room", "error", refusal)
+				t.log.Error("this host stays out of the cluster until the cluster has room for it", "error", refusal)
 			}
 			t.noteOutage(refusal)
 		}

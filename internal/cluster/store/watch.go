@@ -63,7 +63,7 @@ func (t *Table) Run(ctx context.Context) {
 		if !t.Away() {
 			err := t.publish(ctx)
 			if t.trouble.Store(&err); err != nil && ctx.Err() == nil {
-				t.log.Warn("publish endpoints to other hosts; it is tried again", "error", err)
+				t.log.Warn("cannot publish endpoints to other hosts; retrying", "error", err)
 			}
 		}
 		select {

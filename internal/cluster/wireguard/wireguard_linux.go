@@ -58,7 +58,7 @@ func (e *Encrypter) Set(ctx context.Context, want cluster.Encryption) error {
 		e.mu.Unlock()
 		if change, differs := difference(there, want, sent); differs {
 			if err := client.ConfigureDevice(want.Link, change); portTaken(err) {
-				return cnm.E("", cnm.Exists, fmt.Errorf("UDP port %d: in use by another program, perhaps another daemon of ours; end it", want.Port))
+				return cnm.E("", cnm.Exists, fmt.Errorf("UDP port %d: in use by another program, perhaps another dnetd; stop it", want.Port))
 			} else if err != nil {
 				return err
 			}
@@ -151,7 +151,7 @@ func (e *Encrypter) ask(ctx context.Context, link string, question func(*wgctrl.
 	operation := fmt.Sprintf("encrypt by link %q", link)
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	silent := cnm.E(operation, cnm.Timeout, errors.New("the process that carries its packets does not answer; delete the link, and it is made anew"))
+	silent := cnm.E(operation, cnm.Timeout, errors.New("the process that carries its packets does not answer; delete the link to have it re-created"))
 	e.mu.Lock()
 	if e.busy[link] == nil {
 		e.busy[link] = make(chan struct{}, 1)
