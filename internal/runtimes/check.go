@@ -28,7 +28,7 @@ func (f *follower) declareCheck(ctx context.Context, s service, members []*cnm.E
 			err = f.setCheck(ctx, n, name, s.check)
 		}
 		if err != nil {
-			return fmt.Errorf("label %s is not applied, so the container is no backend: %w", labelCheck, err)
+			return fmt.Errorf("label %s is not applied, so the container is not a backend: %w", labelCheck, err)
 		}
 	}
 	return nil
