@@ -31,7 +31,7 @@ func (e Cluster) SetProvider(provider cluster.Provider) {
 	case e.member != nil:
 		e.member.SetProvider(e.background.ctx, provider)
 	case provider != nil:
-		e.log.Error("take part in a cluster: the program has not linked gossip; import github.com/docker/libnetwork/gossip")
+		e.log.Error("join a cluster: the program has not linked gossip; import github.com/docker/libnetwork/gossip")
 	}
 }
 
@@ -64,7 +64,7 @@ func (e Cluster) Matched(ctx context.Context) error {
 	case <-e.background.ctx.Done():
 		return cnm.E("", cnm.Unavailable, errors.New("the engine is being closed"))
 	case <-ctx.Done():
-		return cnm.E("", cnm.Timeout, fmt.Errorf("the store that all hosts share has not answered yet: %w", context.Cause(ctx)))
+		return cnm.E("", cnm.Timeout, fmt.Errorf("the cluster store has not answered yet: %w", context.Cause(ctx)))
 	}
 }
 
@@ -83,7 +83,7 @@ type ClusterHost = cluster.Host
 // Hosts returns the hosts that share the store of this one, sorted by name.
 func (e Cluster) Hosts(ctx context.Context) ([]ClusterHost, error) {
 	if e.shared == nil {
-		return nil, cnm.E("list hosts", cnm.Unsupported, errors.New("this host shares no store with others: configure one, such as etcd, for the global scope"))
+		return nil, cnm.E("list hosts", cnm.Unsupported, errors.New("this host has no cluster store: configure one, such as etcd, for the global scope"))
 	}
 	hosts, err := e.shared.Hosts(ctx)
 	return hosts, cnm.Wrap("list hosts", err)
@@ -115,7 +115,7 @@ func (Inside) WhileTaken(ctx context.Context, do func() error) error {
 // MayRemove returns the error that RemoveHost would begin with; nil if it would try.
 func (e Cluster) MayRemove(h ClusterHost, force bool) error {
 	if e.shared == nil {
-		return cnm.E("", cnm.Unsupported, errors.New("this host shares no store with others"))
+		return cnm.E("", cnm.Unsupported, errors.New("this host has no cluster store"))
 	}
 	return e.shared.MayRemove(h, force)
 }

@@ -77,4 +77,4 @@ func (c *Cmd) CombinedOutput() ([]byte, error) {
 	return out.Bytes(), err
 }
 
-var errTwice = cnm.E("run a program", Invalid, errors.New("its output is to go to two places: leave Stdout and Stderr nil"))
+var errTwice = cnm.E("run a command", Invalid, errors.New("its output is already redirected: leave Stdout and Stderr nil"))

@@ -61,7 +61,7 @@ func (e *Engine) Container(id string) (*Container, error) {
 			return c, nil
 		}
 	}
-	return nil, cnm.E(fmt.Sprintf("container %q", id), NotFound, errors.New("there is none; AddContainer makes it"))
+	return nil, cnm.E(fmt.Sprintf("container %q", id), NotFound, errors.New("not found; create it with AddContainer"))
 }
 
 // Containers returns all containers, sorted by id.

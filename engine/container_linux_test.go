@@ -66,14 +66,14 @@ func TestEnsureNetwork(t *testing.T) {
 		}
 	}
 	for says, options := range map[string][]engine.NetworkOption{
-		"with subnets [10.88.0.0/24] and not with 10.89.0.0/24": {engine.WithSubnet("10.89.0.0/24")},
-		"not with IPv6 true":      {engine.WithIPv6()},
-		"not with internal true":  {engine.WithoutOutside()},
-		"not with driver macvlan": {engine.WithDriver("macvlan")},
-		"not with mtu=1400":       {engine.WithOption("mtu", "1400")},
+		"with subnets [10.88.0.0/24] instead of 10.89.0.0/24": {engine.WithSubnet("10.89.0.0/24")},
+		"instead of IPv6 true":                                {engine.WithIPv6()},
+		"instead of internal true":                            {engine.WithoutOutside()},
+		"instead of driver macvlan":                           {engine.WithDriver("macvlan")},
+		"instead of mtu=1400":                                 {engine.WithOption("mtu", "1400")},
 	} {
 		if _, err := ensure(options...); !errors.Is(err, engine.Exists) || !strings.Contains(err.Error(), says) {
-			t.Errorf("got %v, want that it is there, %s", err, says)
+			t.Errorf("got %v, want that it exists, %s", err, says)
 		}
 	}
 	for _, option := range []engine.NetworkOption{

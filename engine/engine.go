@@ -226,7 +226,7 @@ func (e *Engine) Close() {
 			e.log.Error("stop: close "+what, "error", err)
 		}
 	}
-	closing("the connections to plugins", e.providers.registry.Close)
+	closing("the plugin connections", e.providers.registry.Close)
 	e.events.Close()
 	e.publish.Stop()
 	e.ingress.Stop()
@@ -234,7 +234,7 @@ func (e *Engine) Close() {
 	closing("the kernel's sockets", e.host.Close)
 	closing("the store", e.store.Close)
 	if e.config.Shared != nil {
-		closing("the store of the global scope", e.config.Shared.Close)
+		closing("the global-scope store", e.config.Shared.Close)
 	}
 }
 
@@ -243,7 +243,7 @@ func (e *Engine) Close() {
 // Config.Transient.
 func (e *Engine) CloseStore() error {
 	if !e.config.Transient {
-		return cnm.E("close the store", cnm.Forbidden, errors.New("the engine goes on: it is not transient"))
+		return cnm.E("close the store", cnm.Forbidden, errors.New("the engine is not transient"))
 	}
 	return cnm.Wrap("close the store", e.store.Close())
 }

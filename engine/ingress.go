@@ -129,7 +129,7 @@ func (e opening) openHandovers(ctx context.Context) {
 		return err
 	})
 	if err != nil && !errors.Is(err, cnm.NotFound) {
-		e.log.Warn("restore: the tunnels for published ports of services are made anew", "error", err)
+		e.log.Warn("restore: re-creating the tunnels for published service ports", "error", err)
 	}
 	e.tunnels.Store(&all)
 }

@@ -174,7 +174,7 @@ func (e Inside) Parts(owner string) []Part {
 	}
 	parts, err := e.core.Parts(v, change)
 	if err != nil {
-		e.log.Error("say what a record needs", "owner", owner, "error", err)
+		e.log.Error("compute the desired state of a record", "owner", owner, "error", err)
 	}
 	return slices.DeleteFunc(parts, func(p Part) bool {
 		return p.Owner != owner && core.OwnerID("parent", p.Owner) == ""

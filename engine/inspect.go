@@ -200,7 +200,7 @@ func (e *Engine) Repair(ctx context.Context, options RepairOptions) (_ []Differe
 	defer e.begin("repair")(&err)
 	if options.Controller != "" {
 		differences, err := lost{e}.removeLost(ctx, options)
-		return differences, named("remove what a controller has left", err)
+		return differences, named("remove a controller's leftovers", err)
 	}
 	r := &core.Repair{DryRun: options.DryRun, Sandbox: options.Sandbox, Progress: options.Progress}
 	if err = e.repair(ctx, r); e.core.Running() == nil {

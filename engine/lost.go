@@ -63,14 +63,14 @@ func (e lost) noteOrigin() (lost []string, err error) {
 func (e lost) closeLostPorts(ctx context.Context) {
 	lost, err := e.noteOrigin()
 	if err != nil {
-		e.log.Warn("restore: if the records are lost one day, containers of today will not be found", "error", err)
+		e.log.Warn("restore: if the records are ever lost, the current containers will not be found", "error", err)
 	}
 	for _, id := range lost {
 		if err := e.closePorts(ctx, id); err != nil {
 			e.log.Error("restore: published ports of a controller whose records are lost stay open", "lost", id, "error", err)
 		}
 		e.log.Warn("the records of another controller were in this data dir and are lost; its containers are still connected, "+
-			"but not to published ports; to remove what it has left: dnet repair --controller "+id, "lost", id)
+			"but their published ports are closed; to remove its leftovers: dnet repair --controller "+id, "lost", id)
 	}
 }
 
@@ -107,11 +107,11 @@ func (e lost) removeLost(ctx context.Context, options RepairOptions) ([]Differen
 	id := options.Controller
 	switch {
 	case !validShortID.MatchString(id):
-		return nil, invalid("controller %q: want the 12 digits by which its links and messages name it", id)
+		return nil, invalid("controller %q: want the 12-digit id shown in its links and messages", id)
 	case options.Sandbox != "":
-		return nil, invalid("sandbox %q: is not one of controller %q, which has no records; leave it away", options.Sandbox, id)
+		return nil, invalid("sandbox %q: cannot be combined with controller %q, which has no records; omit it", options.Sandbox, id)
 	case id == ShortID(e.id):
-		return nil, invalid("controller %q: is this one, which has records; leave it away", id)
+		return nil, invalid("controller %q: is this one, which has records; omit it", id)
 	case setkey.Listening(setkey.Socket(e.config.ExecRoot, id)):
 		return nil, cnm.E("", cnm.Forbidden, fmt.Errorf("controller %q: is running; stop it, and delete its networks there", id))
 	}

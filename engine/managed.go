@@ -47,17 +47,17 @@ const leastClusterPort, lastClusterPort = 1024, 49151
 func (m *Managed) check() error {
 	switch {
 	case !plugin.ValidName(m.Plugin):
-		return invalid("plugin %q: is not the name of one", m.Plugin)
+		return invalid("plugin %q: invalid name", m.Plugin)
 	case !m.Address.IsValid() || m.Address.IsUnspecified() || m.Address.IsMulticast():
 		return invalid("address %q: want the one at which other hosts reach this one", m.Address)
 	case len(m.Managers) == 0:
-		return invalid("managers: are none; want the address of one at least")
+		return invalid("managers: none given; want at least one address")
 	case m.Port != 0 && (m.Port < leastClusterPort || m.Port > lastClusterPort):
-		return invalid("port %d: want one from %d to %d, or 0 for the usual one", m.Port, leastClusterPort, lastClusterPort)
+		return invalid("port %d: want one from %d to %d, or 0 for the default", m.Port, leastClusterPort, lastClusterPort)
 	case m.Ingress != nil && (CheckID(m.Ingress.ID) != nil || checkName(m.Ingress.Name) != nil || !m.Ingress.Address.Addr().Is4()):
 		return invalid("ingress network: want its id, its name, and this host's IPv4 address there, as in 10.0.0.3/24")
 	case len(m.Keys) == 0:
-		return invalid("keys: are none; want those of the cluster")
+		return invalid("keys: none given; want the cluster's keys")
 	}
 	_, err := cluster.SortKeys(slices.Concat(m.Keys, m.NetworkKeys))
 	return err
@@ -94,12 +94,12 @@ func (e Cluster) Managed() bool { return e.managed.Load() != nil }
 // SetManaged makes this host part of a cluster of which another program tells, and may be called again at any time: what is as before
 // stays as it is. Containers go on when that program ends.
 func (e Cluster) SetManaged(ctx context.Context, m Managed) (err error) {
-	defer func() { err = cnm.Wrap("take part in the cluster of a manager", err) }()
+	defer func() { err = cnm.Wrap("join a managed cluster", err) }()
 	if err := m.check(); err != nil {
 		return err
 	}
 	if e.shared != nil {
-		return cnm.E("", cnm.Forbidden, errors.New("this host shares a store with others, and its networks with them; leave that cluster first: dnet cluster leave"))
+		return cnm.E("", cnm.Forbidden, errors.New("this host already uses a cluster store; leave that cluster first: dnet cluster leave"))
 	}
 	e.managing.Lock()
 	defer e.managing.Unlock()
@@ -151,7 +151,7 @@ func (e Cluster) matchIngress(ctx context.Context, want *ManagedIngress) error {
 // EndManaged takes this host out of that cluster, and deletes its copies of the cluster's networks. It is refused while containers are
 // there, unless force is true: then they lose their connection.
 func (e Cluster) EndManaged(ctx context.Context, force bool) (err error) {
-	defer func() { err = cnm.Wrap("leave the cluster of a manager", err) }()
+	defer func() { err = cnm.Wrap("leave the managed cluster", err) }()
 	e.managing.Lock()
 	defer e.managing.Unlock()
 	v := e.View()
@@ -189,7 +189,7 @@ func (e Cluster) EndManaged(ctx context.Context, force bool) (err error) {
 func (e Cluster) ManagedNetwork(ctx context.Context, name string) (*Network, error) {
 	managed := e.managed.Load()
 	if managed == nil {
-		return nil, cnm.E("", cnm.NotFound, errors.New("this host is in no cluster with a manager"))
+		return nil, cnm.E("", cnm.NotFound, errors.New("this host is not in a managed cluster"))
 	}
 	ctx, cancel := context.WithTimeout(ctx, findTime)
 	defer cancel()
@@ -202,7 +202,7 @@ func (e Cluster) ManagedNetwork(ctx context.Context, name string) (*Network, err
 		return nil, err
 	}
 	if found.ID == "" {
-		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("the manager of this host's cluster says %.300q", found.Reason))
+		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("the cluster manager reports %.300q", found.Reason))
 	}
 	draft := Network{
 		ID: found.ID, Name: found.Name, Driver: "overlay", Dynamic: true, EnableIPv4: true, Attachable: true, Internal: found.Internal, Options: found.Options,

@@ -34,7 +34,7 @@ func (e *Engine) EnsureNetwork(ctx context.Context, name string, options ...Netw
 		}
 	}
 	if is, wanted := differs(found, &draft, &usual); wanted != "" {
-		err := fmt.Errorf("is there, with %s and not with %s; choose another name, or delete it", is, wanted)
+		err := fmt.Errorf("already exists with %s instead of %s; choose another name, or delete it", is, wanted)
 		return nil, cnm.E(fmt.Sprintf("network %q", name), Exists, err)
 	}
 	return found, nil
@@ -71,7 +71,7 @@ func (e *Engine) Network(name string) (*Network, error) {
 	if n := e.View().NetworkByName(name); n != nil {
 		return n, nil
 	}
-	return nil, cnm.E(fmt.Sprintf("network %q", name), NotFound, errors.New("there is none; EnsureNetwork makes it"))
+	return nil, cnm.E(fmt.Sprintf("network %q", name), NotFound, errors.New("not found; create it with EnsureNetwork"))
 }
 
 // differs returns what a network has and what it should have instead, of what a draft asks for beyond the usual; both
@@ -80,7 +80,7 @@ func differs(n, draft, usual *Network) (is, wanted string) {
 	for _, field := range []struct{ what, is, wanted, usual string }{
 		{"driver", n.Driver, draft.Driver, usual.Driver},
 		{"scope", string(n.Scope), string(draft.Scope), ""},
-		{"address manager", n.IPAM.Driver, draft.IPAM.Driver, ""},
+		{"IPAM driver", n.IPAM.Driver, draft.IPAM.Driver, ""},
 		{"IPv4", fmt.Sprint(n.EnableIPv4), fmt.Sprint(draft.EnableIPv4), fmt.Sprint(usual.EnableIPv4)},
 		{"IPv6", fmt.Sprint(n.EnableIPv6), fmt.Sprint(draft.EnableIPv6), fmt.Sprint(usual.EnableIPv6)},
 		{"internal", fmt.Sprint(n.Internal), fmt.Sprint(draft.Internal), fmt.Sprint(usual.Internal)},

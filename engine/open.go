@@ -35,7 +35,7 @@ func Open(ctx context.Context, config Config) (*Engine, error) {
 		return nil, cnm.Wrap(`driver "bridge"`, err)
 	}
 	if config.Transient && settings.UserlandProxy {
-		return nil, invalid("userland proxy: an engine for one operation ends before a client connects; leave it away")
+		return nil, invalid("userland proxy: a transient engine exits before a client connects; omit it")
 	}
 	settings.Rootless = rootless.Active()
 	if config.Firewall == kernel.NoFirewall {
@@ -131,13 +131,13 @@ func (e opening) start(ctx context.Context) {
 	}
 	// What could not be made true can be tried again; the records stand.
 	if err := e.repair(plugin.Haste(ctx), repair); err != nil {
-		e.log.Error("restore: some of what the records say could not be realised; try Repair", "error", err)
+		e.log.Error("restore: some records could not be applied; try Repair", "error", err)
 	}
 	e.dropTemporary(ctx)
 	e.attach.WarnTaken(ctx, e.View())
 	// What another back end had stays in force until this one stands.
 	if err := e.host.Firewall().Clean(ctx); err != nil && !errors.Is(err, cnm.Unsupported) {
-		e.log.Error("restore: what another back end of the packet filter left could not be removed", "error", err)
+		e.log.Error("restore: cannot remove the rules of another firewall backend", "error", err)
 	}
 	names := naming.HostNames()
 	e.takeKeys()
@@ -181,7 +181,7 @@ func (e opening) dropTemporary(ctx context.Context) {
 		// Other hosts keep a network of the common store, with its subnets. Those of any other are free now.
 		shared := n.Scope == cnm.Global && e.shared != nil
 		if err = errors.Join(err, e.core.DeleteNetwork(ctx, n.ID, shared)); err != nil {
-			e.log.Error("restore: a network that was for the engine before stays", "network", n.Name, "error", err)
+			e.log.Error("restore: cannot delete a network that belonged to the previous engine", "network", n.Name, "error", err)
 		}
 	}
 }
@@ -191,7 +191,7 @@ func (e opening) dropTemporary(ctx context.Context) {
 func (e opening) takeKeys() {
 	listener, err := setkey.Listen(e.paths.keys)
 	if err != nil {
-		e.log.Warn("hooks of container runtimes cannot set keys of sandboxes", "error", err)
+		e.log.Warn("container runtime hooks cannot set sandbox keys", "error", err)
 		return
 	}
 	set := func(ctx context.Context, r setkey.Request) error {
@@ -200,7 +200,7 @@ func (e opening) takeKeys() {
 				return e.Inside().SetNamespace(ctx, sb, r.Key)
 			}
 		}
-		return cnm.E(fmt.Sprintf("set key of sandbox of container %q", r.ContainerID), cnm.NotFound, errors.New("there is no such sandbox"))
+		return cnm.E(fmt.Sprintf("set key of sandbox of container %q", r.ContainerID), cnm.NotFound, errors.New("no such sandbox"))
 	}
 	e.background.run(func(ctx context.Context) { setkey.Serve(ctx, listener, set, e.log) })
 }

@@ -134,7 +134,7 @@ func (e *Engine) setScope(ctx context.Context, n *Network) error {
 	case n.Scope == cnm.Local:
 		return invalid("scope %q: networks of driver %q are of scope %q", n.Scope, n.Driver, scope)
 	case !spans:
-		return invalid("scope %q: a network of driver %q is one host's, whatever others have", n.Scope, n.Driver)
+		return invalid("scope %q: networks of driver %q are always local to one host", n.Scope, n.Driver)
 	}
 	if n.Scope == cnm.Global && e.shared == nil && (e.member == nil || !e.member.Clustered()) {
 		return cnm.ErrDataStoreNotInitialized(n.Scope)
@@ -153,7 +153,7 @@ func (e *Engine) mayTunnel(ctx context.Context, n *Network) error {
 	case e.shared == nil && e.member.Manages():
 		return cnm.ManagerRedirectError(n.Name)
 	case e.shared == nil:
-		return cnm.E("", cnm.Forbidden, errors.New("the managers of the cluster make networks of several hosts: ask one of them"))
+		return cnm.E("", cnm.Forbidden, errors.New("cluster networks are created by the cluster's managers: run this on a manager"))
 	}
 	return nil
 }
@@ -169,7 +169,7 @@ func (e *Engine) awaitCluster(ctx context.Context, n *Network) error {
 		e.member.Wait(ctx)
 	}
 	if !e.clusterAddress().IsValid() {
-		return cnm.E("", cnm.Unavailable, fmt.Errorf("a cluster's manager has made network %q, and this host takes no part in a cluster: join one first", n.Name))
+		return cnm.E("", cnm.Unavailable, fmt.Errorf("network %q was created by a cluster manager, and this host is not in a cluster: join one first", n.Name))
 	}
 	return nil
 }

@@ -101,7 +101,7 @@ func WithAddress(address string) EndpointOption {
 			to = &draft.IPv6
 		}
 		if to.IsValid() {
-			return invalid("address %q: there is one of this family already: %s", address, to.Addr())
+			return invalid("address %q: one of this IP family is already set: %s", address, to.Addr())
 		}
 		*to = netip.PrefixFrom(a, a.BitLen())
 		return nil
@@ -175,7 +175,7 @@ func Replace() ContainerOption {
 // newPlace returns a draft of a container's place in a network.
 func newPlace(containerID string, n *Network, options []EndpointOption) (Endpoint, error) {
 	if n == nil {
-		return Endpoint{}, invalid("network: is nil; make one with EnsureNetwork")
+		return Endpoint{}, invalid("network: is nil; create one with EnsureNetwork")
 	}
 	ep := Endpoint{Name: containerID, NetworkID: n.ID}
 	for _, option := range options {

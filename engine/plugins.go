@@ -97,7 +97,7 @@ func (p *providers) manager(name string) (cnm.IPAM, address.Plugin, error) {
 		return manager, nil, nil
 	}
 	if !plugin.ValidName(name) {
-		return nil, nil, cnm.E("", cnm.NotFound, fmt.Errorf("address manager %q: not in this build, which has %q, nor the name of a plugin", name, names(p.ipams)))
+		return nil, nil, cnm.E("", cnm.NotFound, fmt.Errorf("IPAM driver %q: not in this build, which has %q, nor the name of a plugin", name, names(p.ipams)))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -144,9 +144,9 @@ func (p *providers) noIPAM(name string, err error) error {
 		return err
 	}
 	if name == cnm.DHCP {
-		return cnm.E("", cnm.Unsupported, errors.New(`address manager "dhcp": this program has not linked it: import github.com/docker/libnetwork/dhcp`))
+		return cnm.E("", cnm.Unsupported, errors.New(`IPAM driver "dhcp": this program has not linked it: import github.com/docker/libnetwork/dhcp`))
 	}
-	return cnm.E("", cnm.NotFound, fmt.Errorf("address manager %q: is not in this build, and no plugin of that name runs; %s", name, spelling.Advice(name, names(p.ipams))))
+	return cnm.E("", cnm.NotFound, fmt.Errorf("IPAM driver %q: is not in this build, and no plugin of that name runs; %s", name, spelling.Advice(name, names(p.ipams))))
 }
 
 // heldParts returns the parts of plugins' endpoints and of all networks and sandboxes, but for one
@@ -195,7 +195,7 @@ func (p *providers) tellNodes(ctx context.Context, driver *remote.Driver, joined
 		errs = append(errs, driver.DiscoverNew(ctx, node))
 	}
 	if err := errors.Join(errs...); err != nil && ctx.Err() == nil {
-		p.log.Warn("tell a plugin of nodes", "error", err)
+		p.log.Warn("notify a plugin of nodes", "error", err)
 	}
 }
 
@@ -214,7 +214,7 @@ func (e opening) replayPlugins() {
 			continue
 		}
 		e.background.run(func(ctx context.Context) {
-			e.untilDone(ctx, "tell plugin "+name+" again of the addresses in use", func(ctx context.Context) error {
+			e.untilDone(ctx, "notify plugin "+name+" again of the addresses in use", func(ctx context.Context) error {
 				required, err := manager.RequiresReplay(ctx)
 				if err != nil || !required {
 					return err
@@ -238,7 +238,7 @@ func (e opening) untilDone(ctx context.Context, what string, do func(context.Con
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		e.log.Warn(what+"; it is tried again", "error", err)
+		e.log.Warn(what+"; retrying", "error", err)
 		select {
 		case <-ctx.Done():
 			return

@@ -48,7 +48,7 @@ func (e *Engine) CreatePolicy(ctx context.Context, n *Network, draft Policy) (er
 		err = e.core.EditPolicies(ctx, n.ID, func(there []Policy) ([]Policy, error) {
 			for _, p := range there {
 				if p.Name == draft.Name {
-					return nil, cnm.E("", cnm.Exists, errors.New("the network has a policy of that name; delete it, or choose another name"))
+					return nil, cnm.E("", cnm.Exists, errors.New("a policy with that name already exists in the network; delete it, or choose another name"))
 				}
 			}
 			return append(there, draft), nil
@@ -65,13 +65,13 @@ func checkPeers(of *Network, p *Policy, all []*Network) error {
 			continue
 		}
 		if i >= 0 {
-			return invalid("network %q: is on this host only, and network %q on several; name one that all of them have", peer.Network, of.Name)
+			return invalid("network %q: is on this host only, but network %q is a cluster network; choose one that all hosts have", peer.Network, of.Name)
 		}
 		var names []string
 		for _, n := range all {
 			names = append(names, n.Name)
 		}
-		return cnm.E("", cnm.NotFound, fmt.Errorf("network %q: none is called so; %s", peer.Network, spelling.Advice(peer.Network, names)))
+		return cnm.E("", cnm.NotFound, fmt.Errorf("network %q: not found; %s", peer.Network, spelling.Advice(peer.Network, names)))
 	}
 	return nil
 }

@@ -179,13 +179,13 @@ func TestPoliciesRefused(t *testing.T) {
 		name    string
 		from    []string
 	}{
-		"has a policy of that name": {p.network, "one", nil},
-		"none is called so":         {p.network, "two", []string{"network:ap"}},
-		"may send from any address": {unchecked, "three", nil},
+		"a policy with that name already exists": {p.network, "one", nil},
+		`network "ap": not found`:                {p.network, "two", []string{"network:ap"}},
+		"may send from any address":              {unchecked, "three", nil},
 	} {
 		draft := must[engine.Policy](t)(engine.NewPolicy(c.name, "", c.from))
 		if err := e.CreatePolicy(t.Context(), c.network, draft); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("got %v, want that it %s", err, says)
+			t.Errorf("got %v, want %q", err, says)
 		}
 	}
 	for i := range 15 {

@@ -41,7 +41,7 @@ func (e *Engine) restoreRules(ctx context.Context, sandboxID string) error {
 	}
 	var errs []error
 	for what, f := range e.lackingRules(ctx, sb) {
-		e.log.Warn("a container has deleted our rules in its namespace; they are restored", "container", sb.ContainerID, "rules", what)
+		e.log.Warn("a container deleted the rules managed by dnet in its namespace; restored", "container", sb.ContainerID, "rules", what)
 		errs = append(errs, f.RestoreRules(ctx, sb))
 	}
 	return errors.Join(errs...)

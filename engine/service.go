@@ -73,7 +73,7 @@ func (e *Engine) setMember(ctx context.Context, verb string, ep *Endpoint, m cnm
 func (e *Engine) editMember(ctx context.Context, ep *Endpoint, edit func(*cnm.Endpoint)) error {
 	current := e.View().Endpoint(ep.ID)
 	if current == nil || current.SandboxID == "" {
-		return cnm.E("", cnm.Forbidden, errors.New("it is in no container; only containers are members of services"))
+		return cnm.E("", cnm.Forbidden, errors.New("it is not attached to a container; only containers can be service backends"))
 	}
 	return e.core.EditSandbox(ctx, current.SandboxID, func(v *cnm.View, _ *cnm.Sandbox) (*cnm.Change, error) {
 		change := &cnm.Change{}
@@ -122,7 +122,7 @@ func (e Inside) OwnService(ctx context.Context, n *Network, id string) (*Endpoin
 		return ep, nil
 	}
 	if e.agent == nil || n.Dynamic {
-		return nil, cnm.E("", cnm.Forbidden, errors.New("it was created on another host or by a swarm's manager; change it there"))
+		return nil, cnm.E("", cnm.Forbidden, errors.New("it was created on another host or by a swarm manager; change it there"))
 	}
 	return e.agent.TakeService(ctx, n, id)
 }

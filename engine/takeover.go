@@ -20,11 +20,11 @@ func (e *Engine) takeOver(n *Network) error {
 		return cnm.E("", cnm.NotFound, fmt.Errorf("settings of %w", cnm.ErrNoSuchNetwork(n.ConfigFrom)))
 	}
 	if !from.ConfigOnly {
-		return invalid("settings of network %q: it is a network of its own, and not one of settings for others", from.Name)
+		return invalid("settings of network %q: it is not a config-only network", from.Name)
 	}
 	own := n.IPAM
 	if len(own.IPv4)+len(own.IPv6)+len(own.Options)+len(n.Options) > 0 || cmp.Or(own.Driver, address.Default) != address.Default || n.EnableIPv6 {
-		return cnm.E("", cnm.Invalid, errors.New("a network that takes over settings can have no subnets, address manager or options of its own; leave them away"))
+		return cnm.E("", cnm.Invalid, errors.New("a network that takes its settings from another cannot have its own subnets, IPAM driver or options; omit them"))
 	}
 	n.IPAM, n.EnableIPv4, n.EnableIPv6, n.IPv6FromMAC = from.IPAM, from.EnableIPv4, from.EnableIPv6, from.IPv6FromMAC
 	n.IPAM.AddressSpace, n.DNS, n.Options = "", from.DNS, maps.Clone(from.Options)

@@ -34,7 +34,7 @@ func (e watcher) watchFilter() {
 		return // there is nothing to disturb
 	}
 	if err != nil {
-		e.log.Error("watch the packet filter; what others change there stays until Repair", "error", err)
+		e.log.Error("cannot watch the firewall; changes by other programs stay until Repair", "error", err)
 		return
 	}
 	notify() // of what may have changed before
@@ -62,19 +62,19 @@ func (e watcher) watchFilter() {
 func (e watcher) restoreFilter(ctx context.Context) bool {
 	changes, err := e.host.Firewall().Restore(ctx)
 	if changes > 0 {
-		e.log.Warn("another program changed the packet filter; what it took is back", "changes", changes)
+		e.log.Warn("another program changed the firewall; restored", "changes", changes)
 	}
 	switch {
 	case err == nil:
 		e.filterError.Store(nil)
 	case ctx.Err() == nil:
 		e.filterError.Store(&err)
-		e.log.Error("restore the packet filter", "error", err)
+		e.log.Error("restore the firewall", "error", err)
 	}
 	if changes > 0 && err == nil {
 		e.repaired.Add(1)
 		e.events.Add(event.Event{Type: event.Controller, Action: event.Repair,
-			Detail: fmt.Sprintf("the packet filter, which another program had changed: %d changes", changes)})
+			Detail: fmt.Sprintf("the firewall, which another program had changed: %d changes", changes)})
 	}
 	return err == nil
 }
@@ -121,7 +121,7 @@ func (l *losses) take() []string {
 func (e watcher) watchLinks() {
 	lost := &losses{owners: make(map[string]bool), wake: make(chan struct{}, 1)}
 	if err := e.host.Watch(e.background.ctx, lost.add); err != nil {
-		e.log.Error("watch links and addresses; what others change there stays until Repair", "error", err)
+		e.log.Error("cannot watch links and addresses; changes by other programs stay until Repair", "error", err)
 		return
 	}
 	e.background.run(func(ctx context.Context) {
@@ -146,7 +146,7 @@ func (e watcher) watchLinks() {
 				if errors.Is(err, cnm.Conflict) {
 					lost.add([]string{owner})
 				} else if err != nil && ctx.Err() == nil {
-					e.log.Error("restore what others changed on the host", "owner", owner, "error", err)
+					e.log.Error("restore what other programs changed on the host", "owner", owner, "error", err)
 				}
 				if restored {
 					pauses[owner] = pauses[owner].next()
@@ -216,7 +216,7 @@ func (e watcher) restoreOwner(ctx context.Context, owner string) (restored bool,
 	}
 	e.repaired.Add(1)
 	for _, d := range r.Differences {
-		e.log.Warn("another program changed links of ours; what it took is back", "subject", d.Subject, "changes", d.Changes)
+		e.log.Warn("another program changed links managed by dnet; restored", "subject", d.Subject, "changes", d.Changes)
 		e.events.Add(Event{Type: event.Controller, Action: event.Repair, Detail: d.Subject + ": " + fmt.Sprint(len(d.Changes)) + " differences"})
 	}
 	return true, err

@@ -267,7 +267,7 @@ func TestRefusals(t *testing.T) {
 		{"trusted interface", network("bridge", "x", libnetwork.NetworkOptionDriverOpts(map[string]string{"com.docker.network.bridge.trusted_host_interfaces": "a b"})), cnm.Invalid, "separated by"},
 		{"IPv6 subnet without IPv6", network("bridge", "x", libnetwork.NetworkOptionIpam("", "", nil, []*libnetwork.IpamConf{{PreferredPool: "fd00:1::/64"}}, nil)), cnm.Invalid, "not enabled"},
 		{"network with endpoints", func() error { return n.Delete() }, cnm.Forbidden, `"a"`},
-		{"endpoint name in use", endpoint(n, "a"), cnm.Exists, "of that name"},
+		{"endpoint name in use", endpoint(n, "a"), cnm.Exists, "with that name already exists"},
 		{"address outside", endpoint(n, "x", libnetwork.CreateOptionIpam([]byte{10, 9, 0, 1}, nil, nil, nil)), cnm.Invalid, "10.9.0.1"},
 		{"address in use", endpoint(n, "x", libnetwork.CreateOptionIpam([]byte{10, 7, 0, 1}, nil, nil, nil)), cnm.Exists, "10.7.0.1"},
 		{"exhausted pool", endpoint(small, "x"), cnm.Exhausted, `network "small"`},
@@ -302,7 +302,7 @@ func TestRefusals(t *testing.T) {
 		{"global network of a host's driver", func() error {
 			_, err := c.NewNetwork("bridge", "everywhere", "", libnetwork.NetworkOptionScope("global"))
 			return err
-		}, cnm.Invalid, "one host's"},
+		}, cnm.Invalid, "local to one host"},
 		{"scope that is none", func() error {
 			_, err := c.NewNetwork("macvlan", "everywhere", "", libnetwork.NetworkOptionScope("galactic"))
 			return err

@@ -84,7 +84,7 @@ func TestLostRecords(t *testing.T) {
 		}
 	}
 	m.refuses(2, []string{"is this one"}, "repair", "--controller", regexp.MustCompile(`controller=([0-9a-f]{12})`).FindStringSubmatch(m.daemon.log.String())[1])
-	m.refuses(2, []string{"12 digits"}, "repair", "--controller", "web")
+	m.refuses(2, []string{"12-digit id"}, "repair", "--controller", "web")
 }
 
 // TestDamagedRecord: it is set aside, and what was its is removed; the rest works.

@@ -151,7 +151,7 @@ func TestServiceDrain(t *testing.T) {
 	if c := dial(); c.by != "two" {
 		t.Errorf("%s answers", c.by)
 	}
-	m.refuse("only containers are members", "service", "drain", "web.net")
+	m.refuse("only containers can be service backends", "service", "drain", "web.net")
 }
 
 // TestServiceRolling replaces all members of a service twice while a client asks all the time. REQUESTS is how many requests

@@ -171,7 +171,7 @@ func (f *fake) answer(r *http.Request, body []byte) (answer any, status int) {
 	case "DELETE /cluster":
 		return httpapi.ClusterLeft{Ended: true}, 200
 	case "GET /hosts":
-		return httpapi.Error{Message: "list hosts: this host shares no store with others", Kind: cnm.Unsupported}, 501
+		return httpapi.Error{Message: "list hosts: this host has no cluster store", Kind: cnm.Unsupported}, 501
 	case "GET /cluster/reach":
 		return fakeReach(), 200
 	case "POST /networks/prune":
