@@ -16,14 +16,14 @@ import (
 func applyRoutes() []route {
 	return []route{
 		{
-			method: "GET", path: "/apply", summary: "say what there is in the form that POST takes, of one owner or of all", query: []string{"owner"},
+			method: "GET", path: "/apply", summary: "export the current state in the form that POST takes, for one owner or all", query: []string{"owner"},
 			out: httpapi.Declaration{}, status: 200, handle: (*Server).getDeclaration,
 		},
 		{
-			method: "POST", path: "/apply", summary: "make a declaration true, in one step: all of it or nothing", query: []string{"dry-run"},
+			method: "POST", path: "/apply", summary: "apply a declaration atomically", query: []string{"dry-run"},
 			in: body[httpapi.Apply], out: httpapi.ApplyReport{}, status: 200, handle: (*Server).apply,
 		},
-		{method: "POST", path: "/apply/{owner}/confirm", summary: "keep a declaration that would go back by itself", status: 200, handle: (*Server).confirm},
+		{method: "POST", path: "/apply/{owner}/confirm", summary: "confirm a declaration, so that it is not rolled back", status: 200, handle: (*Server).confirm},
 	}
 }
 
@@ -105,7 +105,7 @@ func (s *Server) declare(ctx context.Context, in *httpapi.Apply, mode applyMode)
 func ownLabels(labels map[string]string) error {
 	for key := range labels {
 		if strings.HasPrefix(key, "dnet.") {
-			return invalid("label %q: those that begin with \"dnet.\" are the daemon's own", key)
+			return invalid("label %q: the prefix \"dnet.\" is reserved for the daemon", key)
 		}
 	}
 	return nil
@@ -130,7 +130,7 @@ func (s *Server) declaredNetwork(name string, in httpapi.DeclaredNetwork) (out e
 	}
 	for _, subnet := range in.IPAM.Config {
 		if !subnet.Subnet.IsValid() {
-			return out, invalid("ipam config: an entry has no subnet; want one as 10.88.0.0/24")
+			return out, invalid("ipam config: an entry has no subnet; want one such as 10.88.0.0/24")
 		}
 		conf := httpapi.IPAMConfig{PreferredPool: subnet.Subnet.String(), AuxAddresses: make(map[string]string)}
 		if subnet.IPRange.IsValid() {

@@ -21,25 +21,25 @@ func balancedRoutes() []route {
 	const of, member = "/balanced-services", "/endpoints/{endpoint}"
 	return []route{
 		{
-			method: "GET", path: of, summary: "list the services for several containers, on all hosts", query: []string{"network"},
+			method: "GET", path: of, summary: "list the load-balanced services of all hosts", query: []string{"network"},
 			out: []httpapi.BalancedService{}, status: 200, handle: (*Server).listBalanced,
 		},
-		{method: "GET", path: of + "/{service}", summary: "show a service with its members", out: httpapi.BalancedService{}, status: 200, handle: (*Server).getBalanced},
+		{method: "GET", path: of + "/{service}", summary: "show a service with its backends", out: httpapi.BalancedService{}, status: 200, handle: (*Server).getBalanced},
 		{
-			method: "POST", path: of, summary: "make a service for several containers; the answer is its id",
+			method: "POST", path: of, summary: "create a load-balanced service; returns its id",
 			in: body[httpapi.BalancedServiceCreate], out: "", status: 201, handle: (*Server).createBalanced,
 		},
 		{
 			method: "POST", path: of + "/{service}/update", summary: "change a service; it keeps its addresses",
 			in: body[httpapi.BalancedServiceUpdate], status: 200, handle: (*Server).updateBalanced,
 		},
-		{method: "DELETE", path: of + "/{service}", summary: "delete a service; its members go on", status: 200, handle: (*Server).deleteBalanced},
+		{method: "DELETE", path: of + "/{service}", summary: "delete a service; its backends keep running", status: 200, handle: (*Server).deleteBalanced},
 		{
-			method: "POST", path: member + "/drain", summary: "keep new connections of services away, and end open ones after a time",
+			method: "POST", path: member + "/drain", summary: "drain a backend: send it no new connections, and close open ones after a timeout",
 			in: body[httpapi.MemberDrain], status: 200, handle: (*Server).drainMember,
 		},
-		{method: "POST", path: member + "/disable", summary: "keep new connections of services away", status: 200, handle: (*Server).disableMember},
-		{method: "POST", path: member + "/enable", summary: "take disable and drain back", status: 200, handle: (*Server).enableMember},
+		{method: "POST", path: member + "/disable", summary: "disable a backend: send it no new connections", status: 200, handle: (*Server).disableMember},
+		{method: "POST", path: member + "/enable", summary: "enable a disabled or drained backend", status: 200, handle: (*Server).enableMember},
 	}
 }
 
@@ -173,7 +173,7 @@ func (s *Server) checkHosts(names []string) error {
 	}
 	for _, name := range names {
 		if !slices.Contains(known, name) {
-			return cnm.E(quote("host", name), cnm.NotFound, errors.New("none is called so; "+spelling.Advice(name, known)))
+			return cnm.E(quote("host", name), cnm.NotFound, errors.New("not found; "+spelling.Advice(name, known)))
 		}
 	}
 	return nil

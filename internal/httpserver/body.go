@@ -47,7 +47,7 @@ func decodeBody(w http.ResponseWriter, req *http.Request, into any, optional boo
 		return misfit(text, into, err)
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return invalid("body: there is more behind the JSON value")
+		return invalid("body: unexpected data after the JSON value")
 	}
 	return nil
 }

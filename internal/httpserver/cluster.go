@@ -35,7 +35,7 @@ type Membership interface {
 func clusterRoutes() []route {
 	return []route{
 		{
-			method: "POST", path: "/cluster", summary: "begin a cluster on this host; the answer lets other hosts join",
+			method: "POST", path: "/cluster", summary: "create a cluster on this host; returns what other hosts need to join",
 			in: body[httpapi.ClusterCreate], optional: true, out: httpapi.ClusterInvitation{}, status: 201, handle: (*Server).createCluster,
 		},
 		{
@@ -47,11 +47,11 @@ func clusterRoutes() []route {
 			in: body[httpapi.ClusterJoin], out: httpapi.ClusterJoined{}, status: 200, handle: (*Server).joinCluster,
 		},
 		{
-			method: "POST", path: "/cluster/tokens", summary: "make a token that lets other hosts join for some time",
+			method: "POST", path: "/cluster/tokens", summary: "create a time-limited join token",
 			in: body[httpapi.ClusterInvite], optional: true, out: httpapi.ClusterInvitation{}, status: 201, handle: (*Server).inviteHost,
 		},
 		{
-			method: "POST", path: "/cluster/keys", summary: "have all hosts replace their keys for encrypted networks; /hosts tells how far they are",
+			method: "POST", path: "/cluster/keys", summary: "rotate the keys for encrypted networks on all hosts; /hosts shows the progress",
 			out: httpapi.ClusterRotation{}, status: 202, handle: (*Server).rotateKeys,
 		},
 		{
@@ -59,22 +59,22 @@ func clusterRoutes() []route {
 			out: httpapi.ClusterRecovered{}, status: 200, handle: (*Server).recoverCluster,
 		},
 		{method: "GET", path: "/cluster/reach", summary: "measure which hosts reach each other's containers", out: httpapi.ClusterReach{}, status: 200, handle: (*Server).clusterReach},
-		{method: "GET", path: "/cluster/backup", summary: "write what a cluster can begin with again, its secrets included", status: 200, stream: (*Server).backupCluster, content: "application/octet-stream"},
+		{method: "GET", path: "/cluster/backup", summary: "back up the cluster state, including its secrets", status: 200, stream: (*Server).backupCluster, content: "application/octet-stream"},
 		{
-			method: "PUT", path: "/cluster/manager", summary: "take part in a cluster with a manager, such as a Docker Swarm, that the client has joined; the same again changes nothing",
+			method: "PUT", path: "/cluster/manager", summary: "take part in a managed cluster, such as a Docker Swarm, that the client has joined; idempotent",
 			in: body[httpapi.ClusterManager], status: 200, handle: (*Server).setManager,
 		},
 		{
-			method: "DELETE", path: "/cluster/manager", summary: "take no part in it any more; with force also while containers are on its networks",
+			method: "DELETE", path: "/cluster/manager", summary: "leave the managed cluster; with force even while containers are on its networks",
 			query: []string{"force"}, status: 200, handle: (*Server).endManager,
 		},
-		{method: "DELETE", path: "/cluster/tokens", summary: "make all tokens worthless; hosts of the cluster stay", status: 200, handle: (*Server).revokeTokens},
+		{method: "DELETE", path: "/cluster/tokens", summary: "revoke the join tokens issued by this host; joined hosts are not affected", status: 200, handle: (*Server).revokeTokens},
 	}
 }
 
 func (s *Server) membership() (Membership, error) {
 	if s.Membership == nil {
-		return nil, cnm.E("", cnm.Unsupported, errors.New("this program runs no store for a cluster; ask a daemon"))
+		return nil, cnm.E("", cnm.Unsupported, errors.New("this program runs no cluster store; use a daemon"))
 	}
 	return s.Membership, nil
 }
@@ -82,7 +82,7 @@ func (s *Server) membership() (Membership, error) {
 // newMembership is membership for a host that is to come into a cluster.
 func (s *Server) newMembership() (Membership, error) {
 	if s.engine.Cluster().Managed() {
-		return nil, cnm.E("", cnm.Forbidden, errors.New("this host is in a cluster with a manager, such as a Docker Swarm; leave that first: dnet-swarm leave"))
+		return nil, cnm.E("", cnm.Forbidden, errors.New("this host is in a managed cluster, such as a Docker Swarm; leave that first: dnet-swarm leave"))
 	}
 	return s.membership()
 }
@@ -111,7 +111,7 @@ func (s *Server) inviteHost(r *request) (any, error) {
 	asked := r.body.(*httpapi.ClusterInvite)
 	seconds := asked.Seconds
 	if seconds < 0 || seconds > math.MaxInt32 {
-		return nil, invalid("seconds %d: want how long the token is valid, or 0 for the usual time", seconds)
+		return nil, invalid("seconds %d: want the token's lifetime, or 0 for the default", seconds)
 	}
 	if asked.Role != "" && asked.Role != httpapi.RoleAdministrator && asked.Role != httpapi.RoleWorker {
 		return nil, invalid("role %q: want %q or %q", asked.Role, httpapi.RoleAdministrator, httpapi.RoleWorker)

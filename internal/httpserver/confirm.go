@@ -70,7 +70,7 @@ func (s *Server) confirm(r *request) (any, error) {
 	defer release()
 	all, err := s.confirmations(r.Context(), owner)
 	if err == nil && all[owner] == nil {
-		err = cnm.E(quote("declaration", owner), cnm.NotFound, errors.New("none is to be confirmed; it may have gone back already"))
+		err = cnm.E(quote("declaration", owner), cnm.NotFound, errors.New("nothing to confirm; it may have been rolled back already"))
 	}
 	if err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func (s *Server) GoBack(ctx context.Context) {
 		next := time.Now().Add(time.Hour)
 		all, err := s.confirmations(ctx, "")
 		if err != nil && ctx.Err() == nil {
-			s.Log.Error("read which declarations are to be confirmed", "error", err)
+			s.Log.Error("read the unconfirmed declarations", "error", err)
 			next = time.Now().Add(goBackAgain)
 		}
 		for owner, c := range all {
@@ -136,7 +136,7 @@ func (s *Server) GoBack(ctx context.Context) {
 				if err == nil || ctx.Err() != nil {
 					continue
 				}
-				s.Log.Error("a declaration was not confirmed, and cannot be taken back; it is tried again", "owner", owner, "error", err)
+				s.Log.Error("a declaration was not confirmed, and cannot be rolled back; retrying", "owner", owner, "error", err)
 				until = time.Now().Add(goBackAgain)
 			}
 			if until.Before(next) {
@@ -176,6 +176,6 @@ func (s *Server) goBack(ctx context.Context, owner string) error {
 	if err != nil {
 		return err
 	}
-	s.Log.Warn("a declaration was not confirmed in time; what there was before it is there again", "owner", owner, "steps", len(report.Steps))
+	s.Log.Warn("a declaration was not confirmed in time; rolled back", "owner", owner, "steps", len(report.Steps))
 	return s.keepConfirmation(ctx, owner, nil)
 }

@@ -98,7 +98,7 @@ func bindings(ports []httpapi.PortMapping) ([]engine.PortBinding, error) {
 		}
 		held := m.Held
 		if held && (m.HostPort == 0 || m.ContainerPortEnd == 0 && m.HostPortEnd != 0) {
-			return nil, invalid("port %q: one that its user holds must be a certain port of the host", m)
+			return nil, invalid("port %q: a port held by the caller needs a fixed host port", m)
 		}
 		bindings, err := engine.ParsePort(m.String())
 		if err != nil {
@@ -106,7 +106,7 @@ func bindings(ports []httpapi.PortMapping) ([]engine.PortBinding, error) {
 		}
 		for _, b := range bindings {
 			if count += b.Count(); count > mostPorts {
-				return nil, invalid("ports: are more than %d; publish fewer", mostPorts)
+				return nil, invalid("ports: more than %d; publish fewer", mostPorts)
 			}
 			b.Held = held
 			out = append(out, b)
@@ -134,7 +134,7 @@ func exposedPorts(names []string) ([]cnm.Port, error) {
 			return nil, err
 		}
 		if m.HostPort != 0 || m.HostIP.IsValid() || m.ContainerPortEnd != 0 {
-			return nil, invalid("exposed port %q: want a port and perhaps a protocol, as 80/tcp", name)
+			return nil, invalid("exposed port %q: want a port and an optional protocol, such as 80/tcp", name)
 		}
 		out = append(out, cnm.Port{Protocol: protocolOf(m), Port: m.ContainerPort})
 	}
@@ -149,12 +149,12 @@ func sandboxDraft(in *httpapi.SandboxCreate) (draft engine.Sandbox, err error) {
 	}
 	for _, path := range []string{in.HostsPath, in.ResolvConfPath} {
 		if path != "" && !strings.HasPrefix(path, "/") {
-			return draft, invalid("path %q: must be absolute, since the daemon has a folder of its own", path)
+			return draft, invalid("path %q: must be absolute, since the daemon has its own working directory", path)
 		}
 	}
 	for key := range in.Labels {
 		if strings.HasPrefix(key, "dnet.") {
-			return draft, invalid("label %q: those that begin with \"dnet.\" are the daemon's own", key)
+			return draft, invalid("label %q: the prefix \"dnet.\" is reserved for the daemon", key)
 		}
 	}
 	for _, host := range in.ExtraHosts {

@@ -211,7 +211,7 @@ func (s *Server) serveHost(ctx context.Context, asked *serviceRequest) (*service
 	ep := v.Endpoint(asked.ID)
 	// Others have no business with networks of this host alone.
 	if ep == nil || v.Network(ep.NetworkID) == nil || v.Network(ep.NetworkID).Scope != cnm.Global {
-		return nil, cnm.E(quote("endpoint", asked.ID), cnm.NotFound, errors.New("its host does not have it any more"))
+		return nil, cnm.E(quote("endpoint", asked.ID), cnm.NotFound, errors.New("its host no longer has it"))
 	}
 	switch asked.Action {
 	case actionDelete:
@@ -236,7 +236,7 @@ func (s *Server) serveHost(ctx context.Context, asked *serviceRequest) (*service
 		time.AfterFunc(s.givenTime, func() { s.keepUnlessTaken(*ep) })
 		return reply, nil
 	}
-	return nil, cnm.E("", cnm.Unsupported, fmt.Errorf("%q: its host runs an earlier version, which does not do that", asked.Action))
+	return nil, cnm.E("", cnm.Unsupported, fmt.Errorf("%q: its host runs an earlier version, which does not support that", asked.Action))
 }
 
 // keepUnlessTaken makes an endpoint again that another host was given, and that no host has: the answer has not reached the one that
@@ -250,7 +250,7 @@ func (s *Server) keepUnlessTaken(was engine.Endpoint) {
 	if err == nil {
 		err = s.engine.KeepEndpoint(s.ctx, ep)
 	}
-	s.Log.Warn("another host has asked for an endpoint, and not taken it; it stays here", "endpoint", was.Name, "error", err)
+	s.Log.Warn("another host requested an endpoint but did not take it over; it stays here", "endpoint", was.Name, "error", err)
 }
 
 const (
@@ -264,7 +264,7 @@ const (
 func (s *Server) askHost(ctx context.Context, x service, asked serviceRequest) (*serviceReply, error) {
 	host, op := s.hostName(x.there.Node), fmt.Sprintf("service %q", x.name)
 	if s.engine.Shared == nil {
-		return nil, cnm.E(op, cnm.Unsupported, fmt.Errorf("it is on the host %q, which cannot be asked without a store that the hosts share; do it there", host))
+		return nil, cnm.E(op, cnm.Unsupported, fmt.Errorf("it is on the host %q, which cannot be asked without a cluster store; do it there", host))
 	}
 	asked.ID = x.id
 	ctx, cancel := context.WithTimeout(ctx, hostTime)
@@ -303,14 +303,14 @@ func (s *Server) takeOver(ctx context.Context, x service, sb *engine.Sandbox, in
 			printable(x.there.Container), host, printable(x.there.Container), x.name, s.networkName(x.networkID)))
 	}
 	if x.there.Service {
-		return invalid("service %q: has members of its own: connect the container with --service %s", x.name, x.name)
+		return invalid("service %q: is load-balanced: connect the container with --service %s", x.name, x.name)
 	}
 	reply, err := s.askHost(ctx, x, serviceRequest{Action: actionGive})
 	if err != nil {
 		return err
 	}
 	if reply.Endpoint == nil {
-		return cnm.E(fmt.Sprintf("service %q", x.name), cnm.Internal, errors.New("its host has given it away without a record"))
+		return cnm.E(fmt.Sprintf("service %q", x.name), cnm.Internal, errors.New("its host released it without returning its record"))
 	}
 	// From here on it is in no other place: it must come to be here, whatever becomes of the client.
 	ctx = context.WithoutCancel(ctx)

@@ -58,7 +58,7 @@ func notFound[R any](key string, all []R, id func(R) string, names func(R) []str
 	var known []string
 	for _, r := range all {
 		if len(key) < shortestPrefix && strings.HasPrefix(id(r), key) {
-			return fmt.Errorf("not found; the beginning of an id must have %d characters or more", shortestPrefix)
+			return fmt.Errorf("not found; an id prefix must have %d characters or more", shortestPrefix)
 		}
 		all := names(r)
 		if !strings.Contains(key, ".") {

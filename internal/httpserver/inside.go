@@ -32,7 +32,7 @@ func (i Inside) Answer(ctx context.Context, method string, path []string, query 
 			return r.handle(i.server, asked)
 		}
 	}
-	return nil, invalid("%s /%s: there is no such route", method, strings.Join(path, "/"))
+	return nil, invalid("%s /%s: no such route", method, strings.Join(path, "/"))
 }
 
 // match compares a path with that of a route, and sets what stands for the route's parameters.

@@ -83,7 +83,7 @@ func (s *Server) deleteNetwork(r *request) (any, error) {
 // checkUnneeded refuses a network that containers or a container engine will ask for.
 func (s *Server) checkUnneeded(n *engine.Network) error {
 	if n.Name == s.DefaultNetwork {
-		return errors.New("is the default network, which containers get if no other is named; to delete it all the same, use --force")
+		return errors.New("is the default network, which containers get if no other is named; to delete it anyway, use --force")
 	}
 	if plugin := n.Labels[httpapi.LabelPlugin]; plugin != "" {
 		return fmt.Errorf("belongs to the container engine that uses plugin %q; delete it there, or here with --force", plugin)
@@ -171,7 +171,7 @@ func (s *Server) connect(r *request) (_ any, err error) {
 	}
 	if err := r.Context().Err(); err != nil {
 		// A client that was killed is followed by one that deletes what there is, maybe before this.
-		return nil, cnm.E("connect", cnm.Timeout, fmt.Errorf("the client has hung up: %w", err))
+		return nil, cnm.E("connect", cnm.Timeout, fmt.Errorf("the client has disconnected: %w", err))
 	}
 	return s.endpointView(made), nil
 }
@@ -179,7 +179,7 @@ func (s *Server) connect(r *request) (_ any, err error) {
 func hasLabels(n *engine.Network, wanted map[string]string) error {
 	for key, value := range wanted {
 		if got, found := n.Labels[key]; !found || got != value {
-			return cnm.E(quote("network", n.Name), cnm.NotFound, fmt.Errorf("there is one, but without the label %s=%s", key, value))
+			return cnm.E(quote("network", n.Name), cnm.NotFound, fmt.Errorf("exists, but without the label %s=%s", key, value))
 		}
 	}
 	return nil
@@ -192,7 +192,7 @@ func (s *Server) sandboxToConnect(r *request, u *undo.Stack) (*engine.Sandbox, e
 		return s.container(in.Container)
 	}
 	if in.Container != "" {
-		return nil, invalid("container %q: is there beside a sandbox to be made; give one of them", in.Container)
+		return nil, invalid("container %q: cannot be combined with a sandbox to create; give only one", in.Container)
 	}
 	sb, err := s.makeSandbox(r.Context(), in.Sandbox, true)
 	if err != nil {

@@ -27,7 +27,7 @@ func Document(version string) map[string]any {
 		"openapi": "3.1.0",
 		"info": map[string]any{
 			"title": "dnet", "version": version,
-			"description": "Networks of containers. Every path also answers behind one leading element, as in /v1.0/networks. " +
+			"description": "Container networking API. Every path is also served under one prefix element, as in /v1.0/networks. " +
 				"Errors are text, or JSON for clients that accept application/json.",
 		},
 		"paths":      paths,
@@ -92,7 +92,7 @@ func (s *schemas) operation(r route) map[string]any {
 		},
 	}
 	if r.unwell != nil {
-		responses["503"] = map[string]any{"description": "not well", "content": content("application/json", s.of(reflect.TypeOf(r.unwell)))}
+		responses["503"] = map[string]any{"description": "unhealthy", "content": content("application/json", s.of(reflect.TypeOf(r.unwell)))}
 	}
 	out["responses"] = responses
 	return out

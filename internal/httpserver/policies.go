@@ -24,7 +24,7 @@ func policyRoutes() []route {
 		{method: "GET", path: of, summary: "list the policies of networks", query: []string{"network"}, out: []httpapi.Policy{}, status: 200, handle: (*Server).listPolicies},
 		{method: "GET", path: of + "/{policy}", summary: "show a policy, with the containers that it selects", out: httpapi.Policy{}, status: 200, handle: (*Server).getPolicy},
 		{
-			method: "POST", path: of, summary: "say who may reach containers; the answer is the policy's name with that of its network",
+			method: "POST", path: of, summary: "create a policy; returns its name with that of its network",
 			in: body[httpapi.PolicyCreate], out: "", status: 201, handle: (*Server).createPolicy,
 		},
 		{method: "DELETE", path: of + "/{policy}", summary: "delete a policy", status: 200, handle: (*Server).deletePolicy},

@@ -104,8 +104,8 @@ func (s *Server) answer(w http.ResponseWriter, status int, out any) {
 	}
 	text, err := json.Marshal(out)
 	if err != nil {
-		s.Log.Error("encode an answer", "error", err)
-		http.Error(w, "the answer cannot be encoded", http.StatusInternalServerError)
+		s.Log.Error("encode a response", "error", err)
+		http.Error(w, "cannot encode the response", http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")

@@ -62,15 +62,15 @@ func networkRoutes() []route {
 			method: "GET", path: "/networks", summary: "list networks, sorted by name",
 			query: []string{"name", "partial-id", "label", "driver", "scope"}, out: []httpapi.Network{}, status: 200, handle: (*Server).listNetworks,
 		},
-		{method: "GET", path: "/networks/{network}", summary: "show a network, with who holds its addresses", out: httpapi.Network{}, status: 200, handle: (*Server).getNetwork},
-		{method: "POST", path: "/networks", summary: "create a network; the answer is its id", in: body[httpapi.NetworkCreate], out: "", status: 201, handle: (*Server).createNetwork},
+		{method: "GET", path: "/networks/{network}", summary: "show a network, with the holders of its addresses", out: httpapi.Network{}, status: 200, handle: (*Server).getNetwork},
+		{method: "POST", path: "/networks", summary: "create a network; returns its id", in: body[httpapi.NetworkCreate], out: "", status: 201, handle: (*Server).createNetwork},
 		{method: "DELETE", path: "/networks/{network}", summary: "delete a network without endpoints; the default one with force only", query: []string{"force"}, status: 200, handle: (*Server).deleteNetwork},
 		{
 			method: "POST", path: "/networks/prune", summary: "delete all networks without endpoints", query: []string{"label"},
 			out: httpapi.PruneReport{}, status: 200, handle: (*Server).pruneNetworks,
 		},
 		{
-			method: "POST", path: "/networks/{network}/connect", summary: "make an endpoint that joins a container's sandbox, or neither",
+			method: "POST", path: "/networks/{network}/connect", summary: "create an endpoint and join it to a container's sandbox, atomically",
 			in: body[httpapi.NetworkConnect], out: httpapi.Endpoint{}, status: 201, handle: (*Server).connect,
 		},
 		{
@@ -87,7 +87,7 @@ func endpointRoutes() []route {
 		{method: "GET", path: of, summary: "list a network's endpoints", query: lists, out: []httpapi.Endpoint{}, status: 200, handle: (*Server).listEndpoints},
 		{method: "GET", path: of + "/{endpoint}", summary: "show an endpoint", out: httpapi.Endpoint{}, status: 200, handle: (*Server).getEndpoint},
 		{
-			method: "POST", path: of, summary: "create an endpoint; the answer is its id",
+			method: "POST", path: of, summary: "create an endpoint; returns its id",
 			in: body[httpapi.EndpointCreate], out: "", status: 201, handle: (*Server).createEndpoint,
 		},
 		{
@@ -95,7 +95,7 @@ func endpointRoutes() []route {
 			query: []string{"force"}, status: 200, handle: (*Server).deleteEndpoint,
 		},
 		{
-			method: "POST", path: of + "/{endpoint}/sandboxes", summary: "join a sandbox; the answer is the sandbox's key",
+			method: "POST", path: of + "/{endpoint}/sandboxes", summary: "join a sandbox; returns the sandbox's key",
 			in: body[httpapi.EndpointJoin], out: "", status: 200, handle: (*Server).join,
 		},
 		{method: "DELETE", path: of + "/{endpoint}/sandboxes/{sandbox}", summary: "leave a sandbox", status: 200, handle: (*Server).leave},
@@ -119,7 +119,7 @@ func serviceRoutes() []route {
 		},
 		{method: "GET", path: "/services/{endpoint}", summary: "show an endpoint", out: httpapi.Endpoint{}, status: 200, handle: (*Server).getService},
 		{
-			method: "POST", path: "/services", summary: "create an endpoint in a network, or in the default one; the answer is its id",
+			method: "POST", path: "/services", summary: "create an endpoint in a network, or in the default one; returns its id",
 			in: body[httpapi.ServiceCreate], out: "", status: 201, handle: (*Server).createService,
 		},
 		{
@@ -128,7 +128,7 @@ func serviceRoutes() []route {
 		},
 		{method: "GET", path: "/services/{endpoint}/backend", summary: "list the sandbox that the endpoint is in", out: []httpapi.Sandbox{}, status: 200, handle: (*Server).backends},
 		{
-			method: "POST", path: "/services/{endpoint}/backend", summary: "join a sandbox; an endpoint of another host comes to this one; the answer is the sandbox's key",
+			method: "POST", path: "/services/{endpoint}/backend", summary: "join a sandbox; an endpoint of another host moves to this one; returns the sandbox's key",
 			in: body[httpapi.EndpointJoin], out: "", status: 200, handle: (*Server).attachService,
 		},
 		{method: "DELETE", path: "/services/{endpoint}/backend/{sandbox}", summary: "leave a sandbox", status: 200, handle: (*Server).detachService},
@@ -142,13 +142,13 @@ func sandboxRoutes() []route {
 			query: []string{"container-id", "partial-container-id", "partial-id", "label"}, out: []httpapi.Sandbox{}, status: 200, handle: (*Server).listSandboxes,
 		},
 		{method: "GET", path: "/sandboxes/{sandbox}", summary: "show a sandbox with its endpoints", out: httpapi.Sandbox{}, status: 200, handle: (*Server).getSandbox},
-		{method: "POST", path: "/sandboxes", summary: "create a sandbox; the answer is its id", in: body[httpapi.SandboxCreate], out: "", status: 201, handle: (*Server).createSandbox},
+		{method: "POST", path: "/sandboxes", summary: "create a sandbox; returns its id", in: body[httpapi.SandboxCreate], out: "", status: 201, handle: (*Server).createSandbox},
 		{
 			method: "DELETE", path: "/sandboxes/{sandbox}", summary: "delete a sandbox and its endpoints; one that a process uses with force only",
 			query: []string{"force"}, status: 200, handle: (*Server).deleteSandbox,
 		},
 		{
-			method: "POST", path: "/sandboxes/{sandbox}/key", summary: "give an external sandbox its namespace; the answer is the sandbox's key",
+			method: "POST", path: "/sandboxes/{sandbox}/key", summary: "set the namespace of an external sandbox; returns the sandbox's key",
 			in: body[httpapi.SandboxKey], out: "", status: 200, handle: (*Server).setKey,
 		},
 		{
@@ -156,7 +156,7 @@ func sandboxRoutes() []route {
 			out: httpapi.SandboxStatistics{}, status: 200, handle: (*Server).sandboxStatistics,
 		},
 		{
-			method: "GET", path: "/sandboxes/{sandbox}/resolve", summary: "say who answers for a name in the sandbox", query: []string{"name"},
+			method: "GET", path: "/sandboxes/{sandbox}/resolve", summary: "show how a name resolves in the sandbox", query: []string{"name"},
 			out: httpapi.Resolution{}, status: 200, handle: (*Server).resolve,
 		},
 		{method: "GET", path: "/statistics", summary: "show the counters of all sandboxes' interfaces", out: []httpapi.SandboxStatistics{}, status: 200, handle: (*Server).allStatistics},
@@ -166,28 +166,28 @@ func sandboxRoutes() []route {
 func systemRoutes() []route {
 	return []route{
 		{method: "GET", path: "/info", summary: "describe the daemon", out: httpapi.Info{}, status: 200, handle: (*Server).info},
-		{method: "GET", path: "/hosts", summary: "list the hosts that share the store of this one", out: []httpapi.Host{}, status: 200, handle: (*Server).listHosts},
+		{method: "GET", path: "/hosts", summary: "list the hosts of the cluster", out: []httpapi.Host{}, status: 200, handle: (*Server).listHosts},
 		{
-			method: "DELETE", path: "/hosts/{host}", summary: "shut a host out, and free its names and addresses",
+			method: "DELETE", path: "/hosts/{host}", summary: "remove a host from the cluster, and free its names and addresses",
 			query: []string{"force"}, status: 200, handle: (*Server).removeHost,
 		},
-		{method: "GET", path: "/version", summary: "say the daemon's version", out: httpapi.Version{}, status: 200, handle: (*Server).version},
-		{method: "GET", path: "/health", summary: "say whether all is well: 503 if not", out: httpapi.Health{}, unwell: httpapi.Health{}, status: 200, handle: (*Server).health},
-		{method: "GET", path: "/doctor", summary: "look for what is wrong on the host", query: []string{"only"}, out: []httpapi.Finding{}, status: 200, handle: (*Server).doctor},
+		{method: "GET", path: "/version", summary: "show the daemon's version", out: httpapi.Version{}, status: 200, handle: (*Server).version},
+		{method: "GET", path: "/health", summary: "check the daemon's health: 503 if unhealthy", out: httpapi.Health{}, unwell: httpapi.Health{}, status: 200, handle: (*Server).health},
+		{method: "GET", path: "/doctor", summary: "diagnose problems on the host", query: []string{"only"}, out: []httpapi.Finding{}, status: 200, handle: (*Server).doctor},
 		{
-			method: "GET", path: "/why", summary: "explain the way of a packet, from this host or another one", query: []string{"from", "to", "port", "protocol", "host"},
+			method: "GET", path: "/why", summary: "trace the path of a packet, from this host or another one", query: []string{"from", "to", "port", "protocol", "host"},
 			out: httpapi.Explanation{}, status: 200, handle: (*Server).why,
 		},
 		{
-			method: "POST", path: "/repair", summary: "repair what differs from the records, or tell what would be",
+			method: "POST", path: "/repair", summary: "repair what differs from the records, or only report it",
 			query: []string{"controller", "dry-run", "sandbox"}, out: httpapi.RepairReport{}, status: 200, handle: (*Server).repair, stream: (*Server).streamRepair, content: "application/json", lines: httpapi.RepairProgress{},
 		},
 		{
-			method: "GET", path: "/events", summary: "stream what happens, as server-sent events", query: []string{"after", "type", "action"},
+			method: "GET", path: "/events", summary: "stream events, as server-sent events", query: []string{"after", "type", "action"},
 			status: 200, stream: (*Server).events, content: "text/event-stream",
 		},
-		{method: "GET", path: "/metrics", summary: "show metrics, in the form of Prometheus", status: 200, stream: (*Server).metrics, content: "text/plain"},
-		{method: "GET", path: "/openapi.json", summary: "describe this interface", out: map[string]any{}, status: 200, handle: (*Server).openAPI},
+		{method: "GET", path: "/metrics", summary: "show metrics in Prometheus format", status: 200, stream: (*Server).metrics, content: "text/plain"},
+		{method: "GET", path: "/openapi.json", summary: "describe this API", out: map[string]any{}, status: 200, handle: (*Server).openAPI},
 	}
 }
 
@@ -204,7 +204,7 @@ func debugRoutes() []route {
 func (r route) checkQuery(query url.Values) error {
 	for name := range query {
 		if !slices.Contains(r.query, name) {
-			return invalid("query %q: %s %s does not know it; it knows %q", name, r.method, r.path, r.query)
+			return invalid("query %q: not supported by %s %s, which takes %q", name, r.method, r.path, r.query)
 		}
 	}
 	return nil

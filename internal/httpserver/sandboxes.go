@@ -65,10 +65,10 @@ func (s *Server) makeSandbox(ctx context.Context, in *httpapi.SandboxCreate, joi
 		}
 	case httpapi.LifetimeProcess:
 		if s.Lifetimes == nil {
-			return nil, cnm.E("lifetime", cnm.Unsupported, errors.New("this daemon does not follow processes"))
+			return nil, cnm.E("lifetime", cnm.Unsupported, errors.New("this daemon does not watch processes"))
 		}
 		if in.OwnerPID < 0 {
-			return nil, invalid("owner_pid %d: want the number of a process", in.OwnerPID)
+			return nil, invalid("owner_pid %d: want a PID", in.OwnerPID)
 		}
 		if owner, err = s.Lifetimes.Owner(ctx, in.OwnerPID); err != nil {
 			return nil, err
@@ -109,7 +109,7 @@ func (s *Server) deleteSandbox(r *request) (any, error) {
 	if !force {
 		if user := s.userOf(r.Context(), sb); user != "" {
 			return nil, cnm.E("delete "+quote("sandbox of container", sb.ContainerID), cnm.Forbidden,
-				fmt.Errorf("%s; end the container first, or use --force, which leaves it running without a network", user))
+				fmt.Errorf("%s; stop the container first, or use --force, which leaves it running without a network", user))
 		}
 	}
 	return nil, s.engine.DeleteSandbox(r.Context(), sb)
@@ -185,7 +185,7 @@ func (s *Server) allStatistics(r *request) (any, error) {
 func (s *Server) resolve(r *request) (any, error) {
 	name := r.query.Get("name")
 	if name == "" {
-		return nil, invalid("query \"name\": is missing; want what to ask for")
+		return nil, invalid("query \"name\": is missing; want the name to resolve")
 	}
 	sb, err := s.sandbox(r.PathValue("sandbox"))
 	if err != nil {
@@ -208,17 +208,17 @@ func (s *Server) resolve(r *request) (any, error) {
 	_, notAddress := netip.ParseAddr(name)
 	switch {
 	case !found.Serving:
-		out.Source, out.Reason = "none", "the sandbox has no DNS server: it is in no network with name resolution; what its resolv.conf names is asked without us"
+		out.Source, out.Reason = "none", "the sandbox has no DNS server: it is in no network with name resolution; queries go directly to the servers in its resolv.conf"
 	case found.Known && len(out.Answers) > 0:
 		out.Source = "network"
 	case found.Known && notAddress == nil:
-		out.Source, out.Reason = "network", "the address is in a network of the sandbox, and nobody has it"
+		out.Source, out.Reason = "network", "the address is in a network of the sandbox, and is not in use"
 	case found.Known:
 		out.Source, out.Reason = "network", "the name is known, and has no address"
 	case len(out.Servers) == 0:
-		out.Source, out.Reason = "none", "no container of its networks is called that, and it has nobody outside to ask"
+		out.Source, out.Reason = "none", "no container of its networks has that name, and there is no upstream DNS server"
 	default:
-		out.Reason = "no container of its networks is called that: the servers outside are asked"
+		out.Reason = "no container of its networks has that name: the query is forwarded to the upstream DNS servers"
 	}
 	return out, nil
 }

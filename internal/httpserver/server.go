@@ -134,7 +134,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		// The log of net/http is for debugging, as clients can fill it.
 		if cause := recover(); cause != nil {
 			if cause != http.ErrAbortHandler { //nolint:errorlint // net/http compares it so
-				s.Log.Error("a request ended by a defect; please report it", "path", req.URL.Path, "panic", cause, "stack", string(debug.Stack()))
+				s.Log.Error("a request handler panicked; please report this bug", "path", req.URL.Path, "panic", cause, "stack", string(debug.Stack()))
 			}
 			panic(http.ErrAbortHandler)
 		}
@@ -153,11 +153,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 func (s *Server) unknown(w http.ResponseWriter, req *http.Request) {
 	allowed := allowedMethods(req.URL.Path)
 	if len(allowed) == 0 {
-		s.fail(w, req, cnm.E(quote("path", req.URL.Path), cnm.NotFound, errors.New("there is no such route; /openapi.json has all")))
+		s.fail(w, req, cnm.E(quote("path", req.URL.Path), cnm.NotFound, errors.New("no such route; see /openapi.json")))
 		return
 	}
 	for _, method := range allowed {
 		w.Header().Add("Allow", method)
 	}
-	s.fail(w, req, status(http.StatusMethodNotAllowed, cnm.Invalid, "method %q: %q does not answer it", req.Method, req.URL.Path))
+	s.fail(w, req, status(http.StatusMethodNotAllowed, cnm.Invalid, "method %q: not allowed for %q", req.Method, req.URL.Path))
 }

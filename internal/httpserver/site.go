@@ -19,14 +19,14 @@ func sameSite(req *http.Request) error {
 	if origin := req.Header.Get("Origin"); origin != "" {
 		from, err := url.Parse(origin)
 		if err != nil || from.Host == "" || !strings.EqualFold(from.Host, req.Host) {
-			return status(http.StatusForbidden, cnm.Forbidden, "origin %q: web pages of others may not use this interface", origin)
+			return status(http.StatusForbidden, cnm.Forbidden, "origin %q: cross-origin requests are not allowed", origin)
 		}
 	}
 	switch site := req.Header.Get("Sec-Fetch-Site"); site {
 	case "", "none", "same-origin":
 		return nil
 	default:
-		return status(http.StatusForbidden, cnm.Forbidden, "request from a %s page: web pages of others may not use this interface", site)
+		return status(http.StatusForbidden, cnm.Forbidden, "request from a %s page: cross-origin requests are not allowed", site)
 	}
 }
 
@@ -39,7 +39,7 @@ func RequireToken(next http.Handler, token func() string) http.Handler {
 		got, want := sha256.Sum256([]byte(strings.TrimSpace(given))), sha256.Sum256([]byte(token()))
 		if !strings.EqualFold(scheme, "Bearer") || subtle.ConstantTimeCompare(got[:], want[:]) != 1 {
 			w.Header().Set("WWW-Authenticate", "Bearer")
-			http.Error(w, "this daemon answers by TCP only to clients that send its token; give the command line its --token-file", http.StatusUnauthorized)
+			http.Error(w, "this daemon requires its token over TCP; pass it with --token-file", http.StatusUnauthorized)
 			return
 		}
 		next.ServeHTTP(w, req)

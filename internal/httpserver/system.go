@@ -40,7 +40,7 @@ func (s *Server) health(r *request) (any, error) {
 }
 
 func missing(what string) error {
-	return cnm.E(what, cnm.Unsupported, errors.New("this daemon does not have it"))
+	return cnm.E(what, cnm.Unsupported, errors.New("not supported by this daemon"))
 }
 
 func (s *Server) doctor(r *request) (any, error) {

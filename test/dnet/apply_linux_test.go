@@ -209,7 +209,7 @@ func TestApplyConfirmed(t *testing.T) {
 	m.dnet("apply", "-f", m.declares(next), "--confirmed")
 	time.Sleep(1500 * time.Millisecond)
 	is("what was confirmed", next)
-	m.refuse("none is to be confirmed", "apply", "--owner", "shop", "--confirmed")
+	m.refuse("nothing to confirm", "apply", "--owner", "shop", "--confirmed")
 }
 
 // TestApplyOnHosts: one host declares a network of all hosts and a service with a published port, and others declare members.

@@ -95,7 +95,7 @@ func TestPublishedService(t *testing.T) {
 // wantNamedHost publishes a service on one of the hosts, and has a member on another.
 func wantNamedHost(t *testing.T, hosts []*machine, client string) {
 	t.Helper()
-	hosts[0].refuse("none is called so", "service", "create", "--publish", "8082:80", "--publish-on", "rack9", "narrow.app")
+	hosts[0].refuse(`host "rack9": not found`, "service", "create", "--publish", "8082:80", "--publish-on", "rack9", "narrow.app")
 	hosts[0].dnet("service", "create", "--publish", "8082:80", "--publish-on", "rack2", "narrow.app")
 	hosts[2].connect("app", "narrow1", "--service", "narrow")
 	kerneltest.Serve(t, hosts[2].dnet("sandbox", "key", "narrow1"), "narrow1", 80)
