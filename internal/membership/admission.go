@@ -156,10 +156,10 @@ func collision(own, other *Admission) error {
 	free := "dnet cluster rm " + other.ID[:min(12, len(other.ID))]
 	switch {
 	case own.ID == other.ID && own.Address != other.Address:
-		return cnm.E("", cnm.Exists, fmt.Errorf("host %q at %s has the same identity as this one, as copies of a machine have: stop the daemon here, and start it with an empty data dir; "+
-			"or if that is this host at an earlier address, free it there by: %s", other.Name, other.Address, free))
+		return cnm.E("", cnm.Exists, fmt.Errorf("host %q at %s has the same identity as this one, as cloned machines do: stop the daemon here, and start it with an empty data dir; "+
+			"or if that is this host at an earlier address, remove it there with: %s", other.Name, other.Address, free))
 	case own.ID != other.ID && own.Address == other.Address:
-		return cnm.E("", cnm.Exists, fmt.Errorf("host %q has the address %s in this cluster; if that host is gone, or was this one before it was installed anew, free it there by: %s",
+		return cnm.E("", cnm.Exists, fmt.Errorf("host %q has the address %s in this cluster; if that host is gone, or was this one before a reinstall, remove it there with: %s",
 			other.Name, other.Address, free))
 	}
 	return nil

@@ -59,10 +59,10 @@ func ReadBackup(path string) (*Backup, error) {
 	defer file.Close() //nolint:errcheck // read only
 	b := new(Backup)
 	if err := json.NewDecoder(io.LimitReader(file, largestBackup)).Decode(b); err != nil {
-		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("is none, or not whole: %w", err))
+		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("is not a backup, or is incomplete: %w", err))
 	}
 	if b.Version != backupVersion || len(b.Authority) == 0 {
-		return nil, cnm.E(op, cnm.Invalid, errors.New(`is not one of this version; want what "dnet cluster backup" has written`))
+		return nil, cnm.E(op, cnm.Invalid, errors.New(`is not a backup of this version; want a file written by "dnet cluster backup"`))
 	}
 	return b, nil
 }

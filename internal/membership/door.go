@@ -140,7 +140,7 @@ func serve(ctx context.Context, listener net.Listener, handler http.Handler, con
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
 	}
-	return cnm.E("let hosts into the cluster", cnm.Unavailable, err)
+	return cnm.E("serve join requests", cnm.Unavailable, err)
 }
 
 // ServeHTTP implements http.Handler.
@@ -153,7 +153,7 @@ func (d *Door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case http.MethodConnect:
 		d.serveTunnel(w, r)
 	default:
-		http.Error(w, "hosts of a cluster are let in here; ask by: dnet cluster join", http.StatusNotFound)
+		http.Error(w, "this port serves cluster join requests; use: dnet cluster join", http.StatusNotFound)
 	}
 }
 
@@ -168,17 +168,17 @@ func (d *Door) join(w http.ResponseWriter, r *http.Request) {
 		d.log.Error("look for a token", "error", err)
 	}
 	if !ok {
-		d.log.Warn("a host was not let into the cluster: its token is not valid", "from", r.RemoteAddr)
-		http.Error(w, `the token is not valid, or not any more; make another there by "dnet cluster token"`, http.StatusForbidden)
+		d.log.Warn("rejected a join request: its token is not valid", "from", r.RemoteAddr)
+		http.Error(w, `the token is not valid, or has expired; create another on that host with "dnet cluster token"`, http.StatusForbidden)
 		return
 	}
 	answer, err := d.admit(r.Context(), r.RemoteAddr, &k, worker)
 	if err != nil {
-		d.log.Warn("a host was not let into the cluster", "host", k.Name, "from", r.RemoteAddr, "error", err)
+		d.log.Warn("rejected a join request", "host", k.Name, "from", r.RemoteAddr, "error", err)
 		refuse(w, err)
 		return
 	}
-	d.log.Info("a host was let into the cluster", "host", k.Name, "address", k.Address, "worker", worker)
+	d.log.Info("admitted a host to the cluster", "host", k.Name, "address", k.Address, "worker", worker)
 	reply(w, answer)
 }
 
@@ -250,7 +250,7 @@ func (d *Door) share(with authority.Host) ([]byte, error) {
 		return nil, err
 	}
 	if with.Worker || !slices.Contains(host.Stores, netip.AddrPortFrom(with.Address, StorePort)) {
-		return nil, cnm.E("", cnm.Forbidden, errors.New("only hosts that keep the store get the authority's key"))
+		return nil, cnm.E("", cnm.Forbidden, errors.New("only etcd members get the CA key"))
 	}
 	_, key, err := d.authority.PEM()
 	return key, err
@@ -318,7 +318,7 @@ func (k *knock) check() error {
 	printable := func(r rune) bool { return r > ' ' && r <= unicode.MaxASCII && unicode.IsPrint(r) }
 	for what, text := range map[string]string{"id": k.ID, "name": k.Name} {
 		if text == "" || len(text) > longestName || strings.ContainsFunc(text, func(r rune) bool { return !printable(r) }) {
-			return cnm.E("", cnm.Invalid, fmt.Errorf("%s of the host: want 1 to %d letters that can be printed", what, longestName))
+			return cnm.E("", cnm.Invalid, fmt.Errorf("%s of the host: want 1 to %d printable characters", what, longestName))
 		}
 	}
 	return CheckAddress(k.Address)
@@ -386,7 +386,7 @@ func (d *Door) moved(owner authority.Host, from string) (netip.Addr, error) {
 	}
 	address := at.Addr().Unmap()
 	if address != owner.Address && slices.ContainsFunc(host.Stores, func(store netip.AddrPort) bool { return store.Addr() == address }) {
-		return owner.Address, cnm.E("", cnm.Forbidden, fmt.Errorf("address %s: is that of another host, which keeps the cluster's store", address))
+		return owner.Address, cnm.E("", cnm.Forbidden, fmt.Errorf("address %s: belongs to another host, which is an etcd member", address))
 	}
 	return address, nil
 }

@@ -108,9 +108,9 @@ func (f Folder) Store() string { return f.file("store") }
 
 // Create makes the folder, at once: a host that is killed meanwhile is in the cluster or is not.
 func (f Folder) Create(h Host, p Papers) error {
-	const op = "keep the membership"
+	const op = "save the membership"
 	if _, err := os.Stat(string(f)); !errors.Is(err, fs.ErrNotExist) {
-		return cnm.E(op, cnm.Exists, fmt.Errorf("folder %q is there", string(f)))
+		return cnm.E(op, cnm.Exists, fmt.Errorf("directory %q already exists", string(f)))
 	}
 	text, err := json.MarshalIndent(h, "", "  ")
 	if err != nil {
@@ -140,9 +140,9 @@ func (f Folder) Create(h Host, p Papers) error {
 func (f Folder) Update(h Host) error {
 	text, err := json.MarshalIndent(h, "", "  ")
 	if err != nil {
-		return cnm.E("keep the membership", cnm.Internal, err)
+		return cnm.E("save the membership", cnm.Internal, err)
 	}
-	return cnm.Wrap("keep the membership", f.write(hostFile, text))
+	return cnm.Wrap("save the membership", f.write(hostFile, text))
 }
 
 // replace renames a folder, so that it lasts.
@@ -178,7 +178,7 @@ func syncFile(path string) error {
 
 // Remove forgets the membership, and the data of a member of the store.
 func (f Folder) Remove() error {
-	const op = "forget the membership"
+	const op = "delete the membership"
 	if err := os.RemoveAll(string(f + going)); err != nil {
 		return cnm.E(op, cnm.Forbidden, err)
 	}
@@ -196,7 +196,7 @@ func (f Folder) Tidy() error {
 			continue
 		}
 		if err := os.RemoveAll(string(left)); err != nil {
-			return cnm.E("remove what is left of a membership", cnm.Forbidden, err)
+			return cnm.E("remove the leftovers of a membership", cnm.Forbidden, err)
 		}
 	}
 	return f.undoRestore()
@@ -210,7 +210,7 @@ func (f Folder) Load() (*Host, error) {
 		if _, err := os.Stat(string(f)); errors.Is(err, fs.ErrNotExist) {
 			return nil, cnm.E(op, cnm.NotFound, errors.New("this host is in no cluster"))
 		}
-		return nil, cnm.E(op, cnm.Invalid, errors.New(hostFile+" is missing; put it back, or remove the folder to leave the cluster"))
+		return nil, cnm.E(op, cnm.Invalid, errors.New(hostFile+" is missing; restore it, or remove the directory to leave the cluster"))
 	}
 	if err != nil {
 		return nil, cnm.E(op, cnm.Forbidden, err)
@@ -229,11 +229,11 @@ func (f Folder) Load() (*Host, error) {
 func (f Folder) Authority() (*authority.Authority, error) {
 	key, err := os.ReadFile(f.file(authorityKeyFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, cnm.E("key of the cluster's authority", cnm.NotFound, errors.New("another host has it"))
+		return nil, cnm.E("cluster CA key", cnm.NotFound, errors.New("another host has it"))
 	}
 	certificate, certificateErr := os.ReadFile(f.AuthorityFile())
 	if err := errors.Join(err, certificateErr); err != nil {
-		return nil, cnm.E("authority of the cluster", cnm.Forbidden, err)
+		return nil, cnm.E("cluster CA", cnm.Forbidden, err)
 	}
 	return authority.Load(certificate, key)
 }

@@ -114,7 +114,7 @@ func place(text string) (string, error) {
 	}
 	number, err := strconv.ParseUint(port, 10, 16)
 	if host == "" || err != nil || number == 0 || strings.ContainsAny(host, "/ ") {
-		return "", cnm.E(fmt.Sprintf("host %q", text), cnm.Invalid, errors.New("want a name or an address, with a port or without, such as 192.0.2.1:"+strconv.Itoa(DoorPort)))
+		return "", cnm.E(fmt.Sprintf("host %q", text), cnm.Invalid, errors.New("want a name or an address with an optional port, such as 192.0.2.1:"+strconv.Itoa(DoorPort)))
 	}
 	return net.JoinHostPort(host, port), nil
 }
@@ -132,15 +132,15 @@ func reach(ctx context.Context, at string, configuration *tls.Config) (*tls.Conn
 	host, port, _ := net.SplitHostPort(at)
 	switch {
 	case errors.Is(err, authority.ErrStranger):
-		return nil, cnm.E("", cnm.Forbidden, errors.New("the token is of another cluster; take the host and the token from one line"))
+		return nil, cnm.E("", cnm.Forbidden, errors.New("the token is for another cluster; take the host and the token from the same join line"))
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return nil, cnm.E("", cnm.Invalid, fmt.Errorf("the clocks of the hosts are days apart: this one's says %s; set them right, and try again", time.Now().Format(time.DateTime)))
+		return nil, cnm.E("", cnm.Invalid, fmt.Errorf("the clocks of the hosts are days apart: this one's says %s; correct them, and try again", time.Now().Format(time.DateTime)))
 	case errors.As(err, &garbled):
-		return nil, cnm.E("", cnm.Invalid, fmt.Errorf("what answers at port %s does not let hosts into a cluster; the port is %d as a rule", port, DoorPort))
+		return nil, cnm.E("", cnm.Invalid, fmt.Errorf("the server at port %s does not accept join requests; the default port is %d", port, DoorPort))
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return nil, cnm.E("", cnm.Unavailable, fmt.Errorf("nobody answers at port %s: see that the daemon of %s runs and is in the cluster", port, host))
+		return nil, cnm.E("", cnm.Unavailable, fmt.Errorf("nothing listens on port %s: check that the daemon of %s is running and in the cluster", port, host))
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded), isTimeout(err):
-		return nil, cnm.E("", cnm.Timeout, fmt.Errorf("no answer from port %s of %s within %s: a firewall may be in the way; let TCP ports %d to %d through, and UDP ports 4786 and 4787",
+		return nil, cnm.E("", cnm.Timeout, fmt.Errorf("no answer from port %s of %s within %s: a firewall may be blocking it; allow TCP ports %d to %d, and UDP ports 4786 and 4787",
 			port, host, reachTime, DoorPort, PeerPort))
 	}
 	return nil, cnm.E("", cnm.Unavailable, err)

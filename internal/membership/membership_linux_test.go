@@ -240,7 +240,7 @@ func TestMembersAreServed(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second) // the second door of the list does not answer
 	defer cancel()
-	if err := other.TakeKey(ctx); !errors.Is(err, cnm.Forbidden) || !strings.Contains(err.Error(), "only hosts that keep the store") {
+	if err := other.TakeKey(ctx); !errors.Is(err, cnm.Forbidden) || !strings.Contains(err.Error(), "only etcd members get the CA key") {
 		t.Errorf("the key for a host without the store: %v", err)
 	}
 }
@@ -277,12 +277,12 @@ func TestRefusals(t *testing.T) {
 		kind     cnm.Kind
 		says     string
 	}{
-		{"expired", f.at, expired, cnm.Forbidden, "not valid, or not any more"},
-		{"revoked", f.at, revoked, cnm.Forbidden, "not valid, or not any more"},
-		{"another secret", f.at, stranger, cnm.Forbidden, "not valid, or not any more"},
-		{"another cluster", other.at, valid, cnm.Forbidden, "of another cluster"},
-		{"another service", plain.Addr().String(), valid, cnm.Invalid, "does not let hosts into a cluster"},
-		{"nobody", closed.Addr().String(), valid, cnm.Unavailable, "nobody answers at port"},
+		{"expired", f.at, expired, cnm.Forbidden, "not valid, or has expired"},
+		{"revoked", f.at, revoked, cnm.Forbidden, "not valid, or has expired"},
+		{"another secret", f.at, stranger, cnm.Forbidden, "not valid, or has expired"},
+		{"another cluster", other.at, valid, cnm.Forbidden, "for another cluster"},
+		{"another service", plain.Addr().String(), valid, cnm.Invalid, "does not accept join requests"},
+		{"nobody", closed.Addr().String(), valid, cnm.Unavailable, "nothing listens on port"},
 		{"no address", "192.0.2.1:http", valid, cnm.Invalid, "want a name or an address"},
 	} {
 		if _, err := join(t, c.at, c.token); !errors.Is(err, c.kind) || !strings.Contains(err.Error(), c.says) {

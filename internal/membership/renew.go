@@ -56,7 +56,7 @@ func (f Folder) Renew(ctx context.Context, moved bool) error {
 
 // TakeKey gets the authority's key, so that this host can let others in. Only hosts that keep the store get it.
 func (f Folder) TakeKey(ctx context.Context) error {
-	const op = "get the key of the cluster's authority"
+	const op = "get the cluster CA key"
 	var answer papers
 	if err := f.ask(ctx, keyPath, reachTime, renewal{}, &answer); err != nil {
 		return cnm.Wrap(op, err)

@@ -51,9 +51,9 @@ func (f Folder) invitations() ([]invitation, error) {
 func (f Folder) keep(all []invitation) error {
 	text, err := json.Marshal(all)
 	if err != nil {
-		return cnm.E("keep the cluster's tokens", cnm.Internal, err)
+		return cnm.E("save the cluster's tokens", cnm.Internal, err)
 	}
-	return cnm.Wrap("keep the cluster's tokens", f.write(tokenFile, text))
+	return cnm.Wrap("save the cluster's tokens", f.write(tokenFile, text))
 }
 
 // Invite makes a token that lets hosts in as administrators for some time.
@@ -77,7 +77,7 @@ func (d *Door) enforced(ctx context.Context) error {
 }
 
 func (d *Door) invite(life time.Duration, worker bool) (token authority.Token, expires time.Time, err error) {
-	const op = "make a token"
+	const op = "create a token"
 	if life <= 0 || life > longestLife {
 		return token, expires, cnm.E(op, cnm.Invalid, fmt.Errorf("time %s: want more than 0 and at most %s", life, longestLife))
 	}

@@ -45,7 +45,7 @@ func Open(host *membership.Host, access membership.Access) (*Client, error) {
 		DialOptions: []grpc.DialOption{grpc.WithContextDialer(access.Dial)},
 	})
 	if err != nil {
-		return nil, cnm.E("client of the cluster's store", cnm.Invalid, err)
+		return nil, cnm.E("cluster store client", cnm.Invalid, err)
 	}
 	return &Client{client: c, worker: host.Worker}, nil
 }
@@ -103,7 +103,7 @@ func wrap(op string, err error) error {
 
 // List returns all members, as the majority has them.
 func (c *Client) List(ctx context.Context) ([]Member, error) {
-	const op = "list the store's members"
+	const op = "list the etcd members"
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	answer, err := c.list(ctx)
@@ -175,13 +175,13 @@ func (c *Client) do(ctx context.Context, todo change) error {
 	for _, address := range todo.learn {
 		peer := "https://" + netip.AddrPortFrom(address, membership.PeerPort).String()
 		if _, err := c.client.MemberAddAsLearner(ctx, []string{peer}); err != nil {
-			return wrap("let host "+address.String()+" keep the store", err)
+			return wrap("add host "+address.String()+" as an etcd member", err)
 		}
 	}
 	for _, id := range todo.promote {
 		// One that has not caught up yet is asked again.
 		if _, err := c.client.MemberPromote(ctx, id); err != nil && !errors.Is(err, rpctypes.ErrMemberLearnerNotReady) {
-			return wrap("give a member of the store a vote", err)
+			return wrap("promote an etcd member", err)
 		}
 	}
 	return nil
@@ -189,7 +189,7 @@ func (c *Client) do(ctx context.Context, todo change) error {
 
 func (c *Client) remove(ctx context.Context, id uint64) error {
 	if _, err := c.client.MemberRemove(ctx, id); err != nil && !errors.Is(err, rpctypes.ErrMemberNotFound) {
-		return wrap("remove a member of the store", err)
+		return wrap("remove an etcd member", err)
 	}
 	return nil
 }
@@ -213,7 +213,7 @@ func voters(members []Member, own netip.Addr) (out []netip.AddrPort) {
 // Retire removes a host's member, and waits until the others can do without it: before they know that it is gone, they
 // count its vote. Members refuse that while they would be too few, also for some seconds after one of them has started.
 func (c *Client) Retire(ctx context.Context, own netip.Addr) error {
-	const op = "leave the store to the other hosts"
+	const op = "retire this host's etcd member"
 	for {
 		members, err := c.List(ctx)
 		i := slices.IndexFunc(members, func(m Member) bool { return m.Address == own })
