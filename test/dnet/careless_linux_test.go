@@ -111,7 +111,7 @@ func TestDaemonWithoutItsDefaultNetwork(t *testing.T) {
 	m := newMachine(t, lan.Host)
 	m.arguments = []string{"--default-subnet", "192.0.2.0/24"}
 	m.start()
-	if log := m.daemon.log.String(); !strings.Contains(log, "the default network cannot be made") || !strings.Contains(log, kerneltest.LanLink) {
+	if log := m.daemon.log.String(); !strings.Contains(log, "the default network cannot be created") || !strings.Contains(log, kerneltest.LanLink) {
 		t.Errorf("the log does not say why there is no default network:\n%s", log)
 	}
 	m.dnet("network", "create", "web")

@@ -185,7 +185,7 @@ func TestClusterInTwoCommands(t *testing.T) {
 	two.await("a network of the store that was started again", func() error { _, err := two.try("network", "inspect", "more"); return err }, two.daemon.log)
 	one.await("a container of the other host", func() error { return one.fetch("db", "web") }, one.daemon.log)
 
-	two.refuse("on networks of all hosts", "cluster", "leave")
+	two.refuse("on cluster networks", "cluster", "leave")
 	two.dnet("cluster", "leave", "--force")
 	if out := one.dnet("cluster", "ls", "-q"); strings.Contains(out, "\n") {
 		t.Errorf("the hosts are\n%s", out)
@@ -225,21 +225,21 @@ func TestClusterRefuses(t *testing.T) {
 
 	short := joinLine(t, one.dnet("cluster", "token", "--ttl", "1s"))
 	time.Sleep(1100 * time.Millisecond) // tokens are valid for whole seconds
-	two.refuse("not valid, or not any more", short...)
-	two.refuse("of another cluster", "cluster", "join", line[2], other[3])
+	two.refuse("not valid, or has expired", short...)
+	two.refuse("for another cluster", "cluster", "join", line[2], other[3])
 	two.refuse("copy the whole line", "cluster", "join", line[2], line[3][:40])
-	two.refuse("nobody answers at port 2000", "cluster", "join", "192.0.2.1:2000", line[3])
+	two.refuse("nothing listens on port 2000", "cluster", "join", "192.0.2.1:2000", line[3])
 	if stop, err = kerneltest.StartServer(one.host, "other", "192.0.2.1:2390"); err != nil {
 		t.Fatal(err)
 	}
 	defer stop()
-	two.refuse("does not let hosts into a cluster", "cluster", "join", "192.0.2.1:2390", line[3])
+	two.refuse("does not accept join requests", "cluster", "join", "192.0.2.1:2390", line[3])
 	one.dnet("cluster", "token", "--revoke")
-	two.refuse("not valid, or not any more", line...)
+	two.refuse("not valid, or has expired", line...)
 	two.refuse("in no cluster", "cluster", "leave") // no try has left anything behind
 	two.dnet(joinLine(t, one.dnet("cluster", "token"))...)
-	two.refuse("lets nobody in; ask one that keeps the cluster's store, such as 192.0.2.1", "cluster", "token")
-	one.refuse("let them leave first; with --force", "cluster", "leave")
+	two.refuse("only etcd members issue join tokens; run this command on 192.0.2.1", "cluster", "token")
+	one.refuse("have them leave first; use --force", "cluster", "leave")
 
 	// The store is gone for good: who still needs it can leave.
 	one.dnet("cluster", "leave", "--force")
@@ -366,7 +366,7 @@ func TestClusterIsRestored(t *testing.T) {
 	one.dnet("network", "create", "--driver", "overlay", "app")
 	two.await("the network", func() error { _, err := two.try("network", "inspect", "app"); return err }, two.daemon.log)
 	two.serve("app", "web")
-	two.refuse("lets nobody in", "cluster", "backup", two.folder+"/backup")
+	two.refuse("only etcd members issue join tokens", "cluster", "backup", two.folder+"/backup")
 	one.dnet("cluster", "backup", one.folder+"/backup")
 	id := one.dnet("info", "--format", "{{.ControllerID}}")
 	two.serve("app", "newer") // the backup knows nothing of it
@@ -376,7 +376,7 @@ func TestClusterIsRestored(t *testing.T) {
 	one.start()
 	one.dnet("repair", "--controller", id[:12]) // a host that was installed anew has none of that
 	one.refuse("not found", "network", "inspect", "app")
-	one.refuse("is none, or not whole", "cluster", "restore", "/etc/hostname")
+	one.refuse("is not a backup, or is incomplete", "cluster", "restore", "/etc/hostname")
 	if err := two.daemon.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
@@ -390,7 +390,7 @@ func TestClusterIsRestored(t *testing.T) {
 	one.dnet("network", "create", "--driver", "overlay", "more")
 	two.await("a network that was made since", func() error { _, err := two.try("network", "inspect", "more"); return err }, two.daemon.log)
 	two.await("a word on the address that was given away", func() error {
-		if !strings.Contains(two.daemon.log.String(), "another host has the address of a container here") {
+		if !strings.Contains(two.daemon.log.String(), "another host uses the address of a local container") {
 			return errors.New("there is none")
 		}
 		return nil

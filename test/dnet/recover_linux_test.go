@@ -64,7 +64,7 @@ func TestClusterIsRecovered(t *testing.T) {
 	one.serve("app", "db")
 	three.connect("app", "web")
 	for _, m := range hosts {
-		m.awaitLog("the member of the cluster's store answers", func() {})
+		m.awaitLog("the etcd member is ready", func() {})
 		m.keep(3)
 	}
 	three.awaitOutput("dnet cluster join", "cluster", "token")

@@ -165,7 +165,7 @@ func TestHostIsBackWithOldRecords(t *testing.T) {
 	}
 	was := address(two, "old")
 	one.refuse("is ambiguous; name one of", "cluster", "rm", "rack1")
-	two.refuse("it alone keeps the data of the cluster", "cluster", "rm", "--force", one.dnet("info", "--format", "{{.ControllerID}}"))
+	two.refuse("it is the only etcd member", "cluster", "rm", "--force", one.dnet("info", "--format", "{{.ControllerID}}"))
 
 	id := two.dnet("info", "--format", "{{.ControllerID}}")
 	two.stop(syscall.SIGKILL)

@@ -50,8 +50,8 @@ func TestUnixSocket(t *testing.T) {
 		t.Errorf("the socket has mode %s and group %d", info.Mode(), group)
 	}
 	m.refused("a daemon is already running there")
-	m.refused(fmt.Sprintf("process %d (dnetd) has it", m.daemon.Process.Pid), "-H", "unix://"+m.socket+"2")
-	m.refused("there is no such group", "--socket-group", "nosuchgroup", "-H", "unix://"+m.socket+"2")
+	m.refused(fmt.Sprintf("in use by process %d (dnetd)", m.daemon.Process.Pid), "-H", "unix://"+m.socket+"2")
+	m.refused("no such group", "--socket-group", "nosuchgroup", "-H", "unix://"+m.socket+"2")
 	if err := m.client().ping(); err != nil {
 		t.Errorf("after the others were refused: %v", err)
 	}
@@ -297,7 +297,7 @@ func TestSystemd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.refused("systemd has passed on no sockets", "-H", "fd://")
+	m.refused("systemd passed no sockets", "-H", "fd://")
 	cmd := exec.Command("sh", "-c", `LISTEN_PID=$$ exec "$@"`, "sh", program(t), "daemon", "-c", filepath.Join(m.folder, "libnetwork.toml"), "--no-default-network")
 	cmd.Env = append(os.Environ(), "LISTEN_FDS=1", "NOTIFY_SOCKET="+filepath.Join(m.folder, "notify"), "WATCHDOG_USEC=200000")
 	cmd.ExtraFiles = []*os.File{file}

@@ -36,7 +36,7 @@ func TestWorker(t *testing.T) {
 		"service create mine.app"} {
 		worker.refuse("is a worker", strings.Fields(command)...)
 	}
-	worker.refuse("lets nobody in", "cluster", "token")
+	worker.refuse("only etcd members issue join tokens", "cluster", "token")
 	worker.wantMetrics(`etcd_member_up{member="192.0.2.1"} 1`)
 	wantWorkerRefused(t, newIntruder(worker, t).store, "libnetwork/global/host/"+one.dnet("info", "--format", "{{.ControllerID}}"))
 

@@ -192,7 +192,7 @@ func (h *host) warnings() string {
 	log, _ := os.ReadFile(filepath.Join(h.dir(), "log"))
 	var lines []string
 	for line := range strings.Lines(string(log)) {
-		if !strings.Contains(line, "INFO") && !strings.Contains(line, "forward") && !strings.Contains(line, "store says") {
+		if !strings.Contains(line, "INFO") && !strings.Contains(line, "forward") && !strings.Contains(line, "etcd output") {
 			lines = append(lines, h.String()+": "+line)
 		}
 	}

@@ -48,7 +48,7 @@ func (c *Cluster) OpenStore() (engine.Store, error) {
 	s, err := engine.OpenStore("etcd", strings.Join(c.Stores(), ","), engine.StoreOptions{
 		Log: slog.Default(), TLS: c.Access.TLS, Dial: c.Access.Dial, Servers: c.Stores, Client: c.ID,
 	})
-	return s, cnm.Wrap("store of the cluster", err)
+	return s, cnm.Wrap("cluster store", err)
 }
 
 // Open opens the engine on the data dir, which no other process may have open. The sockets of containers'
@@ -56,7 +56,7 @@ func (c *Cluster) OpenStore() (engine.Store, error) {
 // settings name one.
 func Open(ctx context.Context, f *configfile.File, sockets engine.SocketStore, c *Cluster) (*engine.Engine, error) {
 	if err := MakeFolder(f.Daemon.ExecRoot); err != nil {
-		return nil, cnm.E("make folder of run-time files", cnm.Forbidden, err)
+		return nil, cnm.E("create the runtime directory", cnm.Forbidden, err)
 	}
 	config, err := engineConfig(f)
 	if err != nil {
@@ -106,7 +106,7 @@ func engineConfig(f *configfile.File) (engine.Config, error) {
 	if f.Cluster.Discovery != "" {
 		options := engine.NodeOptions{Self: f.Cluster.Address, Heartbeat: time.Duration(f.Cluster.Heartbeat) * time.Second}
 		if out.Nodes, err = engine.OpenNodes(f.Cluster.Discovery, options); err != nil {
-			return out, cnm.Wrap("discovery of nodes", err)
+			return out, cnm.Wrap("node discovery", err)
 		}
 	}
 	local, global := f.Scopes.Local.Client, f.Scopes.Global.Client
@@ -120,7 +120,7 @@ func engineConfig(f *configfile.File) (engine.Config, error) {
 	if options, err = storeOptions(global); err == nil {
 		out.Shared, err = engine.OpenStore(global.Provider, global.Address, options)
 	}
-	return out, cnm.Wrap("store of the global scope", err)
+	return out, cnm.Wrap("global-scope store", err)
 }
 
 func storeOptions(c configfile.Client) (engine.StoreOptions, error) {
@@ -140,7 +140,7 @@ func explain(path string, err error) error {
 	if holderErr != nil || pid == 0 || pid == os.Getpid() {
 		return err
 	}
-	return cnm.E("open "+path, cnm.Exists, fmt.Errorf("process %d (%s) has it: one daemon at a time may use a data dir; stop that one, or give another with --data-dir", pid, name))
+	return cnm.E("open "+path, cnm.Exists, fmt.Errorf("in use by process %d (%s): one daemon at a time may use a data dir; stop that one, or choose another with --data-dir", pid, name))
 }
 
 // MakeFolder makes a folder that all may enter and only root may change. One that is there stays as it is.

@@ -17,7 +17,7 @@ func passedFiles() ([]*os.File, error) {
 	ours, count := os.Getenv("LISTEN_PID") == strconv.Itoa(os.Getpid()), os.Getenv("LISTEN_FDS")
 	files := activation.Files(true)
 	if ours && len(files) == 0 && count != "0" { // the library ignores a bad count
-		return nil, cnm.E("sockets of systemd", cnm.Invalid, fmt.Errorf("$LISTEN_FDS is %q; want a number", count))
+		return nil, cnm.E("systemd sockets", cnm.Invalid, fmt.Errorf("$LISTEN_FDS is %q; want a number", count))
 	}
 	return files, nil
 }
@@ -30,7 +30,7 @@ func activatedListeners(files []*os.File, guarded protection) ([]net.Listener, e
 		_ = file.Close() // the listener has its own
 		if err != nil {
 			closeAll(all)
-			return nil, cnm.E(fmt.Sprintf("socket %q of systemd", file.Name()), cnm.Invalid, fmt.Errorf("is no listening stream socket: %w", err))
+			return nil, cnm.E(fmt.Sprintf("systemd socket %q", file.Name()), cnm.Invalid, fmt.Errorf("not a listening stream socket: %w", err))
 		}
 		all = append(all, listener)
 		if where, ok := listener.Addr().(*net.TCPAddr); ok {

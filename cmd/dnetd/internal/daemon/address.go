@@ -62,7 +62,7 @@ func parseAddress(text string) (address, error) {
 			return fail("want an absolute path in its shortest form, as in %s", settings.DefaultHost)
 		}
 		if len(rest) > maxSocketPath {
-			return fail("the path has %d bytes; a socket's has %d at most", len(rest), maxSocketPath)
+			return fail("the path has %d bytes; the limit for a socket is %d", len(rest), maxSocketPath)
 		}
 		return address{network: unixNetwork, where: rest, loopback: true}, nil
 	case scheme == string(tcpNetwork):

@@ -118,7 +118,7 @@ func (u *upkeep) listen(ctx context.Context, door *membership.Door, host *member
 				err = u.folder.ServeIdentity(ctx, listener, u.daemon.log)
 			}
 			if ctx.Err() == nil && door != nil {
-				u.daemon.log.Error("no host can join the cluster here; it is tried again", "at", at, "error", err)
+				u.daemon.log.Error("cannot accept join requests on this host; retrying", "at", at, "error", err)
 			} else if ctx.Err() == nil && !logged {
 				u.daemon.log.Warn("cannot prove this host's identity to other hosts; retrying", "at", at, "error", err)
 			}

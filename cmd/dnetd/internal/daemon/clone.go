@@ -35,7 +35,7 @@ func (p *part) bootPath() string { return filepath.Join(p.daemon.config.Daemon.E
 // noteBoot keeps a restart of the daemon from being taken for a boot.
 func (p *part) noteBoot() {
 	if err := errors.Join(backend.MakeFolder(p.daemon.config.Daemon.ExecRoot), os.WriteFile(p.bootPath(), nil, 0o600)); err != nil {
-		p.daemon.log.Warn("cannot note this boot; after a change of address, the next daemon first checks that it is not a clone", "error", err)
+		p.daemon.log.Warn("cannot record this boot; after a change of address, the next daemon first checks that it is not a clone", "error", err)
 	}
 }
 

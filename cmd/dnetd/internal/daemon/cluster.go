@@ -70,14 +70,14 @@ func (p *part) configured() string {
 // resume goes on with the membership that an earlier daemon had.
 func (p *part) resume() error {
 	if err := p.folder.Tidy(); err != nil {
-		p.daemon.log.Warn("what is left of an earlier membership stays", "error", err)
+		p.daemon.log.Warn("cannot remove the leftovers of an earlier cluster membership", "error", err)
 	}
 	host, err := p.folder.Load()
 	if errors.Is(err, cnm.NotFound) {
 		return nil
 	}
 	if err == nil && p.configured() != "" {
-		p.daemon.log.Warn("this host is in a cluster, but uses the store that is configured; remove one of the two",
+		p.daemon.log.Warn("this host is in a cluster, but uses the configured store; remove one of the two",
 			"store", p.configured(), "folder", string(p.folder))
 		return nil
 	}
@@ -177,7 +177,7 @@ func (p *part) state() (*membership.Host, *membership.Door) {
 }
 
 // errChanging is for a second command.
-var errChanging = cnm.E("", cnm.Conflict, errors.New("another command changes this host's membership at the moment; try again when it has ended"))
+var errChanging = cnm.E("", cnm.Conflict, errors.New("another command is changing this host's membership; try again when it has finished"))
 
 // enter begins a change that makes this host part of a cluster.
 func (p *part) enter() error {
@@ -185,14 +185,14 @@ func (p *part) enter() error {
 		return cnm.E("", cnm.Forbidden, fmt.Errorf("this host shares the store %s, which the daemon's configuration or --cluster-store names; remove it there, and restart the daemon", store))
 	}
 	if host, _ := p.state(); host != nil {
-		return cnm.E("", cnm.Exists, errors.New("this host is in a cluster already; to leave that: dnet cluster leave"))
+		return cnm.E("", cnm.Exists, errors.New("this host is in a cluster already; to leave it, run: dnet cluster leave"))
 	}
 	return nil
 }
 
 // Create implements httpserver.Membership.
 func (p *part) Create(ctx context.Context, asked httpapi.ClusterCreate) (out httpapi.ClusterInvitation, err error) {
-	const op = "begin a cluster"
+	const op = "create a cluster"
 	if !p.changing.TryLock() {
 		return out, cnm.Wrap(op, errChanging)
 	}
@@ -216,10 +216,10 @@ func (p *part) Create(ctx context.Context, asked httpapi.ClusterCreate) (out htt
 		host.Local = own
 	}
 	if host.Translated() && membership.IsOnLink(host.Address) {
-		return out, cnm.E(op, cnm.Invalid, fmt.Errorf("address %s is another machine's on this host's subnet; the address must be this host's, or its public one", host.Address))
+		return out, cnm.E(op, cnm.Invalid, fmt.Errorf("address %s belongs to another machine on this host's subnet; the address must be this host's, or its public one", host.Address))
 	}
 	if !host.Address.IsValid() {
-		return out, cnm.E(op, cnm.Invalid, errors.New("this host has no default route that tells its address; name the one that other hosts reach it at, by --address"))
+		return out, cnm.E(op, cnm.Invalid, errors.New("this host has no default route to detect its address from; set the address that other hosts reach it at with --address"))
 	}
 	if _, err := findStore(); err != nil {
 		return out, cnm.Wrap(op, err)
@@ -236,7 +236,7 @@ func (p *part) Create(ctx context.Context, asked httpapi.ClusterCreate) (out htt
 	if err := p.found(ctx, host, backup); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
-	p.daemon.log.Info("began a cluster", "address", host.Address)
+	p.daemon.log.Info("created a cluster", "address", host.Address)
 	if err := p.daemon.replace(ctx, func(context.Context) error { return nil }); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
@@ -331,7 +331,7 @@ func (p *part) Join(ctx context.Context, asked httpapi.ClusterJoin) (out httpapi
 	ctx, cancel := context.WithTimeout(ctx, networksTime)
 	defer cancel()
 	if err := p.daemon.engine().Cluster().Matched(ctx); err != nil {
-		p.daemon.log.Warn("the networks of the cluster are not here yet; they come by themselves", "error", err)
+		p.daemon.log.Warn("the cluster networks have not reached this host yet; they will appear automatically", "error", err)
 		out.Warning = fmt.Sprintf("etcd does not answer this host yet; open TCP port %d on its members", membership.StorePort)
 		return out, nil
 	}
@@ -351,7 +351,7 @@ func (p *part) Leave(ctx context.Context, force bool) (out httpapi.ClusterLeft, 
 		return out, cnm.Wrap(op, errOutside)
 	}
 	if out.Ended, err = p.retire(ctx, host, force); err != nil && !force {
-		return out, cnm.Wrap(op, fmt.Errorf("%w; with --force this host leaves all the same", err))
+		return out, cnm.Wrap(op, fmt.Errorf("%w; use --force to leave anyway", err))
 	}
 	if err := p.daemon.engine().Cluster().Leave(ctx); err != nil {
 		return out, cnm.Wrap(op, err)
@@ -397,7 +397,7 @@ func (p *part) retire(ctx context.Context, host *membership.Host, force bool) (l
 	}
 	hosts, err := e.Hosts(ctx)
 	if len(hosts) > 1 {
-		err = cnm.E("", cnm.Forbidden, fmt.Errorf("the store of the cluster is on this host, and %d others use it: the cluster ends with it; let them leave first", len(hosts)-1))
+		err = cnm.E("", cnm.Forbidden, fmt.Errorf("the cluster store runs on this host, and %d others use it: leaving would destroy the cluster; have them leave first", len(hosts)-1))
 	}
 	return true, err
 }
@@ -420,8 +420,8 @@ func (p *part) forget(ctx context.Context, host *membership.Host) (warning strin
 	if err == nil || errors.Is(err, cnm.Forbidden) { // a host that was removed has nothing there
 		return ""
 	}
-	p.daemon.log.Warn("the cluster's store keeps what this host had there", "error", err)
-	return fmt.Sprintf("the cluster's store does not answer, and keeps this host's names and addresses; free them on another host by: dnet cluster rm %s", engine.ShortID(host.ID))
+	p.daemon.log.Warn("cannot remove this host's records from the cluster store", "error", err)
+	return fmt.Sprintf("the cluster store does not answer, and keeps this host's names and addresses; to free them, run on another host: dnet cluster rm %s", engine.ShortID(host.ID))
 }
 
 // others are the stores on other hosts: this host's member may have been removed.

@@ -41,15 +41,15 @@ func (h *health) check(context.Context) httpapi.Health {
 	}
 	for _, folder := range folders {
 		if err := writable(folder); err != nil {
-			problems = append(problems, fmt.Sprintf("folder %q cannot be written to: %v", folder, err))
+			problems = append(problems, fmt.Sprintf("directory %q is not writable: %v", folder, err))
 		}
 	}
 	statistics := h.engine.Statistics()
 	if statistics.Firewall == "" {
-		problems = append(problems, "the packet filter cannot be told: its back end does not answer")
+		problems = append(problems, "the firewall backend does not answer")
 	}
 	if statistics.RepairError != "" {
-		problems = append(problems, "the packet filter was changed by another program and cannot be repaired: "+statistics.RepairError)
+		problems = append(problems, "the firewall was changed by another program and cannot be repaired: "+statistics.RepairError)
 	}
 	if problem := h.judge(statistics.Forwarder, time.Now()); problem != "" {
 		problems = append(problems, problem)
@@ -63,7 +63,7 @@ func (h *health) judge(now resolver.ForwarderStatistics, at time.Time) (problem 
 	defer h.mu.Unlock()
 	asked, failed := now.Asked-h.before.Asked, now.Failed-h.before.Failed
 	if asked >= fewQuestions && failed >= asked {
-		problem = fmt.Sprintf("no name server outside answers: the last %d questions failed, since %s; see resolv.conf of this host",
+		problem = fmt.Sprintf("no upstream DNS server answers: the last %d queries failed, since %s; check this host's resolv.conf",
 			asked, h.since.Format(time.RFC3339))
 	}
 	if at.Sub(h.since) >= judgedTime {

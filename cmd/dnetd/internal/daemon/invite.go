@@ -46,12 +46,12 @@ func (p *part) doorkeeper() (*membership.Host, *membership.Door, error) {
 		return nil, nil, p.whyHeld()
 	}
 	if door == nil {
-		return nil, nil, cnm.E("", cnm.Forbidden, fmt.Errorf("this host lets nobody in; ask one that keeps the cluster's store, such as %s", host.Stores[0].Addr()))
+		return nil, nil, cnm.E("", cnm.Forbidden, fmt.Errorf("only etcd members issue join tokens; run this command on %s", host.Stores[0].Addr()))
 	}
 	return host, door, nil
 }
 
-var errOutside = cnm.E("", cnm.NotFound, errors.New("this host is in no cluster; begin one by: dnet cluster init"))
+var errOutside = cnm.E("", cnm.NotFound, errors.New("this host is in no cluster; create one with: dnet cluster init"))
 
 // Revoke implements httpserver.Membership.
 func (p *part) Revoke() error {

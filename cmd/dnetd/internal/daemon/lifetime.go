@@ -83,7 +83,7 @@ func (l *lifetimes) Owner(ctx context.Context, pid int) (httpserver.Owner, error
 	}
 	local, isLocal := conn.(*net.UnixConn)
 	if !ok || !isLocal {
-		return httpserver.Owner{}, cnm.E("lifetime", cnm.Unsupported, errors.New("only a connection by the Unix socket tells which process asks"))
+		return httpserver.Owner{}, cnm.E("lifetime", cnm.Unsupported, errors.New("the calling process can be identified only over the Unix socket"))
 	}
 	find := func() (*process.Process, error) { return process.Peer(local) }
 	if pid != 0 {
@@ -126,11 +126,11 @@ func (l *lifetimes) Follow(sandboxID string, owner httpserver.Owner) error {
 		if p != nil {
 			err := p.Wait(ctx)
 			if closeErr := p.Close(); closeErr != nil {
-				l.log.Error("stop following a process", "process", owner.PID, "error", closeErr)
+				l.log.Error("stop watching a process", "process", owner.PID, "error", closeErr)
 			}
 			if err != nil {
 				if ctx.Err() == nil {
-					l.log.Error("follow a process", "process", owner.PID, "error", err)
+					l.log.Error("watch a process", "process", owner.PID, "error", err)
 				}
 				return
 			}
@@ -148,12 +148,12 @@ func (l *lifetimes) delete(sandboxID string, owner httpserver.Owner) {
 		if sb == nil {
 			return
 		}
-		l.log.Info("the owner of a sandbox has ended; deleting it", "container", sb.ContainerID, "process", owner.PID)
+		l.log.Info("the owner of a sandbox has exited; deleting the sandbox", "container", sb.ContainerID, "process", owner.PID)
 		err := l.engine.DeleteSandbox(context.WithoutCancel(l.ctx), sb)
 		if err == nil || errors.Is(err, cnm.NotFound) {
 			return
 		}
-		l.log.Error("delete the sandbox of a process that has ended", "sandbox", sandboxID, "error", err, "again", wait)
+		l.log.Error("delete the sandbox of an exited process", "sandbox", sandboxID, "error", err, "again", wait)
 		select {
 		case <-l.ctx.Done():
 			return
@@ -170,7 +170,7 @@ func (l *lifetimes) restore() {
 			continue
 		}
 		if err := l.Follow(rec.ID, owner); err != nil {
-			l.log.Error("follow the owner of a sandbox", "container", rec.ContainerID, "process", owner.PID, "error", err)
+			l.log.Error("watch the owner of a sandbox", "container", rec.ContainerID, "process", owner.PID, "error", err)
 		}
 	}
 }

@@ -49,14 +49,14 @@ func probe(path string) error {
 	case err != nil:
 		return cnm.E(op, cnm.Forbidden, err)
 	case info.Mode().Type() != fs.ModeSocket:
-		return cnm.E(op, cnm.Exists, errors.New("there is a file that is no socket; remove it, or name another path"))
+		return cnm.E(op, cnm.Exists, errors.New("the file exists and is not a socket; remove it, or choose another path"))
 	}
 	conn, err := net.Dial("unix", path)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return nil
 	case err != nil:
-		return cnm.E(op, cnm.Unavailable, fmt.Errorf("the socket that is there cannot be tried: %w", err))
+		return cnm.E(op, cnm.Unavailable, fmt.Errorf("cannot probe the existing socket: %w", err))
 	}
 	_ = conn.Close()
 	return cnm.E(op, cnm.Exists, errors.New("a daemon is already running there; stop it, or name another path"))
@@ -113,7 +113,7 @@ func groupID(name string) (int, error) {
 	}
 	group, err := user.LookupGroup(name)
 	if err != nil {
-		return 0, cnm.E(fmt.Sprintf("socket group %q", name), cnm.Invalid, errors.New("there is no such group; make it with groupadd, or name another"))
+		return 0, cnm.E(fmt.Sprintf("socket group %q", name), cnm.Invalid, errors.New("no such group; create it with groupadd, or choose another"))
 	}
 	return strconv.Atoi(group.Gid)
 }
@@ -122,7 +122,7 @@ func listenTCP(ctx context.Context, a address) (net.Listener, error) {
 	var listener net.ListenConfig
 	l, err := listener.Listen(ctx, "tcp", a.where)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return nil, cnm.E("listen at "+a.String(), cnm.Exists, errors.New("another program has the port; stop it, or name another port"))
+		return nil, cnm.E("listen at "+a.String(), cnm.Exists, errors.New("the port is in use by another program; stop it, or choose another port"))
 	}
 	if err != nil {
 		return nil, cnm.E("listen at "+a.String(), cnm.Unavailable, err)

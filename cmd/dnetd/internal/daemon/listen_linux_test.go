@@ -76,7 +76,7 @@ func TestSocketIsNotTakenFromTheLiving(t *testing.T) {
 	if err := os.WriteFile(path, []byte("precious"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := listenUnix(path, os.Getegid()); !errors.Is(err, cnm.Exists) || !strings.Contains(err.Error(), "no socket") {
+	if _, err := listenUnix(path, os.Getegid()); !errors.Is(err, cnm.Exists) || !strings.Contains(err.Error(), "not a socket") {
 		t.Errorf("over a file: got %v", err)
 	}
 	if text, err := os.ReadFile(path); err != nil || string(text) != "precious" {

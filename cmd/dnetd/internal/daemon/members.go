@@ -56,7 +56,7 @@ func (u *upkeep) run(ctx context.Context) {
 			failed = 0
 		}
 		if failed == manyFailures && ctx.Err() == nil {
-			u.daemon.log.Warn("this host's part in the cluster cannot be looked after; it is tried again", "error", err)
+			u.daemon.log.Warn("cannot maintain this host's cluster membership; retrying", "error", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -131,7 +131,7 @@ func (u *upkeep) follow(ctx context.Context) error {
 		return errChanging
 	}
 	defer u.changing.Unlock()
-	u.daemon.log.Info("the cluster has another store")
+	u.daemon.log.Info("the cluster store has changed")
 	if err := u.daemon.replace(ctx, func(context.Context) error { return nil }); err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (u *upkeep) renew(ctx context.Context) error {
 	if err := u.folder.Renew(ctx, false); err != nil {
 		return err
 	}
-	u.daemon.log.Info("renewed this host's certificate of the cluster")
+	u.daemon.log.Info("renewed this host's cluster certificate")
 	return nil
 }
 
@@ -209,8 +209,8 @@ func (u *upkeep) move(ctx context.Context, all []members.Member) error {
 	if was.Member && !others {
 		if u.lost != address {
 			u.lost = address
-			u.daemon.log.Error("this host has another address, and keeps the cluster's data: the other hosts look for them at the old one; "+
-				"give it the old address back, in the settings of your network or as a second one", "address", address, "old", was.Address)
+			u.daemon.log.Error("this host is an etcd member and its address has changed: the other hosts still use the old one; "+
+				"give it the old address back, in your network settings or as a secondary address", "address", address, "old", was.Address)
 		}
 		return nil
 	}
@@ -232,7 +232,7 @@ func (u *upkeep) move(ctx context.Context, all []members.Member) error {
 	u.mu.Lock()
 	u.know(&is)
 	u.mu.Unlock()
-	u.daemon.log.Info("this host has another address in the cluster", "address", address, "before", was.Address)
+	u.daemon.log.Info("this host's cluster address has changed", "address", address, "before", was.Address)
 	u.listen(ctx, door, &is)
 	return nil
 }
@@ -293,14 +293,14 @@ func (p *part) match(all []members.Member) (*membership.Host, error) {
 
 // become begins another part in the store, or ends it. The caller holds the lock.
 func (p *part) become(host *membership.Host) (*membership.Host, error) {
-	p.daemon.log.Info("this host's part in the cluster's store changes", "keeps it", host.Member)
+	p.daemon.log.Info("this host's etcd membership is changing", "keeps it", host.Member)
 	if p.store != nil {
 		p.store.stop()
 		p.store = nil
 	}
 	// What an earlier member of this host has left is worth nothing: the new one gets all from the others.
 	if err := os.RemoveAll(p.folder.Store()); err != nil {
-		return nil, cnm.E("remove an earlier member's data", cnm.Forbidden, err)
+		return nil, cnm.E("remove old etcd data", cnm.Forbidden, err)
 	}
 	if err := p.folder.Update(*host); err != nil {
 		return nil, err
@@ -369,7 +369,7 @@ func (p *part) Expel(ctx context.Context, address netip.Addr, remove func(contex
 		return remove(ctx)
 	}
 	if at := netip.AddrPortFrom(address, membership.StorePort); len(host.Stores) == 1 && host.Stores[0] == at {
-		return cnm.E(op, cnm.Forbidden, errors.New("it alone keeps the data of the cluster, which would end with it; let it leave there, by: dnet cluster leave"))
+		return cnm.E(op, cnm.Forbidden, errors.New("it is the only etcd member, so removing it would destroy the cluster; run on that host: dnet cluster leave"))
 	}
 	client, err := members.Open(host, p.access)
 	if err != nil {
@@ -382,7 +382,7 @@ func (p *part) Expel(ctx context.Context, address netip.Addr, remove func(contex
 		return client.Retire(ctx, address)
 	}
 	if err := retire(); err != nil {
-		return cnm.E(op, cnm.Unavailable, fmt.Errorf("without it, too few hosts keep the data of the cluster: start those that are away, or remove them first: %w", err))
+		return cnm.E(op, cnm.Unavailable, fmt.Errorf("without it, the cluster would lose quorum: start the etcd members that are down, or remove them first: %w", err))
 	}
 	if err := remove(ctx); err != nil {
 		return err

@@ -19,8 +19,8 @@ func (d *daemon) needDefaultNetwork(ctx context.Context) {
 		return
 	}
 	if err := d.makeDefaultNetwork(ctx, name); err != nil {
-		d.log.Warn("the default network cannot be made: name another one for containers; "+
-			"to have it, remove the cause and restart the daemon; to do without, start it with --no-default-network", "network", name, "error", err)
+		d.log.Warn("the default network cannot be created: name another one for containers; "+
+			"fix the cause and restart the daemon, or start it with --no-default-network", "network", name, "error", err)
 	}
 }
 
@@ -44,7 +44,7 @@ func (d *daemon) makeDefaultNetwork(ctx context.Context, name string) error {
 	if _, err := d.engine().CreateNetwork(ctx, draft); err != nil {
 		return err
 	}
-	d.log.Info("made the default network", "network", name, "bridge", d.config.Dnet.DefaultBridge)
+	d.log.Info("created the default network", "network", name, "bridge", d.config.Dnet.DefaultBridge)
 	return nil
 }
 
@@ -56,7 +56,7 @@ const optBridge = "com.docker.network.bridge.name"
 func (d *daemon) compareBridge(n *engine.Network) {
 	has := n.Options[optBridge]
 	if wanted := d.config.Dnet.DefaultBridge; has != "" && has != wanted {
-		d.log.Warn("the default network stays on its bridge; delete the network to have it made on the one that is configured",
+		d.log.Warn("the default network stays on its bridge; delete the network to have it re-created on the configured bridge",
 			"network", n.Name, "bridge", has, "configured", wanted)
 	}
 }
@@ -74,7 +74,7 @@ func (d *daemon) defaultSubnet(ctx context.Context) (none engine.PoolConfig, err
 	}
 	if subnet != "" && subnet != address.Masked().String() {
 		return none, cnm.E("default network", cnm.Invalid, fmt.Errorf(
-			"bridge %q has the address %s, which is not in the subnet %q that is configured; configure that of the bridge, or another bridge", d.config.Dnet.DefaultBridge, address, subnet))
+			"bridge %q has the address %s, which is not in the configured subnet %q; configure the bridge's subnet, or another bridge", d.config.Dnet.DefaultBridge, address, subnet))
 	}
 	return engine.PoolConfig{Pool: address.Masked(), Gateway: address.Addr()}, nil
 }
@@ -104,7 +104,7 @@ func (d *daemon) bridgeAddress(ctx context.Context) (netip.Prefix, error) {
 // clean deletes all that the engine has, and says how far it has come.
 func (d *daemon) clean(ctx context.Context) {
 	if err := d.engine().Access.Close(ctx); err != nil {
-		d.log.Warn("clean up: the WireGuard peers stay", "error", err)
+		d.log.Warn("clean up: cannot remove the WireGuard peers", "error", err)
 	}
 	v := d.engine().View()
 	sandboxes, networks := v.Sandboxes(), v.Networks()
@@ -112,7 +112,7 @@ func (d *daemon) clean(ctx context.Context) {
 	step := func(what, name string, err error) {
 		done++
 		if err != nil && !errors.Is(err, cnm.NotFound) {
-			d.log.Warn("clean up: this stays", what, name, "done", done, "of", total, "error", err)
+			d.log.Warn("clean up: cannot delete", what, name, "done", done, "of", total, "error", err)
 			return
 		}
 		d.log.Info("clean up: deleted", what, name, "done", done, "of", total)

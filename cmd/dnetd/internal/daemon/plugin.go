@@ -48,14 +48,14 @@ func (d *daemon) servePlugin(ctx context.Context) (stop func(), err error) {
 	var group sync.WaitGroup
 	group.Go(func() {
 		if err := p.Serve(ctx, d.config.Dnet.ShutdownTimeout); err != nil {
-			d.log.Error("the plugin does not answer any more; start the daemon again", "plugin", name, "error", err)
+			d.log.Error("the plugin has stopped serving; restart the daemon", "plugin", name, "error", err)
 		}
 	})
 	return func() {
 		cancel()
 		group.Wait()
 		if err := p.Close(); err != nil {
-			d.log.Error("end the plugin", "plugin", name, "error", err)
+			d.log.Error("stop the plugin", "plugin", name, "error", err)
 		}
 	}, nil
 }

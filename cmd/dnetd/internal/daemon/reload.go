@@ -17,11 +17,11 @@ import (
 // certificates and the token. A file that is wrong changes nothing.
 func (d *daemon) reload() {
 	if err := d.notifier.reloading(); err != nil {
-		d.log.Error("tell systemd", "error", err)
+		d.log.Error("notify systemd", "error", err)
 	}
 	defer func() {
 		if err := d.notifier.send("READY=1"); err != nil {
-			d.log.Error("tell systemd", "error", err)
+			d.log.Error("notify systemd", "error", err)
 		}
 	}()
 	fresh, path, err := d.options.load()
@@ -57,7 +57,7 @@ func (d *daemon) reload() {
 		refused = append(refused, "dnet.tokenfile")
 	}
 	for _, key := range refused {
-		d.log.Warn("reload: this changes at the next start only", "key", key)
+		d.log.Warn("reload: this change takes effect only after a restart", "key", key)
 	}
 	d.log.Info("reloaded", "file", path)
 }

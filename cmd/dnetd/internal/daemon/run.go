@@ -56,7 +56,7 @@ type daemon struct {
 const signalBacklog = 8
 
 // errHurried is what Run returns after a second signal.
-var errHurried = cnm.E("end", cnm.Unavailable, errors.New("cut short by a second signal; the next start repairs what was left half way"))
+var errHurried = cnm.E("end", cnm.Unavailable, errors.New("interrupted by a second signal; the next start repairs unfinished changes"))
 
 // Run runs the daemon until ctx is done, or a signal tells it to end: SIGTERM and SIGINT.
 // Containers stay connected, and the next daemon finds them, unless the configuration asks
@@ -93,7 +93,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	defer func() {
 		if err = errors.Join(err, d.close()); err == nil {
-			d.log.Info("the daemon has ended")
+			d.log.Info("the daemon has stopped")
 		}
 	}()
 	if pidFile := d.config.Dnet.PIDFile; pidFile != "" {
@@ -223,7 +223,7 @@ func (d *daemon) listen(ctx context.Context, files []*os.File) (_ []listener, er
 		switch a.network {
 		case activated:
 			if len(passed) == 0 {
-				return nil, cnm.E("listen at "+a.String(), cnm.NotFound, errors.New("systemd has passed on no sockets; start the daemon by its socket unit, or name an address"))
+				return nil, cnm.E("listen at "+a.String(), cnm.NotFound, errors.New("systemd passed no sockets; start the daemon through its socket unit, or specify an address"))
 			}
 			continue
 		case unixNetwork:

@@ -37,7 +37,7 @@ func (d *daemon) serve(ctx context.Context, listeners []listener) error {
 		servers = append(servers, s)
 		group.Go(func() {
 			if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-				failed <- cnm.E("answer at "+l.name, cnm.Internal, err)
+				failed <- cnm.E("serve at "+l.name, cnm.Internal, err)
 			}
 		})
 		d.log.Info("listening", "at", l.name)
@@ -45,11 +45,11 @@ func (d *daemon) serve(ctx context.Context, listeners []listener) error {
 	defer group.Wait()
 	stopWatchdog := d.watchdog(ctx)
 	if err := d.notifier.send("READY=1"); err != nil {
-		d.log.Error("tell systemd", "error", err)
+		d.log.Error("notify systemd", "error", err)
 	}
 	err := d.wait(ctx, failed)
 	if tellErr := d.notifier.send("STOPPING=1"); tellErr != nil {
-		d.log.Error("tell systemd", "error", tellErr)
+		d.log.Error("notify systemd", "error", tellErr)
 	}
 	hurried := d.unlessHurried(func() {
 		stopWatchdog()
@@ -112,7 +112,7 @@ func (d *daemon) shutDown(servers []*http.Server) {
 	for _, s := range servers {
 		group.Go(func() {
 			if err := s.Shutdown(ctx); err != nil {
-				d.log.Warn("some requests were cut short", "error", err)
+				d.log.Warn("some requests were interrupted", "error", err)
 				_ = s.Close()
 			}
 		})
@@ -147,7 +147,7 @@ func (d *daemon) watchdog(ctx context.Context) (stop func()) {
 			}
 			d.engine().View().Networks() // it does not return if a lock is held for ever
 			if err := d.notifier.send("WATCHDOG=1"); err != nil {
-				d.log.Error("tell systemd", "error", err)
+				d.log.Error("notify systemd", "error", err)
 			}
 		}
 	})

@@ -86,7 +86,7 @@ type gate struct {
 }
 
 // errEnding is for requests that come while the daemon ends.
-var errEnding = cnm.E("", cnm.Unavailable, errors.New("the daemon is ending; try again when it has started"))
+var errEnding = cnm.E("", cnm.Unavailable, errors.New("the daemon is shutting down; try again after it has restarted"))
 
 // passKey finds what a request has entered the gate with.
 type passKey struct{}
@@ -137,7 +137,7 @@ func (d *daemon) replace(ctx context.Context, change func(context.Context) error
 	changeErr := change(ctx)
 	if err := d.open(ctx); err != nil {
 		g.closed = true
-		d.broken <- cnm.Wrap("open the data dir again", err)
+		d.broken <- cnm.Wrap("reopen the data dir", err)
 		return errors.Join(changeErr, err)
 	}
 	if g.ending.Load() {

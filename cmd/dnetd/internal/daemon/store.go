@@ -53,7 +53,7 @@ func findStore() (string, error) {
 	}
 	path := filepath.Join(filepath.Dir(self), storeProgram)
 	if _, err := exec.LookPath(path); err != nil {
-		return "", cnm.E("find "+storeProgram, cnm.Unavailable, fmt.Errorf("it keeps the cluster's data, and is not in %s; install it beside dnetd", filepath.Dir(self)))
+		return "", cnm.E("find "+storeProgram, cnm.Unavailable, fmt.Errorf("it runs the cluster store, and is not in %s; install it beside dnetd", filepath.Dir(self)))
 	}
 	return path, nil
 }
@@ -75,7 +75,7 @@ func (s *storeProcess) await(ctx context.Context) error {
 	case <-ctx.Done():
 		return cnm.E("", cnm.Unavailable, context.Cause(ctx))
 	case <-time.After(storeStart):
-		return cnm.E("start the store", cnm.Timeout, fmt.Errorf("it does not answer within %s; the daemon's log says more", storeStart))
+		return cnm.E("start the store", cnm.Timeout, fmt.Errorf("no answer within %s; see the daemon's log", storeStart))
 	}
 }
 
@@ -93,11 +93,11 @@ func (s *storeProcess) keep(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		s.tell(cnm.E("run the cluster's store on this host", cnm.Unavailable, err))
+		s.tell(cnm.E("run the cluster store on this host", cnm.Unavailable, err))
 		if time.Since(start) > lasted {
 			wait = firstStart
 		}
-		s.log.Error("the member of the cluster's store has ended; it is started again", "error", err, "in", wait)
+		s.log.Error("the etcd member has exited; restarting it", "error", err, "in", wait)
 		select {
 		case <-ctx.Done():
 			return
@@ -146,7 +146,7 @@ func (s *storeProcess) run(ctx context.Context) error {
 	group.Go(func() {
 		if line, err := bufio.NewReader(io.LimitReader(output, longestLine)).ReadString('\n'); err == nil && line == "ready\n" {
 			s.tell(nil)
-			s.log.Info("the member of the cluster's store answers")
+			s.log.Info("the etcd member is ready")
 		}
 		_, _ = io.Copy(io.Discard, output)
 	})
@@ -169,6 +169,6 @@ func (s *storeProcess) follow(ctx context.Context, messages io.Reader) (last str
 		if ctx.Err() != nil { // it says what it closes
 			level = slog.LevelDebug
 		}
-		s.log.Log(ctx, level, "the cluster's store says", "message", last)
+		s.log.Log(ctx, level, "etcd output", "message", last)
 	}
 }

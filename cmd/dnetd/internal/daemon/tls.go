@@ -45,7 +45,7 @@ func (c *certificates) config() *tls.Config {
 			if current := c.current.Load(); current != nil {
 				return current, nil
 			}
-			return nil, errors.New("there are no certificates")
+			return nil, errors.New("no certificates found")
 		},
 	}
 }
