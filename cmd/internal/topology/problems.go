@@ -25,7 +25,7 @@ func (o *Overview) problems(health httpapi.Health, unlisted error) []Problem {
 	if unlisted != nil {
 		out = append(out, Problem{httpapi.LevelError, "The cluster's hosts cannot be listed", unlisted.Error(), "dnet doctor"})
 	} else if o.LastView {
-		out = append(out, Problem{httpapi.LevelError, "No quorum", "This host does not reach the cluster store, so networks, services and policies cannot change. " +
+		out = append(out, Problem{httpapi.LevelError, "No quorum", "This host cannot reach the cluster store, so networks, services and policies cannot change. " +
 			"This is its last view.", "dnet doctor"})
 	}
 	if down := o.hostsIn(StateDown); len(down) > 0 {
