@@ -40,11 +40,11 @@ func foreign(r *http.Request, name string) error {
 	}
 	host = strings.Trim(host, "[]")
 	if _, err := netip.ParseAddr(host); err != nil && !strings.EqualFold(host, "localhost") && (name == "" || !strings.EqualFold(host, name)) {
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("host %q: is not known to lead here; open the page by an address, or name the host in --listen", host))
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("host %q: not an allowed host name; open the page by IP address, or pass the name to --listen", host))
 	}
 	if origin := r.Header.Get("Origin"); origin != "" {
 		if from, err := url.Parse(origin); err != nil || !strings.EqualFold(from.Host, r.Host) {
-			return cnm.E("", cnm.Forbidden, fmt.Errorf("origin %q: pages of others get no answer", origin))
+			return cnm.E("", cnm.Forbidden, fmt.Errorf("origin %q: cross-origin requests are not allowed", origin))
 		}
 	}
 	// Browsers say where a request is from (Fetch Metadata). A link to the page may be anywhere.
@@ -55,5 +55,5 @@ func foreign(r *http.Request, name string) error {
 	if r.URL.Path == "/" && r.Header.Get("Sec-Fetch-Dest") == "document" {
 		return nil
 	}
-	return cnm.E("", cnm.Forbidden, errors.New("pages of others get no answer"))
+	return cnm.E("", cnm.Forbidden, errors.New("cross-origin requests are not allowed"))
 }

@@ -12,9 +12,9 @@ let shown = "";
 /** @param {Model | null} model @param {Contact} contact @returns {Problem[]} */
 function problemsOf(model, { error, slow, at }) {
 	const age = at ? `Everything below is from ${clock(at)}.` : "";
-	if (error) return [{ level: "error", title: "The daemon does not answer", detail: `${age} Error: ${error}` }];
+	if (error) return [{ level: "error", title: "The daemon is not responding", detail: `${age} Error: ${error}` }];
 	const known = model?.overview.problems ?? [];
-	return slow ? [...known, { level: "warning", title: "The daemon is slow to answer", detail: age }] : known;
+	return slow ? [...known, { level: "warning", title: "The daemon is slow to respond", detail: age }] : known;
 }
 
 /** @param {Problem} problem */
@@ -69,7 +69,7 @@ export function showHealth(model, contact) {
 	write("verdict", verdict(model, contact, problems), level);
 	document.title = level === "error" ? `${problems[0].title} · dnet` : "dnet";
 	document.body.classList.toggle("outdated", contact.error !== "");
-	if (contact.error) write("state", "No news from the daemon", "away");
+	if (contact.error) write("state", "No response from the daemon", "away");
 	else if (contact.slow || !model) write("state", "Waiting for the daemon", "");
 	else if (model.cluster) write("state", `${model.overview.last_view ? "Last view of" : "Seen from"} ${model.hosts[0].name || "this host"}`, "");
 	else write("state", "Live", "");

@@ -30,7 +30,7 @@ let poll = 0;
 
 /** @param {string} path @returns {Promise<string>} JSON */
 async function ask(path) {
-	const response = await fetch(path).catch(() => Promise.reject(new Error("no connection; does “dnet web” still run?")));
+	const response = await fetch(path).catch(() => Promise.reject(new Error("no connection; is “dnet web” still running?")));
 	if (!response.ok) throw new Error((await response.json()).message);
 	return response.text();
 }

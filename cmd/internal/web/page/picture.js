@@ -86,7 +86,7 @@ export class Picture {
 		const rank = { down: 0, silent: 1, unknown: 2, up: 2 };
 		const tiles = hosts.toSorted((a, b) => rank[a.state] - rank[b.state]).map((host) => hostTile(host, sizes.get(host)?.length ?? 0, hosts.length > detailedHosts));
 		const items = (cluster ? [...tiles, outsideTile()] : [outsideTile(), ...tiles]).map((tile) => element("li", null, tile));
-		if (!cluster) return element("ul", { class: "places", "aria-label": "Beside containers" }, ...items);
+		if (!cluster) return element("ul", { class: "places", "aria-label": "Host and outside" }, ...items);
 		return oneTabStop(element("ul", { class: hosts.length > detailedHosts ? "hosts many" : "hosts", "aria-label": "Hosts" }, ...items));
 	}
 
@@ -112,7 +112,7 @@ export class Picture {
 	network(network, shown) {
 		const hosts = new Set(network.containers.map((one) => one.host));
 		const where = network.shared ? `on ${count(hosts.size, "host", "hosts")}` : this.model.cluster && `${this.model.hosts[0].name || "this host"} only`;
-		const about = [...network.subnets, network.driver, network.internal && "internal: no way out", where].filter(Boolean).join(" · ");
+		const about = [...network.subnets, network.driver, network.internal && "internal: no egress", where].filter(Boolean).join(" · ");
 		const lost = network.containers.filter((one) => one.host.state === "down").length;
 		return element("section", { class: `network ${this.hue(network)}`, "aria-label": network.id ? `network ${network.name}` : network.name, "data-network": network.name },
 			element("h3", null, element("bdi", null, network.name), element("small", null, about),

@@ -38,7 +38,7 @@ export function hostTile(host, containers, brief) {
 	out.classList.add(host.state);
 	const notes = [host.own && "this host", host.etcd && "etcd", host.relay && `relayed by ${host.relay}`].filter(Boolean).join(" · ");
 	const size = [host.address, count(containers, "container", "containers")].filter(Boolean).join(" · ");
-	if (host.state !== "up") line(out, host.state + (host.silent ? `, not heard since ${clock(new Date(host.silent))}` : ""), "state");
+	if (host.state !== "up") line(out, host.state + (host.silent ? `, last seen ${clock(new Date(host.silent))}` : ""), "state");
 	if (brief && host.state !== "down" && host.state !== "silent") {
 		out.title = size;
 		out.classList.add("brief");

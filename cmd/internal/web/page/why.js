@@ -80,19 +80,19 @@ export class Why {
 		if (sender && this.chosen.from === key) {
 			this.form.reset();
 		} else if (sender) {
-			if (!this.fill(sender, subject)) return this.say("That has no address here: type one under “To”.", "");
+			if (!this.fill(sender, subject)) return this.say("That destination has no address here: enter one under “To”.", "");
 			this.chosen.to = key;
 			this.ask();
 		} else if (subject.kind === "service") {
-			this.say("A service only receives. Click the source first.", "");
+			this.say("A service cannot be a source. Click the source first.", "");
 		} else if (subject.kind === "container" && !subject.one.id) {
-			this.say("An endpoint without a container sends nothing.", "");
+			this.say("An endpoint without a container cannot be a source.", "");
 		} else {
 			this.form.reset();
 			this.chosen.from = key;
 			this.field("from").value = subject.kind === "container" ? subject.one.id : subject.kind;
 			this.field("host").value = hostOf(subject)?.key ?? "";
-			this.say(`${tile.querySelector("b")?.textContent} sends. Now click the destination.`, "");
+			this.say(`${tile.querySelector("b")?.textContent} is the source. Now click the destination.`, "");
 			this.mark();
 		}
 	}
@@ -136,7 +136,7 @@ export class Why {
 		const question = new URLSearchParams([...new FormData(this.form)].map(([name, value]) => [name, String(value)]));
 		const host = this.model?.hosts.find((host) => !host.own && host.key === question.get("host"));
 		const sender = this.senders().find((one) => one.host.key === question.get("host"));
-		this.say(host ? `Asking ${host.name}${host.state === "down" ? ", which is down" : ""}…` : "Looking…", "");
+		this.say(host ? `Asking ${host.name}${host.state === "down" ? ", which is down" : ""}…` : "Checking…", "");
 		this.mark();
 		try {
 			const response = await fetch(`why?${question}`, { signal });
@@ -145,7 +145,7 @@ export class Why {
 			else this.say(answer.message, "unknown");
 		} catch {
 			if (signal.aborted) return; // there is a newer question
-			this.say("There is no answer. Does “dnet web” still run?", "unknown");
+			this.say("No response. Is “dnet web” still running?", "unknown");
 		}
 		this.mark();
 	}
@@ -170,7 +170,7 @@ export class Why {
 		const out = element("div", { class: "next" }, element("p", null, element("b", null, host ? `Next, on ${host.name}: ` : "Next: "), text));
 		const found = text.match(/dnet why (\S+) (\S+):(\d+)(?:\/(\w+))?$/);
 		if (found) {
-			const button = element("button", { type: "button" }, "Ask that");
+			const button = element("button", { type: "button" }, "Explain that");
 			button.addEventListener("click", () => {
 				this.field("host").value = host?.key ?? "";
 				this.field("from").value = found[1];
