@@ -58,15 +58,15 @@ func (h *clusterHealth) findLagging(ctx context.Context, e engine.Inside) {
 }
 
 func (x *examination) checkQuorum() []complaint {
-	const fix = "start the hosts that run etcd and check the path to them; until then, this host works from its last view"
+	const fix = "start the etcd members and check the path to them; until then, this host works from its last view"
 	switch h := x.cluster; {
 	case h.outage != nil:
-		return []complaint{wrong(fix, "the cluster store is unreachable or has no quorum, for %s: networks, services and policies cannot change: %s",
+		return []complaint{wrong(fix, "the cluster store is unreachable or has no quorum (for %s): networks, services and policies cannot change: %s",
 			time.Since(h.outage.Since).Round(time.Second), plain(h.outage.Err.Error()))}
 	case h.member && !h.live:
 		return []complaint{warn(fix, "the cluster store has not answered since the daemon started")}
 	case h.trouble != nil:
-		return []complaint{warn("", "other hosts do not know all endpoints of this one: %s", plain(h.trouble.Error()))}
+		return []complaint{warn("", "some endpoints of this host are not visible to other hosts: %s", plain(h.trouble.Error()))}
 	}
 	return nil
 }
@@ -75,19 +75,20 @@ func (x *examination) checkPeers() (out []complaint) {
 	for _, p := range x.cluster.peers {
 		name := plain(p.Name)
 		if p.Down() {
-			out = append(out, warn(fmt.Sprintf("if it runs, check the firewalls between the hosts with: dnet cluster top; if it is gone for good: dnet cluster rm %s", name),
+			out = append(out, warn(fmt.Sprintf("if it is up, check the firewalls between the hosts with: dnet cluster top; if it is lost: dnet cluster rm %s", name),
 				"host %q answers no probes through %s: its backends get no new connections", name, downTunnels(p)))
 		}
 		for _, network := range p.Fenced {
-			out = append(out, warn("start its daemon", "host %q is cut off from network %q: addresses that it knows have been used again", name, network))
+			out = append(out, warn("start its daemon", "host %q is cut off from network %q: addresses that it knows have been reassigned", name, network))
 		}
 	}
 	for _, l := range x.cluster.lagging {
-		out = append(out, warn("see that its daemon runs and reaches the cluster store", "host %q does not enforce the current policies of network %q yet", l[1], l[0]))
+		out = append(out, warn("check that its daemon is running and can reach the cluster store",
+			"host %q does not enforce the current policies of network %q yet", l[1], l[0]))
 	}
 	out = append(out, x.cluster.paths.complaints(x.cluster.peers)...)
 	if len(x.cluster.legacy) > 0 {
-		out = append(out, inform("upgrade them", "hosts %s run an earlier release: they are judged by heartbeats, and no host keeps spare addresses",
+		out = append(out, inform("upgrade them", "hosts %s run an earlier release: their liveness is based on heartbeats, and no host keeps spare addresses",
 			plain(strings.Join(x.cluster.legacy, ", "))))
 	}
 	return out
@@ -110,7 +111,7 @@ func (x *examination) checkQueue() (out []complaint) {
 		if n := x.networks[f.ID]; n != nil {
 			subject += fmt.Sprintf(" in network %q", n.Name)
 		}
-		out = append(out, warn("", "%s cannot be applied, for %s: %s", subject, time.Since(f.Since).Round(time.Second), plain(f.Err.Error())))
+		out = append(out, warn("", "%s cannot be applied (failing for %s): %s", subject, time.Since(f.Since).Round(time.Second), plain(f.Err.Error())))
 	}
 	return out
 }

@@ -56,15 +56,15 @@ func (x *examination) checkClusterPorts() (out []complaint) {
 			if o.link == "" {
 				names = append(names, fmt.Sprintf("%s/%s", o.portText("-"), o.protocol))
 			} else {
-				names = append(names, "VXLAN from the links "+o.link)
+				names = append(names, "VXLAN on interfaces "+o.link)
 			}
 		}
 		fix := x.openInput(c, link, first, closed)
-		const message = "chain %q of table \"%s %s\" drops what %s: %s"
+		const message = "chain %q of table \"%s %s\" drops %s: %s"
 		if x.cluster.member {
-			out = append(out, warn(fix, message, c.Name, c.Family, c.Table, "other hosts send", strings.Join(names, ", ")).runnable())
+			out = append(out, warn(fix, message, c.Name, c.Family, c.Table, "traffic from other hosts", strings.Join(names, ", ")).runnable())
 		} else {
-			out = append(out, inform(fix, message, c.Name, c.Family, c.Table, "the hosts of a cluster would send", strings.Join(names, ", ")))
+			out = append(out, inform(fix, message, c.Name, c.Family, c.Table, "traffic that a cluster would need", strings.Join(names, ", ")))
 		}
 	}
 	return out
@@ -79,7 +79,7 @@ func (x *examination) closedToPeers(c survey.Chain, uplink string) (out []compla
 		}
 		closed := []opening{{protocol: netstate.UDP, ports: netstate.PortRange{First: port, Last: port}}}
 		out = append(out, warn(x.openInput(c, uplink, c.Blocker(p), closed),
-			"chain %q of table \"%s %s\" drops what a WireGuard peer sends: %d/udp", c.Name, c.Family, c.Table, port).runnable())
+			"chain %q of table \"%s %s\" drops traffic from a WireGuard peer: %d/udp", c.Name, c.Family, c.Table, port).runnable())
 	}
 	return out
 }

@@ -30,7 +30,7 @@ func (x *examination) checkKernel() []complaint {
 		if a.Name == "network namespaces" || a.Name == "connection tracking" && x.backend != "none" {
 			level = wrong
 		}
-		out = append(out, level(fix, "kernel %s cannot do this: %s (%s)", x.machine.Release, a.Name, a.Reason))
+		out = append(out, level(fix, "kernel %s lacks a required feature: %s (%s)", x.machine.Release, a.Name, a.Reason))
 	}
 	return out
 }
@@ -38,9 +38,10 @@ func (x *examination) checkKernel() []complaint {
 func (x *examination) checkFirewall() []complaint {
 	switch x.backend {
 	case "none":
-		return []complaint{warn(`set the firewall back end to "nftables" or "iptables"`, "nothing is filtered: networks are not kept apart, and no port is published but by proxy")}
+		return []complaint{warn(`set the firewall backend to "nftables" or "iptables"`,
+			"the firewall is disabled: networks are not isolated, and ports are published only through the userland proxy")}
 	case "":
-		return []complaint{wrong("install the package nftables or iptables, or boot a kernel with CONFIG_NF_TABLES", "there is no packet filter that could be used")}
+		return []complaint{wrong("install the nftables or iptables package, or boot a kernel with CONFIG_NF_TABLES", "no firewall backend is available")}
 	}
 	return nil
 }
@@ -67,7 +68,7 @@ func (x *examination) checkForwarding() []complaint {
 	}{{need4, "IPv4", keyForward4}, {need6, "IPv6", keyForward6}} {
 		if value, known := x.machine.Sysctls[family.key]; family.needed && known && value == "0" {
 			key := strings.ReplaceAll(family.key, "/", ".")
-			out = append(out, wrong(x.forwardCommand(family.key), "the host forwards no %s packets, so that containers get nowhere: %s is 0", family.name, key))
+			out = append(out, wrong(x.forwardCommand(family.key), "%s forwarding is disabled, so containers have no external connectivity: %s is 0", family.name, key))
 		}
 	}
 	return out
@@ -90,30 +91,31 @@ func (x *examination) checkReversePath() []complaint {
 	if x.machine.Sysctls[keyRPFilter] != "1" {
 		return nil
 	}
-	return []complaint{inform("sysctl -w net.ipv4.conf.all.rp_filter=2, if it does", "the host drops what comes by another link than it would answer by (rp_filter is 1); "+
-		"that hurts hosts with several ways out")}
+	return []complaint{inform("sysctl -w net.ipv4.conf.all.rp_filter=2, if this host is affected",
+		"strict reverse path filtering drops asymmetrically routed packets (rp_filter is 1); "+
+			"this affects hosts with several uplinks")}
 }
 
 func (x *examination) checkBridgeNetfilter() []complaint {
 	if x.machine.Sysctls[keyBridged4] != "1" && x.machine.Sysctls[keyBridged6] != "1" {
 		return nil
 	}
-	return []complaint{inform("sysctl -w net.bridge.bridge-nf-call-iptables=0 net.bridge.bridge-nf-call-ip6tables=0, if nobody else needs it",
-		"what stays on a bridge passes the rules for IP as well (br_netfilter), which takes time and lets the rules of others drop it")}
+	return []complaint{inform("sysctl -w net.bridge.bridge-nf-call-iptables=0 net.bridge.bridge-nf-call-ip6tables=0, if no other software needs it",
+		"bridged traffic also traverses the IP firewall (br_netfilter), which is slower and lets other programs' rules drop it")}
 }
 
 func (x *examination) checkForeignChains() []complaint {
 	var out []complaint
 	for _, c := range x.foreignChains("forward") {
 		if fix := x.acceptCommand(c); fix != "" && !x.ofFirewalld(c) {
-			out = append(out, warn(fix, "chain %q of table \"%s %s\" drops what is forwarded, packets to and from containers too: %s",
+			out = append(out, warn(fix, "chain %q of table \"%s %s\" drops forwarded traffic, including that of containers: %s",
 				c.Name, c.Family, c.Table, whyDropped(c)).runnable())
 		}
 	}
 	for _, c := range x.foreignChains("input") {
 		if fix := x.acceptCommand(c); fix != "" && !x.ofFirewalld(c) {
-			out = append(out, inform(fix+" # if containers are to reach the host",
-				"chain %q of table \"%s %s\" drops what is for the host itself, from containers too: %s", c.Name, c.Family, c.Table, whyDropped(c)))
+			out = append(out, inform(fix+" # if containers need to reach the host",
+				"chain %q of table \"%s %s\" drops traffic to the host itself, including from containers: %s", c.Name, c.Family, c.Table, whyDropped(c)))
 		}
 	}
 	return out
@@ -122,13 +124,13 @@ func (x *examination) checkForeignChains() []complaint {
 func (x *examination) checkOtherFirewalls() []complaint {
 	var out []complaint
 	if x.machine.Firewalld {
-		out = append(out, inform("", `firewalld runs; the bridges are in its zone "libnetwork", and rules of its own about what is forwarded do not see packets to containers`))
+		out = append(out, inform("", `firewalld is running; the bridges are in its zone "libnetwork", and its own forwarding rules do not apply to packets to containers`))
 	}
 	for _, program := range x.machine.Hints {
-		out = append(out, inform("", "%s has chains in the packet filter of this host", program))
+		out = append(out, inform("", "%s has chains in this host's firewall", program))
 	}
 	if n := x.machine.UserRules; n > 0 {
-		out = append(out, inform("iptables --list DOCKER-USER --verbose, to see them", "the chain DOCKER-USER has %d rules of an operator, which come before ours", n))
+		out = append(out, inform("iptables --list DOCKER-USER --verbose, to see them", "chain DOCKER-USER has %d custom rules, which are evaluated before dnet's", n))
 	}
 	return out
 }

@@ -20,7 +20,7 @@ func (x *examination) checkConnections() []complaint {
 		level = wrong
 	}
 	return []complaint{level(fmt.Sprintf("sysctl -w net.netfilter.nf_conntrack_max=%d", 2*most),
-		"%d connections are tracked, of %d that can be; new ones are refused then", used, most)}
+		"the conntrack table has %d of %d entries; new connections are dropped when it is full", used, most)}
 }
 
 // dnsPort is that of the domain name system (RFC 1035 section 4.2).
@@ -45,11 +45,12 @@ func (x *examination) checkResolvConf() []complaint {
 		})
 	}
 	if len(servers) == 0 && silent(netip.AddrFrom4([4]byte{127, 0, 0, 1})) {
-		return []complaint{warn("name one in /etc/resolv.conf, or for each network with --dns", "the host names no name server: containers can resolve the names of containers only")}
+		return []complaint{warn("add one to /etc/resolv.conf, or set one per network with --dns",
+			"the host has no name server configured: containers can resolve only container names")}
 	}
 	if len(servers) > 0 && !slices.ContainsFunc(servers, func(server netip.Addr) bool { return !silent(server) }) {
-		return []complaint{wrong("start the name server of the host, or name another one in /etc/resolv.conf",
-			"all name servers of the host are on its own loopback (%s), and none of them runs", servers[0])}
+		return []complaint{wrong("start the host's name server, or add another one to /etc/resolv.conf",
+			"all of the host's name servers are on loopback (%s), and none is running", servers[0])}
 	}
 	return nil
 }
@@ -67,14 +68,14 @@ func (x *examination) checkDisk() []complaint {
 	for _, f := range x.machine.Folders {
 		switch {
 		case f.ReadOnly:
-			out = append(out, wrong("mount -o remount,rw, for its file system", "folder %q is on a file system that is mounted read-only", f.Path))
+			out = append(out, wrong("remount its file system: mount -o remount,rw", "directory %q is on a read-only file system", f.Path))
 		case f.Available < noRoom:
-			out = append(out, wrong("make room there", "folder %q has %d KiB left: records cannot be written soon", f.Path, f.Available>>10))
+			out = append(out, wrong("free up disk space", "directory %q has %d KiB left: writes will soon fail", f.Path, f.Available>>10))
 		case f.Available < littleRoom:
-			out = append(out, warn("make room there", "folder %q has %d MiB left", f.Path, f.Available>>20))
+			out = append(out, warn("free up disk space", "directory %q has %d MiB left", f.Path, f.Available>>20))
 		}
 		if f.Files > 0 && f.FilesAvailable < littleFile {
-			out = append(out, warn("delete files there", "the file system of folder %q can take only %d more files", f.Path, f.FilesAvailable))
+			out = append(out, warn("delete files on that file system", "the file system of directory %q has only %d free inodes", f.Path, f.FilesAvailable))
 		}
 	}
 	return out
@@ -91,10 +92,10 @@ func (x *examination) checkDataDir() []complaint {
 	f := x.machine.Folders[i]
 	var out []complaint
 	if f.Kind == "tmpfs" || f.Kind == "ramfs" {
-		out = append(out, warn("choose a data folder on a disk", "the records are in memory (%s is on %s): networks are gone after a reboot", f.Path, f.Kind))
+		out = append(out, warn("use a data directory on persistent storage", "the state is stored in memory (%s is on %s): networks are lost on reboot", f.Path, f.Kind))
 	}
 	if f.Mode&writableByOthers != 0 {
-		out = append(out, wrong("chmod 0700 "+f.Path, "folder %q can be written to by others than its owner (mode %#o): they could change what the daemon does as root", f.Path, f.Mode))
+		out = append(out, wrong("chmod 0700 "+f.Path, "directory %q is writable by other users (mode %#o): they could control what the daemon does as root", f.Path, f.Mode))
 	}
 	return out
 }

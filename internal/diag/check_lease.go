@@ -24,11 +24,12 @@ func (x *examination) checkLeases() []complaint {
 		switch l := ep.Lease; {
 		case l == nil:
 		case l.Ended(now):
-			out = append(out, wrong("see why the server does not prolong it; the daemon asks again every 30 seconds",
-				"%s on network %q: DHCP server %s has lent it %s until %s only, and may give it to another machine", ep.Name, names[ep.NetworkID], l.Server, ep.IPv4.Addr(), l.End.Format(time.DateTime)))
+			out = append(out, wrong("check why the server does not renew the lease; the daemon retries every 30 seconds",
+				"%s on network %q: DHCP server %s leased %s only until %s, and may give it to another machine",
+				ep.Name, names[ep.NetworkID], l.Server, ep.IPv4.Addr(), l.End.Format(time.DateTime)))
 		case !l.Rebind.IsZero() && !now.Before(l.Rebind):
-			out = append(out, warn("see whether the server runs, and whether link "+l.Segment.Link+" leads to it",
-				"%s on network %q: no DHCP server prolongs its lease of %s, which ends at %s", ep.Name, names[ep.NetworkID], ep.IPv4.Addr(), l.End.Format(time.DateTime)))
+			out = append(out, warn("check that the server is running and reachable through link "+l.Segment.Link,
+				"%s on network %q: no DHCP server has renewed its lease of %s, which expires at %s", ep.Name, names[ep.NetworkID], ep.IPv4.Addr(), l.End.Format(time.DateTime)))
 		}
 	}
 	return out

@@ -60,9 +60,10 @@ func (x *examination) checkNeighbors() (out []complaint) {
 		case full:
 			out = append(out, warn(fix, "%s has %d entries of %d (gc_thresh3); packets are dropped when it is full", subject, table.Entries, limit))
 		case needed > limit:
-			out = append(out, warn(fix, "containers that all talk need %d entries of %s, which has room for %d (gc_thresh3)", needed, subject, limit))
+			out = append(out, warn(fix, "full connectivity between containers needs %d entries of %s, which is limited to %d (gc_thresh3)", needed, subject, limit))
 		case table.Overflows > 0:
-			out = append(out, inform(fix+", if the count rises", "%s has room now (gc_thresh3 is %d), but has overflowed %d times since the boot", subject, limit, table.Overflows))
+			out = append(out, inform(fix+", if the count rises",
+				"%s has free space now (gc_thresh3 is %d), but has overflowed %d times since boot", subject, limit, table.Overflows))
 		}
 	}
 	return out

@@ -47,7 +47,7 @@ func (x *examination) checkSettings() []complaint {
 	for _, s := range hostSettings(x.records) {
 		value, known := x.machine.Sysctls[s.Key]
 		if known && value != s.Value && s.Key != keyForward4 && s.Key != keyForward6 {
-			out = append(out, warn("dnet repair", "%s is %s, and a network needs it to be %s", s.Key, value, s.Value))
+			out = append(out, warn("dnet repair", "%s is %s, but a network requires %s", s.Key, value, s.Value))
 		}
 	}
 	return slices.Compact(out)
@@ -59,13 +59,13 @@ func (x *examination) checkEncryption() []complaint {
 	for _, n := range x.records.Networks {
 		inClear := func(i netstate.Intent) bool { return i.Kind == netstate.Tunneled && !i.Encrypted && !i.Channeled }
 		if slices.ContainsFunc(x.records.Parts(n.Owner()), func(p engine.Part) bool { return slices.ContainsFunc(p.Intents, inClear) }) {
-			fix := "delete the network and make it anew without --encrypt=false, if you do not trust the wires"
+			fix := "if the underlay is not trusted, delete the network and re-create it without --encrypt=false"
 			if n.Dynamic {
-				fix = "see that only hosts of the cluster reach the wires between them; its manager has made the network"
+				fix = "restrict access to the underlay to the cluster's hosts; the network was created by the cluster's manager"
 			}
 			out = append(out, complaint{
 				level:   httpapi.LevelInfo,
-				message: fmt.Sprintf("network %q is neither encrypted nor authenticated: a machine on the way can read and forge what its containers send", n.Name),
+				message: fmt.Sprintf("network %q is neither encrypted nor authenticated: a machine on the path can read and forge its traffic", n.Name),
 				fix:     fix,
 			})
 		}
@@ -90,8 +90,8 @@ func (x *examination) checkOtherControllers() []complaint {
 	}
 	var out []complaint
 	for _, name := range names {
-		out = append(out, inform("if the records of that controller are lost, remove what it has left: dnet repair --controller "+name,
-			"there are %d links of a controller %s, which is another one than this", count[name], name))
+		out = append(out, inform("if that controller's state is lost, remove its leftovers: dnet repair --controller "+name,
+			"%d links belong to another controller, %s", count[name], name))
 	}
 	return out
 }
@@ -107,8 +107,8 @@ func (x *examination) checkManagers() []complaint {
 	}
 	var out []complaint
 	for _, program := range slices.Sorted(maps.Keys(links)) {
-		out = append(out, warn("install the file for it that comes with dnet (docs/reference/configuration.md), or exclude these links there",
-			"%s looks after links of networks, and may change them: %s", program, strings.Join(links[program], " ")))
+		out = append(out, warn("install the configuration file that dnet ships for it (docs/reference/configuration.md), or mark these links as unmanaged",
+			"%s manages links that belong to networks, and may change them: %s", program, strings.Join(links[program], " ")))
 	}
 	return out
 }
@@ -140,7 +140,7 @@ func (x *examination) checkSubnets() []complaint {
 					if isRoute && prefix.Bits() < pool.Bits() { // the network works, and so does the rest of the route
 						complain = warn
 					}
-					out = append(out, complain(fmt.Sprintf("move %s to another subnet, or make network %q anew with another --subnet", what, n.Name),
+					out = append(out, complain(fmt.Sprintf("move %s to another subnet, or re-create network %q with another --subnet", what, n.Name),
 						"subnet %s of network %q overlaps %s of %s", pool, n.Name, prefix, what))
 				}
 			}
@@ -156,7 +156,7 @@ func (x *examination) checkSubnets() []complaint {
 			return l.Name == r.Link && slices.ContainsFunc(l.Addresses, func(a netip.Prefix) bool { return a.Masked() == r.Destination })
 		})
 		if !own && !(netstate.Route{Gateway: r.Gateway}).IsHostAccess() {
-			report(r.Link, r.Destination, fmt.Sprintf("a route by the link %q", r.Link), true)
+			report(r.Link, r.Destination, fmt.Sprintf("a route through link %q", r.Link), true)
 		}
 	}
 	return out
@@ -167,17 +167,17 @@ func (x *examination) checkDefaultNetwork() []complaint {
 	if x.defaultNetwork == "" || slices.ContainsFunc(x.records.Networks, is) {
 		return nil
 	}
-	return []complaint{warn("restart the daemon, which makes it or logs why it cannot; or: dnet network create "+x.defaultNetwork,
-		"the default network %q does not exist: containers are connected only to networks that are named", x.defaultNetwork)}
+	return []complaint{warn("restart the daemon, which creates it or logs why it cannot; or: dnet network create "+x.defaultNetwork,
+		"the default network %q does not exist: containers are connected only to networks that are specified explicitly", x.defaultNetwork)}
 }
 
 func (x *examination) checkIngress() (out []complaint) {
 	if x.ingress != nil {
-		out = append(out, warn("free the port, or publish the service at another one", "%s", x.ingress))
+		out = append(out, warn("free the port, or publish the service on another one", "%s", x.ingress))
 	}
 	if value, known := x.machine.Sysctls[keyLoose]; known && value == "0" && x.handsOver {
 		out = append(out, warn("sysctl -w net.netfilter.nf_conntrack_tcp_loose=1",
-			"the kernel takes no TCP connection that has begun elsewhere: those to published services break when an address moves to this host"))
+			"conntrack does not pick up established TCP connections: connections to published services break when an address moves to this host"))
 	}
 	return out
 }
@@ -185,13 +185,14 @@ func (x *examination) checkIngress() (out []complaint) {
 func (x *examination) checkPorts() []complaint {
 	var out []complaint
 	for _, p := range x.machine.Free {
-		out = append(out, wrong("restart the daemon", "%s port %s is published, and nobody holds it: a program of the host can take it", p.Protocol, p.Address))
+		out = append(out, wrong("restart the daemon", "%s port %s is published but not reserved: a host process can bind it", p.Protocol, p.Address))
 	}
 	for _, ep := range x.records.Endpoints {
 		for _, b := range ep.Published {
 			if s, taken := x.listener(b); taken && ep.SandboxID != "" {
-				out = append(out, warn("stop that program, or publish another port",
-					"%s port %s is published for endpoint %q, and a program of the host listens at %s: it gets nothing that the packet filter translates", s.Protocol, netip.AddrPortFrom(b.HostIP, s.Address.Port()), ep.Name, s.Address))
+				out = append(out, warn("stop that process, or publish another port",
+					"%s port %s is published for endpoint %q, but a host process listens on %s: it receives none of the DNATed traffic",
+					s.Protocol, netip.AddrPortFrom(b.HostIP, s.Address.Port()), ep.Name, s.Address))
 			}
 		}
 	}
@@ -249,7 +250,7 @@ func (x *examination) checkEphemeral() []complaint {
 			}
 			row := fmt.Sprintf("%d-%d", from, to)
 			out = append(out, warn("sysctl -w net.ipv4.ip_local_reserved_ports="+row,
-				"ports %s are published for endpoint %q, and the host hands out ports from %d to %d to its own programs", row, ep.Name, first, last))
+				"ports %s are published for endpoint %q, and overlap the host's ephemeral port range %d-%d", row, ep.Name, first, last))
 		}
 	}
 	return out
@@ -290,7 +291,8 @@ func (x *examination) checkBridgePorts() []complaint {
 		if count[bridge] >= mostPorts {
 			level = wrong
 		}
-		out = append(out, level("put further containers into another network", "the bridge of network %q has %d ports of %d that a bridge can have", n.Name, count[bridge], mostPorts))
+		out = append(out, level("connect additional containers to another network",
+			"the bridge of network %q uses %d of at most %d ports", n.Name, count[bridge], mostPorts))
 	}
 	return out
 }
@@ -318,6 +320,6 @@ func tooLong(n *cnm.Network, bridge survey.Link, host survey.Space, name string)
 	if !found || bridge.MTU <= uplink.MTU {
 		return nil
 	}
-	return []complaint{warn(fmt.Sprintf("make the network anew with the option com.docker.network.driver.mtu=%d", uplink.MTU),
-		"packets of network %q may have %d bytes, and those that go out by the link %q only %d; connections may stall", n.Name, bridge.MTU, name, uplink.MTU)}
+	return []complaint{warn(fmt.Sprintf("re-create the network with the option com.docker.network.driver.mtu=%d", uplink.MTU),
+		"network %q has an MTU of %d, but uplink %q has only %d; connections may stall", n.Name, bridge.MTU, name, uplink.MTU)}
 }

@@ -32,7 +32,7 @@ func (h pathHealth) mayRelay() bool { return len(h.paths) > 0 && h.self.Reach.Re
 
 func (h pathHealth) complaints(peers []agent.Peer) (out []complaint) {
 	if h.trouble != nil {
-		out = append(out, wrong("", "hosts behind NAT or a firewall may not be reached: %s", plain(h.trouble.Error())))
+		out = append(out, wrong("", "hosts behind NAT or a firewall may be unreachable: %s", plain(h.trouble.Error())))
 	}
 	open := fmt.Sprintf("allow UDP ports %d-%d on both hosts and between them", cluster.OtherPort, cluster.EncryptedPort)
 	for _, p := range peers {
@@ -44,7 +44,7 @@ func (h pathHealth) complaints(peers []agent.Peer) (out []complaint) {
 		case h.self.UsesIPv6() != p.UsesIPv6():
 			out = append(out, inform("", "host %q is reached through a relay: the two hosts use different IP families", plain(p.Name)))
 		case h.self.Reach.NAT && p.Reach != nil && p.Reach.NAT:
-			out = append(out, inform("", "host %q is reached through a relay: both hosts are behind NAT that lets no direct UDP through", plain(p.Name)))
+			out = append(out, inform("", "host %q is reached through a relay: both hosts are behind NAT that blocks direct UDP", plain(p.Name)))
 		default:
 			out = append(out, warn(open, "host %q is reached through a relay, which is slower: direct UDP is blocked", plain(p.Name)))
 		}

@@ -60,7 +60,7 @@ func (x *examination) checkStore() (out []complaint) {
 	}
 	switch tolerance := h.Tolerance(); {
 	case tolerance < 0:
-		out = append(out, inform("", "%d of %d etcd members are available, which is no quorum", up, len(h.Members)))
+		out = append(out, inform("", "%d of %d etcd members are available: no quorum", up, len(h.Members)))
 	case len(h.Members) == 1:
 		out = append(out, inform("for high availability, use three administrator hosts", "the only etcd member is at %s; the fault tolerance is 0", h.Members[0].Address))
 	default:
@@ -74,7 +74,8 @@ func (x *examination) checkStore() (out []complaint) {
 		out = append(out, say(fix, "the etcd database takes %d of %d MiB", (largest.Size+1<<20-1)>>20, largest.Quota>>20))
 	}
 	if raised(h, "NOSPACE") {
-		out = append(out, wrong("the members clear it after they have compacted; if it stays, see their logs and free disk space", "etcd has the alarm NOSPACE and accepts no writes"))
+		out = append(out, wrong("the members clear it after compaction; if it persists, check their logs and free disk space",
+			"etcd has the alarm NOSPACE and accepts no writes"))
 	}
 	if raised(h, "CORRUPT") {
 		out = append(out, wrong("restore the cluster from a backup", "etcd has the alarm CORRUPT and serves no requests"))

@@ -93,11 +93,11 @@ func troubles() []trouble {
 		}},
 		{"foreign-chains", "warning", `"ours-not"`, inHost("nft 'table inet operator { chain ours-not { type filter hook forward priority 0; policy drop; }; }'")},
 		{"foreign-chains", "warning", "reject", inHost("nft 'table inet operator { chain last { type filter hook forward priority 0; tcp dport 1 accept; counter reject; }; }'")},
-		{"foreign-chains", "info", "for the host itself", inHost("nft 'table ip operator { chain in { type filter hook input priority 0; policy drop; }; }'")},
+		{"foreign-chains", "info", "to the host itself", inHost("nft 'table ip operator { chain in { type filter hook input priority 0; policy drop; }; }'")},
 		{"foreign-chains", "warning", "FORWARD", inHost("iptables-legacy -P FORWARD DROP")},
 		{"other-firewalls", "info", "ufw", inHost("iptables -N ufw-before-forward")},
 		{"other-firewalls", "info", "docker", inHost("iptables-legacy -N DOCKER")},
-		{"other-firewalls", "info", "has 1 rules", inHost("iptables -N DOCKER-USER; iptables -A DOCKER-USER -s 192.0.2.9 -j DROP; iptables -A DOCKER-USER -j RETURN")},
+		{"other-firewalls", "info", "has 1 custom rules", inHost("iptables -N DOCKER-USER; iptables -A DOCKER-USER -s 192.0.2.9 -j DROP; iptables -A DOCKER-USER -j RETURN")},
 		{"records", "warning", "sandbox", func(t *testing.T, p *examinedHost) {
 			t.Helper()
 			sh(t, p.engine.Inside().Key(p.sandbox), "ip link set eth0 down")
@@ -124,11 +124,11 @@ func troubles() []trouble {
 			t.Helper()
 			sh(t, p.host, "ip route add "+p.pool().Addr().String()+"/20 via "+kerneltest.NeighborIPv4)
 		}},
-		{"published-ports", "error", "nobody holds it", func(t *testing.T, p *examinedHost) {
+		{"published-ports", "error", "not reserved", func(t *testing.T, p *examinedHost) {
 			t.Helper()
 			p.engine.Close()
 		}},
-		{"published-ports", "warning", "a program of the host", func(t *testing.T, p *examinedHost) {
+		{"published-ports", "warning", "a host process listens", func(t *testing.T, p *examinedHost) {
 			t.Helper()
 			p.engine.Close()
 			t.Cleanup(must[func()](t)(kerneltest.StartServer(p.host, "program", "0.0.0.0:8080")))
@@ -141,7 +141,7 @@ func troubles() []trouble {
 			}
 			p.attach(t, p.network, "range", ports...)
 		}},
-		{"bridge-ports", "warning", "ports of 1023", func(t *testing.T, p *examinedHost) {
+		{"bridge-ports", "warning", "of at most 1023 ports", func(t *testing.T, p *examinedHost) {
 			t.Helper()
 			var batch strings.Builder
 			for i := range 470 {
@@ -253,7 +253,7 @@ func TestDoctorLooksAtTheDisk(t *testing.T) {
 func TestDoctorWithoutFilter(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	p := &examinedHost{machine: newMachine(t, kerneltest.NewNamespace(t), engine.Config{Firewall: "none"})}
-	if found := p.examine(t)["firewall"]; !has(found, httpapi.LevelWarning, "nothing is filtered") {
+	if found := p.examine(t)["firewall"]; !has(found, httpapi.LevelWarning, "the firewall is disabled") {
 		t.Errorf("%+v", found)
 	}
 }

@@ -38,7 +38,7 @@ const (
 // A sender that there is not is NotFound, a name that fits several is Invalid. A target
 // that there is not is an explanation, as for the sender it is.
 func Explain(ctx context.Context, o Options, from, to string, port int, protocol string) (httpapi.Explanation, error) {
-	op := fmt.Sprintf("explain the way from %q to %q", from, to)
+	op := fmt.Sprintf("explain the path from %q to %q", from, to)
 	p, number, err := checkQuestion(port, protocol)
 	if err != nil {
 		return httpapi.Explanation{}, cnm.Wrap(op, err)
@@ -158,7 +158,7 @@ func (w *walk) one(name string) (*cnm.Sandbox, error) {
 		for _, sb := range w.records.Sandboxes {
 			known = append(known, sb.ContainerID)
 		}
-		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("container %q: not found, and no address; %s", name, spelling.Advice(name, known)))
+		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("container %q: not found, and not an IP address; %s", name, spelling.Advice(name, known)))
 	case 1:
 		return found[0], nil
 	}
@@ -166,14 +166,14 @@ func (w *walk) one(name string) (*cnm.Sandbox, error) {
 	for _, sb := range found {
 		ids = append(ids, sb.ContainerID)
 	}
-	return nil, cnm.E("", cnm.Invalid, fmt.Errorf("container %q: fits %s; give more of the id", name, strings.Join(ids, ", ")))
+	return nil, cnm.E("", cnm.Invalid, fmt.Errorf("container %q: matches %s; use a longer ID prefix", name, strings.Join(ids, ", ")))
 }
 
 // target finds the address to send to. It is not known if nobody has the name; the steps
 // say so then.
 func (w *walk) target(to string) (known bool, err error) {
 	if to == placeOutside || to == "" {
-		return false, cnm.E("", cnm.Invalid, errors.New(`where to: want a name, "host" or an address`))
+		return false, cnm.E("", cnm.Invalid, errors.New(`destination: want a name, "host" or an address`))
 	}
 	if address, err := netip.ParseAddr(strings.Trim(to, "[]")); err == nil {
 		w.destination = address.Unmap().WithZone("")
@@ -196,12 +196,12 @@ func (w *walk) target(to string) (known bool, err error) {
 		for _, prefix := range addressesOf(ep) {
 			if !prefix.Addr().IsLinkLocalUnicast() && w.fits(prefix.Addr()) {
 				w.destination = prefix.Addr()
-				w.step(w.place(), fmt.Sprintf("container %q has the address %s in network %q", sb.Called(), w.destination, w.networkName(ep.NetworkID)), "", "")
+				w.step(w.place(), fmt.Sprintf("container %q has the address %s on network %q", sb.Called(), w.destination, w.networkName(ep.NetworkID)), "", "")
 				return true, nil
 			}
 		}
 	}
-	w.drop(w.place(), fmt.Sprintf("container %q has no address to be reached at", sb.ContainerID), "", "connect it to a network: dnet network connect NETWORK "+sb.ContainerID)
+	w.drop(w.place(), fmt.Sprintf("container %q has no usable address", sb.ContainerID), "", "connect it to a network: dnet network connect NETWORK "+sb.ContainerID)
 	return false, nil
 }
 
@@ -214,7 +214,7 @@ func (w *walk) sameFamily() bool {
 	if w.fits(w.destination) {
 		return true
 	}
-	w.drop(w.place(), fmt.Sprintf("%s and %s are of different versions of IP", w.source, w.destination), "", "ask for an address of the sender's version")
+	w.drop(w.place(), fmt.Sprintf("%s and %s are in different IP families", w.source, w.destination), "", "use a destination in the source's IP family")
 	return false
 }
 
@@ -237,7 +237,7 @@ func (w *walk) targetHost() bool {
 		w.destination = w.hostOf(w.container)
 	}
 	if !w.destination.IsValid() {
-		w.drop(w.place(), "the host has no address in a network of the container, and no other network leads to it", "", w.wayOutside())
+		w.drop(w.place(), "the host has no address on the container's networks, and no other network routes to it", "", w.wayOutside())
 		return false
 	}
 	return w.sameFamily()
@@ -276,14 +276,14 @@ func (w *walk) ask(name string) (known bool, err error) {
 	}
 	where := w.place()
 	if !answer.Known && len(answer.Servers) == 0 {
-		w.drop(where, fmt.Sprintf("no container in its networks is called %q, and there is no name server to ask: the name is unknown", name), "",
-			"see what containers are called: dnet ps; for names outside, give it a name server: dnet run --dns ADDRESS")
+		w.drop(where, fmt.Sprintf("no container on its networks is named %q, and it has no upstream name server: the name does not resolve", name), "",
+			"list the container names: dnet ps; for external names, set a name server: dnet run --dns ADDRESS")
 		return false, nil
 	}
 	if !answer.Known {
 		w.unknown = true
-		w.step(where, fmt.Sprintf("no container in its networks is called %q, and the name servers outside are not asked here", name), "", "")
-		w.next = fmt.Sprintf("ask for an address of that name, which this prints: dnet exec %s -- getent ahosts %s", w.container.Called(), name)
+		w.step(where, fmt.Sprintf("no container on its networks is named %q, and this command does not query upstream name servers", name), "", "")
+		w.next = fmt.Sprintf("retry with an address of that name; to look it up: dnet exec %s -- getent ahosts %s", w.container.Called(), name)
 		return false, nil
 	}
 	var texts []string
@@ -295,7 +295,8 @@ func (w *walk) ask(name string) (known bool, err error) {
 		}
 	}
 	if !w.destination.IsValid() {
-		w.drop(where, fmt.Sprintf("%q is known, and has no address that the sender could use", name), "", "connect both to a network that has the same version of IP for both: dnet network connect NETWORK "+w.container.Called())
+		w.drop(where, fmt.Sprintf("%q resolves, but to no address that the source can use", name), "",
+			"connect both to a network on which they share an IP family: dnet network connect NETWORK "+w.container.Called())
 		return false, nil
 	}
 	w.step(where, fmt.Sprintf("its DNS server answers %q with %s, from network %s", name, strings.Join(texts, ", "), strings.Join(answer.Networks, ", ")), "", "")

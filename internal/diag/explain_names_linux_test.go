@@ -39,27 +39,27 @@ func TestExplainWords(t *testing.T) {
 		rule     string // of one of the steps
 	}{
 		{"dbcontainer", "web", portWeb, "tcp", true, `answers "web" with`, "allow br-"},
-		{"web", "store", 5432, "", true, "no program in it listens", ""},
+		{"web", "store", 5432, "", true, "no process in it listens", ""},
 		{"web", "DB", 5432, "udp", true, `answers "DB"`, ""},
-		{"dbcontainer", "wbe", portWeb, "tcp", false, `no container in its networks is called "wbe"`, ""},
-		{"dbcontainer", "lone", portWeb, "tcp", false, `is called "lone"`, ""},
+		{"dbcontainer", "wbe", portWeb, "tcp", false, `no container on its networks is named "wbe"`, ""},
+		{"dbcontainer", "lone", portWeb, "tcp", false, `is named "lone"`, ""},
 		{"host", "dbcont", 5432, "tcp", true, `container "dbcontainer" has the address`, ""},
 		{"outside", "web", portWeb, "tcp", false, "sent to the container's own address", "inbound ipv4"},
 		{"outside", "host", portPublished, "tcp", true, "published port", "publish tcp 0.0.0.0:8080"},
 		{kerneltest.NeighborIPv6, "host", portPublished, "tcp", true, "published port", "publish tcp [::]:8080"},
-		{"outside", "host", 22, "tcp", false, "no program listens", ""},
+		{"outside", "host", 22, "tcp", false, "no process listens", ""},
 		{"host", "host", portPublished, "tcp", true, "host's loopback", "loopback br-"},
-		{"web", "host", portPublished, "tcp", true, "goes back to the network", "hairpin"},
+		{"web", "host", portPublished, "tcp", true, "returns to its source network", "hairpin"},
 		{"lone", kerneltest.NeighborIPv4, 80, "tcp", false, "internal networks only", ""},
-		{"lone", "host", 22, "tcp", false, "no program listens", ""},
-		{"nowhere", kerneltest.NeighborIPv4, 80, "tcp", false, "it is in no network", ""},
-		{"web", kerneltest.NeighborIPv4, 80, "tcp", true, "hidden behind the host", "masquerade"},
+		{"lone", "host", 22, "tcp", false, "no process listens", ""},
+		{"nowhere", kerneltest.NeighborIPv4, 80, "tcp", false, "it is not connected to any network", ""},
+		{"web", kerneltest.NeighborIPv4, 80, "tcp", true, "is masqueraded", "masquerade"},
 		{"web", "2001:db8:9::1", 80, "tcp", false, "no route to 2001:db8:9::1", ""},
-		{"web", "203.0.113.9", 0, "icmp", true, "leaves the host by", ""},
+		{"web", "203.0.113.9", 0, "icmp", true, "leaves the host through", ""},
 		{"outside", "lone", 80, "tcp", false, "internal", "inbound ipv4"},
-		{"web", "172.17.99.99", 80, "tcp", false, "no container of ours has the address", ""},
-		{kerneltest.NeighborIPv4, "::1", 80, "tcp", false, "different versions of IP", ""},
-		{"outside", "127.0.0.1", portPublished, "tcp", false, "reaches its loopback", ""},
+		{"web", "172.17.99.99", 80, "tcp", false, "no known container has the address", ""},
+		{kerneltest.NeighborIPv4, "::1", 80, "tcp", false, "different IP families", ""},
+		{"outside", "127.0.0.1", portPublished, "tcp", false, "can reach its loopback", ""},
 		{"web", "127.0.0.1", 9, "tcp", true, "does not leave it", ""},
 	} {
 		said, err := diag.Explain(t.Context(), p.options(), c.from, c.to, c.port, c.protocol)
@@ -92,9 +92,9 @@ func TestExplainService(t *testing.T) {
 	}
 	_, err := p.engine.CreateEndpoint(t.Context(), engine.Endpoint{Name: "shop", NetworkID: p.network.ID, Balanced: true})
 	check(t, err)
-	ask("dbcontainer", "it has no members", httpapi.OutcomeDropped)
+	ask("dbcontainer", "it has no backends", httpapi.OutcomeDropped)
 	p.join(t, engine.Sandbox{ContainerID: "keeper"}, engine.Endpoint{Name: "keeper", NetworkID: p.network.ID, Service: "shop"})
-	ask("dbcontainer", `one of its members, "keeper"`, httpapi.OutcomeUnheard)
+	ask("dbcontainer", `one of its backends, "keeper"`, httpapi.OutcomeUnheard)
 }
 
 // TestExplainOutcomes: what becomes of a packet in a word, and what to ask next.
@@ -163,7 +163,7 @@ func TestExplainWhatIsNotOurs(t *testing.T) {
 		t.Errorf("without the chain:\n%s", text)
 	}
 	check(t, kerneltest.Do(p.host, func() error { return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("0"), 0) }))
-	if e := said(); e.Allowed || !strings.Contains(lines(e), "forwards nothing") {
+	if e := said(); e.Allowed || !strings.Contains(lines(e), "IP forwarding is disabled") {
 		t.Errorf("without forwarding:\n%s", lines(e))
 	}
 }

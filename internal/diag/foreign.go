@@ -54,7 +54,7 @@ func (w *walk) foreign(hook, in, out string) bool {
 	return true
 }
 
-func whyDropped(c survey.Chain) string { return cmp.Or(c.Why, "it has a rule for that") }
+func whyDropped(c survey.Chain) string { return cmp.Or(c.Why, "it has a matching rule") }
 
 // uplink returns the link by which an unnamed outside client most likely arrives.
 func (w *walk) uplink() string {
@@ -111,7 +111,7 @@ func (w *walk) followMesh(ctx context.Context, o Options) {
 	for _, id := range ids {
 		if there := answers[id].Packet; there == nil {
 			w.undecided = true
-			w.step(fmt.Sprintf("host %q", called(hosts, id)), "its daemon does not say whether its firewall and policies allow the packet", "", "")
+			w.step(fmt.Sprintf("host %q", called(hosts, id)), "its daemon did not report whether its firewall and policies allow the packet", "", "")
 		} else if there.Refused {
 			w.tell(called(hosts, id), there.Steps[:min(len(there.Steps), mostSteps)], drop)
 			w.arrived, w.next = false, plain(there.Next)

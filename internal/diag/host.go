@@ -41,7 +41,7 @@ func (w *walk) deliver() {
 			return
 		}
 		target := netip.AddrPortFrom(b.IP, b.Port+(w.port-b.HostPort))
-		w.step(placeHost, fmt.Sprintf("the userland proxy takes it and sends it to %s as its own", target), "", translate)
+		w.step(placeHost, fmt.Sprintf("the userland proxy accepts it and relays it to %s from the host's address", target), "", translate)
 		if w.inherit(b, ep); !w.source.IsLoopback() {
 			w.proxied = &sender{address: w.source}
 		}
@@ -52,19 +52,20 @@ func (w *walk) deliver() {
 	}
 	at := netip.AddrPortFrom(w.destination, w.port)
 	if b, ep := w.binding(false); b != nil {
-		w.drop(placeHost, fmt.Sprintf("%s is published for endpoint %q, but not to be reached in this way: nobody answers", at, ep.Name), "", "see at which addresses it is published: dnet port "+w.sandboxes[ep.SandboxID].Called())
+		w.drop(placeHost, fmt.Sprintf("%s is published for endpoint %q, but is not reachable on this path: nothing answers", at, ep.Name), "",
+			"list the addresses on which it is published: dnet port "+w.sandboxes[ep.SandboxID].Called())
 		return
 	}
 	if !slices.ContainsFunc(w.machine.Sockets, w.takes) {
 		w.unheard = true
-		w.drop(placeHost, fmt.Sprintf("%s is the host's own, is not published for a container, and no program listens there", at), "",
-			"see what listens on the host: "+w.listeners()+"; or publish a container's port there: dnet run --publish "+strconv.Itoa(int(w.port))+":PORT")
+		w.drop(placeHost, fmt.Sprintf("%s is a host address, but the port is not published and no process listens on it", at), "",
+			"list the host's listening sockets: "+w.listeners()+"; or publish a container port on it: dnet run --publish "+strconv.Itoa(int(w.port))+":PORT")
 		return
 	}
 	if !w.foreign("input", w.in, "") {
 		return
 	}
-	w.arrive(placeHost, fmt.Sprintf("a program of the host listens at %s; it sees %s", at, w.seen()))
+	w.arrive(placeHost, fmt.Sprintf("a host process listens on %s; it sees %s", at, w.seen()))
 }
 
 func (w *walk) seen() string {
@@ -78,7 +79,7 @@ func (w *walk) seen() string {
 func (w *walk) forwards() bool {
 	key := map[bool]string{false: keyForward4, true: keyForward6}[w.destination.Is6()]
 	if w.machine.Sysctls[key] == "0" {
-		w.drop(placeHost, fmt.Sprintf("it forwards nothing: %s is 0", key), "", "let it forward: "+w.forwardCommand(key))
+		w.drop(placeHost, fmt.Sprintf("IP forwarding is disabled: %s is 0", key), "", "enable forwarding: "+w.forwardCommand(key))
 		return false
 	}
 	return true
@@ -102,8 +103,8 @@ func (w *walk) route() {
 		return
 	}
 	if n, inside := w.inSubnet(w.destination); ep == nil && inside && n.TunnelID != 0 {
-		w.drop(placeHost, fmt.Sprintf("%s is an address of network %q, which only its own containers reach", w.destination, n.Name), "",
-			asContainer(n.Name)+"; or let hosts in: dnet network update --host-access "+netstate.ShellWord(n.Name))
+		w.drop(placeHost, fmt.Sprintf("%s is an address of network %q, which only its own containers can reach", w.destination, n.Name), "",
+			asContainer(n.Name)+"; or enable host access: dnet network update --host-access "+netstate.ShellWord(n.Name))
 		return
 	}
 	if ep != nil && w.parented(ep).Name != "" {
@@ -112,7 +113,8 @@ func (w *walk) route() {
 			return
 		}
 	} else if ep != nil && w.bridge(ep) != way.Link {
-		w.drop(placeHost, fmt.Sprintf("its route to %s is by the link %q, and not to network %q%s", w.destination, way.Link, w.networkName(ep.NetworkID), w.without()), "", "see what is wrong with the subnet: dnet doctor")
+		w.drop(placeHost, fmt.Sprintf("its route to %s goes through link %q, not to network %q%s", w.destination, way.Link, w.networkName(ep.NetworkID), w.without()), "",
+			"check the subnet for conflicts: dnet doctor")
 		return
 	}
 	if w.in != "" && (!w.forwards() || !w.forward(way.Link) || !w.foreign("forward", w.in, way.Link)) {
@@ -128,7 +130,7 @@ func (w *walk) without() string {
 		return ""
 	}
 	if n := w.networks[ep.NetworkID]; n != nil && !w.hostAddress(bridgeOf(w.records, n).Name, w.destination.Is6()).IsValid() {
-		return fmt.Sprintf(": it has no address in network %q", n.Name)
+		return fmt.Sprintf(": it has no address on network %q", n.Name)
 	}
 	return ""
 }
@@ -137,19 +139,19 @@ func (w *walk) without() string {
 func (w *walk) forward(out string) bool {
 	ipv6 := w.destination.Is6()
 	if i, ok := w.of(netstate.Separate, out, ipv6); ok && w.in == out {
-		w.drop(placeHost, "the containers of the network are kept apart, by published ports too", i.String(), letTalk)
+		w.drop(placeHost, "the network's containers are isolated from each other, even through published ports", i.String(), letTalk)
 		return false
 	}
 	allow, allowed := w.allow(w.in, out)
 	if i, ok := w.of(netstate.Confine, w.in, ipv6); ok && !allowed {
-		w.drop(placeHost, "nothing leaves the network that it comes from", i.String(), w.wayOutside())
+		w.drop(placeHost, "the source network allows no egress", i.String(), w.wayOutside())
 		return false
 	}
 	inbound, filtered := w.of(netstate.Inbound, out, ipv6)
 	if !filtered {
-		what := "it goes to no network of ours, and is forwarded"
+		what := "the destination is outside the managed networks, so the packet is forwarded"
 		if w.bridges[out] != nil {
-			what = "the network is not filtered: what is forwarded to it gets there"
+			what = "the network is not filtered: it accepts all forwarded traffic"
 		}
 		w.step(placeHost, what, "", pass)
 		return true
@@ -157,15 +159,15 @@ func (w *walk) forward(out string) bool {
 	open, opened := w.opened()
 	switch {
 	case inbound.Policy == netstate.Everything:
-		w.step(placeHost, "the network lets in everything", inbound.String(), pass)
+		w.step(placeHost, "the network allows all inbound traffic", inbound.String(), pass)
 	case inbound.Policy == netstate.Published && w.translated:
-		w.step(placeHost, "the network lets in what was sent to a published port", inbound.String(), pass)
+		w.step(placeHost, "the network allows traffic to published ports", inbound.String(), pass)
 	case inbound.Policy == netstate.Opened && w.protocol == anyICMP:
-		w.step(placeHost, "the network lets in pings", inbound.String(), pass)
+		w.step(placeHost, "the network allows pings", inbound.String(), pass)
 	case inbound.Policy == netstate.Opened && opened:
 		w.step(placeHost, "the port is open", open.String(), pass)
 	case allowed:
-		w.step(placeHost, "it comes by a link that all is let in from", allow.String(), pass)
+		w.step(placeHost, "all traffic from the incoming interface is allowed", allow.String(), pass)
 	default:
 		w.drop(placeHost, w.refusal(inbound.Policy), inbound.String(), cmp.Or(w.publishedAs(), w.letIn(inbound.Policy), whoHas))
 		return false
@@ -196,7 +198,7 @@ func (w *walk) publishedAs() string {
 		if w.protocol != netstate.TCP {
 			ask += "/" + w.protocol.String()
 		}
-		return "the port is published, and reached by the host's address: " + ask
+		return "the port is published; use the host's address: " + ask
 	}
 	return ""
 }
@@ -214,13 +216,13 @@ func (w *walk) letIn(policy netstate.Policy) string {
 	case w.container != nil:
 		return fmt.Sprintf("connect both to one network: dnet network connect %s %s", n.Name, w.container.Called())
 	case policy == netstate.Nothing:
-		return "containers of an internal network are reached by others in it"
+		return "only containers on the same internal network can reach it"
 	}
 	port := strconv.Itoa(int(w.port))
 	if w.protocol != netstate.TCP {
 		port += "/" + w.protocol.String()
 	}
-	return fmt.Sprintf("publish the port, where the container is connected: dnet run --publish %s, or dnet network connect --publish %s", port, port)
+	return fmt.Sprintf("publish the port when connecting the container: dnet run --publish %s, or dnet network connect --publish %s", port, port)
 }
 
 // listeners is the command that shows which programs listen.
@@ -241,11 +243,11 @@ func (w *walk) opened() (netstate.Intent, bool) {
 func (w *walk) refusal(policy netstate.Policy) string {
 	switch policy {
 	case netstate.Nothing:
-		return "the network is internal: nothing comes in"
+		return "the network is internal: it allows no inbound traffic"
 	case netstate.Opened:
-		return "the network lets in the ports that are published, and this one is not"
+		return "the network allows only published ports, and this port is not published"
 	default:
-		return "the network lets in what was sent to published ports of the host only, and this was sent to the container's own address"
+		return "the network allows only traffic to published host ports, and this packet was sent to the container's own address"
 	}
 }
 
@@ -261,12 +263,12 @@ func (w *walk) leave(out string) {
 	ep := w.holder(w.destination)
 	if ep == nil {
 		if n := w.bridges[out]; n != nil {
-			w.drop(fmt.Sprintf("network %q", n.Name), fmt.Sprintf("no container of ours has the address %s there", w.destination), "", whoHas)
+			w.drop(fmt.Sprintf("network %q", n.Name), fmt.Sprintf("no known container has the address %s", w.destination), "", whoHas)
 			return
 		}
-		what := fmt.Sprintf("it leaves the host by the link %q; who gets it sees %s", out, w.seen())
+		what := fmt.Sprintf("it leaves the host through link %q; the destination sees %s", out, w.seen())
 		if _, hidden := w.inSubnet(w.source); hidden {
-			what += ", and must have a route to it by this host in order to answer"
+			what += ", and needs a return route through this host"
 		}
 		w.arrive(placeHost, what)
 		return
@@ -297,8 +299,8 @@ func (w *walk) listening(ctx context.Context) {
 	if err == nil && !slices.ContainsFunc(sockets, w.takes) {
 		w.unheard = true
 		w.step(fmt.Sprintf("container %q", w.reached.Called()),
-			fmt.Sprintf("no program in it listens at %s now", netip.AddrPortFrom(w.destination, w.port)), "", "")
-		w.next = fmt.Sprintf("see at which addresses and ports its programs listen: dnet exec %s -- %s", w.reached.Called(), w.listeners())
+			fmt.Sprintf("no process in it listens on %s", netip.AddrPortFrom(w.destination, w.port)), "", "")
+		w.next = fmt.Sprintf("list its listening sockets: dnet exec %s -- %s", w.reached.Called(), w.listeners())
 	}
 }
 
@@ -327,7 +329,7 @@ func (w *walk) masquerade(out string) {
 	}
 	change := func(to netip.Addr, what string, i netstate.Intent) {
 		if to.IsValid() && to != w.source {
-			w.step(placeHost, fmt.Sprintf("%s: the source becomes %s in place of %s", what, to, w.source), i.String(), translate)
+			w.step(placeHost, fmt.Sprintf("%s: the source becomes %s instead of %s", what, to, w.source), i.String(), translate)
 			w.source = to
 		}
 	}
@@ -340,7 +342,7 @@ func (w *walk) masquerade(out string) {
 		return i.Kind == netstate.Hairpin && i.Link == out && i.Prefix.Contains(w.source)
 	})
 	if isOwn && w.translated {
-		change(w.hostAddress(out, ipv6), "it goes back to the network that it comes from, and the answer must come by the host", own)
+		change(w.hostAddress(out, ipv6), "it returns to its source network, so replies must pass through the host (hairpin NAT)", own)
 	}
 	if isOwn {
 		return
@@ -350,10 +352,10 @@ func (w *walk) masquerade(out string) {
 		return
 	}
 	if masquerade.Source.IsValid() {
-		change(masquerade.Source, "the network leaves with a fixed address", masquerade)
+		change(masquerade.Source, "the network uses SNAT with a fixed address", masquerade)
 		return
 	}
-	change(w.hostAddress(out, ipv6), "the network is hidden behind the host", masquerade)
+	change(w.hostAddress(out, ipv6), "the network is masqueraded", masquerade)
 }
 
 // ours reports whether a chain is one of the library's own, whichever controller made it.

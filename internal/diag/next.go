@@ -2,9 +2,9 @@ package diag
 
 // What to do, or to ask next, when a packet does not arrive.
 const (
-	whoHas   = "see which container has which address and ports: dnet ps"
-	letTalk  = "make the network without com.docker.network.bridge.enable_icc=false"
-	askAgain = "ask again: the container may be elsewhere now"
+	whoHas   = "list the containers' addresses and ports: dnet ps"
+	letTalk  = "re-create the network without com.docker.network.bridge.enable_icc=false"
+	askAgain = "retry: the container may have moved"
 )
 
 // drop ends the packet's way, and says what to do about it or to ask next.
@@ -15,7 +15,7 @@ func (w *walk) drop(where, what, rule, next string) {
 
 // asContainer says who reaches what only containers of a network reach.
 func asContainer(network string) string {
-	return "ask as a container of the network, which dnet ps --filter network=" + network + " shows"
+	return "use a container on the network as the source (dnet ps --filter network=" + network + " lists them)"
 }
 
 // wayOutside says how the sender gets a way out that it does not have.
@@ -24,9 +24,9 @@ func (w *walk) wayOutside() string {
 	if w.container != nil {
 		name = w.container.Called()
 	}
-	return "connect it to a network that has a way there: dnet network connect NETWORK " + name
+	return "connect it to a network with a route to the destination: dnet network connect NETWORK " + name
 }
 
 func (w *walk) routeOfHost() string {
-	return "see the host's routes: ip route get " + w.destination.String()
+	return "check the host's routes: ip route get " + w.destination.String()
 }

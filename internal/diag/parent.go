@@ -54,7 +54,8 @@ func parentName(l netstate.Link) string {
 // byParent sends by an interface that hangs on a link of the host. The host does not see
 // such packets, and its packet filter has no say.
 func (w *walk) byParent(ep *cnm.Endpoint, link netstate.Link, hop netip.Addr) {
-	w.step(w.place(), fmt.Sprintf("sends from %s by its interface %q of network %q, on %s", w.source, ep.Interface, w.networkName(ep.NetworkID), parentName(link)), "", "")
+	w.step(w.place(), fmt.Sprintf("sends from %s through its interface %q on network %q, attached to %s",
+		w.source, ep.Interface, w.networkName(ep.NetworkID), parentName(link)), "", "")
 	next, n := w.destination, w.networks[ep.NetworkID]
 	if hop.IsValid() && !hop.IsUnspecified() { // an unspecified one stands for the link itself
 		next = hop
@@ -65,11 +66,11 @@ func (w *walk) byParent(ep *cnm.Endpoint, link netstate.Link, hop netip.Addr) {
 	case to != nil && to.NetworkID == ep.NetworkID && next == w.destination:
 		never, bySwitch := apart(link)
 		if never {
-			w.drop(network, "its containers are kept apart (mode private)", "", "make the network in mode bridge")
+			w.drop(network, "its containers are isolated from each other (mode private)", "", "re-create the network in bridge mode")
 			return
 		}
 		if bySwitch {
-			w.step(network, "its containers reach each other by a switch outside only, which must send packets back to where they come from (mode vepa)", "", "")
+			w.step(network, "its containers reach each other only through an external switch, which must support hairpin forwarding (mode vepa)", "", "")
 		}
 		w.reach(to, sender{address: w.source})
 	case w.machine.Host.Local(next):
@@ -80,12 +81,13 @@ func (w *walk) byParent(ep *cnm.Endpoint, link netstate.Link, hop netip.Addr) {
 			w.atHost()
 			return
 		}
-		w.drop(network, fmt.Sprintf("%s is this host's, and containers do not reach the host by the link that they hang on", next), "",
-			"connect the container to a bridge network, too, or make a macvlan network with -o com.docker.network.macvlan.host_shim=true")
+		w.drop(network, fmt.Sprintf("%s is a host address, and containers cannot reach the host through their parent interface", next), "",
+			"also connect the container to a bridge network, or create a macvlan network with -o com.docker.network.macvlan.host_shim=true")
 	case n != nil && n.Internal:
-		w.drop(network, fmt.Sprintf("it is internal, and no container of ours has the address %s there", next), "", whoHas)
+		w.drop(network, fmt.Sprintf("it is internal, and no known container has the address %s", next), "", whoHas)
 	default:
-		w.arrive(placeOutside, fmt.Sprintf("it leaves the host by the link %q for %s, past the host's packet filter; who gets it sees %s%s", link.Parent, next, w.seen(), routed(link)))
+		w.arrive(placeOutside, fmt.Sprintf("it leaves the host through link %q for %s, bypassing the host's firewall; the destination sees %s%s",
+			link.Parent, next, w.seen(), routed(link)))
 	}
 }
 
@@ -94,7 +96,7 @@ func routed(l netstate.Link) string {
 	if l.Mode != netstate.ModeL3 && l.Mode != netstate.ModeL3S {
 		return ""
 	}
-	return fmt.Sprintf("; in mode %s others need a route to the network, by the host's address", l.Mode)
+	return fmt.Sprintf("; in mode %s other machines need a route to the network via the host's address", l.Mode)
 }
 
 func (w *walk) hasLocal(link string, address netip.Addr) bool {
@@ -114,10 +116,11 @@ func (w *walk) hasLocal(link string, address netip.Addr) bool {
 // the host: by that link, and not by way of the host.
 func (w *walk) toParent(ep *cnm.Endpoint, link netstate.Link) {
 	if n := w.networks[ep.NetworkID]; n != nil && n.Internal {
-		w.drop(placeOutside, fmt.Sprintf("network %q is internal: no link leads to it", n.Name), "", asContainer(n.Name))
+		w.drop(placeOutside, fmt.Sprintf("network %q is internal: it has no external link", n.Name), "", asContainer(n.Name))
 		return
 	}
-	w.step(placeOutside, fmt.Sprintf("whoever is on the network of %s reaches network %q, past the host's packet filter%s", parentName(link), w.networkName(ep.NetworkID), routed(link)), "", "")
+	w.step(placeOutside, fmt.Sprintf("any machine on the segment of %s can reach network %q, bypassing the host's firewall%s",
+		parentName(link), w.networkName(ep.NetworkID), routed(link)), "", "")
 	w.reach(ep, sender{address: w.source})
 }
 
@@ -127,6 +130,6 @@ func (w *walk) blocked(ep *cnm.Endpoint, by string) string {
 	if n := w.networks[ep.NetworkID]; link.Name == "" || n != nil && w.shimOf(n) == by {
 		return ""
 	}
-	return fmt.Sprintf("its route to %s is by the link %q, and the host does not reach containers by the link that they hang on; "+
-		"for macvlan there is the option com.docker.network.macvlan.host_shim", w.destination, by)
+	return fmt.Sprintf("its route to %s goes through link %q, and the host cannot reach containers through their parent interface; "+
+		"for macvlan, use the option com.docker.network.macvlan.host_shim", w.destination, by)
 }

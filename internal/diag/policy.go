@@ -77,7 +77,7 @@ func (w *walk) allowedBy(selecting []uint32, ep *cnm.Endpoint, from sender) bool
 		mayPort := w.permits(number, func(i netstate.Intent) bool { return i.Kind == netstate.PermitPorts && w.isFor(i) })
 		maySend := w.permits(number, func(i netstate.Intent) bool { return i.Kind == netstate.Permit && from.isNamed(i) })
 		if mayPort && maySend {
-			w.step(where, "its policies let the packet in", w.policyName(number), pass)
+			w.step(where, "its policies allow the packet", w.policyName(number), pass)
 			return true
 		}
 		if maySend {
@@ -86,24 +86,24 @@ func (w *walk) allowedBy(selecting []uint32, ep *cnm.Endpoint, from sender) bool
 	}
 	if selecting[0] == 0 {
 		w.step(where, "it accepts no connections until its runtime reports its labels", "", drop)
-		w.next = "if this lasts, find out why: dnet doctor"
+		w.next = "if this persists, find the cause: dnet doctor"
 		return false
 	}
 	var names []string
 	for _, number := range selecting {
 		names = append(names, w.policyName(number))
 	}
-	who := "a sender whose address is not known here"
+	who := "an unspecified source address"
 	if from.address.IsValid() {
 		who = from.address.String()
 	}
-	what := fmt.Sprintf("only what its policies permit reaches it, and none permits %s at %s", who, w.portText())
+	what := fmt.Sprintf("it accepts only traffic that its policies allow, and none allows %s on %s", who, w.portText())
 	if len(sends) > 0 {
-		what = fmt.Sprintf("%s permits %s, but not at %s", strings.Join(sends, " and "), who, w.portText())
+		what = fmt.Sprintf("%s allows %s, but not on %s", strings.Join(sends, " and "), who, w.portText())
 	}
 	w.step(where, what, strings.Join(names, ", "), drop)
 	if w.next = w.permission(selecting[0], from); !from.address.IsValid() {
-		w.next = "ask with the sender's address: dnet why ADDRESS " + w.destination.String()
+		w.next = "retry with the source address: dnet why ADDRESS " + w.destination.String()
 	}
 	return false
 }
@@ -169,7 +169,7 @@ func (w *walk) permission(number uint32, from sender) string {
 			who = quoted(cnm.FormatSelector(labels))
 		}
 	}
-	return "to let it in: " + command + " --from " + who + " --port " + w.portText()
+	return "to allow it: " + command + " --from " + who + " --port " + w.portText()
 }
 
 // labelsAt returns what users have said of the container that has an address in a network.

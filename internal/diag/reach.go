@@ -21,14 +21,14 @@ const (
 	quietAfter = 90 * time.Second
 	// several is with how many others a host must fail for that to be its own problem.
 	several   = 2
-	fixNarrow = "let longer packets pass between the hosts, or make the networks anew with a smaller com.docker.network.driver.mtu"
+	fixNarrow = "raise the MTU between the hosts, or re-create the networks with a smaller com.docker.network.driver.mtu"
 )
 
 // Reach asks all hosts whom they reach, and says what is wrong. A host that does not answer is waited for once, for
 // answerTime; what others say of it is there all the same.
 func Reach(ctx context.Context, o Options, hosts []httpapi.ReachHost) (httpapi.ClusterReach, error) {
 	out, _, err := o.gather(ctx, hostQuestion{}, hosts, nil)
-	return out, cnm.Wrap("ask other hosts", err)
+	return out, cnm.Wrap("query other hosts", err)
 }
 
 // gather asks hosts, all if to is empty, and puts together what they answer; the answers themselves are by id.
@@ -120,14 +120,14 @@ func (f *faults) add(from, to, fix, format string, values ...any) {
 
 func (f *faults) checkDaemon(h httpapi.ReachHost) {
 	name := f.names[h.ID]
-	remove := "start it; if the host is gone for good: dnet cluster rm " + engine.ShortID(h.ID)
+	remove := "start it; if the host is permanently lost: dnet cluster rm " + engine.ShortID(h.ID)
 	switch {
 	case h.Seen.IsZero():
-		f.add(h.ID, "", remove, "%s: it has containers, and its daemon has never reported", name)
+		f.add(h.ID, "", remove, "%s: it has containers, but its daemon has never reported", name)
 	case quiet(h):
 		f.add(h.ID, "", remove, "%s: its daemon has not reported for %s", name, time.Since(h.Seen).Round(time.Second))
 	case !h.Measured:
-		f.add(h.ID, "", "see the log of its daemon, and that it is as new as this one", "%s: its daemon reports, and has not measured in time", name)
+		f.add(h.ID, "", "check its daemon's log, and that its version is not older than this one", "%s: its daemon is up, but returned no measurements in time", name)
 	}
 }
 
@@ -167,8 +167,8 @@ func (f *faults) find(fails func(httpapi.ReachPair) bool, host func(id string, e
 }
 
 func (f *faults) silentHost(id string, p httpapi.ReachPair, others int) {
-	f.add(id, "", fmt.Sprintf("see that the host runs, and let UDP port %d pass there in both directions", p.Port),
-		"%s: no answer between it and %d other hosts, which are all that were tried", f.names[id], others)
+	f.add(id, "", fmt.Sprintf("check that the host is running, and allow UDP port %d on it in both directions", p.Port),
+		"%s: no answer between it and all %d other hosts that were probed", f.names[id], others)
 }
 
 // silentPair says in which direction packets are lost, if one of the hosts hears the other.
@@ -178,24 +178,24 @@ func (f *faults) silentPair(p, back httpapi.ReachPair) {
 	}
 	from, to := f.names[p.From], f.names[p.To]
 	if p.Arrives && back.Arrives {
-		f.add(p.From, p.To, "see the packet filters in these containers; nothing is wrong if they drop pings on purpose",
-			"%s -> %s: packets arrive in both directions, and containers answer no pings", from, to)
+		f.add(p.From, p.To, "check the firewalls in these containers; ignore this if they drop pings on purpose",
+			"%s -> %s: packets arrive in both directions, but containers answer no pings", from, to)
 		return
 	}
 	if back.Arrives {
-		f.add(p.From, p.To, fmt.Sprintf("let UDP port %d in on %s, and pass on the way there", p.Port, to),
-			"%s -> %s: no answer: UDP port %d of %s gets nothing from %s, while packets arrive the other way", from, to, p.Port, to, from)
+		f.add(p.From, p.To, fmt.Sprintf("allow inbound UDP port %d on %s and on the path to it", p.Port, to),
+			"%s -> %s: no answer: UDP port %d of %s receives nothing from %s, but the reverse direction works", from, to, p.Port, to, from)
 		return
 	}
-	f.add(p.From, p.To, fmt.Sprintf("let UDP port %d pass on both hosts and between them", p.Port),
-		"%s -> %s: no answer: UDP port %d of one of them is closed for the other, or the way between them is", from, to, p.Port)
+	f.add(p.From, p.To, fmt.Sprintf("allow UDP port %d on both hosts and between them", p.Port),
+		"%s -> %s: no answer: UDP port %d is blocked on one of the hosts or between them", from, to, p.Port)
 }
 
 func (f *faults) narrowHost(id string, p httpapi.ReachPair, others int) {
-	f.add(id, "", fixNarrow, "%s: short packets pass between it and %d other hosts, which are all that were tried, and those of %d bytes do not: connections will stall",
+	f.add(id, "", fixNarrow, "%s: small packets pass between it and all %d other hosts that were probed, but %d-byte packets do not: connections will stall",
 		f.names[id], others, p.Size)
 }
 
 func (f *faults) narrowPair(p, _ httpapi.ReachPair) {
-	f.add(p.From, p.To, fixNarrow, "%s -> %s: short packets pass, and those of %d bytes do not: connections will stall", f.names[p.From], f.names[p.To], p.Size)
+	f.add(p.From, p.To, fixNarrow, "%s -> %s: small packets pass, but %d-byte packets do not: connections will stall", f.names[p.From], f.names[p.To], p.Size)
 }

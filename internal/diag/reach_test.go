@@ -38,12 +38,12 @@ func TestProblems(t *testing.T) {
 			if between(from, to, 5, 9) {
 				fail(p, from == 5)
 			}
-		}, []string{"rack9 -> rack5: no answer: UDP port 4787 of rack5 gets nothing from rack9"}},
+		}, []string{"rack9 -> rack5: no answer: UDP port 4787 of rack5 receives nothing from rack9"}},
 		"both directions": {func(from, to int, p *httpapi.ReachPair) {
 			if between(from, to, 5, 9) {
 				fail(p, false)
 			}
-		}, []string{"rack5 -> rack9: no answer: UDP port 4787 of one of them"}},
+		}, []string{"rack5 -> rack9: no answer: UDP port 4787 is blocked on one of the hosts"}},
 		"no pings": {func(from, to int, p *httpapi.ReachPair) {
 			if between(from, to, 5, 9) {
 				fail(p, true)
@@ -52,18 +52,18 @@ func TestProblems(t *testing.T) {
 		"no containers in common, and one direction": {func(from, to int, p *httpapi.ReachPair) {
 			fail(p, from != 5 || to != 9)
 			p.Network = ""
-		}, []string{"rack5 -> rack9: no answer: UDP port 4787 of rack9 gets nothing from rack5"}},
+		}, []string{"rack5 -> rack9: no answer: UDP port 4787 of rack9 receives nothing from rack5"}},
 		"only one host has noticed": {func(from, to int, p *httpapi.ReachPair) {
 			if from == 9 && to == 5 {
 				p.Whole = false
 			}
-		}, []string{"rack9 -> rack5: short packets pass, and those of 1370 bytes do not"}},
+		}, []string{"rack9 -> rack5: small packets pass, but 1370-byte packets do not"}},
 		"a host that is cut off, and another pair": {func(from, to int, p *httpapi.ReachPair) {
 			if from == 7 || to == 7 || between(from, to, 1, 2) {
 				fail(p, false)
 			}
-		}, []string{"rack7: no answer between it and 63 other hosts", "rack1 -> rack2: no answer"}},
-		"a host on a narrow wire": {func(from, to int, p *httpapi.ReachPair) { p.Whole = from != 7 && to != 7 }, []string{"rack7: short packets pass between it and 63 other hosts"}},
+		}, []string{"rack7: no answer between it and all 63 other hosts", "rack1 -> rack2: no answer"}},
+		"a host on a narrow wire": {func(from, to int, p *httpapi.ReachPair) { p.Whole = from != 7 && to != 7 }, []string{"rack7: small packets pass between it and all 63 other hosts"}},
 	} {
 		var got []string
 		for _, p := range problems(measured(64, c.change)) {
@@ -85,7 +85,7 @@ func TestProblemsOfDaemons(t *testing.T) {
 	for _, p := range problems(r) {
 		got = append(got, p.Message)
 	}
-	want := []string{"rack0: its daemon has not reported for 5m0s", "id1: it has containers, and its daemon has never reported", "rack3 id2: its daemon reports, and has not measured in time"}
+	want := []string{"rack0: its daemon has not reported for 5m0s", "id1: it has containers, but its daemon has never reported", "rack3 id2: its daemon is up, but returned no measurements in time"}
 	if !slices.Equal(got, want) {
 		t.Errorf("the problems are %q, want %q", got, want)
 	}

@@ -66,13 +66,13 @@ func receive(ctx context.Context, o Options, p packet) arrival {
 		}
 	}
 	if w.reached == nil {
-		w.drop(placeHost, fmt.Sprintf("no container here has the address %s any more", p.Address), "", askAgain)
+		w.drop(placeHost, fmt.Sprintf("no container on this host has the address %s any more", p.Address), "", askAgain)
 		return arrival{Steps: w.steps, Gone: true}
 	}
 	where := fmt.Sprintf("container %q", w.reached.Called())
 	inside, err := survey.Chains(ctx, w.reached.NamespacePath())
 	if err != nil {
-		w.drop(where, "it cannot be looked into, as when it has ended: "+err.Error(), "", askAgain)
+		w.drop(where, "it cannot be inspected, and may have exited: "+err.Error(), "", askAgain)
 		return arrival{Steps: w.steps, Gone: true}
 	}
 	w.listening(ctx)
@@ -82,7 +82,7 @@ func receive(ctx context.Context, o Options, p packet) arrival {
 		for _, c := range chains {
 			family := coversFamily(c.Family, p.Address) || where == placeHost && c.Family != "arp" // tunnels have addresses of their own
 			if c.Drops && !ours(c) && family && slices.Contains([]string{"prerouting", "input"}, c.Hook) {
-				out.Filters = append(out.Filters, httpapi.Step{Where: where, What: fmt.Sprintf("chain %q of table \"%s %s\" drops what it does not accept: %s", c.Name, c.Family, c.Table, c.Why)})
+				out.Filters = append(out.Filters, httpapi.Step{Where: where, What: fmt.Sprintf("chain %q of table \"%s %s\" drops traffic by default: %s", c.Name, c.Family, c.Table, c.Why)})
 			}
 		}
 	}
@@ -121,9 +121,9 @@ func (w *walk) follow(ctx context.Context, o Options) {
 	ping := <-pings
 	name := called(r.Hosts, p.Host)
 	if w.arrived = ping.trip != 0; w.arrived && ping.whole {
-		w.step(network, fmt.Sprintf("pings are answered, after %s", ping.trip.Round(time.Microsecond)), "", pass)
+		w.step(network, fmt.Sprintf("pings are answered in %s", ping.trip.Round(time.Microsecond)), "", pass)
 	} else if w.arrived {
-		w.drop(network, fmt.Sprintf("a short ping is answered, and one of %d bytes is not: connections will stall", size), "", fixNarrow)
+		w.drop(network, fmt.Sprintf("a small ping is answered, but one of %d bytes is not: connections will stall", size), "", fixNarrow)
 	}
 	if !w.arrived && (there == nil || !there.Gone && !there.Refused) && disconnected(r) {
 		w.blameTunnel(r)
@@ -137,9 +137,9 @@ func (w *walk) follow(ctx context.Context, o Options) {
 		return
 	}
 	if !w.arrived && !there.Gone && !there.Refused {
-		w.step(network, "packets get to its host, and the container answers no pings", "", "")
+		w.step(network, "packets reach its host, but the container answers no pings", "", "")
 		w.tell(name, there.Filters, drop)
-		w.next = "let the packet in where these chains drop it"
+		w.next = "allow the packet in the chains that drop it"
 		w.arrived = len(there.Filters) == 0 // it may refuse pings, and take the packet
 	}
 	w.conclude(name, there)
@@ -179,7 +179,7 @@ func (w *walk) conclude(name string, there *arrival) {
 
 // unexplained ends the way of a packet whose receiver's host says nothing; err is why, if that is known.
 func (w *walk) unexplained(host string, err error) {
-	what := "its daemon does not say whether a program listens"
+	what := "its daemon did not report whether a process listens"
 	if n := w.networks[w.remote.Network]; w.arrived && (len(n.Policies) > 0 || n.PolicyRevision > 0) {
 		w.unknown, what = true, what+", nor which policies it enforces"
 	}
@@ -187,7 +187,7 @@ func (w *walk) unexplained(host string, err error) {
 		what += ": " + err.Error()
 	}
 	if !w.arrived {
-		w.drop("between the hosts", "no answer: the other host is down, or the UDP port that the frame goes to is closed for this one", "", "see that it runs: dnet cluster ls")
+		w.drop("between the hosts", "no answer: the other host is down, or its tunnel's UDP port is blocked for this host", "", "check that it is running: dnet cluster ls")
 	}
 	w.step(fmt.Sprintf("host %q", host), what, "", "")
 }

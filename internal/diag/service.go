@@ -26,7 +26,7 @@ func (w *walk) toMember(e engine.Inside, networkID, service string) bool {
 	place := fmt.Sprintf("service %q", service)
 	inside := w.container != nil && slices.ContainsFunc(w.members[w.container.ID], func(ep *cnm.Endpoint) bool { return ep.NetworkID == networkID })
 	if w.from != placeContainer || !inside {
-		w.drop(place, fmt.Sprintf("only containers of network %q reach it", w.networkName(networkID)), "",
+		w.drop(place, fmt.Sprintf("only containers on network %q can reach it", w.networkName(networkID)), "",
 			asContainer(w.networkName(networkID))+"; or publish the service's port: dnet run --service "+service+" --publish-service PORT")
 		return false
 	}
@@ -45,14 +45,14 @@ func (w *walk) toMember(e engine.Inside, networkID, service string) bool {
 		names = append(names, fmt.Sprintf("%q", member.Names[0]))
 	}
 	if names == nil && withheld != nil {
-		w.drop(place, "none of its members gets new connections: "+strings.Join(withheld, "; "), "", "see its members: dnet service inspect "+service)
+		w.drop(place, "none of its backends accepts new connections: "+strings.Join(withheld, "; "), "", "list its backends: dnet service inspect "+service)
 		return false
 	}
 	if names == nil {
-		w.drop(place, "it has no members", "", "connect a container as a member: dnet run --network "+w.networkName(networkID)+" --service "+service+" -- PROGRAM")
+		w.drop(place, "it has no backends", "", "add a backend: dnet run --network "+w.networkName(networkID)+" --service "+service+" -- PROGRAM")
 		return false
 	}
-	w.step(place, fmt.Sprintf("each connection goes to one of its members, %s; this is the way to the first", strings.Join(names, ", ")), "", translate)
+	w.step(place, fmt.Sprintf("each connection goes to one of its backends, %s; the path to the first follows", strings.Join(names, ", ")), "", translate)
 	return true
 }
 
@@ -65,17 +65,18 @@ func (w *walk) toPublishedService(a engine.PublishedService) {
 	what := fmt.Sprintf("port %d is published on all hosts for service %q of network %q", w.port, a.Service, a.Network.Name)
 	switch {
 	case a.Network.Ingress:
-		w.unknown, w.next = true, "see on a manager that its tasks run: docker service ps "+a.Service
-		w.step(placeHost, what+": this host's load balancer sends each connection to one of the swarm's tasks, which are not asked here", "", translate)
+		w.unknown, w.next = true, "check on a manager that its tasks are running: docker service ps "+a.Service
+		w.step(placeHost, what+": this host's load balancer sends each connection to one of the swarm's tasks, which this command does not check", "", translate)
 	case total == 0:
-		w.drop(placeHost, what+", which has no member that gets new connections", "",
-			"connect a container as a member: dnet run --network "+a.Network.Name+" --service "+a.Service+" -- PROGRAM")
+		w.drop(placeHost, what+", which has no ready backend", "",
+			"add a backend: dnet run --network "+a.Network.Name+" --service "+a.Service+" -- PROGRAM")
 	case len(a.Own) == 0:
-		w.next = "ask the same on one of these hosts, to see whether a program listens"
-		w.arrive(placeHost, fmt.Sprintf("%s: this host hands it over to one of %d members on other hosts, which see %s", what, total, w.seen()))
+		w.next = "run the same command on one of those hosts to check whether a process listens"
+		w.arrive(placeHost, fmt.Sprintf("%s: this host forwards it to one of %d backends on other hosts, which see %s", what, total, w.seen()))
 	default:
 		w.toOwnBackend(a)
-		w.step(placeHost, fmt.Sprintf("%s: each connection goes to one of its %d members, %d of which are on this host; this is the way to one of those", what, total, len(a.Own)), "", translate)
+		w.step(placeHost, fmt.Sprintf("%s: each connection goes to one of its %d backends, %d of which are on this host; the path to a local one follows",
+			what, total, len(a.Own)), "", translate)
 		w.route()
 	}
 }

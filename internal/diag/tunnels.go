@@ -177,11 +177,11 @@ func (x *examination) checkTunnels() []complaint {
 		switch {
 		case c.err != nil:
 		case c.trip == 0:
-			out = append(out, wrong(fmt.Sprintf("let UDP port %d pass on both hosts and between them; see that the other host's daemon runs: dnet cluster ls", c.port),
-				"in network %q no container of the host at %s answers (%d asked, such as %s)", c.network.Name, c.host, len(c.asked), c.asked[0]))
+			out = append(out, wrong(fmt.Sprintf("allow UDP port %d on both hosts and between them; check that the other host's daemon is running: dnet cluster ls", c.port),
+				"in network %q no container of the host at %s answers (%d pinged, such as %s)", c.network.Name, c.host, len(c.asked), c.asked[0]))
 		case !c.whole:
 			out = append(out, wrong(fixNarrow,
-				"in network %q short packets reach the host at %s, and those of %d bytes do not: connections will stall", c.network.Name, c.host, c.size))
+				"in network %q small packets reach the host at %s, but %d-byte packets do not: connections will stall", c.network.Name, c.host, c.size))
 		}
 	}
 	return out

@@ -38,7 +38,7 @@ func TestOtherHosts(t *testing.T) {
 	}
 	for _, step := range []struct{ script, want string }{
 		{"true", "ok "},
-		{"nft 'table inet narrow { chain in { type filter hook prerouting priority -500; udp dport 4788 meta length 1000-65535 drop; }; }'", "short packets reach the host at 192.0.2.2"},
+		{"nft 'table inet narrow { chain in { type filter hook prerouting priority -500; udp dport 4788 meta length 1000-65535 drop; }; }'", "small packets reach the host at 192.0.2.2"},
 		{"nft delete table inet narrow; nft 'table inet closed { chain in { type filter hook prerouting priority -500; udp dport 4788 drop; }; }'", "no container of the host at 192.0.2.2 answers"},
 		{"nft delete table inet closed", "ok "},
 	} {

@@ -147,9 +147,9 @@ func (w *walk) fromContainer() {
 		w.onLink(ep)
 		return
 	}
-	w.step(w.place(), fmt.Sprintf("sends from %s by its interface %q of network %q to the gateway %s", w.source, ep.Interface, w.networkName(ep.NetworkID), hop), "", "")
+	w.step(w.place(), fmt.Sprintf("sends from %s through its interface %q on network %q to the gateway %s", w.source, ep.Interface, w.networkName(ep.NetworkID), hop), "", "")
 	if !w.machine.Host.Local(hop) {
-		w.arrive(w.place(), fmt.Sprintf("the gateway %s is not this host: what becomes of the packet is decided there", hop))
+		w.arrive(w.place(), fmt.Sprintf("the gateway %s is not this host: the rest of the path depends on it", hop))
 		return
 	}
 	w.in = w.bridge(ep)
@@ -161,7 +161,7 @@ func (w *walk) byRuntimeBridge() bool {
 	for _, own := range w.container.Runtime.Uplink.Addresses() {
 		if way, found := w.machine.Host.Way(own); found && own.Is4() == w.destination.Is4() {
 			w.source, w.in = own, way.Link
-			w.step(w.place(), fmt.Sprintf("sends from %s by its runtime's bridge %q, for which the runtime provides NAT", own, way.Link), "", "")
+			w.step(w.place(), fmt.Sprintf("sends from %s through its runtime's bridge %q, for which the runtime provides NAT", own, way.Link), "", "")
 			w.atHost()
 			return true
 		}
@@ -181,7 +181,7 @@ func (w *walk) owns(sb *cnm.Sandbox, address netip.Addr) bool {
 func (w *walk) whyNoRoute() string {
 	members := w.members[w.container.ID]
 	if len(members) == 0 {
-		return "it is in no network"
+		return "it is not connected to any network"
 	}
 	family, internal := "IPv4", true
 	if w.destination.Is6() {
@@ -192,7 +192,7 @@ func (w *walk) whyNoRoute() string {
 		internal = internal && n != nil && n.Internal
 	}
 	if internal {
-		return "it is in internal networks only, which have no way out"
+		return "it is on internal networks only, which have no default route"
 	}
 	return "none of its networks has a gateway for " + family
 }
@@ -201,7 +201,7 @@ func (w *walk) whyNoRoute() string {
 func (w *walk) onLink(ep *cnm.Endpoint) {
 	n, bridge := w.networks[ep.NetworkID], w.bridge(ep)
 	network := fmt.Sprintf("network %q", w.networkName(ep.NetworkID))
-	w.step(w.place(), fmt.Sprintf("%s is in its own %s: it sends from %s by its interface %q", w.destination, network, w.source, ep.Interface), "", "")
+	w.step(w.place(), fmt.Sprintf("%s is on its own %s: it sends from %s through its interface %q", w.destination, network, w.source, ep.Interface), "", "")
 	if bridge != "" && w.machine.Host.Local(w.destination) {
 		w.in = bridge
 		w.atHost()
@@ -217,22 +217,23 @@ func (w *walk) onLink(ep *cnm.Endpoint) {
 			route, _ := w.machine.Host.Way(host.Addr())
 			port, way = fmt.Sprintf("%d or %d", cluster.OtherPort, cluster.EncryptedPort), fmt.Sprintf(" encrypted by the link %q,", route.Link)
 		}
-		w.arrive(network, fmt.Sprintf("a container of another host has the address: the frame goes to %s,%s in UDP to port %s, which no packet filter on the way may drop", host.Addr(), way, port))
+		w.arrive(network, fmt.Sprintf("the address belongs to a container on another host: the frame is tunnelled to %s,%s over UDP port %s, which firewalls on the path must allow",
+			host.Addr(), way, port))
 		w.remote = &packet{Network: ep.NetworkID, Address: w.destination, Source: w.source, Port: w.port, Protocol: w.protocol}
 		w.by = ep
 		return
 	}
 	if to == nil || to.NetworkID != ep.NetworkID {
-		w.drop(network, fmt.Sprintf("no container of ours has the address %s there", w.destination), "", whoHas)
+		w.drop(network, fmt.Sprintf("no known container has the address %s", w.destination), "", whoHas)
 		return
 	}
 	if isolate, is := w.of(netstate.Isolate, w.portOf(to).Name, false); is {
-		w.drop(network, "its containers reach only each other's published ports", isolate.String(), cmp.Or(w.publishedAs(), "connect both to one other network"))
+		w.drop(network, "its containers can reach only each other's published ports", isolate.String(), cmp.Or(w.publishedAs(), "connect both to another network"))
 		return
 	}
 	if w.portOf(ep).Isolated && w.portOf(to).Isolated {
 		rule := netstate.Intent{Kind: netstate.Separate, Link: bridge}
-		w.drop(network, "its containers are kept apart (com.docker.network.bridge.enable_icc is false)", rule.String(), letTalk)
+		w.drop(network, "its containers are isolated from each other (com.docker.network.bridge.enable_icc is false)", rule.String(), letTalk)
 		return
 	}
 	rule := ""
@@ -240,7 +241,7 @@ func (w *walk) onLink(ep *cnm.Endpoint) {
 		rule = i.String()
 	}
 	if n != nil && bridge != "" {
-		w.step(network, "its containers reach each other by the bridge, at all ports", rule, pass)
+		w.step(network, "its containers can reach each other over the bridge, on all ports", rule, pass)
 	}
 	w.reach(to, sender{w.source, true})
 }
@@ -302,7 +303,7 @@ func (w *walk) fromOutside() {
 	}
 	what := "sends to the host"
 	if w.source.IsValid() {
-		what = fmt.Sprintf("%s sends to the host, which is on its way by the link %q", w.source, w.in)
+		what = fmt.Sprintf("%s sends to the host, arriving on link %q", w.source, w.in)
 	}
 	w.step(placeOutside, what, "", "")
 	w.atHost()
@@ -315,7 +316,7 @@ func (w *walk) atHost() {
 		if i, ok := w.of(netstate.Loopback, w.in, false); ok && w.destination.Is4() {
 			rule = i.String()
 		}
-		w.drop(placeHost, "nobody but the host itself reaches its loopback", rule, "ask for an address that others have, too: dnet why FROM host:PORT")
+		w.drop(placeHost, "only the host itself can reach its loopback", rule, "use an address that is reachable from the source: dnet why FROM host:PORT")
 		return
 	}
 	if !w.machine.Host.Local(w.destination) {

@@ -106,7 +106,7 @@ func TestHostAccess(t *testing.T) {
 
 	m.dnet("policy", "create", "proxy.app", "--to", "app=web", "--from", "dnet.host=rack1", "--port", "80", "--port", "80/udp")
 	other.awaitSilence(other.host, one)
-	other.says("only what its policies permit", "why", "host", one)
+	other.says("only traffic that its policies allow", "why", "host", one)
 	m.answeredBy(m.host, vip, "one", "two")
 
 	run(t, m.host, "ip", "route", "add", "10.78.0.0/16", "via", "192.0.2.254")
@@ -221,7 +221,7 @@ func TestPeer(t *testing.T) {
 	configuration := strings.Replace(m.addPeer("laptop", "--network", "app", "--label", "team=dev"), "AllowedIPs = ", "AllowedIPs = 10.79.0.0/24, ", 1)
 	m.refuse("has a peer of that name", "peer", "add", "laptop", "--network", "app")
 	run(t, m.host, "nft", "table inet own { chain in { type filter hook input priority 0; udp dport 51821-51899 drop; }; }")
-	m.says("drops what a WireGuard peer sends: 51822/udp", "doctor")
+	m.says("drops traffic from a WireGuard peer: 51822/udp", "doctor")
 	advice, _ := m.try("doctor")
 	run(t, m.host, "sh", "-ec", regexp.MustCompile(`51822/udp\s+fix: (.*)`).FindStringSubmatch(advice)[1])
 	dns := laptop(t, client, "testpeer", configuration)

@@ -42,9 +42,9 @@ func (m *machine) wantExplained(t *testing.T, encrypted bool) {
 		t.Errorf("the doctor says %v\n%s", err, findings)
 	}
 	for _, c := range []struct{ from, to, says string }{
-		{"second", "first:80", "a container of another host has the address: the frame goes to " + way},
-		{"host", "10.0.0.1:80", "which only its own containers reach"},
-		{"second", "10.0.0.99:80", "no container of ours has the address"},
+		{"second", "first:80", "the address belongs to a container on another host: the frame is tunnelled to " + way},
+		{"host", "10.0.0.1:80", "which only its own containers can reach"},
+		{"second", "10.0.0.99:80", "no known container has the address"},
 	} {
 		if out := m.dnet("why", c.from, c.to); !strings.Contains(out, c.says) || strings.Contains(out, ": arrives") != (c.to == "first:80") {
 			t.Errorf("why %s %s says\n%s", c.from, c.to, out)

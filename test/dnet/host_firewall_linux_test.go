@@ -22,7 +22,7 @@ func TestHostFirewallAdvice(t *testing.T) {
 		t.Helper()
 		m.refuse("another network namespace", "doctor", "--fix")
 		out := run(t, m.host, "sh", "-c", `"$0" -H "unix://$1" doctor --fix; true`, program(t), m.socket)
-		if !strings.HasPrefix(out, "+ ") || strings.Contains(out, "cluster-ports") || strings.Contains(out, "drops what is forwarded") {
+		if !strings.HasPrefix(out, "+ ") || strings.Contains(out, "cluster-ports") || strings.Contains(out, "drops forwarded traffic") {
 			t.Fatalf("doctor --fix:\n%s", out)
 		}
 	}

@@ -63,7 +63,7 @@ func TestPublishedService(t *testing.T) {
 					wantMembers(t, hosts, client, protocol, address, 8080, "member2", "member3")
 				}
 			}
-			if out := hosts[0].dnet("why", "outside", "host:8080"); !strings.Contains(out, "one of 2 members on other hosts") {
+			if out := hosts[0].dnet("why", "outside", "host:8080"); !strings.Contains(out, "one of 2 backends on other hosts") {
 				t.Errorf("why outside host:8080 says\n%s", out)
 			}
 			if test.prepare != nil {
@@ -387,7 +387,7 @@ func TestPublishedServiceOfOneHost(t *testing.T) {
 		}
 	}
 	want("both members", "one", "two")
-	if out := m.dnet("why", "outside", "host:8080"); !strings.Contains(out, `service "web"`) || !strings.Contains(out, "2 members, 2 of which are on this host") || !strings.Contains(out, "arrives") {
+	if out := m.dnet("why", "outside", "host:8080"); !strings.Contains(out, `service "web"`) || !strings.Contains(out, "2 backends, 2 of which are on this host") || !strings.Contains(out, "arrives") {
 		t.Errorf("why outside host:8080 says\n%s", out)
 	}
 	if out := m.dnet("service", "inspect", "web.shop"); !strings.Contains(out, "8080") {

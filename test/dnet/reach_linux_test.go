@@ -72,7 +72,7 @@ func TestClusterTop(t *testing.T) {
 	}, one.daemon.log)
 	one.complains()
 	run(t, two.host, "nft", drop)
-	three.complains("rack1 -> rack2: no answer: UDP port 4787 of rack2 gets nothing from rack1")
+	three.complains("rack1 -> rack2: no answer: UDP port 4787 of rack2 receives nothing from rack1")
 	t.Logf("\n%s", three.dnet("cluster", "top", "--once"))
 	run(t, two.host, "nft", "delete table inet closed")
 	for i, m := range hosts {
@@ -107,18 +107,18 @@ func TestClusterTop(t *testing.T) {
 	// Hosts follow the MTU of their links, and know nothing of a wire that takes less.
 	run(t, three.host, "nft", "table inet narrow { chain in { type filter hook prerouting priority -500; udp dport 4787 meta length > 1300 drop; }; }")
 	for _, m := range hosts {
-		m.complains("rack1 -> rack2: no answer: UDP port 4787 of rack2 gets nothing from rack1", "rack3: short packets pass")
+		m.complains("rack1 -> rack2: no answer: UDP port 4787 of rack2 receives nothing from rack1", "rack3: small packets pass")
 	}
-	one.explains("c1", "c2:80", "does not arrive", "UDP port 4787 of rack2 gets nothing from rack1")
-	one.explains("c1", "c3:80", "connections will stall", "longer packets")
+	one.explains("c1", "c2:80", "does not arrive", "UDP port 4787 of rack2 receives nothing from rack1")
+	one.explains("c1", "c3:80", "connections will stall", "raise the MTU")
 	t.Logf("\n%s", one.dnet("cluster", "top", "--once"))
 	run(t, two.host, "nft", "delete table inet closed")
 	run(t, three.host, "nft", "delete table inet narrow")
 	one.complains()
 
 	two.stop(syscall.SIGKILL)
-	one.complains("rack2: its daemon reports, and has not measured in time")
-	one.explains("c1", "c2:80", ": arrives\n", "its daemon does not say")
+	one.complains("rack2: its daemon is up, but returned no measurements in time")
+	one.explains("c1", "c2:80", ": arrives\n", "its daemon did not report")
 	run(t, two.host, "ip", "link", "set", "eth0", "down")
 	one.explains("c1", "c2:80", "does not arrive", "no answer: ")
 	run(t, two.host, "ip", "link", "set", "eth0", "up")

@@ -57,7 +57,7 @@ func TestServiceOfHosts(t *testing.T) {
 		t.Errorf("the service is at %s, and on the other host at %s", one, two)
 	}
 	for i, m := range hosts { // the service is a record of the first host
-		if out := m.dnet("why", fmt.Sprint("client", i), "web:80"); !strings.Contains(out, `one of its members, "member`) {
+		if out := m.dnet("why", fmt.Sprint("client", i), "web:80"); !strings.Contains(out, `one of its backends, "member`) {
 			t.Errorf("why client%d web:80 says\n%s", i, out)
 		}
 	}
