@@ -48,7 +48,7 @@ func story() []step {
 		{"GET", "/networks?label=team=blue&driver=bridge&scope=local", "", 200, `"name":"full"`, ""},
 		{"GET", "/networks?label=team=red", "", 200, `^\[\]`, ""},
 		{"GET", "/networks?lable=team", "", 400, `does not know it`, ""},
-		{"GET", "/networks/nothing", "", 404, `network "nothing": not found; there are: full, usual`, ""},
+		{"GET", "/networks/nothing", "", 404, `network "nothing": not found; available: full, usual`, ""},
 		{"PATCH", "/networks", "", 405, `method "PATCH"`, ""},
 		{"GET", "/nothing", "", 404, `no such route`, ""},
 
@@ -145,14 +145,14 @@ func carelessStory() []step {
 	return []step{
 		{"POST", "/networks", `{"name":"container:c1"}`, 400, `stands for the network of another container`, ""},
 		{"POST", "/networks", `{"name":"x","network_type":"overlay"}`, 501, `need a store that the hosts share`, ""},
-		{"POST", "/networks", `{"name":"x","network_type":"brige"}`, 404, `did you mean "bridge"\? there are: bridge, host, ipvlan, macvlan, null, overlay`, ""},
-		{"POST", "/networks", `{"name":"x","ipam_driver":"defualt"}`, 404, `did you mean "default"\? there are: default, null`, ""},
+		{"POST", "/networks", `{"name":"x","network_type":"brige"}`, 404, `did you mean "bridge"\? available: bridge, host, ipvlan, macvlan, null, overlay`, ""},
+		{"POST", "/networks", `{"name":"x","ipam_driver":"defualt"}`, 404, `did you mean "default"\? available: default, null`, ""},
 		{"POST", "/networks", `{"name":"x","ipv4_configuration":[{"PreferredPool":"127.0.0.0/16"}]}`, 400, `no container can have an address of 127.0.0.0/8`, ""},
 		{"POST", "/networks", `{"name":"x","driver_opts":{"mut":"1400"}}`, 400, `option "mut": unknown; did you mean `, ""},
 		{"POST", "/networks", `{"name":"engine","labels":{"dnet.plugin":"dnet"}}`, 201, ``, ""},
 		{"DELETE", "/networks/engine", "", 403, `uses plugin "dnet"; delete it there, or here with --force`, ""},
 		{"DELETE", "/networks/engine?force=true", "", 200, `^$`, ""},
-		{"GET", "/networks/usaul", "", 404, `did you mean "usual"\? there are: full, usual`, ""},
+		{"GET", "/networks/usaul", "", 404, `did you mean "usual"\? available: full, usual`, ""},
 	}
 }
 

@@ -92,19 +92,19 @@ func edits(a, b string) int {
 }
 
 // Advice says, for an error about a name that is not known, what may be meant and what there
-// is: `did you mean "web"? there are: db, web`. Without known names it says that there are
+// is: `did you mean "web"? available: db, web`. Without known names it says that there are
 // none.
 func Advice(given string, known []string) string {
 	if len(known) == 0 {
-		return "there are none"
+		return "none available"
 	}
 	all := slices.Compact(slices.Sorted(slices.Values(known)))
-	there := "there are: " + strings.Join(all[:min(len(all), mostThere)], ", ")
+	there := "available: " + strings.Join(all[:min(len(all), mostThere)], ", ")
 	if more := len(all) - mostThere; more > 0 {
 		there += fmt.Sprintf(" and %d more", more)
 	}
 	if len(all) == 1 {
-		there = "there is only " + all[0]
+		there = "available: " + all[0]
 	}
 	if near := Near(given, all); len(near) > 0 {
 		return Meant(near) + " " + there

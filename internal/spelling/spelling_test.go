@@ -41,7 +41,7 @@ func TestNear(t *testing.T) {
 
 func TestAdvice(t *testing.T) {
 	many := []string{"l", "k", "j", "i", "h", "g", "f", "e", "d", "c", "b", "a"}
-	if got := Hint("brige", []string{"host", "bridge"}) + Hint("x", []string{"host", "bridge"}); got != `did you mean "bridge"?there are: bridge, host` {
+	if got := Hint("brige", []string{"host", "bridge"}) + Hint("x", []string{"host", "bridge"}); got != `did you mean "bridge"?available: bridge, host` {
 		t.Errorf("hints are %s", got)
 	}
 	for _, test := range []struct {
@@ -49,11 +49,11 @@ func TestAdvice(t *testing.T) {
 		known []string
 		want  string
 	}{
-		{"brige", []string{"host", "bridge"}, `did you mean "bridge"? there are: bridge, host`},
-		{"overlay", []string{"host", "bridge"}, `there are: bridge, host`},
-		{"web", nil, "there are none"},
-		{"web", []string{"db"}, "there is only db"},
-		{"xyz", many, "there are: a, b, c, d, e, f, g, h, i, j and 2 more"},
+		{"brige", []string{"host", "bridge"}, `did you mean "bridge"? available: bridge, host`},
+		{"overlay", []string{"host", "bridge"}, `available: bridge, host`},
+		{"web", nil, "none available"},
+		{"web", []string{"db"}, "available: db"},
+		{"xyz", many, "available: a, b, c, d, e, f, g, h, i, j and 2 more"},
 	} {
 		if got := Advice(test.given, test.known); got != test.want {
 			t.Errorf("advice is\n%s\nwant\n%s", got, test.want)

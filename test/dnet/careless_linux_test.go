@@ -96,7 +96,7 @@ func TestNetworksByName(t *testing.T) {
 		t.Errorf("on the network with the id there are\n%s", out)
 	}
 	m.refuses(3, []string{`did you mean "www.web"?`}, "service", "unpublish", "www")
-	m.refuses(3, []string{`did you mean "web"? there are: bridge, web`}, "run", "--network", "wbe", "--", "true")
+	m.refuses(3, []string{`did you mean "web"? available: bridge, web`}, "run", "--network", "wbe", "--", "true")
 	m.dnet("network", "create", "--id", "abcdef01", "one")
 	m.dnet("network", "create", "--id", "abcdef02", "two")
 	m.refuses(2, []string{"ambiguous", "abcdef01 (one)", "abcdef02 (two)"}, "network", "rm", "abcdef0")
