@@ -41,7 +41,7 @@ type Option func(*Client) error
 func WithTLS(configuration *tls.Config) Option {
 	return func(c *Client) error {
 		if c.place.Network == "unix" {
-			return errors.New("a Unix socket has no TLS; leave it out, or use tcp://")
+			return errors.New("TLS is not supported on a Unix socket; omit it, or use tcp://")
 		}
 		c.base.Scheme = "https"
 		c.transport.TLSClientConfig = configuration.Clone()
@@ -63,7 +63,7 @@ func WithTLSFiles(authority, certificate, key string) Option {
 			}
 			configuration.RootCAs = x509.NewCertPool()
 			if !configuration.RootCAs.AppendCertsFromPEM(text) {
-				return fmt.Errorf("%q holds no certificate in PEM form", authority)
+				return fmt.Errorf("%q contains no PEM certificate", authority)
 			}
 		}
 		if certificate != "" || key != "" {
@@ -117,7 +117,7 @@ func New(address string, options ...Option) (*Client, error) {
 		}
 	}
 	if c.token != "" && c.base.Scheme == "http" && !c.Local() {
-		return nil, cnm.E(fmt.Sprintf("client of the daemon at %s", place.Address), cnm.Invalid, errors.New("others could read the token on the way; use TLS, too"))
+		return nil, cnm.E(fmt.Sprintf("client of the daemon at %s", place.Address), cnm.Invalid, errors.New("the token would be sent unencrypted; enable TLS"))
 	}
 	return c, nil
 }

@@ -79,7 +79,7 @@ func TestToken(t *testing.T) {
 			t.Errorf("%q: %v", address, err)
 		}
 	}
-	if _, err := client.New("tcp://192.0.2.1", token); !errors.Is(err, cnm.Invalid) || !strings.Contains(err.Error(), "use TLS") {
+	if _, err := client.New("tcp://192.0.2.1", token); !errors.Is(err, cnm.Invalid) || !strings.Contains(err.Error(), "enable TLS") {
 		t.Errorf("beyond the machine without TLS: %v", err)
 	}
 }
@@ -209,7 +209,7 @@ func TestErrors(t *testing.T) {
 		"json":      {503, "application/json; charset=utf-8", string(text), full},
 		"text":      {404, "text/plain", "network \"a\" not found\n", &httpapi.Error{Message: `network "a" not found`, Kind: cnm.NotFound}},
 		"bad json":  {400, "application/json", "{", &httpapi.Error{Message: "{", Kind: cnm.Invalid}},
-		"empty":     {500, "", "", &httpapi.Error{Message: "the daemon answers 500 Internal Server Error, and no more", Kind: cnm.Internal}},
+		"empty":     {500, "", "", &httpapi.Error{Message: "the daemon returned 500 Internal Server Error with an empty body", Kind: cnm.Internal}},
 		"too large": {413, "text/plain", "body over 1 MiB", &httpapi.Error{Message: "body over 1 MiB", Kind: cnm.Invalid}},
 		"no kind":   {408, "application/json", `{"message":"slow"}`, &httpapi.Error{Message: "slow", Kind: cnm.Timeout}},
 	} {
@@ -227,7 +227,7 @@ func TestErrors(t *testing.T) {
 		}
 	}
 	garbled := over(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<html>") })
-	if _, err := garbled.Info(t.Context()); !errors.Is(err, cnm.Internal) || !strings.Contains(err.Error(), "cannot read the answer of tcp://") {
+	if _, err := garbled.Info(t.Context()); !errors.Is(err, cnm.Internal) || !strings.Contains(err.Error(), "cannot read the response from tcp://") {
 		t.Errorf("got %v", err)
 	}
 	if _, err := garbled.Network(t.Context(), ""); !errors.Is(err, cnm.Invalid) {
@@ -294,7 +294,7 @@ func TestTLS(t *testing.T) {
 		t.Errorf("TLS by a Unix socket: %v", err)
 	}
 	plain := over(t, func(http.ResponseWriter, *http.Request) {}, client.WithTLSFiles("", "", ""))
-	if _, err := plain.Version(t.Context()); !errors.As(err, &report) || !strings.Contains(report.Detail, "leave out") {
+	if _, err := plain.Version(t.Context()); !errors.As(err, &report) || !strings.Contains(report.Detail, "omit the TLS") {
 		t.Errorf("no TLS there: %v, %+v", err, report)
 	}
 }
@@ -312,7 +312,7 @@ func TestCopySaysWhichSideFailed(t *testing.T) {
 	}
 	read, write := net.Pipe()
 	_, _ = read.Close(), write.Close()
-	if err := c.Bundle(t.Context(), write); err == nil || !strings.HasPrefix(err.Error(), "write the answer: ") {
+	if err := c.Bundle(t.Context(), write); err == nil || !strings.HasPrefix(err.Error(), "write the response: ") {
 		t.Errorf("a closed pipe: %v", err)
 	}
 }

@@ -27,7 +27,7 @@ func (c *Client) garbled(ctx context.Context, r request, err error) error {
 	}
 	return reach.Failure(&httpapi.Error{
 		Kind:    cnm.Internal,
-		Message: fmt.Sprintf("%s /%s: cannot read the answer of %s: %v", r.method, strings.Join(r.path, "/"), c.place.Address, err),
-		Detail:  "is it a dnet daemon, and did it live to the end of the answer?",
+		Message: fmt.Sprintf("%s /%s: cannot read the response from %s: %v", r.method, strings.Join(r.path, "/"), c.place.Address, err),
+		Detail:  "is it a dnet daemon, and is it still running?",
 	}, err)
 }

@@ -89,7 +89,7 @@ func (c *Client) Events(ctx context.Context, options EventOptions) iter.Seq2[htt
 // begun.
 var (
 	errEnough = errors.New("no more events are wanted")
-	errBroken = errors.New("the stream of events ended")
+	errBroken = errors.New("the event stream ended")
 )
 
 // isFinal reports whether another attempt would end in the same error.

@@ -41,7 +41,7 @@ func (c *Client) send(ctx context.Context, r request, also ...int) (*http.Respon
 	escaped := make([]string, len(r.path))
 	for i, element := range r.path {
 		if element == "" {
-			return nil, &httpapi.Error{Kind: cnm.Invalid, Message: fmt.Sprintf("%s %s: an empty id or name", r.method, strings.Join(r.path, "/"))}
+			return nil, &httpapi.Error{Kind: cnm.Invalid, Message: fmt.Sprintf("%s %s: empty ID or name", r.method, strings.Join(r.path, "/"))}
 		}
 		escaped[i] = reach.Escape(element)
 	}

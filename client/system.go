@@ -116,7 +116,7 @@ func (c *Client) copy(ctx context.Context, r request, to io.Writer) error {
 		if body.err != nil {
 			return c.garbled(ctx, r, err)
 		}
-		return cnm.E("write the answer", cnm.Internal, err)
+		return cnm.E("write the response", cnm.Internal, err)
 	}
 	return nil
 }

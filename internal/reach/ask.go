@@ -43,7 +43,7 @@ func (p Place) Ask(ctx context.Context, method, target string, body []byte) (out
 	_, out.Status, _ = strings.Cut(line, " ")
 	code, _, _ := strings.Cut(out.Status, " ")
 	if out.Code, err = strconv.Atoi(code); err != nil {
-		return out, p.Unreachable(ctx, fmt.Errorf("it answers %q, which is not HTTP", line))
+		return out, p.Unreachable(ctx, fmt.Errorf("the response %q is not HTTP", line))
 	}
 	header, err := reader.ReadMIMEHeader()
 	if err == nil {
@@ -54,7 +54,7 @@ func (p Place) Ask(ctx context.Context, method, target string, body []byte) (out
 		err = io.ErrUnexpectedEOF
 	}
 	if err != nil {
-		return out, p.Unreachable(ctx, fmt.Errorf("its answer ends early: %w", err))
+		return out, p.Unreachable(ctx, fmt.Errorf("the response is truncated: %w", err))
 	}
 	return out, nil
 }

@@ -78,10 +78,10 @@ func TestAsk(t *testing.T) {
 func TestAskInVain(t *testing.T) {
 	for text, says := range map[string]string{
 		"":                                     "cannot reach the daemon",
-		"hello\r\n":                            `it answers "hello", which is not HTTP`,
+		"hello\r\n":                            `the response "hello" is not HTTP`,
 		"HTTP/1.0 200 O":                       "cannot reach the daemon",
-		"HTTP/1.0 200 OK\r\nContent-Type: app": "its answer ends early",
-		"HTTP/1.0 200 OK\r\nContent-Length: 3\r\n\r\n{}": "its answer ends early",
+		"HTTP/1.0 200 OK\r\nContent-Type: app": "the response is truncated",
+		"HTTP/1.0 200 OK\r\nContent-Length: 3\r\n\r\n{}": "the response is truncated",
 	} {
 		place := listen(t, func(c net.Conn) {
 			if _, err := http.ReadRequest(bufio.NewReader(c)); err != nil {

@@ -55,9 +55,9 @@ func (a Answer) Error() *httpapi.Error {
 		}
 	}
 	if out.Message = strings.TrimSpace(string(a.Text)); out.Message == "" {
-		out.Message = fmt.Sprintf("the daemon answers %s, and no more", a.Status)
+		out.Message = fmt.Sprintf("the daemon returned %s with an empty body", a.Status)
 		if a.Err != nil {
-			out.Message = fmt.Sprintf("the daemon answers %s, and the rest of it cannot be read: %v", a.Status, a.Err)
+			out.Message = fmt.Sprintf("the daemon returned %s, and the body cannot be read: %v", a.Status, a.Err)
 		}
 	}
 	return out
@@ -68,7 +68,7 @@ func (p Place) Unreachable(ctx context.Context, err error) error {
 	if gone := ctx.Err(); gone != nil {
 		message := fmt.Sprintf("the daemon at %s did not answer in time", p.Address)
 		if errors.Is(gone, context.Canceled) {
-			message = fmt.Sprintf("the request to the daemon at %s was given up", p.Address)
+			message = fmt.Sprintf("the request to the daemon at %s was canceled", p.Address)
 		}
 		return &failure{&httpapi.Error{Kind: cnm.Timeout, Message: message}, gone}
 	}
@@ -82,9 +82,9 @@ func (p Place) Unreachable(ctx context.Context, err error) error {
 	case errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EPERM):
 		out.Detail = p.permission()
 	case strings.Contains(cause.Error(), "HTTP response to HTTPS client"):
-		out.Detail = "it does not speak TLS there; leave out the TLS options"
+		out.Detail = "the daemon does not use TLS on this address; omit the TLS options"
 	case strings.Contains(cause.Error(), "certificate") || strings.Contains(cause.Error(), "tls:"):
-		out.Detail = "give the files that belong together: --tlscacert, --tlscert and --tlskey"
+		out.Detail = "check that --tlscacert, --tlscert and --tlskey match"
 	default:
 		out.Detail = "is it running? start it with: dnet daemon"
 	}
