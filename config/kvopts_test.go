@@ -70,7 +70,7 @@ func TestOptionKVOptsRefusesFiles(t *testing.T) {
 	certificate, key := writeCertificate(t)
 	for name, test := range map[string]struct{ authority, certificate, key, want string }{
 		"no such file":     {filepath.Join(t.TempDir(), "none"), certificate, key, "certificate authority: open"},
-		"no certificate":   {key, certificate, key, "holds no PEM certificate"},
+		"no certificate":   {key, certificate, key, "contains no PEM certificate"},
 		"key is not a key": {certificate, certificate, certificate, "certificate \"" + certificate + "\" with key"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -166,10 +166,10 @@ func TestValidateRefuses(t *testing.T) {
 		want   string
 	}{
 		{"relative data dir", config.OptionDataDir("srv"), `data dir "srv": not an absolute path`},
-		{"exec root of two lines", config.OptionExecRoot("/a\nb"), `exec root "/a\nb": holds control characters`},
+		{"exec root of two lines", config.OptionExecRoot("/a\nb"), `exec root "/a\nb": contains control characters`},
 		{"relative namespace", config.OptionHostNamespace("h"), `host namespace "h": not an absolute path`},
-		{"network", config.OptionDefaultNetwork("a\nb"), `default network "a\nb": must not be blank or hold control characters`},
-		{"driver", config.OptionDefaultDriver("a\x00b"), `default driver "a\x00b": must not be blank or hold control characters`},
+		{"network", config.OptionDefaultNetwork("a\nb"), `default network "a\nb": must not be blank or contain control characters`},
+		{"driver", config.OptionDefaultDriver("a\x00b"), `default driver "a\x00b": must not be blank or contain control characters`},
 		{"driver config", config.OptionDriverConfig(" ", nil), `driver options: network type "" is not a name`},
 		{"pool not CIDR", pools("10.0.0.0", 24), `address pool "10.0.0.0": not in CIDR form`},
 		{"pool with host bits", pools("10.0.0.1/8", 24), `did you mean "10.0.0.0/8"?`},
@@ -178,7 +178,7 @@ func TestValidateRefuses(t *testing.T) {
 		{"pool size too large", pools("fd00::/8", 129), `size 129 is not from 8 to 128`},
 		{"pool of the loopback", pools("127.0.0.0/8", 24), `address pool "127.0.0.0/8": no container can have an address of 127.0.0.0/8: the loopback`},
 		{"pool of multicast", pools("ff00::/8", 64), `address pool "ff00::/8": no container can have an address of ff00::/8`},
-		{"firewall", config.OptionFirewallBackend("pf"), `firewall back end "pf": want "nftables", "iptables", "iptables-nft", "iptables-legacy", "none"`},
+		{"firewall", config.OptionFirewallBackend("pf"), `firewall backend "pf": want "nftables", "iptables", "iptables-nft", "iptables-legacy", "none"`},
 		{"mark", config.OptionAcceptMark("0x10/0xf"), `accept mark "0x10/0xf": want`},
 		{"mark without end", config.OptionAcceptMark("1/"), `accept mark "1/": want`},
 		{"mark of nothing", config.OptionAcceptMark("0/0"), `accept mark "0/0": want`},

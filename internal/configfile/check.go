@@ -74,7 +74,7 @@ func (d *Daemon) Check() Problems {
 		d.checkRotation(),
 	}
 	if backends := []string{"nftables", "iptables", "iptables-nft", "iptables-legacy", "none"}; d.FirewallBackend != "" && !slices.Contains(backends, d.FirewallBackend) {
-		found = append(found, fmt.Errorf(`firewall back end %q: want "%s", or nothing for the first that works`, d.FirewallBackend, strings.Join(backends, `", "`)))
+		found = append(found, fmt.Errorf(`firewall backend %q: want "%s", or omit it to use the first that works`, d.FirewallBackend, strings.Join(backends, `", "`)))
 	}
 	_, _, err := ParseMark(d.AcceptMark)
 	found = append(found, err)
@@ -94,7 +94,7 @@ const leastRotation = time.Minute
 
 func (d *Daemon) checkRotation() error {
 	if d.RotateKeys != 0 && d.RotateKeys < leastRotation {
-		return fmt.Errorf("rotate keys: each %s is too often; want %s or more, or 0 for never", d.RotateKeys, leastRotation)
+		return fmt.Errorf("rotate keys: every %s is too often; want %s or more, or 0 for never", d.RotateKeys, leastRotation)
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func CheckPath(what, name string) error {
 	case name == "":
 		return nil
 	case strings.ContainsFunc(name, unicode.IsControl):
-		return fmt.Errorf("%s %q: holds control characters", what, name)
+		return fmt.Errorf("%s %q: contains control characters", what, name)
 	case !path.IsAbs(name) && !filepath.IsAbs(name):
 		return fmt.Errorf("%s %q: not an absolute path", what, name)
 	}
@@ -132,7 +132,7 @@ func checkName(what, name string) error {
 	if name == "" || ValidName(name) {
 		return nil
 	}
-	return fmt.Errorf("%s %q: must not be blank or hold control characters", what, name)
+	return fmt.Errorf("%s %q: must not be blank or contain control characters", what, name)
 }
 
 // Check refuses the store of a scope that lacks a provider, or an address that it needs.
@@ -140,7 +140,7 @@ func (c Client) Check(scope string) error {
 	provider, address := strings.TrimSpace(c.Provider), strings.TrimSpace(c.Address)
 	switch {
 	case (c.TLSCACert == "") != (c.TLSCert == "") || (c.TLSCert == "") != (c.TLSKey == ""):
-		return fmt.Errorf("store of scope %q: tlscacert, tlscert and tlskey go together", scope)
+		return fmt.Errorf("store of scope %q: tlscacert, tlscert and tlskey must be set together", scope)
 	case provider == StoreMemory, provider != "" && address != "":
 		return nil
 	case provider == "":
@@ -213,7 +213,7 @@ func parsePrefix(text string) (netip.Prefix, error) {
 	case prefix.Addr().Is4In6():
 		return prefix, errors.New("is IPv4 in IPv6 form; write it as IPv4")
 	case prefix != prefix.Masked():
-		return prefix, fmt.Errorf("has bits set beyond its length; did you mean %q?", prefix.Masked())
+		return prefix, fmt.Errorf("has host bits set; did you mean %q?", prefix.Masked())
 	}
 	return prefix, nil
 }

@@ -106,7 +106,7 @@ func (d *Dnet) Check() Problems {
 	}
 	found = append(found, d.checkAddresses()...)
 	if d.Plugin != "" && !validPluginName(d.Plugin) {
-		add("plugin %q: want a name of 1 to %d letters, digits, '_', '-' and '.', which it does not begin with", d.Plugin, maxPluginName)
+		add("plugin %q: want a name of 1 to %d letters, digits, '_', '-' and '.', not starting with '.'", d.Plugin, maxPluginName)
 	}
 	if _, err := ParseServiceMask(d.ServiceMask); err != nil {
 		found = append(found, err)
@@ -143,7 +143,7 @@ func ParseServiceMask(text string) (uint32, error) {
 	mask, err := strconv.ParseUint(text, 0, 32)
 	inOrder := mask >> bits.TrailingZeros64(mask)
 	if err != nil || inOrder < 3 || inOrder&(inOrder+1) != 0 {
-		return 0, fmt.Errorf("service mask %q: want two or more bits side by side, of 32, such as 0xff000000", text)
+		return 0, fmt.Errorf("service mask %q: want a 32-bit mask with two or more contiguous bits, such as 0xff000000", text)
 	}
 	return uint32(mask), nil
 }

@@ -51,7 +51,7 @@ func doubleKeys(keys []toml.Key) []keyError {
 		exact := key.String()
 		folded := strings.ToLower(exact)
 		if other, ok := spelling[folded]; ok && other != exact {
-			found = append(found, keyError{exact, fmt.Sprintf("key %q: is also there as %q; keep one", exact, other)})
+			found = append(found, keyError{exact, fmt.Sprintf("key %q: is also set as %q; keep one", exact, other)})
 		}
 		spelling[folded] = exact
 	}

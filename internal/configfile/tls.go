@@ -24,7 +24,7 @@ func LoadTLS(authority, certificate, key string) (*tls.Config, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("certificate authority %q: holds no PEM certificate", authority)
+		return nil, fmt.Errorf("certificate authority %q: contains no PEM certificate", authority)
 	}
 	pair, err := tls.LoadX509KeyPair(certificate, key)
 	if err != nil {
