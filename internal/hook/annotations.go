@@ -91,7 +91,7 @@ func parseRequest(annotations, flags map[string]string) (*request, error) {
 			continue
 		}
 		if !slices.ContainsFunc(known, func(s setting) bool { return s.name == name }) {
-			return nil, invalid("annotation %q: is not known; those are %s", key, names(known))
+			return nil, invalid("annotation %q: unknown; want one of %s", key, names(known))
 		}
 		given[name] = annotations[key]
 	}
@@ -132,7 +132,7 @@ func (s setting) read(w *request, text string) error {
 			continue // a list may end with its separator
 		}
 		if element == "" {
-			return invalid("%.80q: holds nothing where a value should be", text)
+			return invalid("%.80q: contains an empty value", text)
 		}
 		if err := s.apply(w, element); err != nil {
 			return err
@@ -148,9 +148,10 @@ func (w *request) complete() error {
 	case len(w.networks) == 0:
 		return invalid("%snetwork: names no network", prefix)
 	case len(w.networks) > mostNetworks:
-		return invalid("%snetwork: names %d networks; %d are the most", prefix, len(w.networks), mostNetworks)
+		return invalid("%snetwork: names %d networks; the limit is %d", prefix, len(w.networks), mostNetworks)
 	case len(w.networks) > 1 && (len(w.addresses) > 0 || len(w.aliases) > 0 || w.mac != ""):
-		return invalid("%[1]sip, %[1]smac and %[1]saliases are for a single network; write them behind its name, as in %[1]snetwork=%[2]s:ip=ADDRESS,alias=NAME", prefix, w.networks[0].network)
+		return invalid("%[1]sip, %[1]smac and %[1]saliases require a single network; "+
+			"write them after its name, as in %[1]snetwork=%[2]s:ip=ADDRESS,alias=NAME", prefix, w.networks[0].network)
 	}
 	for _, address := range w.addresses {
 		if err := w.networks[0].setAddress(address); err != nil {
@@ -176,9 +177,9 @@ func (w *request) addNetwork(text string) error {
 	n := networkRequest{network: strings.TrimSpace(name)}
 	switch {
 	case n.network == "":
-		return invalid("%q: does not begin with the name of a network", text)
+		return invalid("%q: does not start with a network name", text)
 	case strings.ContainsAny(n.network, ",="):
-		return invalid("network %q: networks are separated by semicolons, and options begin behind a colon, as in web:ip=10.0.0.7,alias=www; back", n.network)
+		return invalid("network %q: networks are separated by semicolons, and options follow a colon, as in web:ip=10.0.0.7,alias=www; back", n.network)
 	case slices.ContainsFunc(w.networks, func(other networkRequest) bool { return other.network == n.network }):
 		return invalid("network %q: is named twice", n.network)
 	case found:
@@ -223,7 +224,7 @@ func (n *networkRequest) set(key, value string) (err error) {
 			return invalid("priority %q: want a number", value)
 		}
 	default:
-		return invalid("option %q: is not known; want ip, mac, alias, service, name, priority or opt.LABEL", key)
+		return invalid("option %q: unknown; want ip, mac, alias, service, name, priority or opt.LABEL", key)
 	}
 	return err
 }
@@ -237,7 +238,7 @@ func (n *networkRequest) setAddress(address netip.Addr) error {
 	case address.Zone() != "" || address.Is4In6():
 		return invalid("ip %q: want a plain IPv4 or IPv6 address", address)
 	case field.IsValid():
-		return invalid("ip %q: a network has one address of each family, and %q is given too", address, *field)
+		return invalid("ip %q: only one address per family is allowed, and %q is also given", address, *field)
 	}
 	*field = address
 	return nil

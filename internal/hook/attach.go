@@ -126,9 +126,9 @@ func startOf(pid int) (string, error) {
 func (a *attachment) checkLife() error {
 	start, err := startOf(a.state.Pid)
 	if err == nil && start != a.start {
-		err = cnm.E("", cnm.NotFound, errors.New("its number is another process's now"))
+		err = cnm.E("", cnm.NotFound, errors.New("its PID now belongs to another process"))
 	}
-	return cnm.Wrap("the container has ended meanwhile", err)
+	return cnm.Wrap("the container has exited", err)
 }
 
 // prepare checks all that can be checked before anything changes.
@@ -262,7 +262,7 @@ func (a *attachment) takeBack(ctx context.Context, id string, cause error) error
 		id = sb.ID
 	}
 	if err := a.daemon.DeleteSandbox(ctx, id, true); err != nil && !errors.Is(err, cnm.NotFound) {
-		return cnm.E("", cnm.KindOf(cause), fmt.Errorf("%w; and what was done could not be taken back: %w", cause, err))
+		return cnm.E("", cnm.KindOf(cause), fmt.Errorf("%w; rollback failed: %w", cause, err))
 	}
 	return cause
 }
@@ -277,7 +277,7 @@ func detach(ctx context.Context, daemon *client.Client, state specs.State) error
 	}
 	for _, sb := range all {
 		if !attached(sb) {
-			return cnm.E("", cnm.Forbidden, fmt.Errorf("its sandbox was not made by attach; delete it with: dnet container rm %q", state.ID))
+			return cnm.E("", cnm.Forbidden, fmt.Errorf("its sandbox was not created by attach; delete it with: dnet container rm %q", state.ID))
 		}
 		if bundle, known := sb.Labels[labelBundle].(string); known && !sameBundle(bundle, state.Bundle) {
 			continue

@@ -89,12 +89,12 @@ func oneLine(err error) string {
 	return text
 }
 
-const usage = `dnet-hook gives containers networks, as a hook of an OCI runtime.
+const usage = `dnet-hook is an OCI runtime hook that connects containers to networks.
 
   dnet-hook attach [FLAGS]    createRuntime or prestart: connect the container
-  dnet-hook detach [FLAGS]    poststop: take that away
+  dnet-hook detach [FLAGS]    poststop: disconnect the container
   dnet-hook setkey [-exec-root=DIR] CONTAINER CONTROLLER
-                              the hook of 2017's library; also called libnetwork-setkey
+                              the legacy libnetwork hook; also called libnetwork-setkey
 
 The state of the container is read from the standard input. dnet-hook attach -h lists flags
 and annotations.
@@ -115,9 +115,9 @@ func run(ctx context.Context, o Options, name string, arguments []string) error 
 		_, err := io.WriteString(o.Stdout, usage)
 		return err
 	case "":
-		return invalid("no command: want attach, detach or setkey; dnet-hook help explains them")
+		return invalid("no command: want attach, detach or setkey; see dnet-hook help")
 	default:
-		return invalid("command %q: is not known; want attach, detach or setkey", name)
+		return invalid("command %q: unknown; want attach, detach or setkey", name)
 	}
 }
 
@@ -144,13 +144,13 @@ func parse(o Options, flags *flag.FlagSet, arguments []string, most int) error {
 		return cnm.E(flags.Name(), cnm.Invalid, err)
 	}
 	if flags.NArg() != most {
-		return cnm.E(flags.Name(), cnm.Invalid, fmt.Errorf("got %d arguments behind the flags, %q: want %d", flags.NArg(), flags.Args(), most))
+		return cnm.E(flags.Name(), cnm.Invalid, fmt.Errorf("got %d arguments after the flags, %q: want %d", flags.NArg(), flags.Args(), most))
 	}
 	return nil
 }
 
 func noTime(timeout time.Duration) error {
-	return invalid("timeout %v: want more than none", timeout)
+	return invalid("timeout %v: must be positive", timeout)
 }
 
 func (c *common) bind(o Options, flags *flag.FlagSet) {

@@ -311,7 +311,7 @@ func TestContainerEndsMeanwhile(t *testing.T) {
 			_ = p.Close()
 		}
 	}
-	if code, out := d.run(stateOf(pid, bundle), "attach"); code != httpapi.ExitCode(cnm.NotFound) || !strings.Contains(out, "ended meanwhile") || len(d.sandboxes) != 0 {
+	if code, out := d.run(stateOf(pid, bundle), "attach"); code != httpapi.ExitCode(cnm.NotFound) || !strings.Contains(out, "has exited") || len(d.sandboxes) != 0 {
 		t.Errorf("exit %d: %s: left %v", code, out, d.sandboxes)
 	}
 	d.before = nil
@@ -344,7 +344,7 @@ func TestStateThatDoesNotEnd(t *testing.T) {
 			var problems bytes.Buffer
 			all := append([]string{"dnet-hook", arguments[0], "--timeout", timeout}, arguments[1:]...)
 			code := hook.Run(ctx, hook.Options{Args: all, Stdin: in, Stderr: &problems})
-			if code != httpapi.ExitCode(cnm.Timeout) || !strings.Contains(problems.String(), "did not come to its end") {
+			if code != httpapi.ExitCode(cnm.Timeout) || !strings.Contains(problems.String(), "no end of file") {
 				t.Errorf("%s, %s: exit %d: %s", arguments, name, code, &problems)
 			}
 			cancel()
@@ -370,8 +370,8 @@ func TestCommandLine(t *testing.T) {
 		{[]string{"attach", "--name", "a", "--name", "b"}, 2, "given twice"},
 		{[]string{"attach"}, 2, "is missing"},
 		{[]string{"detach", "-H", "tcp://192.0.2.1:1"}, 2, "is missing"},
-		{[]string{"attach", "--timeout", "0s"}, 2, "more than none"},
-		{[]string{"setkey", "--timeout", "-1s", "c", "0123456789ab"}, 2, "more than none"},
+		{[]string{"attach", "--timeout", "0s"}, 2, "must be positive"},
+		{[]string{"setkey", "--timeout", "-1s", "c", "0123456789ab"}, 2, "must be positive"},
 		{[]string{"setkey", "c"}, 2, "want 2"},
 		{[]string{"setkey", "c", ".."}, 2, "12 digits"},
 		{[]string{"setkey", "-exec-root=run", "c", "0123456789ab"}, 2, "absolute path"},

@@ -41,7 +41,7 @@ func awaitState(ctx context.Context, from io.Reader) (specs.State, error) {
 	case r := <-read:
 		return r.state, r.err
 	case <-ctx.Done():
-		return specs.State{}, cnm.E("", cnm.Timeout, fmt.Errorf("state of the container: did not come to its end on the standard input: %w", ctx.Err()))
+		return specs.State{}, cnm.E("", cnm.Timeout, fmt.Errorf("state of the container: no end of file on the standard input: %w", ctx.Err()))
 	}
 }
 
@@ -64,7 +64,7 @@ func readState(from io.Reader) (specs.State, error) {
 	if state.ID == "" || len(state.ID) > longestID || strings.ContainsFunc(state.ID, func(r rune) bool {
 		return r == '/' || unicode.IsControl(r) || unicode.IsSpace(r)
 	}) {
-		return state, invalid("state of the container: id %.40q: want what has no blanks, slashes and control characters", state.ID)
+		return state, invalid("state of the container: id %.40q: must not be empty or contain spaces, slashes or control characters", state.ID)
 	}
 	return state, nil
 }
@@ -72,7 +72,7 @@ func readState(from io.Reader) (specs.State, error) {
 // checkProcess refuses a state without a process whose namespace could be used.
 func checkProcess(state specs.State) error {
 	if state.Pid <= 0 || state.Status == specs.StateStopped {
-		return invalid("state of the container: has no process (status %q, pid %d); want a hook createRuntime or prestart", state.Status, state.Pid)
+		return invalid("state of the container: has no process (status %q, pid %d); want a createRuntime or prestart hook", state.Status, state.Pid)
 	}
 	return nil
 }
@@ -153,7 +153,7 @@ func (b *bundle) ownFile(name string) (string, error) {
 	info, err := os.Lstat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return "", invalid("%q: is missing; make it, empty, before the container, whose bundle mounts it", path)
+		return "", invalid("%q: is missing; create it as an empty file before the container, whose bundle mounts it", path)
 	case err != nil:
 		return "", cnm.E("", cnm.Invalid, err)
 	case !info.Mode().IsRegular():

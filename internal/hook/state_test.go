@@ -24,7 +24,7 @@ func TestReadState(t *testing.T) {
 		"{":                       "unexpected end",
 		"[]":                      "cannot unmarshal",
 		"{}":                      `id ""`,
-		`{"id":"a b"}`:            "no blanks",
+		`{"id":"a b"}`:            "contain spaces",
 		`{"id":"../x"}`:           "slashes",
 		`{"id":"a\nb"}`:           "control characters",
 		`{"id":"a","pid":"many"}`: "cannot unmarshal",

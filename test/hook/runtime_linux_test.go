@@ -337,7 +337,7 @@ func TestTheSameIDOfAnotherRuntime(t *testing.T) {
 // TestDetachLeavesOthersAlone: what attach has not made is not its to delete.
 func TestDetachLeavesOthersAlone(t *testing.T) {
 	m := newMachine(t)
-	if out, err := m.hook(`{"id":"peer","status":"stopped"}`, "detach"); err == nil || !strings.Contains(out, "was not made by attach") {
+	if out, err := m.hook(`{"id":"peer","status":"stopped"}`, "detach"); err == nil || !strings.Contains(out, "was not created by attach") {
 		t.Errorf("%v: %s", err, out)
 	}
 	if out, err := m.hook(`{"id":"unknown","status":"stopped"}`, "detach"); err != nil || out != "" {
