@@ -125,7 +125,7 @@ func (d *Decoder) Prefix(name string) netip.Prefix {
 	}
 	prefix, err := netip.ParsePrefix(d.values[name])
 	if err != nil {
-		d.bad(name, "an address with a length, as 192.0.2.1/24")
+		d.bad(name, "an address with a prefix length, such as 192.0.2.1/24")
 	}
 	return prefix
 }

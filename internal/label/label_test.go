@@ -45,7 +45,7 @@ func TestErrors(t *testing.T) {
 		{map[string]string{"Mtu": "10"}, func(d *label.Decoder) { d.Int("com.example.mtu", 1, 9, 0) }, "from 1 to 9"},
 		{map[string]string{"EnableICC": "maybe"}, func(d *label.Decoder) { d.Bool("EnableICC", false) }, "true or false"},
 		{map[string]string{"EnableICC": "10.0.0"}, func(d *label.Decoder) { d.Addr("EnableICC") }, "an IP address"},
-		{map[string]string{"EnableICC": "10.0.0.1"}, func(d *label.Decoder) { d.Prefix("EnableICC") }, "with a length"},
+		{map[string]string{"EnableICC": "10.0.0.1"}, func(d *label.Decoder) { d.Prefix("EnableICC") }, "with a prefix length"},
 	} {
 		d := label.NewDecoder(test.options, known...)
 		if test.read != nil {

@@ -86,5 +86,5 @@ func Text(value any) (string, error) {
 		reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
 		return fmt.Sprint(value), nil
 	}
-	return "", cnm.E("", cnm.Invalid, fmt.Errorf("value of type %T: want text, a number, true or false, or an address", value))
+	return "", cnm.E("", cnm.Invalid, fmt.Errorf("value of type %T: want a string, a number, true or false, or an address", value))
 }
