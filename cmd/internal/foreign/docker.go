@@ -32,11 +32,11 @@ func (n *network) docker(text []byte) error {
 	}
 	switch {
 	case in.Name == "bridge" || in.Name == "host" || in.Name == "none":
-		n.leave("each engine has its own, and so has this one")
+		n.leave("it is predefined, and dnet has its own")
 	case in.Ingress || in.Name == "docker_gwbridge":
-		n.leave("docker makes it for swarms")
+		n.leave("Docker creates it for swarm mode")
 	case in.ConfigOnly:
-		n.leave("it has settings for others only")
+		n.leave("it is a config-only network")
 	default:
 		n.known(in.Driver)
 	}

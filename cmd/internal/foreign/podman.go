@@ -54,10 +54,10 @@ func (n *network) netavark(text []byte) error {
 	n.families(in.IPv6)
 	n.Internal, n.DNS, n.Labels = in.Internal, in.DNSServers, withoutOwn(in.Labels)
 	for _, r := range in.Routes {
-		n.note("no route to %s by %s; add it in containers: dnet exec NAME -- ip route add", r.Destination, r.Gateway)
+		n.note("route to %s via %s is not imported; add it in containers: dnet exec NAME -- ip route add", r.Destination, r.Gateway)
 	}
 	if in.DNS != nil && !*in.DNS && in.Driver == "bridge" {
-		n.note("its containers find each other by name; with podman they do not, as dns_enabled is false")
+		n.note("its containers will resolve each other by name, although dns_enabled is false")
 	}
 	n.link(in.Interface)
 	for _, key := range slices.Sorted(maps.Keys(in.Options)) {
@@ -71,7 +71,7 @@ func (n *network) netavark(text []byte) error {
 		case key == optParent, strings.HasPrefix(key, "com.docker.network."):
 			n.DriverOpts[key] = value
 		default:
-			n.note("no option %s=%s", key, value)
+			n.note("option %s=%s is not imported", key, value)
 		}
 	}
 	return nil
@@ -107,7 +107,7 @@ func (n *network) addressManager(driver string) {
 	case "none":
 		n.IPAM.Driver = "null"
 	default:
-		n.leave("its addresses come from %q, and those here from the daemon; make it with a range that nobody else gives away: dnet network create --subnet --ip-range", driver)
+		n.leave("IPAM driver %q is not supported; create the network with a range that nothing else allocates from: dnet network create --subnet --ip-range", driver)
 	}
 }
 
@@ -216,7 +216,7 @@ func (n *network) cni(text []byte) error {
 		case p.Type == "tuning" && len(p.Sysctl) == 0 && p.MTU == 0:
 			n.noteIgnored(p)
 		default:
-			n.note("no plugin %q", p.Type)
+			n.note("plugin %q is not imported", p.Type)
 		}
 	}
 	return nil
@@ -240,7 +240,7 @@ func (n *network) interfaces(p plugin) error {
 	seen := make(map[string]bool)
 	for _, r := range ranges {
 		if seen[r.Subnet] {
-			n.note("automatic addresses come from one range in %s, not from %s to %s, too", r.Subnet, r.First, r.Last)
+			n.note("only one range in %s is used; the range from %s to %s is not imported", r.Subnet, r.First, r.Last)
 			continue
 		}
 		seen[r.Subnet] = true
@@ -263,7 +263,7 @@ func (n *network) interfaces(p plugin) error {
 		n.DriverOpts[p.Type+"_mode"] = p.Mode
 	}
 	if p.VLAN != 0 {
-		n.note("no VLAN %d at its bridge", p.VLAN)
+		n.note("bridge VLAN %d is not imported", p.VLAN)
 	}
 	return nil
 }
@@ -276,7 +276,7 @@ func (n *network) routes(p plugin) {
 			out = true
 			continue
 		}
-		n.note("no route to %s; add it in containers: dnet exec NAME -- ip route add", route.Destination)
+		n.note("route to %s is not imported; add it in containers: dnet exec NAME -- ip route add", route.Destination)
 	}
 	switch {
 	case p.Type != "bridge":

@@ -53,7 +53,7 @@ func (n *Networks) Read(place string, text []byte) error {
 			break
 		}
 		if err != nil {
-			return invalid("%s: is no JSON: line %d: %v", place, errorLine(text, int(decoder.InputOffset())), err)
+			return invalid("%s: invalid JSON: line %d: %v", place, errorLine(text, int(decoder.InputOffset())), err)
 		}
 		var several []json.RawMessage
 		if json.Unmarshal(value, &several) != nil {
@@ -103,7 +103,7 @@ func (n *Networks) one(place string, text []byte) error {
 	case has("name", "driver") && (has("dns_enabled") || has("ipam_options") || has("network_interface")):
 		read = (*network).netavark
 	default:
-		return invalid("is no network that is known (its keys are %s); want what \"docker network inspect\" or \"podman network inspect\" print, or a file of CNI or netavark",
+		return invalid("unknown network format (its keys are %s); want the output of \"docker network inspect\" or \"podman network inspect\", or a CNI or netavark file",
 			strings.Join(slices.Sorted(maps.Keys(keys)), ", "))
 	}
 	in := &network{notes: &n.Notes}
@@ -119,7 +119,7 @@ func (n *Networks) one(place string, text []byte) error {
 		}
 	}
 	if before, twice := n.Places[in.name]; twice {
-		return invalid("network %q: was in %s already", in.name, before)
+		return invalid("network %q: already defined in %s", in.name, before)
 	}
 	if n.ByName == nil {
 		n.ByName, n.Places = make(map[string]httpapi.DeclaredNetwork), make(map[string]string)
@@ -154,7 +154,7 @@ func (n *network) note(format string, args ...any) {
 // leave tells why the network is not carried over.
 func (n *network) leave(format string, args ...any) {
 	n.left = true
-	n.note("left out: "+format, args...)
+	n.note("skipped: "+format, args...)
 }
 
 func (n *network) refuse(format string, args ...any) error {
@@ -178,7 +178,7 @@ func (n *network) subnet(subnet, gateway, first, last string) error {
 	if first != "" || last != "" {
 		from, to, err := subnets.Bounds(pool, first, last)
 		if err != nil || !pool.Contains(from) || !pool.Contains(to) || to.Less(from) {
-			return n.refuse("range of addresses from %s to %s: is not in %s", first, last, pool)
+			return n.refuse("address range from %s to %s: is not in %s", first, last, pool)
 		}
 		part, whole := subnets.Covering(from, to, pool)
 		if !whole && from != pool.Addr() { // podman writes 10.0.0.128/25 as the addresses from 10.0.0.129 on
@@ -186,7 +186,7 @@ func (n *network) subnet(subnet, gateway, first, last string) error {
 		}
 		if !whole {
 			part = subnets.Inside(from, to)
-			n.note("automatic addresses come from %s, as the range from %s to %s is no subnet", part, from, to)
+			n.note("addresses are allocated from %s, because the range from %s to %s is not a subnet", part, from, to)
 		}
 		if part != pool {
 			out.IPRange = part
@@ -222,7 +222,7 @@ func (n *network) families(ipv6 *bool) {
 // known leaves out networks of drivers that have none of the same kind here.
 func (n *network) known(driver string) {
 	if n.Driver = driver; !slices.Contains([]string{"bridge", "macvlan", "ipvlan", "overlay"}, driver) {
-		n.leave("there is no driver %q here", driver)
+		n.leave("driver %q is not supported", driver)
 	}
 }
 

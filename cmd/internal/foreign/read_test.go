@@ -67,7 +67,7 @@ func TestRead(t *testing.T) {
 			if diff := cmp.Diff(want, got.ByName, cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{}), cmpopts.EquateEmpty()); diff != "" {
 				t.Errorf("-want +got:\n%s", diff)
 			}
-			if notes := strings.Join(got.Notes, "\n"); name != "docker" && notes != "" || name == "docker" && notes != `network "bridge": left out: each engine has its own, and so has this one` {
+			if notes := strings.Join(got.Notes, "\n"); name != "docker" && notes != "" || name == "docker" && notes != `network "bridge": skipped: it is predefined, and dnet has its own` {
 				t.Errorf("notes: %s", notes)
 			}
 		})
@@ -77,16 +77,16 @@ func TestRead(t *testing.T) {
 // TestNotes: what cannot be carried over is said, and the rest comes.
 func TestNotes(t *testing.T) {
 	for text, says := range map[string]string{
-		`{"Name": "a", "Driver": "weave", "IPAM": {}}`:                                                                                                                                           `network "a": left out: there is no driver "weave" here`,
-		`{"Name": "a", "Driver": "overlay", "Ingress": true, "IPAM": {}}`:                                                                                                                        "left out: docker makes it for swarms",
-		`{"Name": "a", "Driver": "null", "ConfigOnly": true, "IPAM": {}}`:                                                                                                                        "settings for others only",
-		`{"name": "a", "driver": "macvlan", "ipam_options": {"driver": "mine"}}`:                                                                                                                 `left out: its addresses come from "mine"`,
-		`{"name": "a", "driver": "bridge", "dns_enabled": false}`:                                                                                                                                "find each other by name; with podman they do not, as dns_enabled is false",
-		`{"name": "a", "driver": "bridge", "dns_enabled": true, "options": {"vrf": "red"}}`:                                                                                                      "no option vrf=red",
-		`{"name": "a", "driver": "bridge", "dns_enabled": true, "routes": [{"destination": "10.9.0.0/16", "gateway": "10.0.0.9"}]}`:                                                              "no route to 10.9.0.0/16 by 10.0.0.9",
-		`{"name": "a", "driver": "bridge", "dns_enabled": true, "subnets": [{"subnet": "10.0.0.0/24", "lease_range": {"start_ip": "10.0.0.10", "end_ip": "10.0.0.99"}}]}`:                        "automatic addresses come from 10.0.0.32/27, as the range from 10.0.0.10 to 10.0.0.99 is no subnet",
-		`{"name": "a", "plugins": [{"type": "bridge", "vlan": 7}, {"type": "bandwidth"}, {"type": "tuning", "sysctl": {"a": "b"}}]}`:                                                             "no VLAN 7 at its bridge|no plugin \"bandwidth\"|no plugin \"tuning\"",
-		`{"name": "a", "plugins": [{"type": "bridge", "ipam": {"type": "host-local", "routes": [{"dst": "10.9.0.0/16"}], "ranges": [[{"subnet": "10.0.0.0/24"}, {"subnet": "10.0.0.0/24"}]]}}]}`: "no route to 10.9.0.0/16|come from one range in 10.0.0.0/24",
+		`{"Name": "a", "Driver": "weave", "IPAM": {}}`:                                                                                                                                           `network "a": skipped: driver "weave" is not supported`,
+		`{"Name": "a", "Driver": "overlay", "Ingress": true, "IPAM": {}}`:                                                                                                                        "skipped: Docker creates it for swarm mode",
+		`{"Name": "a", "Driver": "null", "ConfigOnly": true, "IPAM": {}}`:                                                                                                                        "config-only network",
+		`{"name": "a", "driver": "macvlan", "ipam_options": {"driver": "mine"}}`:                                                                                                                 `skipped: IPAM driver "mine" is not supported`,
+		`{"name": "a", "driver": "bridge", "dns_enabled": false}`:                                                                                                                                "resolve each other by name, although dns_enabled is false",
+		`{"name": "a", "driver": "bridge", "dns_enabled": true, "options": {"vrf": "red"}}`:                                                                                                      "option vrf=red is not imported",
+		`{"name": "a", "driver": "bridge", "dns_enabled": true, "routes": [{"destination": "10.9.0.0/16", "gateway": "10.0.0.9"}]}`:                                                              "route to 10.9.0.0/16 via 10.0.0.9 is not imported",
+		`{"name": "a", "driver": "bridge", "dns_enabled": true, "subnets": [{"subnet": "10.0.0.0/24", "lease_range": {"start_ip": "10.0.0.10", "end_ip": "10.0.0.99"}}]}`:                        "addresses are allocated from 10.0.0.32/27, because the range from 10.0.0.10 to 10.0.0.99 is not a subnet",
+		`{"name": "a", "plugins": [{"type": "bridge", "vlan": 7}, {"type": "bandwidth"}, {"type": "tuning", "sysctl": {"a": "b"}}]}`:                                                             "bridge VLAN 7 is not imported|plugin \"bandwidth\" is not imported|plugin \"tuning\" is not imported",
+		`{"name": "a", "plugins": [{"type": "bridge", "ipam": {"type": "host-local", "routes": [{"dst": "10.9.0.0/16"}], "ranges": [[{"subnet": "10.0.0.0/24"}, {"subnet": "10.0.0.0/24"}]]}}]}`: "route to 10.9.0.0/16 is not imported|only one range in 10.0.0.0/24",
 		" ": "here: has no networks",
 	} {
 		var got Networks
@@ -100,7 +100,7 @@ func TestNotes(t *testing.T) {
 				t.Errorf("%s: %q is not in %q", text, one, notes)
 			}
 		}
-		if left := strings.Contains(notes, "left out") || text == " "; left != (len(got.ByName) == 0) {
+		if left := strings.Contains(notes, "skipped") || text == " "; left != (len(got.ByName) == 0) {
 			t.Errorf("%s: networks %v", text, got.ByName)
 		}
 	}
@@ -128,10 +128,10 @@ func TestOptions(t *testing.T) {
 
 func TestRefuses(t *testing.T) {
 	for text, says := range map[string]string{
-		"name: web":                              "here: is no JSON",
-		"[]\n[\n{,}]":                            "is no JSON: line 3",
+		"name: web":                              "here: invalid JSON",
+		"[]\n[\n{,}]":                            "invalid JSON: line 3",
 		`["web"]`:                                "want objects with networks",
-		`{"Id": "1", "Config": {}, "State": {}}`: "is no network that is known (its keys are Config, Id, State)",
+		`{"Id": "1", "Config": {}, "State": {}}`: "unknown network format (its keys are Config, Id, State)",
 		`{"Name": "a", "Driver": "bridge", "IPAM": {"Config": [{"Subnet": "x"}]}}`:                                                                                      `here: network "a": subnet "x"`,
 		`{"Name": "a", "Driver": "bridge", "IPAM": {"Config": [{"Subnet": "10.0.0.0/24", "Gateway": "x"}]}}`:                                                            `gateway "x"`,
 		`{"Name": "a", "Driver": "bridge", "IPAM": {"Config": [{"Subnet": "10.0.0.0/24", "IPRange": "x"}]}}`:                                                            `range "x"`,
@@ -139,7 +139,7 @@ func TestRefuses(t *testing.T) {
 		`{"name": "a", "driver": "bridge", "dns_enabled": true, "subnets": [{"subnet": "10.0.0.0/24", "lease_range": {"start_ip": "10.0.1.1"}}]}`:                       "is not in 10.0.0.0/24",
 		`{"name": "a", "driver": "bridge", "dns_enabled": true, "subnets": [{"subnet": "10.0.0.0/24", "lease_range": {"start_ip": "10.0.0.9", "end_ip": "10.0.0.8"}}]}`: "from 10.0.0.9 to 10.0.0.8",
 		`{"name": "a", "plugins": []}`: "has no plugins",
-		`{"Name": "a", "Driver": "bridge", "IPAM": {}} {"name": "a", "driver": "bridge", "dns_enabled": true}`: `network "a": was in here already`,
+		`{"Name": "a", "Driver": "bridge", "IPAM": {}} {"name": "a", "driver": "bridge", "dns_enabled": true}`: `network "a": already defined in here`,
 	} {
 		var got Networks
 		if err := got.Read("here", []byte(text)); !errors.Is(err, cnm.Invalid) || !strings.Contains(err.Error(), says) {
