@@ -52,7 +52,7 @@ func (c *converter) declared() (out declaration.ComposeProject, err error) {
 		case inactive[key]:
 			out.Keep = append(out.Keep, "networks/"+n.Name)
 		case c.places["networks/"+key] != "":
-			c.note("network %q is left out: no service uses it", key)
+			c.note("network %q is skipped: no service uses it", key)
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.Services)) {
@@ -60,7 +60,7 @@ func (c *converter) declared() (out declaration.ComposeProject, err error) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.DisabledServices)) {
 		service := c.DisabledServices[key]
-		c.note("service %q is left as it is: it needs --profile %s", key, strings.Join(service.Profiles, " or "))
+		c.note("service %q is left unchanged: it needs --profile %s", key, strings.Join(service.Profiles, " or "))
 		for _, name := range c.containersOf(service) {
 			out.Keep = append(out.Keep, "containers/"+name)
 		}
@@ -112,13 +112,13 @@ func (c *converter) service(out *httpapi.Apply, service types.ServiceConfig) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(container.Labels)) {
 		if strings.HasPrefix(key, "dnet.") {
-			c.note("service %q: label %q is left out: the prefix is reserved", service.Name, key)
+			c.note("service %q: label %q is skipped: the prefix is reserved", service.Name, key)
 			delete(container.Labels, key)
 		}
 	}
 	for _, name := range c.containersOf(service) {
 		if _, twice := out.Containers[name]; twice {
-			c.refuse(place, "container %q is another service's, too", name)
+			c.refuse(place, "container %q also belongs to another service", name)
 		}
 		out.Containers[name] = container
 		if len(container.Labels) > 0 {

@@ -86,7 +86,7 @@ func unread(services types.Services) (notes []string, err error) {
 			}
 		}
 	}
-	for i, format := range []string{"only networks and ports are read; without effect: %s", "where containers are started, not here, belong: %s"} {
+	for i, format := range []string{"only networks and ports are read; without effect: %s", "set these where the containers are started, not here: %s"} {
 		if slices.Sort(found[i]); len(found[i]) > 0 {
 			notes = append(notes, fmt.Sprintf(format, strings.Join(slices.Compact(found[i]), ", ")))
 		}

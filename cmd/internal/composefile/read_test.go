@@ -97,11 +97,11 @@ networks:
 		t.Errorf("owner %q, places %v", got.Owner, got.Places)
 	}
 	notes := []string{
-		`network "unused" is left out: no service uses it`,
+		`network "unused" is skipped: no service uses it`,
 		`service "db" is in internal networks only: its ports are not published`,
 		`service "guest" is not in a network of its own: network_mode is service:web`,
 		"only networks and ports are read; without effect: environment, image",
-		"where containers are started, not here, belong: dns",
+		"set these where the containers are started, not here: dns",
 	}
 	if diff := cmp.Diff(notes, got.Notes); diff != "" {
 		t.Errorf("notes: -want +got:\n%s", diff)

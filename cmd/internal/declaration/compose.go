@@ -167,7 +167,7 @@ func (p *ComposeProject) merge(more httpapi.Apply) error {
 
 func (p *ComposeProject) mergeNetwork(name string, n httpapi.DeclaredNetwork, place string) error {
 	if slices.Contains(p.Keep, "networks/"+name) {
-		p.Notes = append(p.Notes, fmt.Sprintf("%s: network %q is left as it is: only inactive profiles use it", place, name))
+		p.Notes = append(p.Notes, fmt.Sprintf("%s: network %q is left unchanged: only inactive profiles use it", place, name))
 		return nil
 	}
 	policies := n.Policies

@@ -42,7 +42,7 @@ func (r *reader) policyField(p *httpapi.DeclaredPolicy, e entry, path string) bo
 func (r *reader) selector(node *yaml.Node, path string) (out map[string]string) {
 	add := func(at *yaml.Node, key, value string) {
 		if _, twice := out[key]; twice {
-			r.refuse(at, path, "no container has the label %q twice", key)
+			r.refuse(at, path, "label %q is given twice, so no container can match", key)
 		}
 		if out == nil {
 			out = make(map[string]string)

@@ -125,7 +125,7 @@ func (r *reader) err() error {
 		return nil
 	}
 	if r.refused > maxProblems {
-		r.problems = append(r.problems, invalid("and %d more mistakes", r.refused-maxProblems))
+		r.problems = append(r.problems, invalid("and %d more errors", r.refused-maxProblems))
 	}
 	return cnm.E("", cnm.KindOf(r.problems[0]), errors.Join(r.problems...))
 }

@@ -99,14 +99,14 @@ func TestReadRefuses(t *testing.T) {
 		"{}":                       "declares nothing",
 		"x-a: &a {internal: true}": "declares nothing",
 		"networks: {a: {enable_ipv6: false, ipam: {config: [subnet: 'fd00::/64']}}}": "enable_ipv6 is false",
-		"networks: [" + strings.Repeat("a,", 100) + "]":                              "and 89 more mistakes",
+		"networks: [" + strings.Repeat("a,", 100) + "]":                              "and 89 more errors",
 		"networks: {a: {}":                                      "standard input: line 1",
 		"networks:\n  a:\n    subnet: x":                        `standard input:3: networks.a: key "subnet": want one of driver, driver_opts`,
-		"networks:\n  a:\n  a:\n":                               `:3: networks: "a" is in line 2 already`,
+		"networks:\n  a:\n  a:\n":                               `:3: networks: "a" is already defined on line 2`,
 		"networks:\n  a: 3":                                     `:2: networks.a: "3": want a mapping`,
 		"networks: {a: {internal: yes please}}":                 `"yes please": want true or false`,
 		"networks: {a: {ipam: {config: [{subnet: 10.0.0.0}]}}}": `networks.a.ipam.config[0].subnet: "10.0.0.0": want a subnet`,
-		"networks: {a: {}}\n---\nnetworks: {a: {}}":             `"a" is declared at standard input:1 already`,
+		"networks: {a: {}}\n---\nnetworks: {a: {}}":             `"a" is already declared at standard input:1`,
 		"containers: {a: {networks: {b: {priority: high}}}}":    `"high": want a whole number`,
 		"services: {a: {ports: 80}}":                            `"80": want a list`,
 		"network: {}\nservices: {a: {aliases: {}}}":             "services.a.aliases: is a mapping: want a list",
@@ -153,7 +153,7 @@ func TestReadFolder(t *testing.T) {
 		t.Errorf("%+v %v", both, err)
 	}
 	write("c.yml", "networks:\n  a:\n")
-	if _, err := readFiles(t, folder); err == nil || !strings.Contains(err.Error(), "c.yml:2: networks: \"a\" is declared at "+filepath.Join(folder, "a.yaml")+":1 already") {
+	if _, err := readFiles(t, folder); err == nil || !strings.Contains(err.Error(), "c.yml:2: networks: \"a\" is already declared at "+filepath.Join(folder, "a.yaml")+":1") {
 		t.Errorf("declared twice: %v", err)
 	}
 }

@@ -63,7 +63,7 @@ func (r *reader) entries(node *yaml.Node, path string) (out []entry) {
 			continue
 		}
 		if line, twice := lines[key.Value]; twice {
-			r.refuse(key, path, "%q is in line %d already", key.Value, line)
+			r.refuse(key, path, "%q is already defined on line %d", key.Value, line)
 			continue
 		}
 		lines[key.Value] = key.Line
@@ -72,7 +72,7 @@ func (r *reader) entries(node *yaml.Node, path string) (out []entry) {
 	for _, from := range taken {
 		for _, one := range inputfile.Items(from) {
 			if one = inputfile.Resolved(one); one.Kind != yaml.MappingNode {
-				r.refuse(one, path, "<< takes over a mapping")
+				r.refuse(one, path, "<< can only merge a mapping")
 				continue
 			}
 			for _, e := range r.entries(one, path) {
@@ -166,7 +166,7 @@ func wanted(t reflect.Type) string {
 	case t.Kind() == reflect.Int:
 		return "a whole number"
 	}
-	return "a text"
+	return "a string"
 }
 
 func (r *reader) fields(node *yaml.Node, into reflect.Value, path string) {
@@ -245,7 +245,7 @@ func (r *reader) mapping(node *yaml.Node, into reflect.Value, path string) {
 		place := joined(path, e.key.Value)
 		if into.Type().Elem().Kind() == reflect.Struct {
 			if before := r.places[place]; before != "" {
-				r.refuse(e.key, path, "%q is declared at %s already", e.key.Value, before)
+				r.refuse(e.key, path, "%q is already declared at %s", e.key.Value, before)
 				continue
 			}
 			r.places[place] = r.place(e.key)

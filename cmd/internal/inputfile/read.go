@@ -39,7 +39,7 @@ func Read(path string, stdin io.Reader, limit int) ([]byte, error) {
 	if path != Stdin || stdin == nil {
 		file, err := os.Open(path)
 		if errors.Is(err, os.ErrNotExist) {
-			return nil, cnm.E("", cnm.NotFound, fmt.Errorf("file %q: is not there", path))
+			return nil, cnm.E("", cnm.NotFound, fmt.Errorf("file %q: does not exist", path))
 		}
 		if err != nil {
 			return nil, err
