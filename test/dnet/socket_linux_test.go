@@ -129,7 +129,7 @@ func TestTCPOnThisMachine(t *testing.T) {
 	}
 	const first, second = "0123456789abcdef", "fedcba9876543210"
 	write(first, 0o644)
-	m.refused("others than its owner have access to it", "-H", address, "--token-file", file)
+	m.refused("is accessible to other users", "-H", address, "--token-file", file)
 	if err := os.Chmod(file, 0o600); err != nil {
 		t.Fatal(err)
 	}

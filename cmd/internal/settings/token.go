@@ -27,7 +27,7 @@ func ReadToken(path string) (string, error) {
 	}
 	file, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
-		return fail("does not exist; make it: (umask 077; openssl rand -hex 32 >%s)", path)
+		return fail("does not exist; create it: (umask 077; openssl rand -hex 32 >%s)", path)
 	}
 	if err != nil {
 		return fail("%w", err)
@@ -41,7 +41,7 @@ func ReadToken(path string) (string, error) {
 	if owner, _, known := fileowner.Of(info); known {
 		const others = 0o077
 		if info.Mode().Perm()&others != 0 {
-			return fail("others than its owner have access to it (mode %#o); chmod 600 it, and put a new token into it", info.Mode().Perm())
+			return fail("is accessible to other users (mode %#o); chmod 600 it, and replace the token", info.Mode().Perm())
 		}
 		if owner != 0 && owner != os.Geteuid() {
 			return fail("belongs to user %d; chown it to root", owner)

@@ -43,7 +43,7 @@ func TestReadToken(t *testing.T) {
 			t.Errorf("%s: got %q and %v, want an error that says %q", name, token, err, test.says)
 		}
 	}
-	if _, err := ReadToken(filepath.Join(t.TempDir(), "none")); !errors.Is(err, cnm.Invalid) || !strings.Contains(err.Error(), "make it") {
+	if _, err := ReadToken(filepath.Join(t.TempDir(), "none")); !errors.Is(err, cnm.Invalid) || !strings.Contains(err.Error(), "create it") {
 		t.Errorf("a file that is missing: %v", err)
 	}
 	if _, err := ReadToken(t.TempDir()); err == nil {

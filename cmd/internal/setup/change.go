@@ -128,7 +128,7 @@ func (p *Plan) file(path, content string, undo bool) error {
 	return p.edit(path, func(was string) (string, error) {
 		switch {
 		case was != "" && was != content:
-			p.note("%s has other content, and is left as it is", path)
+			p.note("%s has other content, and is left unchanged", path)
 			return was, nil
 		case undo:
 			return "", nil

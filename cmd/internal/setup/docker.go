@@ -37,7 +37,7 @@ func Docker(o Options) (*Plan, error) {
 		}
 		switch {
 		case dns != "" && o.DNS.IsValid() && dns != o.DNS.String():
-			return "", fmt.Errorf("dns is %q already; change it there, or omit --dns", dns)
+			return "", fmt.Errorf("dns is already %q; change it there, or omit --dns", dns)
 		case dns == "":
 			address := cmp.Or(o.DNS, bridgeAddress())
 			if !address.IsValid() {
@@ -74,7 +74,7 @@ func bridgeAddress() netip.Addr {
 func (p *Plan) daemonJSON(text, dns string, undo bool) (string, error) {
 	var settings map[string]json.RawMessage
 	if err := json.Unmarshal([]byte(cmp.Or(strings.TrimSpace(text), "{}")), &settings); err != nil || settings == nil {
-		return "", errors.Join(errors.New("is no JSON object"), err)
+		return "", errors.Join(errors.New("is not a JSON object"), err)
 	}
 	var servers []string
 	if raw := settings["dns"]; raw != nil {

@@ -64,7 +64,7 @@ func (t *table) value(key string) string {
 // add sets a key that the table does not have.
 func (t *table) add(key, value string) error {
 	if has, found := t.find(key); found && has == "" {
-		return fmt.Errorf("%s is set to be empty; delete that line", key)
+		return fmt.Errorf("%s is set to an empty value; delete that line", key)
 	} else if found {
 		return nil
 	}

@@ -47,7 +47,7 @@ func TestBadFilesAreRefused(t *testing.T) {
 		"[dnet]\nhosts = [\"tcp://0.0.0.0:1\"]\ninsecure = true\n":     "other machines can reach it",
 		"[dnet]\nhosts = [\"tcp://127.0.0.1:1\"]\n":                    "every user of this machine can reach it",
 		"[dnet]\nhosts = [\"tcp://[::1]:1\"]\n":                        "name a tokenfile",
-		"[dnet]\nhosts = [\"tcp://\"]\ntokenfile = \"/nonexistent\"\n": "does not exist; make it",
+		"[dnet]\nhosts = [\"tcp://\"]\ntokenfile = \"/nonexistent\"\n": "does not exist; create it",
 		"[dnet]\nloglevel = \"loud\"\n":                                "loud",
 		"[dnet]\ntlscert = \"/x\"\n":                                   "all three",
 		"[daemon]\ndebug = 7\n":                                        "debug",
