@@ -41,7 +41,7 @@ func (d Daemon) Check(string, io.Writer) error { return d.become("check the conf
 
 // Serve becomes what serves a container engine. The flags are among the arguments.
 func (d Daemon) Serve(context.Context, settings.Plugin) error {
-	return d.become("serve a container engine")
+	return d.become("run the Docker plugin")
 }
 
 func (d Daemon) become(operation string) error {
@@ -66,7 +66,7 @@ func find(program, self, folder string) (string, error) {
 	for _, place := range places {
 		path, err := exec.LookPath(place.path)
 		if err == nil && sameFile(path, self) {
-			err = errors.New("that one is dnet itself")
+			err = errors.New("this is dnet itself")
 		}
 		if err == nil {
 			return path, nil
@@ -80,7 +80,7 @@ func find(program, self, folder string) (string, error) {
 		}
 		missed = append(missed, place.name)
 	}
-	return "", fmt.Errorf("program %q: is not in %s; install it beside dnet", program, strings.Join(missed, ", nor in "))
+	return "", fmt.Errorf("program %q: not found in %s; install it next to dnet", program, strings.Join(missed, " or "))
 }
 
 // sameFile reports whether both paths are there and lead to one file: dnet must not become

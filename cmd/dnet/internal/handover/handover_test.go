@@ -36,8 +36,8 @@ func TestFind(t *testing.T) {
 		{"not beside", "path folder", "", "path", "path", ""},
 		{"only packaged", "folder", "", "path", "folder", ""},
 		{"not to be started", "path", "bin", "path", "path", ""},
-		{"none", "", "", "path", "", `program "dnetd": is not in ROOT/bin, nor in $PATH, nor in ROOT/folder; install it beside dnet`},
-		{"none to be started", "", "bin folder", "", "", "is not in ROOT/bin (permission denied), nor in $PATH, nor in ROOT/folder (permission denied); install"},
+		{"none", "", "", "path", "", `program "dnetd": not found in ROOT/bin or $PATH or ROOT/folder; install it next to dnet`},
+		{"none to be started", "", "bin folder", "", "", "not found in ROOT/bin (permission denied) or $PATH or ROOT/folder (permission denied); install"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			root := t.TempDir()
@@ -75,11 +75,11 @@ func TestFindLeavesOut(t *testing.T) {
 	t.Chdir(filepath.Join(root, "here"))
 	t.Setenv("PATH", ".")
 	got, err := find(Name, dnet, filepath.Join(root, "folder"))
-	if err == nil || !strings.Contains(err.Error(), "bin (that one is dnet itself), nor in $PATH (cannot run executable found relative to current directory), nor") {
+	if err == nil || !strings.Contains(err.Error(), "bin (this is dnet itself) or $PATH (cannot run executable found relative to current directory) or ") {
 		t.Errorf("got %q, %v", got, err)
 	}
 	t.Setenv("PATH", "")
-	if got, err := find(Name, "", filepath.Join(root, "folder")); err == nil || !strings.Contains(err.Error(), `is not in $PATH, nor in`) {
+	if got, err := find(Name, "", filepath.Join(root, "folder")); err == nil || !strings.Contains(err.Error(), `not found in $PATH or `) {
 		t.Errorf("without a place of its own: got %q, %v", got, err)
 	}
 }

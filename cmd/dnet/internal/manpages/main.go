@@ -17,7 +17,7 @@ import (
 func main() {
 	stamp := flag.String("version", version.Version(), "`version` that the pages show")
 	flag.Usage = func() {
-		_, _ = fmt.Fprintln(flag.CommandLine.Output(), "usage: manpages [-version VERSION] FOLDER")
+		_, _ = fmt.Fprintln(flag.CommandLine.Output(), "usage: manpages [-version VERSION] DIRECTORY")
 		flag.PrintDefaults()
 	}
 	flag.Parse()
