@@ -194,7 +194,7 @@ func TestClusterInTwoCommands(t *testing.T) {
 		t.Errorf("the host that has left has the networks\n%s", out)
 	}
 	one.dnet("container", "rm", "--force", "db")
-	if out := one.dnet("cluster", "leave"); !strings.Contains(out, "has ended") {
+	if out := one.dnet("cluster", "leave"); !strings.Contains(out, "no longer exists") {
 		t.Errorf("leave says %q", out)
 	}
 	if err := one.fetch("asker", "old"); err != nil {
@@ -207,7 +207,7 @@ func TestClusterRefuses(t *testing.T) {
 	beside(t, 3)
 	hosts := newHosts(t, 3)
 	one, two, three := hosts[0], hosts[1], hosts[2]
-	one.refuse("begin a cluster by", "cluster", "ls")
+	one.refuse("create a cluster with", "cluster", "ls")
 	one.refuse("in no cluster", "cluster", "token")
 	one.refuse("in no cluster", "cluster", "leave")
 	one.refuse("must be this host's", "cluster", "init", "--address", "192.0.2.77")

@@ -111,7 +111,7 @@ func TestKilledWhileKeysChange(t *testing.T) {
 	}
 	one.await("a request for new keys", func() error { _, err := one.try("cluster", "ls"); return err }, one.daemon.log)
 	said := one.dnet("cluster", "rotate")
-	if strings.Count(said, "has a new key, and the old one is gone") != len(p.both) {
+	if strings.Count(said, "has a new key, and the old one is retired") != len(p.both) {
 		t.Errorf("the command says %q", said)
 	}
 	there.WantAll("one way")

@@ -73,10 +73,10 @@ func TestApplyPage(t *testing.T) {
 	script := write + "\n" + commands(t, page, "dnet") +
 		"echo 'networks: {}' | dnet apply -f - --owner shop\ndnet container rm www\n" +
 		"dnet network create web\n" // which each page has at its end
-	runPage(t, script, "create network shop", "create service db in network back", "all is as declared", "subnet: 10.88.0.0/24", "delete container www in network shop")
+	runPage(t, script, "create network shop", "create service db in network back", "everything is up to date", "subnet: 10.88.0.0/24", "delete container www in network shop")
 }
 
 func TestReadme(t *testing.T) {
 	beside(t, 1)
-	runPage(t, commands(t, "../../README.md", "dnet"), "Directory listing for /", "0.0.0.0:8080->80/tcp", "does not arrive", "checks, of which")
+	runPage(t, commands(t, "../../README.md", "dnet"), "Directory listing for /", "0.0.0.0:8080->80/tcp", "does not arrive", " passed\n")
 }

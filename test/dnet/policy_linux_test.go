@@ -95,7 +95,7 @@ func TestPolicy(t *testing.T) {
 			}
 			m.dnet("policy", "rm", "allow1", "db.shop")
 			m.reaches("other", db, true)
-			m.refuse("say who may reach", "policy", "create", "x.shop")
+			m.refuse("specify the allowed sources", "policy", "create", "x.shop")
 			m.refuse("not found", "policy", "rm", "db")
 		})
 	}

@@ -55,7 +55,7 @@ func TestClusterTop(t *testing.T) {
 	beside(t, 3)
 	hosts := newHosts(t, 3)
 	one, two, three := hosts[0], hosts[1], hosts[2]
-	one.refuse("begin a cluster by", "cluster", "top")
+	one.refuse("create a cluster with", "cluster", "top")
 	line := joinLine(t, one.dnet("cluster", "init"))
 	two.dnet(line...)
 	three.dnet(line...)

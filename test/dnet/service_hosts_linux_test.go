@@ -48,7 +48,7 @@ func TestServiceOfHosts(t *testing.T) {
 		}
 	}
 	want("members on both hosts", "member0", "member1")
-	hosts[0].refuse("do it there", "service", "drain", "member1.app")
+	hosts[0].refuse("run the command there", "service", "drain", "member1.app")
 	hosts[1].dnet("service", "drain", "member1.app")
 	want("a drain", "member0")
 	hosts[1].dnet("service", "enable", "member1.app")

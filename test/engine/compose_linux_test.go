@@ -120,10 +120,10 @@ func imported(s *site, here *applied) {
 	inspect := s.dockerDo(append([]string{"network", "inspect", "bridge", "host", "none"}, networks...)...)
 	file := filepath.Join(here.folder, "networks.json")
 	ok(s.t, os.WriteFile(file, []byte(inspect), 0o600))
-	if out := here.dnet("import", file); strings.Count(out, "create network") != len(networks) || strings.Count(out, "left out") != 3 {
+	if out := here.dnet("import", file); strings.Count(out, "create network") != len(networks) || strings.Count(out, "skipped") != 3 {
 		s.t.Errorf("import says %s", out)
 	}
-	if out := here.dnet("import", file); !strings.Contains(out, "all is as declared") {
+	if out := here.dnet("import", file); !strings.Contains(out, "everything is up to date") {
 		s.t.Errorf("once more it says %s", out)
 	}
 	const format = "{{.Name}} {{.Driver}} {{.Internal}} {{.Attachable}} {{.EnableIPv6}} {{index .Labels \"floor\"}} {{range .IPAM.Config}}{{.Subnet}} {{.IPRange}} {{end}}"

@@ -19,7 +19,7 @@ import (
 
 func (a *app) confirmDeclaration(ctx context.Context, c *client.Client, f declarationFlags) error {
 	if len(f.files) == 0 && f.owner == "" {
-		return cnm.E("", cnm.Invalid, errors.New("what is missing: -f FILE, or --owner NAME, of what is confirmed"))
+		return cnm.E("", cnm.Invalid, errors.New("--confirmed requires -f FILE or --owner NAME"))
 	}
 	owner, err := declaration.OwnerOf(ctx, a.source(f))
 	if err != nil {
@@ -70,7 +70,7 @@ func (a *app) diffCommand() *cobra.Command {
 	var flags declarationFlags
 	var form formatter
 	cmd := &cobra.Command{
-		Use: "diff -f FILE", Short: "Show what \"apply\" would change; the exit code is 1 if that is anything",
+		Use: "diff -f FILE", Short: "Show what \"apply\" would change; exit with 1 if there are differences",
 		Example: "  dnet diff -f shop.yaml",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
@@ -90,7 +90,7 @@ func (a *app) diffCommand() *cobra.Command {
 func (a *app) apply(ctx context.Context, c *client.Client, flags declarationFlags, dryRun bool, form *formatter) (differs bool, err error) {
 	if len(flags.files) == 0 {
 		if flags.files = a.defaultFiles(flags); flags.files == nil {
-			return false, cnm.E("", cnm.Invalid, errors.New("what is missing: -f FILE, with the declaration"))
+			return false, cnm.E("", cnm.Invalid, errors.New("missing flag: -f FILE"))
 		}
 	}
 	declared, err := declaration.Read(ctx, a.source(flags))
@@ -172,11 +172,12 @@ func (a *app) declare(ctx context.Context, c *client.Client, declared httpapi.Ap
 	a.showSteps(a.printf, report.Steps)
 	switch {
 	case !differs:
-		a.notef("all is as declared\n")
+		a.notef("everything is up to date\n")
 	case !report.ConfirmUntil.IsZero():
-		a.notef("it is taken back at %s; to keep it: %s\n", report.ConfirmUntil.Local().Format(time.TimeOnly), a.commandLine("apply", "--confirmed", "--owner", declared.Owner))
+		a.notef("the change will be rolled back at %s; to keep it: %s\n",
+			report.ConfirmUntil.Local().Format(time.TimeOnly), a.commandLine("apply", "--confirmed", "--owner", declared.Owner))
 	case dryRun:
-		a.notef("nothing was changed; to do it: %s\n", command)
+		a.notef("nothing was changed; to apply: %s\n", command)
 	}
 	return differs, nil
 }
@@ -211,11 +212,11 @@ output, with the same addresses, once the containers exist.`,
 		Example: "  dnet get > all.yaml\n  dnet get --owner shop --format json",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().StringVar(&owner, "owner", "", "`name` of a declaration: only what it has made")
+	cmd.Flags().StringVar(&owner, "owner", "", "show only the objects of the declaration with this `name`")
 	bindFormat[httpapi.Declaration](a, cmd, &form, "yaml", "o")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 		if form.text == "table" {
-			return invalid("format", "table", "a declaration has no table; want yaml, json or a template")
+			return invalid("format", "table", "not supported for declarations; want yaml, json or a template")
 		}
 		all, err := c.Declaration(ctx, owner)
 		if err != nil {

@@ -133,5 +133,5 @@ func (a *app) showFindings(findings []httpapi.Finding, all bool) {
 			a.printf("         fix: %s\n", f.Fix)
 		}
 	}
-	a.notef("%d checks, of which %d are well\n", len(findings), well)
+	a.notef("%d checks, %d passed\n", len(findings), well)
 }

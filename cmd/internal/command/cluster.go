@@ -157,14 +157,14 @@ func (a *app) followRotation(ctx context.Context, c *client.Client, number int) 
 		}
 		left := 0
 		for _, h := range hosts {
-			state := "waits for " + h.Waits
+			state := "is waiting for " + h.Waits
 			switch {
 			case h.Keys == 0:
 				continue
 			case h.Rotation >= number && h.Keys == 1:
-				state = "has a new key, and the old one is gone"
+				state = "has a new key, and the old one is retired"
 			case time.Since(h.Seen) > quietTime && !h.Self:
-				state = "is away; it gets a new key when its daemon is back"
+				state = "is down; it gets a new key when its daemon is back"
 			default:
 				left++
 				if h.Waits == "" {
@@ -190,7 +190,7 @@ func (a *app) followRotation(ctx context.Context, c *client.Client, number int) 
 // outsideCluster adds what to do to the error of a host that is in no cluster.
 func outsideCluster(err error) error {
 	if errors.Is(err, cnm.Unsupported) {
-		return advise(err, "begin a cluster by \"dnet cluster init\", or join one")
+		return advise(err, "create a cluster with \"dnet cluster init\", or join one")
 	}
 	return err
 }

@@ -57,10 +57,10 @@ ports 2386-2388 and UDP ports 4786-4787. To relay for hosts behind NAT, also ope
 		if err != nil {
 			return err
 		}
-		a.notef("This host is the first of a cluster. ")
+		a.notef("Cluster created. ")
 		a.invite(invitation)
 		a.notef("\nOpen TCP ports 2386-2388 and UDP ports 4786-4787 on this host. To relay for hosts behind NAT, also open port 2389, TCP and UDP.\n")
-		a.notef("\nThen make a network for the containers of all hosts:\n\n    dnet network create --driver overlay app\n")
+		a.notef("\nThen create a cluster network:\n\n    dnet network create --driver overlay app\n")
 		a.adviseFirewall(ctx, c)
 		return nil
 	})
@@ -88,14 +88,14 @@ path to the other hosts.`,
 			a.adviseFirewall(ctx, c)
 			return err
 		}
-		a.printf("joined the cluster of host %q; this one is %s there\n", joined.Name, joined.Address)
+		a.printf("joined the cluster of host %q as %s\n", joined.Name, joined.Address)
 		if joined.NAT {
 			a.notef("This host is behind NAT: it takes part in encrypted networks only, and runs no etcd member.\n")
 		}
 		if joined.Warning != "" {
 			a.warn([]string{joined.Warning})
 		}
-		a.notef("\nSee the hosts, and make a network for the containers of all:\n\n    dnet cluster ls\n    dnet network create --driver overlay app\n")
+		a.notef("\nList the hosts, and create a cluster network:\n\n    dnet cluster ls\n    dnet network create --driver overlay app\n")
 		a.adviseFirewall(ctx, c)
 		return nil
 	})
@@ -156,7 +156,7 @@ affected. The cluster ends when its last etcd member leaves.`,
 				return err
 			}
 			if left.Ended {
-				a.notef("This host kept the cluster's data: the cluster has ended with it.\n")
+				a.notef("This host was the last etcd member: the cluster no longer exists.\n")
 			}
 			if left.Warning != "" {
 				a.notef("%s\n", left.Warning)

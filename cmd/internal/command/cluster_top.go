@@ -80,9 +80,9 @@ func (a *app) reachPictures(ctx context.Context, c *client.Client, reach httpapi
 	var err error
 	for a.out.err == nil {
 		width, height := screen.size()
-		title := fmt.Sprintf("%s, each %s; q ends it", time.Now().Format(time.TimeOnly), interval)
+		title := fmt.Sprintf("%s, every %s; press q to quit", time.Now().Format(time.TimeOnly), interval)
 		if err != nil {
-			title = "no news: " + printable(err.Error())
+			title = "update failed: " + printable(err.Error())
 		}
 		screen.draw(append([]string{shorten(title, width)}, a.reachPicture(reach, width, max(height-1, 0))...))
 		select {

@@ -27,8 +27,8 @@ func wantContainers(ctx context.Context, c *client.Client, project declaration.D
 		return nil
 	}
 	names := slices.Sorted(maps.Keys(missing))
-	return advise(cnm.E("", cnm.NotFound, fmt.Errorf("project %q: containers that it has are not there: %s", project.Owner, strings.Join(names, ", "))),
-		"start each by: dnet run -d --network none --name "+shellWord(names[0])+" PROGRAM")
+	return advise(cnm.E("", cnm.NotFound, fmt.Errorf("project %q: containers not found: %s", project.Owner, strings.Join(names, ", "))),
+		"start each with: dnet run -d --network none --name "+shellWord(names[0])+" PROGRAM")
 }
 
 // avoidInternal moves ports off external networks that are internal, which a Compose file cannot know. The container then

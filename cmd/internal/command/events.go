@@ -49,7 +49,7 @@ func (f *eventFlags) setSince(text string) error {
 	}
 	ago, err := time.ParseDuration(text)
 	if err != nil || ago < 0 {
-		return errors.New("want the number of an event, or how long ago, such as 5m")
+		return errors.New("want an event ID or a duration, such as 5m")
 	}
 	f.since, f.from = 0, time.Now().Add(-ago)
 	return nil
@@ -83,7 +83,7 @@ per line.`,
 // follow prints events.
 func (a *app) follow(ctx context.Context, c *client.Client, v view[httpapi.Event], f *eventFlags) error {
 	options := client.EventOptions{After: f.since, Lost: func(err error) {
-		a.notef("dnet: the daemon is lost, and waited for: %s\n", err)
+		a.notef("dnet: lost the connection to the daemon, reconnecting: %s\n", err)
 	}}
 	shown := 0
 	for event, err := range c.Events(ctx, options) {

@@ -82,7 +82,7 @@ func mustBeLocal(c *client.Client) error {
 		return nil
 	}
 	err := fmt.Errorf("the daemon at %s is on another machine, and so are its containers", c.Address())
-	return advise(cnm.E("run a program in a container's network", cnm.Unsupported, err), "run this on the daemon's machine")
+	return advise(cnm.E("run a command in a container's network", cnm.Unsupported, err), "run this on the daemon's machine")
 }
 
 // findProgram finds a program as a shell does.
@@ -98,7 +98,7 @@ func findProgram(name string) (string, error) {
 			err = lookup.Err
 		}
 		if kind == cnm.NotFound {
-			err = fmt.Errorf("%w; programs are those of this machine, there are no images", err)
+			err = fmt.Errorf("%w; dnet runs host commands, not images", err)
 		}
 		return "", cnm.E(fmt.Sprintf("program %q", name), kind, err)
 	}
@@ -114,7 +114,7 @@ func (a *app) notStarted(err error, follows []string) error {
 	a.notef("dnet: %s\n", err)
 	if errors.Is(err, cnm.NotFound) && len(follows) > 0 {
 		if _, err := exec.LookPath(follows[0]); err == nil {
-			a.notef("  leave the image away, and begin with the program: %s\n", strings.Join(follows, " "))
+			a.notef("  omit the image, and start with the command: %s\n", strings.Join(follows, " "))
 		}
 	}
 	if errors.Is(err, cnm.NotFound) {
@@ -139,8 +139,8 @@ func (a *app) catchSignals() (passed <-chan os.Signal, stop func()) {
 // inside runs a program in a sandbox and returns its exit code as an error, if it is not 0.
 func (a *app) inside(sandbox httpapi.Sandbox, p process, args []string, signals <-chan os.Signal) error {
 	if !sandbox.Ready {
-		err := fmt.Errorf("sandbox of container %q: has no namespace yet", sandbox.ContainerID)
-		return advise(cnm.E("", cnm.Forbidden, err), "give it one with: dnet sandbox key "+sandbox.ContainerID+" /proc/PID/ns/net")
+		err := fmt.Errorf("sandbox of container %q: has no network namespace yet", sandbox.ContainerID)
+		return advise(cnm.E("", cnm.Forbidden, err), "set one with: dnet sandbox key "+sandbox.ContainerID+" /proc/PID/ns/net")
 	}
 	command := enter.Command{
 		Place: enter.Place{Namespace: sandbox.Key, Hostname: sandbox.Hostname, Files: map[string]string{}},
@@ -162,7 +162,7 @@ func (a *app) inside(sandbox httpapi.Sandbox, p process, args []string, signals 
 	code, err := enter.Run(command)
 	if err != nil {
 		if _, there := os.Stat(sandbox.Key); errors.Is(there, fs.ErrNotExist) && command.Namespace != "" {
-			return advise(err, "is this the daemon's machine, and not another container? the namespace is at "+sandbox.Key+" there")
+			return advise(err, "run this on the daemon's host, not in another container: the namespace is at "+sandbox.Key+" there")
 		}
 		return err
 	}

@@ -115,7 +115,7 @@ func (a *app) showExplanation(e httpapi.Explanation) {
 	case httpapi.OutcomeUnheard:
 		result = a.colour(yellow, "arrives, but nothing listens")
 	case httpapi.OutcomeUnknown:
-		result = a.colour(yellow, "not known, since the name is known outside only")
+		result = a.colour(yellow, "not known, since the name resolves only externally")
 		if e.Address != "" {
 			result = a.colour(yellow, "not known")
 		}

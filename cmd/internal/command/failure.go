@@ -15,7 +15,7 @@ import (
 type exitCode int
 
 // Error implements error.
-func (exitCode) Error() string { return "the program ended with an error" }
+func (exitCode) Error() string { return "the command failed" }
 
 // advised is an error that says what to do.
 type advised struct {
@@ -71,17 +71,17 @@ func adviceFor(ran *cobra.Command, err error) string {
 	}
 	switch kind := cnm.KindOf(err); {
 	case kind == cnm.Invalid && report == nil && ran != nil:
-		return "see how it is used: " + ran.CommandPath() + " --help"
+		return "for usage, run: " + ran.CommandPath() + " --help"
 	case kind == cnm.NotFound:
-		return "see what there is: dnet network ls, dnet endpoint ls, dnet sandbox ls"
+		return "to list resources, run: dnet network ls, dnet endpoint ls, dnet sandbox ls"
 	case kind == cnm.Exists:
-		return "choose another one, or remove what is there"
+		return "choose another one, or remove the existing one"
 	case kind == cnm.Conflict:
-		return "another program changed it at the same time: try again"
+		return "another program changed it concurrently: try again"
 	case kind == cnm.Timeout:
-		return "the daemon's log may say what it waits for"
+		return "the daemon's log may show what it is waiting for"
 	case kind == cnm.Internal && report != nil:
-		return "this should not happen; dnet doctor may find the cause, and dnet dump collects what a report of it needs"
+		return "this should not happen; dnet doctor may find the cause, and dnet dump writes a support bundle for a bug report"
 	}
 	return ""
 }

@@ -136,7 +136,7 @@ func (c *fieldChecker) fields(t reflect.Type, names []string) reflect.Type {
 			field, ok := t.FieldByName(name)
 			if !ok || !field.IsExported() {
 				if c.err == nil {
-					c.err = fmt.Errorf("there is no field .%s; there are: .%s", name, strings.Join(fieldNames(t), " ."))
+					c.err = fmt.Errorf("unknown field .%s; available: .%s", name, strings.Join(fieldNames(t), " ."))
 				}
 				return nil
 			}
@@ -147,7 +147,7 @@ func (c *fieldChecker) fields(t reflect.Type, names []string) reflect.Type {
 			return nil
 		default:
 			if c.err == nil {
-				c.err = fmt.Errorf("there is no field .%s in a value of type %s", name, t)
+				c.err = fmt.Errorf("unknown field .%s in a value of type %s", name, t)
 			}
 			return nil
 		}

@@ -48,29 +48,29 @@ func flagHabits(cmd *cobra.Command) map[string]string {
 		return programHabits()
 	case "exec":
 		out := programHabits()
-		out["detach"], out["d"] = "let the shell go on: dnet exec ... &", "let the shell go on: dnet exec ... &"
+		out["detach"], out["d"] = "run it in the background: dnet exec ... &", "run it in the background: dnet exec ... &"
 		return out
 	case "network create":
 		return networkHabits()
 	case "events":
-		const end = "end it by --count, or by another program: timeout 10 dnet events"
-		return map[string]string{"until": end, "stream": end, "no-trunc": "in JSON nothing is cut: --format json"}
+		const end = "use --count, or set a time limit: timeout 10 dnet events"
+		return map[string]string{"until": end, "stream": end, "no-trunc": "JSON output is not truncated: --format json"}
 	case "ps", "container ls", "network ls":
-		const cut = "the list can be cut: dnet ps | tail -n 1"
+		const cut = "use tail: dnet ps | tail -n 1"
 		return map[string]string{
-			"last": cut, "n": cut, "latest": cut, "l": cut, "sort": "the list can be sorted: dnet ps | sort", "size": "programs have the files of this machine", "s": "programs have the files of this machine",
-			"noheading": "a template has no heading: --format '{{.Name}}'", "watch": "what happens is shown by dnet top and dnet events", "w": "what happens is shown by dnet top and dnet events",
-			"external": "these are all containers of the daemon", "sync": "these are all containers of the daemon", "ns": "dnet sandbox ls shows namespaces",
-			"pod": "programs share the network of a container by: dnet exec NAME -- PROGRAM", "p": "programs share the network of a container by: dnet exec NAME -- PROGRAM",
+			"last": cut, "n": cut, "latest": cut, "l": cut, "sort": "use sort: dnet ps | sort", "size": "containers use the host's filesystem", "s": "containers use the host's filesystem",
+			"noheading": "templates print no header: --format '{{.Name}}'", "watch": "for live updates, use dnet top or dnet events", "w": "for live updates, use dnet top or dnet events",
+			"external": "all of the daemon's containers are always listed", "sync": "all of the daemon's containers are always listed", "ns": "dnet sandbox ls shows namespaces",
+			"pod": "to share a container's network, use: dnet exec NAME -- PROGRAM", "p": "to share a container's network, use: dnet exec NAME -- PROGRAM",
 		}
 	default:
-		const named, chosen = "name the containers that are meant", "choose them by dnet ps: dnet COMMAND $(dnet ps -q --filter KEY=VALUE)"
-		all := "name all of them: dnet " + own + " $(dnet ps -q)"
+		const named, chosen = "specify the containers by name", "select them with dnet ps: dnet COMMAND $(dnet ps -q --filter KEY=VALUE)"
+		all := "to select all containers, use: dnet " + own + " $(dnet ps -q)"
 		return map[string]string{
 			"latest": named, "l": named, "link": named, "cidfile": named, "all": all, "a": all, "filter": chosen, "f": chosen, "depend": named,
-			"ignore": "what is not there is an error, and the others are done all the same", "i": "what is not there is an error, and the others are done all the same",
-			"signal": "send it by: dnet kill --signal", "s": "send it by: dnet kill --signal", "time": "give it time to end by: dnet stop -t", "t": "give it time to end by: dnet stop -t",
-			"timeout": "give it time to end by: dnet stop -t",
+			"ignore": "a missing name is an error, but the others are still processed", "i": "a missing name is an error, but the others are still processed",
+			"signal": "to send a signal, use: dnet kill --signal", "s": "to send a signal, use: dnet kill --signal", "time": "for a grace period, use: dnet stop -t", "t": "for a grace period, use: dnet stop -t",
+			"timeout": "for a grace period, use: dnet stop -t",
 		}
 	}
 }
@@ -79,47 +79,47 @@ func flagHabits(cmd *cobra.Command) map[string]string {
 func otherFlag(cmd *cobra.Command) string {
 	switch {
 	case cmd.Annotations[program] != "":
-		return "dnet gives a program its networks; in all else it is one of this machine"
+		return "dnet only sets up networking: the command is otherwise an ordinary host process"
 	case cmd.Name() == "create" && cmd.Parent().Name() == "container":
-		return "this makes a container's network; what a program needs is given to dnet run"
+		return "this only creates a container's network; pass process options to dnet run"
 	}
 	return ""
 }
 
 func networkHabits() map[string]string {
-	const bridge = "name the bridge by an option: -o com.docker.network.bridge.name="
+	const bridge = "set the bridge name with: -o com.docker.network.bridge.name="
 	return map[string]string{
-		"interface-name": bridge + "NAME", "disable-dns": "containers of a network always find each other by name",
-		"ignore": "ask first: dnet network inspect NAME || dnet network create NAME", "config-only": "make the network itself",
-		"config-from": "give the options themselves", "ingress": "ports are published at each host: dnet run --publish", "route": "add it in the container: dnet exec NAME -- ip route add",
+		"interface-name": bridge + "NAME", "disable-dns": "DNS is always enabled for the containers of a network",
+		"ignore": "check first: dnet network inspect NAME || dnet network create NAME", "config-only": "create the network directly",
+		"config-from": "pass the options directly", "ingress": "publish ports on each host: dnet run --publish", "route": "add it in the container: dnet exec NAME -- ip route add",
 	}
 }
 
 // programHabits is for flags of run and exec.
 func programHabits() map[string]string {
 	const (
-		files   = "the program has the files of this machine"
-		user    = "start the program by another that changes the user: setpriv --reuid USER --init-groups PROGRAM"
-		rights  = "the program has the rights of this command; take some by: setpriv --bounding-set -NAME PROGRAM"
-		limits  = "limit the program by another: systemd-run --scope -p MemoryMax=1G dnet run ..., or prlimit"
-		restart = "let systemd start the program again: systemd-run -p Restart=always dnet run ..."
-		image   = "there are no images: name a program of this machine"
-		names   = "containers of a network find each other by name, without a flag"
+		files   = "the command uses the host's filesystem"
+		user    = "to change the user, wrap the command: setpriv --reuid USER --init-groups PROGRAM"
+		rights  = "the command inherits dnet's privileges; drop capabilities with: setpriv --bounding-set -NAME PROGRAM"
+		limits  = "to limit resources, use: systemd-run --scope -p MemoryMax=1G dnet run ..., or prlimit"
+		restart = "let systemd restart the command: systemd-run -p Restart=always dnet run ..."
+		image   = "there are no images: specify a host command"
+		names   = "containers on a network resolve each other by name, without a flag"
 	)
 	out := map[string]string{}
 	for why, flags := range map[string][]string{
 		files: {"v", "volume", "mount", "volumes-from", "tmpfs", "read-only", "device", "shm-size"}, user: {"u", "user", "userns", "group-add"},
 		rights: {"privileged", "cap-add", "cap-drop", "security-opt"}, limits: {"m", "memory", "c", "cpus", "cpu-shares", "ulimit", "pids-limit", "cpuset-cpus"},
 		restart: {"restart"}, image: {"pull", "platform", "entrypoint"}, names: {"link"},
-		"members of a service are checked: dnet service create --check tcp:80":  {"health-cmd", "no-healthcheck"},
-		"send the program's output where it is to go: dnet run ... > FILE":      {"log-driver", "log-opt"},
-		"the name is what is printed: --name":                                   {"cidfile"},
+		"health checks are set on services: dnet service create --check tcp:80": {"health-cmd", "no-healthcheck"},
+		"redirect the command's output: dnet run ... > FILE":                    {"log-driver", "log-opt"},
+		"a container is identified by its name: --name":                         {"cidfile"},
 		"to run in the network of another container: dnet exec NAME -- PROGRAM": {"pod", "pid", "ipc"},
 		"remove the old one first: dnet rm -f NAME":                             {"replace"},
 		"set it in the container: dnet exec NAME -- sysctl -w KEY=VALUE":        {"sysctl"},
-		"say it when it is to end: dnet stop -t SECONDS":                        {"stop-timeout", "stop-signal"},
-		"start the program by another that ends it: timeout 10 PROGRAM":         {"timeout"},
-		"choose it by the environment: -e TZ=Europe/Paris":                      {"tz"},
+		"set it when stopping the container: dnet stop -t SECONDS":              {"stop-timeout", "stop-signal"},
+		"to set a time limit, wrap the command: timeout 10 PROGRAM":             {"timeout"},
+		"set it in the environment: -e TZ=Europe/Paris":                         {"tz"},
 	} {
 		for _, flag := range flags {
 			out[flag] = why
@@ -132,23 +132,23 @@ func programHabits() map[string]string {
 func commandHabits() map[string]string {
 	out := map[string]string{}
 	for why, commands := range map[string][]string{
-		"there are no images: dnet run starts a program of this machine, as in dnet run -- PROGRAM": {
+		"there are no images: dnet run starts a host command, as in dnet run -- PROGRAM": {
 			"images", "image", "pull", "push", "build", "buildx", "builder", "rmi", "tag", "load", "save", "export", "commit", "history", "login", "logout", "search", "manifest"},
-		"a program's output is where dnet run sends it: dnet run ... > FILE":                                   {"logs", "attach", "container logs"},
-		"start the program again: dnet run --name NAME -- PROGRAM":                                             {"start", "restart", "container start", "container restart"},
-		"stop the process of the program: kill -STOP PID, and go on with kill -CONT PID":                       {"pause", "unpause"},
-		"dnet run waits for its program, and ends with its code":                                               {"wait"},
-		"programs have the files of this machine, and no volumes":                                              {"volume", "cp", "mount"},
-		"choose the name with: dnet run --name NAME":                                                           {"rename", "container rename"},
-		"unused networks are removed by: dnet network prune":                                                   {"system", "container prune"},
-		"several hosts are joined by: dnet cluster init":                                                       {"swarm", "node", "stack"},
-		"make each network with dnet network create, and start each program with dnet run":                     {"kube", "generate"},
-		"start the programs with dnet run, and give them the networks of the file: dnet apply -f compose.yaml": {"compose"},
-		"programs share the network of a container by: dnet exec NAME -- PROGRAM":                              {"pod"},
-		"links, addresses and rules are put right by: dnet repair":                                             {"network reload"},
-		"the exit code of this says it: dnet network inspect NAME":                                             {"network exists"},
-		"a network is made anew with other settings: dnet network rm, dnet network create":                     {"network update"},
-		"the daemon runs as root; so does: sudo dnet":                                                          {"unshare"},
+		"dnet keeps no logs; redirect the output: dnet run ... > FILE":                                   {"logs", "attach", "container logs"},
+		"run the command again: dnet run --name NAME -- PROGRAM":                                         {"start", "restart", "container start", "container restart"},
+		"pause the process with kill -STOP PID, and resume it with kill -CONT PID":                       {"pause", "unpause"},
+		"dnet run waits for its command and returns its exit code":                                       {"wait"},
+		"there are no volumes: containers use the host's filesystem":                                     {"volume", "cp", "mount"},
+		"choose the name with: dnet run --name NAME":                                                     {"rename", "container rename"},
+		"to remove unused networks, use: dnet network prune":                                             {"system", "container prune"},
+		"to create a cluster, use: dnet cluster init":                                                    {"swarm", "node", "stack"},
+		"create each network with dnet network create, and start each container with dnet run":           {"kube", "generate"},
+		"start the containers with dnet run, then apply the file's networks: dnet apply -f compose.yaml": {"compose"},
+		"to share a container's network, use: dnet exec NAME -- PROGRAM":                                 {"pod"},
+		"to restore links, addresses and firewall rules, use: dnet repair":                               {"network reload"},
+		"check the exit code of: dnet network inspect NAME":                                              {"network exists"},
+		"re-create the network with the new settings: dnet network rm, dnet network create":              {"network update"},
+		"the daemon runs as root; use: sudo dnet":                                                        {"unshare"},
 	} {
 		for _, command := range commands {
 			out[command] = why

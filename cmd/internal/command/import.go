@@ -34,9 +34,9 @@ If the other engine still uses a subnet or bridge on this host, remove its netwo
   docker network inspect web | dnet import --print > web.yaml   # to change it, for: dnet apply -f web.yaml`,
 		Args: func(*cobra.Command, []string) error { return nil },
 	}
-	cmd.Flags().StringVar(&owner, "owner", "dnet-import", "`name` of the declaration that the networks belong to from then on")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be made")
-	cmd.Flags().BoolVar(&beside, "beside", false, "the other engine keeps its networks: choose other subnets, and other names of bridges")
+	cmd.Flags().StringVar(&owner, "owner", "dnet-import", "`name` of the declaration that will own the networks")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be created")
+	cmd.Flags().BoolVar(&beside, "beside", false, "choose new subnets and bridge names, so that the other engine can keep its networks")
 	cmd.Flags().BoolVar(&print, "print", false, "only print the networks as a file for \"dnet apply\"")
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "print")
 	addFormat[httpapi.ApplyReport](a, cmd, &form, "table")
@@ -52,7 +52,7 @@ If the other engine still uses a subnet or bridge on this host, remove its netwo
 			a.notef("note: %s\n", note)
 		}
 		if len(networks.ByName) == 0 {
-			return cnm.E("", cnm.Invalid, errors.New("there is no network that can be had here; the notes say why"))
+			return cnm.E("", cnm.Invalid, errors.New("no network can be imported; see the notes above"))
 		}
 		declared := httpapi.Apply{Owner: owner, Add: true, Declaration: httpapi.Declaration{Networks: networks.ByName}, Places: make(map[string]string)}
 		if print {
@@ -62,9 +62,9 @@ If the other engine still uses a subnet or bridge on this host, remove its netwo
 			declared.Places["networks/"+name] = place
 		}
 		return a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
-			_, err := a.declare(ctx, c, declared, dryRun, &form, "the same without --dry-run")
+			_, err := a.declare(ctx, c, declared, dryRun, &form, "run the same command without --dry-run")
 			if errors.Is(err, cnm.Forbidden) && !beside {
-				return advise(err, "if the other engine is to keep its networks, add --beside to choose other subnets")
+				return advise(err, "to keep the other engine's networks, add --beside to choose other subnets")
 			}
 			return err
 		})(cmd, nil)
@@ -76,7 +76,7 @@ If the other engine still uses a subnet or bridge on this host, remove its netwo
 func (a *app) foreignNetworks(files []string) (networks foreign.Networks, err error) {
 	if len(files) == 0 {
 		if a.Stdin == nil || term.IsTerminal(int(a.Stdin.Fd())) {
-			return networks, cnm.E("", cnm.Invalid, errors.New("what is missing: files, or networks at the standard input, as by: docker network inspect web | dnet import"))
+			return networks, cnm.E("", cnm.Invalid, errors.New("missing input: specify files, or pipe networks in: docker network inspect web | dnet import"))
 		}
 		files = []string{declaration.Stdin}
 	}

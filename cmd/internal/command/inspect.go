@@ -43,7 +43,7 @@ func (a *app) inspectCommand() *cobra.Command {
 					return found, err
 				}
 			}
-			return nil, cnm.E(fmt.Sprintf("inspect %q", name), cnm.NotFound, errors.New("nothing has this name or id"))
+			return nil, cnm.E(fmt.Sprintf("inspect %q", name), cnm.NotFound, errors.New("no such name or ID"))
 		})
 	})
 	bindInspect[any](a, cmd, &form)

@@ -52,7 +52,7 @@ func (v view[T]) check(f *listFlags) error {
 			return invalid("filter", text, "want key=value")
 		}
 		if v.filters[key] == nil {
-			return invalid("filter", text, "there is no such key; "+spelling.Advice(key, v.keys()))
+			return invalid("filter", text, "unknown key; "+spelling.Advice(key, v.keys()))
 		}
 	}
 	return nil
@@ -120,7 +120,7 @@ func bindInspect[T any](a *app, cmd *cobra.Command, form *formatter) {
 // template for each.
 func inspect[T any](form *formatter, args []string, find func(string) (T, error)) error {
 	if form.text == "table" {
-		return invalid("format", form.text, "a single thing has no table; want json, yaml or a template")
+		return invalid("format", form.text, "not supported for a single object; want json, yaml or a template")
 	}
 	found := make([]T, 0, len(args))
 	for _, arg := range args {

@@ -40,7 +40,7 @@ func otherCommand(cmd *cobra.Command, word string) string {
 	if len(near) > 0 {
 		return spelling.Meant(near)
 	}
-	return "there are: " + strings.Join(here, ", ")
+	return "available: " + strings.Join(here, ", ")
 }
 
 // mostCommands are shown of those that have the same name.
@@ -100,7 +100,7 @@ func unknownFlag(cmd *cobra.Command, name string) error {
 	switch why := otherFlag(cmd); {
 	case len(name) > 1 && len(near) > 0:
 	case len(name) > 1 && slices.Contains(known, "opt"):
-		return fmt.Errorf("unknown flag: %s; options of the driver have the form -o %s=VALUE", dashed(name), name)
+		return fmt.Errorf("unknown flag: %s; driver options have the form -o %s=VALUE", dashed(name), name)
 	case why != "":
 		return fmt.Errorf("unknown flag: %s; %s", dashed(name), why)
 	default:

@@ -168,14 +168,14 @@ confirmation first.`,
 		for _, filter := range filters {
 			label, is := strings.CutPrefix(filter, "label=")
 			if !is {
-				return invalid("filter", filter, "want label=KEY[=VALUE]; to choose by something else: dnet network ls --filter, and dnet network rm")
+				return invalid("filter", filter, "want label=KEY[=VALUE]; for other filters, use dnet network ls --filter and dnet network rm")
 			}
 			labels = append(labels, label)
 		}
 		if _, err := parsePairs("label", labels); err != nil {
 			return err
 		}
-		if !force && !a.confirm("Remove all networks that have no endpoints, but for the default one?") {
+		if !force && !a.confirm("Remove all networks that have no endpoints, except the default network?") {
 			a.notef("nothing was removed\n")
 			return nil
 		}

@@ -92,7 +92,7 @@ func (f *networkFlags) body(name string) (n httpapi.NetworkCreate, err error) {
 	if err := checkNewNames("network", name); err != nil {
 		return n, err
 	}
-	for _, word := range [][2]string{{"network's id", f.id}, {"driver", f.driver}, {"address driver", f.ipamDriver}} {
+	for _, word := range [][2]string{{"network ID", f.id}, {"driver", f.driver}, {"IPAM driver", f.ipamDriver}} {
 		if word[1] == "" {
 			continue
 		}
@@ -105,7 +105,7 @@ func (f *networkFlags) body(name string) (n httpapi.NetworkCreate, err error) {
 	}
 	if f.mtu != 0 {
 		if value, twice := n.DriverOpts[optMTU]; twice {
-			return n, invalid("option "+optMTU, value, "is what --mtu says, too; give one of them")
+			return n, invalid("option "+optMTU, value, "conflicts with --mtu; specify only one")
 		}
 		if n.DriverOpts == nil {
 			n.DriverOpts = make(map[string]string)
@@ -114,7 +114,7 @@ func (f *networkFlags) body(name string) (n httpapi.NetworkCreate, err error) {
 	}
 	if f.encryptGiven {
 		if value, twice := n.DriverOpts["encrypted"]; twice {
-			return n, invalid("option encrypted", value, "is what --encrypt says, too; give one of them")
+			return n, invalid("option encrypted", value, "conflicts with --encrypt; specify only one")
 		}
 		if n.DriverOpts == nil {
 			n.DriverOpts = make(map[string]string)
@@ -124,7 +124,7 @@ func (f *networkFlags) body(name string) (n httpapi.NetworkCreate, err error) {
 	if n.Labels, err = parsePairs("label", f.labels); err != nil {
 		return n, err
 	}
-	if n.IPAMOpts, err = parsePairs("option of the address driver", f.ipamOptions); err != nil {
+	if n.IPAMOpts, err = parsePairs("IPAM driver option", f.ipamOptions); err != nil {
 		return n, err
 	}
 	if err := checkServers(f.dns); err != nil {
@@ -151,13 +151,13 @@ func (f *networkFlags) body(name string) (n httpapi.NetworkCreate, err error) {
 func (f *networkFlags) families(n *httpapi.NetworkCreate) error {
 	switch {
 	case len(n.IPv4Conf) > 0 && !f.ipv4:
-		return invalid("subnet", n.IPv4Conf[0].PreferredPool, "is of IPv4, which --ipv4=false leaves out")
+		return invalid("subnet", n.IPv4Conf[0].PreferredPool, "is IPv4, but --ipv4=false is set")
 	case len(n.IPv6Conf) > 0 && !f.ipv6 && f.ipv6Given:
-		return invalid("subnet", n.IPv6Conf[0].PreferredPool, "is of IPv6, which --ipv6=false leaves out")
+		return invalid("subnet", n.IPv6Conf[0].PreferredPool, "is IPv6, but --ipv6=false is set")
 	}
 	n.EnableIPv6 = f.ipv6 || len(n.IPv6Conf) > 0
 	if !f.ipv4 && !n.EnableIPv6 {
-		return cnm.E("", cnm.Invalid, errors.New("a network needs IPv4 or IPv6: give --ipv6 with --ipv4=false"))
+		return cnm.E("", cnm.Invalid, errors.New("a network needs IPv4 or IPv6: use --ipv6 with --ipv4=false"))
 	}
 	return nil
 }
@@ -186,13 +186,13 @@ func (f *networkFlags) pools() ([]*pool, error) {
 	find := func(what, text string, address netip.Addr) (*httpapi.IPAMConfig, error) {
 		i := slices.IndexFunc(pools, func(p *pool) bool { return p.subnet.Contains(address) })
 		if i < 0 {
-			return nil, invalid(what, text, "is in none of the subnets; give the one it is in with --subnet")
+			return nil, invalid(what, text, "is not in any subnet; specify its subnet with --subnet")
 		}
 		return &pools[i].body, nil
 	}
 	once := func(what, text string, to *string, value string) error {
 		if *to != "" {
-			return invalid(what, text, "its subnet has one already: "+*to)
+			return invalid(what, text, "its subnet already has one: "+*to)
 		}
 		*to = value
 		return nil
@@ -248,7 +248,7 @@ func (f *networkFlags) auxiliaries(find func(what, text string, address netip.Ad
 			conf.AuxAddresses = map[string]string{}
 		}
 		if other, taken := conf.AuxAddresses[name]; taken {
-			return invalid("auxiliary address", text, "the name is that of "+other+" already")
+			return invalid("auxiliary address", text, "the name is assigned to "+other+" already")
 		}
 		conf.AuxAddresses[name] = address.String()
 	}

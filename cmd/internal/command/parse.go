@@ -67,7 +67,7 @@ func parseAddresses(what string, texts []string) (v4, v6 netip.Addr, err error) 
 			to = &v6
 		}
 		if to.IsValid() {
-			return v4, v6, invalid(what, text, "there is one of this family already: "+to.String())
+			return v4, v6, invalid(what, text, "an address of this family is already given: "+to.String())
 		}
 		*to = address
 	}
@@ -88,10 +88,10 @@ func checkServers(texts []string) error {
 func parseSubnet(what, text string) (netip.Prefix, error) {
 	prefix, err := netip.ParsePrefix(text)
 	if err != nil {
-		return netip.Prefix{}, invalid(what, text, "want an address and a length, such as 172.18.0.0/16 or fd00:1::/64")
+		return netip.Prefix{}, invalid(what, text, "want CIDR notation, such as 172.18.0.0/16 or fd00:1::/64")
 	}
 	if prefix != prefix.Masked() {
-		return netip.Prefix{}, invalid(what, text, "has bits of a host; did you mean "+prefix.Masked().String()+"?")
+		return netip.Prefix{}, invalid(what, text, "has host bits set; did you mean "+prefix.Masked().String()+"?")
 	}
 	return prefix, nil
 }
@@ -181,10 +181,10 @@ func checkMAC(text string) error {
 		return invalid("MAC address", text, "want six bytes, such as 02:42:ac:12:00:02")
 	}
 	if [6]byte(mac) == [6]byte{} {
-		return invalid("MAC address", text, "no link can have it; choose another, or none for a random one")
+		return invalid("MAC address", text, "must not be all zeros; choose another, or omit it for a random one")
 	}
 	if mac[0]&1 != 0 {
-		return invalid("MAC address", text, "is for groups; the first byte must be even")
+		return invalid("MAC address", text, "is a multicast address; the first byte must be even")
 	}
 	return nil
 }

@@ -48,7 +48,7 @@ command and is not stored. Each peer has its own UDP port, which must be open on
 	flags.StringVar(&create.PublicKey, "public-key", "", "the peer's own public `key`, so that its private key never leaves it")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) (err error) {
 		if create.Name = args[0]; len(create.Networks) == 0 {
-			return invalid("peer", args[0], "say which networks it may reach: --network NAME")
+			return invalid("peer", args[0], "specify the networks that the peer may reach: --network NAME")
 		}
 		host, port, err := parseEndpoint(endpoint)
 		if err != nil {

@@ -185,9 +185,9 @@ func (a *app) showPruned(reply manage.PruneReply, force bool) {
 	}
 	switch {
 	case len(reply.Removed) == 0 && len(reply.Problems) == 0:
-		a.notef("the engine has all that there is for it\n")
+		a.notef("nothing to prune\n")
 	case !force:
-		a.notef("nothing was removed; to remove it: the same with --force\n")
+		a.notef("nothing was removed; to remove these resources, add --force\n")
 	}
 }
 
@@ -212,22 +212,22 @@ func (a *app) readInspection(file string) ([]manage.KeptNetwork, error) {
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
-			return nil, cnm.E("read what the engine has", cnm.Invalid, err)
+			return nil, cnm.E("read Docker's networks", cnm.Invalid, err)
 		}
 		defer f.Close() //nolint:errcheck // read only
 		from = f
 	}
 	var all []inspection
 	if err := json.NewDecoder(io.LimitReader(from, maxInspection)).Decode(&all); err != nil {
-		return nil, cnm.E("read what the engine has", cnm.Invalid, fmt.Errorf("want what docker network inspect prints: %w", err))
+		return nil, cnm.E("read Docker's networks", cnm.Invalid, fmt.Errorf("want the output of docker network inspect: %w", err))
 	}
 	if len(all) == 0 {
-		return nil, cnm.E("read what the engine has", cnm.Invalid, errors.New("there is no network in it, and each engine has some; give it all of them"))
+		return nil, cnm.E("read Docker's networks", cnm.Invalid, errors.New("the list is empty, but Docker always has networks; pass all of them"))
 	}
 	var out []manage.KeptNetwork
 	for _, n := range all {
 		if n.ID == "" {
-			return nil, cnm.E("read what the engine has", cnm.Invalid, errors.New("a network has no Id; give what docker network inspect prints, without --format"))
+			return nil, cnm.E("read Docker's networks", cnm.Invalid, errors.New("a network has no Id; pass the output of docker network inspect, without --format"))
 		}
 		kept := manage.KeptNetwork{ID: n.ID}
 		for _, conf := range n.IPAM.Config {

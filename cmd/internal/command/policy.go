@@ -56,7 +56,7 @@ func (a *app) policyCreateCommand() *cobra.Command {
 			return err
 		}
 		if len(create.From) == 0 {
-			return invalid("policy", args[0], "say who may reach the containers: --from app=web, --from 10.0.0.0/8, --from all or --from none")
+			return invalid("policy", args[0], "specify the allowed sources: --from app=web, --from 10.0.0.0/8, --from all or --from none")
 		}
 		if slices.Equal(create.From, []string{cnm.PolicyNobody}) {
 			create.From = []string{} // the form that daemons of all releases accept

@@ -54,7 +54,7 @@ func (a *app) portCommand() *cobra.Command {
 			}
 			if wanted != "" && !shown {
 				err := fmt.Errorf("port %s of container %q is not published", wanted, args[0])
-				return advise(cnm.E("", cnm.NotFound, err), "see what is: dnet port "+args[0])
+				return advise(cnm.E("", cnm.NotFound, err), "to list its ports, run: dnet port "+args[0])
 			}
 			return nil
 		}),

@@ -38,10 +38,10 @@ type process struct {
 func (f *processFlags) process(name string) (p process, err error) {
 	if f.folder != "" {
 		if p.dir, err = filepath.Abs(f.folder); err != nil {
-			return p, cnm.E("find the folder", cnm.Invalid, err)
+			return p, cnm.E("find the working directory", cnm.Invalid, err)
 		}
 		if info, err := os.Stat(p.dir); err != nil || !info.IsDir() {
-			return p, invalid("workdir", f.folder, "is no folder of this machine")
+			return p, invalid("workdir", f.folder, "is not a directory on this host")
 		}
 		if strings.Contains(name, "/") && !filepath.IsAbs(name) {
 			name = filepath.Join(p.dir, name)

@@ -51,7 +51,7 @@ func (a *app) psCommand() *cobra.Command {
 		}
 		for _, name := range []string{"filter", "format", "quiet", "no-trunc"} {
 			if f := cmd.Flags().Lookup(name); f.Changed {
-				return invalid("flag", "--"+name, "is for the table; leave out --tree, or this one")
+				return invalid("flag", "--"+name, "cannot be combined with --tree; omit one of them")
 			}
 		}
 		return a.asking(a.showTree)(cmd, args)

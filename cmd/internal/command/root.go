@@ -37,7 +37,7 @@ func (a *app) root() *cobra.Command {
 // daemonRoot returns the tree of those that need the daemon in the program.
 func (a *app) daemonRoot() *cobra.Command {
 	root := a.trunk()
-	root.Short, root.Example = "The daemon of dnet", ""
+	root.Short, root.Example = "The dnet daemon", ""
 	root.Long = `dnetd implements "dnet daemon", "dnet config" and "dnet plugin serve", and takes the same flags.`
 	group(root, a.daemonCommand(), a.pluginCommand(), a.configCommand())
 	// What they say is right where commands ask the daemon.
@@ -126,13 +126,13 @@ func atMost(names ...string) cobra.PositionalArgs {
 func count(args []string, most int, names []string) error {
 	switch {
 	case len(args) < len(names):
-		return cnm.E("", cnm.Invalid, errors.New("what is missing: "+strings.Join(names[len(args):], ", ")))
+		return cnm.E("", cnm.Invalid, errors.New("missing argument: "+strings.Join(names[len(args):], ", ")))
 	case most >= 0 && len(args) > most:
-		return cnm.E("", cnm.Invalid, fmt.Errorf("what is %q for? there are too many words", args[most]))
+		return cnm.E("", cnm.Invalid, fmt.Errorf("unexpected argument %q", args[most]))
 	}
 	for i, arg := range args {
 		if strings.TrimSpace(arg) == "" {
-			return cnm.E("", cnm.Invalid, fmt.Errorf("word %d is empty", i+1))
+			return cnm.E("", cnm.Invalid, fmt.Errorf("argument %d is empty", i+1))
 		}
 	}
 	return nil

@@ -111,7 +111,7 @@ func (f *runFlags) bodies() (s httpapi.SandboxCreate, connect map[string]httpapi
 	if f.hostname == "" {
 		f.hostname = f.name
 	}
-	if err := errors.Join(checkNewNames("container", f.name), checkNewNames("host's name", f.hostname), checkServers(f.dns),
+	if err := errors.Join(checkNewNames("container", f.name), checkNewNames("hostname", f.hostname), checkServers(f.dns),
 		checkNewNames("search domain", f.search...)); err != nil {
 		return s, nil, err
 	}
@@ -151,7 +151,7 @@ func (f *runFlags) bodies() (s httpapi.SandboxCreate, connect map[string]httpapi
 		connect[""] = httpapi.NetworkConnect{Container: f.name, EndpointCreate: endpoint}
 	}
 	if len(connect) > 1 && (len(f.addresses) > 0 || f.mac != "") {
-		return s, nil, cnm.E("", cnm.Invalid, errors.New("an address is for one network: connect the others with dnet network connect"))
+		return s, nil, cnm.E("", cnm.Invalid, errors.New("--ip and --mac require a single network: connect the others with dnet network connect"))
 	}
 	return s, connect, nil
 }
@@ -165,7 +165,7 @@ func (f *runFlags) exposed() ([]httpapi.PortMapping, error) {
 	case !f.publishAll:
 		return nil, nil
 	case len(ports) == 0:
-		return nil, cnm.E("", cnm.Invalid, errors.New("--publish-all: which ports? a program of this machine does not say; name them with --expose 80, or with --publish 8080:80"))
+		return nil, cnm.E("", cnm.Invalid, errors.New("--publish-all: no ports are exposed; specify them with --expose 80, or use --publish 8080:80"))
 	}
 	return ports, nil
 }
@@ -221,13 +221,13 @@ func (a *app) run(ctx context.Context, c *client.Client, create httpapi.SandboxC
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanWait)
 		defer cancel()
 		if gone := c.DeleteSandbox(ctx, id, true); gone != nil && !errors.Is(gone, cnm.NotFound) {
-			a.notef("dnet: the sandbox is left to the daemon, which removes it when this program has ended: %s\n", gone)
+			a.notef("dnet: cannot remove the sandbox; the daemon will remove it when this process exits: %s\n", gone)
 		}
 	}()
 	for network, body := range connect {
 		_, err := c.Connect(ctx, network, body)
 		if network == byDefault && errors.Is(err, cnm.NotFound) {
-			return advise(err, "it is the default network: make it with dnet network create "+network+", or name another one with --network")
+			return advise(err, "it is the default network: create it with dnet network create "+network+", or choose another with --network")
 		}
 		if err != nil {
 			return err

@@ -21,14 +21,14 @@ const bridgeNetwork = "bridge"
 func (f *runFlags) none() (bool, error) {
 	for _, network := range f.networks {
 		if name, container, found := strings.Cut(network, ":"); found && strings.EqualFold(name, httpapi.ContainerNetwork) {
-			return false, advise(invalid("network", network, "use exec to run a program in the network of another container"), "dnet exec "+container+" -- PROGRAM")
+			return false, advise(invalid("network", network, "use exec to run a command in the network of another container"), "dnet exec "+container+" -- PROGRAM")
 		}
 	}
 	switch {
 	case !slices.ContainsFunc(f.networks, func(name string) bool { return strings.EqualFold(name, httpapi.NoNetwork) }):
 		return false, nil
 	case len(f.networks) > 1:
-		return false, cnm.E("", cnm.Invalid, errors.New("network none cannot be combined with others; leave one of them away"))
+		return false, cnm.E("", cnm.Invalid, errors.New("network none cannot be combined with others; omit one of them"))
 	case len(f.addresses) > 0 || len(f.publish) > 0 || f.mac != "":
 		return false, cnm.E("", cnm.Invalid, errors.New("without a network there are no addresses and no published ports"))
 	}
@@ -62,7 +62,7 @@ func chooseNetworks(ctx context.Context, c *client.Client, create *httpapi.Sandb
 			return "", err
 		}
 		if info.DefaultNetwork == "" {
-			return "", advise(cnm.E("", cnm.Invalid, errors.New("the daemon has no default network")), "name one with --network, or none with --network none")
+			return "", advise(cnm.E("", cnm.Invalid, errors.New("the daemon has no default network")), "choose one with --network, or use --network none")
 		}
 		connect[info.DefaultNetwork] = connect[name]
 		if name != info.DefaultNetwork {
@@ -77,11 +77,11 @@ func chooseNetworks(ctx context.Context, c *client.Client, create *httpapi.Sandb
 // name already.
 func onHost(create *httpapi.SandboxCreate, connect map[string]httpapi.NetworkConnect) error {
 	if len(connect) > 1 {
-		return cnm.E("", cnm.Invalid, errors.New("network host cannot be combined with others; leave one of them away"))
+		return cnm.E("", cnm.Invalid, errors.New("network host cannot be combined with others; omit one of them"))
 	}
 	for name, body := range connect {
 		if len(create.Ports) > 0 || body.IPv4.IsValid() || body.IPv6.IsValid() || body.MAC != "" {
-			return cnm.E("", cnm.Invalid, fmt.Errorf("on the network %s the program has the machine's own addresses and ports: leave --publish, --ip and --mac away", name))
+			return cnm.E("", cnm.Invalid, fmt.Errorf("on network %s the command uses the host's addresses and ports: omit --publish, --ip and --mac", name))
 		}
 		delete(connect, name)
 	}

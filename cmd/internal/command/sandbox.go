@@ -175,7 +175,7 @@ namespace of a sandbox created by: dnet container create --external`,
 				return nil
 			}
 			if !strings.HasPrefix(args[1], "/") {
-				return invalid("namespace", args[1], "want a path that starts with a slash, such as /proc/1234/ns/net")
+				return invalid("namespace", args[1], "want an absolute path, such as /proc/1234/ns/net")
 			}
 			key, err := c.SetSandboxKey(ctx, args[0], args[1])
 			if err != nil {

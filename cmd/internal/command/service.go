@@ -120,11 +120,11 @@ func findService(ctx context.Context, c *client.Client, argument string) (httpap
 	}
 	found, err := c.Service(ctx, argument)
 	if errors.Is(err, cnm.NotFound) {
-		return found, advise(err, "see what there is: dnet service ls")
+		return found, advise(err, "to list services, run: dnet service ls")
 	}
 	// A name alone does not reach into other networks.
 	if err == nil && network == "" && info.DefaultNetwork != "" && !strings.HasPrefix(found.ID, argument) {
-		err = fmt.Errorf("service %q: there is none in the network %q; did you mean \"%s.%s\"?", name, info.DefaultNetwork, found.Name, found.Network)
+		err = fmt.Errorf("service %q: not found in network %q; did you mean \"%s.%s\"?", name, info.DefaultNetwork, found.Name, found.Network)
 		return found, cnm.E("", cnm.NotFound, err)
 	}
 	return found, err

@@ -21,7 +21,7 @@ func findMembers(ctx context.Context, c *client.Client, argument string) ([]http
 	sandbox, err := c.Sandbox(ctx, argument)
 	if err == nil {
 		if len(sandbox.Endpoints) == 0 {
-			return nil, cnm.E("", cnm.NotFound, fmt.Errorf("container %q: is in no network", argument))
+			return nil, cnm.E("", cnm.NotFound, fmt.Errorf("container %q: is not connected to any network", argument))
 		}
 		// Runtimes name endpoints by ID, which says nothing in a message.
 		for i, endpoint := range sandbox.Endpoints {
@@ -55,7 +55,7 @@ func findMember(ctx context.Context, c *client.Client, argument string) ([]httpa
 				continue
 			}
 			if member.Host != "" {
-				return nil, cnm.E("", cnm.Forbidden, fmt.Errorf("member %q: is on the host with the id %s; do it there", argument, member.Host))
+				return nil, cnm.E("", cnm.Forbidden, fmt.Errorf("backend %q: is on the host with ID %s; run the command there", argument, member.Host))
 			}
 			endpoint, err := c.Endpoint(ctx, member.ID)
 			return []httpapi.Endpoint{endpoint}, err
@@ -119,7 +119,7 @@ open after --for are reset. Draining continues if this command is interrupted.`,
 			return c.EnableMember(ctx, e.ID)
 		}
 		if limit < 0 {
-			return invalid("for", limit.String(), "want a time of 0 or more, such as 30s")
+			return invalid("for", limit.String(), "want a duration of 0 or more, such as 30s")
 		}
 		if err := c.DrainMember(ctx, e.ID, limit); err != nil {
 			return err
@@ -143,7 +143,7 @@ func (a *app) awaitDrained(ctx context.Context, c *client.Client, e httpapi.Endp
 		m := now.Membership
 		switch {
 		case m == nil || m.Until.IsZero():
-			return cnm.E("drain "+name, cnm.Conflict, errors.New("it was enabled again meanwhile, or has left its container"))
+			return cnm.E("drain "+name, cnm.Conflict, errors.New("the backend was re-enabled, or detached from its container"))
 		case m.State == httpapi.MemberDrained:
 			a.notef("%s: drained\n", name)
 			return nil

@@ -103,7 +103,7 @@ func (a *app) removeCommand() *cobra.Command {
 			case sandbox.OwnerPID == 0:
 				err = c.DeleteSandbox(ctx, sandbox.ID, false)
 			case !force:
-				return cnm.E(fmt.Sprintf("remove container %q", name), cnm.Forbidden, errors.New("its program runs; end it with dnet stop "+name+", or use --force"))
+				return cnm.E(fmt.Sprintf("remove container %q", name), cnm.Forbidden, errors.New("it is running; stop it with dnet stop "+name+", or use --force"))
 			default:
 				if err = mustBeLocal(c); err == nil {
 					err = stop(ctx, c, name, 0)
@@ -136,7 +136,7 @@ func stop(ctx context.Context, c *client.Client, name string, wait time.Duration
 			return nil
 		}
 	}
-	return cnm.E(fmt.Sprintf("stop container %q", name), cnm.Timeout, errors.New("the program has ended, and the daemon still has its sandbox"))
+	return cnm.E(fmt.Sprintf("stop container %q", name), cnm.Timeout, errors.New("the process has exited, but the daemon still has its sandbox"))
 }
 
 // runnerOf returns a container's sandbox, by its id, and the process of dnet run that has started its program. That passes signals on, and
@@ -150,7 +150,7 @@ func runnerOf(ctx context.Context, c *client.Client, name string) (id string, ru
 		return cnm.E(fmt.Sprintf("stop container %q", s.ContainerID), cnm.Forbidden, errors.New(why))
 	}
 	if s.OwnerPID == 0 {
-		return "", nil, refuse("no program of dnet run is in it; remove it with: dnet container rm " + s.ContainerID)
+		return "", nil, refuse("it was not started by dnet run; remove it with: dnet container rm " + s.ContainerID)
 	}
 	process, err := os.FindProcess(s.OwnerPID)
 	if err != nil {
@@ -159,7 +159,7 @@ func runnerOf(ctx context.Context, c *client.Client, name string) (id string, ru
 	// The process is held now: what has its number is still the same one after this. The deb also installs dnet as libnetwork-dnet.
 	called, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(s.OwnerPID), "comm"))
 	if program := strings.TrimSpace(string(called)); err == nil && program != "dnet" && program != "libnetwork-dnet" {
-		return "", nil, refuse(fmt.Sprintf("it belongs to the program %q, process %d; end it there", program, s.OwnerPID))
+		return "", nil, refuse(fmt.Sprintf("it is managed by %q (PID %d); stop it there", program, s.OwnerPID))
 	}
 	return s.ID, process, nil
 }

@@ -45,7 +45,7 @@ func forest(t topology.Topology) (out []node) {
 		if i == 0 {
 			text += "  (this host)"
 		} else if h.Away {
-			text += "  (its daemon is away)"
+			text += "  (its daemon is down)"
 		}
 		out = append(out, node{text, networks})
 	}

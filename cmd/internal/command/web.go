@@ -52,7 +52,7 @@ machine, use a tunnel: ssh -L 2390:127.0.0.1:2390 HOST`,
 		defer stop()
 		listener, err := new(net.ListenConfig).Listen(ctx, "tcp", listen)
 		if err != nil {
-			return advise(cnm.E("serve the page", cnm.Unavailable, err), "name another address: dnet web --listen ADDRESS:PORT")
+			return advise(cnm.E("serve the page", cnm.Unavailable, err), "choose another address: dnet web --listen ADDRESS:PORT")
 		}
 		return a.serveWeb(ctx, c, listener, host)
 	})
@@ -64,14 +64,14 @@ func (a *app) serveWeb(ctx context.Context, c *client.Client, listener net.Liste
 	address := netip.MustParseAddrPort(listener.Addr().String())
 	who := ""
 	if !address.Addr().Unmap().IsLoopback() {
-		who = " Others on the way can read along."
+		who = " The connection is not encrypted."
 	}
 	if address.Addr().IsUnspecified() { // all addresses of the machine, of which one must be in the header Host
 		address = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), address.Port())
 	}
 	secret := "/" + rand.Text()
 	a.printf("http://%s%s/\n", address, secret)
-	a.notef("The page shows the network, and changes nothing. Who has its address can open it.%s Ctrl-C ends it.\n", who)
+	a.notef("The page is a read-only map of the network. Anyone with the URL can open it.%s Press Ctrl-C to stop.\n", who)
 	mux := http.NewServeMux()
 	mux.Handle(secret+"/", http.StripPrefix(secret, web.Handler(ctx, c, strings.TrimSuffix(host, "."))))
 	server := &http.Server{
