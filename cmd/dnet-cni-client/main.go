@@ -44,7 +44,8 @@ func become(input []byte) error {
 			return process.Become(path, input)
 		}
 	}
-	return cnm.E("", cnm.Unavailable, fmt.Errorf("without a daemon this takes the program %q, which is neither in %s nor in %s; install it there, or name a daemon by the key \"socket\"",
+	return cnm.E("", cnm.Unavailable, fmt.Errorf(
+		"running without a daemon requires %q, which was not found in %s or %s; install it there, or set the key \"socket\" to use a daemon",
 		whole, filepath.Dir(self), folder))
 }
 

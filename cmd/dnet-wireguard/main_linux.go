@@ -63,7 +63,7 @@ func begin(name string) error {
 	case string(said) == ready:
 		return nil
 	case len(said) == 0:
-		return fmt.Errorf("it ended at once: %w", command.Wait())
+		return fmt.Errorf("exited immediately: %w", command.Wait())
 	}
 	return errors.New(string(said))
 }
@@ -97,7 +97,7 @@ func openSocket(name string) (file *os.File, err error) {
 func open(name string) (*device.Device, error) {
 	plain, err := tun.CreateTUN(name, device.DefaultMTU)
 	if err != nil {
-		return nil, fmt.Errorf("make interface %q: %w", name, err)
+		return nil, fmt.Errorf("create interface %q: %w", name, err)
 	}
 	link, err := newLink(plain, tunnelOffloads)
 	if err != nil {

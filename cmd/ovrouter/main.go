@@ -29,8 +29,8 @@ import (
 
 const usage = `usage: ovrouter INTERFACE NEIGHBOR PROVIDER URL
 
-  INTERFACE  the interface or address that other hosts reach this one at; "" chooses it
-  NEIGHBOR   another host's address, by which "" chooses; may be ""
+  INTERFACE  the interface or address at which other hosts reach this one; "" selects it automatically
+  NEIGHBOR   another host's address, used for that selection; may be ""
   PROVIDER   the store that all hosts share: etcd, consul or zk
   URL        its servers, as HOST:PORT,HOST:PORT/PREFIX`
 

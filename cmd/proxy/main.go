@@ -56,7 +56,7 @@ func start(args []string, errOut io.Writer) (proxy.Listener, netip.AddrPort, err
 	flags := flag.NewFlagSet("proxy", flag.ContinueOnError)
 	flags.SetOutput(errOut)
 	protocol := flags.String("proto", "tcp", "`protocol` to relay: tcp or udp")
-	hostIP := flags.String("host-ip", "", "`address` of the host to listen on; empty for all, of IPv4 and IPv6")
+	hostIP := flags.String("host-ip", "", "host `address` to listen on; empty for all IPv4 and IPv6 addresses")
 	hostPort := flags.Uint("host-port", 0, "`port` of the host to listen on, 1 to 65535")
 	containerIP := flags.String("container-ip", "", "`address` of the container")
 	containerPort := flags.Uint("container-port", 0, "`port` of the container, 1 to 65535")
@@ -110,7 +110,7 @@ func listen(protocol string, at netip.AddrPort) (proxy.Listener, error) {
 		c, err := net.ListenUDP("udp"+version, net.UDPAddrFromAddrPort(at))
 		return proxy.Listener{UDP: c}, err
 	case "sctp":
-		return proxy.Listener{}, errors.New("flag -proto sctp: not relayed here; SCTP ports are for the packet filter")
+		return proxy.Listener{}, errors.New("flag -proto sctp: not supported by the proxy; SCTP ports are forwarded by the firewall")
 	}
 	return proxy.Listener{}, fmt.Errorf("flag -proto %q: want tcp or udp", protocol)
 }

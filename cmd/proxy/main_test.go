@@ -19,7 +19,7 @@ import (
 func TestBadFlags(t *testing.T) {
 	good := map[string]string{"host-ip": "127.0.0.1", "host-port": "1", "container-ip": "127.0.0.1", "container-port": "1"}
 	for _, test := range []struct{ flag, value, says string }{
-		{"proto", "sctp", "not relayed"},
+		{"proto", "sctp", "not supported by the proxy"},
 		{"proto", "icmp", "want tcp or udp"},
 		{"host-ip", "localhost", "-host-ip"},
 		{"host-port", "0", "-host-port 0"},

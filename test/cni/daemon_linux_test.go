@@ -226,7 +226,7 @@ func TestClientBecomesPlugin(t *testing.T) {
 		return m.run(c)
 	}
 	k := m.container()
-	m.refused(call(alone, "ADD", k, nil), 11, `takes the program "dnet-cni", which is neither in `+m.folder+" nor in")
+	m.refused(call(alone, "ADD", k, nil), 11, `requires "dnet-cni", which was not found in `+m.folder+" or ")
 	m.refused(call(alone, "STATUS", key{}, nil), 50, "install it there")
 	m.must(call(client, "STATUS", key{}, nil))
 	// More than a pipe holds.
