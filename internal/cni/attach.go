@@ -87,7 +87,7 @@ func (b *backend) tryAdd(ctx context.Context, refused error) (made httpapi.Endpo
 	} else if b.own != nil && !b.repaired && !errors.Is(refused, cnm.Exists) {
 		// The network is there, so the machine is not as it was made: its bridge was deleted, or
 		// the packet filter flushed.
-		b.repairOwn(ctx, "as it is not as it was made")
+		b.repairOwn(ctx, "after its state changed")
 	}
 	sb, err := b.dropStale(ctx)
 	if err != nil {
@@ -138,7 +138,7 @@ func (a *attachment) endpointCreate() httpapi.EndpointCreate {
 }
 
 func errAttached(a *attachment, network string) error {
-	return cnm.E("", cnm.Exists, fmt.Errorf("container %q has its interface %q in network %q already; DEL comes first", a.container, a.ifname, network))
+	return cnm.E("", cnm.Exists, fmt.Errorf("container %q already has interface %q in network %q; run DEL first", a.container, a.ifname, network))
 }
 
 // dropStale deletes what an ADD that was killed, or a container that ended without a DEL, has left in

@@ -124,7 +124,7 @@ func (b *backend) repairOnce(ctx context.Context) error {
 	}
 	if err != nil {
 		// As if nothing had been repaired, which is no reason to refuse a container, or its end.
-		slog.Error("remember the boot", "error", err)
+		slog.Error("record the boot ID", "error", err)
 	}
 	return nil
 }
@@ -136,7 +136,7 @@ func (b *backend) repairOwn(ctx context.Context, why string) bool {
 	b.repaired = true
 	err := b.repairAll(ctx)
 	if err != nil {
-		slog.Error("repair the machine "+why, "error", err)
+		slog.Error("repair host networking "+why, "error", err)
 	}
 	return err == nil
 }
@@ -174,7 +174,7 @@ func (c *configuration) lock(ctx context.Context, path string) (*filelock.Lock, 
 	case err == nil:
 		return lock, nil
 	case errors.Is(err, cnm.Timeout):
-		return nil, fail(types.ErrTryAgainLater, "lock %q: another operation has had it for %s; the key \"lockTimeout\" says how long to wait", path, c.lockTimeout)
+		return nil, fail(types.ErrTryAgainLater, "lock %q: held by another operation for %s; the key \"lockTimeout\" sets how long to wait", path, c.lockTimeout)
 	case errors.Is(err, cnm.Unsupported):
 		return nil, fail(types.ErrPluginNotAvailable, "%s", err)
 	}
@@ -202,7 +202,7 @@ func (b *backend) withoutDaemon(ctx context.Context, do func(*backend) error) (e
 	}
 	own, err := b.process.openOwn(ctx, commandDelete, b.conf)
 	if err != nil {
-		slog.Error("look at what was made without the daemon", "error", err)
+		slog.Error("inspect networks created without the daemon", "error", err)
 		return nil
 	}
 	if own == nil {

@@ -89,9 +89,11 @@ func replace(ctx context.Context, k keeper, is httpapi.Network, differs string) 
 	case err != nil || stays == nil:
 		return err
 	case made(*stays) == nil:
-		return invalid("network %q: was not made by this plugin, and with another configuration (%s); say the same, or delete it first: dnet network rm %s", is.Name, differs, is.Name)
+		return invalid("network %q: was created outside this plugin with a different configuration (%s); match it, or delete the network first: dnet network rm %s",
+			is.Name, differs, is.Name)
 	}
-	return invalid("network %q: was made with another configuration (%s) and has %d containers; put that back, or remove them first", is.Name, differs, max(len(stays.Endpoints), 1))
+	return invalid("network %q: was created with a different configuration (%s) and has %d containers; restore that configuration, or remove them first",
+		is.Name, differs, max(len(stays.Endpoints), 1))
 }
 
 // makeRoom deletes the networks that keep the wanted one from being made, which was refused.
@@ -112,7 +114,7 @@ func makeRoom(ctx context.Context, k keeper, want *network, refused error) (foun
 		case err != nil:
 			return true, joined([]error{refused, err})
 		case stays != nil && made(*stays) != nil:
-			return true, fmt.Errorf("%w, or remove the containers of network %q first, which an earlier configuration has made", refused, stays.Name)
+			return true, fmt.Errorf("%w, or remove the containers of network %q first, which an earlier configuration created", refused, stays.Name)
 		case stays != nil:
 			return true, refused
 		case removed > 0:
@@ -159,7 +161,7 @@ func (n *network) ready(there []httpapi.Network) (id string, _ error) {
 			return is.ID, nil
 		}
 		if stays(is) {
-			return "", fail(types.ErrPluginNotAvailable, "network %q: was made with another configuration (%s)", n.Name, differs)
+			return "", fail(types.ErrPluginNotAvailable, "network %q: was created with a different configuration (%s)", n.Name, differs)
 		}
 	}
 	for _, is := range there {

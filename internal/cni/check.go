@@ -13,7 +13,7 @@ import (
 )
 
 func errNoAttachment(c *configuration) error {
-	return fail(types.ErrUnknownContainer, "container %q: has no interface %q in network %q; ADD comes first", c.attachment.container, c.attachment.ifname, c.network.Name)
+	return fail(types.ErrUnknownContainer, "container %q: has no interface %q in network %q; run ADD first", c.attachment.container, c.attachment.ifname, c.network.Name)
 }
 
 func errElsewhere(c *configuration, network string) error {
@@ -48,7 +48,7 @@ func (b *backend) check(ctx context.Context) error {
 	}
 	differences = slices.DeleteFunc(differences, tolerated)
 	if len(differences) > 0 {
-		wrong := types.NewError(codeNotAsMade, fmt.Sprintf("container %q, interface %q: is not as it was made", c.attachment.container, c.attachment.ifname), "")
+		wrong := types.NewError(codeNotAsMade, fmt.Sprintf("container %q, interface %q: has changed since it was created", c.attachment.container, c.attachment.ifname), "")
 		wrong.Details = "fix: " + strings.Join(differences, "; ")
 		return wrong
 	}

@@ -121,7 +121,7 @@ func decodeConfig(text []byte, r *request) (*configuration, error) {
 	c := &configuration{version: answer, dataDir: DefaultDataDir, execRoot: DefaultExecRoot, lockTimeout: defaultLockTimeout}
 	// These two came with 1.1.0.
 	if newer := r.command == commandGC || r.command == commandStatus; newer && answer != "1.1.0" {
-		return c, fail(types.ErrIncompatibleCNIVersion, "%s with cniVersion %q: came with 1.1.0", r.command, answer)
+		return c, fail(types.ErrIncompatibleCNIVersion, "%s with cniVersion %q: requires 1.1.0", r.command, answer)
 	}
 	o, err := newObject("", text)
 	if err != nil {
@@ -241,7 +241,7 @@ func (c *configuration) decodeNetwork(o *object) {
 		o.refuse("driver", n.Driver, "gives a container no interface; want bridge, macvlan, ipvlan or overlay")
 	}
 	if n.Driver == driverOverlay && c.socket == "" {
-		o.refuse("driver", n.Driver, "is for networks of the daemon; name its socket by the key \"socket\"")
+		o.refuse("driver", n.Driver, "requires the daemon; set the key \"socket\" to its socket")
 	}
 	given("internal", o.take("internal", &n.Internal))
 	given("options", o.take("options", &n.Options))
@@ -263,7 +263,7 @@ func (c *configuration) decodeNetwork(o *object) {
 // option sets an option of the driver, unless it was given otherwise.
 func (c *configuration) option(o *object, key, name, value string) {
 	if old, ok := c.network.Options[name]; ok && old != value {
-		o.refuse(key, value, "\"options\" say otherwise: "+name+" is "+old)
+		o.refuse(key, value, "conflicts with \"options\": "+name+" is "+old)
 		return
 	}
 	c.network.Options[name] = value
@@ -292,7 +292,7 @@ func (c *configuration) decodeUsual(o *object) {
 		o.only("isGateway", "the bridge of the network is always its gateway", true)
 		o.only("isDefaultGateway", "want true, or \"internal\": true for a network without a default route", true)
 		o.only("hairpinMode", "containers always reach their own published ports", true)
-		o.only("ipMasqBackend", "want nothing: the packet filter is chosen by \"firewall\"")
+		o.only("ipMasqBackend", "omit it: the key \"firewall\" selects the firewall backend")
 		o.only("vlan", "the network has no VLANs; use the driver macvlan on a parent such as eth0.10", 0.)
 	case "macvlan", "ipvlan":
 		text("master", "parent")

@@ -139,7 +139,7 @@ func TestCommands(t *testing.T) {
 	if _, err := decoded(t, commandAdd, "", `, "gateway": "10.0.0.1"`); codeOf(err) != 2 || !strings.Contains(err.Error(), `belongs to "subnet"`) {
 		t.Errorf("got %v", err)
 	}
-	if _, err := decoded(t, commandAdd, "", `, "driver": "overlay"`); codeOf(err) != 2 || !strings.Contains(err.Error(), "name its socket") {
+	if _, err := decoded(t, commandAdd, "", `, "driver": "overlay"`); codeOf(err) != 2 || !strings.Contains(err.Error(), "to its socket") {
 		t.Errorf("an overlay network without a daemon: %v", err)
 	}
 	if _, err := decoded(t, commandGC, "", `, "cni.dev/valid-attachments": 7`); codeOf(err) != 6 {
@@ -179,12 +179,12 @@ func TestDiffers(t *testing.T) {
 		// What was not given may be anything, unless the network is of our own making.
 		"": func(s *httpapi.Network) { s.Type = "macvlan" },
 		`key "driver": was "macvlan", now "bridge"`: func(s *httpapi.Network) { s.Labels = was(func(n *network) { n.Driver = "macvlan" }) },
-		`key "internal": was true, now not there`:   func(s *httpapi.Network) { s.Labels = was(func(n *network) { n.Internal = true }) },
+		`key "internal": was true, now unset`:       func(s *httpapi.Network) { s.Labels = was(func(n *network) { n.Internal = true }) },
 		`key "ipv6": was true, now false`:           func(s *httpapi.Network) { s.Labels = was(func(n *network) { n.IPv6 = true }) },
 		`key "options": was {"a":"b","mtu":"9"}, now {"a":"b"}`: func(s *httpapi.Network) {
 			s.Labels = was(func(n *network) { n.Options = map[string]string{"a": "b", "mtu": "9"} })
 		},
-		`key "subnets": was not there, now [{"subnet":"10.0.0.0/8"}]`: func(s *httpapi.Network) { s.Labels = was(func(n *network) { n.Subnets = nil }) },
+		`key "subnets": was unset, now [{"subnet":"10.0.0.0/8"}]`: func(s *httpapi.Network) { s.Labels = was(func(n *network) { n.Subnets = nil }) },
 	} {
 		s := is()
 		change(&s)

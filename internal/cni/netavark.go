@@ -187,7 +187,7 @@ func (in *netavarkContainer) configuration(namespace string) (*configuration, er
 			}
 		}
 		if more := max(int(p.Range), 1) - 1; int(p.Container)+more > 65535 || int(p.Host)+more > 65535 {
-			return nil, invalid("published port %d: %d ports from there on end beyond 65535", p.Host, p.Range)
+			return nil, invalid("published port %d: a range of %d ports exceeds 65535", p.Host, p.Range)
 		}
 		for protocol := range strings.SplitSeq(cmp.Or(strings.ToLower(p.Protocol), "tcp"), ",") {
 			m := httpapi.PortMapping{Protocol: protocol, ContainerPort: p.Container, HostIP: address, HostPort: p.Host, Held: true}
@@ -258,5 +258,5 @@ func (a *attachment) forPodman(want *httpapi.NetworkConnect, sb *httpapi.Sandbox
 
 // errNotThere is for a network that podman's shall be, and that is not there.
 func errNotThere(name string) error {
-	return cnm.E("", cnm.NotFound, errors.New("network \""+name+"\": the daemon has none of that name; create it first: dnet network create "+name))
+	return cnm.E("", cnm.NotFound, errors.New("network \""+name+"\": does not exist in the daemon; create it first: dnet network create "+name))
 }

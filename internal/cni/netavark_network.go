@@ -87,7 +87,7 @@ func (in *netavarkNetwork) configuration() (*configuration, error) {
 	case n.Driver == "macvlan", n.Driver == "ipvlan":
 		n.Options["parent"] = in.Interface
 	default:
-		return nil, invalid("interface name %q: networks of the driver %q have no link to be named; leave it away", in.Interface, n.Driver)
+		return nil, invalid("interface name %q: networks of the driver %q have no interface to name; omit it", in.Interface, n.Driver)
 	}
 	n.given["options"] = len(n.Options) > 0
 	for _, s := range in.Subnets {
@@ -177,10 +177,10 @@ func (call NetavarkCall) create(ctx context.Context, text []byte) (any, error) {
 // check refuses what would be ignored.
 func (in *netavarkNetwork) check() error {
 	if kind := in.IPAMOptions["driver"]; kind != "" && kind != "none" && kind != netavarkIPAM {
-		return invalid("address manager %q: podman would hand out addresses that other hosts and programs do not know of; leave --ipam-driver away, and the daemon does it", kind)
+		return invalid("IPAM driver %q: podman would allocate addresses unknown to other hosts and programs; omit --ipam-driver so that the daemon allocates them", kind)
 	}
 	if len(in.Routes) > 0 {
-		return invalid("route %s: containers have a default route by the network's gateway, and no others; leave it away", in.Routes[0])
+		return invalid("route %s: containers only get a default route via the network's gateway; omit it", in.Routes[0])
 	}
 	for _, server := range in.DNSServers {
 		if _, err := netip.ParseAddr(server); err != nil {
@@ -210,7 +210,8 @@ func (b *backend) agreed(ctx context.Context) (httpapi.Network, error) {
 		}
 		isOld := is.Labels[labelPodman] == want.podman && is.Scope == string(cnm.Local) && len(is.Endpoints) == 0
 		if !again || !isOld {
-			return is, invalid("network %q: the daemon has one that is different (%s); ask for the same, choose another name, or delete it first: dnet network rm %s", is.Name, differs, is.Name)
+			return is, invalid("network %q: already exists in the daemon with different settings (%s); match them, choose another name, or delete it first: dnet network rm %s",
+				is.Name, differs, is.Name)
 		}
 		if err := ignoreGone(b.deleteNetwork(ctx, id)); err != nil {
 			return is, err

@@ -25,7 +25,7 @@ func (b *backend) network(ctx context.Context) (id string, fresh bool, release f
 		return is.ID, false, func() {}, nil
 	} else if is == nil && want.Driver == driverOverlay {
 		return "", false, nil, cnm.E("", cnm.NotFound, fmt.Errorf(
-			"network %q: is not on this host; make it on one host of the cluster: dnet network create --driver overlay %s", want.Name, want.Name))
+			"network %q: not found on this host; create it on any host of the cluster: dnet network create --driver overlay %s", want.Name, want.Name))
 	}
 	if want.existing {
 		return "", false, nil, errNotThere(want.Name)
@@ -35,7 +35,7 @@ func (b *backend) network(ctx context.Context) (id string, fresh bool, release f
 		return "", false, nil, err
 	}
 	err = b.withoutDaemon(ctx, func(own *backend) error {
-		taken := cnm.E("", cnm.Exists, fmt.Errorf("network %q: its subnet is that of a network made without the daemon; choose another", want.Name))
+		taken := cnm.E("", cnm.Exists, fmt.Errorf("network %q: its subnet is used by a network created without the daemon; choose another", want.Name))
 		if found, err := makeRoom(ctx, own, want, taken); found {
 			return err
 		}
@@ -95,7 +95,7 @@ func (b *backend) repairOthers(ctx context.Context) error {
 	}
 	there, err := b.listNetworks(ctx)
 	if len(there) > 0 {
-		b.repairOwn(ctx, "before there is a new network")
+		b.repairOwn(ctx, "before creating a network")
 	}
 	return err
 }
@@ -184,7 +184,7 @@ func (n *network) changed(now *network) string {
 	}
 	for _, key := range []string{"driver", "subnets", "ipv4", "ipv6", "internal", "options"} {
 		if was, is := string(before[key]), string(after[key]); was != is {
-			return fmt.Sprintf("key %q: was %s, now %s", key, cmp.Or(was, "not there"), cmp.Or(is, "not there"))
+			return fmt.Sprintf("key %q: was %s, now %s", key, cmp.Or(was, "unset"), cmp.Or(is, "unset"))
 		}
 	}
 	return ""

@@ -136,7 +136,7 @@ func (o *object) done() error {
 		return o.errs[0]
 	}
 	for _, key := range slices.Sorted(maps.Keys(o.members)) {
-		return unsupported(o.path+key, o.members[key], "this plugin does not know the key; take it out")
+		return unsupported(o.path+key, o.members[key], "unknown key; remove it")
 	}
 	return nil
 }

@@ -168,7 +168,7 @@ func (c *configuration) add(ctx context.Context, b *backend) (*types100.Result, 
 	if c.previous != nil {
 		for _, link := range c.previous.Interfaces {
 			if link.Sandbox != "" && link.Name == c.attachment.ifname {
-				return nil, invalid("CNI_IFNAME %q: a plugin before this one has made it; this one makes its own and comes first", link.Name)
+				return nil, invalid("CNI_IFNAME %q: already created by an earlier plugin; this plugin creates the interface and must be first in the chain", link.Name)
 			}
 		}
 	}

@@ -150,7 +150,7 @@ func (c *configuration) decodeArgs(text string) error {
 			a.alias(value)
 		default:
 			if !ignore {
-				return badEnvironment("CNI_ARGS: key %q: is not known; IgnoreUnknown=1 passes over it", key)
+				return badEnvironment("CNI_ARGS: key %q: is unknown; set IgnoreUnknown=1 to ignore it", key)
 			}
 		}
 	}

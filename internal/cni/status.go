@@ -21,7 +21,7 @@ func (b *backend) status(ctx context.Context) error {
 			return limited
 		}
 		if !health.Healthy {
-			return fail(types.ErrLimitedConnectivity, "the daemon at %s is not well: %s", b.conf.socket, strings.Join(health.Problems, "; "))
+			return fail(types.ErrLimitedConnectivity, "the daemon at %s is unhealthy: %s", b.conf.socket, strings.Join(health.Problems, "; "))
 		}
 	}
 	there, err := b.listNetworks(ctx)

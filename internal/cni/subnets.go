@@ -75,7 +75,7 @@ func (c *configuration) decodeIPAM(o *object) []subnet {
 	block := o.child("ipam")
 	var kind string
 	if block.take("type", &kind); kind != "" && kind != "host-local" {
-		block.refuse("type", kind, "addresses are managed by this plugin: take the block \"ipam\" out, or write it as for \"host-local\"")
+		block.refuse("type", kind, "addresses are managed by this plugin: remove the \"ipam\" block, or write it as for \"host-local\"")
 	}
 	var out []subnet
 	if block.has("subnet") {
@@ -175,7 +175,7 @@ func (c *configuration) decodeRoutes(o *object, subnets []subnet) {
 		case c.network.Internal:
 			o.refuse("routes", text, "an internal network has no routes")
 		case !byGateway:
-			o.refuse("routes", text, "containers have a default route by the network's gateway, and no others")
+			o.refuse("routes", text, "containers only get a default route via the network's gateway")
 		}
 	}
 }

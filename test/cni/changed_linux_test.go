@@ -90,7 +90,7 @@ func TestRenamedWithContainers(t *testing.T) {
 		m.refused(m.call("ADD", young, pods2), 102, `remove the containers of network "pods" first`)
 		m.refused(m.call("CHECK", old, with(pods2, object{"prevResult": made})), 3, `in network "pods", and not in "pods2"`)
 		m.must(m.call("CHECK", old, with(pods, object{"prevResult": made})))
-		m.refused(m.call("ADD", old, list("other", "10.99.0.0/24", nil)), 102, `in network "pods" already`)
+		m.refused(m.call("ADD", old, list("other", "10.99.0.0/24", nil)), 102, `already has interface "eth0" in network "pods"`)
 		m.must(m.call("GC", key{}, with(pods2, object{"cni.dev/valid-attachments": []object{{"containerID": old.container, "ifname": "eth0"}}})))
 		if err := kerneltest.Ping(old.netns, netip.MustParseAddr("10.85.0.1")); err != nil {
 			t.Errorf("the old container: %v", err)
@@ -117,13 +117,13 @@ func TestChanged(t *testing.T) {
 			`now "macvlan"`:  list("pods", "10.85.0.0/24", object{"driver": "macvlan"}),
 			`"ipv6"`:         list("pods", "10.85.0.0/24", object{"ipv6": true}),
 			`"fd85::/64"`:    {"name": "pods", "subnet": nil, "subnets": []string{"10.85.0.0/24", "fd85::/64"}},
-			`now not there`:  {"name": "pods", "subnet": nil},
+			`now unset`:      {"name": "pods", "subnet": nil},
 			`"range":"10.85`: list("pods", "10.85.0.0/24", object{"range": "10.85.0.128/25"}),
 		} {
 			before := list("pods", "10.85.0.0/24", nil)
 			made := m.must(m.call("ADD", stays, before)).took
 			m.refused(m.call("STATUS", key{}, conf), 50, what)
-			m.refused(m.call("ADD", k, conf), 7, "put that back, or remove them first")
+			m.refused(m.call("ADD", k, conf), 7, "restore that configuration, or remove them first")
 			m.must(m.call("ADD", k, before))
 			m.must(m.call("DEL", k, conf))
 			m.must(m.call("CHECK", stays, with(conf, object{"prevResult": made})))
@@ -219,7 +219,7 @@ func TestDaemonFromNowOn(t *testing.T) {
 	m.must(m.call("ADD", old, published(8080)))
 	m.must(m.call("ADD", gone, nil))
 	m.withDaemon()
-	m.refused(m.call("ADD", young, published(8080)), 102, "made without the daemon")
+	m.refused(m.call("ADD", young, published(8080)), 102, "created without the daemon")
 	m.must(m.call("DEL", old, nil))
 	m.must(m.call("GC", key{}, object{"cni.dev/valid-attachments": []object{}}))
 	if links := m.exec("ip", "-o", "link"); strings.Contains(links, "br-") {

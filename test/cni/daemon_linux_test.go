@@ -106,7 +106,7 @@ func testDaemon(t *testing.T, whole bool) {
 	if name := links[0].(object)["name"].(string); len(links) != 3 || !strings.HasPrefix(name, "br-") {
 		t.Errorf("links are %v", links)
 	}
-	m.refused(m.call("ADD", one, named), 102, "DEL comes first")
+	m.refused(m.call("ADD", one, named), 102, "run DEL first")
 	m.refused(m.call("ADD", two, object{"network": "app", "driver": "overlay"}), 101, "dnet network create --driver overlay app")
 	again := m.must(m.call("ADD", two, nil))
 	if dns := again.took["dns"].(object); dns["nameservers"].([]any)[0] != "127.0.0.11" {
@@ -138,9 +138,9 @@ func testDaemon(t *testing.T, whole bool) {
 	m.makeNamespace(two.netns + "-again")
 	two.netns += "-again"
 	m.must(m.call("ADD", two, nil))
-	m.refused(m.call("STATUS", key{}, object{"subnet": "10.21.0.0/16"}), 50, "another configuration")
+	m.refused(m.call("STATUS", key{}, object{"subnet": "10.21.0.0/16"}), 50, "a different configuration")
 	m.refused(m.call("ADD", one, object{"subnet": "10.21.0.0/16"}), 8, "CNI_NETNS")
-	m.refused(m.call("ADD", m.container(), object{"subnet": "10.21.0.0/16"}), 7, "put that back, or remove them first")
+	m.refused(m.call("ADD", m.container(), object{"subnet": "10.21.0.0/16"}), 7, "restore that configuration, or remove them first")
 }
 
 // TestDaemonAtOnce: the network is made once.

@@ -41,8 +41,8 @@ func TestBadInput(t *testing.T) {
 		"no version":         {"ADD", k, object{"cniVersion": nil}, nil, 1, "0.3.0"},
 		"old version":        {"ADD", k, object{"cniVersion": "0.2.0"}, nil, 1, "0.3.0"},
 		"future version":     {"ADD", k, object{"cniVersion": "2.0.0"}, nil, 1, "1.1.0"},
-		"GC before its time": {"GC", k, object{"cniVersion": "1.0.0"}, nil, 1, "came with 1.1.0"},
-		"STATUS too":         {"STATUS", k, object{"cniVersion": "0.4.0"}, nil, 1, "came with 1.1.0"},
+		"GC before its time": {"GC", k, object{"cniVersion": "1.0.0"}, nil, 1, "requires 1.1.0"},
+		"STATUS too":         {"STATUS", k, object{"cniVersion": "0.4.0"}, nil, 1, "requires 1.1.0"},
 		"no name":            {"ADD", k, object{"name": ""}, nil, 7, `"name"`},
 		"bad name":           {"ADD", k, object{"name": "a b"}, nil, 7, `"name"`},
 		"name of a number":   {"ADD", k, object{"name": 7}, nil, 6, `"name" with value 7: want text`},
@@ -72,7 +72,7 @@ func TestBadInput(t *testing.T) {
 		"relative folder":    {"ADD", k, object{"dataDir": "data"}, nil, 7, `key "dataDir" with value "data"`},
 		"timeout":            {"ADD", k, object{"lockTimeout": "soon"}, nil, 7, `"lockTimeout"`},
 		"previous":           {"ADD", k, object{"prevResult": object{"ips": 7}}, nil, 6, `"prevResult"`},
-		"second of a chain":  {"ADD", k, object{"prevResult": object{"cniVersion": "1.1.0", "interfaces": []object{{"name": "eth0", "sandbox": k.netns}}}}, nil, 7, "comes first"},
+		"second of a chain":  {"ADD", k, object{"prevResult": object{"cniVersion": "1.1.0", "interfaces": []object{{"name": "eth0", "sandbox": k.netns}}}}, nil, 7, "must be first"},
 	} {
 		got := m.call(c.command, c.key, c.conf, c.variables...)
 		if m.refused(got, c.code, c.says); t.Failed() {

@@ -252,16 +252,16 @@ func TestStatus(t *testing.T) {
 	m.must(m.call("ADD", k, small))
 	m.refused(m.call("STATUS", key{}, small), 50, "no IPv4 address left")
 	m.refused(m.call("ADD", m.container(), small), 104, "10.22.0.0/30")
-	m.refused(m.call("STATUS", key{}, nil), 50, "another configuration")
+	m.refused(m.call("STATUS", key{}, nil), 50, "a different configuration")
 	m.must(m.call("DEL", k, small))
 	m.must(m.call("STATUS", key{}, small))
 	// A configuration that has changed makes the network anew once it is empty.
 	if got := m.must(m.call("ADD", k, nil)); got.address(t, 0) != "10.20.0.2" {
 		t.Errorf("got %s of the old network", got.address(t, 0))
 	}
-	m.refused(m.call("ADD", m.container(), small), 7, "put that back, or remove them first")
+	m.refused(m.call("ADD", m.container(), small), 7, "restore that configuration, or remove them first")
 	for _, changed := range []object{{"internal": true}, {"mtu": 1400}, {"driver": "macvlan"}, {"gateway": "10.20.0.9"}} {
-		m.refused(m.call("ADD", m.container(), changed), 7, fmt.Sprintf("network %q: was made with another configuration", "blue"))
+		m.refused(m.call("ADD", m.container(), changed), 7, fmt.Sprintf("network %q: was created with a different configuration", "blue"))
 	}
 }
 

@@ -68,7 +68,7 @@ func result(t *testing.T, m *machine, k key, conf object) object {
 // TestCheck: what is not as it was made is found.
 func TestCheck(t *testing.T) {
 	m := newMachine(t)
-	m.refused(m.call("CHECK", m.container(), object{"prevResult": object{"cniVersion": "1.1.0"}}), 3, "ADD comes first")
+	m.refused(m.call("CHECK", m.container(), object{"prevResult": object{"cniVersion": "1.1.0"}}), 3, "run ADD first")
 	for name, c := range map[string]struct {
 		spoil func(k key, result object)
 		says  string
@@ -161,7 +161,7 @@ func TestAddTwice(t *testing.T) {
 	m := newMachine(t)
 	k := m.container()
 	m.must(m.call("ADD", k, nil))
-	m.refused(m.call("ADD", k, nil), 102, "DEL comes first")
+	m.refused(m.call("ADD", k, nil), 102, "run DEL first")
 	second := k
 	second.ifname = "eth1"
 	m.must(m.call("ADD", second, nil))
