@@ -199,13 +199,13 @@ func (e *Endpoint) checkIngressPorts() ([]PortBinding, error) {
 		switch {
 		case err != nil:
 		case e.Service == "" && !e.Balanced:
-			err = invalid("it is published for a service; name the one that the endpoint is a member of")
+			err = invalid("it is published for a service; name the service that the endpoint is a backend of")
 		case b.IP.IsValid():
-			err = invalid("it leads to all backends; leave out the container's address")
+			err = invalid("it is forwarded to all backends; omit the container's address")
 		case b.HostPortEnd != 0 && b.HostPortEnd != b.HostPort:
 			err = invalid("all hosts publish the same port; name one, and no range to choose from")
 		case int(b.HostPort)+b.Count()-1 > math.MaxUint16:
-			err = invalid("the range of host ports ends behind 65535")
+			err = invalid("the range of host ports exceeds 65535")
 		case len(out)+b.Count() > mostIngressPorts:
 			err = invalid("a service can have %d published ports; publish fewer", mostIngressPorts)
 		}
@@ -224,7 +224,7 @@ func (b PortBinding) checkIngressAddress() error {
 	switch a := b.HostIP; {
 	case !a.IsValid():
 	case a.IsUnspecified():
-		return invalid("%s is no single address; leave it out to publish on all addresses", a)
+		return invalid("%s is the unspecified address; omit it to publish on all addresses", a)
 	case a == netip.AddrFrom4([4]byte{127, 0, 0, 1}):
 		if netstate.Protocol(b.Protocol) == netstate.SCTP {
 			return invalid("SCTP cannot be published on %s; name another address", a)

@@ -63,7 +63,7 @@ func (m *Message) To() string {
 		return "the cluster store"
 	}
 	if m.IPAM != "" {
-		return "address manager " + m.IPAM
+		return "IPAM driver " + m.IPAM
 	}
 	return "driver " + m.Driver
 }

@@ -63,7 +63,7 @@ func (e *Endpoint) SetMAC(text string) (err error) {
 		return E("", Invalid, err)
 	}
 	if e.MAC.IsZero() {
-		return invalid("MAC address %q: no link can have it; choose another, or none", text)
+		return invalid("MAC address %q: not valid for an interface; choose another, or omit it", text)
 	}
 	return nil
 }
@@ -102,7 +102,7 @@ func (e *Endpoint) SetAddresses(ipv4, ipv6 netip.Addr, linkLocal []netip.Addr) {
 // SetNamespace says of a draft whose its namespace is to be, once.
 func (s *Sandbox) SetNamespace(n Namespace) error {
 	if had := s.Namespace.Kind; had != Own && had != n.Kind {
-		return invalid("namespace: is to be of kind %q and of kind %q; leave one of the options away", had, n.Kind)
+		return invalid("namespace: kinds %q and %q conflict; omit one of the options", had, n.Kind)
 	}
 	s.Namespace = n
 	return nil

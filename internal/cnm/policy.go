@@ -110,10 +110,10 @@ func ParsePolicyPeer(text string) (PolicyPeer, error) {
 	}
 	prefix, err := netip.ParsePrefix(text)
 	if err != nil || prefix.Addr().Is4In6() {
-		return PolicyPeer{}, invalid("sender %q: want labels such as app=web, an address, a subnet such as 10.0.0.0/8, network:NAME, %s or none", text, PolicyEverybody)
+		return PolicyPeer{}, invalid("source %q: want labels such as app=web, an address, a subnet such as 10.0.0.0/8, network:NAME, %s or none", text, PolicyEverybody)
 	}
 	if prefix != prefix.Masked() {
-		return PolicyPeer{}, invalid("sender %q: is an address in a subnet; want %s for the address, or %s for the subnet", text, prefix.Addr(), prefix.Masked())
+		return PolicyPeer{}, invalid("source %q: has host bits set; want %s for the address, or %s for the subnet", text, prefix.Addr(), prefix.Masked())
 	}
 	return PolicyPeer{Prefix: prefix}, nil
 }
@@ -199,7 +199,7 @@ func (p *Policy) Check() error {
 			}
 		}
 		if set != 1 || peer.Prefix != peer.Prefix.Masked() {
-			return invalid("sender %+v: want labels, an address, a subnet, a network or everybody", peer)
+			return invalid("source %+v: want labels, an address, a subnet, a network or any source", peer)
 		}
 	}
 	for _, ports := range p.Ports {

@@ -82,7 +82,7 @@ func (e *Endpoint) checkService() error {
 	}
 	if !e.Balanced {
 		if none := (ServiceOptions{}); !none.Equal(e.ServiceOptions) {
-			return invalid("health check, affinity, round robin and named ports: are for services; make one by its name first")
+			return invalid("health check, affinity, round robin and named ports: apply only to services; create a named service first")
 		}
 		return nil
 	}
@@ -92,10 +92,10 @@ func (e *Endpoint) checkService() error {
 		}
 	}
 	if e.RoundRobin && (e.IPv4.IsValid() || e.IPv6.IsValid()) {
-		return invalid("service %q: one whose name answers with the addresses of its members has none itself; leave the address or the mode away", e.Name)
+		return invalid("service %q: a DNS round-robin service has no VIP; omit the address or the mode", e.Name)
 	}
 	if e.RoundRobin && e.Affinity {
-		return invalid("service %q: clients choose the member themselves where the name answers with the addresses of all; leave the affinity or the mode away", e.Name)
+		return invalid("service %q: with DNS round robin, clients choose the backend; omit the affinity or the mode", e.Name)
 	}
 	for i, p := range e.ServicePorts {
 		if err := p.check(); err != nil {
@@ -139,7 +139,7 @@ func ParseHealthCheck(text string) (HealthCheck, error) {
 	if strings.HasPrefix(text, CheckByProgram) {
 		command := strings.Fields(rest)
 		if len(command) == 0 || !strings.HasPrefix(command[0], "/") || strings.ContainsFunc(rest, unicode.IsControl) {
-			return HealthCheck{}, invalid("health check %q: want the path of a program of the host behind exec:, as in \"exec:/usr/bin/pg_isready -h 127.0.0.1\"", text)
+			return HealthCheck{}, invalid("health check %q: want the path of an executable on the host after exec:, as in \"exec:/usr/bin/pg_isready -h 127.0.0.1\"", text)
 		}
 		return HealthCheck{Protocol: protocol, Command: command}, nil
 	}

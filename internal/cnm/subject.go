@@ -30,7 +30,7 @@ type ErrDataStoreNotInitialized string
 
 // Error implements error.
 func (dsni ErrDataStoreNotInitialized) Error() string {
-	return fmt.Sprintf("networks of %s scope need a store that the hosts share, or a cluster: begin one by \"dnet cluster init\", or configure a store, such as etcd, for the global scope", string(dsni))
+	return fmt.Sprintf("networks of %s scope need a cluster or a shared store: run \"dnet cluster init\", or configure a store, such as etcd, for the global scope", string(dsni))
 }
 
 // NotImplemented marks the error as one of types.NotImplementedError.
@@ -45,7 +45,7 @@ type ManagerRedirectError string
 
 // Error implements error.
 func (mr ManagerRedirectError) Error() string {
-	return fmt.Sprintf("network %q: the cluster's manager makes networks of several hosts; ask it", string(mr))
+	return fmt.Sprintf("network %q: cluster networks are created by the cluster's manager; create it there", string(mr))
 }
 
 // Maskable marks the error as one of types.MaskableError.

@@ -298,7 +298,7 @@ func TestRefusals(t *testing.T) {
 		{"global network without a store", func() error {
 			_, err := c.NewNetwork("macvlan", "everywhere", "", libnetwork.NetworkOptionScope("global"))
 			return err
-		}, cnm.Unsupported, "a store that the hosts share"},
+		}, cnm.Unsupported, "a cluster or a shared store"},
 		{"global network of a host's driver", func() error {
 			_, err := c.NewNetwork("bridge", "everywhere", "", libnetwork.NetworkOptionScope("global"))
 			return err
