@@ -41,7 +41,7 @@ func (a *application) adopt(link netstate.Link, attributes rtnl.Attributes) erro
 	}
 	source, ok := found[link.Source]
 	if !ok {
-		return cnm.E("", cnm.NotFound, fmt.Errorf("link %q: is not on the host, where the network's driver was to make it", link.Source))
+		return cnm.E("", cnm.NotFound, fmt.Errorf("link %q: not found on the host; the network's driver should have created it", link.Source))
 	}
 	if err := a.checkAdoptable(host, source, attributes.Alias); err != nil {
 		return err
@@ -66,7 +66,7 @@ func (a *application) adopt(link netstate.Link, attributes rtnl.Attributes) erro
 // may be mistaken, or malicious.
 func (a *application) checkAdoptable(host *space, source rtnl.Link, alias string) error {
 	refuse := func(why string) error {
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("link %q: %s; the network's driver must name one that it made for the container", source.Name, why))
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("link %q: %s; the network's driver must name one that it created for the container", source.Name, why))
 	}
 	_, ours := a.h.owner(source)
 	switch {
@@ -96,7 +96,7 @@ func (a *application) checkAdoptable(host *space, source rtnl.Link, alias string
 		// The kernel deletes a VLAN, or a macvlan, with the link that it hangs on, whatever addresses it has. The
 		// two ends of a pair name each other, and that is no use of either.
 		if l.Kind != string(netstate.Veth) && l.Peer == source.Index && !l.HasPeerNamespace {
-			return refuse(fmt.Sprintf("link %q of the host hangs on it", l.Name))
+			return refuse(fmt.Sprintf("is the parent of the host's link %q", l.Name))
 		}
 	}
 	return nil
@@ -138,7 +138,7 @@ func (a *application) giveBack(c netstate.Change, link netstate.Link) error {
 	}
 	if _, ok := taken[name]; ok {
 		name = interimName(there.Alias, name)
-		a.h.log.Warn("a link goes back to the host under another name: its own is taken", "link", link.Source, "name", name)
+		a.h.log.Warn("link returned to the host under another name: its original name is in use", "link", link.Source, "name", name)
 	}
 	err = a.space.conn.Execute(a.ctx, rtnl.MoveLink(there.Index, name, host.namespace.FD()))
 	switch {

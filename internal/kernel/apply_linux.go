@@ -224,7 +224,7 @@ func (a *application) writeSysctls(run netstate.Changes) error {
 		err := a.h.writeSysctl(a.ctx, s, setting)
 		missing := errors.Is(err, cnm.NotFound)
 		if missing && !setting.Optional && strings.HasPrefix(setting.Key, "net/ipv6/") && !s.hasIPv6() {
-			err = cnm.E("", cnm.Unsupported, choiceError{errors.New("this kernel has no IPv6, or was started with ipv6.disable=1; leave IPv6 away")})
+			err = cnm.E("", cnm.Unsupported, choiceError{errors.New("this kernel has no IPv6, or was started with ipv6.disable=1; create the network without IPv6")})
 		}
 		if err != nil && (!setting.Optional || !missing) {
 			return changeError(c, err)

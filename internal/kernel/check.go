@@ -30,7 +30,7 @@ func CheckParented(link netstate.Link) error {
 		return checkTunnel(link.Tunnel)
 	default:
 		if link.Parent != "" || link.Mode != "" || link.Flag != "" || link.VLANID != 0 {
-			return fmt.Errorf("a link of kind %q hangs on no parent", link.Kind)
+			return fmt.Errorf("a link of kind %q cannot have a parent", link.Kind)
 		}
 		return nil
 	}

@@ -159,7 +159,7 @@ func (c *connections) work() {
 			// This was logged once.
 		case err != nil:
 			c.unable = errors.Is(err, cnm.Unsupported)
-			c.h.log.Error("connections to ports and addresses of containers that have gone, or are new, may go on as before", "error", err)
+			c.h.log.Error("cannot flush conntrack entries; connections to removed or new container ports and addresses may keep their old destination", "error", err)
 		}
 	}
 	clear(c.leading)

@@ -49,7 +49,7 @@ func checkFirewall(o FirewallOptions) error {
 	case "", NFTables, IPTables, IPTablesNFT, IPTablesLegacy, NoFirewall:
 		return nil
 	}
-	return fmt.Errorf("firewall back end %q: want %q, %q, %q, %q or %q", o.Backend, NFTables, IPTables, IPTablesNFT, IPTablesLegacy, NoFirewall)
+	return fmt.Errorf("firewall backend %q: want %q, %q, %q, %q or %q", o.Backend, NFTables, IPTables, IPTablesNFT, IPTablesLegacy, NoFirewall)
 }
 
 // use returns the back end, opened and chosen if it is the first time.
@@ -100,8 +100,8 @@ func (f *firewall) warn(ctx context.Context, opened filter) {
 		return // the filter works as well without the warning
 	}
 	parts, _ := opened.Observe(ctx) // without them the advice has the built-in names
-	f.h.log.Warn("rules of other programs drop what is forwarded and not accepted there, packets to and from containers too; "+
-		`they must accept these links (dnet doctor checks that and prints the commands), or choose the firewall back end "iptables" if they are of iptables`,
+	f.h.log.Warn("another program's firewall rules drop forwarded packets by default, including container traffic; "+
+		`they must accept these links (dnet doctor checks that and prints the commands), or choose the firewall backend "iptables" if they are iptables rules`,
 		"rules", strings.Join(obstacles, ", "), "links", strings.Join(forwardedLinks(parts), " "))
 }
 
@@ -311,7 +311,7 @@ type none struct{}
 func (none) Apply(_ context.Context, changes netstate.Changes) error {
 	for _, c := range changes {
 		if c.Verb == netstate.Add {
-			return cnm.E("", cnm.Unsupported, errors.New("the firewall is switched off; choose the back end nftables or iptables"))
+			return cnm.E("", cnm.Unsupported, errors.New("the firewall is disabled; choose the backend nftables or iptables"))
 		}
 	}
 	return nil

@@ -39,11 +39,11 @@ func RemoveBridge(ctx context.Context, path, name string) error {
 			return nil
 		}
 		if bridge.Kind != "bridge" {
-			return cnm.E("", cnm.Forbidden, errors.New("the link is no bridge; rename it"))
+			return cnm.E("", cnm.Forbidden, errors.New("the link is not a bridge; rename it"))
 		}
 		for _, link := range links {
 			if link.Master == bridge.Index && link.Kind != "veth" {
-				return cnm.E("", cnm.Forbidden, fmt.Errorf("link %q is a port of it; take it out, or delete the bridge", link.Name))
+				return cnm.E("", cnm.Forbidden, fmt.Errorf("link %q is a port of it; detach the link, or delete the bridge", link.Name))
 			}
 		}
 		return conn.Execute(ctx, rtnl.DeleteLink(bridge.Index))

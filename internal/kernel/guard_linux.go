@@ -89,7 +89,7 @@ func splitGuarded(changes netstate.Changes) (sources, rest, last netstate.Change
 func errNoGuard(changes netstate.Changes) error {
 	for _, c := range changes {
 		if i := c.Object.(netstate.Intent); c.Verb == netstate.Add && i.Restricts() {
-			return cnm.E("", cnm.Unsupported, errors.New("this kernel has no nftables (CONFIG_NF_TABLES), which carries out policies"))
+			return cnm.E("", cnm.Unsupported, errors.New("this kernel has no nftables (CONFIG_NF_TABLES), which policies require"))
 		}
 		if c.Verb == netstate.Add {
 			return cnm.E("", cnm.Unsupported, fmt.Errorf("%s: this kernel has no nftables (CONFIG_NF_TABLES) to check what containers send; "+

@@ -29,7 +29,7 @@ func (f *firewall) Ingress(_ context.Context, want *netstate.Ingress) error {
 		if want == nil {
 			return nil
 		}
-		return cnm.E("publish services", cnm.Unsupported, errors.New("the firewall is switched off; choose the back end nftables or iptables"))
+		return cnm.E("publish services", cnm.Unsupported, errors.New("the firewall is disabled; choose the backend nftables or iptables"))
 	}
 	f.ingress.mu.Lock()
 	defer f.ingress.mu.Unlock()

@@ -162,8 +162,8 @@ func (a *application) makeLink(link netstate.Link, attributes rtnl.Attributes) e
 	case link.Kind == netstate.WireGuard && a.space.name != "":
 		return a.moveWireGuard(link, attributes)
 	case link.Kind == netstate.WireGuard && !a.h.ipv6:
-		return cnm.E("", cnm.Unsupported, choiceError{errors.New("hosts reach each other encrypted by IPv6, which this kernel does not have, or was started " +
-			"without (ipv6.disable=1); create the network without encryption, by the option encrypted=false")})
+		return cnm.E("", cnm.Unsupported, choiceError{errors.New("encryption between hosts needs IPv6, which this kernel does not have, or was started " +
+			"without (ipv6.disable=1); create the network without encryption, with the option encrypted=false")})
 	case link.Parent != "":
 		return a.makeParented(link, attributes)
 	case link.Kind == netstate.Adopted:
@@ -217,7 +217,7 @@ func (a *application) newLink(link netstate.Link, attributes rtnl.Attributes) (r
 		return rtnl.NewBridge(link.Name, attributes), func() {}, nil
 	case netstate.Veth:
 		if link.Peer.Name == "" {
-			return request, nil, cnm.E("", cnm.Invalid, errors.New("this end of a pair is born with its peer, and cannot be made by itself"))
+			return request, nil, cnm.E("", cnm.Invalid, errors.New("this end of a veth pair is created with its peer, not on its own"))
 		}
 		peer, err := a.h.space(link.Peer.Namespace)
 		if err != nil {
@@ -229,7 +229,7 @@ func (a *application) newLink(link netstate.Link, attributes rtnl.Attributes) (r
 	case netstate.Dummy, netstate.IFB, netstate.WireGuard:
 		return rtnl.NewPlain(link.Name, attributes, link.Kind), func() {}, nil
 	}
-	return request, nil, cnm.E("", cnm.Unsupported, fmt.Errorf("link %q: cannot make one of kind %q", link.Name, link.Kind))
+	return request, nil, cnm.E("", cnm.Unsupported, fmt.Errorf("link %q: cannot create a link of kind %q", link.Name, link.Kind))
 }
 
 // unmake takes back what makeLink made for a link that cannot be completed.
@@ -264,7 +264,7 @@ func (a *application) checkExisting(owner string, link netstate.Link) (adopted b
 	case link.Adopt && (link.Kind == netstate.VLAN || existing.Kind == string(link.Kind)) && !ours:
 		return true, nil
 	}
-	return false, cnm.E("", cnm.Exists, fmt.Errorf("link %q: exists and is not ours; remove it or choose another name", link.Name))
+	return false, cnm.E("", cnm.Exists, fmt.Errorf("link %q: exists and is not managed by libnetwork; remove it or choose another name", link.Name))
 }
 
 // deleteLinks deletes those links that are ours.

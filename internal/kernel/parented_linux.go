@@ -120,7 +120,7 @@ func firstError(errs []error) error {
 	return nil
 }
 
-const noParent = "there is no such link on the host; ip link lists those that there are"
+const noParent = "there is no such link on the host; list links with ip link"
 
 // aboutParent is an error that concerns the parent, which the user has named.
 func aboutParent(kind cnm.Kind, name, format string, values ...any) error {
@@ -135,10 +135,10 @@ func explainParented(link netstate.Link, err error) error {
 	case errors.Is(err, unix.EOPNOTSUPP):
 		return Absent(Feature(link.Kind))
 	case errors.Is(err, unix.EBUSY):
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("parent %q: is in use in a way that goes not with %s: "+
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("parent %q: is in use in a way that conflicts with %s: "+
 			"by links of another kind, or as a port of a bridge: %w", link.Parent, link.Kind, err))
 	case errors.Is(err, unix.EINVAL) && link.Kind == netstate.Macvlan:
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("parent %q: has a macvlan link already, and in mode %q, of this one or of that, "+
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("parent %q: already has a macvlan link, and if either link is in mode %q, "+
 			"there can be no other; use another parent or mode: %w", link.Parent, netstate.ModePassthru, err))
 	case errors.Is(err, unix.EEXIST) && link.Kind == netstate.VLAN:
 		return cnm.E("", cnm.Exists, fmt.Errorf("parent %q: has VLAN %d under another name; use that as the parent", link.Parent, link.VLANID))
@@ -153,11 +153,11 @@ func (a *application) checkParent(host *space, parent rtnl.Link, load netstate.L
 	}
 	switch {
 	case parent.Loop:
-		return refuse(cnm.Invalid, "the loopback leads nowhere; choose another link")
+		return refuse(cnm.Invalid, "the loopback cannot be a parent; choose another link")
 	case !parent.Ethernet && load.Kind != netstate.VLAN:
-		return refuse(cnm.Invalid, "is no Ethernet link, as %s needs; choose another", load.Kind)
+		return refuse(cnm.Invalid, "is not an Ethernet link, which %s needs; choose another", load.Kind)
 	case load.MTU > parent.MTU:
-		return refuse(cnm.Invalid, "its MTU is %d, and what hangs on it cannot have %d; ask for no more", parent.MTU, load.MTU)
+		return refuse(cnm.Invalid, "its MTU is %d, so a link on it cannot have %d; lower the MTU", parent.MTU, load.MTU)
 	case parent.Master == 0 || load.Kind == netstate.VLAN:
 		return nil
 	}
@@ -166,7 +166,7 @@ func (a *application) checkParent(host *space, parent rtnl.Link, load netstate.L
 		return err
 	}
 	if slices.Contains([]string{"bridge", "bond", "team", "openvswitch"}, master.Kind) {
-		return refuse(cnm.Forbidden, "is a port of the %s %q, which takes all that it receives; make that the parent", master.Kind, master.Name)
+		return refuse(cnm.Forbidden, "is a port of the %s %q, which takes all its traffic; use that as the parent", master.Kind, master.Name)
 	}
 	return nil
 }
@@ -192,7 +192,7 @@ func (a *application) raiseLink(c netstate.Change, link netstate.Link) error {
 			if !errors.Is(err, unix.EADDRINUSE) {
 				return err
 			}
-			return cnm.E("", cnm.Exists, fmt.Errorf("MAC address %q: the parent %q or another link on it has it; choose another or none", link.MAC, link.Parent))
+			return cnm.E("", cnm.Exists, fmt.Errorf("MAC address %q: in use by the parent %q or another link on it; choose another, or omit it", link.MAC, link.Parent))
 		}
 	}
 	a.add(s, false)

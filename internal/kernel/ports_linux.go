@@ -46,7 +46,7 @@ func (p ports) Bind(ctx context.Context, protocol netstate.Protocol, address net
 	case errors.Is(err, unix.EACCES) && rootless.Active():
 		return nil, cnm.E(op, cnm.Forbidden, fmt.Errorf("the port is privileged; choose a higher one, or run as root: sysctl net.ipv4.ip_unprivileged_port_start=%d", address.Port()))
 	case errors.Is(err, unix.EADDRNOTAVAIL):
-		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("%s is no address of the host", address.Addr()))
+		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("%s is not an address of the host", address.Addr()))
 	case errors.Is(err, unix.EPROTONOSUPPORT), errors.Is(err, unix.EAFNOSUPPORT), errors.Is(err, unix.ESOCKTNOSUPPORT):
 		return nil, cnm.E(op, cnm.Unsupported, fmt.Errorf("this kernel has no sockets of that kind: %w", err))
 	}
@@ -151,7 +151,7 @@ func (p ports) Ephemeral(context.Context) (first, last uint16, reserved []netsta
 		return 0, 0, nil, err
 	}
 	if n, err := fmt.Sscan(text, &first, &last); n != 2 || err != nil || first > last {
-		return 0, 0, nil, cnm.E("", cnm.Internal, fmt.Errorf("sysctl ip_local_port_range: %q is no range", text))
+		return 0, 0, nil, cnm.E("", cnm.Internal, fmt.Errorf("sysctl ip_local_port_range: %q is not a range", text))
 	}
 	if text, err = s.sysctls.Read("net/ipv4/ip_local_reserved_ports"); err != nil {
 		return 0, 0, nil, err

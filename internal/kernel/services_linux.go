@@ -153,7 +153,7 @@ func (c container) Run(ctx context.Context, namespace string, command []string) 
 	}
 	err := cmd.Wait()
 	if ctx.Err() != nil {
-		return errors.New("it has not ended in time")
+		return errors.New("timed out")
 	}
 	if err != nil && len(output.text) > 0 {
 		return fmt.Errorf("%w: %s", err, output.text)

@@ -49,7 +49,7 @@ func (h *host) validateChange(c netstate.Change) error {
 			return errors.New("the IP or MAC address is missing")
 		}
 		if c.Namespace != "" {
-			return errors.New("only the host's namespace has neighbours of ours")
+			return errors.New("neighbours are managed only in the host's namespace")
 		}
 		return validateIndexed(c.Verb, o.Link)
 	case netstate.Forward:
@@ -60,7 +60,7 @@ func (h *host) validateChange(c netstate.Change) error {
 		return validateLimit(c.Verb, o)
 	case netstate.Intent:
 		if c.Namespace != "" {
-			return errors.New("only the host's namespace has a packet filter of ours")
+			return errors.New("the firewall is managed only in the host's namespace")
 		}
 		return validateIntent(c.Verb, o)
 	case netstate.Sysctl:

@@ -78,10 +78,10 @@ func TestCreateOfWhatIsThere(t *testing.T) {
 	}
 	other := change(netstate.Create, bridge0)
 	other.Owner = "network/other"
-	refuse(t, host, cnm.Exists, `link "b0": exists and is not ours`, other)
-	refuse(t, openHost(t, path, "second"), cnm.Exists, "is not ours", change(netstate.Create, bridge0))
+	refuse(t, host, cnm.Exists, `link "b0": exists and is not managed by libnetwork`, other)
+	refuse(t, openHost(t, path, "second"), cnm.Exists, "is not managed by libnetwork", change(netstate.Create, bridge0))
 	pair := netstate.Link{Name: "b0", Kind: netstate.Veth, Peer: netstate.Peer{Name: "p0"}}
-	refuse(t, host, cnm.Exists, "is not ours", change(netstate.Create, pair))
+	refuse(t, host, cnm.Exists, "is not managed by libnetwork", change(netstate.Create, pair))
 	if after := look(t, c, "b0"); after.Alias != first.Alias || after.MTU != 1400 {
 		t.Errorf("refusals left %+v", after)
 	}
@@ -168,7 +168,7 @@ func TestCreateThatCannotBeCompleted(t *testing.T) {
 	pair.Peer = netstate.Peer{Namespace: filepath.Join(t.TempDir(), "gone"), Name: "eth0"}
 	refuse(t, host, cnm.NotFound, "gone", change(netstate.Create, pair))
 	pair.Peer = netstate.Peer{}
-	refuse(t, host, cnm.Invalid, "born with its peer", change(netstate.Create, pair))
+	refuse(t, host, cnm.Invalid, "created with its peer", change(netstate.Create, pair))
 	refuse(t, host, cnm.Unsupported, `kind "marvel"`, change(netstate.Create, netstate.Link{Name: "d0", Kind: "marvel"}))
 	if v0 := look(t, c, "v0"); v0.Index != 0 {
 		t.Errorf("there is %+v", v0)

@@ -38,7 +38,7 @@ func findWireGuard() (string, error) {
 	path, err := exec.LookPath(wireGuardProgram)
 	if err != nil {
 		return "", cnm.E("", cnm.Unsupported, choiceError{fmt.Errorf("%w, and there is no program %s beside this one or in PATH; "+
-			"install either of them, or create the network without encryption, by the option encrypted=false", noFeature(FeatureWireGuard), wireGuardProgram)})
+			"install either of them, or create the network without encryption, with the option encrypted=false", noFeature(FeatureWireGuard), wireGuardProgram)})
 	}
 	return path, nil
 }

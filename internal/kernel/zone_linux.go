@@ -44,7 +44,7 @@ func (f *firewall) openZone(ctx context.Context, filter filter) (*zone, error) {
 	}
 	// If firewalld refuses the links now, all else works.
 	if err := z.follow(ctx, held); err != nil {
-		z.log.Error("firewalld rejects what goes to containers", "error", err)
+		z.log.Error("firewalld rejects traffic to containers", "error", err)
 	}
 	return z, nil
 }
@@ -79,7 +79,7 @@ func (z *zone) follow(ctx context.Context, changes netstate.Changes) error {
 	}
 	if len(gone) > 0 {
 		if err := z.client.Remove(ctx, gone...); err != nil {
-			z.log.Warn("firewalld keeps links that are no more", "error", err)
+			z.log.Warn("firewalld still lists deleted links", "error", err)
 		}
 	}
 	if len(come) == 0 {

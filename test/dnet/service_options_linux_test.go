@@ -161,7 +161,7 @@ func TestServiceCheckByProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.await("the end of the check's time", func() error {
-		if got := m.dnet("service", "inspect", "--format", `{{range .Balance.Members}}{{.Reason}}{{end}}`, "web.net"); !strings.Contains(got, "has not ended in timeit has not") {
+		if got := m.dnet("service", "inspect", "--format", `{{range .Balance.Members}}{{.Reason}}{{end}}`, "web.net"); !strings.Contains(got, "timed outtimed out") {
 			return errors.New(got)
 		}
 		return nil

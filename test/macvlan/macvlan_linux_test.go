@@ -203,7 +203,7 @@ func TestMacvlanRefuses(t *testing.T) {
 	}{
 		{"parent=lo", "loopback", cnm.Invalid},
 		{"parent=none0", `parent "none0": there is no such link`, cnm.NotFound},
-		{"parent=port0", `make that the parent`, cnm.Forbidden},
+		{"parent=port0", `use that as the parent`, cnm.Forbidden},
 		{"parent=phys0 com.docker.network.driver.mtu=1501", "its MTU is 1500", cnm.Invalid},
 		{"parent=phys0 macvlan_mode=source", "one of", cnm.Invalid},
 		{"parent=phys0 macvlan_mode=private com.docker.network.macvlan.host_shim=true", "use mode bridge", cnm.Invalid},

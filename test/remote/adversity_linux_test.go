@@ -363,7 +363,7 @@ func TestPluginNamesAnUplink(t *testing.T) {
 	ep, sb := fixture.Must[libnetwork.Endpoint](t)(n.CreateEndpoint("one")), fixture.Must[libnetwork.Sandbox](t)(c.NewSandbox("one"))
 	before := s.Picture(t, sb.Key())
 	m.Answer("NetworkDriver.Join", `{"InterfaceName":{"SrcName":"uplink","DstPrefix":"eth"}}`)
-	if err := ep.Join(sb); !errors.Is(err, cnm.Forbidden) || !strings.Contains(err.Error(), `"upper" of the host hangs on it`) {
+	if err := ep.Join(sb); !errors.Is(err, cnm.Forbidden) || !strings.Contains(err.Error(), `is the parent of the host's link "upper"`) {
 		t.Errorf("error %v", err)
 	}
 	if after := s.Picture(t, sb.Key()); after != before {

@@ -26,7 +26,7 @@ const (
 
 // errLost says that not all answers came. The kernel has one ready whenever it is asked for
 // it, so there is nothing to wait for.
-var errLost = errors.New("answers were lost, for want of room or memory")
+var errLost = errors.New("replies were lost: out of buffer space or memory")
 
 // again reports whether an exchange is worth another attempt: answers were lost, or the
 // table changed while it was read, or a dump that was broken off is still under way.

@@ -127,11 +127,11 @@ func (c Place) enter() error {
 	}
 	if len(c.Files) > 0 {
 		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
-			return errno.Wrap("make a mount namespace", err)
+			return errno.Wrap("create mount namespace", err)
 		}
 		// What is mounted on the host later is still seen; what is bound here is not seen there.
 		if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
-			return errno.Wrap("keep mounts from the host", err)
+			return errno.Wrap("isolate mounts from the host", err)
 		}
 	}
 	for target, source := range c.Files {
@@ -144,9 +144,9 @@ func (c Place) enter() error {
 		return nil
 	}
 	if err := unix.Unshare(unix.CLONE_NEWUTS); err != nil {
-		return errno.Wrap("make a namespace for the host's name", err)
+		return errno.Wrap("create UTS namespace", err)
 	}
-	return errno.Wrap("set the host's name", unix.Sethostname([]byte(c.Hostname)))
+	return errno.Wrap("set hostname", unix.Sethostname([]byte(c.Hostname)))
 }
 
 // bind mounts a regular file over another. The container may have put something else in its

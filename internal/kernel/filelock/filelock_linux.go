@@ -49,7 +49,7 @@ func Acquire(ctx context.Context, path string) (*Lock, error) {
 		}
 		return &Lock{file}, nil
 	case <-ctx.Done():
-		return nil, cnm.E(op, cnm.Timeout, fmt.Errorf("another program has it: %w", ctx.Err()))
+		return nil, cnm.E(op, cnm.Timeout, fmt.Errorf("held by another process: %w", ctx.Err()))
 	}
 }
 

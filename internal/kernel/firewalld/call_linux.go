@@ -66,7 +66,7 @@ func classifyCode(code string) (kind cnm.Kind, hint string) {
 		// After it was killed, firewalld starts on top of the rules it had, and then cannot
 		// delete some (seen with 1.3.3). When firewalld ends in order, it deletes its
 		// rules.
-		return cnm.Unavailable, `"systemctl restart firewalld" makes it build its rules anew`
+		return cnm.Unavailable, `"systemctl restart firewalld" rebuilds its rules`
 	case code == codeAccessDenied, code == codeNotAuthorized:
 		return cnm.Forbidden, `firewalld is locked down: "firewall-cmd --lockdown-off", or put this program on the allow list, then "firewall-cmd --reload"`
 	case strings.HasPrefix(code, "INVALID_"):

@@ -51,7 +51,7 @@ func (c *Client) follow(signals <-chan *dbus.Signal) {
 		again = nil
 		err := c.restore(c.closing)
 		if temporary(err) {
-			c.log.Warn("firewalld is not set up, will try again", "wait", wait, "error", err)
+			c.log.Warn("firewalld is not set up; retrying", "wait", wait, "error", err)
 			again = time.After(wait)
 			wait = min(2*wait, longestWait)
 			continue
@@ -60,7 +60,7 @@ func (c *Client) follow(signals <-chan *dbus.Signal) {
 			continue // it is gone again, as the next signal will say
 		}
 		if err != nil {
-			c.log.Error("firewalld is not set up, and rejects what goes to containers", "error", err)
+			c.log.Error("firewalld is not set up, and rejects traffic to containers", "error", err)
 		}
 		c.signal()
 	}

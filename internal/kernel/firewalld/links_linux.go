@@ -73,12 +73,12 @@ func (c *Client) whileRunning(ctx context.Context, op string, do func(context.Co
 // stops when firewalld does not answer.
 func (c *Client) putIn(ctx context.Context, links ...string) error {
 	// This method also puts in what is in no zone, and is silent about what is there.
-	return c.each(ctx, "changeZoneOfInterface", "put in", []string{codeZoneAlreadySet, codeAlreadyEnabled}, links)
+	return c.each(ctx, "changeZoneOfInterface", "add", []string{codeZoneAlreadySet, codeAlreadyEnabled}, links)
 }
 
 func (c *Client) takeOut(ctx context.Context, links ...string) error {
 	fine := []string{codeUnknownInterface, codeNotEnabled, codeZoneConflict, codeInvalidZone}
-	return c.each(ctx, "removeInterface", "take out", fine, links)
+	return c.each(ctx, "removeInterface", "remove", fine, links)
 }
 
 // each calls a method of the zone for each link. Errors with the codes that are fine are

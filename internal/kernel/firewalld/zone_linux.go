@@ -70,7 +70,7 @@ func (c *Client) setUp(ctx context.Context) error {
 	}
 	missing, err = c.missing(ctx)
 	if err == nil && missing != "" {
-		err = cnm.E("", cnm.Internal, fmt.Errorf("%s: is in the permanent configuration, but firewalld did not take it up (see \"journalctl -u firewalld\" and \"firewall-cmd --check-config\")", missing))
+		err = cnm.E("", cnm.Internal, fmt.Errorf("%s: is in the permanent configuration, but firewalld did not load it (see \"journalctl -u firewalld\" and \"firewall-cmd --check-config\")", missing))
 	}
 	return err
 }

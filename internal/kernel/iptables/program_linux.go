@@ -156,7 +156,7 @@ func execute(ctx context.Context, input string, run func(*exec.Cmd) error, progr
 }
 
 // errBusy marks what failed because another program changed the tables at the same time.
-var errBusy = errors.New("the tables were changed meanwhile")
+var errBusy = errors.New("the tables were changed concurrently")
 
 // explain makes an error of what a program complains about, with the line of its input.
 func explain(program, input, complaint string, err error) error {

@@ -155,10 +155,10 @@ func (e entry) check() error {
 	}
 	for _, link := range []string{e.intent.Link, e.intent.From} {
 		if len(link) >= unix.IFNAMSIZ || !plain(link) || strings.HasPrefix(link, "-") || strings.HasPrefix(link, "!") {
-			return fmt.Errorf("link %q: iptables takes no such name; rename it", link)
+			return fmt.Errorf("link %q: iptables does not accept this name; rename it", link)
 		}
 		if strings.HasSuffix(link, "+") {
-			return fmt.Errorf("link %q: with a plus sign at the end iptables takes it for all links that start so; rename it", link)
+			return fmt.Errorf("link %q: iptables treats a trailing plus sign as a wildcard; rename it", link)
 		}
 	}
 	if e.intent.Host.Zone() != "" || e.intent.Target.Zone() != "" || e.intent.Source.Zone() != "" {

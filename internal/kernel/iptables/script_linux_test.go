@@ -135,7 +135,7 @@ func TestExplain(t *testing.T) {
 		{"Permission denied (you must be root)", cnm.Forbidden, "restore: exit status 2: Permission denied (you must be root) (this needs root, or the capabilities CAP_NET_ADMIN and CAP_NET_RAW)"},
 		{"can't initialize table `nat': Table does not exist (do you need to insmod?)", cnm.Unsupported, "restore: exit status 2: can't initialize table `nat': Table does not exist (do you need to insmod?)"},
 		{"Another app is currently holding the xtables lock", cnm.Unavailable, "restore: exit status 2: Another app is currently holding the xtables lock"},
-		{"iptables: Resource temporarily unavailable.", cnm.Conflict, "restore: the tables were changed meanwhile: exit status 2: iptables: Resource temporarily unavailable."},
+		{"iptables: Resource temporarily unavailable.", cnm.Conflict, "restore: the tables were changed concurrently: exit status 2: iptables: Resource temporarily unavailable."},
 	} {
 		err := explain("restore", input, c.complaint, failed)
 		if err.Error() != c.want || !errors.Is(err, c.kind) || !errors.Is(err, failed) || errors.Is(err, errBusy) != (c.kind == cnm.Conflict) {

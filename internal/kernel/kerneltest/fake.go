@@ -189,7 +189,7 @@ func (f *Fake) applyLink(s *fakeSpace, c netstate.Change, want netstate.Link) er
 			return nil
 		}
 		if have.owner != c.Owner || have.Kind != want.Kind {
-			return cnm.E("", cnm.Exists, fmt.Errorf("link %q: exists and is not ours", want.Name))
+			return cnm.E("", cnm.Exists, fmt.Errorf("link %q: exists and is not managed by libnetwork", want.Name))
 		}
 	case c.Verb == netstate.Create:
 		if err := f.create(s, want); err != nil {
@@ -249,7 +249,7 @@ func (f *Fake) create(s *fakeSpace, want netstate.Link) error {
 		made.peer, made.peerSpace, made.Peer = born, other, want.Peer
 		other.links[want.Peer.Name] = born
 	default:
-		return cnm.E("", cnm.Unsupported, fmt.Errorf("link %q: cannot make one of kind %q", want.Name, want.Kind))
+		return cnm.E("", cnm.Unsupported, fmt.Errorf("link %q: cannot create a link of kind %q", want.Name, want.Kind))
 	}
 	s.links[want.Name] = made
 	return nil
@@ -264,7 +264,7 @@ func checkLink(want netstate.Link) error {
 	case kernel.CheckParented(want) != nil:
 		return cnm.E("", cnm.Invalid, kernel.CheckParented(want))
 	case want.Kind == netstate.Veth && want.Peer.Name == "":
-		return cnm.E("", cnm.Invalid, fmt.Errorf("link %q: is born with its peer, and cannot be made by itself", want.Name))
+		return cnm.E("", cnm.Invalid, fmt.Errorf("link %q: is created with its peer, not on its own", want.Name))
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ func (f *Fake) adopt(want netstate.Link) (*fakeLink, error) {
 	source, ok := host.links[want.Source]
 	switch {
 	case !ok:
-		return nil, notFound("link %q: is not on the host", want.Source)
+		return nil, notFound("link %q: not found on the host", want.Source)
 	case source.owner != "", want.Source == "lo", source.Master != "",
 		slices.ContainsFunc(host.addrs, func(a ownedAddr) bool { return a.Link == want.Source }):
 		return nil, cnm.E("", cnm.Forbidden, fmt.Errorf("link %q: the host has a use for it", want.Source))

@@ -17,7 +17,7 @@ import (
 
 func (f *Fake) applyIntent(c netstate.Change, intent netstate.Intent) error {
 	if c.Namespace != "" {
-		return cnm.E("", cnm.Invalid, fmt.Errorf("only the host's namespace has a packet filter of ours"))
+		return cnm.E("", cnm.Invalid, fmt.Errorf("the firewall is managed only in the host's namespace"))
 	}
 	for _, intents := range []map[string][]netstate.Intent{f.intents, f.wanted} {
 		own := slices.DeleteFunc(slices.Clone(intents[c.Owner]), func(i netstate.Intent) bool { return i == intent })

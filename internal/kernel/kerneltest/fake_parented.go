@@ -87,7 +87,7 @@ func (f *Fake) checkLoad(parent netstate.Link, load netstate.Load) error {
 	case load.Kind == "":
 		return nil
 	case parent.Name == "lo":
-		return refuse(cnm.Invalid, "the loopback leads nowhere")
+		return refuse(cnm.Invalid, "the loopback cannot be a parent")
 	case load.MTU > parent.MTU:
 		return refuse(cnm.Invalid, "its MTU is smaller")
 	case parent.Master != "" && load.Kind != netstate.VLAN:

@@ -223,14 +223,14 @@ func (n *Namespace) Pin(path string) error {
 // pin makes the file that a namespace is mounted over.
 func pin(path string, mount func() error) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return errno.Wrap("make folder for namespaces", err)
+		return errno.Wrap("create namespace directory", err)
 	}
 	file, err := os.OpenFile(path, os.O_RDONLY|os.O_CREATE|os.O_EXCL, 0o444)
 	if err != nil {
-		return errno.Wrap("make file for namespace", err)
+		return errno.Wrap("create namespace file", err)
 	}
 	if err := file.Close(); err != nil {
-		return errno.Wrap("make file for namespace", err)
+		return errno.Wrap("create namespace file", err)
 	}
 	if err := mount(); err != nil {
 		return errors.Join(err, os.Remove(path))
@@ -258,10 +258,10 @@ func Delete(path string) error {
 		return nil
 	}
 	if err == nil && (!info.Mode().IsRegular() || info.Size() > 0) {
-		return cnm.E("remove file of namespace", cnm.Invalid, fmt.Errorf("%q is not an empty file, so no namespace was pinned there; remove it by hand", path))
+		return cnm.E("remove namespace file", cnm.Invalid, fmt.Errorf("%q is not an empty file, so no namespace was pinned there; remove it by hand", path))
 	}
 	if err := errors.Join(err, os.Remove(path)); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return errno.Wrap("remove file of namespace", err)
+		return errno.Wrap("remove namespace file", err)
 	}
 	return nil
 }
@@ -295,7 +295,7 @@ func AliveIn(root, path string) (bool, error) {
 	case errors.Is(err, unix.ENOENT), errors.Is(err, unix.ENOTDIR):
 		return false, nil
 	case errors.Is(err, unix.ENOSYS):
-		return false, cnm.E(op, cnm.Unsupported, fmt.Errorf("%q in %q: takes openat2, of Linux 5.6", path, root))
+		return false, cnm.E(op, cnm.Unsupported, fmt.Errorf("%q in %q: needs openat2 (Linux 5.6)", path, root))
 	case err != nil:
 		return false, errno.Wrap(op, &os.PathError{Op: "openat2", Path: path, Err: err})
 	}

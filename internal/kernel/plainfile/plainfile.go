@@ -15,7 +15,7 @@ import "syscall"
 // Causes of refusals.
 const (
 	// ErrLink is for a symbolic link where none may be. It is an ELOOP, as the kernel has it.
-	ErrLink = refusal("is a symbolic link, which the container may have made: put a file or folder in its place")
+	ErrLink = refusal("is a symbolic link, which the container may have created: replace it with a file or directory")
 	// ErrNotRegular is for folders, pipes, sockets and devices; it is an EINVAL.
 	ErrNotRegular = refusal("is not a regular file: name another path")
 	// ErrNames is for a file with several names; it is an EINVAL.

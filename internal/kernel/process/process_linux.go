@@ -116,7 +116,7 @@ func hold(pid, fd int) (*Process, error) {
 // gone returns the error for a process that has ended.
 func gone(pid int, err error) error {
 	if errors.Is(err, unix.ESRCH) || errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.EINVAL) {
-		return cnm.E("find process", cnm.NotFound, fmt.Errorf("process %d: has ended, or is not to be seen from here", pid))
+		return cnm.E("find process", cnm.NotFound, fmt.Errorf("process %d: has exited, or is not visible from here", pid))
 	}
 	return errno.Wrap(fmt.Sprintf("find process %d", pid), err)
 }
@@ -244,7 +244,7 @@ func Descriptors() int {
 func Become(path string, input []byte) error {
 	fd, err := unix.MemfdCreate("input", unix.MFD_CLOEXEC)
 	if err != nil {
-		return errno.Wrap("hand over the input", err)
+		return errno.Wrap("pass standard input", err)
 	}
 	file := os.NewFile(uintptr(fd), "input")
 	_, err = file.Write(input)

@@ -59,7 +59,7 @@ func start(folder string) (pid int, err error) {
 		return 0, err
 	}
 	if _, err := exec.LookPath("pasta"); err != nil {
-		return 0, cnm.E("", cnm.Unavailable, errors.New("the program pasta is not there, which connects an ordinary user's networks with the machine's: install the package passt, or be root"))
+		return 0, cnm.E("", cnm.Unavailable, errors.New("pasta is not installed, and rootless networks need it to reach the host's network: install the package passt, or run as root"))
 	}
 	self, err := os.Executable()
 	if err != nil {
@@ -85,7 +85,7 @@ func start(folder string) (pid int, err error) {
 	}
 	pid, err = there(filepath.Join(folder, nameOfFile))
 	if pid == 0 && err == nil {
-		err = errors.New("the process that keeps the namespaces has ended")
+		err = errors.New("the process that holds the namespaces has exited")
 	}
 	return pid, err
 }
@@ -140,7 +140,7 @@ func lock(file *os.File) error {
 		if err := unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB); err == nil {
 			return nil
 		} else if time.Now().After(end) {
-			return fmt.Errorf("another process makes the namespaces at this moment; try again: %w", err)
+			return fmt.Errorf("another process is creating the namespaces; try again: %w", err)
 		}
 	}
 }
@@ -164,7 +164,7 @@ func startHolder() (*exec.Cmd, error) {
 		Pdeathsig: syscall.SIGKILL,
 	}
 	if err := command.Start(); err != nil {
-		return nil, fmt.Errorf("this system does not let an ordinary user make namespaces (kernel.unprivileged_userns_clone, "+
+		return nil, fmt.Errorf("this system does not allow unprivileged users to create namespaces (kernel.unprivileged_userns_clone, "+
 			"kernel.apparmor_restrict_unprivileged_userns and user.max_user_namespaces in /proc/sys say why): %w", err)
 	}
 	return command, nil

@@ -78,7 +78,7 @@ func dataFolder() (string, error) {
 	if parent == "" {
 		home, err := os.UserHomeDir()
 		if err != nil {
-			return "", cnm.E("find a place for records", cnm.Invalid, err)
+			return "", cnm.E("find the data directory", cnm.Invalid, err)
 		}
 		parent = filepath.Join(home, ".local", "share")
 	}
@@ -127,7 +127,7 @@ func there(path string) (pid int, err error) {
 func enter(pid int, folder string, args []string) error {
 	nsenter, err := exec.LookPath("nsenter")
 	if err != nil {
-		return cnm.E("", cnm.Unavailable, errors.New("the program nsenter is not there: install util-linux"))
+		return cnm.E("", cnm.Unavailable, errors.New("nsenter is not installed: install util-linux"))
 	}
 	self, err := os.Executable()
 	if err != nil {

@@ -68,7 +68,7 @@ func giveSocket(conn *net.UnixConn) {
 func Socket(family, kind, _ int) (int, error) {
 	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: os.Getenv(socketsVariable)})
 	if err != nil {
-		return -1, fmt.Errorf("reach the process that keeps the rootless namespaces: %w", err)
+		return -1, fmt.Errorf("reach the process that holds the rootless namespaces: %w", err)
 	}
 	defer conn.Close() //nolint:errcheck // the answer has been read
 	_ = conn.SetDeadline(time.Now().Add(socketsTime))

@@ -27,7 +27,7 @@ func (t *taking) abilities(context.Context) error {
 	t.report.Abilities = append([]Ability{spaces}, tried...)
 	tracking := Ability{Name: "connection tracking", Config: "CONFIG_NF_CONNTRACK", Module: "nf_conntrack"}
 	tracking.Present, tracking.Reason = t.has("net/netfilter/nf_conntrack_max")
-	bridged := Ability{Name: "bridged packets in the packet filter", Config: "CONFIG_BRIDGE_NETFILTER", Module: "br_netfilter"}
+	bridged := Ability{Name: "bridged packets in the firewall", Config: "CONFIG_BRIDGE_NETFILTER", Module: "br_netfilter"}
 	bridged.Present, bridged.Reason = t.has("net/bridge/bridge-nf-call-iptables")
 	ipv6 := Ability{Name: "IPv6", Config: "CONFIG_IPV6", Module: "ipv6"}
 	ipv6.Present, ipv6.Reason = t.has("net/ipv6")

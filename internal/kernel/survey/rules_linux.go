@@ -23,7 +23,7 @@ const tablePrefix = "libnetwork-"
 // stand beside it there: of each chain the comments of its rules, and of each set the
 // owners and intents of its elements. It needs no program.
 func Rules(ctx context.Context, path string) (string, error) {
-	const op = "read our tables"
+	const op = "read libnetwork's tables"
 	namespace, err := netns.Open(path)
 	if err != nil {
 		return "", err

@@ -17,11 +17,11 @@ import (
 func Look(ctx context.Context, path string) (Space, error) {
 	namespace, err := netns.Open(path)
 	if err != nil {
-		return Space{}, cnm.Wrap("look at namespace", err)
+		return Space{}, cnm.Wrap("inspect namespace", err)
 	}
 	defer namespace.Close() //nolint:errcheck // read only
 	space, err := look(ctx, namespace)
-	return space, cnm.Wrap("look at namespace", err)
+	return space, cnm.Wrap("inspect namespace", err)
 }
 
 func look(ctx context.Context, namespace *netns.Namespace) (s Space, err error) {

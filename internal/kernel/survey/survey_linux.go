@@ -26,7 +26,7 @@ import (
 func Take(ctx context.Context, options Options) (*Report, error) {
 	host, err := netns.Open(options.HostNamespace)
 	if err != nil {
-		return nil, cnm.Wrap("look at the machine", err)
+		return nil, cnm.Wrap("inspect the host", err)
 	}
 	defer host.Close() //nolint:errcheck // read only
 	t := &taking{options: options, host: host, report: &Report{Sysctls: make(map[string]string), Programs: make(map[string]string)}}
@@ -39,7 +39,7 @@ func Take(ctx context.Context, options Options) (*Report, error) {
 		{"namespace", t.space, true},
 		{"abilities", t.abilities, false},
 		{"sysctls", t.sysctls, true},
-		{"packet filter", t.chains, true},
+		{"firewall", t.chains, true},
 		{"iptables-legacy", t.legacy, true},
 		{"bus", t.bus, options.Firewalld},
 		{"connections", t.connections, false},
@@ -56,7 +56,7 @@ func Take(ctx context.Context, options Options) (*Report, error) {
 			err = source.read(ctx)
 		}
 		if err != nil {
-			t.report.Errors = append(t.report.Errors, cnm.Wrap("look at "+source.name, err))
+			t.report.Errors = append(t.report.Errors, cnm.Wrap("inspect "+source.name, err))
 		}
 	}
 	return t.report, nil
@@ -156,7 +156,7 @@ func (t *taking) folders(context.Context) error {
 			continue
 		}
 		if err != nil {
-			errs = append(errs, errno.Wrap(fmt.Sprintf("folder %q", path), err))
+			errs = append(errs, errno.Wrap(fmt.Sprintf("directory %q", path), err))
 			continue
 		}
 		size := uint64(system.Bsize)

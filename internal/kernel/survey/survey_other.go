@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-var errUnsupported = cnm.E("look at the machine", cnm.Unsupported, errors.New("this system has no network namespaces; run on Linux"))
+var errUnsupported = cnm.E("inspect the host", cnm.Unsupported, errors.New("this system has no network namespaces; run on Linux"))
 
 // Take returns Unsupported.
 func Take(context.Context, Options) (*Report, error) { return nil, errUnsupported }

@@ -24,7 +24,7 @@ func Bridged(ctx context.Context, host, container string) (out []BridgedLink, er
 		return errors.Join(errs[:]...)
 	})
 	if err != nil {
-		return nil, cnm.Wrap("look at namespace", err)
+		return nil, cnm.Wrap("inspect namespace", err)
 	}
 	err = withConn(host, func(conn *rtnl.Conn) error {
 		subnets, err := conn.Addrs(ctx)
@@ -50,7 +50,7 @@ func Bridged(ctx context.Context, host, container string) (out []BridgedLink, er
 		}
 		return ctx.Err()
 	})
-	return out, cnm.Wrap("look at the host's bridges", err)
+	return out, cnm.Wrap("inspect the host's bridges", err)
 }
 
 // within returns the addresses of a link that are in the subnets of a bridge.
