@@ -164,12 +164,12 @@ func ParseBits(text string) (uint64, error) {
 	}
 	const longest = 15 // digits: more than any rate, with room for the factor
 	if digits == "" || len(digits) > longest-len(fmt.Sprint(factor))+1 {
-		return 0, fmt.Errorf("%q: want a number with k, M or G behind it", text)
+		return 0, fmt.Errorf("%q: want a number with the suffix k, M or G", text)
 	}
 	var n uint64
 	for _, r := range []byte(digits) {
 		if r < '0' || r > '9' {
-			return 0, fmt.Errorf("%q: want a number with k, M or G behind it", text)
+			return 0, fmt.Errorf("%q: want a number with the suffix k, M or G", text)
 		}
 		n = 10*n + uint64(r-'0')
 	}

@@ -64,14 +64,14 @@ func Parse(d *label.Decoder, n *cnm.Network) Network {
 	case o.Parent == "":
 		o.Parent, o.Own = LinkName(netstate.DummyPrefix, n), true
 	case o.Parent == "lo":
-		d.Refuse(optParent, "another link: the loopback leads nowhere")
+		d.Refuse(optParent, "another link: the loopback cannot be a parent")
 	case !linkoption.ValidName(o.Parent):
 		d.Refuse(optParent, "an interface name: 1 to 15 characters without blanks, '/', ':' and '%'")
 	default:
 		o.base, o.vlan = splitVLAN(o.Parent)
 	}
 	if o.base == "lo" {
-		d.Refuse(optParent, "a VLAN of another link: the loopback leads nowhere")
+		d.Refuse(optParent, "a VLAN of another link: the loopback cannot be a parent")
 	}
 	// An interface's name is the prefix and a number.
 	if name := d.String(optIfacePrefix); d.Has(optIfacePrefix) && (len(name) > 12 || !linkoption.ValidName(name)) {
@@ -242,4 +242,4 @@ func RefusePort(n *cnm.Network, asked cnm.PortBinding) error {
 }
 
 // ErrNoGateway is what is wrong with a gateway where everything is on the link.
-var ErrNoGateway = errors.New("everything is on the link here, and no gateway is asked; leave it away, or keep its address free as an auxiliary one")
+var ErrNoGateway = errors.New("all destinations are on-link, so no gateway is used; omit it, or reserve its address as an auxiliary address")

@@ -120,14 +120,14 @@ func TestIPvlanRefuses(t *testing.T) {
 			t.Errorf("error %v, want kind %q and %q", err, kind, says)
 		}
 	}
-	refused("ipvlan", "no gateway is asked", cnm.Invalid, withGateway("parent=phys0", "ipvlan_mode=l3")...)
+	refused("ipvlan", "no gateway is used", cnm.Invalid, withGateway("parent=phys0", "ipvlan_mode=l3")...)
 	refused("ipvlan", "one of", cnm.Invalid, fixture.OnWire("parent=phys0", "ipvlan_mode=l4")...)
 	refused("ipvlan", "one of", cnm.Invalid, fixture.OnWire("parent=phys0", "ipvlan_flag=passthru")...)
 	lan := fixture.Must[libnetwork.Network](t)(c.NewNetwork("ipvlan", "lan", "", fixture.OnWire("parent=phys0")...))
 	refused("macvlan", `network "lan" uses it for ipvlan`, cnm.Forbidden, withGateway("parent=phys0")...)
 	refused("ipvlan", `network "lan" uses it in mode l2`, cnm.Forbidden, libnetwork.NetworkOptionDriverOpts(map[string]string{"parent": "phys0", "ipvlan_mode": "l3"}))
 	_, err := lan.CreateEndpoint("e", libnetwork.EndpointOptionGeneric(map[string]any{netlabel.MacAddress: net.HardwareAddr{2, 0, 0, 0, 0, 7}}))
-	if !errors.Is(err, cnm.Invalid) || !strings.Contains(fmt.Sprint(err), "that of its parent") {
+	if !errors.Is(err, cnm.Invalid) || !strings.Contains(fmt.Sprint(err), "uses its parent's") {
 		t.Errorf("a MAC address: error %v", err)
 	}
 	// Another program's macvlan link cannot be known before one of ours comes.

@@ -66,8 +66,8 @@ func (d *Driver) Network(network *cnm.Network) ([]netstate.Part, error) {
 func checkPools(network *cnm.Network) error {
 	for _, s := range slices.Concat(network.Subnets4, network.Subnets6) {
 		if s.Pool.Prefix.Bits() == 0 {
-			return cnm.E("", cnm.Invalid, fmt.Errorf("address manager %q: gives no subnet, which a bridge network needs; "+
-				"leave the address manager away, or use a network of driver \"macvlan\" or \"ipvlan\"", network.IPAM.Driver))
+			return cnm.E("", cnm.Invalid, fmt.Errorf("IPAM driver %q: provides no subnet, which a bridge network needs; "+
+				"omit the IPAM driver, or use a network of driver \"macvlan\" or \"ipvlan\"", network.IPAM.Driver))
 		}
 	}
 	return nil

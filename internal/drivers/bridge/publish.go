@@ -63,7 +63,7 @@ func (p *publisher) expand() ([]cnm.PortBinding, error) {
 			return nil, cnm.E("", cnm.Unsupported, errors.New("a rootless daemon publishes only TCP and UDP ports of networks with NAT"))
 		}
 		if p.options.translates(binding.IP) && p.filterOff(binding.IP) && !binding.Proxy {
-			return nil, cnm.E("", cnm.Unsupported, errors.New("the driver's packet filter is switched off; switch it on, or EnableUserlandProxy"))
+			return nil, cnm.E("", cnm.Unsupported, errors.New("the driver's firewall is disabled; enable it, or set EnableUserlandProxy"))
 		}
 	}
 	return out, nil
@@ -143,7 +143,7 @@ func (p *publisher) unreachable() error {
 	if host.Is4() {
 		return refuse("the endpoint has no IPv4 address to be reached at from %s", host)
 	}
-	return refuse("the endpoint has no IPv6 address to be reached at from %s; from IPv6 to IPv4 goes a proxy, "+
+	return refuse("the endpoint has no IPv6 address to be reached at from %s; IPv6 is proxied to IPv4, "+
 		"unless the network's option %s, SCTP, or a range of more than %d ports forbids it", host, optNoProxy, proxiedRow)
 }
 

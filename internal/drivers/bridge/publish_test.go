@@ -83,7 +83,7 @@ func TestPortBindingsRefused(t *testing.T) {
 		{bridge.Config{}, network(prefix + "driver.private.no_proxy_6to4=true"), cnm.PortBinding{HostIP: netip.IPv6Unspecified()}, cnm.Invalid, "no_proxy_6to4"},
 		{bridge.Config{}, network(), cnm.PortBinding{HostIP: netip.IPv6Unspecified(), PortEnd: 80 + 256}, cnm.Invalid, "more than 256 ports"},
 		{bridge.Config{}, network(), cnm.PortBinding{IP: netip.MustParseAddr("10.0.0.9")}, cnm.Invalid, "10.0.0.9 is not one of the endpoint's"},
-		{bridge.Config{NoFilter4: true}, network(), cnm.PortBinding{}, cnm.Unsupported, "packet filter is switched off"},
+		{bridge.Config{NoFilter4: true}, network(), cnm.PortBinding{}, cnm.Unsupported, "firewall is disabled"},
 	} {
 		test.asked.Protocol, test.asked.Port = 6, 80
 		_, err := bridge.New(test.config).PortBindings(test.network, endpoint(test.network), test.asked)

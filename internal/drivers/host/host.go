@@ -30,7 +30,7 @@ func (*Driver) Endpoint(*cnm.Network, *cnm.Endpoint) error { return nil }
 func (*Driver) Attach(_ *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) ([]netstate.Part, error) {
 	if sandbox.Namespace.Kind != cnm.HostNamespace {
 		return nil, cnm.E("", cnm.Forbidden, errors.New(
-			"the container has a network of its own, and cannot have the host's beside it; run the program with --network host, or make the sandbox with OptionUseDefaultSandbox"))
+			"the container has its own network namespace and cannot also use the host's; run it with --network host, or create the sandbox with OptionUseDefaultSandbox"))
 	}
 	ep.Interface = ""
 	return nil, nil

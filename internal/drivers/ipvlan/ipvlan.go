@@ -81,7 +81,7 @@ func (*Driver) Endpoint(n *cnm.Network, ep *cnm.Endpoint) error {
 		return err
 	}
 	if !ep.MAC.IsZero() {
-		return cnm.E("", cnm.Invalid, fmt.Errorf("MAC address %q: an ipvlan endpoint has that of its parent; ask for none, or use a macvlan network", ep.MAC))
+		return cnm.E("", cnm.Invalid, fmt.Errorf("MAC address %q: an ipvlan endpoint uses its parent's; omit it, or use a macvlan network", ep.MAC))
 	}
 	return o.CheckEndpoint(n, ep)
 }

@@ -26,7 +26,7 @@ func (*Driver) Network(*cnm.Network) ([]netstate.Part, error) { return nil, nil 
 // Endpoint implements cnm.Driver.
 func (*Driver) Endpoint(n *cnm.Network, _ *cnm.Endpoint) error {
 	if n.ConfigOnly {
-		return cnm.E("", cnm.Forbidden, errors.New("the network has settings for other networks only; create one that takes them over"))
+		return cnm.E("", cnm.Forbidden, errors.New("the network is config-only; create a network that uses its configuration"))
 	}
 	return nil
 }

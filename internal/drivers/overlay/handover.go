@@ -32,7 +32,7 @@ func (c Config) handoverParts(encrypted bool) []netstate.Part {
 
 // warnLiberal is logged once. An address can leave a host and come back: the kernel would take what has been said meanwhile for
 // an error, and end the connections.
-const warnLiberal = "the host now goes on with TCP connections of which it has missed a part, so that they outlive a change of hosts"
+const warnLiberal = "enabled liberal TCP connection tracking on the host, so that connections survive a move between hosts"
 
 // HandoverPart returns what a tunnel needs. It takes whole packets, which are sent in pieces if they are too long on the way: an error message
 // would name addresses that the sender does not know.

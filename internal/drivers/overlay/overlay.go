@@ -105,7 +105,7 @@ func (c Config) parse(n *cnm.Network) (o options, _ error) {
 		o.encrypted, o.channeled = false, decoder.Has(optEncrypted)
 	}
 	if o.direct = decoder.Has(optDirect); o.direct && !n.Dynamic {
-		decoder.Refuse(optDirect, "none outside of a swarm: members of services see the client's address without it")
+		decoder.Refuse(optDirect, "it unset outside a swarm: service backends already see the client's address")
 	}
 	if o.mtu = linkoption.MTU(decoder, optMTU, n.EnableIPv6); n.Dynamic {
 		o.mtu = clusterMTU(o.mtu, o.channeled)
@@ -191,7 +191,8 @@ func tunnelName(networkID string) string {
 func (d *Driver) Network(n *cnm.Network) ([]netstate.Part, error) {
 	c := d.config()
 	if !c.Address.IsValid() && !n.Dynamic {
-		return nil, cnm.E("", cnm.Unsupported, errors.New("this host has no default route, and so no address that others reach it at: name one as address in the table [cluster] of the daemon's configuration"))
+		return nil, cnm.E("", cnm.Unsupported,
+			errors.New("this host has no default route, so its advertised address is unknown: set address in the [cluster] table of the daemon's configuration"))
 	}
 	o, err := c.parse(n)
 	if err != nil {

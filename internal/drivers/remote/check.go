@@ -31,7 +31,7 @@ func parsePrefix(what, text string, ipv4 bool) (netip.Prefix, error) {
 	case err != nil:
 		return netip.Prefix{}, refuse("%s %.60q: want one in CIDR form, as 192.0.2.7/24", what, text)
 	case p.Addr().Is4() != ipv4 || p.Addr().Is4In6():
-		return netip.Prefix{}, refuse("%s %q: is of the other version of IP", what, text)
+		return netip.Prefix{}, refuse("%s %q: is of the other address family", what, text)
 	case p.Bits() == 0:
 		return netip.Prefix{}, refuse("%s %q: its length is 0", what, text)
 	}
@@ -55,9 +55,9 @@ func parseHop(what, text string, ipv4 bool) (netip.Addr, error) {
 	}
 	switch a = a.Unmap(); {
 	case a.Is4() != ipv4:
-		return netip.Addr{}, refuse("%s %q: is of the other version of IP", what, text)
+		return netip.Addr{}, refuse("%s %q: is of the other address family", what, text)
 	case !isHostAddress(a):
-		return netip.Addr{}, refuse("%s %q: no router can have it", what, text)
+		return netip.Addr{}, refuse("%s %q: is not a valid router address", what, text)
 	}
 	return a, nil
 }

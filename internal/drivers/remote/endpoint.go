@@ -46,7 +46,7 @@ func (d *Driver) CreateEndpoint(ctx context.Context, n *cnm.Network, ep *cnm.End
 func ourOptions(ep *cnm.Endpoint) (*linkoption.Endpoint, error) {
 	own, err := linkoption.ParseOurs(ep, 0)
 	if err == nil && own.Ifname != "" && !validLink(own.Ifname) {
-		return nil, cnm.E("", cnm.Invalid, fmt.Errorf("interface name %q: no link in a sandbox can be called that", own.Ifname))
+		return nil, cnm.E("", cnm.Invalid, fmt.Errorf("interface name %q: is not valid in a sandbox", own.Ifname))
 	}
 	return own, err
 }
@@ -93,7 +93,7 @@ func fill(n *cnm.Network, ep *cnm.Endpoint, chosen protocol.Interface) error {
 		return refuse("MAC address %.60q: want six hexadecimal bytes, as in 02:42:ac:11:00:02", chosen.MacAddress)
 	}
 	if ep.MAC.IsZero() || linkoption.CheckMAC(ep) != nil {
-		return refuse("MAC address %q: no single link can have it", chosen.MacAddress)
+		return refuse("MAC address %q: is not a unicast address", chosen.MacAddress)
 	}
 	return nil
 }
@@ -109,10 +109,10 @@ func parseOwnAddress(text string, ipv4, enabled bool, subnets []cnm.Subnet) (net
 		return netip.Prefix{}, err
 	}
 	if !enabled {
-		return netip.Prefix{}, refuse("address %q: the network does not have this version of IP", text)
+		return netip.Prefix{}, refuse("address %q: the network does not use this address family", text)
 	}
 	if !isHostAddress(p.Addr()) {
-		return netip.Prefix{}, refuse("address %q: no single host can have it", text)
+		return netip.Prefix{}, refuse("address %q: is not a valid host address", text)
 	}
 	// A pool of all addresses is that of an address manager which leaves them to others.
 	bounded := slices.DeleteFunc(slices.Clone(subnets), func(s cnm.Subnet) bool { return s.Pool.Prefix.Bits() == 0 })

@@ -65,7 +65,7 @@ func accept(n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox, own *linkopt
 	}
 	source := reply.InterfaceName.SrcName
 	if !validLink(source) {
-		return nil, refuse("interface %.60q: is no name of a link that can be handed over", source)
+		return nil, refuse("interface %.60q: is not the name of a link that can be moved", source)
 	}
 	if err := nameInterface(n, ep, own, *reply.InterfaceName); err != nil {
 		return nil, err
@@ -91,12 +91,12 @@ func nameInterface(n *cnm.Network, ep *cnm.Endpoint, own *linkoption.Endpoint, n
 	case names.DstName != "":
 		ep.Interface = names.DstName
 	case names.DstPrefix == "":
-		return refuse("interface %q: has neither a name nor the beginning of one for the sandbox", names.SrcName)
+		return refuse("interface %q: has neither a name nor a name prefix for the sandbox", names.SrcName)
 	case !startsNumbered(ep.Interface, names.DstPrefix):
 		ep.Interface = names.DstPrefix + strconv.Itoa(max(ep.Order-1, 0))
 	}
 	if !validLink(ep.Interface) {
-		return refuse("interface %.60q: no link in a sandbox can be called that", ep.Interface)
+		return refuse("interface %.60q: is not a valid name in a sandbox", ep.Interface)
 	}
 	return nil
 }
@@ -193,7 +193,7 @@ func setGateway(ep *cnm.Endpoint, what string, ipv4 bool, gateway netip.Addr) er
 		place = &ep.Gateway4
 	}
 	if place.IsValid() && *place != gateway {
-		return refuse("%s: there is another default route already, by %s", what, *place)
+		return refuse("%s: a default route already exists, via %s", what, *place)
 	}
 	*place = gateway
 	return nil
@@ -211,7 +211,7 @@ func parseRoute(r protocol.StaticRoute) (cnm.StaticRoute, error) {
 		// A next hop is not looked at, as Docker does not. Multicast may be bound to the link.
 	case protocol.RouteNextHop:
 		if to.IsMulticast() {
-			return cnm.StaticRoute{}, refuse("static route %q: multicast goes by no next hop", r.Destination)
+			return cnm.StaticRoute{}, refuse("static route %q: a multicast route cannot have a next hop", r.Destination)
 		}
 		route.NextHop, err = parseHop("static route "+strconv.Quote(r.Destination)+": next hop", r.NextHop, destination.Addr().Is4())
 	default:
@@ -307,5 +307,5 @@ func hostNames(p netstate.Part, l netstate.Link) []string {
 }
 
 func taken(name, owner string) error {
-	return cnm.E("", cnm.Exists, fmt.Errorf("link %q: the plugin hands over what %q has a use for; it must make a link for each endpoint", name, owner))
+	return cnm.E("", cnm.Exists, fmt.Errorf("link %q: the plugin returned a link that %q uses; it must create a link for each endpoint", name, owner))
 }

@@ -211,7 +211,7 @@ func (d *Driver) takeBack(ctx context.Context, err error, name string, request a
 	}
 	// Only the text of the second error is kept: its kind would say nothing about the
 	// first call.
-	return cnm.E("", cnm.KindOf(err), fmt.Errorf("%w; and it could not be taken back: %s", err, undo.Error()))
+	return cnm.E("", cnm.KindOf(err), fmt.Errorf("%w; rollback failed: %s", err, undo.Error()))
 }
 
 // wrap adds the plugin and the method to an error about an answer.

@@ -229,14 +229,14 @@ func TestNotTakenBack(t *testing.T) {
 	p.Hang("NetworkDriver.Join")
 	p.Hang("NetworkDriver.Leave")
 	err := d.Join(t.Context(), network(), endpoint(), sandbox())
-	if !errors.Is(err, cnm.Timeout) || !plugin.MayHaveHappened(err) || !strings.Contains(err.Error(), "and it could not be taken back: plugin \"mesh\": NetworkDriver.Leave: no answer") {
+	if !errors.Is(err, cnm.Timeout) || !plugin.MayHaveHappened(err) || !strings.Contains(err.Error(), "rollback failed: plugin \"mesh\": NetworkDriver.Leave: no answer") {
 		t.Errorf("error %v", err)
 	}
 	p.Handle("NetworkDriver.Join", func(http.ResponseWriter, plugintest.Call) {
 		go p.Stop()
 		<-time.After(shortLimit / 4)
 	})
-	if err = d.Join(t.Context(), network(), endpoint(), sandbox()); !errors.Is(err, cnm.Unavailable) || !plugin.MayHaveHappened(err) || !strings.Contains(err.Error(), "could not be taken back") {
+	if err = d.Join(t.Context(), network(), endpoint(), sandbox()); !errors.Is(err, cnm.Unavailable) || !plugin.MayHaveHappened(err) || !strings.Contains(err.Error(), "rollback failed") {
 		t.Errorf("the plugin has died: error %v", err)
 	}
 	p.Restart()
