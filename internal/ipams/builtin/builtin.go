@@ -53,7 +53,7 @@ type space struct {
 
 // New returns an address manager. Invalid is for a supply that cannot be cut.
 func New(config Config) (*IPAM, error) {
-	const op = "create address manager"
+	const op = "create IPAM driver"
 	for _, b := range config.supplies() {
 		if err := b.check(); err != nil {
 			return nil, cnm.Wrap(op, err)

@@ -11,7 +11,7 @@ func TestNewRefuses(t *testing.T) {
 	local := func(base string, size int) Config {
 		return Config{LocalPools: []PoolBase{{prefix(base), size}}}
 	}
-	const op = "create address manager: "
+	const op = "create IPAM driver: "
 	for _, test := range []struct {
 		name   string
 		config Config

@@ -26,9 +26,9 @@ func (c *client) granted(answer *dhcpv4.DHCPv4) (cnm.Lease, error) {
 	bits, size := answer.SubnetMask().Size()
 	switch {
 	case !unicast(address) || !unicast(server):
-		return cnm.Lease{}, fmt.Errorf("address %s of server %s: is for no machine", address, server)
+		return cnm.Lease{}, fmt.Errorf("address %s of server %s: is not a valid host address", address, server)
 	case size != 32 || bits == 0:
-		return cnm.Lease{}, fmt.Errorf("subnet mask %s: is none", answer.SubnetMask())
+		return cnm.Lease{}, fmt.Errorf("subnet mask %s: is invalid", answer.SubnetMask())
 	}
 	lease := c.lease
 	lease.Address, lease.Server, lease.Gateway = netip.PrefixFrom(address, bits), server, netip.Addr{}

@@ -126,7 +126,7 @@ func (c *client) acquire(ctx context.Context) (cnm.Lease, error) {
 			return cnm.Lease{}, err
 		}
 		if declined == mostDeclined || address == want {
-			return cnm.Lease{}, cnm.E("", cnm.Exists, fmt.Errorf("address %s of DHCP server %s: machine %s has it; take it out of the server's range", address, offer.Server, holder))
+			return cnm.Lease{}, cnm.E("", cnm.Exists, fmt.Errorf("address %s of DHCP server %s: in use by %s; remove it from the server's range", address, offer.Server, holder))
 		}
 	}
 }
@@ -209,7 +209,7 @@ func (c *client) exchange(ctx context.Context, message *dhcpv4.DHCPv4, envelope 
 			}
 		}
 	}
-	return cnm.E("", cnm.Timeout, fmt.Errorf("no DHCP server that link %q leads to has answered for %s", c.lease.Segment.Link, time.Since(c.began).Round(time.Second)))
+	return cnm.E("", cnm.Timeout, fmt.Errorf("no DHCP server on link %q has answered for %s", c.lease.Segment.Link, time.Since(c.began).Round(time.Second)))
 }
 
 // discover returns the first offer. An address that is wanted is asked for; with only, offers of others do not count.

@@ -132,7 +132,7 @@ func TestNeighbours(t *testing.T) {
 		"noise":                            {fresh, []func(*dhcpv4.DHCPv4) []byte{func(*dhcpv4.DHCPv4) []byte { return []byte("noise") }, good}, "192.0.2.50/24"},
 		"refused by one who was not asked": {fresh, []func(*dhcpv4.DHCPv4) []byte{refusing("192.0.2.9"), good}, "192.0.2.50/24"},
 		"refused":                          {fresh, []func(*dhcpv4.DHCPv4) []byte{refusing("192.0.2.1"), good}, "refuses it"},
-		"silence":                          {fresh, nil, "no DHCP server that link \"eth0\" leads to has answered for 15s"},
+		"silence":                          {fresh, nil, "no DHCP server on link \"eth0\" has answered for 15s"},
 		"prolonged":                        {had, []func(*dhcpv4.DHCPv4) []byte{good}, "192.0.2.50/24"},
 		"refused by another before T2":     {had, []func(*dhcpv4.DHCPv4) []byte{refusing("192.0.2.9"), good}, "192.0.2.50/24"},
 		"prolonged with another":           {had, []func(*dhcpv4.DHCPv4) []byte{answering("192.0.2.66")}, "has answered for 3s"},
@@ -206,10 +206,10 @@ func TestRefusals(t *testing.T) {
 	lan := cnm.Segment{Link: "eth0"}
 	subnet := netip.MustParsePrefix("192.0.2.0/24")
 	for says, r := range map[string]cnm.PoolRequest{
-		"leave IPv6 away":                       {AddressSpace: Space, Segment: lan, IPv6: true},
-		"make a network of local scope":         {Segment: lan},
+		"disable IPv6":                          {AddressSpace: Space, Segment: lan, IPv6: true},
+		"create a network of local scope":       {Segment: lan},
 		"the DHCP server chooses the addresses": {AddressSpace: Space, Segment: lan, Pool: subnet, SubPool: subnet},
-		"the network is on no LAN":              {AddressSpace: Space},
+		"the network is not on a LAN":           {AddressSpace: Space},
 	} {
 		if _, err := m.RequestPool(ctx, r); !errors.Is(err, cnm.Invalid) || !strings.Contains(err.Error(), says) {
 			t.Errorf("got %v, want %q", err, says)

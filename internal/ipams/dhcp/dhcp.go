@@ -32,20 +32,20 @@ func New(sockets cnm.ClientSockets) *IPAM { return &IPAM{sockets} }
 func (*IPAM) AddressSpaces(context.Context) (local, global string, err error) { return Space, "", nil }
 
 func refuse(format string, args ...any) error {
-	return cnm.E(`address manager "dhcp"`, cnm.Invalid, fmt.Errorf(format, args...))
+	return cnm.E(`IPAM driver "dhcp"`, cnm.Invalid, fmt.Errorf(format, args...))
 }
 
 // RequestPool implements cnm.IPAM. A subnet that is not named is that of the first offer of a server, with its gateway.
 func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, error) {
 	switch {
 	case r.IPv6 || r.Pool.Addr().Is6():
-		return cnm.Pool{}, refuse("IPv6 subnet: there is no DHCP for IPv6 here; leave IPv6 away")
+		return cnm.Pool{}, refuse("IPv6 subnet: DHCPv6 is not supported; disable IPv6")
 	case r.AddressSpace != Space:
-		return cnm.Pool{}, refuse("address space %q: there is only %q, for networks of one host; make a network of local scope on each host", r.AddressSpace, Space)
+		return cnm.Pool{}, refuse("address space %q: only %q is supported, for single-host networks; create a network of local scope on each host", r.AddressSpace, Space)
 	case r.SubPool.IsValid():
 		return cnm.Pool{}, refuse("address range %q: the DHCP server chooses the addresses; set the range there", r.SubPool)
 	case r.Segment.Link == "":
-		return cnm.Pool{}, refuse(`the network is on no LAN; use driver "macvlan" or "ipvlan" (in mode l2) with option parent, or "bridge" with the name of a bridge that is there`)
+		return cnm.Pool{}, refuse(`the network is not on a LAN; use driver "macvlan" or "ipvlan" (in mode l2) with option parent, or "bridge" with the name of an existing bridge`)
 	case r.Pool.IsValid() && !r.Pool.Addr().IsUnspecified():
 		return pool(r.Pool), nil
 	}
@@ -73,7 +73,7 @@ func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, er
 
 // advise says what to do where no server tells the subnet.
 func advise(err error) error {
-	return cnm.E(`address manager "dhcp"`, cnm.KindOf(err), fmt.Errorf("learn the subnet: %w; or name it, with its gateway", err))
+	return cnm.E(`IPAM driver "dhcp"`, cnm.KindOf(err), fmt.Errorf("learn the subnet: %w; or name it, with its gateway", err))
 }
 
 func pool(prefix netip.Prefix) cnm.Pool {
@@ -87,7 +87,8 @@ func (*IPAM) ReleasePool(context.Context, string) error { return nil }
 func (*IPAM) RequestAddress(_ context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	switch {
 	case !r.Gateway:
-		return cnm.Address{}, cnm.E(`address manager "dhcp"`, cnm.Unsupported, errors.New("has addresses for containers only, and none for the host or to be kept away; leave auxiliary addresses and the option host_shim away"))
+		return cnm.Address{}, cnm.E(`IPAM driver "dhcp"`, cnm.Unsupported,
+			errors.New("leases addresses for containers only, not for the host or as reservations; omit auxiliary addresses and the option host_shim"))
 	case !r.Address.IsValid():
 		return cnm.Address{}, nil
 	}

@@ -61,5 +61,5 @@ func (*IPAM) ReleaseAddress(context.Context, string, netip.Addr) error { return 
 
 func cannotChoose(op, what string, given fmt.Stringer) error {
 	return cnm.E(op, cnm.Invalid, fmt.Errorf(
-		"%s %q: address manager %q gives none; leave it away, or use another address manager", what, given, Space))
+		"%s %q: IPAM driver %q allocates none; omit it, or use another IPAM driver", what, given, Space))
 }

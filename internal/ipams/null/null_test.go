@@ -51,7 +51,7 @@ func TestRefusals(t *testing.T) {
 		return err
 	}
 	ten := netip.MustParsePrefix("10.0.0.0/8")
-	const tail = `: address manager "null" gives none; leave it away, or use another address manager`
+	const tail = `: IPAM driver "null" allocates none; omit it, or use another IPAM driver`
 	_, addressErr := m.RequestAddress(ctx, cnm.AddressRequest{PoolID: "null/0.0.0.0/0", Address: ten.Addr()})
 	for _, test := range []struct {
 		name string

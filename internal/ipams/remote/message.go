@@ -31,11 +31,11 @@ func validText(text string) bool {
 
 func checkData(data map[string]string) error {
 	if len(data) > mostData {
-		return refuse("there are %d data; want %d at most", len(data), mostData)
+		return refuse("there are %d data entries; want %d at most", len(data), mostData)
 	}
 	for key, value := range data {
 		if len(key) > longestDatum || len(value) > longestDatum {
-			return refuse("datum %.60q: is longer than %d bytes", key, longestDatum)
+			return refuse("data entry %.60q: is longer than %d bytes", key, longestDatum)
 		}
 	}
 	return nil
@@ -44,7 +44,7 @@ func checkData(data map[string]string) error {
 // parsePool checks the answer to a request for a pool.
 func parsePool(reply protocol.RequestPoolReply, r cnm.PoolRequest) (cnm.Pool, error) {
 	if reply.PoolID == "" || !validText(reply.PoolID) {
-		return cnm.Pool{}, refuse("pool %.60q: is no id", reply.PoolID)
+		return cnm.Pool{}, refuse("pool %.60q: is not a valid id", reply.PoolID)
 	}
 	prefix, err := netip.ParsePrefix(reply.Pool)
 	if err != nil || prefix.Addr().Is4In6() {
@@ -53,13 +53,13 @@ func parsePool(reply protocol.RequestPoolReply, r cnm.PoolRequest) (cnm.Pool, er
 	prefix = prefix.Masked()
 	switch asked := r.Pool; {
 	case prefix.Addr().Is6() != wantsIPv6(r):
-		return cnm.Pool{}, refuse("subnet %q: is of the other version of IP", prefix)
+		return cnm.Pool{}, refuse("subnet %q: is of the other address family", prefix)
 	case prefix.Addr().IsLoopback() || prefix.Addr().IsMulticast():
-		return cnm.Pool{}, refuse("subnet %q: no network can have it", prefix)
+		return cnm.Pool{}, refuse("subnet %q: is not valid for a network", prefix)
 	case !automatic(asked) && prefix != asked.Masked():
-		return cnm.Pool{}, refuse("subnet %q: another was asked for, %q", prefix, asked.Masked())
+		return cnm.Pool{}, refuse("subnet %q: differs from the requested %q", prefix, asked.Masked())
 	case asked.IsValid() && prefix.Bits() != asked.Bits():
-		return cnm.Pool{}, refuse("subnet %q: the length asked for is %d", prefix, asked.Bits())
+		return cnm.Pool{}, refuse("subnet %q: the requested length is %d", prefix, asked.Bits())
 	}
 	if err := checkData(reply.Data); err != nil {
 		return cnm.Pool{}, err
@@ -89,7 +89,7 @@ func normaliseGateway(pool cnm.Pool) error {
 		return nil
 	}
 	if err != nil || !pool.Prefix.Contains(gateway.Addr()) || gateway.Bits() < pool.Prefix.Bits() {
-		return refuse("gateway %.60q: is no address in the subnet %q", given, pool.Prefix)
+		return refuse("gateway %.60q: is not an address in the subnet %q", given, pool.Prefix)
 	}
 	pool.Meta[protocol.GatewayAddress] = gateway.String()
 	return nil
@@ -114,9 +114,9 @@ func parseAddress(reply protocol.RequestAddressReply, r cnm.AddressRequest, pool
 	own := prefix.Addr()
 	switch {
 	case own.IsUnspecified() || own.IsLoopback() || own.IsMulticast() || prefix.Bits() == 0:
-		return cnm.Address{}, refuse("address %q: no single host can have it", prefix)
+		return cnm.Address{}, refuse("address %q: is not a valid host address", prefix)
 	case r.Address.IsValid() && own != r.Address.Unmap():
-		return cnm.Address{}, refuse("address %q: another was asked for, %q", prefix, r.Address)
+		return cnm.Address{}, refuse("address %q: differs from the requested %q", prefix, r.Address)
 	case pool.IsValid() && (!pool.Contains(own) || prefix.Bits() < pool.Bits()):
 		return cnm.Address{}, refuse("address %q: is not in the subnet %q", prefix, pool)
 	}

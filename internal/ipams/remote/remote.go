@@ -113,7 +113,7 @@ func (m *IPAM) AddressSpaces(ctx context.Context) (local, global string, err err
 	}
 	for _, space := range []string{reply.LocalDefaultAddressSpace, reply.GlobalDefaultAddressSpace} {
 		if !validText(space) {
-			return "", "", m.wrap("GetDefaultAddressSpaces", refuse("address space %.60q: is no name", space))
+			return "", "", m.wrap("GetDefaultAddressSpaces", refuse("address space %.60q: is not a valid name", space))
 		}
 	}
 	return reply.LocalDefaultAddressSpace, reply.GlobalDefaultAddressSpace, nil
@@ -211,7 +211,7 @@ func (m *IPAM) giveBack(ctx context.Context, err error, name string, request any
 	case err == nil:
 		return undo
 	}
-	return fmt.Errorf("%w; and it could not be given back: %s", err, undo.Error())
+	return fmt.Errorf("%w; releasing it failed: %s", err, undo.Error())
 }
 
 // wrap adds the plugin and the method to an error about an answer.

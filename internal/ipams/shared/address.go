@@ -84,14 +84,14 @@ func (m *IPAM) load(ctx context.Context, poolID string) (*pool, error) {
 	for _, e := range entries {
 		address, err := netip.ParseAddr(strings.TrimPrefix(e.Key, addressKeys+record.Instance+"/"))
 		if err != nil {
-			return nil, cnm.E("", cnm.Internal, fmt.Errorf("key %q: is no address", e.Key))
+			return nil, cnm.E("", cnm.Internal, fmt.Errorf("key %q: is not an address", e.Key))
 		}
 		claimed, err := decodeAddress(e.Key, e.Value)
 		if err != nil {
 			return nil, err
 		}
 		if _, err := replica.RequestAddress(ctx, cnm.AddressRequest{PoolID: poolID, Address: address}); err != nil {
-			return nil, cnm.E("", cnm.Internal, fmt.Errorf("key %q: cannot be: %w", e.Key, err))
+			return nil, cnm.E("", cnm.Internal, fmt.Errorf("key %q: is invalid: %w", e.Key, err))
 		}
 		if m.replays && claimed.Node == m.node && !claimed.Gateway {
 			p.earlier[address] = true
@@ -224,7 +224,7 @@ func (m *IPAM) onPool(ctx context.Context, poolID string, fn func(*pool) error) 
 			return err
 		}
 	}
-	return cnm.E("", cnm.Conflict, fmt.Errorf("pool %q: %w again and again", poolID, errReplaced))
+	return cnm.E("", cnm.Conflict, fmt.Errorf("pool %q: %w repeatedly", poolID, errReplaced))
 }
 
 func (m *IPAM) request(ctx context.Context, p *pool, r cnm.AddressRequest) (cnm.Address, error) {

@@ -76,7 +76,7 @@ type IPAM struct {
 // new address manager that holds nothing, the same on all hosts: usually that of package
 // builtin, with the pools that are configured. Invalid is for a missing node.
 func New(store cnm.Store, replica func() (cnm.IPAM, error), options Options) (*IPAM, error) {
-	const op = "create shared address manager"
+	const op = "create shared IPAM driver"
 	if options.Node == "" || len(options.Node) > longestNode {
 		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("node %q: needs a name of 1 to %d bytes", options.Node, longestNode))
 	}
@@ -227,7 +227,7 @@ func (m *IPAM) replicaWith(ctx context.Context, records []poolRecord) (cnm.IPAM,
 	for _, r := range records {
 		_, err := replica.RequestPool(ctx, cnm.PoolRequest{AddressSpace: m.global, Pool: r.Prefix, SubPool: r.SubPool, Holder: r.Holder})
 		if err != nil {
-			return nil, cnm.E("", cnm.Internal, fmt.Errorf("the store holds pool %q, which cannot be: %w", r.ID, err))
+			return nil, cnm.E("", cnm.Internal, fmt.Errorf("the store holds an invalid pool %q: %w", r.ID, err))
 		}
 	}
 	return replica, nil
