@@ -118,7 +118,7 @@ type jsonFile struct {
 func parseJSON(content []byte) (address, error) {
 	var file jsonFile
 	if err := json.Unmarshal(content, &file); err != nil {
-		return address{}, invalid("is no JSON as it is wanted here: %w", err)
+		return address{}, invalid("is not JSON of the expected form: %w", err)
 	}
 	a, err := parseAddress(file.Addr)
 	if err != nil || file.TLSConfig == nil {

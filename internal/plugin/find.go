@@ -28,7 +28,7 @@ func checkName(name string) error {
 	if ValidName(name) {
 		return nil
 	}
-	return cnm.E("", cnm.Invalid, fmt.Errorf("is no name of a plugin: want 1 to %d letters, digits, '_', '.' and '-', the first a letter or digit", longestName))
+	return cnm.E("", cnm.Invalid, fmt.Errorf("is not a valid plugin name: want 1 to %d letters, digits, '_', '.' and '-', the first a letter or digit", longestName))
 }
 
 // ValidName reports whether a plugin can have the name: 1 to 64 letters, digits, '_', '.'
@@ -93,7 +93,7 @@ func (r *Registry) locate(name string) (source, error) {
 		}
 		looked = append(looked, fmt.Sprintf("%q", c.path))
 	}
-	return source{}, cnm.E("", cnm.NotFound, fmt.Errorf("there is none of %s; start the plugin, or choose another driver", strings.Join(looked, ", ")))
+	return source{}, cnm.E("", cnm.NotFound, fmt.Errorf("found none of %s; start the plugin, or choose another driver", strings.Join(looked, ", ")))
 }
 
 // isNotFolder is for NAME/NAME.sock where NAME is a file.

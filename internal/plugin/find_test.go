@@ -77,7 +77,7 @@ func TestBadNames(t *testing.T) {
 		}
 	}
 	_, err := r.Get(t.Context(), "q", "NetworkDriver")
-	for _, says := range []string{`plugin "q": there is none of "`, "/q.sock", "/q/q.sock", "/q.spec", "/q.json", "start the plugin"} {
+	for _, says := range []string{`plugin "q": found none of "`, "/q.sock", "/q/q.sock", "/q.spec", "/q.json", "start the plugin"} {
 		if !errors.Is(err, cnm.NotFound) || !strings.Contains(err.Error(), says) {
 			t.Errorf("error %v, want the words %q", err, says)
 		}

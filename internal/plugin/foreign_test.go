@@ -185,7 +185,7 @@ func TestForeignThatHangs(t *testing.T) {
 	if _, err := r.Get(ctx, "mesh", "NetworkDriver"); !errors.Is(err, cnm.Timeout) || !errors.Is(err, context.Canceled) {
 		t.Errorf("a caller that has gone: %v", err)
 	}
-	if err := r.Close(); !errors.Is(err, cnm.Timeout) || !strings.Contains(err.Error(), "left behind") {
+	if err := r.Close(); !errors.Is(err, cnm.Timeout) || !strings.Contains(err.Error(), "abandoning it") {
 		t.Errorf("close: %v", err)
 	}
 

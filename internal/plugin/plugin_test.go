@@ -95,8 +95,8 @@ func TestAnswers(t *testing.T) {
 		"conflict":      {409, `{"Err":"no"}`, reply{}, cnm.Exists, `"no"`, false},
 		"501":           {501, `{"Err":"no"}`, reply{}, cnm.Unsupported, `"no"`, false},
 		"no method":     {404, `page not found`, reply{}, cnm.Unsupported, `the plugin has no such method`, false},
-		"a page":        {200, `<html>`, reply{}, cnm.Internal, `does not keep to the protocol`, true},
-		"a list":        {200, `[]`, reply{}, cnm.Internal, `no JSON object`, true},
+		"a page":        {200, `<html>`, reply{}, cnm.Internal, `violates the protocol`, true},
+		"a list":        {200, `[]`, reply{}, cnm.Internal, `not a JSON object`, true},
 		"half":          {200, `{"Text":"a"`, reply{}, cnm.Internal, `cannot be read`, true},
 		"two":           {200, `{"Text":"a"}{"Text":"b"}`, reply{}, cnm.Internal, `cannot be read`, true},
 		"other type":    {200, `{"Text":1}`, reply{}, cnm.Internal, `cannot be read`, true},
@@ -331,7 +331,7 @@ func TestActivation(t *testing.T) {
 		kind   cnm.Kind
 		says   string
 	}{
-		"another type": {func() { p.Answer("Plugin.Activate", `{"Implements":["NetworkDriver"]}`) }, cnm.Unsupported, `is no IpamDriver: it says that it implements ["NetworkDriver"]`},
+		"another type": {func() { p.Answer("Plugin.Activate", `{"Implements":["NetworkDriver"]}`) }, cnm.Unsupported, `does not implement IpamDriver, only ["NetworkDriver"]`},
 		"an error":     {func() { p.Answer("Plugin.Activate", `{"Err":"not today"}`) }, cnm.Internal, `Plugin.Activate: the plugin says "not today"`},
 		"no plugin":    {func() { p.AnswerStatus("Plugin.Activate", 404, ``) }, cnm.Unsupported, `no such method`},
 		"garbage":      {func() { p.Answer("Plugin.Activate", `hello`) }, cnm.Internal, `protocol`},

@@ -105,7 +105,7 @@ func (r *Registry) waitForCalls() error {
 	case <-ended:
 		return nil
 	case <-timer.C:
-		return cnm.E("close the registry of plugins", cnm.Timeout, fmt.Errorf("a call by a client that is not ours has not ended within %s; it is left behind", r.options.CallTimeout))
+		return cnm.E("close the registry of plugins", cnm.Timeout, fmt.Errorf("a call by an external client did not finish within %s; abandoning it", r.options.CallTimeout))
 	}
 }
 

@@ -105,7 +105,7 @@ func Certain(err error) error {
 // garbage returns the error for an answer that does not follow the protocol: the plugin
 // has a defect.
 func garbage(format string, values ...any) error {
-	return Uncertain(cnm.E("", cnm.Internal, fmt.Errorf("the plugin does not keep to the protocol: "+format, values...)))
+	return Uncertain(cnm.E("", cnm.Internal, fmt.Errorf("the plugin violates the protocol: "+format, values...)))
 }
 
 // failed is how plugins report an error: network drivers as Err, address managers as
@@ -136,7 +136,7 @@ func decode(status int, answer []byte, reply any) error {
 		return nil
 	}
 	if answer[0] != '{' {
-		return garbage("the answer is no JSON object: %.40q", answer)
+		return garbage("the answer is not a JSON object: %.40q", answer)
 	}
 	var f failed
 	if err := json.Unmarshal(answer, &f); err != nil {

@@ -169,7 +169,7 @@ func (s *session) require(implements string) error {
 	if slices.Contains(s.implements, implements) {
 		return nil
 	}
-	return unsent{cnm.E("", cnm.Unsupported, fmt.Errorf("is no %s: it says that it implements %q", implements, s.implements))}
+	return unsent{cnm.E("", cnm.Unsupported, fmt.Errorf("does not implement %s, only %q", implements, s.implements))}
 }
 
 // dial connects, and encrypts if the address says so.

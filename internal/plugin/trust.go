@@ -35,7 +35,7 @@ func untrusted(path, format string, values ...any) error {
 // checked is what is used. NotFound means that there is no such file.
 func trusted(path string, want fs.FileMode) (string, fs.FileInfo, error) {
 	if !filepath.IsAbs(path) {
-		return "", nil, cnm.E("", cnm.Invalid, fmt.Errorf("file %q: is no absolute path", path))
+		return "", nil, cnm.E("", cnm.Invalid, fmt.Errorf("file %q: is not an absolute path", path))
 	}
 	w := walk{given: path, at: string(filepath.Separator), ahead: split(path)}
 	for len(w.ahead) > 1 {
@@ -104,7 +104,7 @@ func (w *walk) checkFolder(last bool) error {
 		return err
 	}
 	if !info.IsDir() {
-		return cnm.E("", cnm.NotFound, fmt.Errorf("file %q: %q is no folder", w.given, w.at))
+		return cnm.E("", cnm.NotFound, fmt.Errorf("file %q: %q is not a directory", w.given, w.at))
 	}
 	if !last && info.Mode()&fs.ModeSticky != 0 {
 		return checkOwner(w.at, info)
@@ -114,7 +114,7 @@ func (w *walk) checkFolder(last bool) error {
 
 func (w *walk) finish(want fs.FileMode) (string, fs.FileInfo, error) {
 	if len(w.ahead) != 1 || w.ahead[0] == ".." {
-		return "", nil, cnm.E("", cnm.Invalid, fmt.Errorf("file %q: is a folder", w.given))
+		return "", nil, cnm.E("", cnm.Invalid, fmt.Errorf("file %q: is a directory", w.given))
 	}
 	if err := w.checkFolder(true); err != nil {
 		return "", nil, err
@@ -128,9 +128,9 @@ func (w *walk) finish(want fs.FileMode) (string, fs.FileInfo, error) {
 	case info.Mode()&fs.ModeSymlink != 0:
 		return "", nil, untrusted(w.given, "is a symbolic link; put the file itself there")
 	case info.Mode().Type() != want && want == fs.ModeSocket:
-		return "", nil, cnm.E("", cnm.Invalid, fmt.Errorf("file %q: is no socket", w.given))
+		return "", nil, cnm.E("", cnm.Invalid, fmt.Errorf("file %q: is not a socket", w.given))
 	case info.Mode().Type() != want:
-		return "", nil, cnm.E("", cnm.Invalid, fmt.Errorf("file %q: is no plain file", w.given))
+		return "", nil, cnm.E("", cnm.Invalid, fmt.Errorf("file %q: is not a regular file", w.given))
 	}
 	// A user that may write to a socket can connect to it, and not replace it: a group
 	// is often allowed to.
@@ -154,7 +154,7 @@ func checkOwner(path string, info fs.FileInfo) error {
 	case !ok:
 		return cnm.E("", cnm.Unsupported, fmt.Errorf("file %q: the owner of a file cannot be found out on this system", path))
 	case uid != 0 && uid != os.Geteuid():
-		return untrusted(path, "belongs to user %d; plugins must be root's or our own (user %d): chown it", uid, os.Geteuid())
+		return untrusted(path, "belongs to user %d; plugins must be owned by root or this process's user (user %d): chown it", uid, os.Geteuid())
 	}
 	return nil
 }
@@ -166,9 +166,9 @@ func checkWriters(path string, info fs.FileInfo, group bool) error {
 	_, gid, _ := fileowner.Of(info)
 	switch mode := info.Mode().Perm(); {
 	case mode&writableByOther != 0:
-		return untrusted(path, "all users can write to it (mode %04o), and so pass for a plugin: chmod o-w", mode)
+		return untrusted(path, "all users can write to it (mode %04o), and so impersonate a plugin: chmod o-w", mode)
 	case group && mode&writableByGroup != 0 && gid != 0 && gid != os.Getegid():
-		return untrusted(path, "group %d can write to it (mode %04o), and so pass for a plugin: chmod g-w", gid, mode)
+		return untrusted(path, "group %d can write to it (mode %04o), and so impersonate a plugin: chmod g-w", gid, mode)
 	}
 	return nil
 }

@@ -27,12 +27,12 @@ func TestTrust(t *testing.T) {
 		"as it should be":    {},
 		"socket for a group": {prepare: func(p *plugintest.Plugin) error { return os.Chmod(p.Socket(), 0o660) }},
 		"socket for all": {prepare: func(p *plugintest.Plugin) error { return os.Chmod(p.Socket(), 0o666) }, kind: cnm.Forbidden,
-			says: "p.sock\": all users can write to it (mode 0666), and so pass for a plugin: chmod o-w"},
+			says: "p.sock\": all users can write to it (mode 0666), and so impersonate a plugin: chmod o-w"},
 		"folder for all": {prepare: func(p *plugintest.Plugin) error { return os.Chmod(p.Folder, 0o777) }, kind: cnm.Forbidden, says: "all users can write to it (mode 0777)"},
 		"folder for all, as /tmp": {prepare: func(p *plugintest.Plugin) error { return os.Chmod(p.Folder, 0o777|os.ModeSticky) },
 			kind: cnm.Forbidden, says: "all users can write to it"},
 		"another user's socket": {root: true, prepare: func(p *plugintest.Plugin) error { return os.Chown(p.Socket(), otherUser, 0) }, kind: cnm.Forbidden,
-			says: "belongs to user 12345; plugins must be root's or our own (user 0): chown it"},
+			says: "belongs to user 12345; plugins must be owned by root or this process's user (user 0): chown it"},
 		"another user's folder": {root: true, prepare: func(p *plugintest.Plugin) error { return os.Chown(p.Folder, otherUser, 0) }, kind: cnm.Forbidden, says: "belongs to user 12345"},
 		"folder of a group": {root: true, prepare: func(p *plugintest.Plugin) error {
 			return errors.Join(os.Chown(p.Folder, -1, otherUser), os.Chmod(p.Folder, 0o775))
@@ -69,7 +69,7 @@ func TestTrust(t *testing.T) {
 		}, kind: cnm.Forbidden, says: "above\": belongs to user 12345"},
 		"no socket": {prepare: func(p *plugintest.Plugin) error {
 			return errors.Join(os.Remove(p.Socket()), os.WriteFile(p.Socket(), nil, 0o600))
-		}, kind: cnm.Invalid, says: "is no socket"},
+		}, kind: cnm.Invalid, says: "is not a socket"},
 		"a circle of links": {prepare: func(p *plugintest.Plugin) error {
 			path := filepath.Join(p.Folder, "circle")
 			err := errors.Join(os.Symlink(path, path), os.Remove(p.Socket()), os.WriteFile(filepath.Join(p.Folder, "p.spec"), []byte("unix://"+path+"/p.sock"), 0o600))
@@ -79,7 +79,7 @@ func TestTrust(t *testing.T) {
 			path := filepath.Join(p.Folder, "file")
 			return errors.Join(os.WriteFile(path, nil, 0o600), os.Remove(p.Socket()),
 				os.WriteFile(filepath.Join(p.Folder, "p.spec"), []byte("unix://"+path+"/p.sock"), 0o600))
-		}, kind: cnm.Unavailable, says: "is no folder"},
+		}, kind: cnm.Unavailable, says: "is not a directory"},
 		"spec for all": {prepare: func(p *plugintest.Plugin) error {
 			path := filepath.Join(p.Folder, "p.spec")
 			return errors.Join(os.Rename(p.Socket(), p.Socket()+"2"), os.WriteFile(path, []byte("unix://"+p.Socket()+"2"), 0o600), os.Chmod(path, 0o602))

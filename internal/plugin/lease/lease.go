@@ -338,5 +338,5 @@ func (b *Book) answered(ctx context.Context, key string) error {
 		return nil
 	}
 	delete(b.open, key)
-	return cnm.Wrap("note an answer", b.store.Update(ctx, func(t cnm.Tx) error { return putOpen(t, b.unconfirmed()) }))
+	return cnm.Wrap("record a response", b.store.Update(ctx, func(t cnm.Tx) error { return putOpen(t, b.unconfirmed()) }))
 }

@@ -41,7 +41,7 @@ const ticks = 100
 // callerOf returns the process that asks. It is Unsupported where the connection does not tell, as if the
 // engine is in a PID namespace outside of this process's.
 func callerOf(ctx context.Context) (caller, error) {
-	unknown := cnm.E("look for the engine", cnm.Unsupported, errors.New("the connection does not tell its process"))
+	unknown := cnm.E("look for the engine", cnm.Unsupported, errors.New("cannot identify the connection's peer process"))
 	conn, ok := ctx.Value(connectionKey{}).(*net.UnixConn)
 	if !ok {
 		return caller{}, unknown
@@ -86,7 +86,7 @@ func (c caller) alive(key string) bool {
 func (s *Server) sweep(ctx context.Context) {
 	c, err := callerOf(ctx)
 	if err != nil {
-		s.Log.Debug("what a former engine has left stays", "plugin", s.Name, "error", err)
+		s.Log.Debug("keeping resources left by a previous engine", "plugin", s.Name, "error", err)
 		return
 	}
 	s.sweepFor(ctx, c)
@@ -96,7 +96,7 @@ func (s *Server) sweep(ctx context.Context) {
 func (s *Server) sweepFor(ctx context.Context, c caller) {
 	links, err := s.hostLinks()
 	if err != nil {
-		s.Log.Error("look for what a former engine has left", "plugin", s.Name, "error", err)
+		s.Log.Error("look for resources left by a previous engine", "plugin", s.Name, "error", err)
 		return
 	}
 	v := s.controller.View()
@@ -111,10 +111,10 @@ func (s *Server) sweepFor(ctx context.Context, c caller) {
 			}
 		}
 		if err := s.abandon(ctx, rec); err != nil {
-			s.Log.Error("remove what a former engine has left", "plugin", s.Name, "endpoint", rec.Name, "error", err)
+			s.Log.Error("remove resources left by a previous engine", "plugin", s.Name, "endpoint", rec.Name, "error", err)
 			continue
 		}
-		s.Log.Info("removed what a former engine has left", "plugin", s.Name, "endpoint", rec.Name, "network", rec.NetworkID)
+		s.Log.Info("removed resources left by a previous engine", "plugin", s.Name, "endpoint", rec.Name, "network", rec.NetworkID)
 	}
 }
 

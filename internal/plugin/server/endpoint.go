@@ -150,7 +150,7 @@ func (s *Server) sandboxOf(ep *engine.Endpoint) *engine.Sandbox {
 
 func (s *Server) endpointInfo(ctx context.Context, r *protocol.EndpointRequest) (*protocol.EndpointInfoReply, error) {
 	out := &protocol.EndpointInfoReply{Value: make(map[string]any)}
-	err := s.withEndpoint(ctx, "tell of", r.NetworkID, r.EndpointID, func(_ *engine.Network, ep *engine.Endpoint) error {
+	err := s.withEndpoint(ctx, "inspect", r.NetworkID, r.EndpointID, func(_ *engine.Network, ep *engine.Endpoint) error {
 		if !ep.MAC.IsZero() {
 			out.Value[protocol.MACAddress] = ep.MAC.String()
 		}

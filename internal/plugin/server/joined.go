@@ -50,7 +50,7 @@ func joinedNetwork(r *protocol.CreateNetworkRequest) (string, error) {
 	}
 	for key := range options {
 		if !slices.Contains([]string{optNetwork, optInternal, protocol.LabelEnableIPv4, protocol.LabelEnableIPv6}, key) {
-			return "", invalid("option %q: network %q is there, with the options that it has; leave it away", key, name)
+			return "", invalid("option %q: network %q already exists with its own options; omit it", key, name)
 		}
 	}
 	for _, data := range slices.Concat(r.IPv4Data, r.IPv6Data) {
@@ -75,9 +75,9 @@ func (s *Server) joinNetwork(ctx context.Context, r *protocol.CreateNetworkReque
 	}
 	switch {
 	case n == nil:
-		return cnm.E("", cnm.NotFound, fmt.Errorf("network %q: there is none; make it by dnet network create", name))
+		return cnm.E("", cnm.NotFound, fmt.Errorf("network %q: not found; create it with dnet network create", name))
 	case !slices.Contains([]string{driverBridge, driverOverlay}, n.Driver):
-		return cnm.E("", cnm.Unsupported, fmt.Errorf("network %q: is of driver %q; engines take part in those of %s and %s", name, n.Driver, driverBridge, driverOverlay))
+		return cnm.E("", cnm.Unsupported, fmt.Errorf("network %q: uses driver %q; engines can join only %s and %s networks", name, n.Driver, driverBridge, driverOverlay))
 	case !n.Internal && options[optInternal] != "" && options[optInternal] != "false":
 		return invalid("network %q is not internal; omit --internal, or create it with dnet network create --internal", name)
 	}
@@ -86,7 +86,7 @@ func (s *Server) joinNetwork(ctx context.Context, r *protocol.CreateNetworkReque
 		return err
 	}
 	if before, ok := joined[engineID]; ok && before.ID != n.ID {
-		return cnm.E("", cnm.Exists, errors.New("there is one with that id, which stands for another network; remove it first"))
+		return cnm.E("", cnm.Exists, errors.New("a network with that id already exists and stands for another network; remove it first"))
 	}
 	return s.Leases.SetNetwork(ctx, engineID, n.ID)
 }

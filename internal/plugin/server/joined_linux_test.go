@@ -27,9 +27,9 @@ func TestJoinedNetwork(t *testing.T) {
 			IPv4Data: []protocol.IPAMData{{AddressSpace: "null", Pool: "0.0.0.0/0"}},
 		}
 	}
-	s.refuse(protocol.CreateNetwork, request(1, "none"), `network "none": there is none`)
+	s.refuse(protocol.CreateNetwork, request(1, "none"), `network "none": not found; create it`)
 	s.refuse(protocol.CreateNetwork, request(1, ""), "is empty")
-	s.refuse(protocol.CreateNetwork, request(1, "app", "com.docker.network.driver.mtu"), "leave it away")
+	s.refuse(protocol.CreateNetwork, request(1, "app", "com.docker.network.driver.mtu"), "omit it")
 	s.refuse(protocol.CreateNetwork, request(1, "app", "com.docker.network.internal"), "is not internal")
 	inner, err := s.controller.CreateNetwork(t.Context(), engine.Network{Name: "inner", Driver: "bridge", EnableIPv4: true, Internal: true})
 	ok(t, err)

@@ -33,7 +33,7 @@ func Serve(ctx context.Context, l net.Listener, handler http.Handler, grace time
 	go func() { failed <- s.Serve(l) }()
 	select {
 	case err := <-failed:
-		return cnm.E("answer at unix://"+l.Addr().String(), cnm.Internal, errors.Join(err, s.Close()))
+		return cnm.E("serve at unix://"+l.Addr().String(), cnm.Internal, errors.Join(err, s.Close()))
 	case <-ctx.Done():
 	}
 	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), grace)
@@ -43,7 +43,7 @@ func Serve(ctx context.Context, l net.Listener, handler http.Handler, grace time
 		_ = s.Close()
 	}
 	if err := <-failed; !errors.Is(err, http.ErrServerClosed) {
-		return cnm.E("answer at unix://"+l.Addr().String(), cnm.Internal, err)
+		return cnm.E("serve at unix://"+l.Addr().String(), cnm.Internal, err)
 	}
 	return nil
 }

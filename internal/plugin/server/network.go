@@ -62,7 +62,7 @@ func (s *Server) network(ctx context.Context, id string) (*engine.Network, error
 		return nil, cnm.ErrNoSuchNetwork(id)
 	}
 	if n.Labels[LabelPlugin] != s.Name {
-		return nil, cnm.E(fmt.Sprintf("network %q", id), cnm.Forbidden, fmt.Errorf("was not made by plugin %q", s.Name))
+		return nil, cnm.E(fmt.Sprintf("network %q", id), cnm.Forbidden, fmt.Errorf("was not created by plugin %q", s.Name))
 	}
 	return n, nil
 }
@@ -115,9 +115,9 @@ func (s *Server) createNetwork(ctx context.Context, r *protocol.CreateNetworkReq
 func (s *Server) sameRequest(labels map[string]string, sum string) error {
 	switch {
 	case labels[LabelPlugin] != s.Name:
-		return cnm.E("", cnm.Exists, fmt.Errorf("there is one with that id, which was not made by plugin %q", s.Name))
+		return cnm.E("", cnm.Exists, fmt.Errorf("a network with that id already exists and was not created by plugin %q", s.Name))
 	case labels[LabelRequest] != sum:
-		return cnm.E("", cnm.Exists, errors.New("there is one with that id, which was made with other settings; remove it first"))
+		return cnm.E("", cnm.Exists, errors.New("a network with that id already exists with other settings; remove it first"))
 	}
 	return nil
 }

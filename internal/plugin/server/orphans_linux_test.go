@@ -206,7 +206,7 @@ func TestSocket(t *testing.T) {
 	if _, err := os.Stat(path); err != nil {
 		t.Errorf("another's file was removed: %v", err)
 	}
-	if _, err := socket.Listen(path); err == nil || !strings.Contains(err.Error(), "no socket") {
+	if _, err := socket.Listen(path); err == nil || !strings.Contains(err.Error(), "not a socket") {
 		t.Errorf("in place of a file: %v", err)
 	}
 	ok(t, os.Chown(folder, 1000, 0))
@@ -215,7 +215,7 @@ func TestSocket(t *testing.T) {
 	}
 	ok(t, os.Chown(folder, 0, 0))
 	ok(t, os.Chmod(folder, 0o777))
-	if _, err := socket.Listen(filepath.Join(folder, "other.sock")); err == nil || !strings.Contains(err.Error(), "others than its owner may change it") {
+	if _, err := socket.Listen(filepath.Join(folder, "other.sock")); err == nil || !strings.Contains(err.Error(), "is writable by group or others") {
 		t.Errorf("in a folder for everybody: %v", err)
 	}
 }

@@ -98,7 +98,7 @@ func TestEachMethod(t *testing.T) {
 		},
 		protocol.DeleteNetwork:  {{`{` + id + `}`, "{}", ""}},
 		protocol.CreateEndpoint: {{`{` + ids + `}`, "", `create endpoint "e1": ` + notFound}},
-		protocol.EndpointInfo:   {{`{` + ids + `}`, "", `tell of endpoint "e1": ` + notFound}},
+		protocol.EndpointInfo:   {{`{` + ids + `}`, "", `inspect endpoint "e1": ` + notFound}},
 		protocol.DeleteEndpoint: {{`{` + ids + `}`, "{}", ""}},
 		protocol.Join:           {{`{` + ids + `}`, "", `join endpoint "e1": ` + notFound}},
 		protocol.Leave:          {{`{` + ids + `}`, "{}", ""}},

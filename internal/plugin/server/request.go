@@ -52,7 +52,7 @@ func (s *Server) find(req *http.Request) (method, error) {
 		return nil, refusal{cnm.E(fmt.Sprintf("method %q", name), cnm.NotFound, errors.New("the plugin does not have it")), http.StatusNotFound}
 	}
 	if req.Method != http.MethodPost {
-		return nil, refusal{invalid("method %q: is asked with %s; want POST", name, req.Method), http.StatusMethodNotAllowed}
+		return nil, refusal{invalid("method %q: called with %s; want POST", name, req.Method), http.StatusMethodNotAllowed}
 	}
 	return m, nil
 }
@@ -80,7 +80,7 @@ func decode(body []byte, into any) error {
 	err := decoder.Decode(into)
 	if err == nil {
 		if _, more := decoder.Token(); !errors.Is(more, io.EOF) {
-			err = errors.New("there is more behind the JSON object")
+			err = errors.New("unexpected data after the JSON object")
 		}
 	}
 	if err != nil {

@@ -195,6 +195,6 @@ func (s *Server) acknowledge(ctx context.Context, w http.ResponseWriter, a ackno
 		note = a.lost
 	}
 	if err := note(ctx); err != nil {
-		s.Log.Error("note an answer to the engine", "plugin", s.Name, "error", err)
+		s.Log.Error("record a response to the engine", "plugin", s.Name, "error", err)
 	}
 }

@@ -189,7 +189,7 @@ func TestLife(t *testing.T) {
 		s.restart()
 	}
 	other := bridgeRequest(1, nil)
-	s.refuse(protocol.CreateNetwork, other, "was made with other settings; remove it first")
+	s.refuse(protocol.CreateNetwork, other, "already exists with other settings; remove it first")
 
 	var made, again protocol.CreateEndpointReply
 	ep := endpointRequest(1, 1, "10.1.0.7/24")
@@ -278,13 +278,13 @@ func TestForeign(t *testing.T) {
 	ok(t, err)
 	ep, err := s.controller.CreateEndpoint(t.Context(), cnm.Endpoint{Name: endpointID(1), NetworkID: n.ID})
 	ok(t, err)
-	s.refuse(protocol.CreateNetwork, bridgeRequest(1, nil), `was not made by plugin "dnet"`)
-	s.refuse(protocol.DeleteNetwork, &protocol.DeleteNetworkRequest{NetworkID: networkID(1)}, `was not made by plugin "dnet"`)
-	s.refuse(protocol.CreateEndpoint, endpointRequest(1, 2, ""), `was not made by plugin "dnet"`)
+	s.refuse(protocol.CreateNetwork, bridgeRequest(1, nil), `was not created by plugin "dnet"`)
+	s.refuse(protocol.DeleteNetwork, &protocol.DeleteNetworkRequest{NetworkID: networkID(1)}, `was not created by plugin "dnet"`)
+	s.refuse(protocol.CreateEndpoint, endpointRequest(1, 2, ""), `was not created by plugin "dnet"`)
 	for _, method := range []string{protocol.DeleteEndpoint, protocol.Leave, protocol.EndpointInfo, protocol.RevokeConnectivity} {
-		s.refuse(method, name(1, 1), `was not made by plugin "dnet"`)
+		s.refuse(method, name(1, 1), `was not created by plugin "dnet"`)
 	}
-	s.refuse(protocol.Join, joinRequest(1, 1, ""), `was not made by plugin "dnet"`)
+	s.refuse(protocol.Join, joinRequest(1, 1, ""), `was not created by plugin "dnet"`)
 	var reply manage.PruneReply
 	s.call(manage.Prune, manage.PruneRequest{Age: 1}, &reply)
 	if len(reply.Removed) > 0 {

@@ -82,14 +82,14 @@ func probe(path string) error {
 	case err != nil:
 		return cnm.E("", cnm.Forbidden, err)
 	case info.Mode().Type() != fs.ModeSocket:
-		return cnm.E("", cnm.Exists, errors.New("there is a file that is no socket; remove it, or choose another name"))
+		return cnm.E("", cnm.Exists, errors.New("the file exists and is not a socket; remove it, or choose another name"))
 	}
 	conn, err := net.Dial("unix", path)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return nil
 	case err != nil:
-		return cnm.E("", cnm.Unavailable, fmt.Errorf("the socket that is there cannot be tried: %w", err))
+		return cnm.E("", cnm.Unavailable, fmt.Errorf("cannot probe the existing socket: %w", err))
 	}
 	_ = conn.Close()
 	return cnm.E("", cnm.Exists, errors.New("a plugin of that name is running; stop it, or choose another name"))
@@ -108,11 +108,11 @@ func makeFolder(path string) error {
 		return cnm.E("", cnm.Forbidden, err)
 	}
 	if uid, _, ok := fileowner.Of(info); ok && uid != 0 && uid != os.Geteuid() {
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("folder %q: belongs to user %d, who could put another socket there; chown it", path, uid))
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("directory %q: belongs to user %d, who could put another socket there; chown it", path, uid))
 	}
 	const others = 0o022
 	if !info.IsDir() || info.Mode().Perm()&others != 0 {
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("folder %q: others than its owner may change it; chmod go-w it", path))
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("directory %q: is writable by group or others; chmod go-w it", path))
 	}
 	return nil
 }
