@@ -66,7 +66,7 @@ func checkPrefix(prefix string) error {
 	}
 	for element := range strings.SplitSeq(prefix, "/") {
 		if element == "" || strings.Trim(element, ".") == "" {
-			return fmt.Errorf("element %q is no name", element)
+			return fmt.Errorf("element %q is not a valid name", element)
 		}
 	}
 	for _, r := range prefix {
@@ -90,7 +90,7 @@ func withPort(server string, port int) (string, error) {
 		return "", errors.New("names no server")
 	}
 	if strings.ContainsAny(host, " \t\r\n@?#%[]") {
-		return "", fmt.Errorf("server %q: is no name of a host", server)
+		return "", fmt.Errorf("server %q: is not a valid host name", server)
 	}
 	if n, err := strconv.ParseUint(given, 10, 16); err != nil || n == 0 {
 		return "", fmt.Errorf("server %q: port %q is not from 1 to 65535", server, given)

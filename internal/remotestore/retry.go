@@ -120,7 +120,7 @@ func (o Options) Race(ctx context.Context, store string, attempt func(context.Co
 			return err
 		}
 		if n >= longestLogged && n&(n-1) == 0 {
-			o.Log.Info("store: others keep changing the same entries; trying on", "store", store, "tries", n,
+			o.Log.Info("store: repeated write conflicts; retrying", "store", store, "tries", n,
 				"for", time.Since(start).Round(time.Millisecond))
 		}
 		if pause(ctx, n, firstConflictPause, lastConflictPause) != nil {

@@ -277,7 +277,7 @@ func (s *Store) findOutcome(ctx context.Context, st *state, id string) (made boo
 		}
 		known := false
 		if made, known = h.made(id, st.head); !known {
-			return cnm.E(s.name, cnm.Internal, errors.New("too many others have followed, or the store was begun anew"))
+			return cnm.E(s.name, cnm.Internal, errors.New("too many commits have followed, or the store was reset"))
 		}
 		return nil
 	})

@@ -155,7 +155,7 @@ func recoverDamage(op, path string, err *error) {
 
 func damaged(op, path, what string) error {
 	return cnm.E(op, cnm.Internal, fmt.Errorf(
-		"the file is damaged (%s); it was left as it is: move %q aside to begin anew, or put a copy back", what, path))
+		"the file is damaged (%s); it was left as it is: move %q aside to start empty, or restore a backup", what, path))
 }
 
 // storeError classifies what bbolt and the file system return.

@@ -60,7 +60,7 @@ func (s *Store) enter(ctx context.Context) error {
 	case <-ctx.Done():
 		return remotestore.Interrupted(ctx, s.name)
 	case <-timeout.C:
-		return cnm.E(s.name, cnm.Unavailable, fmt.Errorf("%d commits before this one wait for an answer; check that its servers run and can be reached", mostCommits))
+		return cnm.E(s.name, cnm.Unavailable, fmt.Errorf("%d earlier commits are waiting for a response; check that its servers run and can be reached", mostCommits))
 	}
 }
 
@@ -344,7 +344,7 @@ func (s *Store) forgetSlots(client *clientv3.Client) {
 		if _, err := client.Txn(ctx).Then(deletions...).Commit(); code(err) == codes.PermissionDenied {
 			return // this host may have given up its place in the store just now
 		} else if err != nil {
-			s.options.Log.Info("store: keys of this process stay behind", "store", s.name, "error", err)
+			s.options.Log.Info("store: cannot delete this process's keys", "store", s.name, "error", err)
 			return
 		}
 	}

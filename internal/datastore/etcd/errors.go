@@ -33,7 +33,7 @@ func (s *Store) wrap(err error) error {
 	case errors.Is(err, rpctypes.ErrNoSpace) && s.options.Servers != nil:
 		return cnm.E(s.name, cnm.Exhausted, fmt.Errorf("%w: the members are compacting their data; try again, or see: dnet doctor", err))
 	case errors.Is(err, rpctypes.ErrNoSpace):
-		return cnm.E(s.name, cnm.Exhausted, fmt.Errorf("%w: the servers take no writes; compact and defragment them, then run: etcdctl alarm disarm", err))
+		return cnm.E(s.name, cnm.Exhausted, fmt.Errorf("%w: the servers accept no writes; compact and defragment them, then run: etcdctl alarm disarm", err))
 	case errors.Is(err, rpctypes.ErrAuthFailed), errors.Is(err, rpctypes.ErrPermissionDenied), errors.Is(err, rpctypes.ErrUserEmpty),
 		errors.Is(err, rpctypes.ErrAuthNotEnabled):
 		return cnm.E(s.name, cnm.Forbidden, fmt.Errorf("%w; check the user name, the password and the user's roles", err))

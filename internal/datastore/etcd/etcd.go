@@ -263,7 +263,7 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 
 // errForgotten says that the servers no longer have the revision that is being read.
 // It is not to be changed.
-var errForgotten = errors.New("the servers have forgotten the state that was being read (compaction or restore); try again")
+var errForgotten = errors.New("the revision being read is no longer available (compaction or restore); try again")
 
 // reader reads at the revision of its first request.
 type reader struct {

@@ -163,7 +163,7 @@ func (w *watch) open(ctx, attempt context.Context, client *clientv3.Client) (_ p
 func (w *watch) compare(listed *clientv3.GetResponse) []cnm.StoreChange {
 	before, header := w.known, listed.Header
 	if before != nil && (header.ClusterId != w.cluster || header.Revision < w.revision) {
-		w.store.options.Log.Warn("store was restored or replaced; its content is read again", "store", w.store.name, "prefix", w.prefix)
+		w.store.options.Log.Warn("store was restored or replaced; reloading", "store", w.store.name, "prefix", w.prefix)
 	}
 	w.known, w.cluster, w.revision = make(map[string]version, len(listed.Kvs)), header.ClusterId, header.Revision
 	var out []cnm.StoreChange

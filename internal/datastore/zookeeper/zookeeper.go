@@ -61,7 +61,7 @@ func Open(address string, options Options) (*versioned.Store, error) {
 		return nil, cnm.Wrap(op, err)
 	}
 	if first, _, _ := strings.Cut(parsed.Prefix, "/"); first == "zookeeper" {
-		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("prefix %q: is ZooKeeper's own; choose another", parsed.Prefix))
+		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("prefix %q: is reserved by ZooKeeper; choose another", parsed.Prefix))
 	}
 	s := &server{
 		name: fmt.Sprintf("zookeeper store %q", parsed), root: "/" + parsed.Prefix, servers: parsed.Servers, options: options,
