@@ -120,7 +120,7 @@ func TestExternalKeyRefusals(t *testing.T) {
 		"no namespace":        {"mine", "/etc/passwd", c.ID(), cnm.Forbidden, "not a network namespace"},
 		"other namespace":     {"mine", fmt.Sprintf("/proc/%d/ns/uts", os.Getpid()), c.ID(), cnm.Forbidden, "not a network namespace"},
 		"the host's own":      {"mine", s.Host, c.ID(), cnm.Forbidden, "host's own namespace"},
-		"one that stands for": {"mine", "/proc/self/ns/net", c.ID(), cnm.Invalid, "by its number"},
+		"one that stands for": {"mine", "/proc/self/ns/net", c.ID(), cnm.Invalid, "by its PID"},
 		"relative":            {"mine", "ns", c.ID(), cnm.Invalid, "absolute"},
 		"no key":              {"mine", "", c.ID(), cnm.Invalid, "empty"},
 		"no container":        {"", own.Key(), c.ID(), cnm.Invalid, "empty"},

@@ -45,7 +45,7 @@ func Serve(ctx context.Context, listener *net.UnixListener, set func(context.Con
 			return
 		case err != nil:
 			<-room
-			log.Error("take keys of sandboxes", "error", err)
+			log.Error("accept sandbox keys", "error", err)
 			select { // such as too many open files, which is temporary
 			case <-ctx.Done():
 			case <-time.After(time.Second):
@@ -103,7 +103,7 @@ func Listen(path string) (*net.UnixListener, error) {
 		return nil, fileError(op, err)
 	}
 	if info, err := os.Lstat(folder); err != nil || !info.IsDir() {
-		return nil, cnm.E(op, cnm.Exists, errors.Join(err, fmt.Errorf("%q is not a folder; remove it", folder)))
+		return nil, cnm.E(op, cnm.Exists, errors.Join(err, fmt.Errorf("%q is not a directory; remove it", folder)))
 	}
 	if err := os.Chmod(folder, 0o700); err != nil {
 		return nil, fileError(op, err)
@@ -142,7 +142,7 @@ func removeDeadSocket(path string) error {
 		return fileError("", err)
 	}
 	if info.Mode().Type() != fs.ModeSocket {
-		return cnm.E("", cnm.Exists, errors.New("there is a file that is no socket; remove it"))
+		return cnm.E("", cnm.Exists, errors.New("the file exists and is not a socket; remove it"))
 	}
 	conn, err := net.Dial("unix", path)
 	if err == nil {

@@ -70,7 +70,7 @@ func (r Request) Check() error {
 	// The path is followed by another process than the one that wrote it.
 	for _, self := range []string{"/proc/self", "/proc/thread-self"} {
 		if clean := filepath.Clean(r.Key); clean == self || strings.HasPrefix(clean, self+"/") {
-			return invalid("key %q: stands for the controller there; name the process by its number", r.Key)
+			return invalid("key %q: would refer to the controller's own process; name the process by its PID", r.Key)
 		}
 	}
 	return nil
@@ -92,7 +92,7 @@ func Read(from io.Reader) (Request, error) {
 	case limited.N <= 0:
 		return Request{}, invalid("request: is larger than %d bytes", largestRequest)
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return Request{}, cnm.E("request", cnm.Timeout, errors.New("did not come to its end in time"))
+		return Request{}, cnm.E("request", cnm.Timeout, errors.New("was not completed in time"))
 	default:
 		return Request{}, cnm.E("request", cnm.Invalid, err)
 	}
