@@ -140,9 +140,9 @@ func (h *host) attach(ctx context.Context, network string, address netip.Addr) (
 	}
 	h.detach(context.WithoutCancel(ctx), task)
 	if address.IsValid() {
-		return nil, refusal{http.StatusConflict, fmt.Errorf("the manager has not given address %s within %s: another container may have it", address, attachTime)}
+		return nil, refusal{http.StatusConflict, fmt.Errorf("the manager has not assigned address %s within %s: another container may have it", address, attachTime)}
 	}
-	return nil, refusal{http.StatusServiceUnavailable, fmt.Errorf("the manager has given no address within %s: the subnet may be full, or this host drained or paused; "+
+	return nil, refusal{http.StatusServiceUnavailable, fmt.Errorf("the manager has assigned no address within %s: the subnet may be full, or this host drained or paused; "+
 		"see `docker network inspect` and `docker node ls` there", attachTime)}
 }
 
@@ -160,6 +160,6 @@ func (h *host) detach(ctx context.Context, task string) {
 	if status.Code(err) == codes.NotFound { // an earlier life has done it
 		h.attachments.remove(task)
 	} else if err != nil && ctx.Err() == nil {
-		h.log.Warn("give an address back to the swarm; it is tried again", "task", task, "error", err)
+		h.log.Warn("cannot release an address to the swarm; retrying", "task", task, "error", err)
 	}
 }

@@ -96,7 +96,7 @@ func (h *host) compare(ctx context.Context, before map[string]bool) (missing map
 
 func (h *host) attachAgain(ctx context.Context, ep httpapi.Endpoint, address netip.Addr) {
 	if _, err := h.attach(ctx, ep.NetworkID, address); err != nil {
-		h.log.Error("the swarm may give the address of a container to another one; start the container anew",
+		h.log.Error("the swarm may assign a container's address to another container; restart the container",
 			"container", ep.Container, "address", address, "network", ep.Network, "error", err)
 	}
 }

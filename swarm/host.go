@@ -70,9 +70,9 @@ func (s settings) run(ctx context.Context, join joining) error {
 	_, err := os.Stat(s.certificate())
 	switch joined := err == nil; {
 	case joined && join.token != "":
-		return errors.New("this host is in a swarm already: `dnet-swarm run` takes part in it, and `dnet-swarm leave` leaves it")
+		return errors.New("this host is already in a swarm: reconnect with `dnet-swarm run`, or leave with `dnet-swarm leave`")
 	case !joined && join.token == "":
-		return errors.New("this host is in no swarm: join one by `dnet-swarm join`")
+		return errors.New("this host is not in a swarm: join one with `dnet-swarm join`")
 	}
 	h := &host{log: s.logger(), news: make(chan struct{}, 1), freed: make(chan struct{}, 1), left: make(chan struct{})}
 	if h.address, err = s.own(); err != nil {
@@ -146,7 +146,7 @@ func (s settings) serve(ctx context.Context, h *host, security *ca.SecurityConfi
 	if asked {
 		return nil
 	}
-	return fmt.Errorf("take part in the swarm: %w", err)
+	return fmt.Errorf("connect to the swarm: %w", err)
 }
 
 // answer answers the daemon until ctx is done.
@@ -202,7 +202,7 @@ func (h *host) follow(ctx context.Context) {
 		}
 		err := h.tell(ctx)
 		if text := fmt.Sprint(err); err != nil && text != logged && ctx.Err() == nil {
-			h.log.Error("tell the daemon of the swarm; it is tried again", "error", err)
+			h.log.Error("cannot notify the daemon of the swarm; retrying", "error", err)
 			logged = text
 		} else if err == nil {
 			logged = ""

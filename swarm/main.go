@@ -97,7 +97,7 @@ func (s settings) own() (netip.Addr, error) {
 	}
 	address, err := netip.ParseAddr(s.address)
 	if err != nil {
-		return address, fmt.Errorf("flag --advertise-addr: %q is no IP address", s.address)
+		return address, fmt.Errorf("flag --advertise-addr: %q is not an IP address", s.address)
 	}
 	return address, nil
 }

@@ -65,7 +65,7 @@ func method[Request any](h *host, mux *http.ServeMux, name string, do func(conte
 		}
 		w.Header().Set("Content-Type", protocol.ContentType)
 		if err != nil {
-			h.log.Warn("a question of the daemon", "method", name, "error", err)
+			h.log.Warn("request from the daemon failed", "method", name, "error", err)
 			refused := refusal{status: http.StatusInternalServerError}
 			errors.As(err, &refused)
 			w.WriteHeader(refused.status)
@@ -83,7 +83,7 @@ func (h *host) findNetwork(ctx context.Context, in protocol.FindNetworkRequest) 
 	case codes.NotFound:
 		return protocol.FindNetworkReply{Reason: "there is no such network"}, nil
 	case codes.PermissionDenied:
-		return protocol.FindNetworkReply{Reason: "the network is for services only; make it with `docker network create --attachable`"}, nil
+		return protocol.FindNetworkReply{Reason: "the network is for services only; create it with `docker network create --attachable`"}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -92,10 +92,10 @@ func (h *host) findNetwork(ctx context.Context, in protocol.FindNetworkRequest) 
 	n := given.network
 	out := protocol.FindNetworkReply{ID: n.ID, Name: n.Spec.Annotations.Name, Internal: n.Spec.Internal, Options: overlayOptions(n)}
 	if n.DriverState == nil || n.DriverState.Name != "overlay" {
-		return protocol.FindNetworkReply{Reason: "the network is none of the driver overlay"}, nil
+		return protocol.FindNetworkReply{Reason: "the network is not an overlay network"}, nil
 	}
 	if n.IPAM != nil && len(n.IPAM.Configs) > 1 {
-		return protocol.FindNetworkReply{Reason: "the network has several subnets, and this host can be in networks with one only"}, nil
+		return protocol.FindNetworkReply{Reason: "the network has several subnets; this host supports only networks with one"}, nil
 	}
 	if n.IPAM != nil {
 		for _, config := range n.IPAM.Configs {
@@ -123,7 +123,7 @@ func overlayOptions(n *api.Network) map[string]string {
 func requestPool(_ context.Context, in protocol.RequestPoolRequest) (any, error) {
 	network := in.Options["network"]
 	if network == "" || in.Pool == "" {
-		return nil, errors.New("address manager " + plugin + " is for networks of the swarm: use one by its name, and do not create it")
+		return nil, errors.New("IPAM driver " + plugin + " is for networks of the swarm: use one by its name, and do not create it")
 	}
 	return protocol.RequestPoolReply{PoolID: network + "/" + in.Pool, Pool: in.Pool}, nil
 }
@@ -133,7 +133,7 @@ func (h *host) requestAddress(ctx context.Context, in protocol.RequestAddressReq
 	network, subnet, _ := strings.Cut(in.PoolID, "/")
 	pool, err := netip.ParsePrefix(subnet)
 	if err != nil {
-		return nil, fmt.Errorf("pool %q: is none of a network of the swarm", in.PoolID)
+		return nil, fmt.Errorf("pool %q: does not belong to a swarm network", in.PoolID)
 	}
 	var wanted netip.Addr
 	if in.Address != "" {

@@ -47,7 +47,7 @@ func (s settings) enter(ctx context.Context, join joining, managers *connectionb
 	}
 	security, stop, err := ca.LoadSecurityConfig(ctx, root, keys, false)
 	if err != nil {
-		err = fmt.Errorf("certificate of this host: %w; if it has expired, leave by `dnet-swarm leave --force`, and join again", err)
+		err = fmt.Errorf("certificate of this host: %w; if it has expired, leave with `dnet-swarm leave --force`, and join again", err)
 	}
 	return security, stop, err
 }
@@ -98,14 +98,14 @@ func (h *host) keepCertificate(ctx context.Context, security *ca.SecurityConfig,
 				return
 			}
 			if update.Err != nil {
-				h.log.Warn("renew the certificate; it is tried again", "error", update.Err)
+				h.log.Warn("cannot renew the certificate; retrying", "error", update.Err)
 			}
 		case change := <-changes:
 			if n := change.Node; n != nil && n.Certificate.Status.State == api.IssuanceStateRotate {
 				renewer.Renew()
 			}
 			if n := change.Node; n != nil && n.Spec.DesiredRole == api.NodeRoleManager {
-				h.log.Error("a manager has promoted this host, which has no data of managers and stays a worker; join again for `docker node ls` to say so")
+				h.log.Error("this host was promoted to manager, but has no manager state and stays a worker; join again to correct `docker node ls`")
 			}
 			if change.RootCert == nil || bytes.Equal(change.RootCert, security.RootCA().Certs) {
 				continue
@@ -115,7 +115,7 @@ func (h *host) keepCertificate(ctx context.Context, security *ca.SecurityConfig,
 				err = errors.Join(security.UpdateRootCA(&root), ca.SaveRootCA(root, authority))
 			}
 			if err != nil {
-				h.log.Error("follow the swarm to its new authority; join again if the managers do not answer", "error", err)
+				h.log.Error("cannot follow the swarm's CA rotation; join again if the managers do not answer", "error", err)
 			}
 		}
 	}
@@ -134,7 +134,7 @@ func (s settings) knownManagers() (known []api.Peer, err error) {
 		err = errors.New("there are none")
 	}
 	if err != nil {
-		err = fmt.Errorf("managers of the swarm: %w; leave by `dnet-swarm leave --force`, and join again", err)
+		err = fmt.Errorf("managers of the swarm: %w; leave with `dnet-swarm leave --force`, and join again", err)
 	}
 	return known, err
 }
