@@ -22,7 +22,7 @@ const mostLinks = 40
 // symbolic links among its folders, as /var/run often is one. A link that belongs to a user
 // other than root and the caller is Invalid.
 func Resolve(path string) (string, error) {
-	op := fmt.Sprintf("find the folder of %q", path)
+	op := fmt.Sprintf("resolve the directory of %q", path)
 	absolute, err := filepath.Abs(path)
 	if err != nil {
 		return "", wrap(op, err)
@@ -44,7 +44,7 @@ func Resolve(path string) (string, error) {
 		return "", wrap(op, err)
 	}
 	if found, err := os.Stat(filepath.Dir(real)); err != nil || !os.SameFile(given, found) {
-		return "", wrap(op, fmt.Errorf("%w: it leads out of the files that this process sees; name a folder of the host", syscall.EINVAL))
+		return "", wrap(op, fmt.Errorf("%w: it resolves outside this process's file system; use a directory on the host", syscall.EINVAL))
 	}
 	return real, nil
 }
