@@ -52,7 +52,7 @@ const workerUnit = "worker"
 func New() (*Authority, error) {
 	public, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
-		return nil, cnm.E("make a cluster's authority", cnm.Internal, err)
+		return nil, cnm.E("create cluster CA", cnm.Internal, err)
 	}
 	// It signs connections, too: a host that joins talks to the owner of the authority's key, and to nobody else.
 	template := &x509.Certificate{
@@ -77,7 +77,7 @@ func Load(certificate, key []byte) (*Authority, error) {
 		return nil, err
 	}
 	if !private.Public().(ed25519.PublicKey).Equal(parsed.PublicKey) {
-		return nil, cnm.E("key of the cluster's authority", cnm.Invalid, errors.New("does not belong to its certificate"))
+		return nil, cnm.E("cluster CA key", cnm.Invalid, errors.New("does not match its certificate"))
 	}
 	return &Authority{certificate: parsed, key: private}, nil
 }
@@ -131,13 +131,13 @@ func ClientTLS(authority Fingerprint) *tls.Config {
 
 // ErrStranger is what a connection with ClientTLS ends with if the server has another authority.
 // It is not to be changed.
-var ErrStranger = errors.New("the server is not the one that the token is of")
+var ErrStranger = errors.New("the server does not match the join token")
 
 // Request makes a key for a host, and what Issue makes a certificate of.
 func Request() (request, key []byte, err error) {
 	_, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
-		return nil, nil, cnm.E("make a host's key", cnm.Internal, err)
+		return nil, nil, cnm.E("generate host key", cnm.Internal, err)
 	}
 	if key, err = keyPEM(private); err != nil {
 		return nil, nil, err
@@ -154,7 +154,7 @@ func RequestAgain(key []byte) (request []byte, err error) {
 	}
 	der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, private)
 	if err != nil {
-		return nil, cnm.E("ask for a host's certificate", cnm.Internal, err)
+		return nil, cnm.E("create host certificate request", cnm.Internal, err)
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: requestType, Bytes: der}), nil
 }
@@ -173,13 +173,13 @@ func Owner(certificate *x509.Certificate) (Host, error) {
 			return Host{ID: certificate.Subject.CommonName, Address: address.Unmap(), Worker: worker}, nil
 		}
 	}
-	return Host{}, cnm.E("certificate", cnm.Invalid, errors.New("is not one of a host"))
+	return Host{}, cnm.E("certificate", cnm.Invalid, errors.New("is not a host certificate"))
 }
 
 // Issue signs a host's certificate, for its servers and its clients. The request proves that the host has the key;
 // what else it says is not looked at.
 func (a *Authority) Issue(request []byte, h Host) (certificate []byte, err error) {
-	const op = "sign a host's certificate"
+	const op = "sign host certificate"
 	der, err := decode(request, requestType)
 	if err != nil {
 		return nil, cnm.E(op, cnm.Invalid, err)
@@ -190,7 +190,7 @@ func (a *Authority) Issue(request []byte, h Host) (certificate []byte, err error
 	}
 	public, ok := asked.PublicKey.(ed25519.PublicKey)
 	if !ok {
-		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("the key is a %T; want one of Ed25519", asked.PublicKey))
+		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("the key is a %T; want an Ed25519 key", asked.PublicKey))
 	}
 	if err := asked.CheckSignature(); err != nil {
 		return nil, cnm.E(op, cnm.Invalid, err)
@@ -269,7 +269,7 @@ func parseKey(text []byte) (ed25519.PrivateKey, error) {
 	}
 	key, ok := parsed.(ed25519.PrivateKey)
 	if !ok {
-		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("is a %T; want one of Ed25519", parsed))
+		return nil, cnm.E(op, cnm.Invalid, fmt.Errorf("is a %T; want an Ed25519 key", parsed))
 	}
 	return key, nil
 }

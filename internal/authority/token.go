@@ -65,7 +65,7 @@ func ParseToken(text string) (t Token, err error) {
 	}
 	authority, secret, _ := strings.Cut(rest, "-")
 	if !parsePart(authority, t.Authority[:]) || !parsePart(secret, t.Secret[:]) {
-		return Token{}, cnm.E(op, cnm.Invalid, errors.New(`is not whole, or was changed; copy the whole line that "dnet cluster token" prints`))
+		return Token{}, cnm.E(op, cnm.Invalid, errors.New(`is truncated or altered; copy the whole line that "dnet cluster token" prints`))
 	}
 	return t, nil
 }
