@@ -42,7 +42,7 @@ func (m *Membership) Follow(ctx context.Context, changed func(Change)) {
 	for change, err := range m.Watcher.Watch(ctx) {
 		if err != nil {
 			if !failing {
-				m.Log.Warn("discovery of nodes; the nodes that are known still hold", "error", err)
+				m.Log.Warn("node discovery failed; keeping the known nodes", "error", err)
 			}
 			failing = true
 			continue
@@ -56,7 +56,7 @@ func (m *Membership) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deregisterTime)
 	defer cancel()
 	if err := errors.Join(m.Registry.Close(ctx), m.Store.Close()); err != nil {
-		m.Log.Warn("discovery of nodes: the end", "error", err)
+		m.Log.Warn("node discovery: shutdown failed", "error", err)
 	}
 }
 
@@ -70,7 +70,7 @@ func (m *Membership) register(ctx context.Context) {
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		m.Log.Warn("discovery of nodes: make this one known; it is tried again", "error", err)
+		m.Log.Warn("node discovery: cannot register this node; retrying", "error", err)
 		select {
 		case <-ctx.Done():
 			return

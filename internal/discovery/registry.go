@@ -83,7 +83,7 @@ type heart struct {
 func New(store cnm.Store, options Options) (*Registry, error) {
 	options, err := options.complete()
 	if err != nil {
-		return nil, cnm.Wrap("discovery of nodes", err)
+		return nil, cnm.Wrap("node discovery", err)
 	}
 	return &Registry{store: store, options: options, beats: make(map[Node]*heart)}, nil
 }
@@ -173,7 +173,7 @@ func (r *Registry) live(ctx context.Context, node Node, h *heart) {
 			return
 		}
 		if err != nil && !failing {
-			r.options.Log.Warn("discovery: no sign of life could be given; others will take this node for gone", "node", node, "error", err)
+			r.options.Log.Warn("discovery: heartbeat failed; other nodes will consider this node down", "node", node, "error", err)
 		}
 		failing = err != nil
 	}
@@ -232,7 +232,7 @@ func (r *Registry) bury(ctx context.Context, dead []string, beats map[string]las
 			return remove(tx, name)
 		})
 		if err != nil {
-			r.options.Log.Info("discovery: a node that is gone stays in the store", "node", name, "error", err)
+			r.options.Log.Info("discovery: cannot remove a departed node from the store", "node", name, "error", err)
 			return
 		}
 	}

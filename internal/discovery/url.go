@@ -25,7 +25,7 @@ const DefaultPath = "docker/nodes"
 // with one of the providers given. The path, DefaultPath if there is none, is the prefix
 // of the store's keys. Anything else is Invalid.
 func ParseSource(text string, providers ...string) (Source, error) {
-	const op = "discovery of nodes"
+	const op = "node discovery"
 	scheme, rest, ok := strings.Cut(strings.TrimSpace(text), "://")
 	if !ok || rest == "" {
 		return Source{}, cnm.E(op, cnm.Invalid, errors.New("source: is not a URL such as nodes://192.0.2.[1-20]:2377 or etcd://192.0.2.1:2379"))
@@ -44,5 +44,5 @@ func ParseSource(text string, providers ...string) (Source, error) {
 		}
 		return Source{Provider: provider, Address: servers + "/" + path}, nil
 	}
-	return Source{}, cnm.E(op, cnm.Invalid, fmt.Errorf("source: kind %q is not known; there are %q", scheme, append([]string{"nodes"}, providers...)))
+	return Source{}, cnm.E(op, cnm.Invalid, fmt.Errorf("source: kind %q is unknown; want one of %q", scheme, append([]string{"nodes"}, providers...)))
 }
