@@ -7,7 +7,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-const opLine = "make hosts file line"
+const opLine = "create hosts file entry"
 
 func (e Entry) line() (string, error) {
 	if !e.IP.IsValid() {

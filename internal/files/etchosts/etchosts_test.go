@@ -241,7 +241,7 @@ func TestInvalidEntries(t *testing.T) {
 		})
 	}
 	_, err := etchosts.Update(nil, []etchosts.Entry{entry("10.0.0.1", "a b")})
-	const want = `make hosts file line: check host name: name "a b": holds ' ', but must be free of blanks, control characters and '#'`
+	const want = `create hosts file entry: check host name: name "a b": holds ' ', but must be free of blanks, control characters and '#'`
 	if err == nil || err.Error() != want {
 		t.Errorf("error %v, want %s", err, want)
 	}
