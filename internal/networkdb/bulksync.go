@@ -16,7 +16,7 @@ import (
 // further messages.
 const bulkBytes = 4 << 20
 
-var errNested = errors.New("messages within messages within messages")
+var errNested = errors.New("messages are nested too deeply")
 
 // bulkMessages returns all entries of the networks as bulk sync messages. Only the last
 // one asks for an answer, or is one.

@@ -68,7 +68,7 @@ type counters struct {
 
 var (
 	errClosed    = errors.New("the database is closed")
-	errBusy      = errors.New("too much to do: try again")
+	errBusy      = errors.New("overloaded: try again")
 	errNotJoined = errors.New("this node has not joined the network: join it first")
 )
 

@@ -70,7 +70,7 @@ func (s *sockets) FinalAdvertiseAddr(address string, port int) (net.IP, int, err
 			return nil, 0, err
 		}
 		if ip = privateAddress(addresses, ip.To4() == nil); ip == nil {
-			return nil, 0, errors.New("this machine has no private address: give the one to advertise")
+			return nil, 0, errors.New("this host has no private address: set the advertise address")
 		}
 	}
 	if v4 := ip.To4(); v4 != nil {
