@@ -85,7 +85,7 @@ func (o *Outbox) Make(ctx context.Context, u *undo.Stack, change *cnm.Change, ca
 // Made is the second half of Make, for a call that has been made, and whose message is recorded.
 func (o *Outbox) Made(u *undo.Stack, change *cnm.Change, call Call) {
 	change.Messages = append(change.Messages, cnm.Pair[cnm.Message]{Was: call.Back})
-	u.Push("take back from "+call.Back.To(), func(ctx context.Context) error {
+	u.Push("roll back at "+call.Back.To(), func(ctx context.Context) error {
 		if err := o.result(ctx, call.Back, call.Undo(ctx)); err != nil {
 			o.later(call.Back, err)
 		}
@@ -123,7 +123,7 @@ func (o *Outbox) Drop(ctx context.Context, m *cnm.Message) {
 
 func (o *Outbox) drop(ctx context.Context, m *cnm.Message) {
 	if err := o.store.WriteMessages(context.WithoutCancel(ctx), cnm.Pair[cnm.Message]{Was: m}); err != nil {
-		o.log.Error("delete a message that has arrived", "to", m.To(), "about", m.Subject(), "error", err)
+		o.log.Error("delete a delivered message", "to", m.To(), "about", m.Subject(), "error", err)
 	}
 }
 
@@ -135,7 +135,7 @@ func (o *Outbox) Send(ctx context.Context, m *cnm.Message) {
 }
 
 func (o *Outbox) later(m *cnm.Message, err error) {
-	o.log.Warn("a message cannot be delivered; it is tried again", "to", m.To(), "about", m.Subject(), "error", err)
+	o.log.Warn("cannot deliver a message; retrying", "to", m.To(), "about", m.Subject(), "error", err)
 	o.add(m, true)
 }
 
@@ -216,7 +216,7 @@ func (o *Outbox) result(ctx context.Context, m *cnm.Message, err error) error {
 	case IsAway(err) || errors.Is(err, cnm.Conflict):
 		return err
 	case err != nil:
-		o.log.Error("a message is refused; it is not tried again", "to", m.To(), "about", m.Subject(), "error", err)
+		o.log.Error("a message was refused; not retrying", "to", m.To(), "about", m.Subject(), "error", err)
 	}
 	o.drop(ctx, m)
 	return nil
