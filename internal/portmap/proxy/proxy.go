@@ -195,7 +195,7 @@ func (p *Proxy) dial(ctx context.Context, dialer Dialer, network string) (net.Co
 // pause waits after an error that may last, and reports whether to go on.
 func (p *Proxy) pause(err error) bool {
 	if p.options.Quota.budget.mayLog() {
-		p.options.Log.Warn("userland proxy cannot take clients", "error", err)
+		p.options.Log.Warn("userland proxy cannot accept clients", "error", err)
 	}
 	// Errors of a listener are the lack of memory or descriptors: trying at once again
 	// would take the processor as well.

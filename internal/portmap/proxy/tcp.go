@@ -39,7 +39,7 @@ func (p *Proxy) admit(client *net.TCPConn) {
 	ended := make(chan struct{})
 	place, crowded := p.enter(from.AddrPort().Addr(), places.NewestFirst, func() { cancel(); <-ended })
 	if crowded && p.options.Quota.budget.mayLog() {
-		p.options.Log.Warn("userland proxy has as many connections as it may have, and refuses those of the clients with most", "client", from.IP)
+		p.options.Log.Warn("userland proxy reached its connection limit, and refuses the clients with the most connections", "client", from.IP)
 	}
 	if place == nil {
 		reset(client)
