@@ -29,7 +29,7 @@ const replySize = 4096
 // Reasons why a line is closed or cannot be used.
 var (
 	errLineClosed = errors.New("connection is closed")
-	errLineBusy   = errors.New("too many questions at a time")
+	errLineBusy   = errors.New("too many concurrent queries")
 )
 
 // line is a connected socket to an upstream, on which several questions can be under way.

@@ -193,7 +193,7 @@ func TestBits(t *testing.T) {
 			}
 		}
 	}
-	if got := internal.exchange(t, "udp", question("example.com", dns.TypeA).SetEdns0(1232, false)); !strings.Contains(fmt.Sprint(got.IsEdns0()), "no name server outside") {
+	if got := internal.exchange(t, "udp", question("example.com", dns.TypeA).SetEdns0(1232, false)); !strings.Contains(fmt.Sprint(got.IsEdns0()), "no upstream name server") {
 		t.Errorf("the client gets no reason: %v", got.IsEdns0())
 	}
 }

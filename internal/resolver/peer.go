@@ -34,7 +34,7 @@ const (
 // Errors that are not an upstream's fault.
 var (
 	errSockets = errors.New("too many sockets to name servers")
-	errPruned  = errors.New("name server was out of use")
+	errPruned  = errors.New("name server was idle")
 )
 
 // peerKey identifies an upstream.

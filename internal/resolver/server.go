@@ -143,7 +143,7 @@ func (s *Server) pause() bool {
 
 // Reasons for SERVFAIL, for the client.
 func whyNoUpstream() *reason {
-	return &reason{code: dns.ExtendedErrorCodeNotAuthoritative, text: "no container has this name, and no name server outside is to be asked"}
+	return &reason{code: dns.ExtendedErrorCodeNotAuthoritative, text: "no container has this name, and there is no upstream name server to ask"}
 }
 
 func whyBusy() *reason {
