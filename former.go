@@ -73,14 +73,14 @@ func (q *quoted[T]) UnmarshalJSON(text []byte) error {
 func (c *controller) takeOver(ctx context.Context) {
 	found, err := c.former(ctx)
 	if err != nil {
-		slog.ErrorContext(ctx, "networks of the library of before could not be read; create them anew", "error", err)
+		slog.ErrorContext(ctx, "cannot read the networks of the previous libnetwork; re-create them", "error", err)
 	}
 	for _, n := range found {
 		if err := c.takeOverNetwork(ctx, n); err != nil {
-			slog.ErrorContext(ctx, "a network of the library of before could not be taken over; create it anew", "network", n.Name, "error", err)
+			slog.ErrorContext(ctx, "cannot migrate a network of the previous libnetwork; re-create it", "network", n.Name, "error", err)
 			continue
 		}
-		slog.InfoContext(ctx, "took over a network of the library of before", "network", n.Name, "id", n.ID)
+		slog.InfoContext(ctx, "migrated a network of the previous libnetwork", "network", n.Name, "id", n.ID)
 	}
 }
 

@@ -51,7 +51,7 @@ func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 		to.Keep = func(id string) bool { _, is := active[id]; return is }
 	}
 	if to.Nodes, err = openDiscovery(cfg); err != nil {
-		return nil, cnm.Wrap("discovery of nodes", err)
+		return nil, cnm.Wrap("node discovery", err)
 	}
 	if err := openStores(cfg, &to); err != nil {
 		return nil, err

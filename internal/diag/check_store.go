@@ -62,7 +62,7 @@ func (x *examination) checkStore() (out []complaint) {
 	case tolerance < 0:
 		out = append(out, inform("", "%d of %d etcd members are available: no quorum", up, len(h.Members)))
 	case len(h.Members) == 1:
-		out = append(out, inform("for high availability, use three administrator hosts", "the only etcd member is at %s; the fault tolerance is 0", h.Members[0].Address))
+		out = append(out, inform("for high availability, use three administrator hosts that are not behind NAT", "the only etcd member is at %s; the fault tolerance is 0", h.Members[0].Address))
 	default:
 		out = append(out, inform("", "%d of %d etcd members are available; the fault tolerance is %d", up, len(h.Members), tolerance))
 	}

@@ -124,7 +124,7 @@ func loadKeys(ctx context.Context, disk cnm.Store) (*cluster.Keys, error) {
 		}
 	}
 	if err == nil && keys.Own.Port == 0 {
-		err = errors.New("there is none")
+		err = errors.New("it has no key")
 	}
 	if err != nil {
 		return nil, cnm.E(fmt.Sprintf("record %q: read this host's keys", keyEncryption), cnm.KindOf(err), err)
