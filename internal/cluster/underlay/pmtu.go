@@ -21,15 +21,23 @@ const (
 	measurePause, measuredAtOnce = time.Second, 64
 )
 
+// destination is where tunnel packets for a host are sent. Its path is measured again when this changes.
+type destination struct {
+	// address is zero for a relayed host: the path to its relay counts.
+	address netip.Addr
+	// published is the host's own MTU, which bounds what its link accepts.
+	published int
+}
+
 // measured is what is known of the path to a host.
 type measured struct {
 	// mtu is zero until a measurement has had a result. It stays while the host is down, so that an outage changes no network.
 	mtu int
-	// address is where the last pings went, and ceiling this host's own MTU at that time. Both are zero before the first.
-	address netip.Addr
-	ceiling int
-	due     time.Time
-	pause   time.Duration
+	// destination is where the last pings went, and ceiling this host's own MTU at that time. Both are zero before the first.
+	destination destination
+	ceiling     int
+	due         time.Time
+	pause       time.Duration
 }
 
 // paths has the path MTUs to other hosts.
@@ -57,15 +65,15 @@ func (p *paths) narrowest(before int) (mtu int) {
 }
 
 // due forgets the paths to all other hosts, and returns the searches for some that are to be measured.
-func (p *paths) due(destinations map[string]netip.Addr, ceiling int) (out []*probe) {
+func (p *paths) due(destinations map[string]destination, ceiling int) (out []*probe) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	known, now, all := make(map[string]measured, len(destinations)), time.Now(), true
-	for id, address := range destinations {
+	for id, to := range destinations {
 		m := p.to[id]
 		known[id], all = m, all && m.mtu != 0
-		if address.IsValid() && (m.address != address || m.ceiling != ceiling || now.After(m.due)) && len(out) < measuredAtOnce {
-			out = append(out, &probe{id, address, newSearch(ceiling)})
+		if to.address.IsValid() && (m.destination != to || m.ceiling != ceiling || now.After(m.due)) && len(out) < measuredAtOnce {
+			out = append(out, &probe{id, to, newSearch(ceiling)})
 		}
 	}
 	p.patience = cmp.Or(p.patience, now.Add(remeasure))
@@ -75,8 +83,8 @@ func (p *paths) due(destinations map[string]netip.Addr, ceiling int) (out []*pro
 
 // probe is the search for the path MTU to a host.
 type probe struct {
-	host    string
-	address netip.Addr
+	host string
+	destination
 	*search
 }
 
@@ -90,21 +98,21 @@ func (p *paths) note(ended *probe, ceiling int) {
 	if m.pause = min(max(2*m.pause, retryTime), remeasure); ended.result != 0 {
 		m.pause = remeasure
 	}
-	m.address, m.ceiling, m.due = ended.address, ceiling, time.Now().Add(m.pause)
+	m.destination, m.ceiling, m.due = ended.destination, ceiling, time.Now().Add(m.pause)
 	p.to[ended.host] = m
 }
 
-// destinations returns where tunnel packets are sent, by host id. A relayed host has no address: the path to its relay counts.
-func (u *Underlay) destinations(hosts []cluster.Host) map[string]netip.Addr {
+// destinations returns those of hosts, by their ids.
+func (u *Underlay) destinations(hosts []cluster.Host) map[string]destination {
 	var steered map[string]cluster.Path
 	if u.Site != nil {
 		steered = u.Site.Paths()
 	}
-	out := make(map[string]netip.Addr)
+	out := make(map[string]destination)
 	for _, h := range hosts {
-		out[h.ID] = h.Address
+		out[h.ID] = destination{h.Address, h.MTU}
 		if path, is := steered[h.ID]; is {
-			out[h.ID] = path.Endpoint.Addr()
+			out[h.ID] = destination{path.Endpoint.Addr(), h.MTU}
 		}
 	}
 	return out

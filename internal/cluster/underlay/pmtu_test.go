@@ -42,10 +42,10 @@ func TestSearch(t *testing.T) {
 }
 
 func TestNarrowestPath(t *testing.T) {
-	near, far := netip.MustParseAddr("192.0.2.1"), netip.MustParseAddr("192.0.2.2")
+	near, far := destination{netip.MustParseAddr("192.0.2.1"), 1500}, destination{netip.MustParseAddr("192.0.2.2"), 1500}
 	var p paths
 	// measure gives the paths that are due these results.
-	measure := func(when string, hosts map[string]netip.Addr, ceiling int, results map[string]int, want int) {
+	measure := func(when string, hosts map[string]destination, ceiling int, results map[string]int, want int) {
 		t.Helper()
 		due := p.due(hosts, ceiling)
 		if len(due) != len(results) {
@@ -62,10 +62,11 @@ func TestNarrowestPath(t *testing.T) {
 			t.Errorf("%s: %d, want %d", when, got, want)
 		}
 	}
-	both, withoutPath := map[string]netip.Addr{"near": near, "far": far}, map[string]netip.Addr{"near": near, "far": {}}
+	both, withoutPath := map[string]destination{"near": near, "far": far}, map[string]destination{"near": near, "far": {}}
 	measure("until all are measured, the stored one", withoutPath, 1500, map[string]int{"near": 1500}, 1400)
 	measure("measured", both, 1500, map[string]int{"far": 1492}, 1492)
 	measure("while a host has no path", withoutPath, 1500, nil, 1492)
-	measure("while it is silent at a new address", map[string]netip.Addr{"near": near, "far": far.Next()}, 1500, map[string]int{"far": 0}, 1492)
-	measure("after it has left, and this host's MTU has changed", map[string]netip.Addr{"near": near}, 9000, map[string]int{"near": 0}, 0)
+	measure("while it is silent at a new address", map[string]destination{"near": near, "far": {far.address.Next(), 1500}}, 1500, map[string]int{"far": 0}, 1492)
+	measure("after its own MTU has changed", map[string]destination{"near": near, "far": {far.address.Next(), 9000}}, 1500, map[string]int{"far": 1496}, 1496)
+	measure("after it has left, and this host's MTU has changed", map[string]destination{"near": near}, 9000, map[string]int{"near": 0}, 0)
 }
