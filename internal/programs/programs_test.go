@@ -31,6 +31,8 @@ var exempt = map[string]string{
 	"micromamba": "scripts/install-conda says what is left out without it",
 	"systemctl":  "the package's scripts start it only where systemd runs",
 	"nerdctl":    "TestRuntimes, in test/cni, does without it",
+	"biome":      "scripts/lint says that it leaves out the JavaScript checks without it",
+	"tsc":        "as biome",
 	"dnet-swarm": "is of this tree, in a module of its own",
 }
 

@@ -96,7 +96,7 @@ func TestDeletedObjectsComeBack(t *testing.T) {
 	link := func(name string) object {
 		return byShell(one.host, "create link "+name, "ip link delete "+name, "ip link show "+name)
 	}
-	ingress := "nft list tables ip | grep -- -ingress"
+	ingress := "nft list tables ip | grep ingress"
 	objects := []object{
 		byShell(client, "add the redirect to the DNS server", "nft flush ruleset", "nft list ruleset | grep -F 127.0.0.11"),
 		byShell(client, "add the rules for VIPs", "nft flush ruleset", "nft list ruleset | grep -E 'numgen|jhash'"),

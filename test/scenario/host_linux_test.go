@@ -56,15 +56,14 @@ func digit(on bool) int {
 
 // boot powers the host on and starts its daemon.
 func (h *host) boot() error {
-	own := ""
+	script := fmt.Sprintf("mkdir -p %[1]s; mount --bind %[1]s /var/lib; mount -t proc proc /proc\n", h.dir())
 	if h.Runtime != model.NoRuntime {
-		own = fmt.Sprintf(ownRun, h.lab.programs)
+		script += fmt.Sprintf(ownRun, h.lab.programs)
 	}
-	script := fmt.Sprintf(`mkdir -p %[1]s; mount --bind %[1]s /var/lib; mount -t proc proc /proc; %[5]s
-		mkdir -p /run/libnetwork; mount -t tmpfs -o mode=755 run /run/libnetwork; echo %[2]s >/proc/sys/kernel/hostname
-		sysctl -qe net.bridge.bridge-nf-call-iptables=%[3]d net.bridge.bridge-nf-call-ip6tables=%[3]d \
-			net.ipv4.conf.all.rp_filter=%[4]d net.ipv4.conf.default.rp_filter=%[4]d net.ipv4.ip_forward=0`,
-		h.dir(), h, digit(h.BridgeNetfilter), digit(h.StrictRPFilter), own)
+	script += fmt.Sprintf(`mkdir -p /run/libnetwork; mount -t tmpfs -o mode=755 run /run/libnetwork; echo %[1]s >/proc/sys/kernel/hostname
+		sysctl -qe net.bridge.bridge-nf-call-iptables=%[2]d net.bridge.bridge-nf-call-ip6tables=%[2]d \
+			net.ipv4.conf.all.rp_filter=%[3]d net.ipv4.conf.default.rp_filter=%[3]d net.ipv4.ip_forward=0`,
+		h, digit(h.BridgeNetfilter), digit(h.StrictRPFilter))
 	var err error
 	if h.init, h.power, err = machine(script); err != nil {
 		return err
