@@ -41,7 +41,11 @@ func TestSiteMatrixByKernel(t *testing.T) {
 	kerneltest.NeedFeature(t, kerneltest.FeatureWireGuard)
 	for _, kind := range []siteKind{homeSite, blockedSite, randomSite, ipv6Site, cloudSite, publicSite} {
 		t.Run(string(kind), func(t *testing.T) {
-			newMatrix(t, []siteKind{publicSite, kind}, func(_, _ *site) bool { return true }).check()
+			m := newMatrix(t, []siteKind{publicSite, kind}, func(_, _ *site) bool { return true })
+			if kind == blockedSite {
+				m.bulk = 2 << 20 // emulated TLS is too slow for more
+			}
+			m.check()
 		})
 	}
 }
@@ -73,10 +77,12 @@ type matrix struct {
 	t     *testing.T
 	sites []*site
 	pairs []sitePair
+	// bulk is how many bytes each pair exchanges.
+	bulk int
 }
 
 func newMatrix(t *testing.T, kinds []siteKind, wanted func(from, to *site) bool) matrix {
-	m := matrix{t: t, sites: newSites(t, kinds...)}
+	m := matrix{t: t, sites: newSites(t, kinds...), bulk: kerneltest.Count(1, 10) << 20}
 	for i, said := range join(m.sites) {
 		if behind := slices.Contains([]siteKind{homeSite, randomSite, blockedSite}, kinds[i]); strings.Contains(said, "This host is behind NAT") != behind {
 			t.Errorf("the join of site %q says:\n%s", kinds[i], said)
@@ -109,7 +115,7 @@ func (m matrix) check() {
 	wantNothingInClear(t, wires, "between sites")
 	for _, p := range m.pairs {
 		if p.from.number < p.to.number {
-			exchange(t, p.from.echoes(p.to), kerneltest.Count(1, 10)<<20)
+			exchange(t, p.from.echoes(p.to), m.bulk)
 		}
 	}
 	for _, s := range m.sites {
