@@ -206,7 +206,7 @@ func TestNetavarkNetworks(t *testing.T) {
 		}
 		records = append(records, made.took)
 	}
-	m.fails(m.netavark(m.podmanNetwork("ours", subnet("10.9.0.0/24")), "create"), `different (key "subnets")`)
+	m.fails(m.netavark(m.podmanNetwork("ours", subnet("10.9.0.0/24")), "create"), `different settings (key "subnets")`)
 	// Podman has deleted its network, and makes another of the name.
 	m.must(m.netavark(m.podmanNetwork("again", subnet("10.10.0.0/24")), "create"))
 	m.must(m.netavark(m.podmanNetwork("again", subnet("10.11.0.0/24")), "create"))
@@ -214,7 +214,7 @@ func TestNetavarkNetworks(t *testing.T) {
 		"create it first":      options(object{"network": "none"}),
 		`option "foo"`:         options(object{"foo": "bar"}),
 		"no interface":         options(object{"driver": "host"}),
-		"address manager":      {"ipam_options": object{"driver": "host-local"}},
+		"IPAM driver":      {"ipam_options": object{"driver": "host-local"}},
 		"route":                {"routes": []object{{"destination": "10.9.0.0/16", "gateway": "10.5.0.9"}}},
 		"range of addresses":   {"subnets": []object{{"subnet": "10.12.0.0/24", "lease_range": object{"start_ip": "10.12.0.3", "end_ip": "10.12.0.9"}}}},
 		"DNS server":           {"network_dns_servers": []string{"here"}},
