@@ -126,8 +126,9 @@ func TestSends(t *testing.T) {
 		apply(t, host, from, to)
 		return kernel.Sends(host) - before
 	}
-	if got := count(nil, networkPart()); got > 2 {
-		t.Errorf("a network takes %d sends, want 2", got)
+	// The third reads the routing rules, which a VPN may have put before the new subnet.
+	if got := count(nil, networkPart()); got > 3 {
+		t.Errorf("a network takes %d sends, want 3", got)
 	}
 	// The pair is made; marked, put into the bridge and raised; completed inside.
 	if got := count(nil, endpointParts(1, namespace)); got > 3 {
