@@ -39,7 +39,7 @@ func ExampleConfig_Validate() {
 	fmt.Println(err)
 	fmt.Println(errors.Is(err, cnm.Invalid))
 	// Output:
-	// configuration: never use "10.100.0.1/16": has bits set beyond its length; did you mean "10.100.0.0/16"?
+	// configuration: never use "10.100.0.1/16": has host bits set; did you mean "10.100.0.0/16"?
 	// true
 }
 

@@ -206,7 +206,7 @@ func TestCNISettingsAreImportedOrNamed(t *testing.T) {
 	}
 	want := []string{
 		`network "a": plugin "bridge": not imported: macspoofchk, ipam.resolvConf, dns.search`,
-		`network "a": plugin "portmap": not imported: conditionsV4`, `network "a": no plugin "tuning"`,
+		`network "a": plugin "portmap": not imported: conditionsV4`, `network "a": plugin "tuning" is not imported`,
 	}
 	if diff := cmp.Diff(want, got.Notes); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
