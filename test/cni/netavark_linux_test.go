@@ -214,7 +214,7 @@ func TestNetavarkNetworks(t *testing.T) {
 		"create it first":      options(object{"network": "none"}),
 		`option "foo"`:         options(object{"foo": "bar"}),
 		"no interface":         options(object{"driver": "host"}),
-		"IPAM driver":      {"ipam_options": object{"driver": "host-local"}},
+		"IPAM driver":          {"ipam_options": object{"driver": "host-local"}},
 		"route":                {"routes": []object{{"destination": "10.9.0.0/16", "gateway": "10.5.0.9"}}},
 		"range of addresses":   {"subnets": []object{{"subnet": "10.12.0.0/24", "lease_range": object{"start_ip": "10.12.0.3", "end_ip": "10.12.0.9"}}}},
 		"DNS server":           {"network_dns_servers": []string{"here"}},

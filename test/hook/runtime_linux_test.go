@@ -154,7 +154,7 @@ func TestRefusalEndsTheContainer(t *testing.T) {
 		for says, annotations := range map[string]map[string]string{
 			`network "nope"`:           {"dnet.network": "web;nope", "dnet.publish": "8080:80"},
 			"is in no subnet of":       {"dnet.network": "web:ip=192.0.2.77"},
-			`"dnet.netwrok": unknown`:   {"dnet.netwrok": "web"},
+			`"dnet.netwrok": unknown`:  {"dnet.netwrok": "web"},
 			"names no network":         {},
 			"is in use in subnet":      {"dnet.network": "web:ip=" + m.peer.String()},
 			"want a number from 1 to":  {"dnet.network": "web", "dnet.publish": "80800:80"},
