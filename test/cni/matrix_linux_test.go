@@ -37,7 +37,7 @@ func matrixRuntimes(podman5 string) []matrixRuntime {
 		mkdir $LAB/drivers; cp $LAB/bin/dnet-netavark $LAB/drivers/dnet
 		export PATH=$PODMAN/bin:$PATH CONTAINERS_HELPER_BINARY_DIR=$PODMAN/lib/podman PODMAN_IGNORE_CGROUPSV1_WARNING=1
 	`
-	toNetavark := strings.NewReplacer(`network_backend="cni"`, "network_backend=\"netavark\"\nnetavark_plugin_dirs=[\"$LAB/drivers\"]",
+	toNetavark := strings.NewReplacer(`network_backend="cni"`, "network_backend=\"netavark\"\nnetwork_config_dir=\"$LAB/networks\"\nnetavark_plugin_dirs=[\"$LAB/drivers\"]",
 		`runtime="crun"`, "runtime=\"$PODMAN/bin/runc\"\nconmon_path=[\"$PODMAN/bin/conmon\"]")
 	return []matrixRuntime{
 		{"Docker", prepare("Docker"), `docker network create -d dnet --ipam-driver null -o network=app app

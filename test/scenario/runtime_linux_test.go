@@ -29,6 +29,7 @@ conmon_path = ["%[1]s/bin/conmon"]
 helper_binaries_dir = ["%[1]s/lib/podman"]
 [network]
 network_backend = "netavark"
+network_config_dir = "/var/lib/networks"
 netavark_plugin_dirs = ["/var/lib/drivers"]
 [containers]
 default_ulimits = ["nofile=1024:1024", "nproc=4096:4096"]
