@@ -84,7 +84,7 @@ func TestWeb(t *testing.T) {
 	_ = sending.Wait()
 
 	m.stop(syscall.SIGTERM)
-	b.until("word that the daemon is away", `document.getElementById("state").innerText.startsWith("No response from the daemon")`)
+	b.until("the notice that the daemon is down", `document.getElementById("state").innerText.startsWith("No response from the daemon")`)
 	m.start()
 	b.until("the daemon", `document.getElementById("state").innerText == "Live"`)
 	if title := b.value("document.title"); title != "dnet" || len(b.problems) > 0 {

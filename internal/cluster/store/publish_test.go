@@ -19,8 +19,8 @@ type member struct {
 	guard sync.Mutex
 	// names are those of the containers, by id.
 	names map[string]string
-	// derived counts the places that the table has asked for, and told its calls of Changed.
-	derived, told int
+	// derived counts the endpoints that the table has asked for, and notified its calls of Changed.
+	derived, notified int
 }
 
 // newShared returns a store that has the network app.
@@ -45,7 +45,7 @@ func newMember(t *testing.T, shared cnm.Store, node string) *member {
 	m.Table = New(shared, cluster.Options{
 		Node: node, Self: func() cluster.Host { return cluster.Host{} }, HostsChanged: func() { m.Applying("app", 0)() },
 		Changed: func(string) {
-			m.locked(func() { m.told++ })
+			m.locked(func() { m.notified++ })
 			m.Applying("app", 0)()
 		},
 		OwnPlace: func(_, id string) (p *cluster.Place) {
@@ -103,15 +103,15 @@ func TestOneChangeAmongMany(t *testing.T) {
 			here.set(fmt.Sprint(i), fmt.Sprint("c", i))
 		}
 		write(t, shared, endNameKey("app", "renamed"), `"7"`) // a lost claim would have all compared
-		here.locked(func() { here.derived, here.told = 0, 0 })
+		here.locked(func() { here.derived, here.notified = 0, 0 })
 		for _, name := range []string{"renamed", ""} {
 			if here.set("7", name); there.nameAt("7") != name {
 				t.Errorf("the other host knows %q, want %q", there.nameAt("7"), name)
 			}
 		}
 		here.locked(func() {
-			if here.derived >= many || here.told > 0 {
-				t.Errorf("%d places were derived, and features told %d times", here.derived, here.told)
+			if here.derived >= many || here.notified > 0 {
+				t.Errorf("%d endpoints were derived, and features notified %d times", here.derived, here.notified)
 			}
 		})
 	})
