@@ -37,6 +37,7 @@ const (
 	chainForwarded = "forwarded"
 	chainPermitted = "permitted"
 	chainPorts     = "ports"
+	chainDenied    = "denied"
 )
 
 const (
@@ -98,8 +99,9 @@ func (o Options) restrictions() layout {
 	arrives := func(name, judge string) chain {
 		return chain{name: name, rules: []rule{static("what needs no policy", jump(chainAnswers)), static("and the rest", goTo(judge))}}
 	}
+	drops := o.verdictLog(netstate.LogInboundDrop, expr.MetaKeyOIFNAME)
 	l.chains = []chain{
-		asksPorts(), asks(), answersToPort(), permittedPorts(), permitted(), forwarded(), arrives(chainArrives, chainForwarded), arrives(chainRouted, chainPermitted),
+		denied(drops), asksPorts(), asks(), answersToPort(), permittedPorts(), permitted(), forwarded(), arrives(chainArrives, chainForwarded), arrives(chainRouted, chainPermitted),
 		base("prerouting", nftables.ChainHookPrerouting, beside(bridgeFilter(), 1), nftables.ChainTypeFilter,
 			static("whom do containers with policies send to? Answers by TCP say what they are", noTCP(), restricted(expr.MetaKeyIIFNAME), jump(chainAsks))),
 		base("forward", nftables.ChainHookForward, bridgeFilter(), nftables.ChainTypeFilter,
@@ -108,6 +110,7 @@ func (o Options) restrictions() layout {
 			static("the userland proxy has checked this client", meta(expr.MetaKeyPRIORITY, register1), equals(native(CheckedPriority)...), setPriority(0), accept()),
 			static("by the host to a container with policies", restricted(expr.MetaKeyOIFNAME), goTo(chainRouted))),
 	}
+	drops.addTo(&l)
 	return l
 }
 
@@ -191,7 +194,24 @@ func (f family) etherType() uint16 {
 func forwarded() chain { return judge(chainForwarded, setNeighbour, goTo(chainPermitted)) }
 
 // permitted judges by addresses alone, and drops what no policy permits.
-func permitted() chain { return judge(chainPermitted, setPermitted, drop()) }
+func permitted() chain { return judge(chainPermitted, setPermitted, goTo(chainDenied)) }
+
+// denied drops a packet, and counts it for each policy of the port: none of them allowed it.
+func denied(drops verdictLog) chain {
+	c := chain{name: chainDenied, rules: []rule{static("broadcasts and multicasts reach every port, and are not worth a report", toMany(), drop())}}
+	for place := range netstate.MostPolicies {
+		c.rules = append(c.rules, static("count it for the policy at this place", choose(place).expressions, drops.count()))
+	}
+	c.rules = append(c.rules, static("log it", drops.log()), static("no policy permits it", drop()))
+	return c
+}
+
+// toMany matches the frames that toOne does not.
+func toMany() match {
+	out := toOne()
+	out[len(out)-1].(*expr.Cmp).Op = expr.CmpOpNeq
+	return out
+}
 
 // judge accepts what one of the port's policies permits to an address in a set.
 func judge(name, set string, otherwise match) chain {
@@ -268,10 +288,7 @@ func asksPorts() chain {
 // remember keeps what is known longer, and adds what is new unless the container begins too much at a time: so it takes
 // no room from others.
 func remember(asked string, load func(family) match) []rule {
-	update := func(set string, expressions ...expr.Any) match {
-		const update = unix.NFT_DYNSET_OP_UPDATE
-		return match{&expr.Dynset{SrcRegKey: register1, SetName: set, Operation: update, Timeout: answerTime, Exprs: expressions}}
-	}
+	update := func(set string, expressions ...expr.Any) match { return updateSet(set, answerTime, expressions...) }
 	var known, fresh []rule
 	for _, f := range families() {
 		known = append(known, static("it has sent there before", etherType(f.etherType()), load(f), inSet(asked+f.suffix), update(asked+f.suffix), leave()))

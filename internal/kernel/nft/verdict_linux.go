@@ -1,0 +1,85 @@
+package nft
+
+import (
+	"hash/fnv"
+	"time"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Prefixes of the names that a verdictLog adds to a table; its reason follows.
+const (
+	chainLog    = "log-"
+	setCounted  = "counted-"  // policy, with the packets that it decided
+	setRate     = "rate-"     // link, with the rate of its log
+	setUnlogged = "unlogged-" // protocol, with the packets that exceeded that rate
+)
+
+const (
+	// verdictsEach is how many verdicts of one link are logged in a second, and at once. One container cannot silence others.
+	verdictsEach = 1000
+	// counterLife is how long a counter outlives its last packet, and so its policy.
+	counterLife = 7 * 24 * time.Hour
+	// mostCounters bounds each set of a verdictLog.
+	mostCounters = 1 << 14
+	// loggedBytes hold the IP header, usual IPv6 extension headers and the ports.
+	loggedBytes = 128
+)
+
+// LogGroup returns the nflog group of all our rules. A group has one reader, so instances on one host need different ones.
+func (o Options) LogGroup() uint16 {
+	const first, count = 40000, 20000 // operators choose small numbers
+	hash := fnv.New32a()
+	_, _ = hash.Write([]byte(o.Table))
+	return uint16(first + hash.Sum32()%count)
+}
+
+// verdictLog counts and logs the packets of one reason. Without a reader the kernel discards the log at no cost. A reason belongs
+// to one table, of any family.
+type verdictLog struct {
+	reason netstate.LogReason
+	// link is the container's: expr.MetaKeyIIFNAME or expr.MetaKeyOIFNAME.
+	link  expr.MetaKey
+	group uint16
+	rate  uint32
+}
+
+func (o Options) verdictLog(reason netstate.LogReason, link expr.MetaKey) verdictLog {
+	return verdictLog{reason: reason, link: link, group: o.LogGroup(), rate: verdictsEach}
+}
+
+// addTo adds the sets and the chain that count and log need. The chain comes first, so that all others can jump to it.
+func (v verdictLog) addTo(l *layout) {
+	name := string(v.reason)
+	l.shapes = append(l.shapes,
+		setShape{name: setCounted + name, key: types(nftables.TypeClassID), learned: mostCounters},
+		setShape{name: setRate + name, key: types(nftables.TypeIFName), learned: mostCounters},
+		setShape{name: setUnlogged + name, key: types(nftables.TypeInetProto), learned: mostCounters})
+	tooFast := &expr.Limit{Type: expr.LimitTypePkts, Rate: uint64(v.rate), Unit: expr.LimitTimeSecond, Burst: v.rate, Over: true}
+	l.chains = append([]chain{{name: chainLog + name, rules: []rule{
+		static("over the link's rate limit, only count", meta(v.link, register1), updateSet(setRate+name, time.Minute, tooFast),
+			transport(), updateSet(setUnlogged+name, counterLife, &expr.Counter{}), leave()),
+		static("for dnet flows", match{&expr.Log{
+			Key:  1<<unix.NFTA_LOG_GROUP | 1<<unix.NFTA_LOG_PREFIX | 1<<unix.NFTA_LOG_SNAPLEN,
+			Data: []byte(name), Group: v.group, Snaplen: loggedBytes,
+		}}),
+	}}}, l.chains...)
+}
+
+// count counts the packet for the policy whose number is its priority: see choose. A full set ends the rule, so the verdict needs a
+// rule of its own.
+func (v verdictLog) count() match {
+	return all(meta(expr.MetaKeyPRIORITY, register1), updateSet(setCounted+string(v.reason), counterLife, &expr.Counter{}))
+}
+
+// log logs the packet, and goes on with the next rule.
+func (v verdictLog) log() match { return jump(chainLog + string(v.reason)) }
+
+// updateSet adds or refreshes the key in the first register, and evaluates the element's expressions.
+func updateSet(set string, timeout time.Duration, expressions ...expr.Any) match {
+	return match{&expr.Dynset{SrcRegKey: register1, SetName: set, Operation: unix.NFT_DYNSET_OP_UPDATE, Timeout: timeout, Exprs: expressions}}
+}
