@@ -28,15 +28,29 @@ func wanted() []string {
 	}
 }
 
+// machine selects a guest.
+type machine struct {
+	// kernel is a Debian package.
+	kernel string
+	// icount advances the clock of a busy guest by 1 ns for each instruction. Its programs then see a CPU that is fast
+	// enough for their timeouts, however slow the emulator is.
+	icount bool
+}
+
 // limit is how long a guest may take to start, and for each program.
-const limit = 40 * time.Minute
+func (m machine) limit() time.Duration {
+	if m.icount {
+		return 2 * time.Hour
+	}
+	return 40 * time.Minute
+}
 
 // boot runs the programs that next returns in a guest, until one has no path, and reports what happens. A
 // guest that ends before it has done all is an error, with what its console said last.
-func boot(ctx context.Context, kernelPackage string, next func() job.Program, report func(job.Event)) error {
+func boot(ctx context.Context, m machine, next func() job.Program, report func(job.Event)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	kernel, err := getKernel(ctx, kernelPackage)
+	kernel, err := getKernel(ctx, m.kernel)
 	if err != nil {
 		return err
 	}
@@ -59,12 +73,13 @@ func boot(ctx context.Context, kernelPackage string, next func() job.Program, re
 	if err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "qemu-system-x86_64", arguments(kernel, initrd, console, events)...)
+	cmd := exec.CommandContext(ctx, "qemu-system-x86_64", m.arguments(kernel, initrd, console, events)...)
 	var complaints bytes.Buffer
 	cmd.Stderr = &complaints
 	if err := startWithPriority(cmd); err != nil {
 		return errors.Join(fmt.Errorf("start the emulator (Debian's qemu-system-x86): %w", err), pipe.Close())
 	}
+	limit := m.limit()
 	watchdog := time.AfterFunc(limit, func() { cancel(fmt.Errorf("the guest took more than %s", limit)) })
 	defer watchdog.Stop()
 	read := make(chan error, 1)
@@ -136,8 +151,8 @@ func openFifo(path string) (*os.File, error) {
 
 // arguments are those of the emulator. With several threads it is not safe to patch code
 // while it runs, as kernels do. On a newer processor the guest would copy memory with instructions that are slow to emulate.
-func arguments(k *guestKernel, initrd, console, events string) []string {
-	return []string{
+func (m machine) arguments(k *guestKernel, initrd, console, events string) []string {
+	all := []string{
 		"-M", "q35", "-accel", "tcg,thread=single,tb-size=512", "-cpu", "qemu64,+rdrand", "-smp", "1", "-m", "2048",
 		"-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
 		"-kernel", filepath.Join(k.folder, "vmlinuz"), "-initrd", initrd,
@@ -148,6 +163,10 @@ func arguments(k *guestKernel, initrd, console, events string) []string {
 		"-fsdev", "local,id=root,path=/,security_model=none,readonly=on,multidevs=remap",
 		"-device", "virtio-9p-pci,fsdev=root,mount_tag=" + job.Root,
 	}
+	if m.icount { // Idle time is not skipped (sleep=off): timeouts would expire while the guest waits for this machine's files.
+		all = append(all, "-icount", "shift=0")
+	}
+	return all
 }
 
 // tail returns the last lines of a file.

@@ -22,7 +22,7 @@ const mostPackages = 4096
 
 // queue runs tests in one guest, beside the tests on this machine. The guest starts with the first of them.
 type queue struct {
-	kernel   string
+	machine
 	packages chan []skippedTest
 	result   chan error
 }
@@ -70,7 +70,7 @@ func (q *queue) run(ctx context.Context) error {
 		}
 		return job.Program{}
 	}
-	err = boot(ctx, q.kernel, next, func(e job.Event) {
+	err = boot(ctx, q.machine, next, func(e job.Event) {
 		switch e.Kind {
 		case job.Begun:
 			begun = e.Seconds

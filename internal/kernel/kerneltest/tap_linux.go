@@ -47,9 +47,12 @@ func NewTap(t testing.TB, namespace, link string) *Tap {
 	}
 	var reader sync.WaitGroup
 	reader.Go(tap.read)
-	t.Cleanup(func() { _ = tap.socket.Close(); reader.Wait() })
+	t.Cleanup(func() { tap.Close(); reader.Wait() })
 	return tap
 }
+
+// Close ends the capture before the test ends. What has come in is kept.
+func (tap *Tap) Close() { _ = tap.socket.Close() }
 
 func htons(n uint16) uint16 { return n<<8 | n>>8 }
 
