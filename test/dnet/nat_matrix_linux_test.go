@@ -35,19 +35,11 @@ func TestSiteMatrix(t *testing.T) {
 	newMatrix(t, kinds, func(_, _ *site) bool { return true }).check()
 }
 
-// The same by the kernel's WireGuard, between each site and a public one. A third host overloads the guest's emulated CPU.
+// The same by the kernel's WireGuard. The guest has no dnet-wireguard to fall back on.
 func TestSiteMatrixByKernel(t *testing.T) {
 	kerneltest.NeedLong(t)
 	kerneltest.NeedFeature(t, kerneltest.FeatureWireGuard)
-	for _, kind := range []siteKind{homeSite, blockedSite, randomSite, ipv6Site, cloudSite, publicSite} {
-		t.Run(string(kind), func(t *testing.T) {
-			m := newMatrix(t, []siteKind{publicSite, kind}, func(_, _ *site) bool { return true })
-			if kind == blockedSite {
-				m.bulk = 2 << 20 // emulated TLS is too slow for more
-			}
-			m.check()
-		})
-	}
+	allPairs(t)
 }
 
 // allPairs spreads the pairs over small clusters, since all their hosts share this machine.
@@ -77,12 +69,10 @@ type matrix struct {
 	t     *testing.T
 	sites []*site
 	pairs []sitePair
-	// bulk is how many bytes each pair exchanges.
-	bulk int
 }
 
 func newMatrix(t *testing.T, kinds []siteKind, wanted func(from, to *site) bool) matrix {
-	m := matrix{t: t, sites: newSites(t, kinds...), bulk: kerneltest.Count(1, 10) << 20}
+	m := matrix{t: t, sites: newSites(t, kinds...)}
 	for i, said := range join(m.sites) {
 		if behind := slices.Contains([]siteKind{homeSite, randomSite, blockedSite}, kinds[i]); strings.Contains(said, "This host is behind NAT") != behind {
 			t.Errorf("the join of site %q says:\n%s", kinds[i], said)
@@ -99,23 +89,36 @@ func newMatrix(t *testing.T, kinds []siteKind, wanted func(from, to *site) bool)
 }
 
 func (m matrix) check() {
-	t, first := m.t, m.sites[0]
-	wires := []*kerneltest.Tap{kerneltest.NewTap(t, first.host, "eth0"), kerneltest.NewTap(t, first.host, "lo"), kerneltest.NewTap(t, m.sites[1].host, "eth0")}
+	t := m.t
+	byKernel, err := kerneltest.HasFeature(kerneltest.FeatureWireGuard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	wires := []*kerneltest.Tap{kerneltest.NewTap(t, m.sites[0].host, "lo")} // the relay's
+	for _, s := range m.sites {
+		wires = append(wires, kerneltest.NewTap(t, s.host, "eth0"))
+	}
 	for _, p := range m.pairs {
 		from, to := p.from, p.to
 		from.fetches(to, to.container())
 		from.fetches(to, "on-"+to.container())
 		from.hasPath(to, pathBetween(from, to))
-		if from.kind != ipv6Site {
-			from.answeredBy(from.host, fmt.Sprint("127.0.0.1:", 8000+to.number), to.container())
-		}
+		from.answeredBy(from.host, from.meshTo(to), to.container())
 		exchange(t, from.echoes(to), 10<<10)
 		t.Logf("%s to %s: %s", from.kind, to.kind, pathBetween(from, to))
 	}
 	wantNothingInClear(t, wires, "between sites")
+	for _, wire := range wires {
+		wire.Close() // or it keeps the bulk transfers in memory
+	}
+	for _, s := range m.sites {
+		if links := run(t, s.host, "ip", "link", "show", "type", "wireguard"); (links != "") != byKernel {
+			t.Errorf("site %q has these links of the kernel's WireGuard: %q", s.kind, links)
+		}
+	}
 	for _, p := range m.pairs {
 		if p.from.number < p.to.number {
-			exchange(t, p.from.echoes(p.to), m.bulk)
+			exchange(t, p.from.echoes(p.to), kerneltest.Count(1, 10)<<20)
 		}
 	}
 	for _, s := range m.sites {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -41,6 +42,14 @@ func (s *site) name() string      { return fmt.Sprint("rack", s.number) }
 func (s *site) container() string { return fmt.Sprint("c", s.number) }
 func (s *site) public() string    { return fmt.Sprint("192.0.2.", s.number) }
 func (s *site) namespace() string { return s.dnet("sandbox", "key", s.container()) }
+
+// meshTo returns the address at which the site's own host publishes another's service.
+func (s *site) meshTo(other *site) string {
+	if s.kind == ipv6Site {
+		return fmt.Sprintf("[2001:db8::%d]:%d", s.number, 8000+other.number)
+	}
+	return fmt.Sprint("127.0.0.1:", 8000+other.number)
+}
 
 // newSites returns hosts that are in no cluster yet. All behind NAT have the same private address.
 func newSites(t testing.TB, kinds ...siteKind) (out []*site) {
@@ -98,7 +107,8 @@ func join(sites []*site) (said []string) {
 		if line == nil {
 			said = append(said, s.dnet(append([]string{"cluster", "init"}, flags...)...))
 			line = joinLine(s.t, said[0])
-			s.dnet("network", "create", "--driver", "overlay", "app")
+			dualStack := slices.ContainsFunc(sites, func(s *site) bool { return s.kind == ipv6Site }) // for the mesh at its address
+			s.dnet("network", "create", "--driver", "overlay", fmt.Sprint("--ipv6=", dualStack), "app")
 		} else if s.kind == ipv6Site {
 			said = append(said, s.dnet("cluster", "join", "2001:db8::1", line[3]))
 		} else {
