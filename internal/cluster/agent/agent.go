@@ -54,7 +54,7 @@ type Agent struct {
 	pools    *shared.IPAM
 	claims   *addresses.Keeper
 	monitor  *liveness.Monitor
-	backends atomic.Pointer[map[string]bool] // the hosts that have some, by id; nil after a change
+	probed   atomic.Pointer[map[string]bool] // the result of peers; nil after a change
 	adopting sync.Mutex                      // held while a service is adopted
 
 	// matched is closed when this host has had the networks of all hosts once.
@@ -139,7 +139,7 @@ func (a *Agent) Run(ctx context.Context) {
 func (a *Agent) Matched() <-chan struct{} { return a.matched }
 
 func (a *Agent) changed() {
-	a.backends.Store(nil)
+	a.probed.Store(nil)
 	a.claims.Changed()
 }
 

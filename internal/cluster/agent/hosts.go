@@ -9,27 +9,25 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// peers returns the hosts that answer probes; true for those with backends.
+// peers returns the hosts that answer probes; true for those with backends. The caller must not change the map.
 func (a *Agent) peers() map[string]bool {
-	backends := a.backends.Load()
-	if backends == nil {
-		// A change meanwhile clears the placeholder, and the result is not kept.
-		placeholder, found := new(map[string]bool), make(map[string]bool)
-		a.backends.Store(placeholder)
-		for _, n := range a.core.View().Networks() {
-			for _, p := range a.Table.Places(n.ID) {
-				found[p.Node] = found[p.Node] || p.Backend
-			}
-		}
-		backends = &found
-		a.backends.CompareAndSwap(placeholder, backends)
+	if known := a.probed.Load(); known != nil {
+		return *known
 	}
-	out := make(map[string]bool)
+	// A change meanwhile clears the placeholder, and the result is not kept.
+	placeholder, backends, out := new(map[string]bool), make(map[string]bool), make(map[string]bool)
+	a.probed.Store(placeholder)
+	for _, n := range a.core.View().Networks() {
+		for _, p := range a.Table.Places(n.ID) {
+			backends[p.Node] = backends[p.Node] || p.Backend
+		}
+	}
 	for _, h := range a.Table.Others() {
 		if h.Current() {
-			out[h.ID] = (*backends)[h.ID]
+			out[h.ID] = backends[h.ID]
 		}
 	}
+	a.probed.CompareAndSwap(placeholder, &out)
 	return out
 }
 

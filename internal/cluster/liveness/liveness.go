@@ -58,8 +58,14 @@ const (
 	Down
 )
 
+// path is written by Run only, and its State with the monitor's lock held.
 type path struct {
+	Path
 	State
+	mac      netstate.MAC
+	backends bool
+	// wanted and answered are the last ticks in which it was.
+	wanted, answered int
 	// age and idle count the ticks since the path is known and since its last answer, and misses the probes since that.
 	age, idle, misses int
 }
@@ -67,8 +73,10 @@ type path struct {
 // Monitor probes other hosts. New makes one.
 type Monitor struct {
 	Options
-	// sockets are by whether their tunnel is encrypted; only Run uses them.
+	// Only Run uses these. sockets are by whether their tunnel is encrypted.
 	sockets map[bool]kernel.ProbeSocket
+	byMAC   map[netstate.MAC]*path
+	ticks   int
 
 	mu    sync.Mutex // guards what follows
 	paths map[Path]*path
@@ -78,7 +86,7 @@ type Monitor struct {
 
 // New returns a monitor for which all hosts are up.
 func New(options Options) *Monitor {
-	return &Monitor{Options: options, sockets: make(map[bool]kernel.ProbeSocket), paths: make(map[Path]*path)}
+	return &Monitor{Options: options, sockets: make(map[bool]kernel.ProbeSocket), byMAC: make(map[netstate.MAC]*path), paths: make(map[Path]*path)}
 }
 
 // State returns that of a path.
@@ -128,16 +136,11 @@ func (m *Monitor) close(encrypted bool) {
 }
 
 func (m *Monitor) tick(ctx context.Context) {
-	peers, wanted, tunnels := m.Peers(), make(map[Path]bool), make(map[bool]bool)
+	m.ticks++
+	peers, tunnels := m.Peers(), make(map[bool]bool)
 	for _, tunnel := range m.Tunnels() {
 		tunnels[tunnel.Encrypted] = true
-		hosts := make(map[netstate.MAC]string)
-		for _, h := range tunnel.Hosts {
-			if _, answers := peers[h.ID]; answers {
-				hosts[tunnel.MAC(h.ID)], wanted[Path{h.ID, tunnel.Encrypted}] = h.ID, true
-			}
-		}
-		m.probe(ctx, tunnel, hosts, peers)
+		m.probe(ctx, tunnel, m.want(tunnel, peers))
 	}
 	for encrypted := range m.sockets {
 		if !tunnels[encrypted] {
@@ -146,11 +149,14 @@ func (m *Monitor) tick(ctx context.Context) {
 	}
 	var revived []string
 	m.mu.Lock()
-	maps.DeleteFunc(m.paths, func(key Path, p *path) bool {
-		if !wanted[key] && p.State == Down {
-			revived = append(revived, key.Node)
+	maps.DeleteFunc(m.paths, func(_ Path, p *path) bool {
+		if p.wanted == m.ticks {
+			return false
 		}
-		return !wanted[key]
+		if delete(m.byMAC, p.mac); p.State == Down {
+			revived = append(revived, p.Node)
+		}
+		return true
 	})
 	m.mu.Unlock()
 	for _, node := range revived {
@@ -158,8 +164,30 @@ func (m *Monitor) tick(ctx context.Context) {
 	}
 }
 
+// want returns the paths of a tunnel that lead to peers, and keeps them for this tick.
+func (m *Monitor) want(tunnel cluster.Handover, peers map[string]bool) []*path {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	paths := make([]*path, 0, len(tunnel.Hosts))
+	for _, h := range tunnel.Hosts {
+		backends, answers := peers[h.ID]
+		if !answers {
+			continue
+		}
+		key := Path{h.ID, tunnel.Encrypted}
+		p := m.paths[key]
+		if p == nil {
+			p = &path{Path: key, mac: tunnel.MAC(h.ID)}
+			m.paths[key], m.byMAC[p.mac] = p, p
+		}
+		p.wanted, p.backends = m.ticks, backends
+		paths = append(paths, p)
+	}
+	return paths
+}
+
 // probe reads what has come through a tunnel, and sends the probes that are due. While this host's end is missing, nothing is known.
-func (m *Monitor) probe(ctx context.Context, tunnel cluster.Handover, hosts map[netstate.MAC]string, peers map[string]bool) {
+func (m *Monitor) probe(ctx context.Context, tunnel cluster.Handover, paths []*path) {
 	socket := m.sockets[tunnel.Encrypted]
 	if socket == nil {
 		var err error
@@ -170,60 +198,55 @@ func (m *Monitor) probe(ctx context.Context, tunnel cluster.Handover, hosts map[
 		m.sockets[tunnel.Encrypted] = socket
 	}
 	replies, requests := socket.Receive()
-	answered := make(map[netstate.MAC]bool)
 	for _, mac := range replies {
-		answered[mac] = true
+		if p := m.byMAC[mac]; p != nil && p.Encrypted == tunnel.Encrypted {
+			p.answered = m.ticks
+		}
 	}
 	for _, mac := range requests {
-		if node := hosts[mac]; node != "" {
-			m.Heard(node)
+		if p := m.byMAC[mac]; p != nil && p.Encrypted == tunnel.Encrypted {
+			m.Heard(p.Node)
 		}
 	}
 	synced := m.Synced()
-	for mac, node := range hosts {
-		key := Path{node, tunnel.Encrypted}
-		was := m.State(key)
-		due := m.advance(key, answered[mac], peers[node])
-		if is := m.State(key); is != was && (is == Down || was == Down) {
-			if is == Down {
-				m.Log.Warn("a host answers no probes; its backends get no new connections", "host", cluster.ShortNode(node), "encrypted", key.Encrypted)
+	for _, p := range paths {
+		due, changed := m.advance(p)
+		if changed {
+			if p.State == Down {
+				m.Log.Warn("a host answers no probes; its backends get no new connections", "host", cluster.ShortNode(p.Node), "encrypted", p.Encrypted)
 			} else {
-				m.Log.Info("a host answers probes again", "host", cluster.ShortNode(node), "encrypted", key.Encrypted)
+				m.Log.Info("a host answers probes again", "host", cluster.ShortNode(p.Node), "encrypted", p.Encrypted)
 			}
-			m.Changed(node)
+			m.Changed(p.Node)
 		}
-		if due && socket.Send(mac, synced) != nil {
+		if due && socket.Send(p.mac, synced) != nil {
 			m.close(tunnel.Encrypted) // the link was deleted, and may be back under another index
 			return
 		}
 	}
 }
 
-// advance counts a tick on a path, and reports whether to probe it now.
-func (m *Monitor) advance(key Path, answered, backends bool) (due bool) {
+// advance counts a tick on a path. It reports whether to probe it now, and whether it has gone down or come up.
+func (m *Monitor) advance(p *path) (due, changed bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	p := m.paths[key]
-	if p == nil {
-		p = &path{}
-		m.paths[key] = p
-	}
+	wasDown := p.State == Down
 	p.age, p.idle = p.age+1, p.idle+1
-	if answered {
+	if p.answered == m.ticks {
 		p.State, p.idle, p.misses = Up, 0, 0
 	} else if p.misses >= intervals.Get().Misses {
 		p.State = Down
 	}
 	first := firstIdleTicks
-	if backends {
+	if p.backends {
 		first = firstTicks
 	}
-	if m.Node > key.Node {
+	if m.Node > p.Node {
 		first += staggerTicks
 	}
-	due = p.misses > 0 || p.State == Unknown && p.age > first || p.State == Up && (backends || p.idle >= idleTicks)
+	due = p.misses > 0 || p.State == Unknown && p.age > first || p.State == Up && (p.backends || p.idle >= idleTicks)
 	if due {
 		p.misses++
 	}
-	return due
+	return due, wasDown != (p.State == Down) && !m.silent[p.Node]
 }
