@@ -35,6 +35,8 @@ type view struct {
 	released, savedReleased map[string]int64
 	// placesLive and hostsLive say that the store has answered.
 	placesLive, hostsLive bool
+	// savedWhole says that the view on disk has its version. Table.saving guards it.
+	savedWhole bool
 	// dirty has the entries that are not on disk yet; nil stands for a deletion.
 	dirty map[string][]byte
 	// onDisk has the keys that were loaded, until the store has answered for them.
@@ -295,8 +297,9 @@ func (t *Table) Save(ctx context.Context) error {
 	t.dirty = make(map[string][]byte)
 	t.mu.Unlock()
 	var err error
-	if t.local.Disk != nil && len(dirty) > 0 {
+	if t.local.Disk != nil && (len(dirty) > 0 || whole && !t.savedWhole) { // a cluster may have no endpoints
 		err = t.local.Disk.Update(ctx, func(tx cnm.Tx) error { return saveView(tx, dirty, whole) })
+		t.savedWhole = whole && err == nil
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
