@@ -50,6 +50,8 @@ type Keeper struct {
 	requests, pending int
 	// verified says that the claims were compared with the store, and need not be again.
 	verified, swept bool
+	// exposed says that the record on disk may list a spare that is about to be published.
+	exposed bool
 }
 
 type key struct {
@@ -78,6 +80,8 @@ type claim struct {
 	busy bool
 	// lost says that the store has it as another host's.
 	lost bool
+	// private says that an endpoint has got it as a spare, and was never offered to the store. It is a spare again after its release.
+	private bool
 }
 
 // fence keeps a host away from a network's containers here until it has acknowledged a release.
@@ -194,7 +198,7 @@ func (k *Keeper) use(ep *cnm.Endpoint) {
 		}
 		c := &claim{endpoint: ep.ID}
 		if before := k.claims[at]; before != nil {
-			c.rights = before.rights
+			c.rights, c.private = before.rights, before.state == spare
 		}
 		k.claims[at] = c
 	}
@@ -207,7 +211,7 @@ func (k *Keeper) save(ctx context.Context) error {
 	k.mu.Lock()
 	r := record{Schema: recordVersion, Fences: slices.Clone(k.fences)}
 	for at, c := range k.claims {
-		if c.state == spare && !c.busy {
+		if c.state == spare && !c.busy || c.private && !c.lost {
 			r.Spares = append(r.Spares, at)
 		}
 	}
@@ -249,10 +253,10 @@ func (k *Keeper) ReleaseAddress(_ context.Context, poolID string, address netip.
 	case c.lost:
 		delete(k.claims, at)
 	case c.state != used:
-	case c.stored != nil && c.stored.Spare && k.Table.Away() && !published: // allocated and released without quorum, and never published
-		c.state, c.endpoint = spare, ""
+	case c.private && !published:
+		c.state, c.endpoint, c.private = spare, "", false
 	default:
-		c.state, c.rights, c.release = resting, rights, nil
+		c.state, c.rights, c.release, c.private = resting, rights, nil, false
 	}
 	k.mu.Unlock()
 	k.Changed()

@@ -107,7 +107,7 @@ func (k *Keeper) take(n *cnm.Network, r cnm.AddressRequest, fits func(*claim) bo
 	}
 	if best != nil {
 		if best.state == spare {
-			best.stored = &shared.Idle{Spare: true}
+			best.stored, best.private = &shared.Idle{Spare: true}, true
 		}
 		best.state, best.endpoint, best.release = used, r.Endpoint, nil
 	}

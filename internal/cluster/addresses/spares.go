@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
@@ -50,6 +51,45 @@ func (k *Keeper) stock(ctx context.Context) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// Publishing is called before endpoints are written to the store. Other hosts will give rights to their addresses, so these are no
+// longer spares after their release, even if this host crashes now. It fails without quorum if one has a spare address.
+func (k *Keeper) Publishing(ctx context.Context, places map[string]*cluster.Place) error {
+	outage, v := k.Table.Outage(), k.Core.View()
+	var keys []key
+	for _, p := range places {
+		if n := v.Network(p.NetworkID); n != nil {
+			for _, address := range p.Addresses {
+				keys = append(keys, key{cluster.PoolOf(n, address).ID, address})
+			}
+		}
+	}
+	k.mu.Lock()
+	for _, at := range keys {
+		c := k.claims[at]
+		if c == nil || !c.private && c.state != spare {
+			continue
+		}
+		if outage != nil {
+			k.mu.Unlock()
+			return outage.Err
+		}
+		if c.private, k.exposed = false, true; c.state == spare { // released a moment ago
+			c.state, c.rights, c.release = resting, "", nil
+		}
+	}
+	exposed := k.exposed
+	k.mu.Unlock()
+	if !exposed {
+		return nil
+	}
+	k.Changed()
+	err := k.save(ctx)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.exposed = err != nil
+	return err
 }
 
 // ofRuntimes counts this host's containers in a network that came by Docker or by a CNI or netavark plugin.

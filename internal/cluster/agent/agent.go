@@ -96,7 +96,7 @@ func New(options Options) (_ *Agent, err error) {
 	}
 	local := store.Local{
 		Tunneled: a.tunneled, Down: a.monitor.Down, Quiet: a.allUp, Yield: a.yield, Forget: a.core.ForgetService, Adopt: a.adopt, Resync: a.resync,
-		Noted: a.changed,
+		Noted: a.changed, Publishing: a.claims.Publishing,
 	}
 	if _, onServers := options.Disk.(cnm.Watcher); !onServers { // such records may be away with the shared ones
 		local.Disk = options.Disk

@@ -105,21 +105,32 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 	if err := t.remove(ctx, there); err != nil {
 		return found, err
 	}
+	err = t.writeAll(ctx, changed, &found)
+	return found, err
+}
+
+// writeAll writes endpoints of this host, by key.
+func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Place, found *findings) error {
+	if t.local.Publishing != nil && len(changed) > 0 {
+		if err := t.local.Publishing(ctx, changed); err != nil {
+			return err
+		}
+	}
 	for keys := range slices.Chunk(slices.Sorted(maps.Keys(changed)), together) {
 		err := t.store.Update(ctx, func(tx cnm.Tx) error {
 			for _, key := range keys {
 				delete(found.outnamed, key) // of an earlier try
-				if err := t.write(tx, key, changed[key], &found); err != nil {
+				if err := t.write(tx, key, changed[key], found); err != nil {
 					return err
 				}
 			}
 			return nil
 		})
 		if err != nil {
-			return found, err
+			return err
 		}
 	}
-	return found, nil
+	return nil
 }
 
 // snapshot takes the stale keys, of which nil stands for all. It returns what the store has there of this host, and the keys that

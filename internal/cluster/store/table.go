@@ -51,6 +51,8 @@ type Local struct {
 	Noted func()
 	// Resync is called when the store may lack something that this host has claimed. It must not block.
 	Resync func()
+	// Publishing is called before endpoints are written with their addresses, one call at a time. Its error keeps them back.
+	Publishing func(context.Context, map[string]*cluster.Place) error
 }
 
 // Table implements cluster.Table. New makes one; Run keeps it up to date.
