@@ -2,13 +2,24 @@ package client
 
 import (
 	"context"
+	"errors"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Policies lists the policies of a network or, if that is empty, of all.
+// Policies lists the ingress policies of a network or, if that is empty, of all.
 func (c *Client) Policies(ctx context.Context, network string) ([]httpapi.Policy, error) {
 	return ask[[]httpapi.Policy](ctx, c, get("policies").where("network", network))
+}
+
+// EgressPolicies is Policies for egress policies. A daemon of an earlier release has none.
+func (c *Client) EgressPolicies(ctx context.Context, network string) ([]httpapi.Policy, error) {
+	found, err := ask[[]httpapi.Policy](ctx, c, get("egress-policies").where("network", network))
+	if errors.Is(err, cnm.NotFound) { // the route: an unknown network has an empty list
+		return []httpapi.Policy{}, nil
+	}
+	return found, err
 }
 
 // Policy returns a policy by its name, or by NAME.NETWORK.
@@ -18,7 +29,16 @@ func (c *Client) Policy(ctx context.Context, policy string) (httpapi.Policy, err
 
 // CreatePolicy makes a policy, which is in force when it returns, and returns NAME.NETWORK.
 func (c *Client) CreatePolicy(ctx context.Context, policy httpapi.PolicyCreate) (name string, err error) {
-	return ask[string](ctx, c, post(policy, "policies"))
+	if policy.Egress == nil {
+		return ask[string](ctx, c, post(policy, "policies"))
+	}
+	name, err = ask[string](ctx, c, post(policy, "egress-policies"))
+	if errors.Is(err, cnm.NotFound) {
+		if _, route := ask[[]httpapi.Policy](ctx, c, get("egress-policies")); errors.Is(route, cnm.NotFound) {
+			return "", &httpapi.Error{Kind: cnm.Unsupported, Message: "the daemon is of an earlier release, which has no egress policies; upgrade or restart it"}
+		}
+	}
+	return name, err
 }
 
 // DeletePolicy deletes a policy.

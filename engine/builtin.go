@@ -71,7 +71,7 @@ func (e opening) setFeatures() {
 		View: e.View, Reached: e.reached, Down: e.isDown, Encrypted: func(n *cnm.Network) bool { return e.Plan(n).Encrypted },
 	})
 	e.overlay = overlay.New(overlay.Options{
-		Core: e.core, Places: e.reachable, Permits: policy.Elsewhere, Connect: e.wireGuard.Connect, Sources: e.sources, Applying: e.applying,
+		Core: e.core, Places: e.reachable, Permits: permits, Connect: e.wireGuard.Connect, Sources: e.sources, Applying: e.applying,
 		Protect: e.channels.Protect, Live: func() bool { return e.shared == nil || e.shared.Live() },
 		Plan:    func(n *cnm.Network) (cnm.Plan, error) { return e.providers.driver(n.Driver).Plan(n) },
 		Network: func(n *cnm.Network) ([]netstate.Part, error) { return e.providers.driver(n.Driver).Network(n) },
@@ -82,11 +82,12 @@ func (e opening) setFeatures() {
 		Network: func(n *cnm.Network) ([]netstate.Part, error) { return e.providers.driver(n.Driver).Network(n) },
 		Sandbox: e.attach.Sandbox, IsGateway: egress.IsGateway, Log: e.log,
 	})
+	e.setOutbound(hosts.Places)
 	e.publish = publish.New(e.ports, e.providers.driver, publish.Policies{View: e.View, Proxied: policies.Proxied}, e.config.Transient, e.log)
 	e.naming = naming.New(naming.Options{
 		Host: e.host, View: e.View, Others: hosts.Others, Withheld: func(ep *cnm.Endpoint, name string) string { return e.service.Withheld(ep, name) }, HasParent: e.attach.HasParent, Files: e.paths.files,
 		Ended:  func(ep *cnm.Endpoint) bool { return e.service.Ended(ep) },
-		Silent: e.config.Transient, Sockets: e.config.Sockets, Log: e.log,
+		Silent: e.config.Transient, Gate: e.outbound.Gate, GateAt: e.outbound.GateAt, Sockets: e.config.Sockets, Log: e.log,
 	})
 	e.service = service.New(service.Options{
 		View: e.View, Known: e.naming.Known, Named: e.naming.Named, Container: e.host.Container(), Queue: e.core.Queue, Settled: e.settled, Log: e.log,
@@ -120,6 +121,7 @@ func (e opening) setFeatures() {
 			Log:    e.log,
 		},
 		policies,
+		e.outbound,
 		plugin.Connectivity{Feature: e.calls},
 		e.publish,
 		e.naming,

@@ -38,6 +38,7 @@ import (
 	"github.com/docker/libnetwork/internal/feature/identity"
 	"github.com/docker/libnetwork/internal/feature/ingress"
 	"github.com/docker/libnetwork/internal/feature/naming"
+	"github.com/docker/libnetwork/internal/feature/outbound"
 	"github.com/docker/libnetwork/internal/feature/overlay"
 	"github.com/docker/libnetwork/internal/feature/plugin"
 	"github.com/docker/libnetwork/internal/feature/publish"
@@ -138,6 +139,7 @@ type Engine struct {
 	service   *service.Feature
 	overlay   *overlay.Feature
 	access    *access.Feature
+	outbound  *outbound.Feature
 	events    *event.Feature
 
 	statistics opstats.Recorder[cnm.Kind]

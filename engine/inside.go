@@ -18,6 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/feature/identity"
 	"github.com/docker/libnetwork/internal/feature/ingress"
 	"github.com/docker/libnetwork/internal/feature/naming"
+	"github.com/docker/libnetwork/internal/feature/outbound"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/outbox"
 	"github.com/docker/libnetwork/internal/resolver"
@@ -31,6 +32,7 @@ type Inside struct {
 	Outbox *outbox.Outbox
 	Naming *naming.Feature
 	Access *access.Feature
+	Egress *outbound.Feature
 	Shared *store.Table // nil without a store in common
 	Agent  *agent.Agent // likewise
 	Store  Store
@@ -40,7 +42,7 @@ type Inside struct {
 
 // Inside returns what the engine consists of. It is for this module alone, and may change any day.
 func (e *Engine) Inside() Inside {
-	return Inside{Engine: e, Claims: e.claims, Outbox: e.outbox, Naming: e.naming, Access: e.access, Shared: e.shared, Agent: e.agent, Store: e.store, Config: e.config}
+	return Inside{Engine: e, Claims: e.claims, Outbox: e.outbox, Naming: e.naming, Access: e.access, Egress: e.outbound, Shared: e.shared, Agent: e.agent, Store: e.store, Config: e.config}
 }
 
 // Records are all that an engine has at one moment, each list sorted by id. They are shared, and must not

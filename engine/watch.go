@@ -72,6 +72,7 @@ func (e watcher) restoreFilter(ctx context.Context) bool {
 		e.log.Error("restore the firewall", "error", err)
 	}
 	if changes > 0 && err == nil {
+		e.outbound.Restore()
 		e.repaired.Add(1)
 		e.events.Add(event.Event{Type: event.Controller, Action: event.Repair,
 			Detail: fmt.Sprintf("the firewall, which another program had changed: %d changes", changes)})

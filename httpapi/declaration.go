@@ -42,7 +42,7 @@ type DeclaredNetwork struct {
 	// IPAM says which addresses the network has; left out, the daemon chooses.
 	IPAM   DeclaredIPAM      `json:"ipam,omitzero"`
 	Labels map[string]string `json:"labels,omitempty"`
-	// Policies say who may reach the network's containers, by name.
+	// Policies say who may reach the network's containers, and where these may connect to, by name.
 	Policies map[string]DeclaredPolicy `json:"policies,omitempty"`
 	// External declares only the policies of a network that already exists.
 	External bool `json:"external,omitempty"`
@@ -59,6 +59,18 @@ type DeclaredPolicy struct {
 	// Ports are those that they may reach, as "80/tcp"; left out, they are all.
 	Ports  []string          `json:"ports,omitempty"`
 	Labels map[string]string `json:"labels,omitempty"`
+	// Egress makes it an egress policy, which has no to, from or ports.
+	Egress *EgressRule `json:"egress,omitempty"`
+}
+
+// EgressRule says where containers may connect to, on all their networks.
+type EgressRule struct {
+	// For has the labels of the containers that are restricted; left out, they are all of the network.
+	For map[string]string `json:"for,omitempty"`
+	// Allow are the destinations, as "*.example.org:443", "192.0.2.0/24:5432", "app=db", "service:web" or "all:53/udp"; left out, there is none.
+	Allow []string `json:"allow"`
+	// Audit logs what the policy would drop, and drops nothing.
+	Audit bool `json:"audit,omitempty"`
 }
 
 // DeclaredIPAM says where the addresses of a network come from.

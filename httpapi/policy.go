@@ -26,6 +26,8 @@ type PolicyRule struct {
 	// Ports are those that they may reach, such as "80/tcp", "8000-8100/udp" or "icmp"; none are all, of all protocols.
 	Ports  []string          `json:"ports,omitempty"`
 	Labels map[string]string `json:"labels,omitempty"`
+	// Egress makes it an egress policy, which has no To, From or Ports.
+	Egress *EgressRule `json:"egress,omitempty"`
 }
 
 // PolicyCreate asks for a policy.

@@ -22,8 +22,10 @@ import (
 const (
 	// FirstVersion is what release 5e3af66 reads.
 	FirstVersion = 1
-	// RecordVersion is the highest that is written: hosts of release bd2ecaa take any record above it for deleted.
+	// RecordVersion is the highest that is written while hosts of release bd2ecaa are members: they take any record above it for deleted.
 	RecordVersion = 3
+	// EgressVersion is that of a network with egress policies.
+	EgressVersion = 4
 	// Reads is the highest version that this release reads. Hosts that publish it answer probes, acknowledge released addresses
 	// and policies, and give up names and services that another host has taken.
 	Reads = 4

@@ -16,7 +16,7 @@ import (
 
 // Policy says who may reach containers of a network. Everybody reaches a container that no policy selects. One that is
 // selected is reached by those only whom one of its policies names, at the ports that this policy names, and by answers to
-// what it has sent.
+// what it has sent. A policy with Egress says instead where the containers may connect to.
 type Policy struct {
 	// Name is unique in the network.
 	Name    string    `json:"name"`
@@ -33,6 +33,8 @@ type Policy struct {
 	Ports []PolicyPorts `json:"ports,omitempty"`
 	// Source is the absolute path of the file that declared the object, if there is one.
 	Source string `json:"source,omitempty"`
+	// Egress is nil for an ingress policy. A policy that has it has no From and no Ports.
+	Egress *Egress `json:"egress,omitempty"`
 }
 
 // PolicyPeer names some who may reach a container. One of its fields is set.
@@ -188,6 +190,9 @@ func (p *Policy) Check() error {
 	if err := CheckSelector(p.To); err != nil {
 		return Wrap("to", err)
 	}
+	if p.Egress != nil {
+		return p.checkEgress()
+	}
 	for _, peer := range p.From {
 		if err := CheckSelector(peer.Labels); err != nil {
 			return Wrap("from", err)
@@ -259,6 +264,9 @@ func (n *Network) NumberPoliciesAmong(taken map[uint32]bool) {
 
 // String returns what the policy says, as it is typed.
 func (p *Policy) String() string {
+	if p.Egress != nil {
+		return p.egressString()
+	}
 	from, ports := []string{PolicyNobody}, ""
 	if len(p.From) > 0 {
 		from = nil

@@ -11,15 +11,17 @@ import (
 	"slices"
 )
 
-// Selecting returns the network's policies that select a container with these labels. While the labels are pending,
+// Selecting returns the network's ingress policies that select a container with these labels. While the labels are pending,
 // any policy may turn out to select it. So if none does yet, it gets one with Number zero that allows nothing.
 func Selecting(n *Network, labels map[string]string) (out []*Policy) {
+	ingress := false
 	for i := range n.Policies {
-		if Selected(n.Policies[i].To, labels) {
-			out = append(out, &n.Policies[i])
+		p := &n.Policies[i]
+		if ingress = ingress || p.Egress == nil; p.Egress == nil && Selected(p.To, labels) {
+			out = append(out, p)
 		}
 	}
-	if len(out) == 0 && len(n.Policies) > 0 && labels[LabelRuntimeLabels] == LabelsPending {
+	if len(out) == 0 && ingress && labels[LabelRuntimeLabels] == LabelsPending {
 		return []*Policy{{}}
 	}
 	return out
@@ -28,6 +30,25 @@ func Selecting(n *Network, labels map[string]string) (out []*Policy) {
 // Covers reports whether a policy's ports include one. The port of ICMP is zero.
 func Covers(p *Policy, protocol uint8, port uint16) bool {
 	return len(p.Ports) == 0 || slices.ContainsFunc(p.Ports, func(r PolicyPorts) bool { return r.Protocol == protocol && r.Port <= port && port <= r.PortEnd })
+}
+
+// MergePorts returns ports as ranges that have none in common. No ports stand for the zero PolicyPorts, which is everything.
+func MergePorts(ports []PolicyPorts) (out []PolicyPorts) {
+	if len(ports) == 0 {
+		return []PolicyPorts{{}}
+	}
+	ports = slices.Clone(ports)
+	slices.SortFunc(ports, func(a, b PolicyPorts) int {
+		return cmp.Or(cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port))
+	})
+	for _, p := range ports {
+		if last := len(out) - 1; last >= 0 && out[last].Protocol == p.Protocol && p.Port <= out[last].PortEnd {
+			out[last].PortEnd = max(out[last].PortEnd, p.PortEnd)
+			continue
+		}
+		out = append(out, p)
+	}
+	return out
 }
 
 // InheritedFrom returns those of a container's endpoints whose policies also apply to the container's own published ports, when these

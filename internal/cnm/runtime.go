@@ -59,6 +59,9 @@ const (
 	LabelPodmanName = "podman.name"
 )
 
+// LabelEngineNamespace, of a Handover sandbox, has the path of the namespace in which the engine puts its interfaces.
+const LabelEngineNamespace = "dnet.plugin.key"
+
 // PodmanSocket is where podman.socket listens.
 const PodmanSocket = "/run/podman/podman.sock"
 

@@ -65,6 +65,9 @@ func (p *Policy) SameSelectors(o *Policy) bool {
 
 // PolicyWarnings returns the selectors of a policy that match none of the given label sets, one for each container of the network.
 func (n *Network) PolicyWarnings(p *Policy, containers []map[string]string) (out []string) {
+	if p.Egress != nil {
+		return n.egressWarnings(p, containers)
+	}
 	unmatched := func(selector map[string]string) bool {
 		return len(selector) > 0 && !slices.ContainsFunc(containers, func(has map[string]string) bool { return Selected(selector, has) })
 	}

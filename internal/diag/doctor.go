@@ -37,6 +37,8 @@ type examination struct {
 	handsOver bool
 	// unmatched describes the selectors of policies that match no container.
 	unmatched []string
+	// unconfined describes the containers whose egress policies are not enforced as they are written.
+	unconfined []string
 	// remoteEndpoints counts the containers of other hosts, by network ID.
 	remoteEndpoints map[string]int
 	// runtimes is what Docker or podman keeps from working.
@@ -99,6 +101,7 @@ func checks() []examine {
 		{"background-work", "all updates from other hosts and health checks are applied", (*examination).checkQueue},
 		{"encryption", "container traffic between hosts is encrypted", (*examination).checkEncryption},
 		{"policy-selectors", "every selector of a policy matches a container", (*examination).checkSelectors},
+		{"egress-policies", "egress policies cover every link of the containers that they select", (*examination).checkEgress},
 		{"runtimes", "labels, health checks and services work for Docker and podman containers", func(x *examination) []complaint { return x.runtimes }},
 		{"source-check", "containers have no address that the source check drops", func(x *examination) []complaint { return x.dropped }},
 		{"leases", "the DHCP leases of containers are current", (*examination).checkLeases},
@@ -135,7 +138,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 		out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error()})
 	}
 	x.unmatched, x.runtimes = unmatchedSelectors(o.Engine), runtimeComplaints(o.Engine)
-	x.remoteEndpoints = remoteEndpoints(o.Engine)
+	x.remoteEndpoints, x.unconfined = remoteEndpoints(o.Engine), o.Engine.Inside().Egress.Problems(ctx)
 	x.placeInCluster(ctx, o)
 	x.cluster.findLagging(ctx, o.Engine.Inside())
 	x.dropped, x.diverted = x.droppedSources(ctx, o.Engine), x.divertedTunnel(ctx, o.Engine.Inside())

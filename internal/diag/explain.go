@@ -50,7 +50,7 @@ func Explain(ctx context.Context, o Options, from, to string, port int, protocol
 	}
 	w := &walk{
 		scene: newScene(records, machine, o.Engine.Statistics().Firewall), protocol: number, port: uint16(port),
-		resolve: o.Engine.Resolve,
+		resolve: o.Engine.Resolve, egress: o.Engine.Inside().Egress, elsewhere: o.Engine.Inside().Elsewhere,
 	}
 	if err := w.sender(from); err != nil {
 		return httpapi.Explanation{}, cnm.Wrap(op, err)
@@ -281,6 +281,9 @@ func (w *walk) ask(name string) (known bool, err error) {
 		return false, nil
 	}
 	if !answer.Known {
+		if !w.mayResolve(name) {
+			return false, nil
+		}
 		w.unknown = true
 		w.step(where, fmt.Sprintf("no container on its networks is named %q, and this command does not query upstream name servers", name), "", "")
 		w.next = fmt.Sprintf("retry with an address of that name; to look it up: dnet exec %s -- getent ahosts %s", w.container.Called(), name)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -52,12 +53,13 @@ func (w *walk) inherit(b *cnm.PortBinding, entry *cnm.Endpoint) {
 }
 
 // pingable reports whether policies let an endpoint ping a container of another host. If not, silence says nothing about the tunnel.
-func pingable(v *cnm.View, from *cnm.Endpoint, to *cluster.Place, ipv6 bool) bool {
+func pingable(e *engine.Engine, from *cnm.Endpoint, to *cluster.Place, at netip.Addr) bool {
+	v := e.View()
 	n, source := v.Network(from.NetworkID), from.IPv4.Addr()
-	if ipv6 {
+	if at.Is6() {
 		source = from.IPv6.Addr()
 	}
-	if n == nil {
+	if n == nil || !e.Inside().Egress.Judge(from.SandboxID, anyICMP, netip.AddrPortFrom(at, 0)).Passes() {
 		return false
 	}
 	selecting := cnm.Selecting(n, to.Labels)

@@ -105,7 +105,7 @@ func (w *walk) follow(ctx context.Context, o Options) {
 		return // it has just gone
 	}
 	p.Host = place.Node
-	if !pingable(o.Engine.View(), w.by, place, p.Address.Is6()) {
+	if !pingable(o.Engine, w.by, place, p.Address) {
 		w.followUnpinged(ctx, o, p)
 		return
 	}

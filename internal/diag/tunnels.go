@@ -62,6 +62,10 @@ func crossings(e *engine.Engine) []crossing {
 		if n.TunnelID == 0 || len(members) == 0 || n.Ingress { // tasks answer no pings by the ingress network
 			continue
 		}
+		// Containers with egress policies are asked to ping only if there is no other.
+		if free := slices.DeleteFunc(slices.Clone(members), func(ep *cnm.Endpoint) bool { return cnm.EgressOf(v, v.Sandbox(ep.SandboxID)).Selected() }); len(free) > 0 {
+			members = free
+		}
 		own := core.Addresses(members[0])
 		way := crossing{network: n, from: v.Sandbox(members[0].SandboxID).NamespacePath(), size: longest(e, members[0]), port: tunnelPort(e, n)}
 		if len(members) > 1 {
@@ -74,7 +78,7 @@ func crossings(e *engine.Engine) []crossing {
 			j := slices.IndexFunc(p.Addresses, func(a netip.Addr) bool {
 				return slices.ContainsFunc(own, func(own netip.Addr) bool { return own.Is4() == a.Is4() })
 			})
-			if j < 0 || !p.Host.IsValid() || !pingable(v, members[0], p, p.Addresses[j].Is6()) {
+			if j < 0 || !p.Host.IsValid() || !pingable(e, members[0], p, p.Addresses[j]) {
 				continue
 			}
 			if len(out) == first || out[len(out)-1].node != p.Node {

@@ -21,6 +21,7 @@ const placeContainer = "container"
 type walk struct {
 	*scene
 	resolve func(sandboxID, name string) (engine.Resolution, error)
+	egress  egressJudge
 
 	// service returns what is published for a service at a port of the host.
 	service func(protocol netstate.Protocol, port uint16, ipv6 bool) (engine.PublishedService, bool)
@@ -143,6 +144,9 @@ func (w *walk) fromContainer() {
 		w.byParent(ep, link, hop)
 		return
 	}
+	if !w.mayLeave() {
+		return
+	}
 	if !hop.IsValid() {
 		w.onLink(ep)
 		return
@@ -162,7 +166,9 @@ func (w *walk) byRuntimeBridge() bool {
 		if way, found := w.machine.Host.Way(own); found && own.Is4() == w.destination.Is4() {
 			w.source, w.in = own, way.Link
 			w.step(w.place(), fmt.Sprintf("sends from %s through its runtime's bridge %q, for which the runtime provides NAT", own, way.Link), "", "")
-			w.atHost()
+			if w.container.Runtime.Uplink.Gateway == "" || w.mayLeave() {
+				w.atHost()
+			}
 			return true
 		}
 	}

@@ -74,6 +74,7 @@ func targets() map[string]struct {
 		"POST /services":                             {httpapi.ServiceCreate{}, `{"name":"x"}`},
 		"POST /balanced-services":                    {httpapi.BalancedServiceCreate{}, `{"name":"x"}`},
 		"POST /policies":                             {httpapi.PolicyCreate{}, `{"name":"x","from":["all"]}`},
+		"POST /egress-policies":                      {httpapi.PolicyCreate{}, `{"name":"x","egress":{"allow":["example.org"]}}`},
 		"POST /endpoints/e/drain":                    {httpapi.MemberDrain{}, `{"seconds":1}`},
 		"POST /services/e/backend":                   {httpapi.EndpointJoin{}, `{"sandbox_id":"c"}`},
 		"DELETE /services/e":                         {httpapi.ServiceDelete{}, `{"name":"e"}`},
@@ -118,7 +119,7 @@ func (d *daemon) takeBack(t testing.TB, route, answer string) {
 	_ = json.Unmarshal([]byte(answer), &id)
 	path := map[string]string{
 		"POST /networks": "/networks/" + id, "POST /sandboxes": "/sandboxes/" + id, "POST /services": "/endpoints/" + id + "?force=true", "POST /balanced-services": "/endpoints/" + id,
-		"POST /policies":                 "/policies/" + id,
+		"POST /policies": "/policies/" + id, "POST /egress-policies": "/policies/" + id,
 		"POST /networks/usual/endpoints": "/endpoints/" + id + "?force=true", "POST /networks/usual/connect": "/endpoints/" + joined.ID + "?force=true",
 	}[route]
 	if path == "" {

@@ -17,26 +17,37 @@ import (
 	"github.com/docker/libnetwork/internal/spelling"
 )
 
-// policyRoutes are those of who may reach whom.
+// policyRoutes are those of who may reach whom. Egress policies are listed and created at a path of their own, because clients and daemons
+// of earlier releases would take them for ingress policies.
 func policyRoutes() []route {
-	const of = "/policies"
+	const of, egress = "/policies", "/egress-policies"
 	return []route{
-		{method: "GET", path: of, summary: "list the policies of networks", query: []string{"network"}, out: []httpapi.Policy{}, status: 200, handle: (*Server).listPolicies},
+		{method: "GET", path: of, summary: "list the ingress policies of networks", query: []string{"network"}, out: []httpapi.Policy{}, status: 200, handle: (*Server).listPolicies},
 		{method: "GET", path: of + "/{policy}", summary: "show a policy, with the containers that it selects", out: httpapi.Policy{}, status: 200, handle: (*Server).getPolicy},
 		{
-			method: "POST", path: of, summary: "create a policy; returns its name with that of its network",
+			method: "POST", path: of, summary: "create an ingress policy; returns its name with that of its network",
 			in: body[httpapi.PolicyCreate], out: "", status: 201, handle: (*Server).createPolicy,
 		},
 		{method: "DELETE", path: of + "/{policy}", summary: "delete a policy", status: 200, handle: (*Server).deletePolicy},
+		{method: "GET", path: egress, summary: "list the egress policies of networks", query: []string{"network"}, out: []httpapi.Policy{}, status: 200, handle: (*Server).listEgressPolicies},
+		{
+			method: "POST", path: egress, summary: "create an egress policy; returns its name with that of its network",
+			in: body[httpapi.PolicyCreate], out: "", status: 201, handle: (*Server).createEgressPolicy,
+		},
 	}
 }
 
-func (s *Server) listPolicies(r *request) (any, error) {
+func (s *Server) listPolicies(r *request) (any, error)       { return s.policiesOf(r, false) }
+func (s *Server) listEgressPolicies(r *request) (any, error) { return s.policiesOf(r, true) }
+
+func (s *Server) policiesOf(r *request, egress bool) ([]httpapi.Policy, error) {
 	out := []httpapi.Policy{}
 	networks, err := s.networksOf(r)
 	for _, n := range networks {
 		for i := range n.Policies {
-			out = append(out, s.policyView(n, &n.Policies[i]))
+			if (n.Policies[i].Egress != nil) == egress {
+				out = append(out, s.policyView(n, &n.Policies[i]))
+			}
 		}
 	}
 	return out, err
@@ -95,22 +106,44 @@ func (s *Server) lagging(ctx context.Context, n *engine.Network) (warnings []str
 
 func (s *Server) createPolicy(r *request) (any, error) {
 	in := r.body.(*httpapi.PolicyCreate)
+	if in.Egress != nil {
+		return nil, invalid(`body: field "egress": create an egress policy with POST /egress-policies`)
+	}
+	return s.addPolicy(r, in)
+}
+
+func (s *Server) createEgressPolicy(r *request) (any, error) {
+	in := r.body.(*httpapi.PolicyCreate)
+	if in.Egress == nil {
+		return nil, invalid(`body: field "egress": is missing`)
+	}
+	return s.addPolicy(r, in)
+}
+
+func (s *Server) addPolicy(r *request, in *httpapi.PolicyCreate) (string, error) {
 	network, err := s.defaultNetwork(in.Network)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	n, err := s.network(network)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	draft, err := policyOf(in.Name, in.PolicyRule)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	return in.Name + "." + n.Name, s.engine.CreatePolicy(r.Context(), n, draft)
 }
 
 func policyOf(name string, rule httpapi.PolicyRule) (engine.Policy, error) {
+	if e := rule.Egress; e != nil {
+		if len(rule.To)+len(rule.From)+len(rule.Ports) > 0 {
+			return engine.Policy{}, invalid("an egress policy has no to, from or ports; use for and allow, and write ports as in example.org:443")
+		}
+		egress, err := cnm.ParseEgress(e.Allow, e.Audit)
+		return engine.Policy{Name: name, To: e.For, Labels: rule.Labels, Egress: egress}, err
+	}
 	draft, err := cnm.ParsePolicy(name, rule.From, rule.Ports)
 	draft.To, draft.Labels = rule.To, rule.Labels
 	return draft, err
@@ -126,6 +159,9 @@ func (s *Server) deletePolicy(r *request) (any, error) {
 
 func ruleOf(p *engine.Policy) httpapi.PolicyRule {
 	out := httpapi.PolicyRule{To: p.To, From: []string{}, Labels: p.Labels}
+	if p.Egress != nil {
+		out.To, out.Egress = nil, &httpapi.EgressRule{For: p.To, Allow: p.Egress.Texts(), Audit: p.Egress.Audit}
+	}
 	for _, peer := range p.From {
 		out.From = append(out.From, peer.String())
 	}
@@ -140,8 +176,8 @@ func (s *Server) policyView(n *engine.Network, p *engine.Policy) httpapi.Policy 
 	v := s.engine.View()
 	out.Warnings = n.PolicyWarnings(p, cluster.ContainerLabels(v, n.ID, s.engine.Elsewhere(n.ID)))
 	for _, ep := range v.EndpointsOf(n.ID) {
-		if ep.SandboxID != "" && cnm.Selected(p.To, cnm.LabelsOf(ep, v.Sandbox(ep.SandboxID))) {
-			out.Containers = append(out.Containers, cmp.Or(v.Sandbox(ep.SandboxID).Runtime.Name, ep.Name))
+		if sb := v.Sandbox(ep.SandboxID); sb != nil && cnm.Selected(p.To, cnm.LabelsOf(ep, sb)) && (p.Egress == nil || sb.Access.Kind == "") {
+			out.Containers = append(out.Containers, cmp.Or(sb.Runtime.Name, ep.Name))
 		}
 	}
 	return out

@@ -76,7 +76,7 @@ func splitGuarded(changes netstate.Changes) (sources, rest, last netstate.Change
 		switch i, _ := c.Object.(netstate.Intent); {
 		case (i.Kind == netstate.FilterClients || i.Kind == netstate.AllowClients) && !replaced[i.Target]:
 			last = append(last, c)
-		case i.Guards() || i.Restricts():
+		case i.Guards() || i.Restricts() || i.IsEgress():
 			sources = append(sources, c)
 		default:
 			rest = append(rest, c)
@@ -88,7 +88,7 @@ func splitGuarded(changes netstate.Changes) (sources, rest, last netstate.Change
 // errNoGuard is nil if nothing is to be added.
 func errNoGuard(changes netstate.Changes) error {
 	for _, c := range changes {
-		if i := c.Object.(netstate.Intent); c.Verb == netstate.Add && i.Restricts() {
+		if i := c.Object.(netstate.Intent); c.Verb == netstate.Add && (i.Restricts() || i.IsEgress()) {
 			return cnm.E("", cnm.Unsupported, errors.New("this kernel has no nftables (CONFIG_NF_TABLES), which policies require"))
 		}
 		if c.Verb == netstate.Add {

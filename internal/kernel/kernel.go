@@ -74,6 +74,12 @@ type Firewall interface {
 	// Ingress makes the host take part in publishing ports of services on all hosts, as is said; nil ends that. It needs
 	// nftables, whatever filters the rest. Restore restores it, too.
 	Ingress(ctx context.Context, want *netstate.Ingress) error
+	// Grant adds, renews or revokes grants, in order. They are lost with the last intent of an egress policy, and Restore does
+	// not restore them. Granted returns those in force.
+	Grant(ctx context.Context, grants []netstate.Grant) error
+	Granted(ctx context.Context) ([]netstate.Grant, error)
+	// Hold begins or continues the one hold that a host can have; nil ends it.
+	Hold(ctx context.Context, want *netstate.Hold) error
 	// Clean removes what is ours from back ends that are not in use.
 	Clean(ctx context.Context) error
 }

@@ -17,6 +17,9 @@ func validateIntent(verb netstate.Verb, i netstate.Intent) error {
 	if parsed, err := netstate.ParseIntent(i.String()); err != nil || parsed != i {
 		return fmt.Errorf("%s: has fields that its kind does not use, or lacks some: %+v", i.Kind, i)
 	}
+	if i.IsEgress() {
+		return validateEgress(i)
+	}
 	switch i.Kind {
 	case netstate.Allow:
 		return errors.Join(validateName(i.From), validateName(i.Link))

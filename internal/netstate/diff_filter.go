@@ -7,7 +7,7 @@ import "slices"
 func (d *differ) deleteRestricted() {
 	restricted := make(map[string]bool)
 	for _, key := range d.from.intents.keys {
-		if key.intent.Kind == Restrict || key.intent.Kind == Isolate {
+		if key.intent.Kind == Restrict || key.intent.Kind == Egress || key.intent.Kind == Isolate {
 			restricted[key.intent.Link] = true
 		}
 	}
@@ -24,7 +24,7 @@ func (d *differ) deleteRestricted() {
 // them at once.
 func (d *differ) changeIntents() {
 	for _, key := range d.from.intents.keys {
-		elsewhere := key.intent.Kind == Admit || key.intent.Kind == Permit && key.intent.Source.IsValid()
+		elsewhere := key.intent.Kind == Admit || key.intent.Kind == Permit && key.intent.Source.IsValid() || key.intent.Kind == Reach && key.intent.Target.IsValid()
 		kept := elsewhere && d.to.keeps[key.owner]
 		if _, wanted := d.to.intents.get(key); !wanted && key.owner != "" && !kept {
 			d.emit(d.from.intents.rows[key].change(Remove))

@@ -252,6 +252,9 @@ func (i Intent) String() string {
 	case Open, FilterClients:
 		return fmt.Sprintf("%s %s %s", i.Kind, i.Protocol, ports(i.Target, i.Port, i.PortEnd))
 	}
+	if i.IsEgress() {
+		return i.egress()
+	}
 	return i.restriction()
 }
 

@@ -88,6 +88,8 @@ func (p *intentParser) intent(kind IntentKind) Intent {
 		}
 	case Restrict, Permit, PermitPorts:
 		p.restriction(&i)
+	case Egress, Enforce, Audit, Reach, Resolve:
+		p.egress(&i)
 	default:
 		p.fail("there is no kind %q", kind)
 	}
@@ -97,7 +99,8 @@ func (p *intentParser) intent(kind IntentKind) Intent {
 // restriction reads the kinds that are about users' policies.
 func (p *intentParser) restriction(i *Intent) {
 	switch i.Kind {
-	case Restrict:
+	case Enforce, Audit:
+	case Restrict, Egress:
 		i.Link = p.next()
 		p.word("place")
 		text := p.next()

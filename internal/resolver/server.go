@@ -39,6 +39,10 @@ type Options struct {
 	// after REFUSED, and NXDOMAIN would be wrong from a server that does not know all
 	// names.
 	Upstreams func() []Upstream
+	// Gate, if set, returns the gate for what a client asks outside; nil if it has none. It is called as View is.
+	Gate func(client netip.Addr) Gate
+	// TrustedUpstreams are Upstreams, asked so that the client cannot forge their answers. Nil stands for Upstreams.
+	TrustedUpstreams func() []Upstream
 	// Forwarder asks them; it is not closed with the server. Nil stands for no upstreams.
 	Forwarder *Forwarder
 	// MaxConcurrent bounds the queries that wait for upstreams; 0 stands for 1024. Each
@@ -59,7 +63,7 @@ type Statistics struct {
 	// Failed counts SERVFAIL for want of an upstream that answers, or of any.
 	Failed int64
 	// Refused counts what is not done here: other classes, operations and versions of
-	// EDNS, and zone transfers.
+	// EDNS, zone transfers, and names that a Gate refuses.
 	Refused int64
 	// Limited counts queries and connections beyond the bounds.
 	Limited int64
@@ -200,6 +204,11 @@ func (s *Server) handle(out, msg []byte, q *query, stream bool) (answer []byte, 
 		s.failed.Add(1)
 		return refusal(out, q, ra, dns.RcodeServerFailure, whyNoUpstream()), nil
 	}
+	if s.options.Gate != nil {
+		if q.gate = s.options.Gate(q.client); q.gate != nil {
+			return s.gated(out, q, upstreams, stream)
+		}
+	}
 	return s.outside(out, q, upstreams, stream)
 }
 
@@ -243,7 +252,8 @@ func (s *Server) outside(out []byte, q *query, upstreams []Upstream, stream bool
 
 // waiter is a query that waits for an answer.
 type waiter struct {
-	flight    *flight
+	flight    *flight // nil while the query's gate is undecided
+	undecided <-chan struct{}
 	query     query
 	upstreams []Upstream
 	until     time.Time // then the client gets the error that there is no answer yet
@@ -256,6 +266,14 @@ func (s *Server) wait(w *waiter) *answer {
 	timer := time.NewTimer(time.Until(w.until))
 	defer timer.Stop()
 	var a *answer
+	if w.flight == nil {
+		if a = s.decide(w, timer.C); a != nil {
+			s.failedFor(a)
+		}
+		if w.flight == nil {
+			return a
+		}
+	}
 	select {
 	case <-w.flight.done:
 		a = w.flight.answer
@@ -284,6 +302,9 @@ func (s *Server) finish(out []byte, a *answer, q *query, stream bool, now time.T
 		})
 	}
 	out = a.appendTo(out, q, limit, now)
+	if q.gate != nil {
+		out = s.throughGate(out, q)
+	}
 	s.reportForwarded(out)
 	return out
 }

@@ -143,6 +143,7 @@ func setFlags(msg []byte, f uint16) { binary.BigEndian.PutUint16(msg[2:], f) }
 // query is a question that a client asks. It holds copies, and is used again.
 type query struct {
 	client   netip.Addr // set by the transport
+	gate     Gate       // nil if the client has none
 	id       uint16
 	flags    uint16
 	kind     uint16 // of the records asked for

@@ -18,7 +18,7 @@ import (
 // gatewayBridge is where Docker connects containers whose networks have no default route.
 const gatewayBridge = "docker_gwbridge"
 
-// The namespace of a starting container is polled at this interval, plus a tenth of the time that has passed.
+// The namespace of a starting container is polled at this interval, plus a fraction of the time that has passed.
 const gatewayPoll = 5 * time.Millisecond
 
 // locate adds a Docker container's namespace and uplink to its description.
@@ -98,15 +98,21 @@ func (f *follower) uplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Uplink,
 }
 
 // awaitGateway records the gateway port as soon as a starting container has it, so that policies cover its published ports before
-// Docker answers.
+// Docker answers. Egress policies drop the container's packets until then, and need its addresses for DNS.
 func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
-	for began := time.Now(); ctx.Err() == nil; sleep(ctx, gatewayPoll+time.Since(began)/10) {
+	egress, patience := slices.ContainsFunc(f.Engine.View().Networks(), (*cnm.Network).HasEgress), time.Duration(10)
+	if egress {
+		patience = 200
+	}
+	for began := time.Now(); ctx.Err() == nil; sleep(ctx, gatewayPoll+time.Since(began)/patience) {
 		uplink, err := f.uplink(ctx, sb)
-		if err != nil || uplink.Gateway == "" {
+		if err != nil || uplink.Gateway == "" || egress && !uplink.IPv4.IsValid() {
 			continue
 		}
 		err = f.Engine.Inside().EditContainer(context.WithoutCancel(ctx), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
-			sb.Runtime.Uplink.Gateway = uplink.Gateway
+			if sb.Runtime.Uplink.Gateway = uplink.Gateway; egress {
+				sb.Runtime.Uplink = uplink
+			}
 		})
 		if err == nil || errors.Is(err, cnm.NotFound) {
 			return

@@ -1,12 +1,14 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/httpapi"
@@ -17,7 +19,8 @@ func (a *app) policyCommand() *cobra.Command {
 	return group(&cobra.Command{
 		Use: "policy", Short: "Manage network policies",
 		Long: `A container that no policy selects accepts all traffic. A selected container accepts only replies and what
-one of its policies allows. In POLICY.NETWORK, omit .NETWORK if the name is unique.`,
+one of its policies allows. Egress policies limit in the same way where it may connect to.
+In POLICY.NETWORK, omit .NETWORK if the name is unique.`,
 	},
 		a.policyCreateCommand(), a.policyListCommand(), a.policyInspectCommand(), a.policyRemoveCommand())
 }
@@ -26,11 +29,13 @@ func (a *app) policyCreateCommand() *cobra.Command {
 	var to string
 	var labels []string
 	var create httpapi.PolicyCreate
+	var egress egressFlags
 	cmd := &cobra.Command{
-		Use: "create POLICY[.NETWORK]", Short: "Create an ingress policy and print its name",
+		Use: "create POLICY[.NETWORK]", Short: "Create an ingress or egress policy and print its name",
 		Example: `  dnet policy create db.shop --to app=db --from app=web --port 5432
   dnet policy create office.shop --to app=web --from 192.0.2.0/24 --port 443
-  dnet policy create closed.shop --from none`,
+  dnet policy create closed.shop --from none
+  dnet policy create build.ci --egress --for app=build --allow '*.example.org:443' --allow 192.0.2.0/24:5432`,
 		Args: exactly("POLICY[.NETWORK]"), ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	flags := cmd.Flags()
@@ -39,6 +44,7 @@ func (a *app) policyCreateCommand() *cobra.Command {
 	flags.StringArrayVar(&create.From, "from", nil, "source `selector`: container labels, an address, a subnet, network:NAME, all, or none; repeatable")
 	flags.StringArrayVar(&create.Ports, "port", nil, "`port` that may be reached, such as 80, 53/udp, 8000-8100/tcp or icmp; repeatable (default: all, of all protocols)")
 	flags.StringArrayVar(&labels, "label", nil, "`key=value` of the policy itself; repeatable")
+	egress.bind(flags)
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) (err error) {
 		name, network, dotted := strings.Cut(args[0], ".")
 		if dotted && create.Network != "" && create.Network != network {
@@ -55,7 +61,10 @@ func (a *app) policyCreateCommand() *cobra.Command {
 		if create.Labels, err = parsePairs("label", labels); err != nil {
 			return err
 		}
-		if len(create.From) == 0 {
+		if create.Egress, err = egress.rule(flags, args[0]); err != nil {
+			return err
+		}
+		if len(create.From) == 0 && create.Egress == nil {
 			return invalid("policy", args[0], "specify the allowed sources: --from app=web, --from 10.0.0.0/8, --from all or --from none")
 		}
 		if slices.Equal(create.From, []string{cnm.PolicyNobody}) {
@@ -76,23 +85,84 @@ func (a *app) policyCreateCommand() *cobra.Command {
 	return cmd
 }
 
+// egressFlags are those of an egress policy.
+type egressFlags struct {
+	on       bool
+	selector string
+	httpapi.EgressRule
+}
+
+func (e *egressFlags) bind(flags *pflag.FlagSet) {
+	flags.BoolVar(&e.on, "egress", false, "limit where the containers may connect to, on all their networks")
+	flags.StringVar(&e.selector, "for", "", "with --egress: label `selector` for the restricted containers (default: the whole network)")
+	flags.StringArrayVar(&e.Allow, "allow", nil,
+		"with --egress: `destination`[:PORT]: a DNS name, *.DOMAIN, an address, a subnet, container labels, service:NAME, all, or none; repeatable")
+	flags.BoolVar(&e.Audit, "audit", false, "with --egress: log what would be dropped, and drop nothing")
+}
+
+// rule returns nil for an ingress policy.
+func (e *egressFlags) rule(flags *pflag.FlagSet, policy string) (_ *httpapi.EgressRule, err error) {
+	for _, name := range []string{"for", "allow", "audit"} {
+		if !e.on && flags.Changed(name) {
+			return nil, invalid("policy", policy, "--"+name+" is for egress policies; add --egress")
+		}
+	}
+	switch {
+	case !e.on:
+		return nil, nil
+	case flags.Changed("to") || flags.Changed("from") || flags.Changed("port"):
+		return nil, invalid("policy", policy, "--to, --from and --port are for ingress policies; use --for, and --allow as in example.org:443")
+	case len(e.Allow) == 0:
+		return nil, invalid("policy", policy, "specify the allowed destinations: --allow example.org:443, --allow 10.0.0.0/8, --allow app=db or --allow none")
+	case flags.Changed("for"):
+		e.For, err = cnm.ParseSelector(e.selector)
+	}
+	return &e.EgressRule, err
+}
+
+// allPolicies returns the ingress policies of a network, or of all, and then the egress policies.
+func allPolicies(ctx context.Context, c *client.Client, network string) ([]httpapi.Policy, error) {
+	ingress, err := c.Policies(ctx, network)
+	if err != nil {
+		return nil, err
+	}
+	egress, err := c.EgressPolicies(ctx, network)
+	return append(ingress, egress...), err
+}
+
+// shownPolicy is a policy in the columns of a table. An egress policy's traffic is from the containers that it selects, and to its
+// destinations, which have their own ports.
+type shownPolicy struct{ kind, to, from, ports string }
+
+func showPolicy(p httpapi.Policy) shownPolicy {
+	or := func(texts []string, none string) string { return cmp.Or(strings.Join(texts, " "), none) }
+	e := p.Egress
+	if e == nil {
+		return shownPolicy{"ingress", cnm.FormatSelector(p.To), or(p.From, cnm.PolicyNobody), or(p.Ports, cnm.PolicyEverybody)}
+	}
+	const listed = 5
+	out := shownPolicy{kind: "egress", to: or(e.Allow[:min(len(e.Allow), listed)], cnm.PolicyNobody), from: cnm.FormatSelector(e.For)}
+	if len(e.Allow) > listed {
+		out.to += fmt.Sprintf(" and %d more", len(e.Allow)-listed)
+	}
+	if e.Audit {
+		out.kind = "egress (audit)"
+	}
+	return out
+}
+
 func policyView() view[httpapi.Policy] {
 	whole := func(p httpapi.Policy) string { return p.Name + "." + p.Network }
-	or := func(texts []string, none string) string {
-		if len(texts) == 0 {
-			return none
-		}
-		return strings.Join(texts, " ")
-	}
 	return view[httpapi.Policy]{
 		id: whole,
 		columns: []column[httpapi.Policy]{
 			{"NAME", func(p httpapi.Policy, _ bool) string { return p.Name }},
 			{"NETWORK", func(p httpapi.Policy, _ bool) string { return p.Network }},
-			{"TO", func(p httpapi.Policy, _ bool) string { return or([]string{cnm.FormatSelector(p.To)}, "") }},
-			{"FROM", func(p httpapi.Policy, _ bool) string { return or(p.From, cnm.PolicyNobody) }},
-			{"PORTS", func(p httpapi.Policy, _ bool) string { return or(p.Ports, cnm.PolicyEverybody) }},
+			{"TO", func(p httpapi.Policy, _ bool) string { return showPolicy(p).to }},
+			{"FROM", func(p httpapi.Policy, _ bool) string { return showPolicy(p).from }},
+			{"PORTS", func(p httpapi.Policy, _ bool) string { return showPolicy(p).ports }},
 			{"CONTAINERS", func(p httpapi.Policy, _ bool) string { return strings.Join(p.Containers, " ") }},
+			{"TYPE", func(p httpapi.Policy, _ bool) string { return showPolicy(p).kind }},
 		},
 		filters: map[string]func(httpapi.Policy, string) bool{
 			"label":   func(p httpapi.Policy, value string) bool { return hasLabel(p.Labels, value) },
@@ -116,7 +186,7 @@ func (a *app) policyListCommand() *cobra.Command {
 		if err := v.check(&flags); err != nil {
 			return err
 		}
-		found, err := c.Policies(ctx, network)
+		found, err := allPolicies(ctx, c, network)
 		if err != nil {
 			return err
 		}
@@ -150,7 +220,7 @@ func (a *app) policyRemoveCommand() *cobra.Command {
 }
 
 func policyNames(ctx context.Context, c *client.Client) (out []string, err error) {
-	policies, err := c.Policies(ctx, "")
+	policies, err := allPolicies(ctx, c, "")
 	for _, p := range policies {
 		out = append(out, p.Name+"."+p.Network)
 	}

@@ -32,10 +32,47 @@ func (r *reader) policyField(p *httpapi.DeclaredPolicy, e entry, path string) bo
 			break
 		}
 		r.value(&yaml.Node{Kind: yaml.SequenceNode, Content: inputfile.Items(node)}, reflect.ValueOf(&p.Ports).Elem(), path)
+	case "egress":
+		if node.Tag == "!!null" {
+			r.refuse(e.key, path, "has no value; write {allow: [none]} to allow nothing")
+		}
+		return false
 	default:
 		return false
 	}
 	return true
+}
+
+// egressField is policyField for the fields of an egress policy.
+func (r *reader) egressField(p *httpapi.EgressRule, e entry, path string) bool {
+	node := inputfile.Resolved(e.value)
+	switch e.key.Value {
+	case "for":
+		if node.Tag == "!!null" && node.Value == "" {
+			r.refuse(e.key, path, "has no value; omit it to select the whole network")
+		}
+		p.For = r.selector(node, path)
+	case "allow":
+		p.Allow = r.destinations(node, path)
+	default:
+		return false
+	}
+	return true
+}
+
+// destinations reads one destination or a list of them.
+func (r *reader) destinations(node *yaml.Node, path string) (out []string) {
+	all := inputfile.Items(node)
+	for i, item := range all {
+		if i > 0 {
+			r.checkSplit(all[i-1], item, path)
+		}
+		if item = inputfile.Resolved(item); item.Kind != yaml.ScalarNode {
+			r.refuse(item, path, `%s: want a destination as text, such as "example.org:443" or "app=db:5432"`, shown(item))
+		}
+		out = append(out, item.Value)
+	}
+	return out
 }
 
 // selector reads "app=db,tier=back", a mapping of labels, or a list of either.
@@ -81,9 +118,8 @@ func (r *reader) selector(node *yaml.Node, path string) (out map[string]string) 
 func (r *reader) sources(node *yaml.Node, path string) (out []string) {
 	all := inputfile.Items(node)
 	for i, item := range all {
-		if i > 0 && splitSelector(all[i-1], item) {
-			r.refuse(item, path, `%[1]s,%[2]s is ambiguous in a list; write "%[1]s,%[2]s" in quotes to require both labels, or add a space after the comma to allow either`,
-				all[i-1].Value, item.Value)
+		if i > 0 {
+			r.checkSplit(all[i-1], item, path)
 		}
 		if item = inputfile.Resolved(item); item.Kind == yaml.ScalarNode {
 			out = append(out, item.Value)
@@ -98,6 +134,12 @@ func (r *reader) sources(node *yaml.Node, path string) (out []string) {
 		out = append(out, cnm.FormatSelector(labels))
 	}
 	return out
+}
+
+func (r *reader) checkSplit(a, b *yaml.Node, path string) {
+	if splitSelector(a, b) {
+		r.refuse(b, path, `%[1]s,%[2]s is ambiguous in a list; write "%[1]s,%[2]s" in quotes to require both labels, or add a space after the comma to allow either`, a.Value, b.Value)
+	}
 }
 
 // splitSelector reports whether two list items were written like one selector, as in [app=web,tier=front]. YAML makes them
@@ -121,6 +163,7 @@ func CheckExtensions(file string, node *yaml.Node) error {
 	for _, n := range networks {
 		for name, policy := range inputfile.Fields(inputfile.Fields(n)["policies"]) {
 			r.sources(inputfile.Fields(policy)["from"], "policies/"+name+"/from")
+			r.destinations(inputfile.Fields(inputfile.Fields(policy)["egress"])["allow"], "policies/"+name+"/egress/allow")
 		}
 	}
 	return r.err()

@@ -43,3 +43,25 @@ func TestPolicyGrammar(t *testing.T) {
 		}
 	}
 }
+
+func TestEgressFields(t *testing.T) {
+	for field, want := range map[string]string{
+		`{for: app=ci, allow: ["*.example.org:443", app=db], audit: true}`: `&{map[app:ci] [*.example.org:443 app=db] true}`,
+		`{for: {app: ci}, allow: example.org:443}`:                         `&{map[app:ci] [example.org:443] false}`,
+		`{}`:                          `&{map[] [] false}`,
+		``:                            "has no value",
+		`{for: }`:                     "has no value",
+		`{allow: [example.org: 443]}`: "want a destination as text",
+		`{allow: [app=db,tier=back]}`: "ambiguous",
+		`{alow: [all]}`:               "want one of for, allow, audit",
+	} {
+		d, err := read1(t, "networks:\n a:\n  policies:\n   p:\n    egress: "+field)
+		got := fmt.Sprint(d.Networks["a"].Policies["p"].Egress)
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", field, got, want)
+		}
+	}
+}

@@ -73,7 +73,10 @@ func schemaOf(t reflect.Type, comments map[string]string) object {
 	for i := range t.NumField() {
 		name, _, _ := strings.Cut(t.Field(i).Tag.Get("json"), ",")
 		property := schemaOf(t.Field(i).Type, comments)
-		if t == reflect.TypeFor[httpapi.DeclaredPolicy]() && name != "labels" {
+		if name == "allow" {
+			property = object{"anyOf": []any{object{"type": "string"}, property}}
+		}
+		if t == reflect.TypeFor[httpapi.DeclaredPolicy]() && name != "labels" && name != "egress" || name == "for" {
 			one := object{"type": []any{"string", "object", "null"}, "additionalProperties": scalar}
 			list := object{"type": "array", "items": one}
 			if name == "ports" {

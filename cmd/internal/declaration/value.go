@@ -176,10 +176,12 @@ func (r *reader) fields(node *yaml.Node, into reflect.Value, path string) {
 	}
 	names := keys(into.Type())
 	policy, _ := into.Addr().Interface().(*httpapi.DeclaredPolicy)
+	egress, _ := into.Addr().Interface().(*httpapi.EgressRule)
 	for _, e := range r.entries(node, path) {
 		i := slices.Index(names, e.key.Value)
 		switch {
 		case policy != nil && r.policyField(policy, e, joined(path, e.key.Value)):
+		case egress != nil && r.egressField(egress, e, joined(path, e.key.Value)):
 		case i >= 0:
 			r.value(e.value, into.Field(i), joined(path, e.key.Value))
 		case path == "" && e.key.Value == ExtensionKey && hasSection(e.value):

@@ -37,8 +37,8 @@ func (t *Table) Legacy() (names []string) {
 	return slices.Compact(names)
 }
 
-// AdmitsLegacy returns an error if a legacy host that joined now would not reach a host, would drop a network's host access, or would
-// open a port that is meant for one address on all of its own.
+// AdmitsLegacy returns an error if a legacy host that joined now would not reach a host, would drop a network's host access or egress
+// policies, or would open a port that is meant for one address on all of its own.
 func (t *Table) AdmitsLegacy() error {
 	refuse := func(format, name string) error {
 		return cnm.E("", cnm.Forbidden, fmt.Errorf(format+", which this host's release does not support; upgrade it before it joins", name))
@@ -53,6 +53,9 @@ func (t *Table) AdmitsLegacy() error {
 	for _, n := range t.networks {
 		if n != nil && n.HostAccess {
 			return refuse("network %q has host access", n.Name)
+		}
+		if n.HasEgress() {
+			return refuse("network %q has egress policies", n.Name)
 		}
 	}
 	for _, places := range t.places {
@@ -100,6 +103,9 @@ func placeVersion(p *cluster.Place) int {
 
 // networkVersion returns the lowest version that expresses a network.
 func networkVersion(n *cnm.Network) int {
+	if n.HasEgress() {
+		return cluster.EgressVersion
+	}
 	later := n.TunnelID != 0 || n.PolicyRevision > 0 || len(n.Policies) > 0 || n.ConfigOnly || n.ConfigFrom != "" || n.IPv6FromMAC || n.Temporary ||
 		n.BalancerIP.IsValid() || n.IPAM.Driver == cnm.DHCP
 	if later {

@@ -128,7 +128,9 @@ func (t *Table) ChangePolicies(ctx context.Context, from int, to *cnm.Network) e
 			return cnm.E("", cnm.Conflict, errors.New("another host has changed the network's policies at the same time; try again"))
 		}
 		common.Schema, common.Policies, common.Source, common.PolicyRevision = max(stored.Schema, cluster.RecordVersion), to.Policies, to.Source, from+1
-		common.HostAccess = to.HostAccess
+		if common.HostAccess = to.HostAccess; to.HasEgress() || stored.HasEgress() {
+			common.Schema = networkVersion(&common)
+		}
 		edited, err := rewrite(value, stored, &common)
 		if err != nil {
 			return cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", keyNetwork+to.ID, err))

@@ -70,3 +70,24 @@ func TestNewerAcknowledgementCountsAsNone(t *testing.T) {
 		t.Errorf("got %v, %v, %v", got, err, readErr)
 	}
 }
+
+// TestEgressPoliciesRaiseTheVersion: hosts of bd2ecaa would take them for ingress policies.
+func TestEgressPoliciesRaiseTheVersion(t *testing.T) {
+	table, n := newTable(), &cnm.Network{ID: "a", Name: "a", TunnelID: 5000}
+	if err := table.ClaimNetwork(t.Context(), n); err != nil {
+		t.Fatal(err)
+	}
+	for revision, want := range []int{cluster.EgressVersion, cluster.RecordVersion} {
+		if n.Policies = []cnm.Policy{{Name: "p"}}; want == cluster.EgressVersion {
+			n.Policies[0].Egress = &cnm.Egress{}
+		}
+		changeErr := table.ChangePolicies(t.Context(), revision, n)
+		stored, err := table.ReadNetwork(t.Context(), "a")
+		if err = errors.Join(changeErr, err); err != nil || stored.Schema != want || stored.HasEgress() != n.HasEgress() {
+			t.Fatalf("stored is %+v, %v; want version %d", stored, err, want)
+		}
+		if table.networks = map[string]*cnm.Network{"a": stored}; (table.AdmitsLegacy() != nil) != n.HasEgress() {
+			t.Errorf("version %d: an older host that joins gets %v", want, table.AdmitsLegacy())
+		}
+	}
+}

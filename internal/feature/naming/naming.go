@@ -34,6 +34,9 @@ type Options struct {
 	// HasParent reports whether a network's endpoints hang on a link of the host: its gateway is
 	// then another machine.
 	HasParent func(*cnm.Network) bool
+	// Gate returns what restricts a sandbox's queries, and GateAt those of a client of ServeOutside. Both may be nil.
+	Gate   func(sandboxID string) resolver.Gate
+	GateAt func(client netip.Addr) resolver.Gate
 	// Files is the folder with one folder for each sandbox's files.
 	Files string
 	// Silent starts no DNS servers: the process ends with one operation.

@@ -41,7 +41,7 @@ func (f *Feature) ServeOutside(ctx context.Context, address netip.Addr) {
 	read()
 	all := &everything{f: f}
 	server := resolver.Serve(datagram.New(packets), streams, resolver.Options{
-		View: all.look, ViewOf: all.lookAs, Upstreams: func() []resolver.Upstream { return *servers.Load() }, Forwarder: f.forwarder, Log: f.Log.With("address", address),
+		View: all.look, ViewOf: all.lookAs, Gate: f.GateAt, Upstreams: func() []resolver.Upstream { return *servers.Load() }, Forwarder: f.forwarder, Log: f.Log.With("address", address),
 	})
 	f.Log.Info("serving DNS for container names", "address", address)
 	filewatch.Watch(ctx, hostResolvConf, read)

@@ -43,6 +43,8 @@ type box struct {
 	// surroundings is what the server answers from, and upstreams are the servers that it asks.
 	surroundings atomic.Pointer[surroundings]
 	upstreams    atomic.Pointer[[]resolver.Upstream]
+	// trusted are the same servers, asked from the host.
+	trusted atomic.Pointer[[]resolver.Upstream]
 	containerFiles
 }
 
@@ -107,7 +109,22 @@ func (b *box) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.Listene
 	b.sockets.Store(&sockets{packets, streams})
 	b.server.Store(resolver.Serve(datagram.New(packets), streams, resolver.Options{
 		View: b.look, Upstreams: upstreams, Forwarder: b.f.forwarder, Log: b.f.Log.With("container", sb.ContainerID),
+		Gate: b.gate, TrustedUpstreams: b.trustedServers,
 	}))
+}
+
+func (b *box) gate(netip.Addr) resolver.Gate {
+	if b.f.Gate == nil {
+		return nil
+	}
+	return b.f.Gate(b.id)
+}
+
+func (b *box) trustedServers() []resolver.Upstream {
+	if upstreams := b.trusted.Load(); upstreams != nil {
+		return *upstreams
+	}
+	return nil
 }
 
 // Resume starts the DNS servers of sandboxes that an earlier process had, before the first change: programs
@@ -242,11 +259,15 @@ func (b *box) setNameServers(v *cnm.View, sb *cnm.Sandbox, outside resolvconf.Ou
 		return n != nil && !n.Internal
 	})
 	upstreams := make([]resolver.Upstream, 0, len(outside.Servers))
+	var trusted []resolver.Upstream
 	path, container, ports := sb.Namespace.Path, b.f.Host.Container(), b.f.Host.Ports()
 	for _, server := range outside.Servers {
 		host := resolver.Upstream{
 			Address: netip.AddrPortFrom(server.Addr, dnsPort), Dial: ports.Dial,
 			Stream: outside.Stream, Timeout: outside.Timeout,
+		}
+		if server.Host || server.Addr.IsGlobalUnicast() { // the container's loopback and links are not the host's
+			trusted = append(trusted, host)
 		}
 		u := host
 		if !server.Host {
@@ -262,5 +283,6 @@ func (b *box) setNameServers(v *cnm.View, sb *cnm.Sandbox, outside resolvconf.Ou
 	if inside {
 		upstreams = nil
 	}
+	b.trusted.Store(&trusted)
 	b.upstreams.Store(&upstreams)
 }

@@ -17,7 +17,10 @@ import (
 // ofNetwork returns which ports the network's policies permit, and to which addresses.
 func ofNetwork(v *cnm.View, n *cnm.Network) (out []netstate.Intent) {
 	for _, p := range n.Policies {
-		for _, ports := range merged(p.Ports) {
+		if p.Egress != nil {
+			continue
+		}
+		for _, ports := range cnm.MergePorts(p.Ports) {
 			out = append(out, netstate.Intent{
 				Kind: netstate.PermitPorts, Protocol: netstate.Protocol(ports.Protocol), Port: ports.Port, PortEnd: ports.PortEnd, PolicyNumber: p.Number,
 			})
@@ -25,25 +28,6 @@ func ofNetwork(v *cnm.View, n *cnm.Network) (out []netstate.Intent) {
 		for _, prefix := range disjoint(prefixes(v, n, p.From)) {
 			out = append(out, netstate.Intent{Kind: netstate.Permit, Prefix: prefix, PolicyNumber: p.Number})
 		}
-	}
-	return out
-}
-
-// merged returns ports as ranges that have none in common. The zero PolicyPorts is everything.
-func merged(ports []cnm.PolicyPorts) (out []cnm.PolicyPorts) {
-	if len(ports) == 0 {
-		return []cnm.PolicyPorts{{}}
-	}
-	ports = slices.Clone(ports)
-	slices.SortFunc(ports, func(a, b cnm.PolicyPorts) int {
-		return cmp.Or(cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port))
-	})
-	for _, p := range ports {
-		if last := len(out) - 1; last >= 0 && out[last].Protocol == p.Protocol && p.Port <= out[last].PortEnd {
-			out[last].PortEnd = max(out[last].PortEnd, p.PortEnd)
-			continue
-		}
-		out = append(out, p)
 	}
 	return out
 }

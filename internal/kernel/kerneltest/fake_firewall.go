@@ -125,6 +125,11 @@ func (fakePorts) DHCP(context.Context, string, uint32) (cnm.ClientSocket, error)
 // Ingress takes any ports: a fake host has no traffic.
 func (fakeFirewall) Ingress(context.Context, *netstate.Ingress) error { return nil }
 
+// Grant, Granted and Hold keep nothing, likewise.
+func (fakeFirewall) Grant(context.Context, []netstate.Grant) error     { return nil }
+func (fakeFirewall) Granted(context.Context) ([]netstate.Grant, error) { return nil, nil }
+func (fakeFirewall) Hold(context.Context, *netstate.Hold) error        { return nil }
+
 func (p fakePorts) DialChecked(ctx context.Context, network, address string) (net.Conn, error) {
 	return p.Dial(ctx, network, address)
 }

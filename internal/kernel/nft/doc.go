@@ -3,7 +3,7 @@
 //
 // What is filtered and translated is in one table of family inet that only this package
 // touches. Two more, the guard tables, see to it that containers send from their own
-// addresses; they are there whatever filters the rest. So is a last one, for users' policies,
+// addresses; they are there whatever filters the rest. So are those for users' policies,
 // as long as there are any. All chains are static: they never
 // change with what is published. What comes and goes are
 // elements of named maps and sets, so that a port, or a range of ten thousand ports

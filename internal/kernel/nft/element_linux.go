@@ -28,6 +28,9 @@ func elementsOf(i netstate.Intent) ([]element, error) {
 	if i.Restricts() {
 		return restriction(i), nil
 	}
+	if i.IsEgress() {
+		return egressElements(i), nil
+	}
 	if i.Kind == netstate.Tunneled {
 		return tunnelElements(i), nil
 	}

@@ -29,8 +29,6 @@ type Filter struct {
 	layouts []layout
 	// sets are those of all tables, by name.
 	sets map[string]*nftables.Set
-	// optional are the tables that are not always there.
-	optional map[*nftables.Table]bool
 	socket
 
 	upgraded  sync.Once
@@ -39,10 +37,9 @@ type Filter struct {
 	// present holds the intents that are in the tables, with their owners; nil while it
 	// is not known.
 	present map[entry]bool
-	// restricting is how many of them restrict: without one there is no table for them. There may be a remnant of one, which
-	// another version has made.
-	restricting int
-	remnant     bool
+	// filled is how many of them each optional table has. There may be a remnant of one without any, which another version has made.
+	filled  map[*nftables.Table]int
+	remnant bool
 	// changed, if it is not nil, takes note of the intents that come or go.
 	changed map[entry]bool
 }
@@ -62,13 +59,12 @@ const maxComment = 253
 // Open opens a socket in the namespace; it changes nothing there. Without nftables in the
 // kernel it is Unsupported.
 func Open(options Options) (*Filter, error) {
-	f := &Filter{options: options, layouts: options.layouts(), sets: make(map[string]*nftables.Set), optional: make(map[*nftables.Table]bool)}
+	f := &Filter{options: options, layouts: options.layouts(), sets: make(map[string]*nftables.Set)}
 	var err error
 	if f.socket, err = dial(options); err != nil {
 		return nil, err
 	}
 	for _, l := range f.layouts {
-		f.optional[l.table] = l.optional
 		for _, shape := range l.shapes {
 			f.sets[shape.name] = shape.set(l.table, uint32(len(f.sets)+1))
 		}
@@ -171,8 +167,7 @@ func (f *Filter) attempt(changes netstate.Changes) error {
 	for _, e := range come {
 		f.present[e] = true
 	}
-	f.restricting += restricting(come) - restricting(gone)
-	f.remnant = false
+	f.filled, f.remnant = f.filledAfter(gone, come), false
 	if f.changed != nil {
 		for _, e := range slices.Concat(gone, come) {
 			f.changed[e] = true
@@ -181,9 +176,21 @@ func (f *Filter) attempt(changes netstate.Changes) error {
 	return nil
 }
 
-func restricting(entries []entry) (count int) {
+// filledAfter returns what filled is after a change.
+func (f *Filter) filledAfter(gone, come []entry) map[*nftables.Table]int {
+	out := make(map[*nftables.Table]int)
+	for _, l := range f.layouts {
+		if l.only != nil {
+			out[l.table] = f.filled[l.table] + l.count(come) - l.count(gone)
+		}
+	}
+	return out
+}
+
+// count returns how many of the entries belong into an optional table.
+func (l layout) count(entries []entry) (count int) {
 	for _, e := range entries {
-		if e.intent.Restricts() {
+		if l.only(e.intent) {
 			count++
 		}
 	}
@@ -192,14 +199,17 @@ func restricting(entries []entry) (count int) {
 
 // send makes one batch.
 func (f *Filter) send(empty bool, gone, come []entry) error {
-	left := f.restricting + restricting(come) - restricting(gone)
+	left := f.filledAfter(gone, come)
 	for _, l := range f.layouts {
 		there, wanted := len(f.present) > 0, !empty
-		if l.optional {
-			there, wanted = f.restricting > 0, left > 0
+		if l.only != nil {
+			there, wanted = f.filled[l.table] > 0, left[l.table] > 0
 			if f.remnant && !wanted {
 				f.conn.AddTable(l.table) // it may have gone meanwhile
 				there = true
+			}
+			if !wanted { // their elements go with the table
+				gone = slices.DeleteFunc(slices.Clone(gone), func(e entry) bool { return l.only(e.intent) })
 			}
 		}
 		switch {
@@ -208,9 +218,6 @@ func (f *Filter) send(empty bool, gone, come []entry) error {
 		case !there && wanted:
 			l.make(f.conn, f.sets)
 		}
-	}
-	if left == 0 { // their elements have gone with the table
-		gone = slices.DeleteFunc(slices.Clone(gone), func(e entry) bool { return e.intent.Restricts() })
 	}
 	if empty {
 		return f.conn.Flush()
@@ -290,6 +297,9 @@ func (f *Filter) Delete(context.Context) error {
 	for _, l := range f.layouts {
 		f.conn.AddTable(l.table)
 		f.conn.DelTable(l.table)
+	}
+	if f.options.Tables != FilterTable {
+		f.deleteHold()
 	}
 	return errno.Wrap("nftables: delete tables", f.conn.Flush())
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/mdlayher/netlink"
 
 	"github.com/docker/libnetwork/internal/kernel/nftrules"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // guardSuffix is what the names of the guard tables end with.
@@ -26,8 +27,8 @@ type layout struct {
 	table  *nftables.Table
 	shapes []setShape
 	chains []chain
-	// optional says that the table is there only as long as it has elements: those of intents that restrict.
-	optional bool
+	// only, if it is set, makes the table optional: it is there only as long as there are such intents. Tables of one name agree in it.
+	only func(netstate.Intent) bool
 	// marked, if it is set, returns the result of mark, which takes milliseconds to compute.
 	marked func() string
 }
@@ -39,7 +40,7 @@ func (o Options) layouts() []layout {
 		out = append(out, layout{table: &nftables.Table{Name: o.Table, Family: tableFamily}, shapes: shapes(), chains: o.chains()})
 	}
 	if o.Tables != FilterTable {
-		out = append(out, o.replies(), o.senders(), o.restrictions(), o.published())
+		out = append(out, o.replies(), o.senders(), o.restrictions(), o.published(), o.egressFrames(), o.egressPackets())
 	}
 	for i, l := range out {
 		out[i].marked = sync.OnceValue(l.mark)

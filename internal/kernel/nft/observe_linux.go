@@ -77,8 +77,8 @@ func (f *Filter) load() (err error) {
 	// If this fails the tables read as empty, and a repair fills them.
 	f.upgraded.Do(func() { _ = f.upgrade() })
 	f.present, err = f.readAll(f.socket)
-	f.restricting = restricting(slices.Collect(maps.Keys(f.present)))
-	f.remnant = f.restricting == 0
+	f.filled, f.remnant = nil, true
+	f.filled = f.filledAfter(nil, slices.Collect(maps.Keys(f.present)))
 	return err
 }
 
@@ -103,17 +103,17 @@ func (f *Filter) readAll(s socket) (map[entry]bool, error) {
 
 func (f *Filter) read(s socket, present map[entry]bool) error {
 	// All our tables must be there with their static parts.
-	restricts := true
+	broken := make(map[string]bool) // optional tables, by name
 	for _, l := range f.layouts {
 		whole, err := l.whole(s.conn, s.raw)
-		if err != nil || !whole && !l.optional {
+		if err != nil || !whole && l.only == nil {
 			return err
 		}
-		restricts = restricts && whole
+		broken[l.table.Name] = broken[l.table.Name] || !whole
 	}
 	found := make(map[entry]int)
 	for _, set := range f.sets {
-		if set.Dynamic || !restricts && f.optional[set.Table] {
+		if set.Dynamic || broken[set.Table.Name] {
 			continue // rules fill it, or there is none
 		}
 		if err := s.count(set, found); err != nil {

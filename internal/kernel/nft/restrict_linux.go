@@ -73,7 +73,7 @@ const (
 func (o Options) restrictions() layout {
 	number, name := []nftables.SetDatatype{nftables.TypeClassID}, nftables.TypeIFName
 	l := layout{
-		table: &nftables.Table{Name: o.Table + policySuffix, Family: nftables.TableFamilyBridge}, optional: true,
+		table: &nftables.Table{Name: o.Table + policySuffix, Family: nftables.TableFamilyBridge}, only: netstate.Intent.Restricts,
 		shapes: []setShape{
 			{name: setRestricted, key: types(nftables.TypeMark, name)},
 			{name: setPolicies, key: types(nftables.TypeMark, name), data: number},
@@ -126,7 +126,7 @@ const CheckedPriority = 0x7ffd << 16
 // published port has neither its old addresses and ports nor its new ones when the bridge sends it on.
 func (o Options) published() layout {
 	l := layout{
-		table: &nftables.Table{Name: o.Table + policySuffix, Family: tableFamily}, optional: true,
+		table: &nftables.Table{Name: o.Table + policySuffix, Family: tableFamily}, only: netstate.Intent.Restricts,
 		chains: []chain{base("prerouting", nftables.ChainHookPrerouting, nftables.ChainPriorityNATSource, nftables.ChainTypeFilter,
 			static("answers of published ports, for the bridge", noTCP(), replying(), translated(), setPriority(answerPriority)))},
 	}
@@ -288,6 +288,11 @@ func asksPorts() chain {
 // remember keeps what is known longer, and adds what is new unless the container begins too much at a time: so it takes
 // no room from others.
 func remember(asked string, load func(family) match) []rule {
+	return rememberBy(setAsking, asked, load)
+}
+
+// rememberBy is remember with the set that has the senders' rates.
+func rememberBy(rates, asked string, load func(family) match) []rule {
 	update := func(set string, expressions ...expr.Any) match { return updateSet(set, answerTime, expressions...) }
 	var known, fresh []rule
 	for _, f := range families() {
@@ -295,7 +300,7 @@ func remember(asked string, load func(family) match) []rule {
 		fresh = append(fresh, static("it may be answered", etherType(f.etherType()), load(f), update(asked+f.suffix)))
 	}
 	tooFast := &expr.Limit{Type: expr.LimitTypePkts, Rate: askedEach, Unit: expr.LimitTimeSecond, Burst: askedAtOnce, Over: true}
-	known = append(known, static("it sends to too many others", meta(expr.MetaKeyIIFNAME, register1), update(setAsking, tooFast), leave()))
+	known = append(known, static("it sends to too many others", meta(expr.MetaKeyIIFNAME, register1), update(rates, tooFast), leave()))
 	return append(known, fresh...)
 }
 

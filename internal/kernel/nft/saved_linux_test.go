@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -36,8 +37,17 @@ func everyFeature(t *testing.T, options nft.Options) *scratch {
 		"permit 10.1.0.0/16 by 80000002", "permit fd01::/64 by 80000002", "ports tcp:80-90 by 80000002", "ports icmp by 80000002",
 		"ports udp:53 by 80000002", "ports sctp:7-9 by 80000002",
 		"filter tcp 172.18.0.2:8080", "clients tcp 172.18.0.2:8080 from 192.0.2.0/24",
+		"enforce by 00000009", "audit by 8000000a", "egress veth7 place 0 by 00000009", "egress veth7 place 1 by 8000000a", "egress veth8 place 0 by fffd0000",
+		"reach 10.0.0.0/8 tcp:80-90 by 00000009", "reach ::/0 all by 00000009", "reach 10.0.0.2 icmp by 00000009", "reach fd00::2 udp:53 by 8000000a",
+		"resolve veth7 172.18.0.2 at 172.17.0.1", "resolve veth7 "+longAddress+" at "+longAddress,
 		"filter udp [fd00::2]:8080-8090", "clients udp [fd00::2]:8080-8090 from 2001:db8::/64",
 	)), func(i netstate.Intent) bool { return i.Link == "veth1" })...))
+	for _, address := range []netip.Addr{netip.MustParseAddr("192.0.2.2"), netip.MustParseAddr(longAddress)} {
+		b.ok(b.filter.Grant([]netstate.Grant{
+			{Link: "veth7", Address: address, Name: strings.Repeat("long.", 40) + "org", Life: time.Hour}, {Link: "veth7", Address: address, Protocol: netstate.ICMP, Life: time.Hour},
+			{Link: "veth7", Address: address, Protocol: netstate.TCP, Port: 443, Name: "example.org", Life: time.Hour},
+		}))
+	}
 	m := &mesh{hosts: []*scratch{nil, b.scratch, nil}}
 	for table, links := range map[string][]string{"libnetwork-one": {"mesh"}, "libnetwork-two": {"mesh", "mesh-enc"}} {
 		want := m.ingress(1)

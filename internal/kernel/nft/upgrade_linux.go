@@ -36,7 +36,7 @@ func (f *Filter) upgrade() error {
 	if len(found) == 0 {
 		return nil
 	}
-	f.present, f.restricting, f.remnant = nil, 0, true
+	f.present, f.filled, f.remnant = nil, nil, true
 	return f.send(false, nil, slices.Collect(maps.Keys(found)))
 }
 

@@ -38,14 +38,16 @@ func (o Options) LogGroup() uint16 {
 	return uint16(first + hash.Sum32()%count)
 }
 
-// verdictLog counts and logs the packets of one reason. Without a reader the kernel discards the log at no cost. A reason belongs
-// to one table, of any family.
+// verdictLog counts and logs the packets of one reason. Without a reader the kernel discards the log at no cost. Its table is of
+// any family.
 type verdictLog struct {
 	reason netstate.LogReason
 	// link is the container's: expr.MetaKeyIIFNAME or expr.MetaKeyOIFNAME.
 	link  expr.MetaKey
 	group uint16
 	rate  uint32
+	// suffix ends the names in a second table with the same reason.
+	suffix string
 }
 
 func (o Options) verdictLog(reason netstate.LogReason, link expr.MetaKey) verdictLog {
@@ -54,7 +56,7 @@ func (o Options) verdictLog(reason netstate.LogReason, link expr.MetaKey) verdic
 
 // addTo adds the sets and the chain that count and log need. The chain comes first, so that all others can jump to it.
 func (v verdictLog) addTo(l *layout) {
-	name := string(v.reason)
+	name := string(v.reason) + v.suffix
 	l.shapes = append(l.shapes,
 		setShape{name: setCounted + name, key: types(nftables.TypeClassID), learned: mostCounters},
 		setShape{name: setRate + name, key: types(nftables.TypeIFName), learned: mostCounters},
@@ -65,7 +67,7 @@ func (v verdictLog) addTo(l *layout) {
 			transport(), updateSet(setUnlogged+name, counterLife, &expr.Counter{}), leave()),
 		static("for dnet flows", match{&expr.Log{
 			Key:  1<<unix.NFTA_LOG_GROUP | 1<<unix.NFTA_LOG_PREFIX | 1<<unix.NFTA_LOG_SNAPLEN,
-			Data: []byte(name), Group: v.group, Snaplen: loggedBytes,
+			Data: []byte(v.reason), Group: v.group, Snaplen: loggedBytes,
 		}}),
 	}}}, l.chains...)
 }
@@ -73,11 +75,11 @@ func (v verdictLog) addTo(l *layout) {
 // count counts the packet for the policy whose number is its priority: see choose. A full set ends the rule, so the verdict needs a
 // rule of its own.
 func (v verdictLog) count() match {
-	return all(meta(expr.MetaKeyPRIORITY, register1), updateSet(setCounted+string(v.reason), counterLife, &expr.Counter{}))
+	return all(meta(expr.MetaKeyPRIORITY, register1), updateSet(setCounted+string(v.reason)+v.suffix, counterLife, &expr.Counter{}))
 }
 
 // log logs the packet, and goes on with the next rule.
-func (v verdictLog) log() match { return jump(chainLog + string(v.reason)) }
+func (v verdictLog) log() match { return jump(chainLog + string(v.reason) + v.suffix) }
 
 // updateSet adds or refreshes the key in the first register, and evaluates the element's expressions.
 func updateSet(set string, timeout time.Duration, expressions ...expr.Any) match {

@@ -37,3 +37,6 @@ func BypassedGateway(context.Context, string) (netip.Addr, error) {
 
 // Bridged returns Unsupported.
 func Bridged(context.Context, string, string) ([]BridgedLink, error) { return nil, errUnsupported }
+
+// Exits returns Unsupported.
+func Exits(context.Context, string, string) (map[string]string, error) { return nil, errUnsupported }

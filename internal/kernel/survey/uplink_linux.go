@@ -80,3 +80,27 @@ func withConn(path string, do func(*rtnl.Conn) error) error {
 		return errors.Join(do(conn), conn.Close())
 	})
 }
+
+// Exits returns the names of a container's interfaces that lead to the host or past it, each with its port of a host bridge if it has
+// one. What the container has built within its own namespaces is left out.
+func Exits(ctx context.Context, host, container string) (map[string]string, error) {
+	var links []rtnl.Link
+	if err := withConn(container, func(conn *rtnl.Conn) (err error) { links, err = conn.Links(ctx); return err }); err != nil {
+		return nil, cnm.Wrap("inspect namespace", err)
+	}
+	out := make(map[string]string)
+	err := withConn(host, func(conn *rtnl.Conn) error {
+		for _, link := range links {
+			var port rtnl.Link
+			switch {
+			case link.Kind != "veth" && (link.HasPeerNamespace || link.Kind == "" && !link.Loop):
+				out[link.Name] = ""
+			case link.Kind != "veth" || !link.HasPeerNamespace:
+			case conn.Execute(ctx, rtnl.GetLinkByIndex(link.Peer, &port)) == nil && port.Kind == "veth" && port.Peer == link.Index:
+				out[link.Name] = port.Name
+			}
+		}
+		return ctx.Err()
+	})
+	return out, cnm.Wrap("inspect the host's bridges", err)
+}

@@ -36,7 +36,7 @@ const (
 	LabelRequest = "dnet.plugin.request"
 	// LabelKey, of sandboxes, has the path of the namespace in which the engine puts the
 	// interfaces.
-	LabelKey = "dnet.plugin.key"
+	LabelKey = cnm.LabelEngineNamespace
 )
 
 // Bounds of what an engine may ask for.

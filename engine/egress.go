@@ -1,0 +1,46 @@
+package engine
+
+import (
+	"context"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/feature/outbound"
+	"github.com/docker/libnetwork/internal/feature/policy"
+	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Egress policies, which are a Policy with Egress.
+type (
+	// Egress says where the containers that a policy selects may connect to.
+	Egress = cnm.Egress
+	// Destination is one of these places.
+	Destination = cnm.Destination
+)
+
+// NewEgressPolicy returns an egress policy as it is typed, for CreatePolicy. Selector has the labels of the containers that it restricts,
+// such as "app=build"; empty selects the whole network. Each of allow is a DNS name, "*.example.org", an address, a subnet, labels,
+// "service:NAME" or "all", with optional ports as in "example.org:443" or "192.0.2.1:53/udp". Set Egress.Audit to drop nothing.
+func NewEgressPolicy(name, selector string, allow ...string) (p Policy, err error) {
+	if p, err = NewPolicy(name, selector, nil); err != nil {
+		return p, err
+	}
+	p.Egress, err = cnm.ParseEgress(allow, false)
+	return p, err
+}
+
+// setOutbound makes the feature of egress policies.
+func (e opening) setOutbound(places func(networkID string) map[string]*cluster.Place) {
+	e.outbound = outbound.New(outbound.Options{
+		View: e.View, Queue: e.core.Queue, Sandbox: e.attach.Sandbox, Places: places, Legacy: e.legacyHosts, Firewall: e.host.Firewall(), DNS: e.config.DNS.Unmap(), Log: e.log,
+		Exits: func(ctx context.Context, namespace string) (map[string]string, error) {
+			return survey.Exits(ctx, e.HostNamespace(), namespace)
+		},
+	})
+}
+
+// permits returns what a network's policies say about the containers of other hosts.
+func permits(n *cnm.Network, places map[string]*cluster.Place) []netstate.Intent {
+	return append(policy.Elsewhere(n, places), outbound.Elsewhere(n, places)...)
+}

@@ -1,0 +1,237 @@
+package cnm
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// Egress makes a Policy limit where the containers that it selects may connect to, on all their networks.
+type Egress struct {
+	// Allow are the destinations; an empty list allows none.
+	Allow []Destination `json:"allow,omitempty"`
+	// Audit logs what the policy would drop, and drops nothing.
+	Audit bool `json:"audit,omitempty"`
+}
+
+// Destination is what an egress policy allows. One of the fields before Ports is set. Its JSON form is its text.
+type Destination struct {
+	// Everything is every address, and every DNS name.
+	Everything bool
+	Prefix     netip.Prefix
+	// Name is a DNS name in lower case, without a final dot. "*.example.org" matches all names below that domain, and "*" any name.
+	Name string
+	// Labels select containers of the policy's network, and Service the backends of one of its services.
+	Labels  map[string]string
+	Service string
+	// Ports zero is all ports of all protocols.
+	Ports PolicyPorts
+}
+
+const (
+	destinationService = "service:"
+	// widestNameRange bounds a port range of a DNS name, because each address takes a firewall entry for each port.
+	widestNameRange = 64
+	// longestDomain is the length of a DNS name as text (RFC 1035 section 2.3.4).
+	longestDomain = 253
+)
+
+// ParseEgress reads the destinations of an egress policy; "none" alone stands for no destination.
+func ParseEgress(allow []string, audit bool) (*Egress, error) {
+	out := &Egress{Audit: audit}
+	for _, text := range allow {
+		if text = strings.TrimSpace(text); text == PolicyNobody {
+			if len(allow) > 1 {
+				return nil, invalid("allow none allows no destination, and the other destinations contradict that; name one or the other")
+			}
+			break
+		}
+		d, err := ParseDestination(text)
+		if err != nil {
+			return nil, err
+		}
+		out.Allow = append(out.Allow, d)
+	}
+	return out, nil
+}
+
+// ParseDestination reads TARGET or TARGET:PORTS. The target is a DNS name, an address, a subnet, labels, "service:NAME" or "all". The ports
+// are as for ParsePolicyPorts, or "all".
+func ParseDestination(text string) (d Destination, err error) {
+	target, ports, limited := cutPorts(text)
+	if d, err = parseTarget(target); err == nil && limited && ports != PolicyEverybody {
+		d.Ports, err = ParsePolicyPorts(ports)
+	}
+	if err == nil {
+		err = d.check()
+	}
+	if err != nil {
+		return Destination{}, invalid("destination %q: %w", text, err)
+	}
+	return d, nil
+}
+
+// cutPorts cuts at the last colon, unless that belongs to an IPv6 address or to "service:".
+func cutPorts(text string) (target, ports string, found bool) {
+	i := strings.LastIndexByte(text, ':')
+	_, notAddress := netip.ParseAddr(text)
+	_, notPrefix := netip.ParsePrefix(text)
+	if i < 0 || notAddress == nil || notPrefix == nil || strings.HasSuffix(text, "]") || text[:i+1] == destinationService {
+		return text, "", false
+	}
+	return text[:i], text[i+1:], true
+}
+
+func parseTarget(text string) (d Destination, err error) {
+	if name, is := strings.CutPrefix(text, destinationService); is {
+		return Destination{Service: name}, nil
+	}
+	if strings.Contains(text, "=") {
+		d.Labels, err = ParseSelector(text)
+		return d, err
+	}
+	if text == PolicyEverybody {
+		return Destination{Everything: true}, nil
+	}
+	bare := text
+	if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
+		bare = text[1 : len(text)-1]
+	}
+	if address, err := netip.ParseAddr(bare); err == nil && address.Zone() == "" {
+		address = address.Unmap()
+		return Destination{Prefix: netip.PrefixFrom(address, address.BitLen())}, nil
+	}
+	if prefix, err := netip.ParsePrefix(bare); err == nil {
+		return Destination{Prefix: prefix}, nil
+	}
+	return Destination{Name: strings.ToLower(strings.TrimSuffix(text, "."))}, nil
+}
+
+func errNoDestination() error {
+	return invalid("want a DNS name such as example.org or *.example.org, an address, a subnet, labels such as app=db, service:NAME or all, " +
+		"with optional ports as in example.org:443 or [2001:db8::1]:53/udp")
+}
+
+func (d Destination) check() error {
+	set := slices.DeleteFunc([]bool{d.Everything, d.Prefix.IsValid(), d.Name != "", len(d.Labels) > 0, d.Service != ""}, func(is bool) bool { return !is })
+	if len(set) != 1 || d.Prefix.Addr().Is4In6() {
+		return errNoDestination()
+	}
+	if d.Ports != (PolicyPorts{}) {
+		if err := d.Ports.check(); err != nil {
+			return err
+		}
+	}
+	switch {
+	case d.Prefix != d.Prefix.Masked():
+		return invalid("has host bits set; want %s for the address, or %s for the subnet", d.Prefix.Addr(), d.Prefix.Masked())
+	case d.Service != "" && strings.ContainsAny(d.Service, ":="):
+		return errNoDestination()
+	case d.Service != "":
+		return CheckHostName(d.Service)
+	case d.Name != "":
+		return d.checkName()
+	}
+	return CheckSelector(d.Labels)
+}
+
+func (d Destination) checkName() error {
+	domain, wildcard := strings.CutPrefix(d.Name, "*.")
+	switch last := domain[strings.LastIndexByte(domain, '.')+1:]; {
+	case d.Ports.PortEnd-d.Ports.Port >= widestNameRange:
+		return invalid("a DNS name takes a range of at most %d ports; omit the ports to allow all", widestNameRange)
+	case d.Name == "*":
+	case !PlainDomain(domain) || strings.Trim(last, "0123456789") == "":
+		return errNoDestination()
+	case !wildcard && last == domain:
+		return invalid("is not a full DNS name; for a container write name=%[1]s, and for a service service:%[1]s", domain)
+	}
+	return nil
+}
+
+// PlainDomain reports whether a DNS name has only labels of lower-case letters, digits, '-' and '_'.
+func PlainDomain(name string) bool {
+	for label := range strings.SplitSeq(name, ".") {
+		odd := strings.ContainsFunc(label, func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-' && r != '_' })
+		if odd || label == "" || len(label) > longestPolicyName {
+			return false
+		}
+	}
+	return len(name) <= longestDomain
+}
+
+// String returns what ParseDestination reads.
+func (d Destination) String() string {
+	target, limited := d.Name, d.Ports != PolicyPorts{}
+	switch {
+	case d.Everything:
+		target = PolicyEverybody
+	case d.Service != "":
+		target = destinationService + d.Service
+	case len(d.Labels) > 0:
+		if target = FormatSelector(d.Labels); !limited && (strings.Contains(target, ":") || strings.HasSuffix(target, "]")) {
+			return target + ":" + PolicyEverybody
+		}
+	case d.Prefix.IsValid():
+		if target = d.Prefix.String(); d.Prefix.IsSingleIP() {
+			target = d.Prefix.Addr().String()
+		}
+		if limited && d.Prefix.Addr().Is6() {
+			target = "[" + target + "]"
+		}
+	}
+	if limited {
+		return target + ":" + d.Ports.String()
+	}
+	return target
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (d Destination) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (d *Destination) UnmarshalText(text []byte) (err error) {
+	*d, err = ParseDestination(string(text))
+	return err
+}
+
+// Texts returns the destinations as they are typed; never nil.
+func (e *Egress) Texts() []string {
+	out := make([]string, len(e.Allow))
+	for i, d := range e.Allow {
+		out[i] = d.String()
+	}
+	return out
+}
+
+// checkEgress refuses a destination that would not read back as it is, since records store its text.
+func (p *Policy) checkEgress() error {
+	if len(p.From)+len(p.Ports) > 0 {
+		return invalid("an egress policy has no sources or ports of its own; write ports behind each destination, as in example.org:443")
+	}
+	for _, d := range p.Egress.Allow {
+		if err := d.check(); err != nil {
+			return invalid("destination %q: %w", d, err)
+		}
+		if read, err := ParseDestination(d.String()); err != nil || read.Service != d.Service || read.Ports != d.Ports {
+			return invalid("destination %q: %w", d, errNoDestination())
+		}
+	}
+	return nil
+}
+
+// egressString is Policy.String for an egress policy.
+func (p *Policy) egressString() string {
+	text := "egress"
+	if len(p.To) > 0 {
+		text += " for " + FormatSelector(p.To)
+	}
+	allow := p.Egress.Texts()
+	if len(allow) == 0 {
+		allow = []string{PolicyNobody}
+	}
+	if text += " allow " + strings.Join(allow, " "); p.Egress.Audit {
+		text += " (audit)"
+	}
+	return text
+}

@@ -1,0 +1,131 @@
+package cnm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// EgressSchemaVersion is the stored version of a network with egress policies. Earlier releases refuse such a record, and would
+// otherwise take them for ingress policies.
+const EgressSchemaVersion = 4
+
+// HasEgress reports whether the network has an egress policy. The network may be nil.
+func (n *Network) HasEgress() bool {
+	return n != nil && slices.ContainsFunc(n.Policies, func(p Policy) bool { return p.Egress != nil })
+}
+
+// StoredVersion returns the lowest version of local records that expresses the network.
+func (n *Network) StoredVersion() int {
+	if n.HasEgress() {
+		return EgressSchemaVersion
+	}
+	return SchemaVersion
+}
+
+// EgressPolicy is an egress policy with its network.
+type EgressPolicy struct {
+	*Policy
+	Network *Network
+}
+
+// Title returns POLICY.NETWORK.
+func (p EgressPolicy) Title() string { return p.Name + "." + p.Network.Name }
+
+// Confinement is what egress policies say about one container. The zero Confinement allows everything.
+type Confinement struct {
+	// Policies select the container, which may reach what any of them allows.
+	Policies []EgressPolicy
+	// Audit says that all of them only audit. Beside an enforced policy, those that audit are left out.
+	Audit bool
+	// Pending says that a policy may turn out to select the container when its runtime reports its labels. Until then it
+	// reaches only what Policies allow.
+	Pending bool
+}
+
+// Selected reports whether the container's connections are judged.
+func (c Confinement) Selected() bool { return c.Pending || len(c.Policies) > 0 }
+
+// EgressOf returns the egress policies of a container, from all its networks. Host access and WireGuard peers have none.
+func EgressOf(v *View, sb *Sandbox) (out Confinement) {
+	if sb == nil || sb.Access.Kind != "" {
+		return out
+	}
+	var audits []EgressPolicy
+	for _, ep := range v.Members(sb.ID) {
+		n := v.Network(ep.NetworkID)
+		if !n.HasEgress() {
+			continue
+		}
+		labels := LabelsOf(ep, sb)
+		for i := range n.Policies {
+			switch p := &n.Policies[i]; {
+			case p.Egress == nil:
+			case !Selected(p.To, labels):
+				// A runtime reports labels together with the container's name, and aliases later.
+				_, byName := p.To[LabelName]
+				out.Pending = out.Pending || !p.Egress.Audit && labels[LabelRuntimeLabels] == LabelsPending && (byName || sb.Runtime.Name == "")
+			case p.Egress.Audit:
+				audits = append(audits, EgressPolicy{p, n})
+			default:
+				out.Policies = append(out.Policies, EgressPolicy{p, n})
+			}
+		}
+	}
+	if !out.Selected() && len(audits) > 0 {
+		out.Policies, out.Audit = audits, true
+	}
+	return out
+}
+
+// EgressVerdict is what egress policies say about a new connection or a DNS query.
+type EgressVerdict struct {
+	Confinement
+	// Allowed is true for a container that no policy selects, too. With Audit, what is not allowed passes all the same.
+	Allowed bool
+	// By is the title of the policy that allows it, and Name the DNS name by which it does, if any.
+	By, Name string
+}
+
+// Passes reports whether the packet is not dropped.
+func (v EgressVerdict) Passes() bool { return v.Allowed || v.Audit }
+
+// Cover reports whether the ports include one. The zero PolicyPorts covers everything, and the port of ICMP is zero.
+func (p PolicyPorts) Cover(protocol uint8, port uint16) bool {
+	return p.Protocol == 0 || p.Protocol == protocol && p.Port <= port && port <= p.PortEnd
+}
+
+// Selects reports whether the destination is a container of the policy's network, known by its labels and by the names that make it a
+// backend.
+func (d *Destination) Selects(labels map[string]string, names []string) bool {
+	return len(d.Labels) > 0 && Selected(d.Labels, labels) || d.Service != "" && slices.Contains(names, d.Service)
+}
+
+// egressWarnings is PolicyWarnings for an egress policy.
+func (n *Network) egressWarnings(p *Policy, containers []map[string]string) (out []string) {
+	warn := func(format string, values ...any) {
+		out = append(out, fmt.Sprintf("policy %q: ", p.Name+"."+n.Name)+fmt.Sprintf(format, values...))
+	}
+	unmatched := func(selector map[string]string) bool {
+		return len(selector) > 0 && !slices.ContainsFunc(containers, func(has map[string]string) bool { return Selected(selector, has) })
+	}
+	if unmatched(p.To) {
+		warn("for %q selects no container yet", FormatSelector(p.To))
+	}
+	if unknown := unlabelled(p.To, containers); unknown > 0 {
+		warn("the runtime does not report the labels of %d of the network's containers, so for %q leaves them unrestricted; select them with name=, or see dnet doctor",
+			unknown, FormatSelector(p.To))
+	}
+	const listed = 7
+	for _, d := range p.Egress.Allow {
+		switch local, is := strings.CutSuffix(d.Name, "."+n.Name); {
+		case len(out) >= listed:
+			return out
+		case is && local != "*":
+			warn("allow %q: the name of a container or service opens nothing; write name=%[2]s or service:%[2]s", d, local)
+		case unmatched(d.Labels), d.Service != "" && unmatched(map[string]string{LabelName: d.Service}):
+			warn("allow %q selects no container", d)
+		}
+	}
+	return out
+}

@@ -1,0 +1,97 @@
+package diag
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// egressJudge knows the egress policies of containers, and what DNS answers have opened.
+type egressJudge interface {
+	Judge(sandboxID string, protocol netstate.Protocol, to netip.AddrPort) cnm.EgressVerdict
+	JudgeName(sandboxID, name string, protocol uint8, port uint16) (resolves bool, connects cnm.EgressVerdict)
+}
+
+// mayLeave reports whether the sender's egress policies let the packet out.
+func (w *walk) mayLeave() bool {
+	v := w.egress.Judge(w.container.ID, w.protocol, netip.AddrPortFrom(w.destination, w.port))
+	switch {
+	case !v.Selected():
+	case v.Allowed && v.Name != "":
+		w.step(w.place(), fmt.Sprintf("its egress policies allow the packet, because it has resolved %q to that address", v.Name), fmt.Sprintf("policy %q", v.By), pass)
+	case v.Allowed && v.By != "":
+		w.step(w.place(), "its egress policies allow the packet", fmt.Sprintf("policy %q", v.By), pass)
+	case v.Allowed:
+		w.step(w.place(), "egress policies always allow the daemon's DNS server", "", pass)
+	default:
+		what := fmt.Sprintf("no egress policy allows %s on %s, and it has not resolved an allowed name to that address", w.destination, w.portText())
+		return w.refuse(v, what, w.destinationText(v))
+	}
+	return true
+}
+
+// mayResolve reports whether the sender's egress policies forward a name that no container has.
+func (w *walk) mayResolve(name string) bool {
+	resolves, v := w.egress.JudgeName(w.container.ID, name, uint8(w.protocol), w.port)
+	switch {
+	case !v.Selected():
+	case !resolves:
+		return w.refuse(v, fmt.Sprintf("no container on its networks is named %q, and no egress policy allows that name: it does not resolve", name), name)
+	case v.Allowed:
+		w.step(w.place(), fmt.Sprintf("its egress policies allow %s at the public addresses of %q", w.portText(), name), fmt.Sprintf("policy %q", v.By), pass)
+	default:
+		w.step(w.place(), fmt.Sprintf("its egress policies let %q resolve, but open no %s for it: only a rule for the address would", name, w.portText()), "", "")
+	}
+	return true
+}
+
+// refuse adds the step for what no policy allows, and reports whether the packet goes on all the same.
+func (w *walk) refuse(v cnm.EgressVerdict, what, destination string) bool {
+	if len(v.Policies) == 0 {
+		w.drop(w.place(), "it connects nowhere until its runtime reports its labels", "", "if this persists, find the cause: dnet doctor")
+		return false
+	}
+	var titles []string
+	for _, p := range v.Policies {
+		titles = append(titles, fmt.Sprintf("policy %q", p.Title()))
+	}
+	if v.Audit {
+		w.step(w.place(), "only audited, and dropped once the policy is enforced: "+what, strings.Join(titles, ", "), pass)
+		return true
+	}
+	p := v.Policies[0]
+	command := "dnet policy create " + quoted(freeName(p.Network)+"."+p.Network.Name) + " --egress"
+	if len(p.To) > 0 {
+		command += " --for " + quoted(cnm.FormatSelector(p.To))
+	}
+	next := "to allow it: " + command + " --allow " + quoted(destination+":"+w.portText())
+	if _, err := cnm.ParseDestination(destination + ":" + w.portText()); err != nil { // such as a single label
+		next = whoHas
+	}
+	w.drop(w.place(), what, strings.Join(titles, ", "), next)
+	return false
+}
+
+// destinationText names the packet's destination for a policy: by its labels if it is a container of the policy's network.
+func (w *walk) destinationText(v cnm.EgressVerdict) string {
+	if len(v.Policies) > 0 {
+		if labels := w.labelsAt(v.Policies[0].Network, w.destination); len(labels) > 0 {
+			return cnm.FormatSelector(labels)
+		}
+	}
+	if w.destination.Is6() {
+		return "[" + w.destination.String() + "]"
+	}
+	return w.destination.String()
+}
+
+func (x *examination) checkEgress() (out []complaint) {
+	for _, text := range x.unconfined {
+		problem, fix, _ := strings.Cut(text, "; ")
+		out = append(out, wrong(fix, "%s", problem))
+	}
+	return out
+}

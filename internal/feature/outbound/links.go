@@ -1,0 +1,145 @@
+package outbound
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// This file finds the ways out of a container that its policies do not cover.
+
+// Problems describes the containers whose egress policies are not enforced as they are written.
+func (f *Feature) Problems(ctx context.Context) (out []string) {
+	v := f.View()
+	for _, sb := range v.Sandboxes() {
+		c := cnm.EgressOf(v, sb)
+		if len(c.Policies) == 0 {
+			continue
+		}
+		problems, err := f.unfiltered(v, sb, c)
+		if err != nil {
+			problems = []string{err.Error()}
+		}
+		if len(problems) == 0 {
+			problems = f.foreign(ctx, v, sb)
+		}
+		for _, problem := range append(problems, f.unresolved(v, sb, c)...) {
+			out = append(out, describe(sb, c, problem))
+		}
+	}
+	return out
+}
+
+func describe(sb *cnm.Sandbox, c cnm.Confinement, problem string) string {
+	return fmt.Sprintf("container %q: egress policy %q selects it, but %s", sb.Called(), c.Policies[0].Title(), problem)
+}
+
+// unfiltered returns the problems that the records show.
+func (f *Feature) unfiltered(v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) (out []string, _ error) {
+	if len(c.Policies) > netstate.MostPolicies {
+		out = append(out, fmt.Sprintf("so do %d more, and the limit is %d; list several destinations in one policy", len(c.Policies)-1, netstate.MostPolicies))
+	}
+	_, unbridged, err := f.ports(v, sb)
+	for _, ep := range unbridged {
+		n := v.Network(ep.NetworkID)
+		out = append(out, fmt.Sprintf("its link to network %q of driver %q passes no bridge of the host and cannot be filtered; use bridge or overlay networks only", n.Name, n.Driver))
+	}
+	return out, err
+}
+
+// namespaceOf returns the path of a container's namespace, also before Docker has described the container.
+func namespaceOf(sb *cnm.Sandbox) string {
+	if key, is := sb.Labels[cnm.LabelEngineNamespace].(string); is {
+		return key
+	}
+	return sb.NamespacePath()
+}
+
+// foreign returns the problems with the interfaces that other programs have given a container.
+func (f *Feature) foreign(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) (out []string) {
+	path, members := namespaceOf(sb), v.Members(sb.ID)
+	if path == "" || slices.ContainsFunc(members, labelled(cnm.LabelsPending)) {
+		return nil
+	}
+	if sb.Runtime.Namespace == "" && lacksGateway(sb, members) {
+		return []string{"the daemon cannot find its link to " + cnm.GatewayNetwork + "; give the daemon Docker's API socket and mount namespace"}
+	}
+	exits, err := f.Exits(ctx, path)
+	if err != nil {
+		return nil // it has ended, or not begun
+	}
+	filtered := make(map[string]bool)
+	for _, other := range v.Sandboxes() { // a Docker container has one for each local network
+		if namespaceOf(other) == path && cnm.EgressOf(v, other).Selected() {
+			ports, _, _ := f.ports(v, other) // without them the interface is reported
+			for _, p := range ports {
+				filtered[p.link] = true
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(exits)) {
+		if !filtered[exits[name]] {
+			out = append(out, fmt.Sprintf("its interface %q belongs to another program's network and cannot be filtered; disconnect it from that network", name))
+		}
+	}
+	return out
+}
+
+// unresolved returns a problem if the container may use names, but its queries do not pass the daemon.
+func (f *Feature) unresolved(v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) []string {
+	names := slices.ContainsFunc(c.Policies, func(p cnm.EgressPolicy) bool { return len(f.indexOf(p.Egress).names) > 0 })
+	switch {
+	case !names:
+	case sb.Namespace.Kind == cnm.Handover && !f.DNS.IsValid():
+		return []string{"the daemon serves no DNS to Docker's containers, so allowed names open nothing; run: dnet setup docker --restart"}
+	case !slices.ContainsFunc(v.Members(sb.ID), func(ep *cnm.Endpoint) bool { return !ep.DisableResolution }):
+		return []string{"it has no embedded DNS server, so allowed names open nothing; enable DNS for it, or allow subnets"}
+	}
+	return nil
+}
+
+func labelled(value string) func(*cnm.Endpoint) bool {
+	return func(ep *cnm.Endpoint) bool { return ep.Labels[cnm.LabelRuntimeLabels] == value }
+}
+
+// lacksGateway reports whether Docker connects a container to its gateway bridge by a port that is not known.
+func lacksGateway(sb *cnm.Sandbox, members []*cnm.Endpoint) bool {
+	return sb.Namespace.Kind == cnm.Handover && sb.Runtime.Uplink.Gateway == "" &&
+		slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.SeeksGateway }) &&
+		!slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.Gateway4.IsValid() || ep.Gateway6.IsValid() })
+}
+
+// wantedHold returns a hold as long as a container with enforced policies is starting in Docker. Docker adds the gateway port after its
+// last call to the plugin, so the container could send by it before the daemon has found it.
+func wantedHold(v *cnm.View) *netstate.Hold {
+	hold, wanted := &netstate.Hold{Bridge: cnm.GatewayNetwork}, false
+	for _, sb := range v.Sandboxes() {
+		if sb.Namespace.Kind != cnm.Handover {
+			continue
+		}
+		if gateway := sb.Runtime.Uplink.Gateway; gateway != "" {
+			hold.Known = append(hold.Known, gateway)
+		}
+		members := v.Members(sb.ID)
+		undescribed := slices.ContainsFunc(members, labelled(cnm.LabelsPending)) || slices.ContainsFunc(members, labelled(cnm.LabelsUnavailable))
+		if undescribed && lacksGateway(sb, members) {
+			c := cnm.EgressOf(v, sb)
+			wanted = wanted || c.Selected() && !c.Audit
+		}
+	}
+	if !wanted {
+		return nil
+	}
+	return hold
+}
+
+// handsOver reports whether a change concerns a Docker container.
+func handsOver(v *cnm.View, c *cnm.Change) bool {
+	handover := func(sb *cnm.Sandbox) bool { return sb != nil && sb.Namespace.Kind == cnm.Handover }
+	return slices.ContainsFunc(c.Sandboxes, func(p cnm.Pair[cnm.Sandbox]) bool { return handover(p.Was) }) ||
+		slices.ContainsFunc(c.SandboxIDs(), func(id string) bool { return handover(v.Sandbox(id)) })
+}

@@ -1,0 +1,188 @@
+// Package outbound is the feature that enforces egress policies: where a container may connect to.
+//
+// Addresses, subnets and containers that a policy allows follow from the records, and are parts. The addresses of DNS names follow from
+// the answers that a container gets. They are grants, which the firewall has before the answer is delivered, and which expire there.
+package outbound
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/undo"
+)
+
+// Firewall has the state that follows from no record. See kernel.Firewall.
+type Firewall interface {
+	Grant(context.Context, []netstate.Grant) error
+	Granted(context.Context) ([]netstate.Grant, error)
+	Hold(context.Context, *netstate.Hold) error
+}
+
+// Options are what the feature works with.
+type Options struct {
+	View  func() *cnm.View
+	Queue *core.Queue
+	// Sandbox returns what a sandbox needs with its endpoints.
+	Sandbox func(*cnm.View, *cnm.Sandbox) ([]netstate.Part, error)
+	// Places returns the endpoints that other hosts have in a network.
+	Places func(networkID string) map[string]*cluster.Place
+	// Exits returns the interfaces that lead out of a namespace, each with its port of a host bridge if it has one.
+	Exits func(ctx context.Context, namespace string) (map[string]string, error)
+	// Legacy returns the names of the hosts that run an earlier release.
+	Legacy   func() []string
+	Firewall Firewall
+	// DNS is where the daemon serves DNS to Docker's containers; the zero Addr if it does not.
+	DNS netip.Addr
+	Log *slog.Logger
+}
+
+// Feature implements cnm.Feature.
+type Feature struct {
+	Options
+	// editing admits one change of egress policies at a time: those of two networks may select one container.
+	editing *semaphore.Weighted
+	// now stands for the records since the last commit.
+	now      atomic.Pointer[moment]
+	observer atomic.Pointer[func(Lookup)]
+	// containers has a *container by sandbox ID, and indexes an *index for each *cnm.Egress.
+	containers, indexes sync.Map
+}
+
+// Kinds of scope in the core's queue. The ID of kindGrants is a sandbox's, or empty for the whole firewall.
+const (
+	kindGrants = "the addresses of allowed DNS names"
+	kindHold   = "the hold on starting Docker containers"
+)
+
+// New returns the feature, and registers it with the core's queue.
+func New(options Options) *Feature {
+	f := &Feature{Options: options, editing: semaphore.NewWeighted(1)}
+	f.now.Store(f.newMoment())
+	f.Queue.Handle(kindGrants, f.applyGrants)
+	f.Queue.Handle(kindHold, func(ctx context.Context, _ string) error { return f.Firewall.Hold(ctx, wantedHold(f.View())) })
+	f.Restore()
+	return f
+}
+
+// Restore compares the firewall's grants with the feature's, after a start or after the rules were lost. It does not wait.
+func (f *Feature) Restore() {
+	f.Queue.Add(kindGrants, "")
+	f.Queue.Add(kindHold, "")
+}
+
+// edited returns the IDs of the networks with egress policies, before or after, whose policies a change alters.
+func edited(c *cnm.Change) (ids []string) {
+	for _, p := range c.Networks {
+		if p.Was != nil && p.Is != nil && (p.Was.HasEgress() || p.Is.HasEgress()) && !reflect.DeepEqual(p.Was.Policies, p.Is.Policies) {
+			ids = append(ids, p.Is.ID)
+		}
+	}
+	return ids
+}
+
+// concerned returns the IDs of the sandboxes whose egress a change may alter.
+func concerned(v *cnm.View, c *cnm.Change) []string {
+	ids := c.SandboxIDs()
+	for _, id := range edited(c) {
+		for _, ep := range v.EndpointsOf(id) {
+			if ep.SandboxID != "" {
+				ids = append(ids, ep.SandboxID)
+			}
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// Reserve implements cnm.Feature. It relies on the feature policy, which lets no container join or leave a network meanwhile.
+func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
+	if len(edited(c)) > 0 {
+		if err := f.editing.Acquire(ctx, 1); err != nil {
+			return cnm.E("", cnm.Timeout, fmt.Errorf("other egress policies are being changed: %w", err))
+		}
+		release := sync.OnceFunc(func() { f.editing.Release(1) })
+		u.Push("unblock changes of egress policies", func(context.Context) error { release(); return nil })
+		c.Done(release)
+	}
+	if c.Repair || c.Here { // what another host has decided is a fact; doctor reports its problems
+		return nil
+	}
+	for _, p := range c.Networks {
+		if !p.Is.HasEgress() || p.Was.HasEgress() || p.Is.Scope != cnm.Global {
+			continue
+		}
+		if hosts := f.Legacy(); len(hosts) > 0 {
+			return cnm.E("", cnm.Unsupported, fmt.Errorf("hosts %s run an earlier release, which has no egress policies; upgrade or remove them", strings.Join(hosts, ", ")))
+		}
+	}
+	after := v.With(c)
+	for _, id := range concerned(after, c) {
+		if err := f.check(ctx, v, after, c, id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// check refuses a change that gives a container a policy or a network, if its policies could not be enforced then. What its runtime
+// reports is never refused.
+func (f *Feature) check(ctx context.Context, before, after *cnm.View, c *cnm.Change, id string) error {
+	sb := after.Sandbox(id)
+	is := cnm.EgressOf(after, sb)
+	if len(is.Policies) == 0 {
+		return nil
+	}
+	joins := slices.ContainsFunc(c.Endpoints, func(p cnm.Pair[cnm.Endpoint]) bool { return cnm.Joins(p) && p.Is.SandboxID == id })
+	was := cnm.EgressOf(before, before.Sandbox(id))
+	gains := len(edited(c)) > 0 && (len(is.Policies) > len(was.Policies) || was.Audit && !is.Audit)
+	if !joins && !gains {
+		return nil
+	}
+	problems, err := f.unfiltered(after, sb, is)
+	if err != nil {
+		return err
+	}
+	if len(problems) == 0 && gains {
+		problems = f.foreign(ctx, after, sb)
+	}
+	if len(problems) > 0 {
+		return cnm.E("", cnm.Unsupported, errors.New(describe(sb, is, problems[0])))
+	}
+	return nil
+}
+
+// Follow implements cnm.Feature.
+func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
+	close(f.now.Swap(f.newMoment()).over)
+	holds := len(edited(c)) > 0 || slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool { return p.Is == nil && p.Was.HasEgress() })
+	if holds {
+		f.indexes.Clear()
+	}
+	for _, id := range concerned(v, c) {
+		if known, is := f.containers.Load(id); is && known.(*container).learns.Load() {
+			c.Later(func(ctx context.Context) { f.Queue.Wait(ctx, kindGrants, id) })
+		} else if v.Sandbox(id) == nil {
+			f.containers.Delete(id)
+		}
+	}
+	if holds || handsOver(v, c) && f.now.Load().used() {
+		c.Later(func(ctx context.Context) { f.Queue.Wait(ctx, kindHold, "") })
+	}
+	if c.Repair && slices.ContainsFunc(c.Applied, func(a netstate.Change) bool { i, _ := a.Object.(netstate.Intent); return i.IsEgress() }) {
+		f.Restore()
+	}
+}

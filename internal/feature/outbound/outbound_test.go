@@ -1,0 +1,164 @@
+package outbound
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/resolver"
+	"github.com/docker/libnetwork/internal/undo"
+)
+
+// firewall has the lives of grants, by address.
+type firewall struct {
+	Firewall
+	lives map[netip.Addr]time.Duration
+	calls int
+	err   error
+}
+
+func (f *firewall) Grant(_ context.Context, grants []netstate.Grant) error {
+	if f.calls++; f.err != nil {
+		return f.err
+	}
+	for _, g := range grants {
+		if f.lives[g.Address] = g.Life; g.Life == 0 {
+			delete(f.lives, g.Address)
+		}
+	}
+	return nil
+}
+
+func policy(t *testing.T, allow ...string) cnm.Policy {
+	t.Helper()
+	egress, err := cnm.ParseEgress(allow, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cnm.Policy{Name: "p", Number: 1, Egress: egress}
+}
+
+// newFeature has the sandbox "s" on a network with a policy.
+func newFeature(t *testing.T, allow ...string) (*Feature, *firewall, *cnm.Records) {
+	records, wall, log := cnm.NewRecords(), &firewall{lives: make(map[netip.Addr]time.Duration)}, slog.New(slog.DiscardHandler)
+	ep := &cnm.Endpoint{ID: "e", NetworkID: "n", SandboxID: "s", SeeksGateway: true}
+	n := &cnm.Network{ID: "n", Policies: []cnm.Policy{policy(t, allow...)}, Subnets6: []cnm.Subnet{{Pool: cnm.Pool{Prefix: netip.MustParsePrefix("2001:db8:5::/64")}}}}
+	records.Put(&cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: n}}, Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: ep}}, Sandboxes: []cnm.Pair[cnm.Sandbox]{{Is: &cnm.Sandbox{ID: "s"}}}})
+	return New(Options{
+		View: records.View, Queue: core.NewQueue(log), Firewall: wall, Log: log, Legacy: func() []string { return []string{"old"} },
+		Sandbox: func(*cnm.View, *cnm.Sandbox) ([]netstate.Part, error) {
+			return []netstate.Part{{Owner: ep.Owner(), Links: []netstate.Link{{Name: "veth1", Master: "br"}}}}, nil
+		},
+	}), wall, records
+}
+
+func answer(f *Feature, address netip.Addr, ttl time.Duration) error {
+	return f.Gate("s").Answered("example.org", []resolver.Resolved{{Address: address, TTL: ttl}})
+}
+
+func TestSubnetsDoNotOverlap(t *testing.T) {
+	p := policy(t, "10.1.0.0/16:70-100", "10.0.0.0/8:80-89", "10.1.1.1:60-75", "10.1.1.1:70/udp", "10.2.0.0/16:80", "10.0.0.0/8:85-90", "10.1.0.0/16", "10.1.2.0/24", "[::/0]:icmp")
+	var got []string
+	for _, i := range subnets(&p) {
+		got = append(got, strings.TrimSuffix(strings.TrimPrefix(i.String(), "reach "), " by 00000001"))
+	}
+	const want = "10.0.0.0/8 tcp:80-90, 10.1.0.0/16 all, 10.1.0.0/16 tcp:70-79, 10.1.0.0/16 tcp:91-100, 10.1.1.1/32 tcp:60-69, 10.1.1.1/32 udp:70, ::/0 icmp"
+	if strings.Join(got, ", ") != want {
+		t.Errorf("got  %s\nwant %s", strings.Join(got, ", "), want)
+	}
+}
+
+func TestAnswersOpenOnlyPublicAddresses(t *testing.T) {
+	f, wall, _ := newFeature(t, "example.org")
+	for text, want := range map[string]bool{
+		"192.0.2.1": true, "2001:db8::1": true, "64:ff9b::192.0.2.1": true, "100.128.0.1": true,
+		"10.0.0.1": false, "172.31.0.1": false, "192.168.0.1": false, "169.254.7.7": false, "127.0.0.1": false, "0.1.2.3": false, "100.100.0.1": false,
+		"224.0.0.1": false, "240.0.0.1": false, "::1": false, "fe80::1": false, "fd00::1": false, "fec0::1": false, "::ffff:192.0.2.1": false,
+		"64:ff9b::10.0.0.1": false, "2001:db8:5::2": false,
+	} {
+		address := netip.MustParseAddr(text)
+		if err := answer(f, address, 0); err != nil || (wall.lives[address] > 0) != want {
+			t.Errorf("%s is open for %s, error %v; want open: %t", text, wall.lives[address], err, want)
+		}
+	}
+}
+
+func TestLifeOfGrants(t *testing.T) {
+	f, wall, _ := newFeature(t, "example.org:443")
+	address := netip.MustParseAddr("192.0.2.1")
+	for i, c := range []struct {
+		ttl, life time.Duration
+		calls     int
+	}{{time.Second, 40 * time.Second, 1}, {0, 40 * time.Second, 1}, {time.Hour, time.Hour + slack, 2}, {time.Second, time.Hour + slack, 2}, {1000 * time.Hour, longestLife + slack, 3}} {
+		if err := answer(f, address, c.ttl); err != nil || wall.lives[address] != c.life || wall.calls != c.calls {
+			t.Errorf("answer %d: open for %s after %d calls, error %v; want %+v", i, wall.lives[address], wall.calls, err, c)
+		}
+	}
+	// What the firewall has refused is tried again with the next answer.
+	wall.err = errors.New("full")
+	failed := answer(f, address.Next(), 0)
+	if wall.err = nil; failed == nil || answer(f, address.Next(), 0) != nil || wall.lives[address.Next()] == 0 {
+		t.Errorf("the first answer returns %v, and the second opens %v", failed, wall.lives)
+	}
+}
+
+func TestGrantsAreBounded(t *testing.T) {
+	f, wall, _ := newFeature(t, "example.org:443")
+	lasting := netip.MustParseAddr("2001:db8::")
+	address, err := lasting, answer(f, lasting, time.Hour)
+	for i := 0; err == nil && i < mostGrants+100; i++ {
+		address = address.Next()
+		if err = answer(f, address, time.Minute); len(wall.lives) > mostGrants {
+			err = fmt.Errorf("%d grants", len(wall.lives))
+		}
+	}
+	if err != nil || wall.lives[lasting] == 0 || wall.lives[address] == 0 || wall.lives[lasting.Next()] != 0 {
+		t.Errorf("error %v; the longest lasts %s, the newest %s, the oldest %s", err, wall.lives[lasting], wall.lives[address], wall.lives[lasting.Next()])
+	}
+}
+
+func TestOlderHostsAreNamed(t *testing.T) {
+	f, _, _ := newFeature(t)
+	n := &cnm.Network{ID: "other", Scope: cnm.Global, Policies: []cnm.Policy{policy(t)}}
+	err := f.Reserve(t.Context(), new(undo.Stack), f.View(), &cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: n}}})
+	if !errors.Is(err, cnm.Unsupported) || !strings.Contains(err.Error(), "hosts old run") {
+		t.Errorf("got %v", err)
+	}
+}
+
+// TestStartingContainer follows a Docker container whose labels and gateway port come later.
+func TestStartingContainer(t *testing.T) {
+	f, _, records := newFeature(t, "example.org")
+	v := f.View()
+	n, ep, sb := *v.Network("n"), *v.Endpoint("e"), *v.Sandbox("s")
+	n.Policies = []cnm.Policy{policy(t, "example.org")}
+	n.Policies[0].To, ep.Labels, sb.Namespace.Kind = map[string]string{"app": "build"}, map[string]string{cnm.LabelRuntimeLabels: cnm.LabelsPending}, cnm.Handover
+	commit := func(sb cnm.Sandbox) {
+		c := &cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: &n}}, Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: &ep}}, Sandboxes: []cnm.Pair[cnm.Sandbox]{{Is: &sb}}}
+		records.Put(c)
+		f.Follow(t.Context(), v, c)
+	}
+	commit(sb)
+	waits := f.Gate("s").Ask("example.org").Undecided
+	if waits == nil || wantedHold(v) == nil {
+		t.Fatalf("before the labels: the query waits: %t; hold %v", waits != nil, wantedHold(v))
+	}
+	sb.Runtime = cnm.Runtime{Name: "c", Labels: n.Policies[0].To}
+	commit(sb)
+	<-waits
+	if gate := f.Gate("s"); !gate.Ask("example.org").Trusted || !gate.Ask("example.net").Refused || wantedHold(v) == nil {
+		t.Errorf("with the labels: %+v, %+v, hold %v", gate.Ask("example.org"), gate.Ask("example.net"), wantedHold(v))
+	}
+	sb.Runtime.Uplink.Gateway = "veth2"
+	if commit(sb); wantedHold(v) != nil {
+		t.Error("the hold outlasts the search for the gateway port")
+	}
+}

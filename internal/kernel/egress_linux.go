@@ -1,0 +1,87 @@
+package kernel
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/nft"
+	"github.com/docker/libnetwork/internal/kernel/rtnl"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// egressFilter returns the filter that has the tables of egress policies. Without one it is Unsupported.
+func (f *firewall) egressFilter(ctx context.Context) (*nft.Filter, error) {
+	used, err := f.use(ctx)
+	if err != nil {
+		return nil, err
+	}
+	own, _ := used.(*nft.Filter)
+	if g, is := used.(guarded); is {
+		own = g.guard
+	}
+	if own == nil {
+		return nil, cnm.E("", cnm.Unsupported, errors.New("egress policies require nftables, and a firewall backend"))
+	}
+	return own, nil
+}
+
+// Grant implements Firewall.
+func (f *firewall) Grant(ctx context.Context, grants []netstate.Grant) error {
+	own, err := f.egressFilter(ctx)
+	if err != nil {
+		return err
+	}
+	return own.Grant(grants)
+}
+
+// Granted implements Firewall.
+func (f *firewall) Granted(ctx context.Context) ([]netstate.Grant, error) {
+	own, err := f.egressFilter(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return own.Granted()
+}
+
+// Hold implements Firewall.
+func (f *firewall) Hold(ctx context.Context, want *netstate.Hold) error {
+	own, err := f.egressFilter(ctx)
+	if want == nil && errors.Is(err, cnm.Unsupported) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return own.Hold(want, func() ([]string, error) { return f.portsOf(ctx, want.Bridge) })
+}
+
+// portsOf returns the ports of a bridge; none if there is no such link.
+func (f *firewall) portsOf(ctx context.Context, bridge string) (names []string, _ error) {
+	s, err := f.h.space("")
+	if err != nil {
+		return nil, err
+	}
+	defer s.release()
+	links, err := s.conn.Links(ctx)
+	i := slices.IndexFunc(links, func(l rtnl.Link) bool { return l.Name == bridge })
+	for _, l := range links {
+		if i >= 0 && l.Master == links[i].Index {
+			names = append(names, l.Name)
+		}
+	}
+	return names, err
+}
+
+func validateEgress(i netstate.Intent) error {
+	switch {
+	case i.Kind == netstate.Egress:
+		return validateName(i.Link)
+	case i.Kind == netstate.Resolve && i.Source.Is4() != i.Target.Is4():
+		return errors.New("the DNS server is of another family than its client")
+	case i.Kind == netstate.Resolve:
+		return errors.Join(validateName(i.Link), validateAddress(i.Source), validateAddress(i.Target))
+	}
+	return errors.Join(validateAddress(i.Target), validatePrefix(i.Prefix))
+}

@@ -1,0 +1,370 @@
+package nft
+
+import (
+	"net/netip"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Egress policies are judged where a frame enters its bridge, the only place that knows the container's port. Not every kernel has
+// conntrack there. So a frame that no policy allows is tagged: its priority becomes the number of the port's first policy. A tagged
+// packet goes on only as part of an open connection, which conntrack decides in the inet table, or the forward chain for a frame
+// that never gets there.
+
+// egressSuffix is what the names of both tables end with.
+const egressSuffix = "-egress"
+
+// Sets of these tables.
+const (
+	setConfined  = "confined"     // port, to its tag
+	setPlaced    = "placed"       // place of a policy and its port
+	setPlaces    = "places"       // the same, to the number of the policy
+	setTags      = "tags"         // policies
+	setAudited   = "audited"      // policies that drop nothing
+	setResolvers = "resolvers"    // port, its address, and a DNS server
+	setSubnets   = "subnets"      // policy, addresses and ports; one set for each of reachProtocols
+	setPeers     = "peers"        // the same for single containers
+	setGranted   = "granted"      // port, address, protocol and destination port
+	setPinged    = "granted-icmp" // port, address and protocol
+	setOpened    = "granted-all"  // port and address
+	setHeard     = "heard"        // port, and who has sent to it: address, protocol, port there, port here
+	setHeardBare = "heardbare"    // the same, for protocols without ports
+	setHearing   = "hearing"      // port, with how fast it begins to send to confined ones
+	// routedSuffix ends names in the inet table that the bridge table has too.
+	routedSuffix = "-routed"
+)
+
+// Chains that others jump to.
+const (
+	chainSends   = "sends"
+	chainAllowed = "allowed"
+	chainAllows  = "allows"
+	chainTagged  = "tagged"
+	chainReplies = "replies"
+	chainHears   = "hears"
+	chainHearsAt = "hearsports"
+)
+
+const (
+	// mostGrants bounds a set for all containers together. Each one's share is bounded by the caller.
+	mostGrants = 1 << 22
+	// The ICMPv6 types of multicast listener and neighbour discovery (RFC 2710, RFC 4861, RFC 3810).
+	icmp6FirstLocal, icmp6LastLocal = 130, 143
+	// icmp6LastError is the highest type of an error (RFC 4443 section 2.1).
+	icmp6LastError, icmp6EchoReply = 127, 129
+)
+
+// reachProtocols have a set each, as in destinations. Zero is all of them.
+func reachProtocols() []netstate.Protocol {
+	return []netstate.Protocol{0, netstate.TCP, netstate.UDP, netstate.SCTP, netstate.ICMP}
+}
+
+func hasPorts(p netstate.Protocol) bool { return p != 0 && p != netstate.ICMP }
+
+func reachSet(kind string, p netstate.Protocol, suffix string) string {
+	switch p {
+	case 0:
+		return kind + "-all" + suffix
+	case netstate.ICMP:
+		return kind + "-icmp" + suffix
+	}
+	return kind + "-" + p.String() + suffix
+}
+
+func (f family) addressType() nftables.SetDatatype {
+	if f.suffix == ipv6 {
+		return nftables.TypeIP6Addr
+	}
+	return nftables.TypeIPAddr
+}
+
+func egressShapes() []setShape {
+	policy, name, proto, port := nftables.TypeClassID, nftables.TypeIFName, nftables.TypeInetProto, nftables.TypeInetService
+	out := []setShape{
+		{name: setConfined, key: types(name), data: types(policy)},
+		{name: setPlaced, key: types(nftables.TypeMark, name)},
+		{name: setPlaces, key: types(nftables.TypeMark, name), data: types(policy)},
+		{name: setHearing, key: types(name), learned: mostAsked},
+	}
+	for _, f := range families() {
+		address := f.addressType()
+		out = append(out,
+			setShape{name: setResolvers + f.suffix, key: types(name, address, address)},
+			setShape{name: setGranted + f.suffix, key: types(name, address, proto, port), learned: mostGrants},
+			setShape{name: setPinged + f.suffix, key: types(name, address, proto), learned: mostGrants},
+			setShape{name: setOpened + f.suffix, key: types(name, address), learned: mostGrants},
+			setShape{name: setHeard + f.suffix, key: types(name, address, proto, port, port), learned: mostAsked},
+			setShape{name: setHeardBare + f.suffix, key: types(name, address, proto), learned: mostAsked})
+		for _, protocol := range reachProtocols() {
+			key := types(policy, address)
+			if hasPorts(protocol) {
+				key = append(key, port)
+			}
+			for _, kind := range []string{setSubnets, setPeers} {
+				out = append(out, setShape{name: reachSet(kind, protocol, f.suffix), key: key, interval: true})
+			}
+		}
+	}
+	return out
+}
+
+// egressFrames is the bridge table.
+func (o Options) egressFrames() layout {
+	l := layout{
+		table: &nftables.Table{Name: o.Table + egressSuffix, Family: nftables.TableFamilyBridge}, only: netstate.Intent.IsEgress, shapes: egressShapes(),
+		chains: []chain{
+			allows(), allowed(), sends(), replies(), tagged(""), hearsPorts(), hears(),
+			base("prerouting", nftables.ChainHookPrerouting, beside(bridgeFilter(), 2), nftables.ChainTypeFilter,
+				static("tag what a container with egress policies sends", tag(), goTo(chainSends))),
+			// Before the policies of the receiver, which use the priority too.
+			base("forward", nftables.ChainHookForward, beside(bridgeFilter(), -1), nftables.ChainTypeFilter,
+				static("what conntrack has not judged", hasPriority(), jump(chainTagged)),
+				static("who sends to containers with egress policies?", meta(expr.MetaKeyOIFNAME, register1), inSet(setConfined), goTo(chainHears))),
+		},
+	}
+	o.addDenied(&l, "", toMany())
+	return l
+}
+
+// egressPackets is the inet table. Its hook is after conntrack and before DNAT.
+func (o Options) egressPackets() layout {
+	toLink := all(meta(expr.MetaKeyPKTTYPE, register1), differs(unix.PACKET_HOST))
+	l := layout{
+		table: &nftables.Table{Name: o.Table + egressSuffix, Family: tableFamily}, only: netstate.Intent.IsEgress,
+		shapes: []setShape{{name: setConfined + routedSuffix, key: types(nftables.TypeIFName)}},
+		chains: []chain{
+			{name: chainReplies, rules: []rule{
+				static("open connections, and replies", answers(), pass()),
+				static("neighbour discovery with the host", families()[1].is(), discovery(), toHost(), pass()),
+				static("no policy allows it", goTo(chainDenied)),
+			}},
+			tagged(routedSuffix),
+			base("prerouting", nftables.ChainHookPrerouting, beside(nftables.ChainPriorityConntrack, 1), nftables.ChainTypeFilter,
+				static("what no policy has allowed", hasPriority(), goTo(chainTagged)),
+				static("link-local frames, which pass no bridge", toLink, meta(expr.MetaKeyIIFNAME, register1), inSet(setConfined+routedSuffix), drop())),
+		},
+	}
+	o.addDenied(&l, routedSuffix, toLink)
+	return l
+}
+
+// addDenied adds the chain for tagged packets that may not pass. What quiet matches is not logged.
+func (o Options) addDenied(l *layout, suffix string, quiet match) {
+	policy := types(nftables.TypeClassID)
+	l.shapes = append(l.shapes, setShape{name: setTags + suffix, key: policy}, setShape{name: setAudited + suffix, key: policy})
+	drops, audits := o.verdictLog(netstate.LogEgressDrop, expr.MetaKeyIIFNAME), o.verdictLog(netstate.LogEgressAudit, expr.MetaKeyIIFNAME)
+	drops.suffix, audits.suffix = suffix, suffix
+	const audited = "audited"
+	l.chains = append([]chain{
+		{name: audited, rules: []rule{
+			static("broadcasts and multicasts are not worth a report", quiet, pass()),
+			static("count it", audits.count()), static("log it", audits.log()), static("an audit drops nothing", pass()),
+		}},
+		{name: chainDenied, rules: []rule{
+			static("the policy only audits", meta(expr.MetaKeyPRIORITY, register1), inSet(setAudited+suffix), goTo(audited)),
+			static("broadcasts and multicasts are not worth a report", quiet, drop()),
+			static("count it", drops.count()), static("log it", drops.log()), static("no policy allows it", drop()),
+		}},
+	}, l.chains...)
+	drops.addTo(l)
+	audits.addTo(l)
+}
+
+// tag matches the frames of confined ports, and tags them.
+func tag() match {
+	return all(meta(expr.MetaKeyIIFNAME, register1), inMap(setConfined), storePriority())
+}
+
+func storePriority() match {
+	return match{&expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1}}
+}
+
+// pass removes the tag, and accepts.
+func pass() match { return all(setPriority(0), accept()) }
+
+func differs(value ...byte) match {
+	return match{&expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: value}}
+}
+
+func hasPriority() match { return all(meta(expr.MetaKeyPRIORITY, register1), differs(native(0)...)) }
+
+func isProtocol(number byte) match { return all(transport(), equals(number)) }
+
+// midStream matches TCP, but for the first segment of a connection.
+func midStream() match {
+	return all(isProtocol(unix.IPPROTO_TCP), masked(tcpFlags, tcpSyn|tcpAck), differs(tcpSyn))
+}
+
+func icmp6Between(first, last byte) match {
+	return all(isProtocol(unix.IPPROTO_ICMPV6), transportByte(0), match{
+		&expr.Cmp{Op: expr.CmpOpGte, Register: register1, Data: []byte{first}}, &expr.Cmp{Op: expr.CmpOpLte, Register: register1, Data: []byte{last}},
+	})
+}
+
+func discovery() match { return icmp6Between(icmp6FirstLocal, icmp6LastLocal) }
+
+// tagged tells our tags from other priorities.
+func tagged(suffix string) chain {
+	return chain{name: chainTagged, rules: []rule{
+		static("the tag of a policy", meta(expr.MetaKeyPRIORITY, register1), inSet(setTags+suffix), goTo(chainReplies)),
+		static("the tag of a container whose labels are not known yet", meta(expr.MetaKeyPRIORITY, register1), equals(native(netstate.PendingPolicy)...), goTo(chainReplies)),
+	}}
+}
+
+// sends removes the tag from what is allowed. What is frequent comes first.
+func sends() chain {
+	v6 := families()[1]
+	linkLocal := match{&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: v6.destination, Len: 2, DestRegister: register1}}
+	return chain{name: chainSends, rules: []rule{
+		static("TCP keeps the tag, but for the first segment of a connection", midStream(), accept()),
+		static("who has this address?", etherType(unix.ETH_P_ARP), pass()),
+		static("is it allowed?", jump(chainAllowed)),
+		static("neighbour discovery that the host does not route", etherType(unix.ETH_P_IPV6), discovery(), meta(expr.MetaKeyPKTTYPE, register1), differs(unix.PACKET_HOST), pass()),
+		static("neighbour discovery on the link", etherType(unix.ETH_P_IPV6), discovery(), linkLocal, equals(0xfe, 0x80), pass()),
+		static("multicast membership", isProtocol(unix.IPPROTO_IGMP), toMany(), pass()),
+		static("the tag again", tag()),
+		static("a new TCP connection", isProtocol(unix.IPPROTO_TCP), masked(tcpFlags, tcpSyn|tcpAck), equals(tcpSyn), goTo(chainDenied)),
+	}}
+}
+
+// allowed passes what a grant or one of the port's policies allows. Otherwise it returns, with another priority.
+func allowed() chain {
+	c, link := chain{name: chainAllowed}, meta(expr.MetaKeyIIFNAME, register1)
+	for _, f := range families() {
+		is, portless, behind := etherType(f.etherType()), f.portless(expr.MetaKeyIIFNAME, f.destination), behindName+f.bytes/4
+		c.rules = append(c.rules,
+			static("a port of an allowed name", is, portless, destinationPort(behind+1), inSet(setGranted+f.suffix), pass()),
+			static("any port of an allowed name", is, link, f.address(f.destination, behindName), inSet(setOpened+f.suffix), pass()),
+			static("a ping to an allowed name", is, portless, inSet(setPinged+f.suffix), pass()))
+		for _, protocol := range []byte{unix.IPPROTO_UDP, unix.IPPROTO_TCP} {
+			c.rules = append(c.rules, static("the daemon's DNS server", is, isProtocol(protocol), destinationPort(register1), equals(port(portDNS)...),
+				link, f.address(f.source, behindName), f.address(f.destination, behind), inSet(setResolvers+f.suffix), pass()))
+		}
+	}
+	for place := range netstate.MostPolicies {
+		at := policyAt(expr.MetaKeyIIFNAME, place)
+		c.rules = append(c.rules,
+			static("there are no more policies", at, notInSet(setPlaced), leave()),
+			static("the policy at this place", at, inMap(setPlaces), storePriority(), jump(chainAllows)))
+	}
+	return c
+}
+
+// allows passes what the policy allows whose number is the priority.
+func allows() chain {
+	c := chain{name: chainAllows}
+	for _, f := range families() {
+		for _, protocol := range reachProtocols() {
+			is, key := etherType(f.etherType()), all(meta(expr.MetaKeyPRIORITY, register1), f.address(f.destination, behindOne))
+			if hasPorts(protocol) {
+				is, key = all(is, isProtocol(byte(protocol))), all(key, destinationPort(f.afterProtocolAddress))
+			} else if protocol == netstate.ICMP {
+				is = all(is, isProtocol(f.ping))
+			}
+			c.rules = append(c.rules,
+				static("an allowed container", is, key, inSet(reachSet(setPeers, protocol, f.suffix)), pass()),
+				static("an allowed subnet", is, key, inSet(reachSet(setSubnets, protocol, f.suffix)), pass()))
+		}
+	}
+	return c
+}
+
+// ourPorts returns a match for each kind of port that leads to containers only, and never to a router.
+func ourPorts(link expr.MetaKey) (out []match) {
+	for _, prefix := range []string{netstate.VethPrefix, netstate.TunnelPrefix} {
+		out = append(out, all(meta(link, register1), equals([]byte(prefix)...)))
+	}
+	return out
+}
+
+// replies judges tagged frames that stay on the bridge. To containers it passes all that cannot begin a connection.
+func replies() chain {
+	c := chain{name: chainReplies}
+	harmless := []match{
+		midStream(),
+		all(etherType(unix.ETH_P_IP), match{&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: fragmentOffset, Len: 2, DestRegister: register1}}, anyOf(0x1f, 0xff)),
+		all(etherType(unix.ETH_P_IPV6), match{&expr.Exthdr{Op: expr.ExthdrOpIpv6, Type: ipv6Fragment, Offset: 2, Len: 2, DestRegister: register1}}, anyOf(0xff, 0xf8)),
+		all(etherType(unix.ETH_P_IPV6), icmp6Between(1, icmp6LastError)),
+		all(etherType(unix.ETH_P_IPV6), icmp6(icmp6EchoReply)),
+	}
+	for _, kind := range []byte{icmpEchoReply, icmpUnreachable, icmpTimeExceeded, icmpParameter} {
+		harmless = append(harmless, all(etherType(unix.ETH_P_IP), isProtocol(unix.IPPROTO_ICMP), transportByte(0), equals(kind)))
+	}
+	for _, one := range harmless {
+		for _, toContainer := range ourPorts(expr.MetaKeyOIFNAME) {
+			c.rules = append(c.rules, static("open TCP connections, later fragments, errors and replies to pings", toContainer, one, pass()))
+		}
+	}
+	for _, f := range families() {
+		c.rules = append(c.rules,
+			static("replies to a port", etherType(f.etherType()), f.conversation(expr.MetaKeyIIFNAME, f.destination, offsetDestinationPort, offsetSourcePort), inSet(setHeard+f.suffix), pass()),
+			static("replies without ports", etherType(f.etherType()), f.portless(expr.MetaKeyIIFNAME, f.destination), inSet(setHeardBare+f.suffix), pass()))
+	}
+	c.rules = append(c.rules, static("TCP that leaves by an uplink of the bridge", midStream(), jump(chainAllowed)), static("no policy allows it", tag(), goTo(chainDenied)))
+	return c
+}
+
+// hears remembers who has sent to a confined port, unless replies passes the reply anyway.
+func hears() chain {
+	c := chain{name: chainHears}
+	for _, protocol := range []byte{unix.IPPROTO_TCP, unix.IPPROTO_ICMP, unix.IPPROTO_ICMPV6} {
+		for _, fromContainer := range ourPorts(expr.MetaKeyIIFNAME) {
+			c.rules = append(c.rules, static("replies say what they are", isProtocol(protocol), fromContainer, leave()))
+		}
+	}
+	for _, protocol := range []byte{unix.IPPROTO_TCP, unix.IPPROTO_UDP, unix.IPPROTO_SCTP} {
+		c.rules = append(c.rules, static("protocols with ports", isProtocol(protocol), goTo(chainHearsAt)))
+	}
+	c.rules = append(c.rules, rememberBy(setHearing, setHeardBare, func(f family) match { return f.portless(expr.MetaKeyOIFNAME, f.source) })...)
+	return c
+}
+
+func hearsPorts() chain {
+	return chain{name: chainHearsAt, rules: rememberBy(setHearing, setHeard, func(f family) match {
+		return f.conversation(expr.MetaKeyOIFNAME, f.source, offsetSourcePort, offsetDestinationPort)
+	})}
+}
+
+// egressElements renders the intents for these tables.
+func egressElements(i netstate.Intent) (out []element) {
+	number, suffix := native(i.PolicyNumber), ipv4
+	if i.Is6() {
+		suffix = ipv6
+	}
+	add := func(set string, key, value []byte) {
+		out = append(out, element{set: set, item: nftables.SetElement{Key: key, Val: value}})
+	}
+	switch i.Kind {
+	case netstate.Egress:
+		key := join(native(uint32(i.Place)), linkName(i.Link))
+		add(setPlaced, key, nil)
+		add(setPlaces, key, number)
+		if i.Place == 0 {
+			add(setConfined, linkName(i.Link), number)
+			add(setConfined+routedSuffix, linkName(i.Link), nil)
+		}
+	case netstate.Enforce, netstate.Audit:
+		for _, table := range []string{"", routedSuffix} {
+			if add(setTags+table, number, nil); i.Kind == netstate.Audit {
+				add(setAudited+table, number, nil)
+			}
+		}
+	case netstate.Resolve:
+		add(setResolvers+suffix, join(linkName(i.Link), i.Source.AsSlice(), i.Target.AsSlice()), nil)
+	case netstate.Reach:
+		kind, prefix := setSubnets, i.Prefix
+		if i.Target.IsValid() {
+			kind, prefix = setPeers, netip.PrefixFrom(i.Target, i.Target.BitLen())
+		}
+		first, end := join(number, prefix.Addr().AsSlice()), join(number, last(prefix).AsSlice())
+		if hasPorts(i.Protocol) {
+			first, end = join(first, port(i.Port)), join(end, port(i.PortEnd))
+		}
+		out = append(out, element{set: reachSet(kind, i.Protocol, suffix), item: nftables.SetElement{Key: first, KeyEnd: end}})
+	}
+	return out
+}

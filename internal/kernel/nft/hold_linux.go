@@ -1,0 +1,84 @@
+package nft
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+
+	"github.com/docker/libnetwork/internal/kernel/errno"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+const (
+	holdSuffix = "-hold"
+	setKnown   = "known" // ports that are not held
+	// knownPriority is that of their frames until the host has them.
+	knownPriority = 0xfffc << 16
+)
+
+// holding returns the tables of a hold. Not every kernel can match a port's bridge, so the bridge table marks the frames of known
+// ports, and the inet table drops the others. The chains come between those of the two egress tables.
+func (o Options) holding(bridge string) (frames, packets layout) {
+	priority := func(value uint32) match { return all(meta(expr.MetaKeyPRIORITY, register1), equals(native(value)...)) }
+	frames = layout{
+		table:  &nftables.Table{Name: o.Table + holdSuffix, Family: nftables.TableFamilyBridge},
+		shapes: []setShape{{name: setKnown, key: types(nftables.TypeIFName)}},
+		chains: []chain{base("prerouting", nftables.ChainHookPrerouting, beside(bridgeFilter(), 3), nftables.ChainTypeFilter,
+			static("ports whose containers are known", meta(expr.MetaKeyIIFNAME, register1), inSet(setKnown), priority(0), setPriority(knownPriority)))},
+	}
+	packets = layout{
+		table: &nftables.Table{Name: o.Table + holdSuffix, Family: tableFamily},
+		chains: []chain{base("prerouting", nftables.ChainHookPrerouting, beside(nftables.ChainPriorityConntrack, -1), nftables.ChainTypeFilter,
+			static("from a known port", priority(knownPriority), pass()),
+			static("from a container that may have egress policies", meta(expr.MetaKeyIIFNAME, register1), equals(linkName(bridge)...), priority(0), drop()))},
+	}
+	return frames, packets
+}
+
+// Hold begins or continues a hold; nil ends it. Ports is called when it begins, and returns those that the bridge has.
+func (f *Filter) Hold(want *netstate.Hold, ports func() ([]string, error)) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var hold netstate.Hold
+	if want != nil {
+		hold = *want
+	}
+	frames, packets := f.options.holding(hold.Bridge)
+	there, err := f.hasTable(packets.table)
+	if err != nil || !there && want == nil {
+		return err
+	}
+	if want == nil {
+		f.deleteHold()
+		return errno.Wrap("nftables: release new ports", f.conn.Flush())
+	}
+	known := frames.shapes[0].set(frames.table, 1)
+	if !there {
+		before, err := ports()
+		if err != nil {
+			return err
+		}
+		hold.Known = slices.Concat(hold.Known, before)
+		frames.make(f.conn, map[string]*nftables.Set{setKnown: known})
+		packets.make(f.conn, nil)
+	}
+	for names := range slices.Chunk(hold.Known, elementsPerMessage) {
+		var some []nftables.SetElement
+		for _, name := range names {
+			some = append(some, nftables.SetElement{Key: linkName(name)})
+		}
+		err = errors.Join(err, f.conn.SetAddElements(known, some))
+	}
+	return errno.Wrap("nftables: hold new ports", errors.Join(err, f.conn.Flush()))
+}
+
+// deleteHold queues the deletion of both tables, which need not exist.
+func (f *Filter) deleteHold() {
+	frames, packets := f.options.holding("")
+	for _, table := range []*nftables.Table{frames.table, packets.table} {
+		f.conn.AddTable(table)
+		f.conn.DelTable(table)
+	}
+}

@@ -1,0 +1,164 @@
+package resolver
+
+import (
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+// Gate decides which names are forwarded for one client, and sees the answers before the client does. Names are in lower case
+// without a final dot, and unusual bytes in them are escaped with a backslash.
+type Gate interface {
+	// Ask must not block.
+	Ask(name string) Verdict
+	// Answered gets the CNAME chain of a name and the addresses at its end. After an error the client gets SERVFAIL.
+	Answered(name string, records []Resolved) error
+}
+
+// Verdict is a Gate's decision. The zero Verdict forwards the query as usual.
+type Verdict struct {
+	// Refused queries get NXDOMAIN, after which libc tries its next search domain. It would not after REFUSED.
+	Refused bool
+	// Trusted ones go to Options.TrustedUpstreams.
+	Trusted bool
+	// Undecided, unless it is nil, makes the query wait. The gate is asked again when it is closed.
+	Undecided <-chan struct{}
+}
+
+// Resolved is a record of an answer: an address, or the target of a CNAME.
+type Resolved struct {
+	Address netip.Addr
+	Alias   string
+	TTL     time.Duration
+}
+
+// longestChain bounds the CNAME records that are followed.
+const longestChain = 16
+
+func plainName(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
+
+// text returns the name as a Gate gets it.
+func (q *query) text() string {
+	name, _, _ := dns.UnpackDomainName(q.name, 0) // parse has checked it
+	return plainName(name)
+}
+
+// gated is outside for a query with a gate.
+func (s *Server) gated(out []byte, q *query, upstreams []Upstream, stream bool) ([]byte, *waiter) {
+	v := q.gate.Ask(q.text())
+	if v.Undecided == nil {
+		upstreams, refused := s.admitted(q, v, upstreams)
+		if refused != nil {
+			s.failedFor(refused)
+			return s.finish(out, refused, q, stream, time.Now()), nil
+		}
+		return s.outside(out, q, upstreams, stream)
+	}
+	if s.waiting.Add(1) > int64(s.options.MaxConcurrent) {
+		s.waiting.Add(-1)
+		s.limited.Add(1)
+		return refusal(out, q, bitRA, dns.RcodeServerFailure, whyBusy()), nil
+	}
+	w := &waiter{undecided: v.Undecided, upstreams: upstreams, until: time.Now().Add(s.options.Forwarder.options.Wait)}
+	w.query.copyFrom(q)
+	return nil, w
+}
+
+// admitted returns the upstreams for a verdict, or else the answer.
+func (s *Server) admitted(q *query, v Verdict, usual []Upstream) ([]Upstream, *answer) {
+	if v.Refused {
+		a := failure(q, &reason{code: dns.ExtendedErrorCodeBlocked, text: "no egress policy allows this name"})
+		a.rcode = dns.RcodeNameError
+		setFlags(a.wire, flags(a.wire)&^rcodeMask|dns.RcodeNameError)
+		return nil, a
+	}
+	if v.Trusted && s.options.TrustedUpstreams != nil {
+		usual = s.options.TrustedUpstreams()
+	}
+	if len(usual) == 0 {
+		return nil, failure(q, whyNoUpstream())
+	}
+	return usual, nil
+}
+
+// failedFor counts an answer that no upstream was asked for.
+func (s *Server) failedFor(a *answer) {
+	if a.rcode == dns.RcodeNameError {
+		s.refused.Add(1)
+	} else {
+		s.failed.Add(1)
+	}
+}
+
+// decide waits for the gate's verdict. It returns the answer, unless the waiter has a flight then or the server has ended.
+func (s *Server) decide(w *waiter, late <-chan time.Time) *answer {
+	q, v := &w.query, Verdict{Undecided: w.undecided}
+	for v.Undecided != nil {
+		select {
+		case <-v.Undecided:
+			v = q.gate.Ask(q.text())
+		case <-late:
+			return failure(q, &reason{code: dns.ExtendedErrorCodeNotReady, text: "the container's egress policies are not known yet"})
+		case <-s.ctx.Done():
+			return nil
+		}
+	}
+	upstreams, refused := s.admitted(q, v, w.upstreams)
+	if refused != nil {
+		return refused
+	}
+	var key []byte
+	if q.raw == nil {
+		key = appendKey(nil, newUpstreamSet(upstreams), q)
+	}
+	if w.flight = s.options.Forwarder.ask(key, q, upstreams, &s.load); w.flight == nil {
+		return failure(q, whyBusy())
+	}
+	return nil
+}
+
+// throughGate returns an upstream's answer once the query's gate has seen it.
+func (s *Server) throughGate(message []byte, q *query) []byte {
+	var reply dns.Msg
+	if counts(message)[1] == 0 || reply.Unpack(message) != nil {
+		return message
+	}
+	name := q.text()
+	if err := q.gate.Answered(name, chainOf(name, reply.Answer)); err != nil {
+		s.options.Log.Debug("resolver cannot allow the addresses of a name", "name", name, "error", err)
+		return refusal(message[:0], q, bitRA, dns.RcodeServerFailure, &reason{code: dns.ExtendedErrorCodeOther, text: "the firewall cannot allow the name's addresses"})
+	}
+	return message
+}
+
+// chainOf follows the CNAME records from a name. Records of other names are left out.
+func chainOf(name string, records []dns.RR) (out []Resolved) {
+	for range longestChain {
+		next := ""
+		for _, record := range records {
+			header := record.Header()
+			if header.Class != dns.ClassINET || plainName(header.Name) != name {
+				continue
+			}
+			one := Resolved{TTL: time.Duration(header.Ttl) * time.Second}
+			switch r := record.(type) {
+			case *dns.A:
+				one.Address, _ = netip.AddrFromSlice(r.A.To4())
+			case *dns.AAAA:
+				one.Address, _ = netip.AddrFromSlice(r.AAAA)
+			case *dns.CNAME:
+				next = plainName(r.Target)
+				one.Alias = next
+			}
+			if one.Address.IsValid() || one.Alias != "" {
+				out = append(out, one)
+			}
+		}
+		if name = next; name == "" {
+			break
+		}
+	}
+	return out
+}
