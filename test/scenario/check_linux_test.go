@@ -74,6 +74,9 @@ func (l *lab) check(p model.Probe, before model.Expectation) error {
 	if p.DNS() {
 		return l.converge(p, names, func(timeout time.Duration) error { return l.checkNames(r, want, timeout) })
 	}
+	if err := l.checkOutsideName(r); err != nil {
+		return err
+	}
 	guard, sockets := l.guard(p, slices.Concat(want.May, before.May)...), []int{0}
 	if (p.Path == model.VIP || p.Path == model.Ingress) && len(l.world.Backends(p.Name)) > 1 {
 		sockets = make([]int, l.spread)
@@ -162,6 +165,9 @@ func (l *lab) explainer(r route) (h *host, from string) {
 func (l *lab) checkWhy(p model.Probe) error {
 	r := l.route(p)
 	h, from := l.explainer(r)
+	if err := l.checkOutsideName(r); err != nil {
+		return err
+	}
 	if p.Host != 0 && !p.Loopback {
 		r.to = netip.AddrPortFrom(h.local(p.IPv6), r.to.Port())
 	}

@@ -22,6 +22,9 @@ func (l *lab) do(step model.Step, before *model.World) error {
 	case model.Service:
 		return l.host(s.Host).dnet(slices.Concat([]string{"service", "create", s.Name + "." + s.Network}, flags("--publish", ports(s.Port)...))...)
 	case model.Policy:
+		if s.Egress {
+			return l.createEgress(s)
+		}
 		command := slices.Concat([]string{"policy", "create", s.Name + "." + s.Network}, flags("--from", sources(s)...), flags("--port", s.Ports...))
 		if s.App != "" {
 			command = append(command, "--to", "app="+s.App)
@@ -147,6 +150,10 @@ func (l *lab) apply(a model.Apply) error {
 			file.at("services", s.Name).list("ports", ports(s.Port))
 		case model.Policy:
 			p := file.at("networks", s.Network, "policies", s.Name)
+			if s.Egress {
+				declareEgress(p.at("egress"), s)
+				break
+			}
 			p.list("from", sources(s))
 			if p.list("ports", s.Ports); s.App != "" {
 				p.at("to")["app"] = s.App

@@ -57,6 +57,9 @@ func digit(on bool) int {
 // boot powers the host on and starts its daemon.
 func (h *host) boot() error {
 	script := fmt.Sprintf("mkdir -p %[1]s; mount --bind %[1]s /var/lib; mount -t proc proc /proc\n", h.dir())
+	if h.Upstream {
+		script += "echo nameserver 192.0.2.254 >/var/lib/resolv.conf; mount --bind /var/lib/resolv.conf /etc/resolv.conf\n"
+	}
 	if h.Runtime != model.NoRuntime {
 		script += fmt.Sprintf(ownRun, h.lab.programs)
 	}

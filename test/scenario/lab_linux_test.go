@@ -39,8 +39,10 @@ type lab struct {
 	dir         string
 	router      *exec.Cmd
 	routerPower io.Closer
-	hosts       []*host
-	world       *model.World
+	// upstream is the router's DNS server; nil if the hosts have none.
+	upstream io.Closer
+	hosts    []*host
+	world    *model.World
 	// expected and previous are of this step and the one before. They are replaced with mu held.
 	expected, previous map[model.Probe]model.Expectation
 	// flushes counts the steps that have flushed a ruleset, likewise.
@@ -128,7 +130,7 @@ func (l *lab) open(hosts []model.Host) (err error) {
 	if err := l.serve(model.Source{}, string(model.Egress), fmt.Sprintf("/proc/%d/ns/net", l.router.Process.Pid)); err != nil {
 		return err
 	}
-	return inOrder(func() error { return together(l.hosts, (*host).boot) }, l.formCluster, l.awaitQuorum)
+	return inOrder(l.serveUpstream, func() error { return together(l.hosts, (*host).boot) }, l.formCluster, l.awaitQuorum)
 }
 
 func (l *lab) formCluster() error {
@@ -148,6 +150,9 @@ func (l *lab) close() error {
 		errs = append(errs, h.powerOff())
 	}
 	l.closeSockets(func(model.Source) bool { return true })
+	if l.upstream != nil {
+		errs = append(errs, l.upstream.Close())
+	}
 	if l.router != nil {
 		errs = append(errs, l.routerPower.Close(), l.router.Wait())
 	}
@@ -200,11 +205,12 @@ func (l *lab) awaitRecords() error {
 				}
 			}
 			policies, policyErr := h.api.Policies(ctx, "")
-			for _, p := range policies {
+			egress, egressErr := h.api.EgressPolicies(ctx, "")
+			for _, p := range append(policies, egress...) {
 				got = append(got, p.Name)
 			}
 			if slices.Sort(got); !slices.Equal(got, want) {
-				return errors.Join(networkErr, policyErr, fmt.Errorf("it has %q, want %q", got, want))
+				return errors.Join(networkErr, policyErr, egressErr, fmt.Errorf("it has %q, want %q", got, want))
 			}
 			return nil
 		})

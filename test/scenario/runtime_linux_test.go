@@ -108,14 +108,18 @@ func (h *host) startRuntime() error {
 	})
 }
 
+// networkFlags are those by which the host's runtime joins a network.
+func (h *host) networkFlags(name string) string {
+	if h.Runtime == model.Docker {
+		return fmt.Sprintf("--driver dnet --ipam-driver null --opt network=%s --internal=%t", name, h.lab.world.Network(name).Internal)
+	}
+	return "--driver dnet"
+}
+
 // runContainer creates a container by the host's runtime, or starts it again after a reboot.
 func (l *lab) runContainer(c model.Container) error {
 	h, e := l.host(c.Host), l.world.EndpointsOf(c.Name)[0]
-	network := "--driver dnet"
-	if c.Runtime == model.Docker {
-		network = fmt.Sprintf("--driver dnet --ipam-driver null --opt network=%s --internal=%t", e.Network, l.world.Network(e.Network).Internal)
-	}
-	labels := "--label app=" + e.App
+	network, labels := h.networkFlags(e.Network), "--label app="+e.App
 	if e.Service != "" {
 		labels += " --label dnet.service=" + e.Service
 	}

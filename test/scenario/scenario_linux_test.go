@@ -56,7 +56,7 @@ func TestGenerated(t *testing.T) {
 	}
 	subtests(t, all, func(seed uint64) string { return fmt.Sprint("seed=", seed) }, func(t *testing.T, seed uint64) {
 		s, o := model.Generate(seed), o
-		if seed > model.SiteSeeds {
+		if s.Hosts[0].Runtime != model.NoRuntime {
 			o.programs, o.podman = binaries.Dir(t, "dnet-netavark"), kerneltest.Conda(t, "podman")
 		}
 		if f := play(t.Context(), s, o); f != nil {

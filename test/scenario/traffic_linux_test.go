@@ -44,6 +44,8 @@ func (l *lab) route(p model.Probe) route {
 		address, port = netip.MustParseAddr("127.0.0.11"), 53
 	case p.Path == model.Egress:
 		address = outsideAddress(model.Office, p.IPv6)
+	case p.Path == model.Named:
+		address = outsideAddress(model.Stranger, p.IPv6)
 	case p.Loopback:
 		address, port = netip.MustParseAddr([]string{"127.0.0.1", "::1"}[digit(p.IPv6)]), p.Port
 	case p.Host != 0 && p.Host == p.From.Host:
@@ -147,6 +149,9 @@ func (l *lab) lookup(r route, limit time.Duration) (addresses []string, err erro
 	name := r.Name + "." + r.Network + "."
 	if r.Path == model.Tasks {
 		name = "tasks." + name
+	}
+	if r.Path == model.Named {
+		name, r.UDP, r.to = model.OutsideName+".", true, netip.MustParseAddrPort("127.0.0.11:53")
 	}
 	conn, err := l.dial(r, limit)
 	if err != nil {

@@ -17,6 +17,8 @@ type Expectation struct {
 	Outdated bool
 	// Unfragmented says that only datagrams which need no fragments must be answered.
 	Unfragmented bool
+	// Resolves says that OutsideName must resolve, and Refused that it must not.
+	Resolves, Refused bool
 }
 
 // client is the source as a container sees it.
@@ -34,6 +36,11 @@ func (w *World) selecting(container, network string) []Policy {
 	if network == Gateway {
 		return w.inherited(container, Gateway)
 	}
+	return where(w.matching(container, network), func(p Policy) bool { return !p.Egress })
+}
+
+// matching is selecting with the egress policies.
+func (w *World) matching(container, network string) []Policy {
 	all, app := w.Policies, w.endpoint(container, network).App
 	if w.Container(container).Host == w.Outage.Host {
 		all = w.lastKnown
@@ -89,7 +96,11 @@ func (w *World) expect(p Probe) Expectation {
 	case p.Path == VIP || !routed || !w.Linked(p.From.Host, p.Host):
 		return Expectation{}
 	case p.Path == Egress:
-		return judged(string(Egress), true)
+		return judged(string(Egress), w.leaves(p, Office))
+	case p.Path == Named:
+		return w.named(p)
+	case !w.leaves(p, LAN):
+		return Expectation{Policy: true}
 	case p.Path == Published:
 		return w.published(p)
 	}
@@ -100,7 +111,7 @@ func (w *World) expect(p Probe) Expectation {
 // MTU of its own link, whatever the container has learned of the path.
 func (w *World) losesFragments(p Probe, receivers []string) bool {
 	narrow := func(host int) bool { return host != 0 && w.Hosts[host-1].Narrow }
-	if !p.UDP || !p.IPv6 || p.Host == 0 && p.Path != Egress || p.Host == p.From.Host || !narrow(p.Host) && !narrow(p.From.Host) {
+	if !p.UDP || !p.IPv6 || p.Host == 0 && p.Path != Egress && p.Path != Named || p.Host == p.From.Host || !narrow(p.Host) && !narrow(p.From.Host) {
 		return false
 	}
 	return slices.ContainsFunc(append(slices.Clone(receivers), p.From.Container), func(name string) bool {
@@ -115,7 +126,7 @@ func (w *World) direct(p Probe, container string) Expectation {
 	if from != "" && !w.connected(from, p.Network) || from == "" && w.Network(p.Network).Overlay || !w.Linked(p.From.Host, host) {
 		return Expectation{}
 	}
-	out := judged(container, from == container || w.allows(w.selecting(container, p.Network), client{Private, p.Network, from}, p.Protocol()))
+	out := judged(container, from == container || w.leavesFor(p, container) && w.allows(w.selecting(container, p.Network), client{Private, p.Network, from}, p.Protocol()))
 	out.Must = out.Must && (host == p.From.Host || !w.stale(p.Network, host, p.From.Host))
 	return out
 }

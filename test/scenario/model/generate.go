@@ -15,10 +15,12 @@ type Scenario struct {
 // randomSteps is how many steps follow those that create two of each object.
 const randomSteps = 14
 
-// Seeds up to LANSeeds have all hosts on the LAN. Those up to SiteSeeds add NAT, VPNs and host access, and higher ones Docker and podman.
+// Seeds up to LANSeeds have all hosts on the LAN. Those up to SiteSeeds add NAT, VPNs and host access, and those up to RuntimeSeeds
+// Docker and podman. Higher ones have egress policies, and every third of them the runtimes too.
 const (
-	LANSeeds  = 200
-	SiteSeeds = 230
+	LANSeeds     = 200
+	SiteSeeds    = 230
+	RuntimeSeeds = 240
 )
 
 type generator struct {
@@ -28,6 +30,8 @@ type generator struct {
 	serial int
 	// sites says that the seed is one of those with sites.
 	sites bool
+	// egress says that it is one of those with egress policies.
+	egress bool
 }
 
 // Generate returns the scenario of a seed.
@@ -39,7 +43,11 @@ func Generate(seed uint64) Scenario {
 	if g.sites = seed > LANSeeds && seed <= SiteSeeds; g.sites {
 		g.spread()
 	}
-	if seed > SiteSeeds {
+	g.egress = seed > RuntimeSeeds
+	for i := range g.world.Hosts {
+		g.world.Hosts[i].Upstream = g.egress
+	}
+	if seed > SiteSeeds && (!g.egress || seed%3 == 0) {
 		for i := range g.world.Hosts {
 			h := &g.world.Hosts[i]
 			h.Runtime = []Runtime{Docker, Podman}[(seed+uint64(i))%2]
@@ -142,6 +150,9 @@ func (g *generator) anyService() Step { return g.service(pick(g, g.world.Network
 
 func (g *generator) policy(n Network, host int) Policy {
 	p := Policy{Name: g.name("pol"), Network: n.Name, Host: host, App: pick(g, "", g.app())}
+	if g.egress && g.percent(70) {
+		return g.egressPolicy(p)
+	}
 	for range pick(g, 0, 1, 1, 2, 2, 3) {
 		from := pick(g, "app=web", "app=db", "app="+g.app(), Office, Office, LAN, Private, "all", "network:"+pick(g, g.world.Networks...).Name)
 		if !slices.Contains(p.From, from) {

@@ -29,8 +29,9 @@ const (
 	Published Path = "published port"
 	Ingress   Path = "published service"
 	Egress    Path = "outside"
-	Lookup    Path = "name"       // of a container or a service
-	Tasks     Path = "tasks name" // of a service
+	Named     Path = "outside name" // OutsideName is resolved, and its address used whatever the answer
+	Lookup    Path = "name"         // of a container or a service
+	Tasks     Path = "tasks name"   // of a service
 )
 
 // Target is the destination of a probe.
@@ -100,6 +101,9 @@ func (w *World) Probes() map[Probe]Expectation {
 
 func (w *World) targets() []Target {
 	out := []Target{{Path: Egress}}
+	if w.Hosts[0].Upstream {
+		out = append(out, Target{Path: Named})
+	}
 	port := func(path Path, name, network string, host, number int) {
 		if number != 0 {
 			out = append(out, Target{path, name, network, host, number, false}, Target{path, name, network, host, number, true})
@@ -128,7 +132,7 @@ func (w *World) targets() []Target {
 func (w *World) addressable(p Probe) bool {
 	n := w.Network(p.Network)
 	switch {
-	case p.Path == Egress || p.DNS():
+	case p.Path == Egress || p.Path == Named || p.DNS():
 		return p.From.Container != ""
 	case p.Host != 0:
 		return !p.Loopback || p.From == Source{Host: p.Host}

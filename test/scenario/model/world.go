@@ -14,6 +14,8 @@ type Host struct {
 	// Narrow gives the router of a site the MTU of PPPoE, and ExitNode the host a VPN that takes its default route.
 	Narrow, ExitNode bool
 	Runtime          Runtime
+	// Upstream makes the router the host's DNS server.
+	Upstream bool
 }
 
 // Runtime starts containers beside those of dnet.
@@ -90,6 +92,9 @@ type Policy struct {
 	Host               int
 	// From has selectors as the command takes them, and address ranges by their names.
 	From, Ports []string
+	// Egress policies have Allow in place of From and Ports.
+	Egress, Audit bool
+	Allow         []Destination
 }
 
 // Address ranges. Office and Stranger are also the two clients outside.
