@@ -6,11 +6,11 @@
 package encryption
 
 import (
-	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/wireguard"
+	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/kernel/wireguard"
 	"github.com/docker/libnetwork/internal/registry"
 )
 
 func init() {
-	registry.AddEncryption(func(sockets cluster.Sockets) cluster.Encrypter { return wireguard.New(sockets) })
+	registry.AddEncryption(func(inside func(func() error) error) kernel.WireGuard { return wireguard.New(inside) })
 }

@@ -5,12 +5,11 @@ import (
 
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/access"
-	"github.com/docker/libnetwork/internal/registry"
 )
 
 func (e opening) setAccess() {
 	e.access = access.New(access.Options{
-		Core: e.core, Host: e.host, Disk: e.store, Node: e.id, Attached: e.attach.Sandbox, Resolver: e.naming.ServerAddresses, Encrypter: registry.Encryption(), Legacy: e.legacyHosts,
+		Core: e.core, Host: e.host, Disk: e.store, Node: e.id, Attached: e.attach.Sandbox, Resolver: e.naming.ServerAddresses,
 		CreateSandbox: func(ctx context.Context, draft Sandbox) (*Sandbox, error) {
 			return e.Inside().CreateSandbox(ctx, draft)
 		},

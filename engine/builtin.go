@@ -5,8 +5,10 @@ import (
 	"context"
 	"net/netip"
 	"slices"
-	"strings"
 
+	"github.com/docker/libnetwork/internal/cluster/addresses"
+	"github.com/docker/libnetwork/internal/cluster/managed"
+	"github.com/docker/libnetwork/internal/cluster/node"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/drivers/bridge"
 	"github.com/docker/libnetwork/internal/drivers/host"
@@ -19,16 +21,20 @@ import (
 	"github.com/docker/libnetwork/internal/feature/attach"
 	"github.com/docker/libnetwork/internal/feature/cluster"
 	"github.com/docker/libnetwork/internal/feature/egress"
+	"github.com/docker/libnetwork/internal/feature/encrypt"
 	"github.com/docker/libnetwork/internal/feature/event"
 	"github.com/docker/libnetwork/internal/feature/identity"
+	"github.com/docker/libnetwork/internal/feature/ingress"
 	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/feature/overlay"
 	"github.com/docker/libnetwork/internal/feature/plugin"
 	"github.com/docker/libnetwork/internal/feature/policy"
 	"github.com/docker/libnetwork/internal/feature/publish"
 	"github.com/docker/libnetwork/internal/feature/service"
+	"github.com/docker/libnetwork/internal/feature/swarm"
 	"github.com/docker/libnetwork/internal/ipams/builtin"
 	"github.com/docker/libnetwork/internal/ipams/null"
+	"github.com/docker/libnetwork/internal/kernel/rootless"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/portmap"
 	"github.com/docker/libnetwork/internal/registry"
@@ -36,17 +42,17 @@ import (
 
 // This file has the tables of what this build consists of: drivers, address managers and features.
 
-func (e opening) setDrivers(settings bridge.Config, underlay func() overlaydriver.Config) {
-	e.providers.drivers = map[string]cnm.Driver{
+func (e opening) setDrivers(settings bridge.Config) {
+	e.providers.Drivers = map[string]cnm.Driver{
 		"bridge":  bridge.New(settings),
 		"host":    host.New(),
 		"ipvlan":  ipvlan.New(),
 		"macvlan": macvlan.New(),
 		"null":    nodriver.New(),
 		"overlay": overlaydriver.New(func() overlaydriver.Config {
-			config := underlay()
+			config := e.node.Overlay()
 			config.NoForwarding = settings.NoForwarding
-			config.Cluster, config.Channels = e.clusterAddress(), e.channels.All()
+			config.Cluster, config.Channels = e.node.ManagedAddress(), e.channels.All()
 			return config
 		}),
 	}
@@ -56,63 +62,39 @@ func (e opening) setDrivers(settings bridge.Config, underlay func() overlaydrive
 func (e opening) setFeatures() {
 	e.claims = identity.NewClaims()
 	e.events = event.New()
-	e.identity = identity.New(e.claims, func(n *cnm.Network) (cnm.Plan, error) { return e.providers.driver(n.Driver).Plan(n) })
+	e.identity = identity.New(e.claims, func(n *cnm.Network) (cnm.Plan, error) { return e.providers.Driver(n.Driver).Plan(n) })
 	e.addresses = address.New(address.Options{
-		Manager: e.providers.manager, Shared: e.isShared, Plan: e.providers.plan, View: e.View, Outbox: e.outbox, Log: e.log,
-		Prefixes: e.taken, Elsewhere: e.reach.SubnetsOfOthers, Host: ShortID(e.id), Edit: e.core.EditEndpoint, LeaseChanged: func(n *cnm.Network, ep *cnm.Endpoint, what string) {
+		Manager: e.providers.Manager, Shared: e.isShared, Plan: e.providers.Plan, View: e.View, Outbox: e.outbox, Log: e.log,
+		Prefixes: e.taken, Elsewhere: e.node.Underlay.SubnetsOfOthers, Host: ShortID(e.id), Edit: e.core.EditEndpoint, LeaseChanged: func(n *cnm.Network, ep *cnm.Endpoint, what string) {
 			e.events.Add(Event{Type: event.Endpoint, Action: event.Lease, ID: ep.ID, Name: ep.Name, Network: n.Name, NetworkID: n.ID, SandboxID: ep.SandboxID, Detail: what})
 		},
 	})
 	e.calls = plugin.New(plugin.Options{
-		Driver: e.providers.pluginDriver, View: e.View, Lock: e.core.WithEndpoint, Held: e.heldParts, Outbox: e.outbox, Log: e.log,
+		Driver: e.providers.PluginDriver, View: e.View, Lock: e.core.WithEndpoint, Held: e.heldParts, Outbox: e.outbox, Log: e.log,
 	})
-	hosts := cluster.New(cluster.Options{
-		Node: e.id, Host: e.tunnelAddress, Named: func(v *cnm.View, ep *cnm.Endpoint) (naming.Named, bool) { return e.naming.Named(v, ep) },
-		View: e.View, Reached: e.reached, Down: e.isDown, Encrypted: func(n *cnm.Network) bool { return e.Plan(n).Encrypted },
-	})
-	e.overlay = overlay.New(overlay.Options{
-		Core: e.core, Places: e.reachable, Permits: permits, Connect: e.wireGuard.Connect, Sources: e.sources, Applying: e.applying,
-		Protect: e.channels.Protect, Live: func() bool { return e.shared == nil || e.shared.Live() },
-		Plan:    func(n *cnm.Network) (cnm.Plan, error) { return e.providers.driver(n.Driver).Plan(n) },
-		Network: func(n *cnm.Network) ([]netstate.Part, error) { return e.providers.driver(n.Driver).Network(n) },
-	})
-	e.attach = attach.New(e.host, e.claims, e.providers.driver, e.log)
+	e.attach = attach.New(e.host, e.claims, e.providers.Driver, e.log)
 	e.ports = portmap.New(e.host.Ports(), e.log)
 	policies := policy.New(policy.Options{
-		Network: func(n *cnm.Network) ([]netstate.Part, error) { return e.providers.driver(n.Driver).Network(n) },
+		Network: func(n *cnm.Network) ([]netstate.Part, error) { return e.providers.Driver(n.Driver).Network(n) },
 		Sandbox: e.attach.Sandbox, IsGateway: egress.IsGateway, Log: e.log,
 	})
-	e.setOutbound(hosts.Places)
-	e.publish = publish.New(e.ports, e.providers.driver, publish.Policies{View: e.View, Proxied: policies.Proxied}, e.config.Transient, e.log)
+	e.setOutbound()
+	e.publish = publish.New(e.ports, e.providers.Driver, publish.Policies{View: e.View, Proxied: policies.Proxied}, e.config.Transient, e.log)
 	e.naming = naming.New(naming.Options{
-		Host: e.host, View: e.View, Others: hosts.Others, Withheld: func(ep *cnm.Endpoint, name string) string { return e.service.Withheld(ep, name) }, HasParent: e.attach.HasParent, Files: e.paths.files,
+		Host: e.host, View: e.View, Keep: e.core.Hold, Withheld: func(ep *cnm.Endpoint, name string) string { return e.service.Withheld(ep, name) }, HasParent: e.attach.HasParent, Files: e.paths.files,
 		Ended:  func(ep *cnm.Endpoint) bool { return e.service.Ended(ep) },
 		Silent: e.config.Transient, Gate: e.outbound.Gate, GateAt: e.outbound.GateAt, Sockets: e.config.Sockets, Log: e.log,
 	})
-	e.service = service.New(service.Options{
-		View: e.View, Known: e.naming.Known, Named: e.naming.Named, Container: e.host.Container(), Queue: e.core.Queue, Settled: e.settled, Log: e.log,
-		Create: func(ctx context.Context, draft cnm.Endpoint) error {
-			ep, err := e.Inside().DraftEndpoint(draft)
-			if err != nil {
-				return err
-			}
-			return e.core.CreateEndpoint(ctx, ep)
-		},
-		Delete:  func(ctx context.Context, ep *cnm.Endpoint) error { return e.core.DeleteEndpoint(ctx, ep, false) },
-		Edit:    e.editMember,
-		Renamed: func(networkID string) { e.naming.Changed(networkID); hosts.Renamed(); e.ingress.Changed(networkID) },
-	})
-	e.setIngress()
+	e.setClusterFeatures()
 	e.setAccess()
-	e.hosts = hosts
-	e.core.Queue.Handle(kindRules, e.restoreRules)
 	e.core.Use(
 		e.events,
 		e.identity,
 		e.addresses,
 		e.access,
 		e.overlay,
-		hosts,
+		&e.wireGuard,
+		e.hosts,
 		e.calls,
 		e.attach,
 		&egress.Feature{
@@ -131,7 +113,47 @@ func (e opening) setFeatures() {
 		announce.New(e.host.Container(), announce.Settings{
 			Count: e.config.AnnounceCount, Interval: e.config.AnnounceInterval, AtOnce: e.config.Transient,
 		}, e.background.run, e.log),
+		e.node,
 	)
+}
+
+// defaultServiceMask has bits that few programs use.
+const defaultServiceMask = 0xff000000
+
+// setClusterFeatures makes the features that depend on other hosts.
+func (e opening) setClusterFeatures() {
+	encrypted := func(n *cnm.Network) bool { return e.Plan(n).Encrypted }
+	e.hosts = cluster.New(cluster.Options{Node: e.id, Host: e.node.TunnelAddress, Named: e.naming.Named, View: e.View, Reached: e.publish.Reached, Encrypted: encrypted})
+	e.overlay = overlay.New(overlay.Options{
+		Core: e.core, Driver: e.providers.Driver, Applying: e.node.Applying, Connect: e.wireGuard.Connect, Protect: e.channels.Protect,
+	})
+	options := encrypt.Options{Core: e.core, Host: e.host, Plan: e.Plan, HoldParents: e.attach.HoldParents, Overlay: e.overlay, Events: e.events, Log: e.log}
+	e.wireGuard = encrypt.WireGuard{Options: options, RotateAfter: e.config.RotateKeys, Changed: e.node.SelfChanged}
+	e.channels = encrypt.Channels{Options: options, Address: e.node.ManagedAddress}
+	e.managed = managed.Cluster{Node: e.node, View: e.View, Networks: e.Inside(), Plugins: e.providers.Registry, SetChannelKeys: e.channels.SetKeys}
+	e.service = service.New(service.Options{
+		Core: e.core, Known: e.naming.Known, Named: e.naming.Named, Container: e.host.Container(), Settled: e.node.Settled, Log: e.log,
+		Create: func(ctx context.Context, draft cnm.Endpoint) error {
+			ep, err := e.Inside().DraftEndpoint(draft)
+			if err != nil {
+				return err
+			}
+			return e.core.CreateEndpoint(ctx, ep)
+		},
+	})
+	e.swarm = swarm.New(swarm.Options{
+		Core: e.core, Plan: e.Plan, Container: e.host.Container(), Log: e.log,
+		PortsChanged: func(networkID string) { e.ingress.Changed(networkID) },
+		Attach: func(ctx context.Context, sb cnm.Sandbox, ep cnm.Endpoint) error {
+			_, _, err := e.Inside().Attach(ctx, sb, ep)
+			return err
+		},
+	})
+	e.ingress = ingress.New(ingress.Options{
+		Core: e.core, Known: e.naming.Known, Reached: e.publish.Reached, Swarm: e.swarm.Published, Encrypted: encrypted, Tunnels: e.node,
+		Ports: e.ports, Sockets: e.host.Ports(), Address: e.node.Underlay.Outside, Rootless: rootless.Active(),
+		Mask: cmp.Or(e.config.ServiceMask, defaultServiceMask), Log: e.log,
+	})
 }
 
 // taken returns what automatic subnets must not overlap: what the host has a route to, and the subnets of all networks.
@@ -146,8 +168,8 @@ func (e opening) taken(ctx context.Context) ([]netip.Prefix, error) {
 	return out, err
 }
 
-// setIPAMs makes the address managers of this build.
-func (e opening) setIPAMs() error {
+// setIPAMs makes the address managers of this build, and opens the tables of the cluster, which has one of them.
+func (e opening) setIPAMs(ctx context.Context) error {
 	settings := builtin.Config{ULA: builtin.ULAFor(e.id), NeverUse: e.config.NeverUse}
 	for _, pool := range e.config.Pools {
 		settings.LocalPools = append(settings.LocalPools, builtin.PoolBase{Base: pool.Base, Size: pool.Size})
@@ -156,61 +178,22 @@ func (e opening) setIPAMs() error {
 	if err != nil {
 		return err
 	}
-	e.providers.ipams = map[string]cnm.IPAM{address.Default: local, "null": null.New()}
+	e.providers.IPAMs = map[string]cnm.IPAM{address.Default: local, "null": null.New()}
 	if open := registry.DHCP(); open != nil && !e.config.Transient { // leases are to be renewed
-		e.providers.ipams[cnm.DHCP] = open(e.host.Ports())
+		e.providers.IPAMs[cnm.DHCP] = open(e.host.Ports())
 	}
-	if e.config.Shared == nil {
-		return nil
-	}
-	if err := e.openAgent(func() (cnm.IPAM, error) { return builtin.New(settings) }); err != nil {
+	features := node.Features{Own: e.hosts.Own, OwnPlace: e.hosts.OwnPlace, Applied: e.overlay.Applied, HoldParents: e.attach.HoldParents, WireGuard: &e.wireGuard}
+	tables, err := e.node.Open(ctx, features, func() (cnm.IPAM, error) { return builtin.New(settings) })
+	e.agent, e.shared, e.member = e.node.Agent, e.node.Table, e.node.Member
+	if e.hosts.Use(e.shared, e.outbox, tables...); err != nil || e.agent == nil {
 		return err
 	}
-	_, space, err := local.AddressSpaces(context.Background())
-	e.providers.ipams[address.Default] = &scopedIPAM{IPAM: local, shared: e.agent.IPAM, space: space}
+	_, space, err := local.AddressSpaces(ctx)
+	e.providers.IPAMs[address.Default] = &addresses.Scoped{IPAM: local, Shared: e.agent.IPAM, Space: space}
 	return err
-}
-
-// scopedIPAM serves the address space of this host by itself, and that of all hosts by the store that
-// they share.
-type scopedIPAM struct {
-	*builtin.IPAM
-	shared cnm.IPAM
-	// space is the address space of all hosts; ids of pools begin with that of theirs.
-	space string
-}
-
-func (m *scopedIPAM) of(poolID string) cnm.IPAM {
-	if strings.HasPrefix(poolID, m.space+"/") {
-		return m.shared
-	}
-	return m.IPAM
-}
-
-// RequestPool implements cnm.IPAM.
-func (m *scopedIPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, error) {
-	if r.AddressSpace == m.space {
-		return m.shared.RequestPool(ctx, r)
-	}
-	return m.IPAM.RequestPool(ctx, r)
-}
-
-// ReleasePool implements cnm.IPAM.
-func (m *scopedIPAM) ReleasePool(ctx context.Context, poolID string) error {
-	return m.of(poolID).ReleasePool(ctx, poolID)
-}
-
-// RequestAddress implements cnm.IPAM.
-func (m *scopedIPAM) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
-	return m.of(r.PoolID).RequestAddress(ctx, r)
-}
-
-// ReleaseAddress implements cnm.IPAM.
-func (m *scopedIPAM) ReleaseAddress(ctx context.Context, poolID string, address netip.Addr) error {
-	return m.of(poolID).ReleaseAddress(ctx, poolID, address)
 }
 
 // isShared reports whether a network's addresses are claimed in the store that hosts share.
 func (e *Engine) isShared(n *cnm.Network) bool {
-	return n.Scope == cnm.Global && e.shared != nil && e.providers.ipams[cmp.Or(n.IPAM.Driver, address.Default)] != nil
+	return n.Scope == cnm.Global && e.shared != nil && e.providers.IPAMs[cmp.Or(n.IPAM.Driver, address.Default)] != nil
 }

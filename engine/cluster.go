@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/netip"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
@@ -26,14 +25,7 @@ func (e *Engine) Cluster() Cluster { return Cluster{e} }
 // SetProvider makes this host part of the cluster that the provider tells of, as long as it says so: hosts
 // then know each other's endpoints on networks of global scope. Nil ends that. The program must have
 // linked package gossip.
-func (e Cluster) SetProvider(provider cluster.Provider) {
-	switch {
-	case e.member != nil:
-		e.member.SetProvider(e.background.ctx, provider)
-	case provider != nil:
-		e.log.Error("join a cluster: the program has not linked gossip; import github.com/docker/libnetwork/gossip")
-	}
-}
+func (e Cluster) SetProvider(provider cluster.Provider) { e.node.SetProvider(provider) }
 
 // Manages reports whether the provider says that this host is one of the cluster's managers.
 func (e Cluster) Manages() bool { return e.member != nil && e.member.Manages() }
@@ -47,11 +39,7 @@ func (e Cluster) Wait() {
 }
 
 // WaitStopped waits until this host takes no part in a provider's cluster any more.
-func (e Cluster) WaitStopped() {
-	if e.member != nil {
-		e.member.WaitStopped(e.background.ctx)
-	}
-}
+func (e Cluster) WaitStopped() { e.node.WaitStopped() }
 
 // Matched waits until this host has the networks that are in the store which it shares with others, or ctx is done.
 func (e Cluster) Matched(ctx context.Context) error {
@@ -66,15 +54,6 @@ func (e Cluster) Matched(ctx context.Context) error {
 	case <-ctx.Done():
 		return cnm.E("", cnm.Timeout, fmt.Errorf("the cluster store has not answered yet: %w", context.Cause(ctx)))
 	}
-}
-
-// clusterAddress returns where this host takes frames of the networks of a cluster's manager; the zero Addr if it has no part
-// there.
-func (e *Engine) clusterAddress() netip.Addr {
-	if e.member == nil {
-		return netip.Addr{}
-	}
-	return e.member.Address()
 }
 
 // ClusterHost is a host that shares a store with others.
@@ -155,12 +134,7 @@ func ForgetHost(ctx context.Context, in Store, id string) error {
 }
 
 // SetKeys gives all keys by which the hosts of the cluster encrypt what they tell each other.
-func (e Cluster) SetKeys(keys []cluster.Key) error {
-	if e.member == nil {
-		return cnm.E("", cnm.Unsupported, errors.New("the program has not linked gossip; import github.com/docker/libnetwork/gossip"))
-	}
-	return e.member.SetKeys(keys)
-}
+func (e Cluster) SetKeys(keys []cluster.Key) error { return e.node.SetKeys(keys) }
 
 // SetChannelKeys gives all keys by which the hosts of the cluster encrypt networks. Hosts may get new ones at different times.
 func (e Cluster) SetChannelKeys(keys []cluster.Key) error { return e.channels.SetKeys(keys) }

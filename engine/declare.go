@@ -29,7 +29,7 @@ type (
 // and does not declare any more is deleted. It returns the steps; with dryRun they are not done.
 func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []DeclaredStep, err error) {
 	defer e.begin("declare")(&err)
-	if err := checkName(d.Owner); err != nil {
+	if err := cnm.CheckPrintable(d.Owner); err != nil {
 		return nil, cnm.Wrap("owner", err)
 	}
 	if err := e.draftNetworks(ctx, &d); err != nil {
@@ -39,7 +39,7 @@ func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []Decla
 		return nil, err
 	}
 	// Most declarations are as they were: that needs no lock.
-	v := e.WithServices()
+	v := e.View().WithServices()
 	steps, change, err := d.Plan(v)
 	if err == nil && d.Warn != nil {
 		e.warnOfSelectors(&d, v.With(change))
@@ -83,7 +83,7 @@ func (e Inside) draftNetworks(ctx context.Context, d *Declared) error {
 		if n.External && existing != nil {
 			n.Scope = existing.Scope
 		}
-		err := checkName(n.Name)
+		err := cnm.CheckPrintable(n.Name)
 		if err == nil {
 			err = n.Check()
 		}
@@ -95,7 +95,7 @@ func (e Inside) draftNetworks(ctx context.Context, d *Declared) error {
 			}
 		}
 		if err == nil && !n.External {
-			err = e.takeOver(&n.Network)
+			err = n.TakeConfig(e.View())
 		}
 		if err == nil && !n.External {
 			err = e.setScope(ctx, &n.Network)
@@ -103,7 +103,7 @@ func (e Inside) draftNetworks(ctx context.Context, d *Declared) error {
 		if err != nil {
 			return cnm.At(n.Where, fmt.Sprintf("network %q", n.Name), err)
 		}
-		if driver, builtin := e.providers.drivers[n.Driver]; builtin {
+		if driver, builtin := e.providers.Drivers[n.Driver]; builtin {
 			if plan, err := driver.Plan(&n.Network); err == nil {
 				n.Internal = n.Internal || plan.Internal
 			}
@@ -119,7 +119,7 @@ func draftEndpoints(d *Declared) error {
 		ep.Source = d.Source
 		err := ep.Check()
 		if err == nil && ep.Balanced {
-			err = checkName(ep.Name)
+			err = cnm.CheckPrintable(ep.Name)
 		}
 		if err != nil {
 			what := fmt.Sprintf("container %q in network %q", ep.Container, ep.Network)

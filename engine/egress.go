@@ -3,12 +3,9 @@ package engine
 import (
 	"context"
 
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/feature/outbound"
-	"github.com/docker/libnetwork/internal/feature/policy"
 	"github.com/docker/libnetwork/internal/kernel/survey"
-	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // Egress policies, which are a Policy with Egress.
@@ -31,16 +28,11 @@ func NewEgressPolicy(name, selector string, allow ...string) (p Policy, err erro
 }
 
 // setOutbound makes the feature of egress policies.
-func (e opening) setOutbound(places func(networkID string) map[string]*cluster.Place) {
+func (e opening) setOutbound() {
 	e.outbound = outbound.New(outbound.Options{
-		View: e.View, Queue: e.core.Queue, Sandbox: e.attach.Sandbox, Places: places, Legacy: e.legacyHosts, Firewall: e.host.Firewall(), DNS: e.config.DNS.Unmap(), Log: e.log,
+		View: e.View, Queue: e.core.Queue, Sandbox: e.attach.Sandbox, Firewall: e.host.Firewall(), DNS: e.config.DNS.Unmap(), Log: e.log,
 		Exits: func(ctx context.Context, namespace string) (map[string]string, error) {
 			return survey.Exits(ctx, e.HostNamespace(), namespace)
 		},
 	})
-}
-
-// permits returns what a network's policies say about the containers of other hosts.
-func permits(n *cnm.Network, places map[string]*cluster.Place) []netstate.Intent {
-	return append(policy.Elsewhere(n, places), outbound.Elsewhere(n, places)...)
 }

@@ -25,8 +25,9 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/cluster/managed"
+	"github.com/docker/libnetwork/internal/cluster/node"
 	"github.com/docker/libnetwork/internal/cluster/store"
-	"github.com/docker/libnetwork/internal/cluster/underlay"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/access"
@@ -48,6 +49,7 @@ import (
 	"github.com/docker/libnetwork/internal/opstats"
 	"github.com/docker/libnetwork/internal/outbox"
 	"github.com/docker/libnetwork/internal/portmap"
+	"github.com/docker/libnetwork/internal/providers"
 	"github.com/docker/libnetwork/internal/setkey"
 )
 
@@ -108,24 +110,18 @@ type Engine struct {
 	outbox *outbox.Outbox
 	paths  paths
 
-	providers *providers
-	// agent and its table shared are nil without a store in common, member without gossip.
-	agent  *agent.Agent
-	shared *store.Table
-	member cluster.Member
-	hosts  *hosts.Feature
-	// managed is nil unless another program has brought this host into a cluster with a manager; managing is held to change it.
-	managed   atomic.Pointer[Managed]
-	managing  sync.Mutex
+	providers *providers.Set
+	node      *node.Node
+	// These are the node's: agent and its table shared are nil without a store in common, member without gossip.
+	agent     *agent.Agent
+	shared    *store.Table
+	member    cluster.Member
+	hosts     *hosts.Feature
+	managed   managed.Cluster
 	wireGuard encrypt.WireGuard
 	channels  encrypt.Channels
-	reach     underlay.Underlay
-	// tunnels are those by which hosts hand over packets for services.
-	tunnels atomic.Pointer[[]cluster.Handover]
-	// changingTunnels is held while the kernel follows a change of tunnels.
-	changingTunnels sync.Mutex
-	ingress         *ingress.Feature
-	swarm           *swarm.Feature
+	ingress   *ingress.Feature
+	swarm     *swarm.Feature
 
 	// What the features have to tell besides.
 	claims    *identity.Claims
@@ -143,11 +139,9 @@ type Engine struct {
 	events    *event.Feature
 
 	statistics opstats.Recorder[cnm.Kind]
-	// repaired counts the times that something was made true again. filterError is why the packet
-	// filter could not be restored when it was last tried.
-	repaired    atomic.Uint64
-	filterError atomic.Pointer[error]
-	background  background
+	// repaired counts the times that something was made true again.
+	repaired   atomic.Uint64
+	background background
 }
 
 // background owns the goroutines that outlive an operation.
@@ -228,7 +222,7 @@ func (e *Engine) Close() {
 			e.log.Error("stop: close "+what, "error", err)
 		}
 	}
-	closing("the plugin connections", e.providers.registry.Close)
+	closing("the plugin connections", e.providers.Registry.Close)
 	e.events.Close()
 	e.publish.Stop()
 	e.ingress.Stop()

@@ -82,29 +82,31 @@ func (e Inside) ResolverStatistics(sandboxID string) resolver.Statistics {
 }
 
 // Address returns that of the host which packets to the outside have; the zero Addr without a default route.
-func (e Inside) Address(ctx context.Context) netip.Addr { return e.reach.Outside(ctx) }
+func (e Inside) Address(ctx context.Context) netip.Addr { return e.node.Underlay.Outside(ctx) }
 
 // Source returns the address that this host sends to another one from; the zero Addr if it has no route.
-func (e Inside) Source(ctx context.Context, to netip.Addr) netip.Addr { return e.reach.Source(ctx, to) }
+func (e Inside) Source(ctx context.Context, to netip.Addr) netip.Addr {
+	return e.node.Underlay.Source(ctx, to)
+}
 
-// Failures returns the background work whose last attempt failed, but for what IngressTrouble reports.
+// Failures returns the background work whose last attempt failed, but for what IngressTrouble and Statistics report.
 func (e Inside) Failures() []core.Failure {
-	return slices.DeleteFunc(e.core.Queue.Failures(), func(f core.Failure) bool { return f.Kind == ingress.Kind })
+	return slices.DeleteFunc(e.core.Queue.Failures(), func(f core.Failure) bool { return f.Kind == ingress.Kind || f.Kind == core.KindFirewall })
 }
 
 // Self returns what this host tells the others of a cluster of itself.
-func (e Inside) Self() cluster.Host { return e.reach.Self() }
+func (e Inside) Self() cluster.Host { return e.node.Underlay.Self() }
 
 // PathMTUs returns those that were measured to other hosts, by host id.
-func (e Inside) PathMTUs() map[string]int { return e.reach.PathMTUs() }
+func (e Inside) PathMTUs() map[string]int { return e.node.Underlay.PathMTUs() }
 
 // Elsewhere returns the endpoints that other hosts have in a network.
 func (e Inside) Elsewhere(networkID string) []*cluster.Place {
-	return slices.Collect(maps.Values(e.hosts.Places(networkID)))
+	return slices.Collect(maps.Values(e.node.Places(networkID)))
 }
 
 // Places returns the endpoints that other hosts have in a network, by their ids.
-func (e Inside) Places(networkID string) map[string]*cluster.Place { return e.hosts.Places(networkID) }
+func (e Inside) Places(networkID string) map[string]*cluster.Place { return e.node.Places(networkID) }
 
 // Received returns how many bytes have come from other hosts in encrypted networks, by the hosts' keys; nil without such
 // networks.
@@ -156,7 +158,7 @@ func (e Inside) EndpointInfo(ctx context.Context, ep *Endpoint) (map[string]any,
 	if n == nil {
 		return nil, nil
 	}
-	d := e.providers.pluginDriver(n.Driver)
+	d := e.providers.PluginDriver(n.Driver)
 	if d == nil {
 		return nil, nil
 	}
@@ -227,7 +229,7 @@ func (e Inside) InterfaceStatistics(ctx context.Context, sandboxID string) (map[
 
 // DraftEndpoint checks a draft and gives it an identity.
 func (e Inside) DraftEndpoint(draft Endpoint) (*Endpoint, error) {
-	err := checkName(draft.Name)
+	err := cnm.CheckPrintable(draft.Name)
 	if err == nil {
 		err = draft.Check()
 	}

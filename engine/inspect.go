@@ -1,21 +1,19 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/feature/address"
 	"github.com/docker/libnetwork/internal/feature/event"
 	"github.com/docker/libnetwork/internal/feature/naming"
-	"github.com/docker/libnetwork/internal/ipams/builtin"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/opstats"
 	"github.com/docker/libnetwork/internal/portmap/proxy"
@@ -71,111 +69,22 @@ func (e *Engine) Resolve(sandboxID, name string) (Resolution, error) {
 	return e.naming.Resolve(sandboxID, name), nil
 }
 
-// SubnetUse is the state of a subnet's addresses.
-type SubnetUse struct {
-	Pool netip.Prefix
-	// Range, if valid, is the part of the pool that automatic addresses come from.
-	Range   netip.Prefix
-	Gateway netip.Addr
-	// Holders are sorted by address.
-	Holders []AddressHolder
-	// Available counts the addresses that an endpoint can still get without asking for one. The
-	// largest uint64 stands for that or more; Known is false if the address manager does not tell.
-	Available uint64
-	Known     bool
-}
-
-// AddressHolder is what holds an address.
-type AddressHolder struct {
-	Address netip.Addr
-	// Kind is "gateway", "auxiliary" or "endpoint".
-	Kind string
-	// Name is that of the endpoint, or of the auxiliary address; ID is the endpoint's.
-	Name, ID string
-	// Container is the id of the container whose sandbox the endpoint is in, if it is on this host.
-	Container string
-	// Host is the id of another host's engine that has the endpoint; empty for this one's.
-	Host string
-}
-
-// poolStatus is what an address manager may tell of its pools.
-type poolStatus interface {
-	Status(poolID string) (builtin.Status, error)
-}
+// The state of addresses.
+type (
+	// SubnetUse is that of a subnet's.
+	SubnetUse = address.SubnetUse
+	// AddressHolder is what holds one.
+	AddressHolder = address.Holder
+)
 
 // AddressUse returns the state of a network's addresses, one entry for each subnet, IPv4 first.
 func (e *Engine) AddressUse(networkID string) ([]SubnetUse, error) {
-	v := e.View()
-	n := v.Network(networkID)
+	n := e.View().Network(networkID)
 	if n == nil {
 		return nil, cnm.ErrNoSuchNetwork(networkID)
 	}
-	manager, _, err := e.providers.manager(n.IPAM.Driver)
-	if err != nil {
-		return nil, named("addresses of "+subject(core.OfNetwork(n)), err)
-	}
-	teller, tells := manager.(poolStatus)
-	tells = tells && !e.isShared(n) // the store that hosts share is not asked for this
-	holders := endpointHolders(v, n)
-	var out []SubnetUse
-	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
-		use := SubnetUse{Pool: subnet.Pool.Prefix, Gateway: subnet.Gateway.Addr()}
-		for _, conf := range slices.Concat(n.IPAM.IPv4, n.IPAM.IPv6) {
-			if conf.Pool == use.Pool {
-				use.Range = conf.SubPool
-			}
-		}
-		if use.Gateway.IsValid() {
-			use.Holders = append(use.Holders, AddressHolder{Address: use.Gateway, Kind: "gateway"})
-		}
-		for name, address := range subnet.Aux {
-			use.Holders = append(use.Holders, AddressHolder{Address: address, Kind: "auxiliary", Name: name})
-		}
-		use.Holders = append(use.Holders, holders[subnet.Pool.ID]...)
-		use.Holders = append(use.Holders, e.holdersElsewhere(n, use.Pool)...)
-		slices.SortFunc(use.Holders, func(a, b AddressHolder) int {
-			return cmp.Or(a.Address.Compare(b.Address), strings.Compare(a.Kind, b.Kind), strings.Compare(a.Name, b.Name))
-		})
-		if tells {
-			status, err := teller.Status(subnet.Pool.ID)
-			if err != nil {
-				return nil, named("addresses of "+subject(core.OfNetwork(n)), err)
-			}
-			use.Available, use.Known = status.Available, true
-		}
-		out = append(out, use)
-	}
-	return out, nil
-}
-
-// holdersElsewhere returns the endpoints of other hosts that have addresses of a subnet.
-func (e *Engine) holdersElsewhere(n *cnm.Network, subnet netip.Prefix) (out []AddressHolder) {
-	for id, p := range e.hosts.Places(n.ID) {
-		for _, address := range p.Addresses {
-			if subnet.Contains(address) {
-				out = append(out, AddressHolder{Address: address, Kind: "endpoint", Name: p.Name, ID: id, Host: p.Node})
-			}
-		}
-	}
-	return out
-}
-
-// endpointHolders returns which endpoints hold addresses, by the id of the pool.
-func endpointHolders(v *cnm.View, n *cnm.Network) map[string][]AddressHolder {
-	holders := make(map[string][]AddressHolder)
-	for _, ep := range v.EndpointsOf(n.ID) {
-		holder := AddressHolder{Kind: "endpoint", Name: ep.Name, ID: ep.ID}
-		if sb := v.Sandbox(ep.SandboxID); sb != nil {
-			holder.Container = sb.ContainerID
-		}
-		for pool, prefix := range map[string]netip.Prefix{ep.Pool4: ep.IPv4, ep.Pool6: ep.IPv6} {
-			if prefix.IsValid() {
-				holder.Address = prefix.Addr()
-				holders[pool] = append(holders[pool], holder)
-			}
-		}
-	}
-	return holders
+	use, err := e.addresses.Use(n)
+	return use, named("addresses of "+subject(core.OfNetwork(n)), err)
 }
 
 // RepairOptions say how to repair.
@@ -204,8 +113,7 @@ func (e *Engine) Repair(ctx context.Context, options RepairOptions) (_ []Differe
 	}
 	r := &core.Repair{DryRun: options.DryRun, Sandbox: options.Sandbox, Progress: options.Progress}
 	if err = e.repair(ctx, r); e.core.Running() == nil {
-		e.repairRules(ctx, r)
-		err = errors.Join(err, e.wireGuard.RepairPeers(ctx, r))
+		err = errors.Join(err, e.core.RepairKept(ctx, r))
 	}
 	slices.SortStableFunc(r.Differences, func(a, b Difference) int { return strings.Compare(a.Subject, b.Subject) })
 	return r.Differences, named("repair", err)
@@ -224,10 +132,18 @@ func (e *Engine) repair(ctx context.Context, r *core.Repair) error {
 			e.naming.Sweep(func(id string) bool { return e.core.UnderWay(id) || e.View().Sandbox(id) != nil }, r))
 	}
 	if len(r.Differences) > 0 && !r.DryRun {
-		e.repaired.Add(1)
-		e.events.Add(Event{Type: event.Controller, Action: event.Repair, Detail: fmt.Sprintf("%d differences", len(r.Differences))})
+		e.noteRepair(fmt.Sprintf("%d differences", len(r.Differences)))
 	}
 	return err
+}
+
+// noteRepair counts a repair, and makes an event of each detail. Grants of egress policies are lost with the firewall's rules.
+func (e *Engine) noteRepair(details ...string) {
+	e.outbound.Restore()
+	e.repaired.Add(1)
+	for _, detail := range details {
+		e.events.Add(Event{Type: event.Controller, Action: event.Repair, Detail: detail})
+	}
 }
 
 // pinned returns the paths at which sandboxes have pinned their namespaces. One that awaits its namespace has
@@ -292,8 +208,8 @@ func (e *Engine) Statistics() Statistics {
 			Duration: Histogram{Bounds: opstats.Bounds(), Buckets: count.Buckets, Count: count.Count, Sum: count.Sum},
 		})
 	}
-	if err := e.filterError.Load(); err != nil {
-		out.RepairError = (*err).Error()
+	if err := e.core.Queue.Err(core.KindFirewall, ""); err != nil {
+		out.RepairError = err.Error()
 	}
 	out.Mended, out.MendError = out.Repaired, out.RepairError
 	// An unknown back end is worth no error: the caller wants numbers.

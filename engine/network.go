@@ -124,7 +124,7 @@ func describePool(pool PoolConfig) string {
 
 // Plan returns what a network is to its driver, such as whether it is encrypted.
 func (e *Engine) Plan(n *Network) cnm.Plan {
-	plan, err := e.providers.driver(n.Driver).Plan(n)
+	plan, err := e.providers.Driver(n.Driver).Plan(n)
 	if err != nil {
 		return cnm.Plan{} // what the driver cannot read is on no host
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/docker/libnetwork/internal/cluster/node"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/datastore/bolt"
@@ -16,6 +17,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/rootless"
 	"github.com/docker/libnetwork/internal/outbox"
 	"github.com/docker/libnetwork/internal/plugin"
+	"github.com/docker/libnetwork/internal/providers"
+	"github.com/docker/libnetwork/internal/registry"
 	"github.com/docker/libnetwork/internal/setkey"
 )
 
@@ -49,8 +52,8 @@ func Open(ctx context.Context, config Config) (*Engine, error) {
 		}
 		return nil, err
 	}
-	e.providers = newProviders(config.Plugins, e.log, e.background.run)
-	e.setDrivers(settings, e.underlay)
+	e.providers = providers.New(config.Plugins, e.log, e.background.run)
+	e.setDrivers(settings)
 	if err := e.assemble(ctx); err != nil {
 		e.Close()
 		return nil, err
@@ -79,7 +82,7 @@ func (e opening) open(ctx context.Context, settings bridge.Config) (err error) {
 		ready = 0
 	}
 	e.host, err = kernel.Open(kernel.Options{
-		Ready:         ready,
+		Ready: ready, WireGuard: registry.Encryption(),
 		HostNamespace: e.config.HostNamespace, Instance: ShortID(e.id), Log: e.log,
 		Firewall: kernel.FirewallOptions{
 			Backend: e.config.Firewall, AcceptMark: e.config.AcceptMark, AcceptMask: e.config.AcceptMask,
@@ -97,19 +100,21 @@ func (e opening) assemble(ctx context.Context) error {
 	e.paths = newPaths(e.config.ExecRoot, e.id)
 	e.core = core.New(e.host, e.store, e.log)
 	e.core.RecordFirst = e.config.Transient
+	e.core.Repaired = e.noteRepair
+	e.node = node.New(node.Options{
+		ID: e.id, Running: e.background.ctx, Core: e.core, Host: e.host, Disk: e.store, Shared: e.config.Shared, Address: e.config.Address, Toward: e.config.Toward, Site: e.config.Site,
+		GossipMTU: e.config.GossipMTU, ServiceMask: e.config.ServiceMask, Transient: e.config.Transient, Plan: e.Plan, Log: e.log,
+	})
 	e.outbox = outbox.New(e.core, e.deliver, e.log)
 	e.setFeatures()
-	if err := e.setIPAMs(); err != nil {
+	if err := e.setIPAMs(ctx); err != nil {
 		return err
 	}
-	e.connectHosts(ctx)
 	messages, err := e.core.Load(ctx)
 	if err != nil {
 		return err
 	}
-	if e.agent != nil {
-		e.agent.Load(ctx, messages, e.isShared)
-	}
+	e.node.Load(ctx, messages, e.isShared)
 	e.naming.Resume(ctx) // programs in containers wait for answers
 	e.outbox.Load(messages)
 	e.identity.Load(e.View())
@@ -149,19 +154,26 @@ func (e opening) start(ctx context.Context) {
 		e.background.run(func(ctx context.Context) { e.naming.ServeOutside(ctx, address) })
 	}
 	e.background.run(e.service.Run)
-	e.background.run(e.watchRules)
-	watcher(e).watchFilter()
-	watcher(e).watchLinks()
+	e.core.Watch(e.background.ctx, e.background.run)
 	e.background.run(e.outbox.Run)
-	if e.providers.ipams[cnm.DHCP] != nil {
+	if e.providers.IPAMs[cnm.DHCP] != nil {
 		e.background.run(e.addresses.KeepLeases)
 	}
 	e.replayPlugins()
 	e.access.Load(ctx)
-	e.followHosts(ctx)
+	if e.member != nil {
+		e.swarm.Start()
+	}
+	if e.member != nil || e.shared != nil {
+		e.overlay.Start()
+	}
+	e.node.Start(e.background.run)
+	wait := e.core.Queue.Start(e.background.ctx)
+	e.background.run(func(context.Context) { wait() })
+	e.ingress.Await(ctx)
 	if nodes := e.config.Nodes; nodes != nil {
 		e.background.run(func(ctx context.Context) {
-			nodes.Follow(ctx, func(change discovery.Change) { e.nodesChanged(ctx, nodes.Self, change) })
+			nodes.Follow(ctx, func(change discovery.Change) { e.providers.NodesChanged(ctx, nodes.Self, change) })
 		})
 	}
 }

@@ -7,9 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
@@ -24,29 +22,8 @@ func newID() string {
 	return hex.EncodeToString(b[:])
 }
 
-// longestID is how long an id may be, in bytes: as the name of a file (NAME_MAX).
-const longestID = 255
-
 // CheckID accepts what is safe as a key in a store and in a file name.
-func CheckID(id string) error {
-	if id == "" || len(id) > longestID || id == "." || id == ".." {
-		return cnm.ErrInvalidID(id)
-	}
-	for _, r := range id {
-		if r > unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("._-", r) {
-			return cnm.ErrInvalidID(id)
-		}
-	}
-	return nil
-}
-
-// checkName accepts any text that is not blank and can be printed.
-func checkName(name string) error {
-	if strings.TrimSpace(name) == "" || strings.ContainsFunc(name, unicode.IsControl) {
-		return cnm.ErrInvalidName(name)
-	}
-	return nil
-}
+func CheckID(id string) error { return cnm.CheckID(id) }
 
 func now() time.Time { return time.Now().UTC().Truncate(time.Millisecond) }
 
@@ -78,7 +55,7 @@ func (e *Engine) createNetwork(ctx context.Context, n *Network) error {
 	if err := e.core.Running(); err != nil {
 		return err
 	}
-	if err := checkName(n.Name); err != nil {
+	if err := cnm.CheckPrintable(n.Name); err != nil {
 		return err
 	}
 	if err := CheckID(n.ID); err != nil {
@@ -92,24 +69,24 @@ func (e *Engine) createNetwork(ctx context.Context, n *Network) error {
 			return err
 		}
 	}
-	if err := e.takeOver(n); err != nil {
+	if err := n.TakeConfig(e.View()); err != nil {
 		return err
 	}
 	if err := e.setScope(ctx, n); err != nil {
 		return err
 	}
-	return e.providers.noIPAM(n.IPAM.Driver, e.core.CreateNetwork(ctx, n, false))
+	return e.providers.NoIPAM(n.IPAM.Driver, e.core.CreateNetwork(ctx, n, false))
 }
 
 // setScope completes a network's scope: that of its driver, unless the user says otherwise and the
 // driver's networks can be one on several hosts. A plugin that is not there is a NetworkTypeError.
 func (e *Engine) setScope(ctx context.Context, n *Network) error {
 	scope, spans, tunnel := cnm.Local, false, false
-	switch _, builtin := e.providers.drivers[n.Driver]; {
+	switch _, builtin := e.providers.Drivers[n.Driver]; {
 	case n.Driver == "":
 		return cnm.ErrInvalidNetworkDriver(n.Driver)
 	case builtin:
-		plan, err := e.providers.drivers[n.Driver].Plan(n)
+		plan, err := e.providers.Drivers[n.Driver].Plan(n)
 		if err != nil {
 			return err
 		}
@@ -120,8 +97,8 @@ func (e *Engine) setScope(ctx context.Context, n *Network) error {
 		return cnm.NetworkTypeError(n.Driver)
 	default:
 		var err error
-		if scope, err = e.providers.pluginDriver(n.Driver).Scope(ctx); errors.Is(err, cnm.NotFound) {
-			return e.providers.noDriver(n.Driver)
+		if scope, err = e.providers.PluginDriver(n.Driver).Scope(ctx); errors.Is(err, cnm.NotFound) {
+			return e.providers.NoDriver(n.Driver)
 		} else if errors.Is(err, cnm.Invalid) {
 			return fmt.Errorf("%w: %w", cnm.NetworkTypeError(n.Driver), err)
 		} else if err != nil {
@@ -136,42 +113,7 @@ func (e *Engine) setScope(ctx context.Context, n *Network) error {
 	case !spans:
 		return invalid("scope %q: networks of driver %q are always local to one host", n.Scope, n.Driver)
 	}
-	if n.Scope == cnm.Global && e.shared == nil && (e.member == nil || !e.member.Clustered()) {
-		return cnm.ErrDataStoreNotInitialized(n.Scope)
-	}
-	if !tunnel {
-		return nil
-	}
-	return e.mayTunnel(ctx, n)
-}
-
-// mayTunnel returns an error if this host cannot have a new network that leads to other hosts by a tunnel.
-func (e *Engine) mayTunnel(ctx context.Context, n *Network) error {
-	switch {
-	case n.Dynamic:
-		return e.awaitCluster(ctx, n)
-	case e.shared == nil && e.member.Manages():
-		return cnm.ManagerRedirectError(n.Name)
-	case e.shared == nil:
-		return cnm.E("", cnm.Forbidden, errors.New("cluster networks are created by the cluster's managers: run this on a manager"))
-	}
-	return nil
-}
-
-// clusterTime is how long an operation waits until this host takes part in a cluster.
-const clusterTime = 10 * time.Second
-
-// awaitCluster waits until this host takes part in the cluster whose manager has made the network.
-func (e *Engine) awaitCluster(ctx context.Context, n *Network) error {
-	if e.member != nil {
-		ctx, cancel := context.WithTimeout(ctx, clusterTime)
-		defer cancel()
-		e.member.Wait(ctx)
-	}
-	if !e.clusterAddress().IsValid() {
-		return cnm.E("", cnm.Unavailable, fmt.Errorf("network %q was created by a cluster manager, and this host is not in a cluster: join one first", n.Name))
-	}
-	return nil
+	return e.node.MayCreate(ctx, n, tunnel)
 }
 
 // DeleteNetwork deletes a network, from all hosts that have it. One with endpoints is refused.
@@ -226,7 +168,7 @@ func (e Inside) Join(ctx context.Context, a Attachment) (err error) {
 	err = e.core.Join(ctx, a)
 	// Where nothing watches, more may be gone than this network: there the caller repairs all.
 	if errors.Is(err, cnm.NotFound) && !cnm.IsSubject(err) && !e.config.Transient {
-		if restored, _ := (watcher{e.Engine}).restoreOwner(ctx, "network/"+a.Endpoint.NetworkID); restored {
+		if restored, _ := e.core.RestoreOwner(ctx, "network/"+a.Endpoint.NetworkID); restored {
 			err = e.core.Join(ctx, a)
 		}
 	}
@@ -340,7 +282,7 @@ func (e Inside) AddNames(ctx context.Context, ep *Endpoint, names ...string) (er
 // Rename gives the endpoints of a sandbox another name.
 func (e Inside) Rename(ctx context.Context, sb *Sandbox, name string) (err error) {
 	defer e.begin("rename endpoints")(&err)
-	err = checkName(name)
+	err = cnm.CheckPrintable(name)
 	if err == nil {
 		err = e.core.Rename(ctx, sb.ID, name)
 	}

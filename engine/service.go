@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -65,50 +64,8 @@ func (e *Engine) DrainMember(ctx context.Context, ep *Endpoint, limit time.Durat
 
 func (e *Engine) setMember(ctx context.Context, verb string, ep *Endpoint, m cnm.Membership) (err error) {
 	defer e.begin(verb + " member")(&err)
-	err = e.editMember(ctx, ep, func(draft *cnm.Endpoint) { draft.Membership = m })
+	err = e.service.Edit(ctx, ep, func(draft *cnm.Endpoint) { draft.Membership = m })
 	return named(verb+" "+subject(core.OfEndpoint(ep)), err)
-}
-
-// editMember changes the record of an endpoint that is in a sandbox.
-func (e *Engine) editMember(ctx context.Context, ep *Endpoint, edit func(*cnm.Endpoint)) error {
-	current := e.View().Endpoint(ep.ID)
-	if current == nil || current.SandboxID == "" {
-		return cnm.E("", cnm.Forbidden, errors.New("it is not attached to a container; only containers can be service backends"))
-	}
-	return e.core.EditSandbox(ctx, current.SandboxID, func(v *cnm.View, _ *cnm.Sandbox) (*cnm.Change, error) {
-		change := &cnm.Change{}
-		if now := v.Endpoint(ep.ID); now != nil && now.SandboxID == current.SandboxID {
-			edit(change.EditEndpoint(now))
-		}
-		return change, nil
-	})
-}
-
-// WithServices returns the records, with the services that other hosts keep as if they were this host's.
-func (e Inside) WithServices() *View {
-	v := e.View()
-	if e.agent == nil {
-		return v
-	}
-	services := e.agent.Services()
-	if len(services) == 0 {
-		return v
-	}
-	all := &cnm.Change{}
-	for _, n := range v.Networks() {
-		all.Networks = append(all.Networks, cnm.Pair[cnm.Network]{Is: n})
-	}
-	for _, sb := range v.Sandboxes() {
-		all.Sandboxes = append(all.Sandboxes, cnm.Pair[cnm.Sandbox]{Is: sb})
-	}
-	for _, ep := range append(services, v.Endpoints()...) {
-		if slices.ContainsFunc(all.Networks, func(p cnm.Pair[cnm.Network]) bool { return p.Is.ID == ep.NetworkID }) {
-			all.Endpoints = append(all.Endpoints, cnm.Pair[cnm.Endpoint]{Is: ep})
-		}
-	}
-	records := cnm.NewRecords()
-	records.Put(all)
-	return records.View()
 }
 
 // OwnService returns the record of a network's service. If another host keeps that, this one takes it over first.

@@ -1,13 +1,8 @@
 package cluster
 
 import (
-	"context"
 	"crypto/ecdh"
 	"crypto/rand"
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/hex"
-	"fmt"
 	"net/netip"
 	"time"
 
@@ -23,18 +18,14 @@ const (
 	OtherPort     = 4786
 )
 
-// EncryptedHosts has the addresses by which hosts reach each other encrypted: a unique local prefix (RFC 4193)
-// whose number was drawn by lot. It must never change, since all hosts of a cluster have it in common.
-func EncryptedHosts() netip.Prefix { return netip.MustParsePrefix("fd48:abaf:7437::/48") }
-
 // keyBytes is the length of keys (RFC 7748 section 5).
 const keyBytes = 32
 
+// PublicKey is what others encrypt for a host with.
+type PublicKey = netstate.PublicKey
+
 // PrivateKey is a host's own, by which it reads what others encrypt for it (X25519). It never leaves the host.
 type PrivateKey [keyBytes]byte
-
-// PublicKey is what others encrypt for a host with.
-type PublicKey [keyBytes]byte
 
 // MarshalText implements encoding.TextMarshaler, for this host's own records.
 func (k PrivateKey) MarshalText() ([]byte, error) { return PublicKey(k).MarshalText() }
@@ -55,35 +46,14 @@ func NewPrivateKey() (PrivateKey, error) {
 	return out, nil
 }
 
+// Secret returns the key as parts have it.
+func (k PrivateKey) Secret() netstate.Secret { return netstate.Secret(k[:]) }
+
 // Public returns the key for others.
 func (k PrivateKey) Public() PublicKey {
 	// Each text of that length is a key.
 	key, _ := ecdh.X25519().NewPrivateKey(k[:])
 	return PublicKey(key.PublicKey().Bytes())
-}
-
-// Address returns the address that the key's owner has for others. It follows from the key, so that nobody can
-// claim another one's.
-func (k PublicKey) Address() netip.Addr {
-	address, sum := EncryptedHosts().Addr().As16(), sha256.Sum256(k[:])
-	copy(address[EncryptedHosts().Bits()/8:], sum[:])
-	return netip.AddrFrom16(address)
-}
-
-// MarshalText implements encoding.TextMarshaler, in the form that tools for WireGuard have.
-func (k PublicKey) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
-
-// String returns the key in base64.
-func (k PublicKey) String() string { return base64.StdEncoding.EncodeToString(k[:]) }
-
-// UnmarshalText implements encoding.TextUnmarshaler.
-func (k *PublicKey) UnmarshalText(text []byte) error {
-	key, err := base64.StdEncoding.DecodeString(string(text))
-	if err != nil || len(key) != keyBytes {
-		return cnm.E("", cnm.Invalid, fmt.Errorf("key of %d characters: want %d bytes in base64", len(text), keyBytes))
-	}
-	copy(k[:], key)
-	return nil
 }
 
 // Peer is a host for which others encrypt, or one of two if it changes its key.
@@ -93,38 +63,6 @@ type Peer struct {
 	Key  PublicKey `json:"key"`
 	// Endpoint is where the host takes what is encrypted for it.
 	Endpoint netip.AddrPort `json:"endpoint"`
-	// Greet has a link greet the peer at once, and again and again, as long as one of the two changes its key:
-	// that shows whether they reach each other before anything depends on it.
-	Greet bool `json:"-"`
-	// Steered says that Endpoint is only a first guess: a Site chooses the peer's endpoint.
-	Steered bool `json:"-"`
-	// Down says that the host answers no probes by this tunnel.
-	Down bool `json:"-"`
-	// Client4 and Client6 are the addresses that a client may send from, which has no Endpoint. A host has the address of its key.
-	Client4 netip.Addr `json:"-"`
-	Client6 netip.Addr `json:"-"`
-}
-
-// Encryption is what a link of kind netstate.WireGuard is to have.
-type Encryption struct {
-	Link string
-	Key  PrivateKey
-	// Port is that of UDP at which this host takes what is encrypted.
-	Port  uint16
-	Peers []Peer
-}
-
-// Encrypter gives links keys and peers. A program has one if it has linked package encryption.
-type Encrypter interface {
-	// Set changes what the link has otherwise. Peers that are the same go on undisturbed.
-	Set(context.Context, Encryption) error
-	// Received returns how many bytes came in by a link, by the keys of the peers that they are from. What peers send
-	// each other to agree on keys counts, too.
-	Received(ctx context.Context, link string) (map[PublicKey]int64, error)
-	// Met returns when the link and each of its peers have proved their keys to each other last; the zero Time is never.
-	Met(ctx context.Context, link string) (map[PublicKey]time.Time, error)
-	// Steer calls decide for each peer of the link, and changes those for which it says so.
-	Steer(ctx context.Context, link string, decide func(PublicKey, Session) Course) error
 }
 
 // OwnKey is a key of this host. It has a link of its own.
@@ -135,17 +73,8 @@ type OwnKey struct {
 	Made time.Time `json:"made"`
 }
 
-// linkDigits of the part of a key's address that is its own name the link.
-const linkDigits = 12
-
 // Link returns the name of the key's link.
 func (k *OwnKey) Link() string { return k.Key.Public().Link() }
-
-// Link returns the name of the link that the key's owner has for it.
-func (k PublicKey) Link() string {
-	address := k.Address().As16()
-	return netstate.WireGuardPrefix + hex.EncodeToString(address[EncryptedHosts().Bits()/8:])[:linkDigits]
-}
 
 // Keys are those of this host. It changes them in three steps, and none loses a packet: it can read what is encrypted
 // with the new key; when all others can, too, it sends by the new one; and when no other host uses the old one any

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // TestKeys: hosts of different versions must compute the same address for a key.
@@ -29,7 +30,7 @@ func TestKeys(t *testing.T) {
 			t.Errorf("%s is a key", bad)
 		}
 	}
-	if got := public.Address(); got != netip.MustParseAddr("fd48:abaf:7437:300c:9c96:3b9:2a4b:39ed") || !cluster.EncryptedHosts().Contains(got) {
+	if got := public.Address(); got != netip.MustParseAddr("fd48:abaf:7437:300c:9c96:3b9:2a4b:39ed") || !netstate.EncryptedHosts().Contains(got) {
 		t.Errorf("the address is %s", got)
 	}
 	fresh, err := cluster.NewPrivateKey()

@@ -4,6 +4,8 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // IPv6Room is how much longer an IPv6 header is than an IPv4 one, in bytes.
@@ -77,9 +79,9 @@ type Mesh struct {
 	// Self returns this host as it is published, and Others the other hosts; nil before they are known.
 	Self   func() Host
 	Others func() []Host
-	// Keys returns this host's WireGuard keys, and Steer is that of its Encrypter.
+	// Keys returns this host's WireGuard keys, and Steer is that of kernel.Host.
 	Keys  func() []OwnKey
-	Steer func(ctx context.Context, link string, decide func(PublicKey, Session) Course) error
+	Steer func(ctx context.Context, link string, decide func(PublicKey, netstate.Session) netstate.Course) error
 	// Changed is called when Advertise has something new. It does not block.
 	Changed func()
 }
@@ -89,20 +91,4 @@ type Path struct {
 	// Endpoint is where a direct path leads, and Relay the id of the host that relays otherwise.
 	Endpoint netip.AddrPort
 	Relay    string
-}
-
-// Session is the state of a WireGuard peer.
-type Session struct {
-	Endpoint netip.AddrPort
-	// Met says that there has been a handshake.
-	Met bool
-}
-
-// Course is what to change of a WireGuard peer. The zero Course is nothing.
-type Course struct {
-	Endpoint netip.AddrPort
-	// Restart begins a handshake at once. WireGuard would wait 5 s after one that was sent to a wrong endpoint.
-	Restart bool
-	// Keepalive holds the peer's NAT mappings open, once there has been a handshake.
-	Keepalive bool
 }

@@ -27,6 +27,13 @@ type Change struct {
 	Networks  []Pair[Network]
 	Endpoints []Pair[Endpoint]
 	Sandboxes []Pair[Sandbox]
+	// Forwarding is committed like these, and not stored.
+	Forwarding []Pair[Forwarding]
+	// Cluster, if it is not nil, and Elsewhere are facts, which are learned and never rolled back.
+	Cluster   *Cluster
+	Elsewhere []Pair[Elsewhere]
+	// Health has the ids of networks in which a backend of this host has become ready or unready, which is learned too.
+	Health []string
 	// Messages are those to other processes that begin to wait for delivery, or need no
 	// delivery any more.
 	Messages []Pair[Message]

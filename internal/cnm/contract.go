@@ -167,3 +167,18 @@ type KeyValue struct {
 	Key   string
 	Value []byte
 }
+
+// DefaultIPAM is the name of the built-in IPAM driver.
+const DefaultIPAM = "default"
+
+// IPAMPlugin is an address manager in another process.
+type IPAMPlugin interface {
+	IPAM
+	// RequiresMAC asks whether it wants to know the MAC address that an address is for.
+	RequiresMAC(context.Context) (bool, error)
+	// RequiresReplay reports whether the manager forgets its allocations when it or this
+	// process restarts, so that they must be requested again.
+	RequiresReplay(context.Context) (bool, error)
+	// Restore gives the manager a pool that it allocated for an earlier process.
+	Restore(Pool)
+}

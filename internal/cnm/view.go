@@ -19,6 +19,10 @@ type Records struct {
 	of          map[string][]*Endpoint
 	in          map[string]map[string]*Endpoint
 	byContainer []*Sandbox
+
+	cluster    *Cluster
+	elsewhere  map[string]*Elsewhere
+	forwarding map[string]*Forwarding
 }
 
 // NewRecords returns an empty set.
@@ -26,6 +30,7 @@ func NewRecords() *Records {
 	return &Records{
 		networks: make(map[string]*Network), endpoints: make(map[string]*Endpoint), sandboxes: make(map[string]*Sandbox),
 		of: make(map[string][]*Endpoint), in: make(map[string]map[string]*Endpoint),
+		elsewhere: make(map[string]*Elsewhere), forwarding: make(map[string]*Forwarding),
 	}
 }
 
@@ -33,6 +38,7 @@ func NewRecords() *Records {
 func (r *Records) Put(c *Change) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.putLearned(c)
 	for _, p := range c.Networks {
 		put(r.networks, p, func(n *Network) string { return n.ID })
 	}

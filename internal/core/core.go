@@ -11,6 +11,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -34,7 +35,13 @@ type Core struct {
 	locks    *locks
 	// underWay has what operations are making, which has no record in memory yet.
 	underWay owners
+	kept     holdings
 	stopped  atomic.Bool
+	// Reconfiguring is held while the kernel follows a change that is in no record, such as that of this host's address or its tunnels.
+	// The difference until then is our own, and not for the watcher.
+	Reconfiguring sync.Mutex
+	// Repaired is told what the watcher has restored, once for each time.
+	Repaired func(details ...string)
 	// RecordFirst has the kernel's work wait for every commit. It is for processes that end with one
 	// operation: when one is killed, no restart follows that would find what has no record.
 	RecordFirst bool
@@ -44,7 +51,11 @@ type Core struct {
 
 // New returns a core without records. Use sets its features before the first change.
 func New(host kernel.Host, store cnm.Store, log *slog.Logger) *Core {
-	return &Core{host: host, store: store, log: log, records: cnm.NewRecords(), locks: newLocks(), Queue: NewQueue(log)}
+	c := &Core{host: host, store: store, log: log, records: cnm.NewRecords(), locks: newLocks(), Queue: NewQueue(log)}
+	c.Repaired = func(...string) {}
+	c.kept.of = make(map[string]map[string]holding)
+	c.Queue.Handle(kindRestore, c.restore)
+	return c
 }
 
 // Use sets the features, in the order in which they see changes.
@@ -148,11 +159,27 @@ func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
 	}
 	c.records.Put(change)
 	change.DoDone()
+	c.follow(context.WithoutCancel(ctx), change)
+	return nil
+}
+
+// Learn publishes facts about other hosts or health, which are never rolled back, and has the features queue what follows from them.
+// It does not wait for the kernel.
+func (c *Core) Learn(change *cnm.Change) {
+	c.records.Put(change)
+	c.follow(context.Background(), change)
+}
+
+func (c *Core) follow(ctx context.Context, change *cnm.Change) {
 	// What was taken last is let go first.
 	for _, f := range slices.Backward(c.features) {
-		f.Follow(context.WithoutCancel(ctx), c.View(), change)
+		f.Follow(ctx, c.View(), change)
 	}
-	return nil
+	for _, p := range change.Sandboxes {
+		if p.Is == nil {
+			c.kept.drop(p.Was.ID)
+		}
+	}
 }
 
 // reserve asks all features. What one adds to the change goes through those before it, too.

@@ -19,13 +19,14 @@ type Lock struct {
 	Subject string
 }
 
-// kind orders locks: networks, then sandboxes, then endpoints, each by id.
+// kind orders locks: networks, then sandboxes, then endpoints, then scopes, each by id.
 type kind int
 
 const (
 	networkLock kind = iota
 	sandboxLock
 	endpointLock
+	scopeLock
 )
 
 // OfNetwork returns the lock of a network.

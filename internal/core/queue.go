@@ -184,6 +184,16 @@ func (q *Queue) note(s Scope, err error) {
 	r.timer = time.AfterFunc(r.pause, func() { q.add(s) })
 }
 
+// Err returns the error of a scope's last attempt; nil if that succeeded or is pending.
+func (q *Queue) Err(kind, id string) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if r := q.retries[Scope{kind, id}]; r != nil && !errors.Is(r.err, ErrPending) {
+		return r.err
+	}
+	return nil
+}
+
 // Failures returns the scopes whose last attempt failed, sorted.
 func (q *Queue) Failures() (out []Failure) {
 	q.mu.Lock()

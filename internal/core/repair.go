@@ -121,6 +121,19 @@ func (c *Core) RepairSome(ctx context.Context, r *Repair, networks []*cnm.Networ
 	return c.repairAll(ctx, r, s, networks, sandboxes)
 }
 
+// RepairWith repairs a network, and commits with that what edit adds to the change. If edit returns false, nothing is done.
+func (c *Core) RepairWith(ctx context.Context, networkID string, edit func(*cnm.View, *cnm.Change) bool) error {
+	defer c.underWay.follow()()
+	return c.repairOne(ctx, &Repair{}, &observation{}, lockNetwork(networkID), func(v *cnm.View) *cnm.Change {
+		n := v.Network(networkID)
+		change := &cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Was: n, Is: n}}}
+		if n == nil || !edit(v, change) {
+			return nil
+		}
+		return change
+	})
+}
+
 // repairAll repairs the networks one after the other, and then the sandboxes on all processors.
 func (c *Core) repairAll(ctx context.Context, r *Repair, s *observation, networks []*cnm.Network, sandboxes []*cnm.Sandbox) error {
 	total := len(networks) + len(sandboxes)

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/engine"
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // fixRoutingRules covers the ranges of the encrypted tunnel and of both ingress tunnels.
@@ -16,7 +16,7 @@ const fixRoutingRules = "ip -6 rule add pref 100 to fd48:abaf:7430::/44 lookup m
 
 // divertedTunnel reports a routing rule, such as a VPN's, that takes packets for the encrypted tunnel to another link.
 func (x *examination) divertedTunnel(ctx context.Context, e engine.Inside) []complaint {
-	tunnel := cluster.EncryptedHosts()
+	tunnel := netstate.EncryptedHosts()
 	if !slices.ContainsFunc(x.machine.Host.Routes, func(r survey.Route) bool { return r.Destination == tunnel && r.Link != "lo" }) {
 		return nil
 	}

@@ -219,7 +219,7 @@ func (w *walk) onLink(ep *cnm.Endpoint) {
 	to := w.holder(w.destination)
 	if host := w.tunnelTo(ep.NetworkID, w.destination); to == nil && host.IsValid() {
 		port, way := strconv.Itoa(int(host.Port())), ""
-		if cluster.EncryptedHosts().Contains(host.Addr()) {
+		if netstate.EncryptedHosts().Contains(host.Addr()) {
 			route, _ := w.machine.Host.Way(host.Addr())
 			port, way = fmt.Sprintf("%d or %d", cluster.OtherPort, cluster.EncryptedPort), fmt.Sprintf(" encrypted by the link %q,", route.Link)
 		}

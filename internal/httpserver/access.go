@@ -54,7 +54,7 @@ func (s *Server) createPeer(r *request) (any, error) {
 	op := "add " + quote("peer", in.Name)
 	draft := cluster.Client{Name: in.Name, Labels: in.Labels, Port: in.Port}
 	if err := draft.Key.UnmarshalText([]byte(in.PublicKey)); err != nil {
-		return nil, cnm.Wrap(op, err)
+		return nil, cnm.E(op, cnm.Invalid, err)
 	}
 	for _, name := range in.Networks {
 		n, err := s.findNetwork(r.Context(), name)

@@ -207,7 +207,7 @@ func portsOfText(ports []string) ([]engine.PortBinding, error) {
 }
 
 func (s *Server) getDeclaration(r *request) (any, error) {
-	return declarationOf(s.engine.WithServices(), r.query.Get("owner")), nil
+	return declarationOf(s.engine.View().WithServices(), r.query.Get("owner")), nil
 }
 
 // declarationOf returns what an owner has declared, or all if the owner is empty, but for what the engine makes by itself.

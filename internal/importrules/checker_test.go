@@ -21,6 +21,8 @@ import (
 type rule struct {
 	of, except  []string
 	only, never []string
+	// allow has the exceptions from never.
+	allow []string
 	// notInTests leaves files that end in _test.go alone.
 	notInTests bool
 	// why ends the message about an import that breaks the rule.
@@ -86,7 +88,7 @@ func brokenImports(f file) []string {
 				continue
 			}
 			allowed := len(r.only) == 0 || matchesAny(r.only, path) || f.isTest() && (path == whole || matchesAny(testLibraries, path))
-			if !allowed || matchesAny(r.never, path) {
+			if !allowed || matchesAny(r.never, path) && !matchesAny(r.allow, path) {
 				out = append(out, fmt.Sprintf("%s imports %s: %s", f.name, path, r.why))
 			}
 		}

@@ -123,12 +123,16 @@ var rules = []rule{
 		why: "the core knows features by their contract",
 	},
 	{
+		of: []string{"internal/feature/..."}, notInTests: true, never: []string{"internal/kernel/..."}, allow: []string{"internal/kernel/sys", "internal/kernel/datagram"},
+		why: "features describe parts, and the core has them applied: kernel/sys is all that they may ask of the host",
+	},
+	{
 		of: []string{"..."}, except: []string{"internal/feature/...", "engine/...", "."}, never: []string{"internal/feature/..."},
 		why: "features are used by the engine, and by each other where one is built on another",
 	},
 	{
-		of: []string{"..."}, except: []string{"stores/...", "datastore/etcd", "datastore/consul", "datastore/zookeeper", "gossip", "networkdb", "encryption", "dhcp", "internal/datastore/...", "internal/cluster/gossip", "internal/cluster/wireguard", "internal/networkdb/...", "test/..."}, notInTests: true,
-		never: []string{"internal/datastore/etcd", "internal/datastore/consul", "internal/datastore/zookeeper", "internal/cluster/gossip", "internal/cluster/wireguard", "internal/networkdb", "internal/ipams/dhcp"},
+		of: []string{"..."}, except: []string{"stores/...", "datastore/etcd", "datastore/consul", "datastore/zookeeper", "gossip", "networkdb", "encryption", "dhcp", "internal/datastore/...", "internal/cluster/gossip", "internal/kernel/wireguard", "internal/networkdb/...", "test/..."}, notInTests: true,
+		never: []string{"internal/datastore/etcd", "internal/datastore/consul", "internal/datastore/zookeeper", "internal/cluster/gossip", "internal/kernel/wireguard", "internal/networkdb", "internal/ipams/dhcp"},
 		why:   "a program links stores on servers, gossip, encryption and the client of DHCP if it imports their packages below stores, gossip, encryption, and dhcp",
 	},
 	{

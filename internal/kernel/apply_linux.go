@@ -80,6 +80,7 @@ const (
 	stageFilter               // the packet filter changes, at once
 	stageDelete               // links go, with a wait
 	stageChannel              // what encrypts changes
+	stageTable                // a table is written
 	stagePacket               // all else, by rtnetlink
 )
 
@@ -91,6 +92,8 @@ func stageOf(c netstate.Change) stage {
 		return stageFilter
 	case netstate.Channel:
 		return stageChannel
+	case netstate.Table:
+		return stageTable
 	case netstate.Link:
 		if c.Verb == netstate.Delete {
 			return stageDelete
@@ -113,6 +116,8 @@ func (a *application) apply(run netstate.Changes) error {
 	switch stageOf(run[0]) {
 	case stageSysctl:
 		return a.writeSysctls(run)
+	case stageTable:
+		return a.tables(run)
 	case stageFilter:
 		if err := a.flush(); err != nil {
 			return err

@@ -7,10 +7,6 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Feature is something that a kernel may be built without. Its text is what messages call
-// it; those of kinds of links are called like the kind.
-type Feature string
-
 // Features.
 const (
 	FeatureBridge    Feature = Feature(netstate.Bridge)
@@ -29,29 +25,6 @@ const (
 	FeatureU32       Feature = "u32"
 	FeatureMirred    Feature = "mirred"
 )
-
-// FeatureStatus is what there is to know about a feature.
-type FeatureStatus struct {
-	Feature Feature `json:"feature"`
-	// Purpose says what it is needed for.
-	Purpose string `json:"purpose"`
-	// Since is the first Linux that has it.
-	Since string `json:"since"`
-	// Config is the symbol that a kernel is built with, and Module what it is in, unless
-	// it is built in.
-	Config string `json:"config"`
-	Module string `json:"module"`
-	// Present says whether this kernel has it, or, for FeatureWireGuard, a program that does the same is there.
-	Present bool `json:"present"`
-}
-
-// Prober finds out what the kernel supports. It looks once.
-type Prober interface {
-	// List returns all features, in a fixed order.
-	List() ([]FeatureStatus, error)
-	// Require returns an Unsupported error that names the first feature that is absent.
-	Require(features ...Feature) error
-}
 
 // KnownFeatures returns the table of features, as if none were present.
 func KnownFeatures() []FeatureStatus {

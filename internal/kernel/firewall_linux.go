@@ -222,8 +222,8 @@ func (f *firewall) Backend(ctx context.Context) (string, error) {
 	return f.backend, nil
 }
 
-// Forget implements Firewall.
-func (f *firewall) Forget(addresses ...netip.Addr) { f.connections.release(addresses) }
+// Forget implements Host.
+func (h *host) Forget(addresses ...netip.Addr) { h.firewall.connections.release(addresses) }
 
 // Clean implements Firewall.
 func (f *firewall) Clean(ctx context.Context) error {

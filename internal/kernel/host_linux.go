@@ -28,6 +28,9 @@ type host struct {
 	prober       prober
 	sysctls      sysctl.Root
 	log          *slog.Logger
+	// wireGuard has the links of the host; both are nil in a program without encryption.
+	wireGuard     WireGuard
+	openWireGuard OpenWireGuard
 	// ctx ends when the host is closed; watchers counts the goroutines that wait for
 	// that.
 	ctx      context.Context
@@ -81,6 +84,9 @@ func Open(options Options) (Host, error) {
 	}
 	h.resident, h.pool = newResident(h), newPool(h, options.Ready)
 	h.firewall = firewall{h: h, options: options.Firewall, instance: options.Instance, connections: connections{h: h}}
+	if h.openWireGuard = options.WireGuard; h.openWireGuard != nil {
+		h.wireGuard = h.openWireGuard(h.Ports().Do)
+	}
 	_, err := os.Stat("/proc/sys/net/ipv6")
 	h.ipv6 = err == nil
 	s, err := h.space("")

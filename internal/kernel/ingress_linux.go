@@ -23,21 +23,44 @@ type ingress struct {
 
 func (f *firewall) ingressTable() string { return f.table() + "-ingress" }
 
-// Ingress implements Firewall.
-func (f *firewall) Ingress(_ context.Context, want *netstate.Ingress) error {
+// setIngress writes the table, or deletes it if there are no ports. It needs nftables, whatever filters the rest. Anew does not rely
+// on what was written before.
+func (f *firewall) setIngress(table netstate.Ingress, anew bool) error {
+	var want *netstate.Ingress
+	if len(table.Ports) > 0 {
+		want = &table
+	}
 	if f.options.Backend == NoFirewall {
 		if want == nil {
 			return nil
 		}
-		return cnm.E("publish services", cnm.Unsupported, errors.New("the firewall is disabled; choose the backend nftables or iptables"))
+		return cnm.E("", cnm.Unsupported, errors.New("the firewall is disabled; choose the backend nftables or iptables"))
 	}
 	f.ingress.mu.Lock()
 	defer f.ingress.mu.Unlock()
 	before := f.ingress.want
-	f.ingress.want = want
+	if f.ingress.want = want; anew {
+		f.ingress.table.Forget()
+	}
 	_, err := f.applyIngress(false)
-	f.connections.followIngress(before, want)
-	return cnm.Wrap("publish services", err)
+	if f.connections.followIngress(before, want); anew && before != nil {
+		f.connections.followIngress(nil, want) // flows that began without the rules
+	}
+	return err
+}
+
+func (f *firewall) holdsIngress(want netstate.Ingress, deep bool) (same bool, err error) {
+	if len(want.Ports) == 0 || f.options.Backend == NoFirewall {
+		return true, nil
+	}
+	f.ingress.mu.Lock()
+	defer f.ingress.mu.Unlock()
+	f.ingress.table.Table = f.ingressTable()
+	err = f.inside(func() (err error) {
+		same, err = f.ingress.table.Holds(&want, deep)
+		return err
+	})
+	return same, err
 }
 
 // applyIngress is called with the lock held.

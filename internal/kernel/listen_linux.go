@@ -15,6 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/errno"
 	"github.com/docker/libnetwork/internal/kernel/iptables"
 	"github.com/docker/libnetwork/internal/kernel/nft"
+	"github.com/docker/libnetwork/internal/kernel/rtnl"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // redirectTable and redirectChain are in containers' namespaces.
@@ -49,6 +51,10 @@ func (c container) Listen(ctx context.Context, namespace string, address netip.A
 	if ready := s.takeServer(address); ready != nil {
 		return ready.packets, ready.streams, nil
 	}
+	// A UDP socket that was bound while the loopback was down would answer from another address than the one that was asked.
+	if err := s.conn.Execute(ctx, rtnl.SetLink("lo", rtnl.Attributes{Up: true})); err != nil {
+		return nil, nil, cnm.Wrap(op, errno.Wrap("", err))
+	}
 	err = s.namespace.Do(func() (err error) {
 		packets, streams, err = c.listenInside(ctx, backend, s, address)
 		return err
@@ -69,7 +75,7 @@ func (c container) listenInside(ctx context.Context, backend string, s *space, a
 	if err != nil {
 		return nil, nil, err
 	}
-	if err = c.redirect(ctx, backend, address, packets, streams); err != nil {
+	if err = c.redirect(ctx, backend, netstate.RedirectTo(address, packets.LocalAddr(), streams.Addr())); err != nil {
 		return nil, nil, errors.Join(err, packets.Close(), streams.Close())
 	}
 	return packets, streams, nil
@@ -105,19 +111,8 @@ func (c container) Resume(ctx context.Context, namespace string, address netip.A
 			return cnm.E(op, cnm.Invalid, errors.Join(errors.New("the socket is not of this namespace"), err))
 		}
 	}
-	return cnm.Wrap(op, s.namespace.Do(func() error { return c.redirect(ctx, backend, address, packets, streams) }))
-}
-
-// Redirects implements Container. Reading iptables takes a process, so its rules count as there.
-func (c container) Redirects(ctx context.Context, namespace string, packets, streams net.Addr) (there bool, err error) {
-	if backend, err := c.redirecting(ctx); backend != NFTables {
-		return true, err
-	}
-	err = c.within("look for the redirect of DNS", namespace, func() (err error) {
-		there, err = nft.Redirect{Table: redirectTable, UDP: localPort(packets), TCP: localPort(streams)}.Present()
-		return err
-	})
-	return there, err
+	want := netstate.RedirectTo(address, packets.LocalAddr(), streams.Addr())
+	return cnm.Wrap(op, s.namespace.Do(func() error { return c.redirect(ctx, backend, want) }))
 }
 
 // namespaceOf identifies the network namespace of a socket.
@@ -177,8 +172,8 @@ func listen(ctx context.Context, at netip.AddrPort) (net.PacketConn, net.Listene
 
 // redirect makes the packet filter redirect packets for the address to the sockets, in
 // the namespace of the calling thread.
-func (c container) redirect(ctx context.Context, backend string, address netip.AddrPort, packets net.PacketConn, streams net.Listener) error {
-	udp, tcp := localPort(packets.LocalAddr()), localPort(streams.Addr())
+func (c container) redirect(ctx context.Context, backend string, want netstate.Redirect) error {
+	address, udp, tcp := want.Address, want.UDP, want.TCP
 	switch backend {
 	case NFTables:
 		closeSocket, err := nft.Redirect{Table: redirectTable, Address: address.Addr(), Port: address.Port(), UDP: udp, TCP: tcp}.Apply()
@@ -205,11 +200,6 @@ func (c container) closeLater(closeSocket func() error) {
 		}
 		_ = closeSocket()
 	})
-}
-
-func localPort(address net.Addr) uint16 {
-	at, _ := netip.ParseAddrPort(address.String()) // it is one of a socket
-	return at.Port()
 }
 
 // Dial implements Container.

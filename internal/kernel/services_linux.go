@@ -18,12 +18,6 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Names of tables in containers' namespaces: for the services that they ask, and for those of a swarm that they serve.
-const (
-	balanceTable = "libnetwork-services"
-	meshTable    = "libnetwork-swarm"
-)
-
 // within calls do on a thread that is in the namespace.
 func (c container) within(op, namespace string, do func() error) error {
 	s, err := c.h.space(namespace)
@@ -34,18 +28,31 @@ func (c container) within(op, namespace string, do func() error) error {
 	return cnm.Wrap(op, s.namespace.Do(do))
 }
 
-// Balance implements Container.
-func (c container) Balance(ctx context.Context, namespace string, services Services) error {
-	return c.within("balance services", namespace, func() error {
-		fresh, closeSocket, err := nft.Balance{Table: balanceTable, Targets: services.Targets, Was: services.Was, Forwarded: services.Forwarded}.Apply()
-		if errors.Is(err, nft.ErrOtherwise) {
-			return cnm.E("", cnm.Conflict, err)
-		}
+// balance writes the VIPs of the calling thread's namespace: what differs from before, if the namespace still has that.
+func (c container) balance(ctx context.Context, want netstate.Balancers, before netstate.Table) error {
+	write := func(was, is map[netip.Addr][]netip.Addr) error {
+		fresh, closeSocket, err := nft.Balance{Table: balanceTable, Targets: is, Was: was, Forwarded: want.Forwarded}.Apply()
 		c.closeLater(closeSocket)
 		if err != nil {
 			return err
 		}
-		return errors.Join(forgetFlows(ctx, append(fresh, services.Gone...)), forgetDatagrams(ctx, services.Unreachable))
+		return forgetFlows(ctx, fresh) // those that began while the VIP led nowhere
+	}
+	if was, known := before.(netstate.Balancers); known && len(was.Groups) > 0 {
+		if err := write(was.Except(want), want.Except(was)); !errors.Is(err, nft.ErrOtherwise) {
+			return err
+		}
+	}
+	return write(nil, want.Except(netstate.Balancers{}))
+}
+
+// Forget implements Container.
+func (c container) Forget(ctx context.Context, namespace string, gone, unreachable []netip.Addr) error {
+	if len(gone)+len(unreachable) == 0 {
+		return nil
+	}
+	return c.within("delete conntrack entries", namespace, func() error {
+		return errors.Join(forgetFlows(ctx, gone), forgetDatagrams(ctx, unreachable))
 	})
 }
 
@@ -60,27 +67,6 @@ func forgetDatagrams(ctx context.Context, to []netip.Addr) error {
 	}
 	_, err = connections.Stranded(ctx, to)
 	return errors.Join(err, connections.Close())
-}
-
-// Balances implements Container.
-func (c container) Balances(_ context.Context, namespace string) (there bool, err error) {
-	err = c.within("look for the rules of services", namespace, func() (err error) {
-		there, err = nft.Balance{Table: balanceTable}.Present()
-		return err
-	})
-	return there, err
-}
-
-// Mesh implements Container.
-func (c container) Mesh(ctx context.Context, namespace string, want netstate.Mesh, gone []netip.Addr) error {
-	return c.within("serve a swarm's load balancers", namespace, func() error {
-		closeSocket, err := nft.Mesh(meshTable, want)
-		if err != nil {
-			return err
-		}
-		c.closeLater(closeSocket)
-		return forgetFlows(ctx, gone)
-	})
 }
 
 // forgetFlows deletes the connections to addresses in the calling thread's namespace.

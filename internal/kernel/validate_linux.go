@@ -56,6 +56,8 @@ func (h *host) validateChange(c netstate.Change) error {
 		return validateForward(c.Verb, o)
 	case netstate.Channel:
 		return validateChannel(c.Namespace, o)
+	case netstate.Table:
+		return validateTable(c, o)
 	case netstate.Limit:
 		return validateLimit(c.Verb, o)
 	case netstate.Intent:

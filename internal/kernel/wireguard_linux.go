@@ -14,6 +14,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
+	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -109,4 +110,27 @@ func kindOf(link rtnl.Link) netstate.Kind {
 		return netstate.WireGuard
 	}
 	return netstate.Kind(link.Kind)
+}
+
+// wireGuardOf returns the links of a namespace. Those of the host have one instance, which orders the calls for a link.
+func (h *host) wireGuardOf(namespace string) (WireGuard, error) {
+	switch {
+	case h.openWireGuard == nil:
+		return nil, cnm.E("", cnm.Unsupported, errors.New("this program has not linked encryption: import github.com/docker/libnetwork/encryption"))
+	case namespace == "":
+		return h.wireGuard, nil
+	}
+	return h.openWireGuard(func(do func() error) error { return container{h}.within("", namespace, do) }), nil
+}
+
+// WireGuard implements Host.
+func (h *host) WireGuard(namespace string) (sys.WireGuard, error) { return h.wireGuardOf(namespace) }
+
+// Steer implements Host.
+func (h *host) Steer(ctx context.Context, link string, decide func(netstate.PublicKey, netstate.Session) netstate.Course) error {
+	links, err := h.wireGuardOf("")
+	if err != nil {
+		return err
+	}
+	return links.Steer(ctx, link, decide)
 }

@@ -34,7 +34,7 @@ const (
 )
 
 // Object is what a change is about: a [Link], [Addr], [Route], [Neighbor], [Forward], [Channel],
-// [Limit], [Sysctl] or [Intent].
+// [Limit], [Sysctl], [Intent] or [Table].
 type Object interface {
 	fmt.Stringer
 	object()
@@ -59,6 +59,8 @@ type Change struct {
 	NoWait bool
 	// Cause says what had changed: the attributes for an Update, the value for a Write. It is empty if that is not known.
 	Cause string
+	// Was is the Table that an Add replaces; nil if that is not known.
+	Was Table
 }
 
 // String returns the change on one line, as in

@@ -48,6 +48,7 @@ func Diff(from, to []Part) Changes {
 	d.writeSysctls()
 	d.addChannels()
 	d.completeAll()
+	d.changeTables()
 	d.removeChannels()
 	return d.out
 }

@@ -119,6 +119,7 @@ type index struct {
 	limits    table[limitKey, Limit]
 	sysctls   table[sysctlKey, Sysctl]
 	intents   table[intentKey, Intent]
+	tables    table[tableKey, Table]
 	// creator maps the born end of each veth pair to the end that creates it.
 	creator map[linkKey]linkKey
 	// keeps has the owners of parts with KeepForwards.
@@ -164,6 +165,9 @@ func (x *index) add(p Part) {
 	}
 	for _, s := range p.Sysctls {
 		x.sysctls.put(sysctlKey{p.Namespace, s.Key}, owned[Sysctl]{p.Owner, p.Namespace, s})
+	}
+	for _, t := range p.Tables {
+		x.tables.put(tableKey{p.Namespace, t.String()}, owned[Table]{p.Owner, p.Namespace, t})
 	}
 	for _, i := range p.Intents {
 		x.intents.put(intentKey{p.Namespace, p.Owner, i}, owned[Intent]{p.Owner, p.Namespace, i})

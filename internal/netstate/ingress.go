@@ -8,6 +8,7 @@ const IngressSlots = 256
 
 // Ingress says what a host does with packets to ports that all hosts of a cluster publish for services. Whoever gets one
 // hands it over to a host with a member, as it is: that one translates it, and answers go back by the host that was asked.
+// Without ports it stands for no table.
 type Ingress struct {
 	// Links are the tunnels by which hosts hand packets over.
 	Links []string

@@ -30,6 +30,8 @@ type Part struct {
 	Sysctls      []Sysctl `json:"sysctls,omitempty"`
 	// Intents are the packet filter's; only the host's namespace has them.
 	Intents []Intent `json:"intents,omitempty"`
+	// Tables are in no observed part: a host compares them on request.
+	Tables []Table `json:"-"`
 }
 
 // Unmarked is what the owner of an observed link begins with that bears no mark yet: an operation is making it,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/remotestore"
 )
 
@@ -24,12 +25,9 @@ var (
 	stores = make(map[string]OpenStore)
 	gossip OpenGossip
 
-	encryption OpenEncryption
+	encryption kernel.OpenWireGuard
 	dhcp       OpenDHCP
 )
-
-// OpenEncryption returns what gives links of the host their keys.
-type OpenEncryption func(cluster.Sockets) cluster.Encrypter
 
 // OpenDHCP returns the address manager that asks DHCP servers.
 type OpenDHCP func(cnm.ClientSockets) cnm.Lender
@@ -50,7 +48,7 @@ func AddGossip(open OpenGossip) {
 }
 
 // AddEncryption registers encryption. It is called by package encryption when it is initialised.
-func AddEncryption(open OpenEncryption) {
+func AddEncryption(open kernel.OpenWireGuard) {
 	mu.Lock()
 	defer mu.Unlock()
 	encryption = open
@@ -71,7 +69,7 @@ func DHCP() OpenDHCP {
 }
 
 // Encryption returns how to encrypt, or nil if the program has not linked it.
-func Encryption() OpenEncryption {
+func Encryption() kernel.OpenWireGuard {
 	mu.Lock()
 	defer mu.Unlock()
 	return encryption

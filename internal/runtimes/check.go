@@ -36,7 +36,7 @@ func (f *follower) declareCheck(ctx context.Context, s service, members []*cnm.E
 
 func (f *follower) setCheck(ctx context.Context, n *cnm.Network, name, check string) (err error) {
 	e := f.Engine.Inside()
-	all := e.WithServices().EndpointsOf(n.ID)
+	all := e.View().WithServices().EndpointsOf(n.ID)
 	i := slices.IndexFunc(all, func(ep *cnm.Endpoint) bool { return ep.Balanced && ep.Name == name })
 	var service *cnm.Endpoint
 	if i < 0 {

@@ -16,7 +16,7 @@ import (
 
 // object is a kind of kernel object.
 type object struct {
-	// named is how a dry run names it; empty if only the daemon's watcher restores it.
+	// named is how a dry run names it.
 	named string
 	// remove deletes it, and there fails while it is missing.
 	remove, there func() error
@@ -96,14 +96,17 @@ func TestDeletedObjectsComeBack(t *testing.T) {
 	link := func(name string) object {
 		return byShell(one.host, "create link "+name, "ip link delete "+name, "ip link show "+name)
 	}
-	ingress := "nft list tables ip | grep ingress"
+	ingress := "$(nft list tables ip | sed -n 's/^table \\(.*ingress\\)$/\\1/p')"
 	objects := []object{
 		byShell(client, "add the redirect to the DNS server", "nft flush ruleset", "nft list ruleset | grep -F 127.0.0.11"),
 		byShell(client, "add the rules for VIPs", "nft flush ruleset", "nft list ruleset | grep -E 'numgen|jhash'"),
 		byShell(one.host, "add forward "+mac, "bridge fdb delete "+mac+" dev "+tunnel+" self", "bridge fdb show dev "+tunnel+" | grep '"+mac+" dst'"),
 		byShell(one.host, fmt.Sprint("add neighbor ", far), fmt.Sprint("ip neighbor delete ", far, " dev ", bridge), fmt.Sprint("ip neighbor show ", far, " nud permanent | grep .")),
 		byShell(one.host, "add route 247.89.", "ip route flush root 247.89.0.0/16", "ip route show root 247.89.0.0/16 | grep ."),
-		byShell(one.host, "", "nft delete $("+ingress+")", ingress),
+		byShell(client, "add the rules for VIPs", "nft flush table inet libnetwork-services", "nft list ruleset | grep -E 'numgen|jhash'"),
+		byShell(client, "add the rules for VIPs", "nft flush map inet libnetwork-services slots4-a", "nft list map inet libnetwork-services slots4-a | grep elements"),
+		byShell(one.host, "add the rules for published services", "nft flush map "+ingress+" front", "nft list map "+ingress+" front | grep elements"),
+		byShell(one.host, "", "nft delete table "+ingress, "nft list table "+ingress), // the watcher is faster than a dry run
 		byShell(one.host, "create link veth", "nsenter --net="+client+" ip link delete eth0", "nsenter --net="+client+" ip link show eth0"),
 		wireGuardPeers(one.host, wg),
 	}

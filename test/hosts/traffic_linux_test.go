@@ -116,7 +116,7 @@ func (a *bare) start(ctx context.Context, group *sync.WaitGroup, store string, h
 	}
 	machine, disk, log := answered{kerneltest.NewFake()}, memory.New(), slog.New(slog.DiscardHandler)
 	c := core.New(machine, disk, log)
-	c.Queue.Handle("apply", func(context.Context, string) error { a.Table.Applying(a.network.ID, 0)(); return nil })
+	c.Queue.Handle("apply", func(context.Context, string) error { a.Table.Applying(a.network.ID)(0); return nil })
 	a.Agent, err = agent.New(agent.Options{
 		Options: cluster.Options{
 			Node: hostID(host), Self: func() cluster.Host { return cluster.Host{} }, Own: a.own, OwnPlace: a.place,

@@ -14,7 +14,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
@@ -164,7 +163,7 @@ func (k *Keeper) Load(ctx context.Context, shared func(*cnm.Network) bool) error
 	for _, n := range slices.DeleteFunc(v.Networks(), func(n *cnm.Network) bool { return !shared(n) }) {
 		for id, p := range k.Table.OwnPlaces(n.ID) {
 			for _, address := range p.Addresses {
-				if pool := cluster.PoolOf(n, address); pool.ID != "" {
+				if pool := cnm.PoolOf(n, address); pool.ID != "" {
 					k.claims[key{pool.ID, address}] = &claim{state: resting, endpoint: id, rights: p.Rights}
 				}
 			}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/ipams/shared"
@@ -64,7 +63,7 @@ func (k *Keeper) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.
 }
 
 func prefixed(n *cnm.Network, address netip.Addr) cnm.Address {
-	return cnm.Address{Prefix: netip.PrefixFrom(address, cluster.PoolOf(n, address).Prefix.Bits())}
+	return cnm.Address{Prefix: netip.PrefixFrom(address, cnm.PoolOf(n, address).Prefix.Bits())}
 }
 
 // isLast reports whether no other pool of the network is tried after this one.

@@ -23,7 +23,7 @@ import (
 
 // Options are what an Agent works with.
 type Options struct {
-	// Options has this host's side of the table. Its Changed is also called when the hosts of a network's endpoints go down or come up.
+	// Options has this host's side of the table. Its HostsChanged is also called when a host goes down or comes up.
 	cluster.Options
 	Core *core.Core
 	Host kernel.Host
@@ -79,8 +79,9 @@ func New(options Options) (_ *Agent, err error) {
 		return nil, err
 	}
 	a.monitor = liveness.New(liveness.Options{
-		Node: options.Node, Tunnels: options.Tunnels, Open: options.Host.Ports().Probes, Peers: a.peers, Heard: a.Table.Heard, Changed: a.hostChanged,
-		Synced: func() bool { return a.Table.Live() && !a.Table.Away() }, Log: options.Log,
+		Node: options.Node, Tunnels: options.Tunnels, Open: options.Host.Ports().Probes, Peers: a.peers, Heard: a.Table.Heard,
+		Changed: func(string) { options.HostsChanged() }, // which also repairs a tunnel that has lost the host's key
+		Synced:  func() bool { return a.Table.Live() && !a.Table.Away() }, Log: options.Log,
 	})
 	a.claims = addresses.New(a.pools, addresses.Options{
 		Node: options.Node, Core: a.core, Table: a.Table, Disk: options.Disk, Down: a.monitor.Down, Log: options.Log,

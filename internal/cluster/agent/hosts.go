@@ -41,14 +41,6 @@ func (a *Agent) allUp() bool {
 	return !slices.ContainsFunc(a.Table.Others(), func(h cluster.Host) bool { return !a.monitor.Up(h.ID) })
 }
 
-// hostChanged has all networks looked at. That also repairs a tunnel that has lost the host's key.
-func (a *Agent) hostChanged(string) {
-	networks, _ := a.common()
-	for _, n := range networks {
-		a.options.Changed(n.ID)
-	}
-}
-
 // Down reports whether the containers of a host cannot be reached in a network.
 func (a *Agent) Down(n *cnm.Network, node string) bool {
 	if n.TunnelID == 0 {

@@ -12,20 +12,6 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// Services returns the services whose records other hosts keep, as this host would have them.
-func (a *Agent) Services() (out []*cnm.Endpoint) {
-	v := a.core.View()
-	networks, _ := a.common()
-	for _, n := range networks {
-		for id, p := range a.Table.Places(n.ID) {
-			if p.Service && v.Endpoint(id) == nil {
-				out = append(out, p.ServiceRecord(n, id))
-			}
-		}
-	}
-	return out
-}
-
 // TakeService makes this host the one that keeps a service's record, so that it can change the service. The other host need not run.
 func (a *Agent) TakeService(ctx context.Context, n *cnm.Network, id string) (*cnm.Endpoint, error) {
 	if err := a.takeService(ctx, n, id, false); err != nil {
@@ -49,7 +35,7 @@ func (a *Agent) handOver(ctx context.Context, n *cnm.Network, id, to string, rem
 	return a.Table.HandOver(ctx, n.ID, id, to, removed, func(tx cnm.Tx, p *cluster.Place) error {
 		for _, address := range p.Addresses {
 			// Pools of IPAM plugins are not in the store.
-			if err := shared.Transfer(tx, cluster.PoolOf(n, address).ID, address, to); err != nil && !errors.Is(err, cnm.NotFound) {
+			if err := shared.Transfer(tx, cnm.PoolOf(n, address).ID, address, to); err != nil && !errors.Is(err, cnm.NotFound) {
 				return err
 			}
 		}

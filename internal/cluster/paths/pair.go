@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // Times in ticks. Counting them, and not the clock, keeps a stall of this process from failing a path.
@@ -156,7 +157,7 @@ func (p *pair) choose(now int64) (changed bool) {
 
 // steer decides about the WireGuard peer, which has roamed to wherever the other host last sent from. leads says that this host
 // restarts the handshake first.
-func (p *pair) steer(now int64, s cluster.Session, r rank, leads bool) (course cluster.Course) {
+func (p *pair) steer(now int64, s netstate.Session, r rank, leads bool) (course netstate.Course) {
 	if s.Met {
 		p.restarts, p.restart = 0, 0
 		switch used := p.learn(now, s.Endpoint, r); {
@@ -184,7 +185,7 @@ func (p *pair) steer(now int64, s cluster.Session, r rank, leads bool) (course c
 	}
 	if now >= p.restart {
 		p.restarts, p.restart = p.restarts+1, now+restartTicks
-		return cluster.Course{Endpoint: p.current.at, Restart: true}
+		return netstate.Course{Endpoint: p.current.at, Restart: true}
 	}
 	return course
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 var (
@@ -75,13 +76,13 @@ func TestIdlePathPingsLittle(t *testing.T) {
 
 // After a restart of the daemon, the relay may answer before the direct path that WireGuard uses.
 func TestRestartKeepsPath(t *testing.T) {
-	w, session := newWalk(), cluster.Session{Endpoint: atPublic, Met: true}
+	w, session := newWalk(), netstate.Session{Endpoint: atPublic, Met: true}
 	w.run(1, atRelay)
-	if course := w.steer(w.now, session, public, true); course != (cluster.Course{}) {
+	if course := w.steer(w.now, session, public, true); course != (netstate.Course{}) {
 		t.Errorf("at once: %+v", course)
 	}
 	w.run(suspectTicks, atRelay)
-	if course := w.steer(w.now, session, public, true); course != (cluster.Course{Endpoint: atRelay}) {
+	if course := w.steer(w.now, session, public, true); course != (netstate.Course{Endpoint: atRelay}) {
 		t.Errorf("when the direct path stays silent: %+v", course)
 	}
 }
@@ -91,7 +92,7 @@ func TestHandshakeRestartsTakeTurns(t *testing.T) {
 	for _, leads := range []bool{true, false} {
 		w := newWalk()
 		for range 100 {
-			if w.run(1, atPublic); w.steer(w.now, cluster.Session{Endpoint: atLAN}, lan, leads).Restart {
+			if w.run(1, atPublic); w.steer(w.now, netstate.Session{Endpoint: atLAN}, lan, leads).Restart {
 				restarted[w.now] = true
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/relay"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/rawudp"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 const (
@@ -307,14 +308,14 @@ func (s *search) steer(ctx context.Context) {
 		return
 	}
 	for _, own := range s.mesh.Keys() {
-		err := s.mesh.Steer(ctx, own.Link(), func(key cluster.PublicKey, session cluster.Session) cluster.Course {
+		err := s.mesh.Steer(ctx, own.Link(), func(key cluster.PublicKey, session netstate.Session) netstate.Course {
 			other, known := owners[key]
 			if !known {
-				return cluster.Course{}
+				return netstate.Course{}
 			}
 			pair := other.pairs[ports{own.Port, other.port}]
 			if pair == nil {
-				return cluster.Course{}
+				return netstate.Course{}
 			}
 			course := pair.steer(s.now, session, s.links.rank(session.Endpoint.Addr()), s.Node < other.ID)
 			course.Keepalive = true

@@ -16,6 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/intervals"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 const (
@@ -103,34 +104,43 @@ func (t *Table) Others() []cluster.Host {
 	return slices.AppendSeq(make([]cluster.Host, 0, len(t.others)), maps.Values(t.others))
 }
 
-// Peers returns the other hosts that encrypt, by their addresses for that; nil as long as they are not known. The last
-// view does not count at another address than it was saved at: this may be a clone, which would take the original's tunnels.
+// Peers returns the keys of the other hosts, by their tunnel addresses.
 func (t *Table) Peers() map[netip.Addr]cluster.Peer {
-	hosts, own := t.Others(), t.Self()
-	t.mu.Lock()
-	moved := !t.hostsLive && t.recorded != own.Address
-	t.mu.Unlock()
-	if hosts == nil || moved {
-		return nil
-	}
-	out := make(map[netip.Addr]cluster.Peer, len(hosts))
-	for _, h := range hosts {
+	out := make(map[netip.Addr]cluster.Peer)
+	for _, h := range t.Others() {
 		for _, p := range h.Keys {
-			p.Node, p.Greet, p.Steered = h.ID, len(h.Keys) > 1, cluster.Steered(own, h)
+			p.Node = h.ID
 			out[p.Key.Address()] = p
 		}
 	}
 	return out
 }
 
-// Sources returns the addresses by which a host may send that takes frames at this one; nil before the hosts are known.
-func (t *Table) Sources(host netip.Addr) []netip.Addr {
+// Cluster returns the record of the other hosts. Down says which of them answer no probes by the encrypted tunnel.
+func (t *Table) Cluster(down func(node string) bool) *cnm.Cluster {
+	own := t.Self()
 	t.mu.Lock()
-	defer t.mu.Unlock()
-	if all := t.sources[host]; all != nil || t.others == nil {
-		return all
+	out := &cnm.Cluster{Live: t.placesLive && t.hostsLive, Moved: !t.hostsLive && t.recorded != own.Address}
+	hosts, known := slices.Collect(maps.Values(t.others)), t.others != nil
+	t.mu.Unlock()
+	if out.Legacy = t.Legacy(); known {
+		out.Nodes = make([]cnm.Node, 0, len(hosts))
 	}
-	return []netip.Addr{host}
+	for _, h := range hosts {
+		node := cnm.Node{ID: h.ID}
+		if obstacle(own, h) == "" {
+			node.Address = h.Address
+		}
+		for _, p := range h.Keys {
+			node.Peers = append(node.Peers, netstate.WireGuardPeer{
+				Name: cmp.Or(h.Name, cluster.ShortNode(h.ID)), Key: p.Key, Endpoint: p.Endpoint, Sources: []netip.Addr{p.Key.Address()},
+				Greet: len(h.Keys) > 1, Steered: cluster.Steered(own, h), Down: down(h.ID),
+			})
+		}
+		out.Nodes = append(out.Nodes, node)
+	}
+	slices.SortFunc(out.Nodes, func(a, b cnm.Node) int { return strings.Compare(a.ID, b.ID) })
+	return out
 }
 
 // noteHosts updates the other hosts, and returns the records that it has read. Reports that say nothing new are the most. Others are
@@ -203,26 +213,7 @@ func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string
 			t.recorded, changed = h.Address, changed || known
 		}
 	}
-	if changed {
-		t.setSources()
-	}
 	return read, changed
-}
-
-func (t *Table) setSources() {
-	t.sources = make(map[netip.Addr][]netip.Addr)
-	for _, h := range t.others {
-		if len(h.Keys) < 2 {
-			continue
-		}
-		var all []netip.Addr
-		for _, p := range h.Keys {
-			all = append(all, p.Key.Address())
-		}
-		for _, address := range all {
-			t.sources[address] = all
-		}
-	}
 }
 
 // Hosts returns the hosts that share the store, sorted by name, with the number of their endpoints. Those that

@@ -34,12 +34,9 @@ func (k known) advances(before known) bool {
 }
 
 // Applying returns a function to call when frames are led to all endpoints that the table has in a network now, under the policies of
-// that revision.
-func (t *Table) Applying(networkID string, policies int) (applied func()) {
+// a revision.
+func (t *Table) Applying(networkID string) (applied func(policies int)) {
 	newest := make(known)
-	if policies > 0 {
-		newest[knownPolicies] = int64(policies)
-	}
 	t.mu.Lock()
 	for _, p := range t.places[networkID] {
 		if p.Node != t.Node && !p.MAC.IsZero() {
@@ -53,12 +50,16 @@ func (t *Table) Applying(networkID string, policies int) (applied func()) {
 	}
 	live := t.placesLive
 	t.mu.Unlock()
-	return func() {
+	return func(policies int) {
 		if !live {
 			return
 		}
+		all := maps.Clone(newest)
+		if policies > 0 {
+			all[knownPolicies] = int64(policies)
+		}
 		t.mu.Lock()
-		t.applied[networkID] = newest
+		t.applied[networkID] = all
 		t.mu.Unlock()
 		notify(t.wake)
 	}

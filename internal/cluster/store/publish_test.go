@@ -43,10 +43,10 @@ func newMember(t *testing.T, shared cnm.Store, node string) *member {
 		return &cluster.Place{Node: node, NetworkID: "app", Name: m.names[id], MAC: netstate.MAC{2}}
 	}
 	m.Table = New(shared, cluster.Options{
-		Node: node, Self: func() cluster.Host { return cluster.Host{} }, HostsChanged: func() { m.Applying("app", 0)() },
+		Node: node, Self: func() cluster.Host { return cluster.Host{} }, HostsChanged: func() { m.Applying("app")(0) },
 		Changed: func(string) {
 			m.locked(func() { m.notified++ })
-			m.Applying("app", 0)()
+			m.Applying("app")(0)
 		},
 		OwnPlace: func(_, id string) (p *cluster.Place) {
 			m.locked(func() { p = place(id) })

@@ -89,8 +89,6 @@ type Table struct {
 	others map[string]cluster.Host
 	// recorded is this host's address in its record.
 	recorded netip.Addr
-	// sources are all addresses by which a host may send that changes its key, by each of them.
-	sources map[netip.Addr][]netip.Addr
 	// heard is when other hosts have reported since this one listens, by key.
 	heard     map[string]time.Time
 	listening time.Time

@@ -2,7 +2,6 @@ package store
 
 import (
 	"fmt"
-	"net/netip"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -19,17 +18,6 @@ func obstacle(own, other cluster.Host) string {
 		return fmt.Sprintf("host %q uses another IP family than this one", other.Name)
 	}
 	return ""
-}
-
-// TunnelEnds is Others without the Address of those that no unencrypted tunnel leads to.
-func (t *Table) TunnelEnds() []cluster.Host {
-	hosts, own := t.Others(), t.Self()
-	for i, h := range hosts {
-		if obstacle(own, h) != "" {
-			hosts[i].Address = netip.Addr{}
-		}
-	}
-	return hosts
 }
 
 // CheckUnencrypted returns an error if this host cannot share an unencrypted overlay network with those that have containers in it, or

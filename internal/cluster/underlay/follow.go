@@ -37,13 +37,13 @@ func (u *Underlay) Follow(ctx context.Context) {
 }
 
 func (u *Underlay) adopt(ctx context.Context, is way) error {
-	u.Changing.Lock()
+	u.Core.Reconfiguring.Lock()
 	u.way.Store(&is)
 	u.Changed()
 	networks, sandboxes := u.tunneled()
 	// A daemon that stopped halfway would leave two MTUs in one network.
 	err := u.Core.RepairSome(context.WithoutCancel(ctx), &core.Repair{}, networks, sandboxes)
-	u.Changing.Unlock()
+	u.Core.Reconfiguring.Unlock()
 	return errors.Join(err, u.resizeHandedOver(ctx), u.saveWay(ctx, is))
 }
 

@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/docker/libnetwork/internal/cluster"
@@ -56,9 +55,9 @@ type Underlay struct {
 	Site    cluster.Site
 	// Describe adds to what this host publishes.
 	Describe func(*cluster.Host)
-	// Changing is held while the kernel follows a new address or MTU.
-	Changing sync.Locker
-	Log      *slog.Logger
+	// Changed is called when this host has a new address or MTU. It must not block.
+	Changed func()
+	Log     *slog.Logger
 
 	shared *store.Table
 	disk   cnm.Store
@@ -91,13 +90,6 @@ func (u *Underlay) selfBy(now way) cluster.Host {
 		u.Site.Advertise(&out)
 	}
 	return out
-}
-
-// Changed publishes this host's new address or keys.
-func (u *Underlay) Changed() {
-	if u.shared.Report(); u.Site != nil {
-		u.Site.Look()
-	}
 }
 
 // Look has the other hosts looked at again. It does not wait.

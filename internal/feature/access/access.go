@@ -13,17 +13,16 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // Options are what the feature works with.
 type Options struct {
 	Core *core.Core
-	Host kernel.Host
+	Host sys.Host
 	// Disk has this host's records, and Node is its ID.
 	Disk cnm.Store
 	Node string
@@ -34,10 +33,6 @@ type Options struct {
 	Attached func(*cnm.View, *cnm.Sandbox) ([]netstate.Part, error)
 	// Resolver returns the sockets of a sandbox's DNS server; zero without one.
 	Resolver func(sandboxID string) (udp, tcp netip.AddrPort)
-	// Encrypter is nil if the program has not linked WireGuard.
-	Encrypter func(cluster.Sockets) cluster.Encrypter
-	// Legacy returns the names of the hosts that run an earlier release.
-	Legacy func() []string
 }
 
 // Feature implements cnm.Feature.
@@ -54,6 +49,12 @@ type Feature struct {
 const (
 	kindHost  = "host access"
 	kindPeers = "WireGuard peers"
+)
+
+// Kinds of scope that the core keeps for a sandbox.
+const (
+	kindGateway = "the gateway of a client"
+	kindKey     = "the key of a peer"
 )
 
 // New returns the feature, and registers it with the core's queue.
@@ -116,23 +117,6 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 			f.Core.Queue.Add(kindOf(sb), "")
 		}
 	}
-}
-
-// LacksRules reports whether an access sandbox has lost its firewall or the link to its client.
-func (f *Feature) LacksRules(ctx context.Context, sb *cnm.Sandbox) (bool, error) {
-	if sb.Access.Kind == "" || f.Core.Queue.Busy(kindOf(sb), "") || !f.changing.TryLock() {
-		return false, nil
-	}
-	defer f.changing.Unlock()
-	there, err := f.Host.Gateways().Present(ctx, sb.Namespace.Path, clientLink(sb))
-	return !there && err == nil, err
-}
-
-// RestoreRules restores both.
-func (f *Feature) RestoreRules(ctx context.Context, sb *cnm.Sandbox) error {
-	err := f.Core.RepairSome(ctx, &core.Repair{}, nil, []*cnm.Sandbox{sb})
-	f.Core.Queue.Wait(ctx, kindOf(sb), "")
-	return err
 }
 
 // client is what an access sandbox is to be.
@@ -207,7 +191,13 @@ func (f *Feature) setFirewall(ctx context.Context, sb *cnm.Sandbox, networks []*
 	four, _ := gatewayOf(sb.Access)
 	want := netstate.Gateway{Link: clientLink(sb), Address: four.Addr(), Subnets: subnetsOf(networks...)}
 	want.DNSOverUDP, want.DNSOverTCP = f.Resolver(sb.ID)
-	return f.Host.Gateways().Set(ctx, sb.Namespace.Path, want)
+	kept := core.InSandbox(sb, want)
+	kept.Restore = func(ctx context.Context) error { // with the link to the client, and that link's peer
+		err := f.Core.RepairSome(ctx, &core.Repair{}, nil, []*cnm.Sandbox{sb})
+		f.Core.Queue.Wait(ctx, kindOf(sb), "")
+		return err
+	}
+	return f.Core.Keep(ctx, core.Scope{Kind: kindGateway, ID: sb.ID}, func(*cnm.View) (core.Kept, error) { return kept, nil })
 }
 
 func subnetsOf(networks ...*cnm.Network) (out []netip.Prefix) {

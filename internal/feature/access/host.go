@@ -37,7 +37,7 @@ func (f *Feature) checkHostAccess(ctx context.Context, n *cnm.Network) error {
 	if n.Driver != "overlay" || n.Dynamic {
 		return cnm.E("", cnm.Invalid, errors.New("only for overlay networks outside a swarm; a host reaches its bridge networks without it, and macvlan has the option host_shim"))
 	}
-	if hosts := f.Legacy(); len(hosts) > 0 {
+	if hosts := f.Core.View().Legacy(); len(hosts) > 0 {
 		return cnm.E("", cnm.Unsupported, fmt.Errorf("hosts %s run an earlier release; upgrade or remove them", strings.Join(hosts, ", ")))
 	}
 	routes, err := f.Host.Container().Subnets(ctx, "")
@@ -93,7 +93,7 @@ func (f *Feature) applyHost(ctx context.Context) error {
 		},
 	})
 	if errs = append(errs, err); sb != nil {
-		errs = append(errs, f.Host.Gateways().SplitDNS(ctx, hostLink(sb), gateway.Addr(), domains))
+		errs = append(errs, f.Host.SplitDNS(ctx, hostLink(sb), gateway.Addr(), domains))
 	}
 	return errors.Join(errs...)
 }

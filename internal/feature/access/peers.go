@@ -13,6 +13,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/spelling"
 )
@@ -103,9 +104,9 @@ func (f *Feature) AddPeer(ctx context.Context, draft cluster.Client) error {
 
 func (f *Feature) checkPeer(draft cluster.Client, others []storedPeer) error {
 	invalid := func(format, text string) error { return cnm.E("", cnm.Invalid, fmt.Errorf(format, text)) }
-	switch {
-	case f.Encrypter == nil:
-		return cnm.E("", cnm.Unsupported, errors.New("this program has not linked encryption: import github.com/docker/libnetwork/encryption"))
+	switch _, unlinked := f.Host.WireGuard(""); {
+	case unlinked != nil:
+		return unlinked
 	case len(others) >= mostPeers:
 		return cnm.E("", cnm.Exhausted, fmt.Errorf("this host has %d peers already; add it on another host", mostPeers))
 	case slices.ContainsFunc(others, func(o storedPeer) bool { return o.Name == draft.Name }):
@@ -217,8 +218,8 @@ func (f *Feature) networksOf(p storedPeer) (out []*cnm.Network) {
 }
 
 func (f *Feature) applyPeer(ctx context.Context, p storedPeer) error {
-	if f.Encrypter == nil {
-		return cnm.E("", cnm.Unsupported, errors.New("this program has not linked encryption"))
+	if _, unlinked := f.Host.WireGuard(""); unlinked != nil {
+		return unlinked
 	}
 	labels := map[string]string{cnm.LabelAccess: string(cnm.AccessPeer)}
 	maps.Copy(labels, p.Labels)
@@ -228,8 +229,9 @@ func (f *Feature) applyPeer(ctx context.Context, p storedPeer) error {
 		return err
 	}
 	four, six := gatewayOf(access)
-	return errors.Join(err, f.encrypter(sb).Set(ctx, cluster.Encryption{
-		Link: clientLink(sb), Key: p.HostKey, Port: p.Port,
-		Peers: []cluster.Peer{{Key: p.Key, Client4: four.Addr().Next(), Client6: six.Addr().Next()}},
-	}))
+	want := netstate.Encryption{
+		Link: clientLink(sb), Key: p.HostKey.Secret(), Port: p.Port,
+		Peers: []netstate.WireGuardPeer{{Name: p.Name, Key: p.Key, Sources: []netip.Addr{four.Addr().Next(), six.Addr().Next()}}},
+	}
+	return errors.Join(err, f.Core.Keep(ctx, core.Scope{Kind: kindKey, ID: sb.ID}, func(*cnm.View) (core.Kept, error) { return core.InSandbox(sb, want), nil }))
 }

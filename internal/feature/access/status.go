@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/kernel"
 )
 
 // PeerStatus is a peer with what its WireGuard configuration needs.
@@ -41,30 +39,17 @@ func (f *Feature) Peers(ctx context.Context) ([]PeerStatus, error) {
 				s.Addresses, s.Routes = append(s.Addresses, gateway.Next()), append(s.Routes, netip.PrefixFrom(gateway, gateway.BitLen()))
 			}
 		}
-		if sb := sandboxes[p.Name]; sb != nil && f.Encrypter != nil {
+		if sb := sandboxes[p.Name]; sb != nil {
 			// What fails here fails in the queue too, which doctor reports.
 			r, _ := f.reachOf(f.Core.View(), sb)
-			met, _ := f.encrypter(sb).Met(ctx, clientLink(sb))
-			s.MTU, s.Handshake = r.mtu, met[p.Key]
+			s.MTU = r.mtu
+			if links, unlinked := f.Host.WireGuard(sb.Namespace.Path); unlinked == nil {
+				met, _ := links.Met(ctx, clientLink(sb))
+				s.Handshake = met[p.Key]
+			}
 		}
 		out[i] = s
 	}
 	slices.SortFunc(out, func(a, b PeerStatus) int { return strings.Compare(a.Name, b.Name) })
 	return out, err
-}
-
-func (f *Feature) encrypter(sb *cnm.Sandbox) cluster.Encrypter {
-	return f.Encrypter(sockets{f.Host, sb.Namespace.Path})
-}
-
-// sockets implements cluster.Sockets for a sandbox.
-type sockets struct {
-	host      kernel.Host
-	namespace string
-}
-
-func (s sockets) Do(do func() error) error { return s.host.Gateways().Do(s.namespace, do) }
-
-func (s sockets) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	return s.host.Container().Dial(ctx, s.namespace, network, address)
 }

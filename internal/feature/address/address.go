@@ -19,22 +19,10 @@ import (
 	"github.com/docker/libnetwork/internal/undo"
 )
 
-// Plugin is an address manager in another process.
-type Plugin interface {
-	cnm.IPAM
-	// RequiresMAC asks whether it wants to know the MAC address that an address is for.
-	RequiresMAC(context.Context) (bool, error)
-	// RequiresReplay reports whether the manager forgets its allocations when it or this
-	// process restarts, so that they must be requested again.
-	RequiresReplay(context.Context) (bool, error)
-	// Restore gives the manager a pool that it allocated for an earlier process.
-	Restore(cnm.Pool)
-}
-
 // Options are what the feature works with.
 type Options struct {
 	// Manager returns an address manager by its name, and the same as a Plugin if it is one.
-	Manager func(name string) (cnm.IPAM, Plugin, error)
+	Manager func(name string) (cnm.IPAM, cnm.IPAMPlugin, error)
 	// Shared reports whether the addresses of a network are claimed in a store of several
 	// hosts, which need not answer at a restart.
 	Shared func(*cnm.Network) bool

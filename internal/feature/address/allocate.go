@@ -17,7 +17,7 @@ import (
 )
 
 // Default is the address manager of networks that name none.
-const Default = "default"
+const Default = cnm.DefaultIPAM
 
 // optionSerial asks an address manager for addresses that were not used lately.
 const optionSerial = "com.docker.network.ipam.serial"

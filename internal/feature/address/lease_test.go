@@ -87,7 +87,7 @@ func (s *scene) events() []string {
 func newScene() *scene {
 	s := &scene{lender: &lender{}, records: cnm.NewRecords()}
 	s.Feature = New(Options{
-		Manager: func(string) (cnm.IPAM, Plugin, error) { return s.lender, nil, nil },
+		Manager: func(string) (cnm.IPAM, cnm.IPAMPlugin, error) { return s.lender, nil, nil },
 		Plan: func(context.Context, *cnm.Network) (cnm.Plan, error) {
 			return cnm.Plan{Segment: cnm.Segment{Link: "eth0"}}, nil
 		},

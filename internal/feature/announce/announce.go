@@ -11,7 +11,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/undo"
 )
@@ -33,7 +33,7 @@ type Settings struct {
 
 // Feature implements cnm.Feature.
 type Feature struct {
-	container kernel.Container
+	container sys.Container
 	settings  Settings
 	log       *slog.Logger
 	// run starts what goes on until the context that it gets is done.
@@ -44,7 +44,7 @@ type Feature struct {
 }
 
 // New returns the feature. Run starts a goroutine that ends with the controller.
-func New(container kernel.Container, settings Settings, run func(func(context.Context)), log *slog.Logger) *Feature {
+func New(container sys.Container, settings Settings, run func(func(context.Context)), log *slog.Logger) *Feature {
 	return &Feature{container: container, settings: settings, run: run, log: log, quiet: make(map[string]context.CancelFunc)}
 }
 

@@ -15,14 +15,14 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/identity"
-	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/undo"
 )
 
 // Feature implements cnm.Feature.
 type Feature struct {
-	host   kernel.Host
+	host   sys.Host
 	claims *identity.Claims
 	driver func(networkType string) cnm.Driver
 	log    *slog.Logger
@@ -32,7 +32,7 @@ type Feature struct {
 }
 
 // New returns the feature.
-func New(host kernel.Host, claims *identity.Claims, driver func(networkType string) cnm.Driver, log *slog.Logger) *Feature {
+func New(host sys.Host, claims *identity.Claims, driver func(networkType string) cnm.Driver, log *slog.Logger) *Feature {
 	return &Feature{host: host, claims: claims, driver: driver, log: log, parents: make(chan struct{}, 1)}
 }
 
@@ -270,7 +270,7 @@ func (f *Feature) Follow(ctx context.Context, _ *cnm.View, c *cnm.Change) {
 // its addresses next.
 func (f *Feature) forgetConnections(ep *cnm.Endpoint) {
 	for _, address := range core.Addresses(ep) {
-		f.host.Firewall().Forget(address)
+		f.host.Forget(address)
 	}
 }
 

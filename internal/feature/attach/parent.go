@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/subnets"
 	"github.com/docker/libnetwork/internal/undo"
@@ -81,7 +81,7 @@ func (f *Feature) HasParent(n *cnm.Network) bool {
 func (f *Feature) checkParents(v *cnm.View, n *cnm.Network, parts []netstate.Part) error {
 	own := loads(parts)
 	for _, load := range own {
-		if err := f.host.Features().Require(kernel.Feature(load.Kind)); err != nil {
+		if err := f.host.Features().Require(sys.Feature(load.Kind)); err != nil {
 			return err
 		}
 	}

@@ -29,8 +29,6 @@ type Options struct {
 	Named func(*cnm.View, *cnm.Endpoint) (naming.Named, bool)
 	// Reached returns the addresses by which the host reaches a sandbox from outside; the zero Addr for a family without.
 	Reached func(v *cnm.View, sandboxID string) (four, six netip.Addr)
-	// Down reports whether the containers of another host cannot be reached in a network, by the id of its engine.
-	Down func(n *cnm.Network, host string) bool
 }
 
 // Feature implements cnm.Feature.
@@ -49,7 +47,7 @@ func New(options Options) *Feature {
 }
 
 // Use sets the store for claims, nil for none, the outbox that completes them after a crash, and the tables by which hosts publish
-// endpoints. If two tables have the same endpoint, the first one counts.
+// endpoints.
 func (f *Feature) Use(claims *store.Table, messages *outbox.Outbox, tables ...cluster.Table) {
 	f.claims, f.outbox, f.tables = claims, messages, tables
 }
@@ -62,8 +60,10 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if f.claims != nil {
 		f.awaitOthers(v, c)
 	}
-	if slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool { return isGlobal(p.Is) || isGlobal(p.Was) }) {
-		f.Renamed()
+	if len(c.Health) > 0 || slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool { return isGlobal(p.Is) || isGlobal(p.Was) }) {
+		for _, table := range f.tables {
+			table.Look()
+		}
 		return
 	}
 	var concerned []*cnm.Endpoint
@@ -104,13 +104,6 @@ func (f *Feature) awaitOthers(v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// Renamed has other hosts learn what this host's endpoints are called now.
-func (f *Feature) Renamed() {
-	for _, table := range f.tables {
-		table.Look()
-	}
-}
-
 // Own returns this host's endpoints on networks of global scope, as others are to know them.
 func (f *Feature) Own() cluster.Places {
 	v, out := f.View(), make(cluster.Places)
@@ -136,14 +129,14 @@ func (f *Feature) OwnPlace(networkID, id string) *cluster.Place {
 	return f.place(v, n, ep)
 }
 
-// place returns an endpoint as others are to know it. Follow must cover each record that it reads, and Renamed all else.
+// place returns an endpoint as others are to know it. Follow must cover all that it reads.
 func (f *Feature) place(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) *cluster.Place {
 	p := &cluster.Place{Schema: cluster.RecordVersion, Node: f.Node, NetworkID: n.ID, Name: ep.Name}
 	if ep.Yielded {
 		p.Name = cluster.YieldedName(ep.Name, ep.ID)
 	}
 	if ep.Balanced {
-		p.Declared = cluster.Declared{Created: ep.Created, Labels: ep.Labels, Source: ep.Source}
+		p.Declared = cnm.Declaration{Created: ep.Created, Labels: ep.Labels, Source: ep.Source}
 	}
 	if one, is := f.Named(v, ep); is {
 		p.Backend, p.Rights = !one.Service && len(ep.MemberOf()) > 0, cnm.RightsOf(ep, v.Sandbox(ep.SandboxID))
@@ -161,42 +154,4 @@ func (f *Feature) place(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) *cluster.
 		p.Container, p.HostAccess = sb.ContainerID, sb.Access.Kind == cnm.AccessHost
 	}
 	return p
-}
-
-// Places returns the endpoints of other hosts in a network, by id; nil as long as none of the tables knows them.
-func (f *Feature) Places(networkID string) map[string]*cluster.Place {
-	var all map[string]*cluster.Place
-	for _, table := range f.tables {
-		there := table.Places(networkID)
-		if all == nil {
-			all = there
-			continue
-		}
-		for id, p := range there {
-			if all[id] == nil {
-				all[id] = p
-			}
-		}
-	}
-	return all
-}
-
-// Others returns the endpoints of other hosts in a network, for the names of containers.
-func (f *Feature) Others(networkID string) []naming.Named {
-	v := f.View()
-	n, down := v.Network(networkID), make(map[string]bool)
-	var out []naming.Named
-	for id, p := range f.Places(networkID) {
-		if len(p.Names) == 0 || p.Service && v.Endpoint(id) != nil {
-			continue // it is in no sandbox, or is a service that is changing hosts
-		}
-		if _, known := down[p.Node]; !known {
-			down[p.Node] = n != nil && f.Down(n, p.Node)
-		}
-		out = append(out, naming.Named{
-			ID: id, Host: p.Node, Names: p.Names, Addresses: p.Addresses, Service: p.Service, ServiceOptions: p.ServiceOptions, Withheld: p.Withheld, Ended: p.Ended,
-			Down: !p.Service && down[p.Node],
-		})
-	}
-	return out
 }

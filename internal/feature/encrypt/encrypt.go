@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -22,8 +21,9 @@ import (
 	overlaydriver "github.com/docker/libnetwork/internal/drivers/overlay"
 	"github.com/docker/libnetwork/internal/feature/event"
 	"github.com/docker/libnetwork/internal/feature/overlay"
-	"github.com/docker/libnetwork/internal/kernel"
-	"github.com/docker/libnetwork/internal/registry"
+	"github.com/docker/libnetwork/internal/kernel/sys"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/undo"
 )
 
 // keyEncryption is where this host's records have its keys for encrypted networks.
@@ -32,7 +32,7 @@ const keyEncryption = "encryption"
 // Options are what WireGuard and Channels work with.
 type Options struct {
 	Core *core.Core
-	Host kernel.Host
+	Host sys.Host
 	// Plan is that of a network's driver.
 	Plan func(*cnm.Network) cnm.Plan
 	// HoldParents keeps the links that networks share from coming and going, until release is called.
@@ -49,10 +49,8 @@ type WireGuard struct {
 	RotateAfter time.Duration
 	// Changed publishes this host's new keys.
 	Changed func()
-	// Down reports whether a host answers no probes by the encrypted tunnel.
-	Down func(node string) bool
 
-	cluster.Encrypter
+	sys.WireGuard
 	shared *store.Table
 	disk   cnm.Store
 	// refused says why there can be none; nil if there can be some.
@@ -72,8 +70,8 @@ type WireGuard struct {
 // Open finds out whether this host can have encrypted networks, and reads its keys from its own records.
 func (w *WireGuard) Open(ctx context.Context, shared *store.Table, disk cnm.Store) {
 	w.shared, w.disk, w.wake = shared, disk, make(chan struct{}, 1)
-	open := registry.Encryption()
-	if open == nil {
+	var err error
+	if w.WireGuard, err = w.Host.WireGuard(""); err != nil {
 		w.refused = cnm.E("", cnm.Unsupported,
 			errors.New("this program has not linked encryption: import github.com/docker/libnetwork/encryption, or create the network with encrypted=false"))
 		return
@@ -84,7 +82,6 @@ func (w *WireGuard) Open(ctx context.Context, shared *store.Table, disk cnm.Stor
 		w.refused = err
 		return
 	}
-	w.Encrypter = open(w.Host.Ports())
 	w.keys.Store(keys)
 }
 
@@ -142,7 +139,7 @@ func saveKeys(ctx context.Context, disk cnm.Store, keys *cluster.Keys) error {
 
 // Encrypted says how this host reaches others encrypted.
 func (w *WireGuard) Encrypted() overlaydriver.Encrypted {
-	return overlaydriver.Encrypted{Refused: w.refused, Hosts: cluster.EncryptedHosts(), Links: w.ownLinks()}
+	return overlaydriver.Encrypted{Refused: w.refused, Hosts: netstate.EncryptedHosts(), Links: w.ownLinks()}
 }
 
 // derivedLinks are the WireGuard links of a set of keys.
@@ -220,58 +217,68 @@ func (w *WireGuard) Connect(ctx context.Context, n *cnm.Network) (map[netip.Addr
 	return w.greet(ctx)
 }
 
-// RepairPeers notes the hosts whose keys a link that encrypts has lost, and gives it these again.
-func (w *WireGuard) RepairPeers(ctx context.Context, r *core.Repair) error {
-	n, keys := w.anyEncrypted(w.Core.View()), w.keys.Load()
-	if n == nil || keys == nil || w.shared == nil || r.Sandbox != "" || keys.Changing() || w.Overlay.Busy() {
-		return nil
-	}
-	peers := w.shared.Peers()
-	there, err := w.Met(ctx, keys.Own.Link())
-	if err != nil {
-		return nil //nolint:nilerr // a link that is missing is noted with its network
-	}
-	lost := false
-	for _, address := range slices.SortedFunc(maps.Keys(peers), netip.Addr.Compare) {
-		if _, has := there[peers[address].Key]; !has && !peers[address].Greet {
-			lost = r.Note(core.OfNetwork(n).Subject, fmt.Sprintf("add WireGuard peer %q to %s", w.shared.NameOf(peers[address].Node), keys.Own.Link()))
-		}
-	}
-	if lost {
-		_, err = w.Connect(ctx, n)
-	}
-	return err
-}
+// kindPeers is that of the core's scope for the peers of this host's links.
+const kindPeers = "the WireGuard peers of other hosts"
 
 // greet is Connect for who holds links.
 func (w *WireGuard) greet(ctx context.Context) (map[netip.Addr]bool, error) {
 	reached := make(map[netip.Addr]bool)
-	peers, keys := w.shared.Peers(), w.keys.Load()
-	if peers == nil || keys == nil {
+	hosts, keys := w.Core.View().Cluster(), w.keys.Load()
+	if hosts == nil || hosts.Nodes == nil || hosts.Moved || keys == nil {
 		return reached, nil
 	}
 	// A host sends by its new key as soon as a link here answers it, so the firewall must accept that key first.
-	if slices.ContainsFunc(slices.Collect(maps.Values(peers)), func(p cluster.Peer) bool { return p.Greet }) {
+	if slices.ContainsFunc(hosts.Nodes, func(n cnm.Node) bool { return len(n.Peers) > 1 }) {
 		if known, err := w.Overlay.Admit(ctx); !known {
 			return reached, err
 		}
 	}
-	var all []cluster.Peer
-	for _, address := range slices.SortedFunc(maps.Keys(peers), netip.Addr.Compare) {
-		p := peers[address]
-		p.Greet, p.Down = p.Greet || keys.Changing(), w.Down(p.Node)
-		all, reached[address] = append(all, p), true
-	}
-	for _, k := range keys.All() {
-		if err := w.Set(ctx, cluster.Encryption{Link: k.Link(), Key: k.Key, Port: k.Port, Peers: all}); err != nil {
-			return reached, err
+	for _, n := range hosts.Nodes {
+		for _, address := range n.Sources() {
+			reached[address] = true
 		}
 	}
-	return reached, nil
+	return reached, w.Core.Keep(ctx, core.Scope{Kind: kindPeers}, func(*cnm.View) (core.Kept, error) {
+		return core.OnHost(encryptions(keys, hosts.Nodes)...), nil
+	})
 }
 
-// Look has the change of keys go on, if it can.
-func (w *WireGuard) Look() {
+// encryptions returns what the link of each key is to have. A key that two hosts publish, as clones do, is one peer.
+func encryptions(keys *cluster.Keys, nodes []cnm.Node) (out []netstate.Table) {
+	var peers []netstate.WireGuardPeer
+	seen := make(map[netstate.PublicKey]bool)
+	for _, n := range nodes {
+		for _, p := range n.Peers {
+			if p.Greet = p.Greet || keys.Changing(); !seen[p.Key] {
+				seen[p.Key], peers = true, append(peers, p)
+			}
+		}
+	}
+	for _, k := range keys.All() {
+		out = append(out, netstate.Encryption{Link: k.Link(), Key: k.Key.Secret(), Port: k.Port, Peers: peers})
+	}
+	return out
+}
+
+// Reserve implements cnm.Feature.
+func (*WireGuard) Reserve(context.Context, *undo.Stack, *cnm.View, *cnm.Change) error { return nil }
+
+// Parts implements cnm.Feature. The links are the driver's, and their peers in no commit: see Connect.
+func (*WireGuard) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
+
+// Follow implements cnm.Feature.
+func (w *WireGuard) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
+	if c.Cluster != nil {
+		w.nudge()
+	}
+	deleted := func(p cnm.Pair[cnm.Network]) bool { return p.Is == nil && p.Was.TunnelID != 0 }
+	if slices.ContainsFunc(c.Networks, deleted) && w.anyEncrypted(v) == nil {
+		w.Core.Hold(core.Scope{Kind: kindPeers}, core.Kept{}) // the next link must not get these peers
+	}
+}
+
+// nudge has the change of keys go on, if it can.
+func (w *WireGuard) nudge() {
 	select {
 	case w.wake <- struct{}{}:
 	default: // it looks already

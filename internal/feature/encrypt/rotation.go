@@ -302,6 +302,6 @@ func (w *WireGuard) Rotate() (number int, err error) {
 	}
 	number = max(w.latest(hosts), keys.Rotation) + 1
 	w.asked.Store(int64(number))
-	w.Look()
+	w.nudge()
 	return number, nil
 }

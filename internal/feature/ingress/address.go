@@ -30,12 +30,12 @@ func (a Answer) Serves(address netip.Addr, fromHost bool) bool {
 }
 
 // checkAddresses returns an error if one of the ports is for a single address, and hosts of an earlier release ignore that.
-func (f *Feature) checkAddresses(n *cnm.Network, ports []cnm.PortBinding) error {
+func checkAddresses(v *cnm.View, n *cnm.Network, ports []cnm.PortBinding) error {
 	i := slices.IndexFunc(ports, func(b cnm.PortBinding) bool { return b.HostIP.IsValid() })
 	if i < 0 || n == nil || n.Scope != cnm.Global {
 		return nil
 	}
-	hosts := f.Legacy()
+	hosts := v.Legacy()
 	if len(hosts) == 0 {
 		return nil
 	}

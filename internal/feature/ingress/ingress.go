@@ -32,8 +32,6 @@ type Options struct {
 	Known func(v *cnm.View, networkID string) []naming.Named
 	// Reached returns the addresses by which the host reaches a sandbox from outside; the zero Addr for a family without.
 	Reached func(v *cnm.View, sandboxID string) (four, six netip.Addr)
-	// Places returns the endpoints that other hosts have in a network, by id; nil before they are known.
-	Places func(networkID string) map[string]*cluster.Place
 	// Swarm returns the ports that a swarm publishes by its ingress network, by the names of services, and the sandbox that
 	// balances them on this host; false as long as they are not known.
 	Swarm func(networkID string) (sandboxID string, ports map[string][]cnm.TaskPort, known bool)
@@ -41,25 +39,24 @@ type Options struct {
 	Rootless bool
 	// Encrypted reports whether a network is.
 	Encrypted func(*cnm.Network) bool
-	// Others returns the other hosts; nil as long as they are not known, or if this host has no part in a cluster.
-	Others func() []cluster.Host
-	// Legacy returns the names of the hosts that run an earlier release.
-	Legacy func() []string
-	// Handovers returns the tunnels that there are, and Connect makes them others.
-	Handovers func() []cluster.Handover
-	Connect   func(context.Context, []cluster.Handover) error
-	// Apply has the packet filter do what it is to do; nil is nothing.
-	Apply func(context.Context, *netstate.Ingress) error
-	Ports *portmap.Mapper
+	Tunnels   Tunnels
+	Ports     *portmap.Mapper
 	// Sockets tells who has a port of the host.
 	Sockets portmap.Sockets
 	// Address returns the host's own that packets to the outside have; the zero Addr if there is none.
 	Address func(context.Context) netip.Addr
-	// MTU returns how long packets are that fit into the tunnels, in bytes.
-	MTU func() int
 	// Mask has the bits of connections' marks that this may use.
 	Mask uint32
 	Log  *slog.Logger
+}
+
+// Tunnels are those by which hosts hand packets over.
+type Tunnels interface {
+	// Handovers returns those that there are, and SetHandovers makes them others.
+	Handovers() []cluster.Handover
+	SetHandovers(context.Context, []cluster.Handover) error
+	// HandoverMTU returns how long packets are that fit into them, in bytes.
+	HandoverMTU() int
 }
 
 // Feature implements cnm.Feature.
@@ -75,12 +72,10 @@ type Feature struct {
 
 	// held are the ports of this host that are reserved; only refresh uses them, and what follows.
 	held map[portKey]*heldPort
-	// applied is what the packet filter does.
-	applied *netstate.Ingress
+	// open says that this process has published ports, and not closed them.
+	open bool
 	// disconnected says that the last change of the tunnels has failed.
 	disconnected bool
-	// cleaned is done when the rules of an earlier process are removed.
-	cleaned sync.Once
 }
 
 // Kind is that of the feature's one scope in the core's queue.
@@ -103,18 +98,24 @@ func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.
 		if p.Is == nil || len(p.Is.IngressPorts) == 0 || c.Repair || c.Here || p.Was != nil && slices.Equal(p.Was.IngressPorts, p.Is.IngressPorts) {
 			continue
 		}
-		if err := f.checkAddresses(v.With(c).Network(p.Is.NetworkID), p.Is.IngressPorts); err != nil {
+		if err := checkAddresses(v, v.With(c).Network(p.Is.NetworkID), p.Is.IngressPorts); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Parts implements cnm.Feature: what the host needs depends on other hosts, too.
+// Parts implements cnm.Feature. The table follows from other hosts too, and is in no commit: see refresh.
 func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
 // Follow implements cnm.Feature.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
+	for _, id := range append(c.Learned(), c.Health...) {
+		f.Changed(id)
+	}
+	if c.Cluster != nil {
+		f.Core.Queue.Add(Kind, "")
+	}
 	// When a command returns, its policy is in force, and no port is forwarded to an address that a remaining backend has given up.
 	if f.followBackends(v, c) && slices.ContainsFunc(c.Endpoints, cnm.Leaves) || slices.ContainsFunc(policy.Changed(v, c), f.publishes) {
 		c.Later(f.Await)
@@ -179,16 +180,6 @@ func (f *Feature) Published(networkID, name string) []cnm.PortBinding {
 	return nil
 }
 
-// Trouble returns why ports of services are not published as they should be; nil if they are.
-func (f *Feature) Trouble() error {
-	for _, failure := range f.Core.Queue.Failures() {
-		if failure.Kind == Kind {
-			return failure.Err
-		}
-	}
-	return nil
-}
-
 // Answer is what this host does with connections to a port of its own that is published for a service.
 type Answer struct {
 	Network *cnm.Network
@@ -231,11 +222,8 @@ func (f *Feature) Changed(networkID string) {
 	f.mu.Lock()
 	f.due[networkID] = true
 	f.mu.Unlock()
-	f.HostsChanged()
+	f.Core.Queue.Add(Kind, "")
 }
-
-// HostsChanged has it look at the other hosts again.
-func (f *Feature) HostsChanged() { f.Core.Queue.Add(Kind, "") }
 
 // Stop releases the ports, when the queue has ended. What the packet filter does goes on.
 func (f *Feature) Stop() {
@@ -247,40 +235,32 @@ func (f *Feature) Stop() {
 // refresh makes true what follows from the services and hosts that there are now.
 func (f *Feature) refresh(ctx context.Context) error {
 	all, complete := f.look()
-	if len(all) == 0 && f.applied == nil {
-		if !complete {
-			return nil // what an earlier process has published goes on until the services of other hosts are known
-		}
-		f.cleaned.Do(func() {
-			if err := f.Apply(ctx, nil); err != nil { // as in a kernel without nftables
-				f.Log.Debug("close the ports of services that ended while no process ran", "error", err)
-			}
-		})
+	if len(all) == 0 && !f.open && !complete {
+		return nil // what an earlier process has published goes on until the services of other hosts are known
 	}
-	tunnels, err := f.tunnels(all, f.Others())
-	if err == nil && (f.disconnected || len(tunnels)+len(f.Handovers()) > 0 && !reflect.DeepEqual(tunnels, f.Handovers())) {
-		err = f.Connect(ctx, tunnels)
+	tunnels, err := f.tunnels(all, cmp.Or(f.Core.View().Cluster(), &cnm.Cluster{}).Nodes)
+	if err == nil && (f.disconnected || len(tunnels)+len(f.Tunnels.Handovers()) > 0 && !reflect.DeepEqual(tunnels, f.Tunnels.Handovers())) {
+		err = f.Tunnels.SetHandovers(ctx, tunnels)
 		f.disconnected = err != nil
 	}
 	if err != nil { // backends and policies must still follow their changes
-		tunnels = f.Handovers()
+		tunnels = f.Tunnels.Handovers()
 	}
 	ports, doubled := published(all)
 	taken := errors.Join(err, doubled, f.reserve(ctx, ports))
 	for _, s := range all { // such a host may have joined since
-		taken = errors.Join(taken, f.checkAddresses(s.network, s.ports))
+		taken = errors.Join(taken, checkAddresses(f.Core.View(), s.network, s.ports))
 	}
-	want := f.plan(ports, tunnels)
 	f.mu.Lock()
 	f.published = ports
 	f.mu.Unlock()
-	if !reflect.DeepEqual(want, f.applied) {
-		if err := f.Apply(ctx, want); err != nil {
-			return errors.Join(taken, err)
-		}
-		f.applied = want
+	err = f.Core.Keep(ctx, core.Scope{Kind: Kind}, func(v *cnm.View) (core.Kept, error) { return core.OnHost(f.plan(v, ports, tunnels)), nil })
+	if err != nil && len(ports) == 0 && !f.open { // as in a kernel without nftables
+		f.Log.Debug("close the ports of services that ended while no process ran", "error", err)
+		return taken
 	}
-	return taken
+	f.open = len(ports) > 0 || err != nil
+	return errors.Join(taken, err)
 }
 
 // look reads the services of those networks that have changed, and returns all, in an order that is the same on all hosts.

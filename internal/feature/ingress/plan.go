@@ -20,7 +20,7 @@ import (
 func needsTunnel(n *cnm.Network) bool { return n.TunnelID != 0 && !n.Dynamic }
 
 // tunnels returns those by which this host hands packets over, or gets some. One that no published service needs is there for probes.
-func (f *Feature) tunnels(all []service, others []cluster.Host) ([]cluster.Handover, error) {
+func (f *Feature) tunnels(all []service, others []cnm.Node) ([]cluster.Handover, error) {
 	var out []cluster.Handover
 	numbers, networks := f.numbers(), f.Core.View().Networks()
 	for _, encrypted := range []bool{false, true} {
@@ -35,9 +35,9 @@ func (f *Feature) tunnels(all []service, others []cluster.Host) ([]cluster.Hando
 			continue
 		}
 		if others == nil {
-			return f.Handovers(), nil // they come
+			return f.Tunnels.Handovers(), nil // they come
 		}
-		for _, o := range slices.SortedFunc(slices.Values(others), func(a, b cluster.Host) int { return cmp.Compare(a.ID, b.ID) }) {
+		for _, o := range others {
 			host, takes := handoverHost(o, encrypted)
 			if !takes {
 				continue
@@ -58,13 +58,10 @@ func (f *Feature) tunnels(all []service, others []cluster.Host) ([]cluster.Hando
 }
 
 // handoverHost returns a host as the end of a tunnel, if it takes frames.
-func handoverHost(o cluster.Host, encrypted bool) (host cluster.HandoverHost, takes bool) {
+func handoverHost(o cnm.Node, encrypted bool) (host cluster.HandoverHost, takes bool) {
 	host = cluster.HandoverHost{ID: o.ID, Address: o.Address, Sources: []netip.Addr{o.Address}}
 	if encrypted {
-		host.Address, host.Sources = netip.Addr{}, nil
-		for _, key := range o.Keys {
-			host.Sources = append(host.Sources, key.Key.Address())
-		}
+		host.Address, host.Sources = netip.Addr{}, o.Sources()
 		if len(host.Sources) > 0 {
 			host.Address = host.Sources[0] // by which it sends
 		}
@@ -87,7 +84,7 @@ type numbers struct {
 
 func (f *Feature) numbers() *numbers {
 	n := &numbers{known: make(map[end]int), taken: make(map[int]bool), mask: f.Mask}
-	for _, h := range f.Handovers() {
+	for _, h := range f.Tunnels.Handovers() {
 		for _, host := range h.Hosts {
 			n.known[end{h.Encrypted, host.ID}], n.taken[host.Number] = host.Number, true
 		}
@@ -113,12 +110,12 @@ func (k portKey) compare(o portKey) int {
 	return cmp.Or(cmp.Compare(k.port, o.port), cmp.Compare(k.protocol, o.protocol))
 }
 
-// plan says what the packet filter does; nil is nothing.
-func (f *Feature) plan(wanted map[portKey]publication, tunnels []cluster.Handover) *netstate.Ingress {
+// plan says what the packet filter does.
+func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cluster.Handover) netstate.Ingress {
 	if len(wanted) == 0 {
-		return nil
+		return netstate.Ingress{}
 	}
-	out := &netstate.Ingress{MTU: f.MTU(), Mask: f.Mask}
+	out := netstate.Ingress{MTU: f.Tunnels.HandoverMTU(), Mask: f.Mask}
 	numbers := make(map[end]int)
 	for _, h := range tunnels {
 		if h.Idle {
@@ -141,7 +138,7 @@ func (f *Feature) plan(wanted map[portKey]publication, tunnels []cluster.Handove
 			port.Backends = p.backends(number)
 		}
 		out.Ports = append(out.Ports, port)
-		out.Filters = append(out.Filters, p.filters(f.Core.View(), key)...)
+		out.Filters = append(out.Filters, p.filters(v, key)...)
 	}
 	return out
 }

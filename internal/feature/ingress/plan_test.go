@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -97,7 +96,7 @@ func TestPublished(t *testing.T) {
 }
 
 func TestHandoverHost(t *testing.T) {
-	inClear := cluster.Host{ID: "a", Address: netip.MustParseAddr("192.0.2.1")}
+	inClear := cnm.Node{ID: "a", Address: netip.MustParseAddr("192.0.2.1")}
 	if _, takes := handoverHost(inClear, true); takes {
 		t.Error("a host without keys takes encrypted frames")
 	}

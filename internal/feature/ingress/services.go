@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/feature/naming"
 )
@@ -46,7 +45,7 @@ type member struct {
 const four, six = 0, 1
 
 // publishedPorts returns the ports that services and their backends publish, by the name of the service.
-func publishedPorts(endpoints []*cnm.Endpoint, places map[string]*cluster.Place) map[string][]cnm.PortBinding {
+func publishedPorts(endpoints []*cnm.Endpoint, places map[string]*cnm.Remote) map[string][]cnm.PortBinding {
 	ports := make(map[string][]cnm.PortBinding)
 	publish := func(service string, more []cnm.PortBinding) {
 		for _, p := range more {
@@ -77,7 +76,7 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 	if n.Ingress {
 		return f.readSwarm(v, n)
 	}
-	places := f.Places(n.ID)
+	places := v.Remotes(n.ID)
 	if n.Scope == cnm.Global && places == nil {
 		return nil, false
 	}
@@ -128,7 +127,7 @@ func (f *Feature) readSwarm(v *cnm.View, n *cnm.Network) (out []service, known b
 }
 
 // member returns who is a member, on this host or at a place of another one.
-func (f *Feature) member(v *cnm.View, one naming.Named, elsewhere *cluster.Place) member {
+func (f *Feature) member(v *cnm.View, one naming.Named, elsewhere *cnm.Remote) member {
 	m := member{id: one.ID, host: one.Host}
 	if elsewhere != nil {
 		m.reached = [2]bool{elsewhere.Reached4, elsewhere.Reached6}

@@ -77,7 +77,25 @@ func (f *Feature) Known(v *cnm.View, networkID string) (out []Named) {
 			out = append(out, one)
 		}
 	}
-	return bypass(append(out, f.Others(networkID)...))
+	return bypass(append(out, others(v, networkID)...))
+}
+
+// others returns what has names on other hosts.
+func others(v *cnm.View, networkID string) (out []Named) {
+	there := v.Elsewhere(networkID)
+	if there == nil {
+		return nil
+	}
+	for id, p := range there.Endpoints {
+		if len(p.Names) == 0 || p.Service && v.Endpoint(id) != nil {
+			continue // it is in no sandbox, or is a service that is changing hosts
+		}
+		out = append(out, Named{
+			ID: id, Host: p.Node, Names: p.Names, Addresses: p.Addresses, Service: p.Service, ServiceOptions: p.ServiceOptions, Withheld: p.Withheld, Ended: p.Ended,
+			Down: !p.Service && there.Down[p.Node],
+		})
+	}
+	return out
 }
 
 // HostDown is the reason why a backend on a host that is down gets no new connections.

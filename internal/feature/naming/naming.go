@@ -15,7 +15,8 @@ import (
 
 	"github.com/docker/libnetwork/internal/atomicfile"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/resolver"
 	"github.com/docker/libnetwork/internal/undo"
@@ -23,10 +24,10 @@ import (
 
 // Options are what the feature works with.
 type Options struct {
-	Host kernel.Host
+	Host sys.Host
 	View func() *cnm.View
-	// Others returns the endpoints of other hosts in a network.
-	Others func(networkID string) []Named
+	// Keep is Hold of the core, which then repairs the redirects to the DNS servers.
+	Keep func(core.Scope, core.Kept)
 	// Withheld returns why an endpoint is not to be found by one of its names now; empty if it is.
 	Withheld func(ep *cnm.Endpoint, name string) string
 	// Ended reports whether connections to a disabled endpoint are to be forgotten.
@@ -121,8 +122,8 @@ func (f *Feature) network(id string) *networkNames {
 	return n
 }
 
-// Changed is called when other hosts have changed endpoints of a network.
-func (f *Feature) Changed(networkID string) { f.network(networkID).version.Add(1) }
+// changed outdates the names of a network.
+func (f *Feature) changed(networkID string) { f.network(networkID).version.Add(1) }
 
 // box returns what the feature has of a sandbox, made if it is missing.
 func (f *Feature) box(id string) *box {
@@ -152,7 +153,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	after, listening := v.With(c), make(map[string]<-chan struct{})
 	for _, id := range c.SandboxIDs() {
 		if sb := after.Sandbox(id); sb != nil && !f.Silent && wantsServer(after, sb) {
-			listening[id] = f.box(id).listen(ctx, u, c, sb, v.Sandbox(id))
+			listening[id] = f.box(id).listen(ctx, u, c, sb)
 		}
 	}
 	for _, p := range c.Sandboxes {
@@ -201,10 +202,13 @@ func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { retur
 
 // Follow implements cnm.Feature.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
+	for _, id := range append(c.Learned(), c.Health...) {
+		f.changed(id)
+	}
 	for _, p := range c.Endpoints {
 		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
 			if ep != nil && p.Is != p.Was && (ep.SandboxID != "" || ep.Balanced) {
-				f.Changed(ep.NetworkID)
+				f.changed(ep.NetworkID)
 			}
 		}
 	}

@@ -36,8 +36,8 @@ type box struct {
 	gone atomic.Bool
 	// server is the DNS server, or nil; operations that hold the sandbox's lock change it.
 	server atomic.Pointer[resolver.Server]
-	// sockets are those of the server.
-	sockets atomic.Pointer[sockets]
+	// redirect leads to the server's sockets.
+	redirect atomic.Pointer[netstate.Redirect]
 	// provisional is set while the change that starts the server may still be rolled back.
 	provisional atomic.Bool
 	// surroundings is what the server answers from, and upstreams are the servers that it asks.
@@ -50,7 +50,7 @@ type box struct {
 
 // listen makes the sandbox's DNS server listen, if it has none, while the change goes on. The channel is closed when it
 // does, or cannot; it is nil for one that listened before.
-func (b *box) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, sb, was *cnm.Sandbox) <-chan struct{} {
+func (b *box) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, sb *cnm.Sandbox) <-chan struct{} {
 	if b.server.Load() != nil {
 		return nil
 	}
@@ -60,15 +60,6 @@ func (b *box) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, sb, was 
 	c.Done(func() { b.provisional.Store(false) })
 	go func() { // the change waits for it, or what takes the change back
 		defer close(done)
-		if was == nil || was.Namespace.Kind != sb.Namespace.Kind {
-			// A UDP socket that was bound while the loopback was down would answer from another
-			// address than the one that was asked.
-			up := netstate.Diff(nil, []netstate.Part{{Owner: sb.Owner(), Namespace: sb.Namespace.Path, Links: []netstate.Link{{Name: "lo", Kind: netstate.Existing}}}})
-			if err := b.f.Host.Apply(ctx, up); err != nil {
-				b.f.Log.Error("start the embedded DNS server", "container", sb.ContainerID, "error", err)
-				return
-			}
-		}
 		if packets, streams := b.open(ctx, sb); packets != nil {
 			b.serve(sb, packets, streams)
 		}
@@ -106,7 +97,9 @@ func (b *box) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.Listene
 	if sb.Access.Kind != "" {
 		upstreams = b.f.hostUpstreams
 	}
-	b.sockets.Store(&sockets{packets, streams})
+	redirect := netstate.RedirectTo(netip.AddrPortFrom(resolverAddress(), dnsPort), packets.LocalAddr(), streams.Addr())
+	b.redirect.Store(&redirect)
+	b.f.Keep(core.Scope{Kind: kindRedirect, ID: sb.ID}, core.InSandbox(sb, redirect))
 	b.server.Store(resolver.Serve(datagram.New(packets), streams, resolver.Options{
 		View: b.look, Upstreams: upstreams, Forwarder: b.f.forwarder, Log: b.f.Log.With("container", sb.ContainerID),
 		Gate: b.gate, TrustedUpstreams: b.trustedServers,
@@ -125,6 +118,18 @@ func (b *box) trustedServers() []resolver.Upstream {
 		return *upstreams
 	}
 	return nil
+}
+
+// kindRedirect is that of a sandbox's scope in the core.
+const kindRedirect = "the DNS redirect of a container"
+
+// ServerAddresses returns where a sandbox's DNS server listens; zero without one.
+func (f *Feature) ServerAddresses(sandboxID string) (udp, tcp netip.AddrPort) {
+	if b := f.known(sandboxID); b != nil && b.serves() {
+		r := b.redirect.Load()
+		return netip.AddrPortFrom(r.Address.Addr(), r.UDP), netip.AddrPortFrom(r.Address.Addr(), r.TCP)
+	}
+	return udp, tcp
 }
 
 // Resume starts the DNS servers of sandboxes that an earlier process had, before the first change: programs
@@ -183,6 +188,7 @@ func (b *box) stop() bool {
 	if server == nil {
 		return false
 	}
+	b.f.Keep(core.Scope{Kind: kindRedirect, ID: b.id}, core.Kept{})
 	_ = server.Close() // the error is always nil
 	b.f.forwarder.Forget(b.id)
 	return true

@@ -48,7 +48,7 @@ func (f *Feature) containerAt(v *cnm.View, n *cnm.Network, address netip.Addr) f
 				return func(d *cnm.Destination) bool { return d.Selects(labels, ep.MemberOf()) }
 			}
 		}
-		for _, place := range f.Places(n.ID) {
+		for _, place := range f.View().Remotes(n.ID) {
 			if !place.MAC.IsZero() && slices.Contains(place.Addresses, address) {
 				return func(d *cnm.Destination) bool { return d.Selects(place.Labels, backendNames(place)) }
 			}

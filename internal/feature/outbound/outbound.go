@@ -18,7 +18,6 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -38,12 +37,8 @@ type Options struct {
 	Queue *core.Queue
 	// Sandbox returns what a sandbox needs with its endpoints.
 	Sandbox func(*cnm.View, *cnm.Sandbox) ([]netstate.Part, error)
-	// Places returns the endpoints that other hosts have in a network.
-	Places func(networkID string) map[string]*cluster.Place
 	// Exits returns the interfaces that lead out of a namespace, each with its port of a host bridge if it has one.
-	Exits func(ctx context.Context, namespace string) (map[string]string, error)
-	// Legacy returns the names of the hosts that run an earlier release.
-	Legacy   func() []string
+	Exits    func(ctx context.Context, namespace string) (map[string]string, error)
 	Firewall Firewall
 	// DNS is where the daemon serves DNS to Docker's containers; the zero Addr if it does not.
 	DNS netip.Addr
@@ -125,7 +120,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		if !p.Is.HasEgress() || p.Was.HasEgress() || p.Is.Scope != cnm.Global {
 			continue
 		}
-		if hosts := f.Legacy(); len(hosts) > 0 {
+		if hosts := v.Legacy(); len(hosts) > 0 {
 			return cnm.E("", cnm.Unsupported, fmt.Errorf("hosts %s run an earlier release, which has no egress policies; upgrade or remove them", strings.Join(hosts, ", ")))
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/linkoption"
@@ -170,7 +169,7 @@ func permits(policies []uint32, sources []netip.Addr) (out []netstate.Intent) {
 }
 
 // Elsewhere returns by which policies of a network the containers of other hosts may reach those of this one.
-func Elsewhere(n *cnm.Network, places map[string]*cluster.Place) (out []netstate.Intent) {
+func Elsewhere(n *cnm.Network, places map[string]*cnm.Remote) (out []netstate.Intent) {
 	if len(n.Policies) == 0 {
 		return nil
 	}

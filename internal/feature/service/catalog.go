@@ -22,13 +22,10 @@ type catalog struct {
 	sandboxes map[string]int
 	// holders counts those who have an address, and may keep the connections to it.
 	holders map[netip.Addr]int
-	// behind are the members behind each address of a service.
-	behind map[netip.Addr]behind
+	// groups have the backends behind each VIP; nil for those without any.
+	groups [groupCount]*group
 	// down counts the endpoints whose hosts are down. Whether they stay backends depends on all others.
 	down int
-	// version counts the changes of behind, and recent has the last ones, the latest last.
-	version int
-	recent  []difference
 }
 
 // index has ids of endpoints by their names.
@@ -47,23 +44,10 @@ func (x index) remove(name, id string) {
 	}
 }
 
-// behind is where connections to an address of a service go.
-type behind struct {
-	// members are sorted. Slots are theirs, where clients use all of them.
-	members, slots []netip.Addr
-	affinity       bool
-}
-
-// difference is what has changed between two versions of a catalog, by the addresses of services.
-type difference struct{ was, is map[netip.Addr]behind }
-
-// keptDifferences is how many changes a container may be late without being told all services again.
-const keptDifferences = 64
-
 func newCatalog() *catalog {
 	return &catalog{
 		named: make(map[string]naming.Named), called: make(index), services: make(index), within: make(map[string]string),
-		sandboxes: make(map[string]int), holders: make(map[netip.Addr]int), behind: make(map[netip.Addr]behind),
+		sandboxes: make(map[string]int), holders: make(map[netip.Addr]int),
 	}
 }
 
@@ -154,18 +138,18 @@ func (c *catalog) of(one naming.Named) index {
 }
 
 // finish computes where the services lead that the update is about. It returns the addresses that nobody has any more to whom
-// connections may go on.
-func (u *update) finish() (gone []netip.Addr) {
-	d := difference{make(map[netip.Addr]behind), make(map[netip.Addr]behind)}
-	set := func(address netip.Addr, is behind) {
-		was := u.behind[address]
-		if slices.Equal(was.members, is.members) && was.affinity == is.affinity {
+// connections may go on, and whether a VIP leads elsewhere than before.
+func (u *update) finish() (gone []netip.Addr, changed bool) {
+	drafts := make(map[int]bool)
+	set := func(vip netip.Addr, is behind) {
+		i := groupOf(vip)
+		if u.groups[i].has(vip, is) {
 			return
 		}
-		d.was[address], d.is[address] = was, is
-		if u.behind[address] = is; len(is.members) == 0 {
-			delete(u.behind, address)
+		if !drafts[i] {
+			drafts[i], u.groups[i] = true, u.groups[i].clone()
 		}
+		u.groups[i].set(vip, is)
 	}
 	seen := make(map[string]bool)
 	for name := range u.names {
@@ -184,10 +168,10 @@ func (u *update) finish() (gone []netip.Addr) {
 	for address := range u.addresses {
 		set(address, behind{})
 	}
-	if len(d.is) > 0 {
-		u.version++
-		u.recent = append(u.recent, d)
-		u.recent = u.recent[max(0, len(u.recent)-keptDifferences):]
+	for i := range drafts {
+		if len(u.groups[i].behind) == 0 {
+			u.groups[i] = nil
+		}
 	}
 	for _, address := range u.left {
 		if u.holders[address] <= 0 {
@@ -195,7 +179,7 @@ func (u *update) finish() (gone []netip.Addr) {
 			gone = append(gone, address)
 		}
 	}
-	return gone
+	return gone, len(drafts) > 0
 }
 
 // lead returns who is behind an address of a service.
@@ -213,28 +197,7 @@ func (c *catalog) lead(service naming.Named, address netip.Addr) behind {
 		}
 	}
 	slices.SortFunc(out.members, netip.Addr.Compare)
-	if !out.affinity {
-		out.slots = slots(out.members, enough(len(out.members)))
-	}
 	return out
-}
-
-// since returns what has changed since a version; false if that is not known any more.
-func (c *catalog) since(version int) (d difference, known bool) {
-	missed := c.version - version
-	if missed < 0 || missed > len(c.recent) {
-		return d, false
-	}
-	d = difference{make(map[netip.Addr]behind), make(map[netip.Addr]behind)}
-	for _, one := range c.recent[len(c.recent)-missed:] {
-		for address, was := range one.was {
-			if _, is := d.was[address]; !is {
-				d.was[address] = was
-			}
-		}
-		maps.Copy(d.is, one.is)
-	}
-	return d, true
 }
 
 // pending says what of a network is to be looked at.
@@ -260,7 +223,7 @@ func (f *Feature) with(networkID string, do func(*catalog)) {
 
 // look brings a network's catalog up to date.
 func (f *Feature) look(networkID string, due *pending) {
-	v, c := f.View(), f.catalogs[networkID]
+	v, c := f.Core.View(), f.catalogs[networkID]
 	var all []naming.Named
 	if c == nil {
 		f.hasServices(networkID, true) // what changes from now on is noted
@@ -299,9 +262,7 @@ func (f *Feature) look(networkID string, due *pending) {
 		}
 	}
 	f.noteServices(u, v, networkID)
-	before := c.version
-	gone := u.finish()
-	if c.version != before || len(gone) > 0 {
+	if gone, changed := u.finish(); changed || len(gone) > 0 {
 		f.wake(slices.Collect(maps.Keys(c.sandboxes)), gone, u.bypassed)
 	}
 	if len(c.services) == 0 {
@@ -369,6 +330,6 @@ func (f *Feature) noteServices(u *update, v *cnm.View, networkID string) {
 		}
 	}
 	if renamed { // names are withheld only where they are those of services
-		f.Renamed(networkID)
+		f.learnHealth(networkID)
 	}
 }

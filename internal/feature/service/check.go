@@ -45,7 +45,7 @@ func (f *Feature) Withheld(ep *cnm.Endpoint, name string) string {
 	if ep.Disabled && (is || ep.Service == name || ep.Task.Serves(name)) {
 		return stateOf(ep)
 	}
-	if sb := f.View().Sandbox(ep.SandboxID); sb != nil && sb.Runtime.Health != "" && (is || ep.Service == name) {
+	if sb := f.Core.View().Sandbox(ep.SandboxID); sb != nil && sb.Runtime.Health != "" && (is || ep.Service == name) {
 		return "its runtime reports it as " + sb.Runtime.Health
 	}
 	if h := f.members[member{ep.ID, name}]; check != "" && h != nil && !h.ready {
@@ -72,7 +72,7 @@ func (f *Feature) checkMembers(ctx context.Context) {
 func (f *Feature) checkDue(ctx context.Context, now time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	v := f.View()
+	v := f.Core.View()
 	for m, h := range f.members {
 		if h.checking || now.Before(h.next) {
 			continue
@@ -114,7 +114,7 @@ func (f *Feature) checkOne(ctx context.Context, ep *cnm.Endpoint, sb *cnm.Sandbo
 		return
 	case changed:
 		f.Log.Info("a service backend has changed", "service", m.service, "endpoint", ep.Name, "ready", err == nil, "check", check, "error", cause)
-		f.Renamed(ep.NetworkID)
+		f.learnHealth(ep.NetworkID)
 		f.note(ep)
 	case news:
 		f.Log.Debug("a service backend is not ready", "endpoint", ep.Name, "check", check, "error", cause)

@@ -1,19 +1,15 @@
 package service
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
-	"sync/atomic"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // client is a sandbox that has been given services.
@@ -21,13 +17,8 @@ type client struct {
 	// gone are the addresses to which it is to forget connections, and unreachable those to which it is to forget UDP flows. The
 	// feature's mu guards them.
 	gone, unreachable []netip.Addr
-	// told has the versions of the catalogs that it knows, by the ids of networks; nil if it is not known what it has. Who holds the
-	// sandbox's lock in telling may use it.
-	told map[string]int
-	// balances says that its namespace was given rules.
-	balances atomic.Bool
-	// chosen are the members that it stays with, by the addresses of services.
-	chosen map[netip.Addr]netip.Addr
+	// sticky has its copies of the groups with affinity; nil before the kernel was asked for earlier choices. Only describe uses it.
+	sticky map[*group]*netstate.BalancerGroup
 }
 
 // tellers is how many containers are told at a time. A container can make that take long by what it does to its own packet filter, and
@@ -45,7 +36,7 @@ func (f *Feature) wake(sandboxes []string, gone, unreachable []netip.Addr) {
 			f.clients[id] = c
 		}
 		c.gone, c.unreachable = append(c.gone, gone...), append(c.unreachable, unreachable...)
-		f.Queue.Add(kindClient, id)
+		f.Core.Queue.Add(kindClient, id)
 	}
 }
 
@@ -60,190 +51,95 @@ func (f *Feature) tellInTurn(ctx context.Context, sandboxID string) error {
 	return f.tell(ctx, sandboxID)
 }
 
-// tell gives a sandbox the services of its networks.
+// tell has the core keep the VIPs of a sandbox's networks in its namespace, and then deletes its flows to backends that have gone.
 func (f *Feature) tell(ctx context.Context, sandboxID string) error {
-	release, err := f.telling.Acquire(ctx, sandboxID)
-	if err != nil {
-		return err
-	}
-	defer release()
-	f.mu.Lock()
-	c := f.clients[sandboxID]
-	var forget kernel.Services
-	if c != nil {
-		forget.Gone, forget.Unreachable, c.gone, c.unreachable = c.gone, c.unreachable, nil, nil
-	}
-	f.mu.Unlock()
-	v := f.View()
-	sb := v.Sandbox(sandboxID)
-	if sb == nil {
-		f.mu.Lock()
-		delete(f.clients, sandboxID) // it was woken while it went
-		f.mu.Unlock()
-		return nil
-	}
-	if sb.NamespacePath() == "" {
-		return nil
-	}
-	if c == nil {
-		if !f.reaches(v.Members(sandboxID)) {
-			return nil // as most containers, which wait for this
+	var sb *cnm.Sandbox
+	var gone, unreachable []netip.Addr
+	err := f.Core.Keep(ctx, core.Scope{Kind: kindClient, ID: sandboxID}, func(v *cnm.View) (core.Kept, error) {
+		sb = v.Sandbox(sandboxID)
+		own := v.Members(sandboxID)
+		c := f.client(sandboxID, sb, own, &gone, &unreachable)
+		if c == nil {
+			return core.Kept{}, nil
 		}
-		c = &client{}
-		f.mu.Lock()
-		f.clients[sandboxID] = c
-		f.mu.Unlock()
+		want, err := f.describe(ctx, sb, own, c)
+		return core.InSandbox(sb, want), err
+	})
+	if err == nil && len(gone)+len(unreachable) > 0 {
+		err = f.Container.Forget(ctx, sb.NamespacePath(), gone, unreachable)
 	}
-	err = f.give(ctx, v, sb, c, forget)
-	if errors.Is(err, cnm.Conflict) { // the container has changed its own packet filter
-		c.told = nil
-		err = f.give(ctx, v, sb, c, forget)
-	}
-	if err == nil {
-		return nil
-	}
-	if c.told = nil; f.View().Sandbox(sandboxID) == nil || errors.Is(err, cnm.NotFound) {
+	if sb == nil || f.Core.View().Sandbox(sandboxID) == nil || errors.Is(err, cnm.NotFound) {
 		return nil // the container has just ended
 	}
 	return cnm.Wrap(fmt.Sprintf("container %q", sb.ContainerID), err)
 }
 
-// LacksRules reports whether a container has deleted its rules for VIPs.
-func (f *Feature) LacksRules(ctx context.Context, sb *cnm.Sandbox) (lacks bool, err error) {
-	f.mu.Lock()
-	c := f.clients[sb.ID]
-	f.mu.Unlock()
-	if c == nil || !c.balances.Load() {
-		return false, nil
-	}
-	there, err := f.Container.Balances(ctx, sb.NamespacePath())
-	return !there && err == nil, err
-}
-
-// RestoreRules writes these rules again.
-func (f *Feature) RestoreRules(ctx context.Context, sb *cnm.Sandbox) error {
-	release, err := f.telling.Acquire(ctx, sb.ID)
-	if err != nil {
-		return err
-	}
-	f.mu.Lock()
-	if c := f.clients[sb.ID]; c != nil {
-		c.told = nil
-	}
-	f.mu.Unlock()
-	release()
-	return f.tell(ctx, sb.ID)
-}
-
-// reaches reports whether one of the endpoints is in a network with services.
-func (f *Feature) reaches(own []*cnm.Endpoint) bool {
+// client returns nil for a sandbox that needs no VIPs and had none. It takes the flows that the client is to forget.
+func (f *Feature) client(id string, sb *cnm.Sandbox, own []*cnm.Endpoint, gone, unreachable *[]netip.Addr) *client {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.ContainsFunc(own, func(ep *cnm.Endpoint) bool { return f.networks[ep.NetworkID] })
-}
-
-// give writes what a sandbox does not know yet, or all that it is to have.
-func (f *Feature) give(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c *client, services kernel.Services) error {
-	own := v.Members(sb.ID)
-	services.Forwarded = sb.Access.Kind != ""
-	services.Gone = slices.DeleteFunc(slices.Clone(services.Gone), func(a netip.Addr) bool {
+	c := f.clients[id]
+	switch {
+	case sb == nil || sb.NamespacePath() == "":
+		delete(f.clients, id) // it was woken while it went, or before it had a namespace
+		return nil
+	case c == nil && !slices.ContainsFunc(own, func(ep *cnm.Endpoint) bool { return f.networks[ep.NetworkID] }):
+		return nil
+	case c == nil:
+		c = &client{}
+		f.clients[id] = c
+	}
+	*gone = slices.DeleteFunc(c.gone, func(a netip.Addr) bool {
 		return slices.ContainsFunc(own, func(ep *cnm.Endpoint) bool { return slices.Contains(core.Addresses(ep), a) })
 	})
-	if c.chosen == nil {
-		there, err := f.Container.Balanced(ctx, sb.NamespacePath())
-		if err != nil {
-			return err
-		}
-		if c.chosen = there; there == nil {
-			c.chosen = make(map[netip.Addr]netip.Addr)
-		}
-	}
-	versions, chosen := make(map[string]int), make(map[netip.Addr]netip.Addr)
+	*unreachable, c.gone, c.unreachable = c.unreachable, nil, nil
+	return c
+}
+
+// groupsOf returns those of the endpoints' networks.
+func (f *Feature) groupsOf(own []*cnm.Endpoint) (out []*group) {
 	f.looking.Lock()
-	if part, was, is := f.missed(own, c, versions); part {
-		services.Was, services.Targets = f.slotsOf(own, was, c.chosen, nil), f.slotsOf(own, is, c.chosen, chosen)
-		for address := range was {
-			delete(c.chosen, address)
-		}
-		maps.Copy(c.chosen, chosen)
-	} else {
-		services.Targets = f.slotsOf(own, is, c.chosen, chosen)
-		c.chosen = chosen
-	}
-	f.looking.Unlock()
-	if services.Was != nil && len(services.Was)+len(services.Targets)+len(services.Gone)+len(services.Unreachable) == 0 {
-		c.told = versions
-		return nil
-	}
-	if err := f.Container.Balance(ctx, sb.NamespacePath(), services); err != nil {
-		return err
-	}
-	c.told = versions
-	c.balances.Store(len(services.Targets) > 0 || services.Was != nil && c.balances.Load())
-	return nil
-}
-
-// missed returns what has changed since the client was told last, by the addresses of services; if that is not known, all that there
-// is. It notes the versions.
-func (f *Feature) missed(own []*cnm.Endpoint, c *client, versions map[string]int) (part bool, was, is map[netip.Addr]behind) {
-	was, is = make(map[netip.Addr]behind), make(map[netip.Addr]behind)
-	part = c.told != nil
+	defer f.looking.Unlock()
 	for _, ep := range own {
-		network := f.catalogs[ep.NetworkID]
-		if network == nil {
-			continue
+		if c := f.catalogs[ep.NetworkID]; c != nil {
+			out = append(out, c.groups[:]...)
 		}
-		versions[ep.NetworkID] = network.version
-		version, told := c.told[ep.NetworkID]
-		d, known := network.since(version)
-		part = part && told && known
-		maps.Copy(was, d.was)
-		maps.Copy(is, d.is)
 	}
-	if part && len(versions) == len(c.told) {
-		return true, was, is
-	}
-	clear(is)
-	for id := range versions {
-		maps.Copy(is, f.catalogs[id].behind)
-	}
-	return false, nil, is
+	return slices.DeleteFunc(out, func(g *group) bool { return g == nil })
 }
 
-// slotsOf returns the member for each slot of services, as a client has them that has chosen some members before. New choices are
-// noted; with nil for them, the choices are those that were made.
-func (f *Feature) slotsOf(own []*cnm.Endpoint, services map[netip.Addr]behind, before, now map[netip.Addr]netip.Addr) map[netip.Addr][]netip.Addr {
-	out := make(map[netip.Addr][]netip.Addr, len(services))
-	for address, b := range services {
-		switch {
-		case len(b.members) == 0:
-		case !b.affinity:
-			out[address] = b.slots
-		case now != nil:
-			now[address] = choose(own, b.members, before[address])
-			out[address] = []netip.Addr{now[address]}
-		case before[address].IsValid():
-			out[address] = []netip.Addr{before[address]}
+// describe returns a sandbox's balancers. Where a service has affinity, the client stays with the backend that it has, also from an
+// earlier process.
+func (f *Feature) describe(ctx context.Context, sb *cnm.Sandbox, own []*cnm.Endpoint, c *client) (out netstate.Balancers, err error) {
+	var observed map[netip.Addr]netip.Addr
+	groups := f.groupsOf(own)
+	if c.sticky == nil && slices.ContainsFunc(groups, (*group).sticky) {
+		if observed, err = f.Container.Balanced(ctx, sb.NamespacePath()); err != nil {
+			return out, err
 		}
 	}
-	return out
-}
-
-// choose returns the member that a client stays with: the one that it had, as long as that is there. Clients that choose anew divide
-// themselves among the members: the one whose address gives the highest hash with the client's name is chosen (Thaler and Ravishankar,
-// "Using name-based mappings to increase hit rates", 1998).
-func choose(own []*cnm.Endpoint, members []netip.Addr, before netip.Addr) (best netip.Addr) {
-	if slices.Contains(members, before) {
-		return before
-	}
-	var client, most []byte
-	for _, ep := range own {
-		client = append(client, ep.ID...)
-	}
-	for _, member := range members {
-		if sum := sha256.Sum256(append(slices.Clip(client), member.AsSlice()...)); bytes.Compare(sum[:], most) > 0 {
-			most, best = sum[:], member
+	before := func(vip netip.Addr) netip.Addr {
+		for _, g := range c.sticky {
+			if slots := g.Slots[vip]; len(slots) == 1 {
+				return slots[0]
+			}
 		}
+		return observed[vip]
 	}
-	return best
+	var sticky map[*group]*netstate.BalancerGroup
+	for _, g := range groups {
+		copied := g.shared
+		if g.sticky() {
+			if copied = c.sticky[g]; copied == nil {
+				copied = g.of(own, before)
+			}
+			if sticky == nil {
+				sticky = make(map[*group]*netstate.BalancerGroup)
+			}
+			sticky[g] = copied
+		}
+		out.Groups = append(out.Groups, copied)
+	}
+	c.sticky, out.Forwarded = sticky, sb.Access.Kind != ""
+	return out, nil
 }

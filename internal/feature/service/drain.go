@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -80,7 +81,7 @@ func (f *Feature) drain(ctx context.Context, drained *cnm.Endpoint) {
 		f.mu.Unlock()
 	}
 	f.note(drained)
-	f.Renamed(drained.NetworkID)
+	f.learnHealth(drained.NetworkID)
 	if ep := f.still(drained); ep != nil {
 		f.reset(ctx, ep) // those of clients that had not heard of the drain yet
 	}
@@ -99,7 +100,7 @@ func (f *Feature) Ended(ep *cnm.Endpoint) bool {
 
 // still returns the record of an endpoint that is drained, or nil if it is not any more, or by another request.
 func (f *Feature) still(drained *cnm.Endpoint) *cnm.Endpoint {
-	ep := f.View().Endpoint(drained.ID)
+	ep := f.Core.View().Endpoint(drained.ID)
 	if ep == nil || ep.SandboxID == "" || !ep.Disabled || !ep.DrainUntil.Equal(drained.DrainUntil) {
 		return nil
 	}
@@ -115,9 +116,24 @@ func (f *Feature) endNow(ctx context.Context, drained *cnm.Endpoint) error {
 	})
 }
 
+// Edit changes the record of an endpoint that is in a sandbox.
+func (f *Feature) Edit(ctx context.Context, ep *cnm.Endpoint, edit func(*cnm.Endpoint)) error {
+	current := f.Core.View().Endpoint(ep.ID)
+	if current == nil || current.SandboxID == "" {
+		return cnm.E("", cnm.Forbidden, errors.New("it is not attached to a container; only containers can be service backends"))
+	}
+	return f.Core.EditSandbox(ctx, current.SandboxID, func(v *cnm.View, _ *cnm.Sandbox) (*cnm.Change, error) {
+		change := &cnm.Change{}
+		if now := v.Endpoint(ep.ID); now != nil && now.SandboxID == current.SandboxID {
+			edit(change.EditEndpoint(now))
+		}
+		return change, nil
+	})
+}
+
 // reset ends the connections that others have open to an endpoint.
 func (f *Feature) reset(ctx context.Context, ep *cnm.Endpoint) {
-	sb := f.View().Sandbox(ep.SandboxID)
+	sb := f.Core.View().Sandbox(ep.SandboxID)
 	if sb == nil || sb.NamespacePath() == "" {
 		return
 	}
@@ -127,7 +143,7 @@ func (f *Feature) reset(ctx context.Context, ep *cnm.Endpoint) {
 }
 
 func (f *Feature) quietTime(networkID string) time.Duration {
-	if n := f.View().Network(networkID); n != nil && n.Scope == cnm.Global {
+	if n := f.Core.View().Network(networkID); n != nil && n.Scope == cnm.Global {
 		return quietElsewhere
 	}
 	return quietHere
@@ -136,14 +152,14 @@ func (f *Feature) quietTime(networkID string) time.Duration {
 // told reports whether all containers of this host know the services of a network as they are.
 func (f *Feature) told(networkID string) (all bool) {
 	f.with(networkID, func(c *catalog) {
-		all = c == nil || !slices.ContainsFunc(slices.Collect(maps.Keys(c.sandboxes)), func(id string) bool { return f.Queue.Busy(kindClient, id) })
+		all = c == nil || !slices.ContainsFunc(slices.Collect(maps.Keys(c.sandboxes)), func(id string) bool { return f.Core.Queue.Busy(kindClient, id) })
 	})
 	return all
 }
 
 // connections counts those that others have open to an endpoint.
 func (f *Feature) connections(ctx context.Context, ep *cnm.Endpoint) (int, error) {
-	sb := f.View().Sandbox(ep.SandboxID)
+	sb := f.Core.View().Sandbox(ep.SandboxID)
 	if sb == nil || sb.NamespacePath() == "" {
 		return 0, nil
 	}

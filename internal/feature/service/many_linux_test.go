@@ -14,17 +14,21 @@ import (
 	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// watched tells when a namespace has been given services.
+// watched tells which services have been written to a namespace.
 type watched struct {
-	kernel.Container
-	given chan kernel.Services
+	kernel.Host
+	given chan map[netip.Addr][]netip.Addr
 }
 
-func (w watched) Balance(ctx context.Context, namespace string, services kernel.Services) error {
-	err := w.Container.Balance(ctx, namespace, services)
-	w.given <- services
+func (w watched) Apply(ctx context.Context, changes netstate.Changes) error {
+	err := w.Host.Apply(ctx, changes)
+	was, _ := changes[0].Was.(netstate.Balancers)
+	if written := changes[0].Object.(netstate.Balancers).Except(was); len(written) > 0 {
+		w.given <- written
+	}
 	return err
 }
 
@@ -47,39 +51,38 @@ func BenchmarkGoalChangeAmongMany(b *testing.B) {
 
 // changeAmong returns the time of the fastest of some changes.
 func changeAmong(t testing.TB, count int) time.Duration {
-	container := watched{kerneltest.NewHost(t).Container(), make(chan kernel.Services, 16)}
-	records := cnm.NewRecords()
+	host, log := watched{kerneltest.NewHost(t), make(chan map[netip.Addr][]netip.Addr, 16)}, slog.New(slog.DiscardHandler)
+	c := core.New(host, nil, log)
 	var f *Feature
 	names := naming.New(naming.Options{
-		View: records.View, Others: func(string) []naming.Named { return nil }, Log: slog.New(slog.DiscardHandler),
+		View: c.View, Log: log,
 		Withheld: func(ep *cnm.Endpoint, name string) string { return f.Withheld(ep, name) },
 		Ended:    func(ep *cnm.Endpoint) bool { return f.Ended(ep) },
 	})
-	queue := core.NewQueue(slog.New(slog.DiscardHandler))
-	f = New(Options{View: records.View, Queue: queue, Settled: func(*cnm.Network) bool { return true }, Known: names.Known, Named: names.Named, Renamed: func(string) {}, Container: container, Log: slog.New(slog.DiscardHandler)})
-	commit := func(c *cnm.Change) {
-		records.Put(c)
-		f.Follow(t.Context(), records.View(), c)
-		c.DoLate(t.Context())
+	f = New(Options{Core: c, Settled: func(*cnm.Network) bool { return true }, Known: names.Known, Named: names.Named, Container: host.Container(), Log: log})
+	c.Use(f)
+	commit := func(change *cnm.Change) {
+		c.Learn(change)
+		change.DoLate(t.Context())
 	}
 	commit(manyServices(count, kerneltest.NewNamespace(t)))
 	ctx, cancel := context.WithCancel(t.Context())
-	wait := queue.Start(ctx)
+	wait := c.Queue.Start(ctx)
 	defer func() { cancel(); wait() }()
 	address := netip.MustParseAddr("10.0.0.1")
-	if first := <-container.given; len(first.Targets) != count || len(first.Targets[address]) == 1 {
-		t.Fatalf("the client is told %d services, the first with %d slots", len(first.Targets), len(first.Targets[address]))
+	if first := <-host.given; len(first) != count || len(first[address]) == 1 {
+		t.Fatalf("the client is told %d services, the first with %d slots", len(first), len(first[address]))
 	}
 	var took []time.Duration
 	for i := range 41 {
-		is := *records.View().Endpoint("second")
+		is := *c.View().Endpoint("second")
 		is.Disabled = i%2 == 0
 		start := time.Now()
-		commit(&cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Was: records.View().Endpoint("second"), Is: &is}}})
-		given := <-container.given
+		commit(&cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Was: c.View().Endpoint("second"), Is: &is}}})
+		given := <-host.given
 		took = append(took, time.Since(start))
-		if slots := given.Targets[address]; len(given.Targets) != 1 || (len(slots) == 1) != is.Disabled {
-			t.Fatalf("disabled %t: told %d services, the first with %d slots", is.Disabled, len(given.Targets), len(slots))
+		if slots := given[address]; len(given) != 1 || (len(slots) == 1) != is.Disabled {
+			t.Fatalf("disabled %t: told %d services, the first with %d slots", is.Disabled, len(given), len(slots))
 		}
 	}
 	return slices.Min(took)

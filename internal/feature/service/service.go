@@ -19,30 +19,23 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/naming"
-	"github.com/docker/libnetwork/internal/kernel"
-	"github.com/docker/libnetwork/internal/keylock"
+	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/undo"
 )
 
 // Options are what the feature works with.
 type Options struct {
-	View  func() *cnm.View
-	Queue *core.Queue
+	Core *core.Core
 	// Settled reports whether services can be created and deleted in a network now. Without quorum they stay as they are, so that
 	// one whose last backend restarts keeps its VIP.
 	Settled func(*cnm.Network) bool
-	// Create makes an endpoint of a draft, and Delete deletes one.
+	// Create makes an endpoint of a draft.
 	Create func(context.Context, cnm.Endpoint) error
-	Delete func(context.Context, *cnm.Endpoint) error
-	// Edit changes the record of an endpoint that is in a sandbox.
-	Edit func(ctx context.Context, ep *cnm.Endpoint, edit func(*cnm.Endpoint)) error
 	// Known returns what has names in a network, on all hosts, and Named the same for one of this host's endpoints.
-	Known func(v *cnm.View, networkID string) []naming.Named
-	Named func(v *cnm.View, ep *cnm.Endpoint) (naming.Named, bool)
-	// Renamed has all hosts look again what endpoints of a network are called: see Withheld.
-	Renamed   func(networkID string)
-	Container kernel.Container
+	Known     func(v *cnm.View, networkID string) []naming.Named
+	Named     func(v *cnm.View, ep *cnm.Endpoint) (naming.Named, bool)
+	Container sys.Container
 	Log       *slog.Logger
 }
 
@@ -50,7 +43,6 @@ type Options struct {
 type Feature struct {
 	Options
 	settling sync.Mutex    // held while services come or go
-	telling  keylock.Locks // by sandbox: what is told last must be the newest
 	places   chan struct{} // of those who tell containers
 	group    sync.WaitGroup
 
@@ -89,9 +81,9 @@ func New(options Options) *Feature {
 		due: make(map[string]*pending), networks: make(map[string]bool), served: make(map[key]string),
 		members: make(map[member]*health), clients: make(map[string]*client), ended: make(map[string]time.Time),
 	}
-	f.Queue.Handle(kindCatalog, func(_ context.Context, id string) error { f.with(id, func(*catalog) {}); return nil })
-	f.Queue.Handle(kindImplied, f.settleAll)
-	f.Queue.Handle(kindClient, f.tellInTurn)
+	f.Core.Queue.Handle(kindCatalog, func(_ context.Context, id string) error { f.with(id, func(*catalog) {}); return nil })
+	f.Core.Queue.Handle(kindImplied, f.settleAll)
+	f.Core.Queue.Handle(kindClient, f.tellInTurn)
 	return f
 }
 
@@ -156,11 +148,14 @@ func (f *Feature) isService(networkID, name string) bool {
 	return is
 }
 
-// Parts implements cnm.Feature: the host has nothing of a service.
+// Parts implements cnm.Feature. A container can stall its own nftables, so its VIPs are in no commit: see tell.
 func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
 // Follow implements cnm.Feature.
 func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
+	for _, id := range c.Learned() {
+		f.changed(id)
+	}
 	told := make(map[string]bool) // the sandboxes that are in other networks than before, or in another namespace
 	for _, p := range c.Sandboxes {
 		switch {
@@ -190,21 +185,21 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 			if ep.Service != "" {
 				c.Later(func(ctx context.Context) {
 					if f.settle(ctx, ep.NetworkID, ep.Service) != nil {
-						f.Queue.Add(kindImplied, ep.NetworkID)
+						f.Core.Queue.Add(kindImplied, ep.NetworkID)
 					}
 				})
 			}
 			f.note(ep)
 		}
 		if c.Here && p.Is == nil && p.Was.Balanced { // another host has it now, under the same id
-			f.Changed(p.Was.NetworkID)
+			f.changed(p.Was.NetworkID)
 		}
 		f.followDrain(p.Was, p.Is)
 	}
 	for id := range told {
 		c.Later(func(ctx context.Context) {
 			if f.tell(ctx, id) != nil {
-				f.Queue.Add(kindClient, id)
+				f.Core.Queue.Add(kindClient, id)
 			}
 		})
 	}
@@ -221,29 +216,34 @@ func (f *Feature) note(ep *cnm.Endpoint) {
 		f.due[ep.NetworkID] = &pending{endpoints: make(map[string]bool)}
 	}
 	f.due[ep.NetworkID].endpoints[ep.ID] = true
-	f.Queue.Add(kindCatalog, ep.NetworkID)
+	f.Core.Queue.Add(kindCatalog, ep.NetworkID)
 }
 
-// Changed has all endpoints of a network looked at again, those of other hosts too. It does not wait.
-func (f *Feature) Changed(networkID string) {
+// learnHealth has the core, and by it all hosts, learn that Withheld or Ended says something else of a network's endpoints.
+func (f *Feature) learnHealth(networkID string) {
+	f.Core.Learn(&cnm.Change{Health: []string{networkID}})
+}
+
+// changed has all endpoints of a network looked at again, those of other hosts too. It does not wait.
+func (f *Feature) changed(networkID string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.due[networkID] == nil {
 		f.due[networkID] = &pending{endpoints: make(map[string]bool)}
 	}
 	f.due[networkID].all = true
-	f.Queue.Add(kindCatalog, networkID)
-	f.Queue.Add(kindImplied, networkID)
+	f.Core.Queue.Add(kindCatalog, networkID)
+	f.Core.Queue.Add(kindImplied, networkID)
 }
 
 // settle makes the service that has members, or deletes the one that has none and came with its first.
 func (f *Feature) settle(ctx context.Context, networkID, name string) error {
-	if n := f.View().Network(networkID); n != nil && !f.Settled(n) {
+	if n := f.Core.View().Network(networkID); n != nil && !f.Settled(n) {
 		return core.ErrPending
 	}
 	f.settling.Lock()
 	defer f.settling.Unlock()
-	v, there, members := f.View(), false, false
+	v, there, members := f.Core.View(), false, false
 	var own *cnm.Endpoint
 	note := func(one naming.Named) {
 		if there, members = there || one.Service, members || !one.Service; one.Service && one.Host == "" {
@@ -271,7 +271,7 @@ func (f *Feature) settle(ctx context.Context, networkID, name string) error {
 	case members && !there:
 		err = f.Create(ctx, cnm.Endpoint{Name: name, NetworkID: networkID, Balanced: true, Implied: true})
 	case !members && own != nil && own.Implied:
-		err = f.Delete(ctx, own)
+		err = f.Core.DeleteEndpoint(ctx, own, false)
 	}
 	if errors.Is(err, cnm.Exists) {
 		f.Log.Debug("another host is creating the service", "service", name, "network", networkID, "error", err)
@@ -287,7 +287,7 @@ func (f *Feature) settle(ctx context.Context, networkID, name string) error {
 // missing.
 func (f *Feature) settleAll(ctx context.Context, networkID string) (err error) {
 	there, wanted := make(map[string]bool), make(map[string]bool)
-	all := f.View().EndpointsOf(networkID)
+	all := f.Core.View().EndpointsOf(networkID)
 	f.with(networkID, func(c *catalog) {
 		for _, ep := range all {
 			switch {
@@ -314,7 +314,7 @@ func (f *Feature) Run(ctx context.Context) {
 	f.mu.Lock()
 	f.running = ctx
 	f.mu.Unlock()
-	for _, ep := range f.View().Endpoints() {
+	for _, ep := range f.Core.View().Endpoints() {
 		f.followDrain(nil, ep)
 	}
 	f.checkMembers(ctx)

@@ -88,7 +88,7 @@ func (f *Feature) Services(ctx context.Context, networkID, id string) (out []Sta
 
 // count adds to the members of services what only this host knows of them now.
 func (f *Feature) count(ctx context.Context, services []Status) {
-	v, known := f.View(), make(map[string]*Member)
+	v, known := f.Core.View(), make(map[string]*Member)
 	for _, s := range services {
 		for i := range s.Members {
 			if m := &s.Members[i]; m.Host == "" {
@@ -121,7 +121,7 @@ func (f *Feature) count(ctx context.Context, services []Status) {
 // Member returns one of this host's endpoints as a member: Reason is empty unless it is disabled.
 func (f *Feature) Member(ctx context.Context, ep *cnm.Endpoint) Member {
 	out := Member{Until: ep.DrainUntil}
-	out.Named, _ = f.Named(f.View(), ep)
+	out.Named, _ = f.Named(f.Core.View(), ep)
 	if ep.Disabled {
 		out.Reason = stateOf(ep)
 	}

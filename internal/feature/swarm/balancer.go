@@ -6,7 +6,6 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -71,7 +70,7 @@ func (f *Feature) forget(networkID string) {
 	f.mu.Lock()
 	delete(f.balancers, networkID)
 	f.mu.Unlock()
-	f.Changed(networkID)
+	f.changed(networkID)
 }
 
 // balancerOf returns the records of a network's load balancer; nil if it has none.
@@ -85,7 +84,7 @@ func balancerOf(v *cnm.View, n *cnm.Network) (*cnm.Sandbox, *cnm.Endpoint) {
 }
 
 // balance makes the load balancer of an ingress network lead to the tasks that there are now.
-func (f *Feature) balance(ctx context.Context, n *cnm.Network, places map[string]*cluster.Place) error {
+func (f *Feature) balance(ctx context.Context, n *cnm.Network, places map[string]*cnm.Remote) error {
 	f.balancing.Lock()
 	defer f.balancing.Unlock()
 	v := f.Core.View()
@@ -108,7 +107,10 @@ func (f *Feature) balance(ctx context.Context, n *cnm.Network, places map[string
 	}
 	if sb != nil {
 		want := netstate.Mesh{Link: ep.Interface, Balancer: true, Ports: is.ports()}
-		if err := f.Container.Mesh(ctx, sb.Namespace.Path, want, is.lost(was)); err != nil {
+		if err := f.keep(ctx, sb, want); err != nil {
+			return err
+		}
+		if err := f.Container.Forget(ctx, sb.Namespace.Path, is.lost(was), nil); err != nil {
 			return err
 		}
 	}
@@ -141,7 +143,7 @@ func (f *Feature) create(ctx context.Context, v *cnm.View, n *cnm.Network) error
 }
 
 // tasksOf returns the tasks of all hosts that have published ports.
-func tasksOf(v *cnm.View, n *cnm.Network, places map[string]*cluster.Place) (out []task) {
+func tasksOf(v *cnm.View, n *cnm.Network, places map[string]*cnm.Remote) (out []task) {
 	for _, ep := range v.EndpointsOf(n.ID) {
 		if ep.SandboxID != "" {
 			out = append(out, task{ep.Task, ep.IPv4.Addr(), ep.Disabled})

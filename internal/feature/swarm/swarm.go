@@ -12,10 +12,9 @@ import (
 	"reflect"
 	"sync"
 
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/undo"
 )
@@ -25,13 +24,11 @@ type Options struct {
 	Core *core.Core
 	// Plan is that of a network's driver.
 	Plan func(*cnm.Network) cnm.Plan
-	// Places returns the endpoints that other hosts have in a network, by id; nil before they are known.
-	Places func(networkID string) map[string]*cluster.Place
 	// Attach makes a sandbox with an endpoint, of drafts.
 	Attach func(context.Context, cnm.Sandbox, cnm.Endpoint) error
 	// PortsChanged is called when Published may return something else for a network. It must not block.
 	PortsChanged func(networkID string)
-	Container    kernel.Container
+	Container    sys.Container
 	Log          *slog.Logger
 }
 
@@ -73,14 +70,22 @@ func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 			continue
 		}
 		c.Then(func(ctx context.Context) error {
-			if err := f.Container.Mesh(ctx, sb.Namespace.Path, is, nil); err != nil {
+			if c.Repair { // the namespace may be a new one
+				f.Core.Hold(core.Scope{Kind: kindRules, ID: id}, core.Kept{})
+			}
+			if err := f.keep(ctx, sb, is); err != nil {
 				return err
 			}
-			u.Push("restore the rules of a task", func(ctx context.Context) error { return f.Container.Mesh(ctx, sb.Namespace.Path, was, nil) })
+			u.Push("restore the rules of a task", func(ctx context.Context) error { return f.keep(ctx, sb, was) })
 			return nil
 		})
 	}
 	return nil
+}
+
+// keep has the core keep a sandbox's rules, as a task or as a load balancer.
+func (f *Feature) keep(ctx context.Context, sb *cnm.Sandbox, rules netstate.Mesh) error {
+	return f.Core.Keep(ctx, core.Scope{Kind: kindRules, ID: sb.ID}, func(*cnm.View) (core.Kept, error) { return core.InSandbox(sb, rules), nil })
 }
 
 // ofTask returns what a sandbox translates as a task of services.
@@ -122,15 +127,19 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 
 // Follow implements cnm.Feature.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
+	for _, id := range c.Learned() {
+		f.changed(id)
+	}
 	for _, p := range c.Endpoints {
 		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
 			if ep != nil {
-				f.Changed(ep.NetworkID)
+				f.changed(ep.NetworkID)
 			}
 		}
 	}
 	for _, p := range c.Sandboxes {
 		if c.Repair && p.Is != nil && p.Is.Ingress { // its namespace may be a new one
+			f.Core.Hold(core.Scope{Kind: kindRules, ID: p.Is.ID}, core.Kept{})
 			for _, ep := range v.Members(p.Is.ID) {
 				f.forget(ep.NetworkID)
 			}
@@ -138,22 +147,25 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 }
 
-// kind is that of a network's scope in the core's queue.
-const kind = "the swarm's services"
+// Kinds of scope in the core: that of a network, and that of a sandbox.
+const (
+	kind      = "the swarm's services"
+	kindRules = "the routing mesh of a container"
+)
 
 // Start has the core's queue follow the tasks of all hosts. Networks do not wait for each other: a container can make changes of its
 // own packet filter take long.
 func (f *Feature) Start() { f.Core.Queue.Handle(kind, f.reconcile) }
 
-// Changed has the feature look at the tasks of a network again. It does not wait.
-func (f *Feature) Changed(networkID string) {
+// changed has the feature look at the tasks of a network again. It does not wait.
+func (f *Feature) changed(networkID string) {
 	if n := f.Core.View().Network(networkID); n != nil && n.Dynamic {
 		f.Core.Queue.Add(kind, networkID)
 	}
 }
 
 func (f *Feature) reconcile(ctx context.Context, networkID string) error {
-	n, places := f.Core.View().Network(networkID), f.Places(networkID)
+	n, places := f.Core.View().Network(networkID), f.Core.View().Remotes(networkID)
 	switch {
 	case n == nil || places == nil:
 		return nil
@@ -165,7 +177,7 @@ func (f *Feature) reconcile(ctx context.Context, networkID string) error {
 
 // enlist makes tasks of this host's members of services that the swarm has, and plain members again when the swarm's own
 // tasks are gone: the managers may give the service's address away then.
-func (f *Feature) enlist(ctx context.Context, n *cnm.Network, places map[string]*cluster.Place) error {
+func (f *Feature) enlist(ctx context.Context, n *cnm.Network, places map[string]*cnm.Remote) error {
 	services := make(map[string]*cnm.Task)
 	for _, p := range places {
 		if p.Service && p.Task != nil {

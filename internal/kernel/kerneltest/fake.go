@@ -48,6 +48,7 @@ type fakeSpace struct {
 	forwards  []netstate.Forward
 	limits    []netstate.Limit
 	sysctls   map[string]string
+	tables    []netstate.Table
 }
 
 type ownedAddr struct {
@@ -140,6 +141,9 @@ func (f *Fake) apply(c netstate.Change) error {
 		return s.write(o)
 	case netstate.Intent:
 		return f.applyIntent(c, o)
+	case netstate.Table:
+		s.applyTable(o)
+		return nil
 	case netstate.Channel:
 		f.applyChannel(c.Verb, o)
 		return nil

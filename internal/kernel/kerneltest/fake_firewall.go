@@ -73,8 +73,6 @@ func (w fakeFirewall) Restore(context.Context) (int, error) {
 	return missing, nil
 }
 
-func (fakeFirewall) Forget(...netip.Addr) {}
-
 func (fakeFirewall) Clean(context.Context) error { return nil }
 
 func (w fakeFirewall) Watch(ctx context.Context, notify func()) error {
@@ -122,10 +120,7 @@ func (fakePorts) DHCP(context.Context, string, uint32) (cnm.ClientSocket, error)
 	return nil, cnm.E("ask DHCP servers", cnm.Unsupported, fmt.Errorf("a fake host has no traffic"))
 }
 
-// Ingress takes any ports: a fake host has no traffic.
-func (fakeFirewall) Ingress(context.Context, *netstate.Ingress) error { return nil }
-
-// Grant, Granted and Hold keep nothing, likewise.
+// Grant, Granted and Hold keep nothing: a fake host has no traffic.
 func (fakeFirewall) Grant(context.Context, []netstate.Grant) error     { return nil }
 func (fakeFirewall) Granted(context.Context) ([]netstate.Grant, error) { return nil, nil }
 func (fakeFirewall) Hold(context.Context, *netstate.Hold) error        { return nil }

@@ -157,39 +157,35 @@ func (c fakeContainer) Subnets(_ context.Context, namespace string) ([]netstate.
 
 // Listen listens on this machine, at a port of the kernel's choice: a fake namespace has no
 // traffic.
-func (c fakeContainer) Listen(_ context.Context, namespace string, _ netip.AddrPort) (net.PacketConn, net.Listener, error) {
+func (c fakeContainer) Listen(_ context.Context, namespace string, address netip.AddrPort) (net.PacketConn, net.Listener, error) {
 	c.f.mu.Lock()
 	defer c.f.mu.Unlock()
 	if c.f.spaces[namespace] == nil {
 		return nil, nil, cnm.E("listen", cnm.NotFound, fmt.Errorf("namespace %q: does not exist", namespace))
 	}
+	c.f.spaces[namespace].links["lo"].Down = false
 	packets, err := net.ListenPacket("udp4", "127.0.0.1:0")
 	if err != nil {
 		return nil, nil, err
 	}
 	streams, err := net.Listen("tcp4", "127.0.0.1:0")
-	return packets, streams, err
+	if err != nil {
+		return nil, nil, errors.Join(err, packets.Close())
+	}
+	c.f.spaces[namespace].applyTable(netstate.RedirectTo(address, packets.LocalAddr(), streams.Addr()))
+	return packets, streams, nil
 }
 
 // Resume takes any sockets: those of Listen are in no namespace of the fake.
-func (fakeContainer) Resume(context.Context, string, netip.AddrPort, net.PacketConn, net.Listener) error {
-	return nil
+func (c fakeContainer) Resume(ctx context.Context, namespace string, address netip.AddrPort, packets net.PacketConn, streams net.Listener) error {
+	return c.f.Apply(ctx, netstate.Changes{{Verb: netstate.Add, Namespace: namespace, Object: netstate.RedirectTo(address, packets.LocalAddr(), streams.Addr())}})
 }
-
-// Balance takes any services: a fake host has no traffic.
-func (fakeContainer) Balance(context.Context, string, kernel.Services) error { return nil }
 
 func (fakeContainer) Balanced(context.Context, string) (map[netip.Addr]netip.Addr, error) {
 	return nil, nil
 }
 
-func (fakeContainer) Redirects(context.Context, string, net.Addr, net.Addr) (bool, error) {
-	return true, nil
-}
-
-func (fakeContainer) Balances(context.Context, string) (bool, error) { return true, nil }
-
-func (fakeContainer) Mesh(context.Context, string, netstate.Mesh, []netip.Addr) error { return nil }
+func (fakeContainer) Forget(context.Context, string, []netip.Addr, []netip.Addr) error { return nil }
 
 func (fakeContainer) Connections(context.Context, string, []netip.Addr) (int, error) { return 0, nil }
 
@@ -209,19 +205,3 @@ func (c fakeContainer) HasIPv6(_ context.Context, namespace string) (bool, error
 	s := c.f.spaces[namespace]
 	return s != nil && !s.links["lo"].Down, nil
 }
-
-// Gateways implements kernel.Host.
-func (*Fake) Gateways() kernel.Gateways { return fakeGateways{} }
-
-// fakeGateways has no traffic to forward.
-type fakeGateways struct{}
-
-func (fakeGateways) Set(context.Context, string, netstate.Gateway) error { return nil }
-
-func (fakeGateways) Present(context.Context, string, string) (bool, error) { return true, nil }
-
-func (fakeGateways) Do(string, func() error) error {
-	return cnm.E("", cnm.Unsupported, errors.New("a fake host has no sockets"))
-}
-
-func (fakeGateways) SplitDNS(context.Context, string, netip.Addr, []string) error { return nil }

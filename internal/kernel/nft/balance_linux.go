@@ -91,9 +91,9 @@ func otherwise(err error) error {
 func (b Balance) replace(conn *nftables.Conn) (fresh []netip.Addr, err error) {
 	table := &nftables.Table{Name: b.Table, Family: tableFamily}
 	all := slottedMaps(table)
-	there, err := hasChain(unix.NFPROTO_INET, b.Table, chainBalance)
+	there, err := b.Present()
 	if err != nil {
-		return nil, errno.Wrap("nftables: look for services", err)
+		return nil, err
 	}
 	if !there {
 		if len(b.Targets) == 0 {
@@ -113,12 +113,6 @@ func (b Balance) replace(conn *nftables.Conn) (fresh []netip.Addr, err error) {
 		}
 	}
 	return slices.Collect(maps.Keys(unknown)), errno.Wrap("nftables: services", conn.Flush())
-}
-
-// Present reports whether the namespace of the calling thread has the table.
-func (b Balance) Present() (bool, error) {
-	there, err := hasChain(unix.NFPROTO_INET, b.Table, chainBalance)
-	return there, errno.Wrap("nftables: look for services", err)
 }
 
 // Single returns the services of the calling thread's namespace that lead to one address only, with that.

@@ -33,12 +33,6 @@ func Gateway(want netstate.Gateway) (closeSocket func() error, err error) {
 	return opened.conn.CloseLasting, nil
 }
 
-// HasGateway reports whether the namespace of the calling thread has the gateway table.
-func HasGateway() (bool, error) {
-	there, err := hasChain(unix.NFPROTO_INET, gatewayTable, chainGateway)
-	return there, errno.Wrap("nftables: look for the gateway", err)
-}
-
 func gatewayLayout(want netstate.Gateway) layout {
 	by := func(link expr.MetaKey) match { return all(meta(link, register1), equals(linkName(want.Link)...)) }
 	fromClient, v4 := by(expr.MetaKeyIIFNAME), families()[0]

@@ -57,6 +57,17 @@ func (i *Ingress) Apply(want *netstate.Ingress, check bool) (made bool, closeSoc
 	return made, closeSocket, err
 }
 
+// Forget has the next Apply create the table anew.
+func (i *Ingress) Forget() { i.made = [2]madeIngress{} }
+
+func (i *Ingress) layout(f family, want *netstate.Ingress) ingressLayout {
+	l := newIngressLayout(f, i.Table, want)
+	if !i.noZones {
+		l.chains = append(l.chains, l.returning())
+	}
+	return l
+}
+
 func (i *Ingress) applyFamilies(want *netstate.Ingress, check bool) (made bool, closeSocket func() error, err error) {
 	opened, err := dial(Options{})
 	if err != nil {
@@ -87,10 +98,7 @@ func (i *Ingress) apply(opened socket, f family, state *madeIngress, want *netst
 		conn.DelTable(table)
 		return false, conn.Flush()
 	}
-	l := newIngressLayout(f, i.Table, want)
-	if !i.noZones {
-		l.chains = append(l.chains, l.returning())
-	}
+	l := i.layout(f, want)
 	sets := make(map[string]*nftables.Set)
 	for id, shape := range l.shapes {
 		sets[shape.name] = shape.set(l.table, uint32(id+1))

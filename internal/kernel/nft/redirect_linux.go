@@ -36,7 +36,7 @@ type Redirect struct {
 // namespace than the first. There the connections are tracked and translated.
 func (r Redirect) Apply() (closeSocket func() error, err error) {
 	chain := r.chain()
-	if there, err := hasChain(unix.NFPROTO_IPV4, r.Table, chain); there || err != nil {
+	if there, err := hasRules(unix.NFPROTO_IPV4, r.Table, chain); there || err != nil {
 		return nil, errno.Wrap("nftables: look for a redirect", err)
 	}
 	closeSocket, err = r.make(chain, nftables.ChainTypeFilter, nftables.ChainPriorityRaw, r.rules())
@@ -51,7 +51,7 @@ func (r Redirect) chain() string { return fmt.Sprintf("udp-%d-tcp-%d", r.UDP, r.
 
 // Present reports whether the namespace of the calling thread has the redirect.
 func (r Redirect) Present() (bool, error) {
-	there, err := hasChain(unix.NFPROTO_IPV4, r.Table, r.chain())
+	there, err := hasRules(unix.NFPROTO_IPV4, r.Table, r.chain())
 	return there, errno.Wrap("nftables: look for a redirect", err)
 }
 

@@ -14,22 +14,27 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/wireguard"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/internal/kernel/wireguard"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
 func TestMain(m *testing.M) { kerneltest.Main(m) }
 
-func peer(t *testing.T, endpoint string) cluster.Peer {
+func newKey(t *testing.T) (netstate.Secret, netstate.PublicKey) {
 	t.Helper()
-	key, err := cluster.NewPrivateKey()
+	key, err := wgtypes.GeneratePrivateKey()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return cluster.Peer{Key: key.Public(), Endpoint: netip.MustParseAddrPort(endpoint)}
+	return netstate.Secret(key[:]), netstate.PublicKey(key.PublicKey())
+}
+
+func peer(t *testing.T, endpoint string) netstate.WireGuardPeer {
+	t.Helper()
+	_, key := newKey(t)
+	return netstate.WireGuardPeer{Name: endpoint, Key: key, Sources: []netip.Addr{key.Address()}, Endpoint: netip.MustParseAddrPort(endpoint)}
 }
 
 // TestSet: a link gets what it is to have, and what it has already is left alone.
@@ -52,34 +57,31 @@ func TestSet(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close() //nolint:errcheck // nothing is open any more
-	key, err := cluster.NewPrivateKey()
-	if err != nil {
-		t.Fatal(err)
-	}
-	encrypter := wireguard.New(host.Ports())
+	key, _ := newKey(t)
+	encrypter := wireguard.New(host.Ports().Do)
 	one, two, three := peer(t, "192.0.2.1:7"), peer(t, "192.0.2.2:7"), peer(t, "[2001:db8::3]:7")
-	set := func(peers ...cluster.Peer) *wgtypes.Device {
+	set := func(peers ...netstate.WireGuardPeer) *wgtypes.Device {
 		t.Helper()
-		if err := encrypter.Set(t.Context(), cluster.Encryption{Link: "wg-1", Key: key, Port: 4787, Peers: peers}); err != nil {
+		if err := encrypter.Set(t.Context(), netstate.Encryption{Link: "wg-1", Key: key, Port: 4787, Peers: peers}); err != nil {
 			t.Fatal(err)
 		}
 		device, err := client.Device("wg-1")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if device.PrivateKey != wgtypes.Key(key) || device.ListenPort != 4787 || len(device.Peers) != len(peers) {
+		if device.PrivateKey != wgtypes.Key([]byte(key)) || device.ListenPort != 4787 || len(device.Peers) != len(peers) {
 			t.Errorf("the link has another key, or port %d and %d peers", device.ListenPort, len(device.Peers))
 		}
 		return device
 	}
-	endpoints := func(device *wgtypes.Device) map[cluster.PublicKey]string {
-		out := make(map[cluster.PublicKey]string)
+	endpoints := func(device *wgtypes.Device) map[netstate.PublicKey]string {
+		out := make(map[netstate.PublicKey]string)
 		for _, p := range device.Peers {
-			own := cluster.PublicKey(p.PublicKey).Address().String() + "/128"
+			own := netstate.PublicKey(p.PublicKey).Address().String() + "/128"
 			if len(p.AllowedIPs) != 1 || p.AllowedIPs[0].String() != own {
 				t.Errorf("a peer may send from %v, want %s", p.AllowedIPs, own)
 			}
-			out[cluster.PublicKey(p.PublicKey)] = p.Endpoint.String()
+			out[netstate.PublicKey(p.PublicKey)] = p.Endpoint.String()
 		}
 		return out
 	}
@@ -92,8 +94,15 @@ func TestSet(t *testing.T) {
 	if err := client.ConfigureDevice("wg-1", wgtypes.Config{Peers: []wgtypes.PeerConfig{intruder, moved}}); err != nil {
 		t.Fatal(err)
 	}
+	wanted := netstate.Encryption{Link: "wg-1", Key: key, Port: 4787, Peers: []netstate.WireGuardPeer{one, three}}
+	if got, err := encrypter.Compare(t.Context(), wanted); got != `peer "[2001:db8::3]:7", unknown peers` {
+		t.Errorf("the differences are %q: %v", got, err)
+	}
 	if got := endpoints(set(one, three)); got[one.Key] != "198.51.100.1:8" || got[three.Key] != "[2001:db8::3]:7" {
 		t.Errorf("endpoints %v", got)
+	}
+	if got, err := encrypter.Compare(t.Context(), wanted); got != "" || err != nil {
+		t.Errorf("the differences are %q: %v", got, err)
 	}
 	one.Endpoint = netip.MustParseAddrPort("192.0.2.77:7")
 	if got := endpoints(set(one)); got[one.Key] != "192.0.2.77:7" {
@@ -103,13 +112,13 @@ func TestSet(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := encrypter.Set(t.Context(), cluster.Encryption{Link: "wg-1", Key: key, Port: 4790}); !errors.Is(err, cnm.Exists) {
+	if err := encrypter.Set(t.Context(), netstate.Encryption{Link: "wg-1", Key: key, Port: 4790}); !errors.Is(err, cnm.Exists) {
 		t.Errorf("a port that is taken: %v", err)
 	}
 	if err := taken.Close(); err != nil {
 		t.Error(err)
 	}
-	if err := encrypter.Set(t.Context(), cluster.Encryption{Link: "wg-2"}); !errors.Is(err, cnm.NotFound) {
+	if err := encrypter.Set(t.Context(), netstate.Encryption{Link: "wg-2"}); !errors.Is(err, cnm.NotFound) {
 		t.Errorf("a link that is not there: %v", err)
 	}
 }
@@ -126,10 +135,10 @@ func TestSilence(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer listener.Close() //nolint:errcheck // nothing was sent
-	encrypter := wireguard.New(host.Ports())
+	encrypter := wireguard.New(host.Ports().Do)
 	for range 3 {
 		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		if err := encrypter.Set(ctx, cluster.Encryption{Link: "wg-3"}); !errors.Is(err, cnm.Timeout) {
+		if err := encrypter.Set(ctx, netstate.Encryption{Link: "wg-3"}); !errors.Is(err, cnm.Timeout) {
 			t.Errorf("error %v, want a time-out", err)
 		}
 		cancel()

@@ -20,8 +20,8 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl"
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 const (
@@ -33,25 +33,25 @@ const (
 	keepaliveTime = 20 * time.Second
 )
 
-// Encrypter implements cluster.Encrypter. New makes one.
+// Encrypter implements kernel.WireGuard. New makes one.
 type Encrypter struct {
-	sockets cluster.Sockets
+	inside func(func() error) error
 
 	mu sync.Mutex // guards what follows
 	// busy has room for one call for each link. The others wait: a program that hangs would gather them.
 	busy map[string]chan struct{}
 	// sent are the endpoints that peers of a link were given last. WireGuard replaces one by the address that the
 	// peer really sends from, and that is to stay.
-	sent map[string]map[cluster.PublicKey]netip.AddrPort
+	sent map[string]map[netstate.PublicKey]netip.AddrPort
 }
 
-// New returns an encrypter for links of the host that the sockets are of.
-func New(sockets cluster.Sockets) *Encrypter {
-	return &Encrypter{sockets: sockets, busy: make(map[string]chan struct{}), sent: make(map[string]map[cluster.PublicKey]netip.AddrPort)}
+// New returns an encrypter for the links of a namespace. Inside runs a function on a thread there.
+func New(inside func(func() error) error) *Encrypter {
+	return &Encrypter{inside: inside, busy: make(map[string]chan struct{}), sent: make(map[string]map[netstate.PublicKey]netip.AddrPort)}
 }
 
-// Set implements cluster.Encrypter.
-func (e *Encrypter) Set(ctx context.Context, want cluster.Encryption) error {
+// Set implements kernel.WireGuard.
+func (e *Encrypter) Set(ctx context.Context, want netstate.Encryption) error {
 	return e.ask(ctx, want.Link, func(client *wgctrl.Client, there *wgtypes.Device) error {
 		e.mu.Lock()
 		sent := e.sent[want.Link]
@@ -63,7 +63,7 @@ func (e *Encrypter) Set(ctx context.Context, want cluster.Encryption) error {
 				return err
 			}
 		}
-		sent = make(map[cluster.PublicKey]netip.AddrPort)
+		sent = make(map[netstate.PublicKey]netip.AddrPort)
 		for _, p := range want.Peers {
 			sent[p.Key] = p.Endpoint
 		}
@@ -74,15 +74,54 @@ func (e *Encrypter) Set(ctx context.Context, want cluster.Encryption) error {
 	})
 }
 
-// Steer implements cluster.Encrypter. It decides in the caller's goroutine, which a link that hangs does not outlast.
-func (e *Encrypter) Steer(ctx context.Context, link string, decide func(cluster.PublicKey, cluster.Session) cluster.Course) error {
+// Compare implements kernel.WireGuard. Endpoints and keepalives do not count, since they change with the path.
+func (e *Encrypter) Compare(ctx context.Context, want netstate.Encryption) (string, error) {
+	answer := make(chan string, 1)
+	err := e.ask(ctx, want.Link, func(_ *wgctrl.Client, there *wgtypes.Device) error {
+		answer <- compare(there, want)
+		return nil
+	})
+	if err != nil {
+		return "", err
+	}
+	return <-answer, nil
+}
+
+func compare(there *wgtypes.Device, want netstate.Encryption) string {
+	var differs []string
+	if there.PrivateKey != privateKey(want) || there.ListenPort != int(want.Port) {
+		differs = append(differs, "key or port")
+	}
+	allowed := make(map[netstate.PublicKey][]net.IPNet)
+	for _, p := range there.Peers {
+		allowed[netstate.PublicKey(p.PublicKey)] = p.AllowedIPs
+	}
+	for _, p := range want.Peers {
+		if !sameIPs(allowed[p.Key], allowedIPs(p)) {
+			differs = append(differs, fmt.Sprintf("peer %q", p.Name))
+		}
+		delete(allowed, p.Key)
+	}
+	if len(allowed) > 0 {
+		differs = append(differs, "unknown peers")
+	}
+	return strings.Join(differs, ", ")
+}
+
+func privateKey(e netstate.Encryption) (key wgtypes.Key) {
+	copy(key[:], e.Key)
+	return key
+}
+
+// Steer implements kernel.WireGuard. It decides in the caller's goroutine, which a link that hangs does not outlast.
+func (e *Encrypter) Steer(ctx context.Context, link string, decide func(netstate.PublicKey, netstate.Session) netstate.Course) error {
 	peers, err := ofPeers(ctx, e, link, func(p *wgtypes.Peer) *wgtypes.Peer { return p })
 	if err != nil {
 		return err
 	}
-	courses := make(map[cluster.PublicKey]cluster.Course)
+	courses := make(map[netstate.PublicKey]netstate.Course)
 	for key, p := range peers {
-		session := cluster.Session{Met: met(p)}
+		session := netstate.Session{Met: met(p)}
 		if p.Endpoint != nil {
 			session.Endpoint = netip.AddrPortFrom(p.Endpoint.AddrPort().Addr().Unmap(), p.Endpoint.AddrPort().Port())
 		}
@@ -100,7 +139,7 @@ func (e *Encrypter) Steer(ctx context.Context, link string, decide func(cluster.
 	return e.ask(ctx, link, func(client *wgctrl.Client, there *wgtypes.Device) error {
 		var change wgtypes.Config
 		for _, p := range there.Peers { // one that was removed meanwhile must not come back
-			course, changes := courses[cluster.PublicKey(p.PublicKey)]
+			course, changes := courses[netstate.PublicKey(p.PublicKey)]
 			if !changes {
 				continue
 			}
@@ -119,23 +158,23 @@ func (e *Encrypter) Steer(ctx context.Context, link string, decide func(cluster.
 
 func met(p *wgtypes.Peer) bool { return !p.LastHandshakeTime.IsZero() }
 
-// Met implements cluster.Encrypter.
-func (e *Encrypter) Met(ctx context.Context, link string) (map[cluster.PublicKey]time.Time, error) {
+// Met implements kernel.WireGuard.
+func (e *Encrypter) Met(ctx context.Context, link string) (map[netstate.PublicKey]time.Time, error) {
 	return ofPeers(ctx, e, link, func(p *wgtypes.Peer) time.Time { return p.LastHandshakeTime })
 }
 
-// Received implements cluster.Encrypter.
-func (e *Encrypter) Received(ctx context.Context, link string) (map[cluster.PublicKey]int64, error) {
+// Received implements kernel.WireGuard.
+func (e *Encrypter) Received(ctx context.Context, link string) (map[netstate.PublicKey]int64, error) {
 	return ofPeers(ctx, e, link, func(p *wgtypes.Peer) int64 { return p.ReceiveBytes })
 }
 
 // ofPeers returns something of each peer of a link.
-func ofPeers[T any](ctx context.Context, e *Encrypter, link string, what func(*wgtypes.Peer) T) (map[cluster.PublicKey]T, error) {
-	answer := make(chan map[cluster.PublicKey]T, 1)
+func ofPeers[T any](ctx context.Context, e *Encrypter, link string, what func(*wgtypes.Peer) T) (map[netstate.PublicKey]T, error) {
+	answer := make(chan map[netstate.PublicKey]T, 1)
 	err := e.ask(ctx, link, func(_ *wgctrl.Client, there *wgtypes.Device) error {
-		out := make(map[cluster.PublicKey]T)
+		out := make(map[netstate.PublicKey]T)
 		for i := range there.Peers {
-			out[cluster.PublicKey(there.Peers[i].PublicKey)] = what(&there.Peers[i])
+			out[netstate.PublicKey(there.Peers[i].PublicKey)] = what(&there.Peers[i])
 		}
 		answer <- out
 		return nil
@@ -189,7 +228,7 @@ func portTaken(err error) bool {
 func (e *Encrypter) connect(link string, question func(*wgctrl.Client, *wgtypes.Device) error) error {
 	var client *wgctrl.Client
 	// A socket stays in the namespace that it was opened in.
-	if err := e.sockets.Do(func() (err error) { client, err = wgctrl.New(); return err }); err != nil {
+	if err := e.inside(func() (err error) { client, err = wgctrl.New(); return err }); err != nil {
 		return err
 	}
 	defer client.Close() //nolint:errcheck // what was written has been answered
@@ -201,16 +240,16 @@ func (e *Encrypter) connect(link string, question func(*wgctrl.Client, *wgtypes.
 }
 
 // difference returns what leads from what a link has to what it is to have.
-func difference(there *wgtypes.Device, want cluster.Encryption, sent map[cluster.PublicKey]netip.AddrPort) (change wgtypes.Config, differs bool) {
-	if key := wgtypes.Key(want.Key); there.PrivateKey != key {
+func difference(there *wgtypes.Device, want netstate.Encryption, sent map[netstate.PublicKey]netip.AddrPort) (change wgtypes.Config, differs bool) {
+	if key := privateKey(want); there.PrivateKey != key {
 		change.PrivateKey, differs = &key, true
 	}
 	if port := int(want.Port); there.ListenPort != port {
 		change.ListenPort, differs = &port, true
 	}
-	known := make(map[cluster.PublicKey]wgtypes.Peer)
+	known := make(map[netstate.PublicKey]wgtypes.Peer)
 	for _, p := range there.Peers {
-		known[cluster.PublicKey(p.PublicKey)] = p
+		known[netstate.PublicKey(p.PublicKey)] = p
 	}
 	for _, p := range want.Peers {
 		have, is := known[p.Key]
@@ -224,7 +263,7 @@ func difference(there *wgtypes.Device, want cluster.Encryption, sent map[cluster
 		if allowed := allowedIPs(p); !is || !sameIPs(have.AllowedIPs, allowed) {
 			config.ReplaceAllowedIPs, config.AllowedIPs = true, allowed
 		}
-		if !p.Client4.IsValid() && (!is || have.Endpoint == nil || !p.Steered && outdated(have.Endpoint, sent[p.Key], p.Endpoint)) {
+		if p.Endpoint.IsValid() && (!is || have.Endpoint == nil || !p.Steered && outdated(have.Endpoint, sent[p.Key], p.Endpoint)) {
 			config.Endpoint = net.UDPAddrFromAddrPort(p.Endpoint)
 		}
 		if interval := keepalive(p, have.PersistentKeepaliveInterval); have.PersistentKeepaliveInterval != interval {
@@ -234,18 +273,14 @@ func difference(there *wgtypes.Device, want cluster.Encryption, sent map[cluster
 			change.Peers = append(change.Peers, config)
 		}
 	}
-	for _, key := range slices.SortedFunc(maps.Keys(known), func(a, b cluster.PublicKey) int { return slices.Compare(a[:], b[:]) }) {
+	for _, key := range slices.SortedFunc(maps.Keys(known), func(a, b netstate.PublicKey) int { return slices.Compare(a[:], b[:]) }) {
 		change.Peers = append(change.Peers, wgtypes.PeerConfig{PublicKey: wgtypes.Key(key), Remove: true})
 	}
 	return change, differs || len(change.Peers) > 0
 }
 
-func allowedIPs(p cluster.Peer) (out []net.IPNet) {
-	addresses := []netip.Addr{p.Client4, p.Client6}
-	if !p.Client4.IsValid() {
-		addresses = []netip.Addr{p.Key.Address()}
-	}
-	for _, own := range addresses {
+func allowedIPs(p netstate.WireGuardPeer) (out []net.IPNet) {
+	for _, own := range p.Sources {
 		out = append(out, net.IPNet{IP: own.AsSlice(), Mask: net.CIDRMask(own.BitLen(), own.BitLen())})
 	}
 	return out
@@ -258,7 +293,7 @@ func sameIPs(have, want []net.IPNet) bool {
 }
 
 // keepalive returns the interval that a peer is to have. Steer begins that of a steered peer, once it has a path.
-func keepalive(p cluster.Peer, have time.Duration) time.Duration {
+func keepalive(p netstate.WireGuardPeer, have time.Duration) time.Duration {
 	switch {
 	case p.Greet:
 		return greetTime

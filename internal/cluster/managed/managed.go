@@ -1,0 +1,178 @@
+// Package managed makes a host part of a cluster that has managers of its own, such as a Docker Swarm. Another program tells of it.
+package managed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/node"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/drivers/overlay"
+	"github.com/docker/libnetwork/internal/plugin"
+	"github.com/docker/libnetwork/internal/plugin/protocol"
+)
+
+// Networks are the operations that a Cluster needs.
+type Networks interface {
+	CreateNetwork(context.Context, cnm.Network) (*cnm.Network, error)
+	DeleteNetwork(context.Context, *cnm.Network) error
+	DeleteEndpoint(ctx context.Context, ep *cnm.Endpoint, force bool) error
+}
+
+// Cluster is this host's part in such a cluster.
+type Cluster struct {
+	Node     *node.Node
+	View     func() *cnm.View
+	Networks Networks
+	Plugins  *plugin.Registry
+	// SetChannelKeys gives the keys that networks are encrypted with.
+	SetChannelKeys func([]cluster.Key) error
+
+	// config is nil unless the host has joined; changing is held to change it.
+	config   atomic.Pointer[Config]
+	changing sync.Mutex
+}
+
+// Joined reports whether Join has made this host part of a cluster.
+func (c *Cluster) Joined() bool { return c.config.Load() != nil }
+
+// Join makes this host part of a cluster of which another program tells, and may be called again at any time: what is as before
+// stays as it is. Containers go on when that program ends.
+func (c *Cluster) Join(ctx context.Context, m Config) (err error) {
+	defer func() { err = cnm.Wrap("join a managed cluster", err) }()
+	if err := m.check(); err != nil {
+		return err
+	}
+	if c.Node.Table != nil {
+		return cnm.E("", cnm.Forbidden, errors.New("this host already uses a cluster store; leave that cluster first: dnet cluster leave"))
+	}
+	c.changing.Lock()
+	defer c.changing.Unlock()
+	was := c.config.Load()
+	if was != nil && was.equal(&m) {
+		return c.matchIngress(ctx, m.Ingress)
+	}
+	if was == nil || !sameKeys(was.Keys, m.Keys) {
+		if err := c.Node.SetKeys(m.Keys); err != nil {
+			return err
+		}
+	}
+	if was == nil || !sameKeys(was.NetworkKeys, m.NetworkKeys) {
+		if err := c.SetChannelKeys(m.NetworkKeys); err != nil {
+			return err
+		}
+	}
+	overlay.SetClusterPort(m.Port)
+	if was != nil && was.Address != m.Address {
+		c.Node.SetProvider(nil) // sockets are at the old address
+		c.Node.WaitStopped()
+	}
+	if was == nil || was.Address != m.Address || !slices.Equal(was.Managers, m.Managers) {
+		c.Node.SetProvider(provider{&m})
+	}
+	c.config.Store(&m)
+	return c.matchIngress(ctx, m.Ingress)
+}
+
+// matchIngress makes this host's copy of the ingress network, and deletes one that the cluster does not have any more.
+func (c *Cluster) matchIngress(ctx context.Context, want *Ingress) error {
+	for _, n := range c.View().Networks() {
+		if n.Ingress && (want == nil || n.ID != want.ID || n.BalancerIP != want.Address.Addr()) {
+			if err := c.Networks.DeleteNetwork(ctx, n); err != nil {
+				return err
+			}
+		}
+	}
+	if want == nil || c.View().Network(want.ID) != nil {
+		return nil
+	}
+	_, err := c.Networks.CreateNetwork(ctx, cnm.Network{
+		ID: want.ID, Name: want.Name, Driver: "overlay", Dynamic: true, EnableIPv4: true, Options: want.Options,
+		Ingress: true, BalancerIP: want.Address.Addr(), IPAM: cnm.IPAMConfig{IPv4: []cnm.PoolConfig{{Pool: want.Address.Masked()}}},
+	})
+	return cnm.Wrap("containers can use its networks, but this host does not publish the ports of its services", err)
+}
+
+// Leave takes this host out of that cluster, and deletes its copies of the cluster's networks. It is refused while containers are
+// there, unless force is true: then they lose their connection.
+func (c *Cluster) Leave(ctx context.Context, force bool) (err error) {
+	defer func() { err = cnm.Wrap("leave the managed cluster", err) }()
+	c.changing.Lock()
+	defer c.changing.Unlock()
+	v := c.View()
+	var networks []*cnm.Network
+	for _, n := range v.Networks() {
+		if !n.Dynamic || n.Ingress {
+			continue
+		}
+		networks = append(networks, n)
+		if endpoints := v.EndpointsOf(n.ID); len(endpoints) > 0 && !force {
+			return cnm.E("", cnm.Forbidden, fmt.Errorf("%d endpoints are on network %q, such as %q; delete them first, or use --force", len(endpoints), n.Name, endpoints[0].Name))
+		}
+	}
+	for _, n := range networks {
+		for _, ep := range v.EndpointsOf(n.ID) {
+			if err := c.Networks.DeleteEndpoint(ctx, ep, true); err != nil && !errors.Is(err, cnm.NotFound) {
+				return err
+			}
+		}
+		if err := c.Networks.DeleteNetwork(ctx, n); err != nil && !errors.Is(err, cnm.NotFound) {
+			return err
+		}
+	}
+	if err := c.matchIngress(ctx, nil); err != nil {
+		return err
+	}
+	c.config.Store(nil)
+	c.Node.SetProvider(nil)
+	c.Node.WaitStopped()
+	return nil
+}
+
+// Network has this host know a network of the manager's cluster, by its name or id. NotFound means that there is none, or
+// no such cluster.
+func (c *Cluster) Network(ctx context.Context, name string) (*cnm.Network, error) {
+	managed := c.config.Load()
+	if managed == nil {
+		return nil, cnm.E("", cnm.NotFound, errors.New("this host is not in a managed cluster"))
+	}
+	ctx, cancel := context.WithTimeout(ctx, findTime)
+	defer cancel()
+	program, err := c.Plugins.Get(ctx, managed.Plugin, protocol.ClusterManager)
+	if err != nil {
+		return nil, err
+	}
+	var found protocol.FindNetworkReply
+	if err := program.Repeat(ctx, protocol.FindNetwork, protocol.FindNetworkRequest{Name: name}, &found); err != nil {
+		return nil, err
+	}
+	if found.ID == "" {
+		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("the cluster manager reports %.300q", found.Reason))
+	}
+	draft := cnm.Network{
+		ID: found.ID, Name: found.Name, Driver: "overlay", Dynamic: true, EnableIPv4: true, Attachable: true, Internal: found.Internal, Options: found.Options,
+		IPAM: cnm.IPAMConfig{Driver: managed.Plugin, AddressSpace: managed.Plugin, Options: map[string]string{"network": found.ID}},
+	}
+	for _, text := range found.Subnets {
+		prefix, err := netip.ParsePrefix(text)
+		if err != nil {
+			return nil, cnm.E("", cnm.Internal, fmt.Errorf("plugin %q: subnet %.60q of network %q: want one in CIDR form", managed.Plugin, text, name))
+		}
+		draft.IPAM.IPv4 = append(draft.IPAM.IPv4, cnm.PoolConfig{Pool: prefix})
+	}
+	n, err := c.Networks.CreateNetwork(ctx, draft)
+	if there := c.View().Network(found.ID); err != nil && there != nil {
+		return there, nil // another request was first
+	}
+	return n, err
+}
+
+// findTime is how long the manager of a cluster may take to find a network.
+const findTime = 15 * time.Second

@@ -1,0 +1,114 @@
+package address
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/ipams/builtin"
+)
+
+// SubnetUse is the state of a subnet's addresses.
+type SubnetUse struct {
+	Pool netip.Prefix
+	// Range, if valid, is the part of the pool that automatic addresses come from.
+	Range   netip.Prefix
+	Gateway netip.Addr
+	// Holders are sorted by address.
+	Holders []Holder
+	// Available counts the addresses that an endpoint can still get without asking for one. The
+	// largest uint64 stands for that or more; Known is false if the address manager does not tell.
+	Available uint64
+	Known     bool
+}
+
+// Holder is what holds an address.
+type Holder struct {
+	Address netip.Addr
+	// Kind is "gateway", "auxiliary" or "endpoint".
+	Kind string
+	// Name is that of the endpoint, or of the auxiliary address; ID is the endpoint's.
+	Name, ID string
+	// Container is the id of the container whose sandbox the endpoint is in, if it is on this host.
+	Container string
+	// Host is the id of another host's engine that has the endpoint; empty for this one's.
+	Host string
+}
+
+// poolStatus is what an address manager may tell of its pools.
+type poolStatus interface {
+	Status(poolID string) (builtin.Status, error)
+}
+
+// Use returns the state of a network's addresses, one entry for each subnet, IPv4 first.
+func (f *Feature) Use(n *cnm.Network) ([]SubnetUse, error) {
+	v := f.View()
+	manager, _, err := f.Manager(n.IPAM.Driver)
+	if err != nil {
+		return nil, err
+	}
+	teller, tells := manager.(poolStatus)
+	tells = tells && !f.Shared(n) // the store that hosts share is not asked for this
+	holders := endpointHolders(v, n)
+	var out []SubnetUse
+	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
+		use := SubnetUse{Pool: subnet.Pool.Prefix, Gateway: subnet.Gateway.Addr()}
+		for _, conf := range slices.Concat(n.IPAM.IPv4, n.IPAM.IPv6) {
+			if conf.Pool == use.Pool {
+				use.Range = conf.SubPool
+			}
+		}
+		if use.Gateway.IsValid() {
+			use.Holders = append(use.Holders, Holder{Address: use.Gateway, Kind: "gateway"})
+		}
+		for name, address := range subnet.Aux {
+			use.Holders = append(use.Holders, Holder{Address: address, Kind: "auxiliary", Name: name})
+		}
+		use.Holders = append(use.Holders, holders[subnet.Pool.ID]...)
+		use.Holders = append(use.Holders, holdersElsewhere(v, n, use.Pool)...)
+		slices.SortFunc(use.Holders, func(a, b Holder) int {
+			return cmp.Or(a.Address.Compare(b.Address), strings.Compare(a.Kind, b.Kind), strings.Compare(a.Name, b.Name))
+		})
+		if tells {
+			status, err := teller.Status(subnet.Pool.ID)
+			if err != nil {
+				return nil, err
+			}
+			use.Available, use.Known = status.Available, true
+		}
+		out = append(out, use)
+	}
+	return out, nil
+}
+
+// holdersElsewhere returns the endpoints of other hosts that have addresses of a subnet.
+func holdersElsewhere(v *cnm.View, n *cnm.Network, subnet netip.Prefix) (out []Holder) {
+	for id, p := range v.Remotes(n.ID) {
+		for _, address := range p.Addresses {
+			if subnet.Contains(address) {
+				out = append(out, Holder{Address: address, Kind: "endpoint", Name: p.Name, ID: id, Host: p.Node})
+			}
+		}
+	}
+	return out
+}
+
+// endpointHolders returns which endpoints hold addresses, by the id of the pool.
+func endpointHolders(v *cnm.View, n *cnm.Network) map[string][]Holder {
+	holders := make(map[string][]Holder)
+	for _, ep := range v.EndpointsOf(n.ID) {
+		holder := Holder{Kind: "endpoint", Name: ep.Name, ID: ep.ID}
+		if sb := v.Sandbox(ep.SandboxID); sb != nil {
+			holder.Container = sb.ContainerID
+		}
+		for pool, prefix := range map[string]netip.Prefix{ep.Pool4: ep.IPv4, ep.Pool6: ep.IPv6} {
+			if prefix.IsValid() {
+				holder.Address = prefix.Addr()
+				holders[pool] = append(holders[pool], holder)
+			}
+		}
+	}
+	return holders
+}

@@ -1,0 +1,64 @@
+package kerneltest
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"reflect"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/sys"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+func (s *fakeSpace) applyTable(table netstate.Table) {
+	s.tables = slices.DeleteFunc(s.tables, func(t netstate.Table) bool { return t.String() == table.String() })
+	s.tables = append(s.tables, table)
+}
+
+// Tables returns those of a namespace.
+func (f *Fake) Tables(namespace string) []netstate.Table {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.spaces[namespace].tables)
+}
+
+// FlushTables deletes those of a namespace, as a container would.
+func (f *Fake) FlushTables(namespace string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.spaces[namespace].tables = nil
+}
+
+// Compare implements kernel.Host.
+func (f *Fake) Compare(_ context.Context, wanted []netstate.Part, _ bool) (out netstate.Changes, _ error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, p := range wanted {
+		for _, table := range p.Tables {
+			if s := f.spaces[p.Namespace]; s != nil && !slices.ContainsFunc(s.tables, func(t netstate.Table) bool { return reflect.DeepEqual(t, table) }) {
+				out = append(out, netstate.Change{Verb: netstate.Add, Owner: p.Owner, Namespace: p.Namespace, Object: table})
+			}
+		}
+	}
+	return out, nil
+}
+
+func errNoWireGuard() error {
+	return cnm.E("", cnm.Unsupported, errors.New("a fake host has no WireGuard"))
+}
+
+// WireGuard implements kernel.Host.
+func (*Fake) WireGuard(string) (sys.WireGuard, error) { return nil, errNoWireGuard() }
+
+// Steer implements kernel.Host.
+func (*Fake) Steer(context.Context, string, func(netstate.PublicKey, netstate.Session) netstate.Course) error {
+	return errNoWireGuard()
+}
+
+// Forget implements kernel.Host: a fake host has no connections.
+func (*Fake) Forget(...netip.Addr) {}
+
+// SplitDNS implements kernel.Host: a fake host has no systemd-resolved.
+func (*Fake) SplitDNS(context.Context, string, netip.Addr, []string) error { return nil }

@@ -1,0 +1,124 @@
+package nft
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/google/nftables"
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/errno"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// This file compares the tables of the calling thread's namespace with what they are to be.
+
+// countRules returns the number of a chain's rules; zero without the chain. If a concurrent change interrupts the dump, it may be wrong,
+// and the caller writes a table again that was right.
+func countRules(family byte, table, chain string) (int, error) {
+	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETRULE, unix.NLM_F_DUMP)
+	request.AddData(&nl.Nfgenmsg{NfgenFamily: family, Version: unix.NFNETLINK_V0})
+	request.AddData(nl.NewRtAttr(unix.NFTA_RULE_TABLE, nl.ZeroTerminated(table)))
+	request.AddData(nl.NewRtAttr(unix.NFTA_RULE_CHAIN, nl.ZeroTerminated(chain)))
+	rules, err := request.Execute(unix.NETLINK_NETFILTER, 0)
+	if errors.Is(err, nl.ErrDumpInterrupted) {
+		err = nil
+	}
+	return len(rules), err
+}
+
+// hasRules reports whether a chain has any, which it has not after a flush of its table.
+func hasRules(family byte, table, chain string) (bool, error) {
+	count, err := countRules(family, table, chain)
+	return count > 0, err
+}
+
+// holds reports whether a set has these elements and no others. Verdicts are not compared.
+func holds(conn *nftables.Conn, set *nftables.Set, want elements) (bool, error) {
+	found, err := conn.GetSetElements(set)
+	if errors.Is(err, unix.ENOENT) || err == nil && len(found) != len(want) {
+		return false, nil
+	}
+	byKey := make(map[string][]byte, len(want))
+	for _, e := range want {
+		byKey[string(e.Key)] = e.Val
+	}
+	for _, e := range found {
+		if value, wanted := byKey[string(e.Key)]; !wanted || value != nil && !bytes.Equal(value, e.Val) {
+			return false, nil
+		}
+	}
+	return err == nil, err
+}
+
+// Present reports whether the table is there with its rules.
+func (b Balance) Present() (bool, error) {
+	count, err := countRules(unix.NFPROTO_INET, b.Table, chainBalance)
+	return count == len(families())*len(netstate.ServiceSlots()), errno.Wrap("nftables: look for services", err)
+}
+
+// Holds reports whether the table has the Targets and no others.
+func (b Balance) Holds() (same bool, err error) {
+	if there, err := b.Present(); !there {
+		return len(b.Targets) == 0, err
+	}
+	opened, err := dial(Options{})
+	if err != nil {
+		return false, err
+	}
+	defer opened.conn.CloseLasting() //nolint:errcheck // nothing was written
+	for _, m := range slottedMaps(&nftables.Table{Name: b.Table, Family: tableFamily}) {
+		if same, err := holds(opened.conn, m.set, m.elements(b.Targets)); !same {
+			return false, errno.Wrap("nftables: read services", err)
+		}
+	}
+	return true, nil
+}
+
+// Holds reports whether the tables are there, and with deep whether they have all their rules and elements.
+func (i *Ingress) Holds(want *netstate.Ingress, deep bool) (same bool, err error) {
+	for _, f := range families() {
+		if same, err = hasRules(f.protocol, i.Table, chainBack); same && deep {
+			same, err = i.holdsFamily(f, want)
+		}
+		if !same {
+			break
+		}
+	}
+	return same, errno.Wrap("nftables: read the ports of services", err)
+}
+
+func (i *Ingress) holdsFamily(f family, want *netstate.Ingress) (bool, error) {
+	opened, err := dial(Options{})
+	if err != nil {
+		return false, err
+	}
+	defer opened.conn.CloseLasting() //nolint:errcheck // nothing was written
+	l := i.layout(f, want)
+	if whole, err := l.whole(opened.conn, opened.raw); !whole {
+		return false, err
+	}
+	wanted := l.elements(want)
+	for _, shape := range l.shapes {
+		if same, err := holds(opened.conn, shape.set(l.table, 0), wanted[shape.name]); !same {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// HasGateway reports whether the gateway table is there with its rules.
+func HasGateway() (bool, error) {
+	there, err := hasRules(unix.NFPROTO_INET, gatewayTable, chainGateway)
+	return there, errno.Wrap("nftables: look for the gateway", err)
+}
+
+// HasMesh reports whether the table of a Mesh is there with its rules, if it needs one.
+func HasMesh(table string, want netstate.Mesh) (bool, error) {
+	if want.IsZero() {
+		return true, nil
+	}
+	there, err := hasRules(unix.NFPROTO_IPV4, table, chainPublish)
+	return there, errno.Wrap("nftables: look for the ports of a swarm", err)
+}

@@ -1,0 +1,28 @@
+package kernel
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/resolved"
+)
+
+// SplitDNS implements Host.
+func (h *host) SplitDNS(ctx context.Context, link string, server netip.Addr, domains []string) error {
+	host, err := h.space("")
+	if err != nil {
+		return err
+	}
+	defer host.release()
+	links, err := host.links(ctx, []string{link})
+	if err != nil {
+		return err
+	}
+	found, ok := links[link]
+	if !ok {
+		return cnm.E("", cnm.NotFound, fmt.Errorf("link %q: does not exist", link))
+	}
+	return resolved.Route(ctx, resolved.Link{Namespace: h.Namespaces().HostPath(), Index: found.Index, Server: server, Domains: domains})
+}

@@ -1,0 +1,137 @@
+package kernel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/nft"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Names of tables in containers' namespaces: for the services that they ask, and for those of a swarm that they serve.
+const (
+	balanceTable = "libnetwork-services"
+	meshTable    = "libnetwork-swarm"
+)
+
+func validateTable(c netstate.Change, table netstate.Table) error {
+	_, ingress := table.(netstate.Ingress)
+	_, encryption := table.(netstate.Encryption)
+	switch {
+	case c.Verb != netstate.Add:
+		return fmt.Errorf("there is no verb %q for a table", c.Verb)
+	case !encryption && ingress != (c.Namespace == ""):
+		return errors.New("this table belongs into another namespace")
+	}
+	return nil
+}
+
+// tables writes tables, each as a whole.
+func (a *application) tables(run netstate.Changes) error {
+	if err := a.flush(); err != nil {
+		return err
+	}
+	for _, c := range run {
+		if err := a.h.writeTable(a.ctx, c); err != nil {
+			return changeError(c, err)
+		}
+	}
+	return nil
+}
+
+func (h *host) writeTable(ctx context.Context, c netstate.Change) error {
+	inside := container{h}
+	write := func(do func() (closeSocket func() error, err error)) error {
+		return inside.within("", c.Namespace, func() error {
+			closeSocket, err := do()
+			inside.closeLater(closeSocket)
+			return err
+		})
+	}
+	switch table := c.Object.(type) {
+	case netstate.Ingress:
+		return h.firewall.setIngress(table, c.Was == nil)
+	case netstate.Encryption:
+		links, err := h.wireGuardOf(c.Namespace)
+		if err != nil {
+			return err
+		}
+		return links.Set(ctx, table)
+	case netstate.Balancers:
+		return inside.within("", c.Namespace, func() error { return inside.balance(ctx, table, c.Was) })
+	case netstate.Redirect:
+		backend, err := inside.redirecting(ctx)
+		if err != nil {
+			return err
+		}
+		return inside.within("", c.Namespace, func() error { return inside.redirect(ctx, backend, table) })
+	case netstate.Gateway:
+		return write(func() (func() error, error) { return nft.Gateway(table) })
+	case netstate.Mesh:
+		return write(func() (func() error, error) { return nft.Mesh(meshTable, table) })
+	}
+	return cnm.E("", cnm.Internal, errors.New("unknown table"))
+}
+
+// Compare implements Host.
+func (h *host) Compare(ctx context.Context, wanted []netstate.Part, deep bool) (out netstate.Changes, err error) {
+	for _, p := range wanted {
+		for _, table := range p.Tables {
+			c := netstate.Change{Verb: netstate.Add, Owner: p.Owner, Namespace: p.Namespace, Object: table}
+			same, err := h.holds(ctx, &c, deep)
+			if errors.Is(err, cnm.NotFound) {
+				continue // its namespace or link is missing, which Observe shows
+			} else if err != nil {
+				return out, cnm.Wrap("compare "+table.String(), err)
+			}
+			if !same {
+				out = append(out, c)
+			}
+		}
+	}
+	return out, nil
+}
+
+// holds reports whether the kernel has the table of a change. It may note in the change what differs.
+func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same bool, err error) {
+	inside := container{h}
+	read := func(do func() (bool, error)) (same bool, err error) {
+		err = inside.within("", c.Namespace, func() (err error) { same, err = do(); return err })
+		return same, err
+	}
+	switch table := c.Object.(type) {
+	case netstate.Ingress:
+		return h.firewall.holdsIngress(table, deep)
+	case netstate.Encryption:
+		links, err := h.wireGuardOf(c.Namespace)
+		if err == nil {
+			c.Cause, err = links.Compare(ctx, table)
+		}
+		return c.Cause == "", err
+	case netstate.Balancers:
+		balance := nft.Balance{Table: balanceTable}
+		if deep {
+			balance.Targets = table.Except(netstate.Balancers{})
+			return read(balance.Holds)
+		} else if len(table.Groups) > 0 {
+			return read(balance.Present)
+		}
+	case netstate.Redirect:
+		// Reading iptables takes a process, so its rules count as there.
+		if backend, err := inside.redirecting(ctx); backend != NFTables {
+			return true, err
+		}
+		return read(nft.Redirect{Table: redirectTable, UDP: table.UDP, TCP: table.TCP}.Present)
+	case netstate.Gateway:
+		// The link to the client may be in the namespace only, where no watcher sees it go.
+		if links, err := inside.Statistics(ctx, c.Namespace, []string{table.Link}); len(links) == 0 {
+			return false, err
+		}
+		return read(nft.HasGateway)
+	case netstate.Mesh:
+		return read(func() (bool, error) { return nft.HasMesh(meshTable, table) })
+	}
+	return true, nil
+}

@@ -1,0 +1,119 @@
+package netstate
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"reflect"
+	"slices"
+)
+
+// Table is state of a namespace that is written and compared as a whole: [Balancers], [Redirect], [Mesh], [Gateway], [Ingress] or
+// [Encryption]. Its String identifies it in its namespace. It is never removed: it goes with its namespace or link, or is written empty.
+type Table interface {
+	Object
+	table()
+}
+
+// Balancers send the connections that a namespace opens to VIPs on to backends.
+type Balancers struct {
+	// Groups never change, so that a change of one service among thousands is found by comparing pointers.
+	Groups []*BalancerGroup
+	// Forwarded also balances what the namespace forwards. It must not change for a namespace.
+	Forwarded bool
+}
+
+// BalancerGroup has some services.
+type BalancerGroup struct {
+	// Slots has the backend of each slot, by VIP. Their number is one of ServiceSlots.
+	Slots map[netip.Addr][]netip.Addr
+}
+
+// Except returns the slots of the services that o lacks, or has otherwise.
+func (b Balancers) Except(o Balancers) map[netip.Addr][]netip.Addr {
+	out := slotsOutside(b.Groups, o.Groups)
+	for vip, slots := range slotsOutside(o.Groups, b.Groups) {
+		if slices.Equal(out[vip], slots) {
+			delete(out, vip)
+		}
+	}
+	return out
+}
+
+// slotsOutside returns the slots of those groups that are not among the others.
+func slotsOutside(groups, others []*BalancerGroup) map[netip.Addr][]netip.Addr {
+	known := make(map[*BalancerGroup]bool, len(others))
+	for _, g := range others {
+		known[g] = true
+	}
+	out := make(map[netip.Addr][]netip.Addr)
+	for _, g := range groups {
+		if !known[g] {
+			maps.Copy(out, g.Slots)
+		}
+	}
+	return out
+}
+
+// Redirect sends a namespace's DNS queries to the ports that its server listens on.
+type Redirect struct {
+	// Address is where the queries are sent, on the IPv4 loopback.
+	Address  netip.AddrPort
+	UDP, TCP uint16
+}
+
+// RedirectTo returns the redirect to the addresses of two sockets.
+func RedirectTo(address netip.AddrPort, udp, tcp fmt.Stringer) Redirect {
+	port := func(socket fmt.Stringer) uint16 {
+		at, _ := netip.ParseAddrPort(socket.String()) // a socket's address is valid
+		return at.Port()
+	}
+	return Redirect{Address: address, UDP: port(udp), TCP: port(tcp)}
+}
+
+func (Balancers) object()  {}
+func (Redirect) object()   {}
+func (Mesh) object()       {}
+func (Gateway) object()    {}
+func (Ingress) object()    {}
+func (Encryption) object() {}
+
+func (Balancers) table()  {}
+func (Redirect) table()   {}
+func (Mesh) table()       {}
+func (Gateway) table()    {}
+func (Ingress) table()    {}
+func (Encryption) table() {}
+
+// String names the table.
+func (Balancers) String() string { return "the rules for VIPs" }
+
+// String names the table.
+func (Redirect) String() string { return "the redirect to the DNS server" }
+
+// String names the table.
+func (Mesh) String() string { return "the rules for the swarm's routing mesh" }
+
+// String names the table.
+func (Gateway) String() string { return "the gateway for its client" }
+
+// String names the table.
+func (Ingress) String() string { return "the rules for published services" }
+
+// String names the table.
+func (e Encryption) String() string { return "WireGuard peers of " + e.Link }
+
+type tableKey struct{ namespace, name string }
+
+// changeTables comes after the links, which tables name. An Encryption is always added: WireGuard changes peers by itself, so only
+// the kernel can compare them.
+func (d *differ) changeTables() {
+	for _, key := range d.to.tables.keys {
+		row, have := d.to.tables.rows[key], d.from.tables.rows[key]
+		if _, always := row.object.(Encryption); always || !reflect.DeepEqual(have.object, row.object) {
+			change := row.change(Add)
+			change.Was = have.object
+			d.emit(change)
+		}
+	}
+}
