@@ -12,9 +12,9 @@ import (
 	"github.com/pion/transport/v5/stdnet"
 	"github.com/pion/turn/v5"
 
+	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/relay"
 	"github.com/docker/libnetwork/internal/kernel/udpbatch"
-	"github.com/docker/libnetwork/internal/membership"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 
 	"github.com/pion/turn/v5"
 
+	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/relay"
 	"github.com/docker/libnetwork/internal/kernel/udpbatch"
-	"github.com/docker/libnetwork/internal/membership"
 )
 
 // mostStreams bounds the TLS connections at one address.

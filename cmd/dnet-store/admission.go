@@ -14,10 +14,10 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
-	"github.com/docker/libnetwork/internal/authority"
 	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/membership"
-	"github.com/docker/libnetwork/internal/membership/worker"
+	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/worker"
 )
 
 // gate lets only requests of hosts pass that are in the cluster: a certificate outlives that. It looks at each request and at

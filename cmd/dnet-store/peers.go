@@ -15,8 +15,8 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/server/v3/etcdserver"
 
-	"github.com/docker/libnetwork/internal/authority"
-	"github.com/docker/libnetwork/internal/membership"
+	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership"
 )
 
 // peerSocket is where etcd takes what other members send, in the folder of the membership, which only root enters.

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 	"go.uber.org/zap"
 
-	"github.com/docker/libnetwork/internal/membership/members"
+	"github.com/docker/libnetwork/internal/cluster/membership/members"
 )
 
 const (

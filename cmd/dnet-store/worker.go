@@ -15,9 +15,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/docker/libnetwork/internal/cluster/membership/members"
+	"github.com/docker/libnetwork/internal/cluster/membership/worker"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/membership/members"
-	"github.com/docker/libnetwork/internal/membership/worker"
 	"github.com/docker/libnetwork/internal/remotestore"
 )
 

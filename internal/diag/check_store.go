@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/libnetwork/internal/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership"
 )
 
 const (

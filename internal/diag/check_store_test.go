@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership"
 )
 
 func TestStoreAndIdentityChecks(t *testing.T) {

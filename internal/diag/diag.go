@@ -13,8 +13,8 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/kernel/survey"
-	"github.com/docker/libnetwork/internal/membership"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 

@@ -31,6 +31,9 @@ func TestImportRulesBite(t *testing.T) {
 		{"internal/cnm", "a.go", module + "/internal/label", "cnm is vocabulary"},
 		{"internal/core", "a.go", module + "/internal/feature/publish", "by their contract"},
 		{"internal/drivers/bridge", "a.go", module + "/internal/feature/publish", "features are used by the engine"},
+		{"internal/feature/service", "a.go", module + "/internal/kernel", "features describe parts"},
+		{"internal/feature/service", "a.go", module + "/internal/kernel/nft", "features describe parts"},
+		{"internal/feature/service", "a.go", module + "/internal/kernel/sys", ""},
 		{"engine", "a.go", module + "/internal/datastore/etcd", "if it imports their packages"},
 		{"engine", "a.go", module + "/internal/ipams/dhcp", "if it imports their packages"},
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/engine"
-	"github.com/docker/libnetwork/internal/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership"
 )
 
 func TestNewerMembershipIsRefused(t *testing.T) {

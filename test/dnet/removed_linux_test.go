@@ -16,8 +16,8 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
+	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/internal/membership"
 )
 
 // intruder is what a stranger could do who is root on a host: it has the host's certificate, and connections that were there

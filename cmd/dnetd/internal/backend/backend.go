@@ -16,10 +16,10 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/configfile"
 	"github.com/docker/libnetwork/internal/kernel/process"
-	"github.com/docker/libnetwork/internal/membership"
 )
 
 // Cluster is one whose store the daemons run themselves.

@@ -6,8 +6,8 @@ import (
 	"io"
 	"os"
 
+	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/membership"
 )
 
 // Backup implements httpserver.Membership.

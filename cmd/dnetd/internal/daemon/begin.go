@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/members"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/configfile"
-	"github.com/docker/libnetwork/internal/membership"
-	"github.com/docker/libnetwork/internal/membership/members"
 )
 
 // begin starts what the membership needs; the member of the store is nil on a host without one. The flags are for its first start.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/docker/libnetwork/cmd/dnetd/internal/backend"
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/intervals"
-	"github.com/docker/libnetwork/internal/membership"
 )
 
 const (

@@ -15,11 +15,11 @@ import (
 	"github.com/docker/libnetwork/cmd/dnetd/internal/backend"
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/authority"
+	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/members"
 	"github.com/docker/libnetwork/internal/cluster/paths"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/membership"
-	"github.com/docker/libnetwork/internal/membership/members"
 )
 
 // How long the store of a new cluster may take until it answers, how long a host that leaves waits for it, and one that joins

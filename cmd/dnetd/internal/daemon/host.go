@@ -7,8 +7,8 @@ import (
 	"os"
 	"strconv"
 
+	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/membership"
 )
 
 // free makes sure that the ports of the cluster are not taken at an address.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/authority"
+	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/membership"
 )
 
 // Invite implements httpserver.Membership.

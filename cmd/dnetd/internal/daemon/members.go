@@ -9,11 +9,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/libnetwork/internal/authority"
+	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/members"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/intervals"
-	"github.com/docker/libnetwork/internal/membership"
-	"github.com/docker/libnetwork/internal/membership/members"
 )
 
 // silentTime is how long a host may be silent that is to keep the store.

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/members"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/membership"
-	"github.com/docker/libnetwork/internal/membership/members"
 )
 
 // quorumTime is how long no member may have quorum before it counts as lost. It outlasts several elections.

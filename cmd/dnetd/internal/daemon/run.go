@@ -19,11 +19,11 @@ import (
 	"github.com/docker/libnetwork/cmd/dnetd/internal/backend"
 	"github.com/docker/libnetwork/cmd/internal/settings"
 	"github.com/docker/libnetwork/internal/atomicfile"
+	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/configfile"
 	"github.com/docker/libnetwork/internal/fdstore"
 	"github.com/docker/libnetwork/internal/kernel/process"
-	"github.com/docker/libnetwork/internal/membership"
 	"github.com/docker/libnetwork/internal/places"
 )
 

@@ -11,11 +11,11 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/paths"
 	"github.com/docker/libnetwork/internal/cluster/relay"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/membership"
 )
 
 // pathTime is how long a join waits for a path to another host.

@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/membership"
 )
 
 // storeProgram is the member of the cluster's store, which is beside the daemon's program.

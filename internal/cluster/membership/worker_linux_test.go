@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/internal/authority"
+	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/membership"
 )
 
 // A worker keeps its role, and does not get the CA key even at the address of a member.

@@ -19,7 +19,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/docker/libnetwork/internal/authority"
+	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 

@@ -17,7 +17,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/docker/libnetwork/internal/authority"
+	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/places"
 )

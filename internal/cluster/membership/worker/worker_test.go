@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/docker/libnetwork/internal/cluster/membership/worker"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/membership/worker"
 	"github.com/docker/libnetwork/internal/remotestore"
 )
 

@@ -14,8 +14,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/libnetwork/internal/authority"
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 

@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/membership"
 	"github.com/docker/libnetwork/internal/remotestore"
 )
 

@@ -10,8 +10,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/docker/libnetwork/internal/cluster/membership/members"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/internal/membership/members"
 	"github.com/docker/libnetwork/test/storeserver"
 )
 

@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/docker/libnetwork/internal/authority"
+	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 

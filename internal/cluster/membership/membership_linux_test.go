@@ -20,12 +20,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/internal/authority"
+	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
 	"github.com/docker/libnetwork/internal/faketime"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/internal/membership"
 )
 
 // founder is a host that lets others in, and the place where it does.

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"os"
 
-	"github.com/docker/libnetwork/internal/authority"
+	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 

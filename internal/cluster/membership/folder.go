@@ -14,7 +14,7 @@ import (
 	"path/filepath"
 
 	"github.com/docker/libnetwork/internal/atomicfile"
-	"github.com/docker/libnetwork/internal/authority"
+	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
