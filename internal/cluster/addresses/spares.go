@@ -61,7 +61,7 @@ func (k *Keeper) Publishing(ctx context.Context, places map[string]*cluster.Plac
 	for _, p := range places {
 		if n := v.Network(p.NetworkID); n != nil {
 			for _, address := range p.Addresses {
-				keys = append(keys, key{cluster.PoolOf(n, address).ID, address})
+				keys = append(keys, key{cnm.PoolOf(n, address).ID, address})
 			}
 		}
 	}

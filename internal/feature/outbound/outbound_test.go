@@ -52,6 +52,7 @@ func newFeature(t *testing.T, allow ...string) (*Feature, *firewall, *cnm.Record
 	ep := &cnm.Endpoint{ID: "e", NetworkID: "n", SandboxID: "s", SeeksGateway: true}
 	n := &cnm.Network{ID: "n", Policies: []cnm.Policy{policy(t, allow...)}, Subnets6: []cnm.Subnet{{Pool: cnm.Pool{Prefix: netip.MustParsePrefix("2001:db8:5::/64")}}}}
 	records.Put(&cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: n}}, Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: ep}}, Sandboxes: []cnm.Pair[cnm.Sandbox]{{Is: &cnm.Sandbox{ID: "s"}}}})
+	records.Put(&cnm.Change{Cluster: &cnm.Cluster{Legacy: []string{"old"}}})
 	return New(Options{
 		View: records.View, Queue: core.NewQueue(log), Firewall: wall, Log: log,
 		Sandbox: func(*cnm.View, *cnm.Sandbox) ([]netstate.Part, error) {
