@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cluster"
@@ -29,13 +28,7 @@ type (
 // and does not declare any more is deleted. It returns the steps; with dryRun they are not done.
 func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []DeclaredStep, err error) {
 	defer e.begin("declare")(&err)
-	if err := cnm.CheckPrintable(d.Owner); err != nil {
-		return nil, cnm.Wrap("owner", err)
-	}
-	if err := e.draftNetworks(ctx, &d); err != nil {
-		return nil, err
-	}
-	if err := draftEndpoints(&d); err != nil {
+	if err := d.Draft(e.View(), newID, now(), func(n *DeclaredNetwork) error { return e.draftNetwork(ctx, n) }); err != nil {
 		return nil, err
 	}
 	// Most declarations are as they were: that needs no lock.
@@ -73,75 +66,19 @@ func (e Inside) takeServices(ctx context.Context, d *Declared, v *cnm.View, chan
 	return nil
 }
 
-// draftNetworks checks the declared networks, and gives them what single ones are given.
-func (e Inside) draftNetworks(ctx context.Context, d *Declared) error {
-	for i := range d.Networks {
-		n := &d.Networks[i]
-		n.Schema, n.ID, n.Created, n.Labels = cnm.SchemaVersion, newID(), now(), owned(n.Labels, d.Owner)
-		n.Source = d.Source
-		existing := e.View().NetworkByName(n.Name)
-		if n.External && existing != nil {
-			n.Scope = existing.Scope
-		}
-		err := cnm.CheckPrintable(n.Name)
-		if err == nil {
-			err = n.Check()
-		}
-		for i := range n.Policies {
-			draft := &n.Policies[i]
-			draft.Number, draft.Created, draft.Labels, draft.Source = 0, now(), owned(draft.Labels, d.Owner), d.Source
-			if err == nil && !d.Rollback {
-				err = checkDeclaredPolicy(existing, *draft)
-			}
-		}
-		if err == nil && !n.External {
-			err = n.TakeConfig(e.View())
-		}
-		if err == nil && !n.External {
-			err = e.setScope(ctx, &n.Network)
-		}
-		if err != nil {
-			return cnm.At(n.Where, fmt.Sprintf("network %q", n.Name), err)
-		}
-		if driver, builtin := e.providers.Drivers[n.Driver]; builtin {
-			if plan, err := driver.Plan(&n.Network); err == nil {
-				n.Internal = n.Internal || plan.Internal
-			}
+// draftNetwork gives a declared network what its driver says of it.
+func (e Inside) draftNetwork(ctx context.Context, n *DeclaredNetwork) error {
+	if !n.External {
+		if err := e.setScope(ctx, &n.Network); err != nil {
+			return err
 		}
 	}
-	return e.checkDeclaredPeers(d)
-}
-
-// draftEndpoints is draftNetworks for services and attachments.
-func draftEndpoints(d *Declared) error {
-	for i := range d.Endpoints {
-		ep := &d.Endpoints[i]
-		ep.Source = d.Source
-		err := ep.Check()
-		if err == nil && ep.Balanced {
-			err = cnm.CheckPrintable(ep.Name)
+	if driver, builtin := e.providers.Drivers[n.Driver]; builtin {
+		if plan, err := driver.Plan(&n.Network); err == nil {
+			n.Internal = n.Internal || plan.Internal
 		}
-		if err != nil {
-			what := fmt.Sprintf("container %q in network %q", ep.Container, ep.Network)
-			if ep.Balanced {
-				what = fmt.Sprintf("service %q", ep.Name+"."+ep.Network)
-			}
-			return cnm.At(ep.Where, what, err)
-		}
-		ep.Schema, ep.ID, ep.Created, ep.Labels = cnm.SchemaVersion, newID(), now(), owned(ep.Labels, d.Owner)
 	}
 	return nil
-}
-
-// checkDeclaredPolicy validates a policy, except for selectors that the network already has: one that an earlier release
-// stored must not block other changes.
-func checkDeclaredPolicy(existing *Network, draft Policy) error {
-	if existing != nil {
-		if stored := existing.Policy(draft.Name); stored != nil && stored.SameSelectors(&draft) {
-			draft.To, draft.From = nil, nil
-		}
-	}
-	return cnm.Wrap(fmt.Sprintf("policy %q", draft.Name), draft.Check())
 }
 
 // warnOfSelectors reports the declared selectors that match no container once the declaration is applied.
@@ -161,27 +98,4 @@ func (e Inside) warnOfSelectors(d *Declared, after *cnm.View) {
 			}
 		}
 	}
-}
-
-// checkDeclaredPeers refuses policies that name networks which there are not, and which are not declared either.
-func (e Inside) checkDeclaredPeers(d *Declared) error {
-	all := e.View().Networks()
-	for i := range d.Networks {
-		all = append(all, &d.Networks[i].Network)
-	}
-	for _, n := range d.Networks {
-		for i := range n.Policies {
-			if err := checkPeers(&n.Network, &n.Policies[i], all); err != nil {
-				return cnm.At(n.Where, fmt.Sprintf("policy %q", n.Policies[i].Name+"."+n.Name), err)
-			}
-		}
-	}
-	return nil
-}
-
-func owned(labels map[string]string, owner string) map[string]string {
-	out := make(map[string]string, len(labels)+1)
-	maps.Copy(out, labels)
-	out[cnm.LabelOwner] = owner
-	return out
 }

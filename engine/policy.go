@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/spelling"
 )
 
 // Policies, which a Network has in Policies.
@@ -42,7 +40,7 @@ func (e *Engine) CreatePolicy(ctx context.Context, n *Network, draft Policy) (er
 	defer e.begin("create policy")(&err)
 	draft.Number, draft.Created = 0, now()
 	if err = draft.Check(); err == nil {
-		err = checkPeers(n, &draft, e.View().Networks())
+		err = core.CheckPeers(n, &draft, e.View().Networks())
 	}
 	if err == nil {
 		err = e.core.EditPolicies(ctx, n.ID, func(there []Policy) ([]Policy, error) {
@@ -55,25 +53,6 @@ func (e *Engine) CreatePolicy(ctx context.Context, n *Network, draft Policy) (er
 		})
 	}
 	return named(fmt.Sprintf("create policy %q of %s", draft.Name, subject(core.OfNetwork(n))), err)
-}
-
-// checkPeers refuses networks that are not among all: a name that was mistyped would permit nobody.
-func checkPeers(of *Network, p *Policy, all []*Network) error {
-	for _, peer := range p.From {
-		i := slices.IndexFunc(all, func(n *Network) bool { return n.Name == peer.Network })
-		if peer.Network == "" || i >= 0 && (all[i].Scope == cnm.Global || of.Scope != cnm.Global) {
-			continue
-		}
-		if i >= 0 {
-			return invalid("network %q: is on this host only, but network %q is a cluster network; choose one that all hosts have", peer.Network, of.Name)
-		}
-		var names []string
-		for _, n := range all {
-			names = append(names, n.Name)
-		}
-		return cnm.E("", cnm.NotFound, fmt.Errorf("network %q: not found; %s", peer.Network, spelling.Advice(peer.Network, names)))
-	}
-	return nil
 }
 
 // DeletePolicy takes a policy from a network, on all hosts that have it.

@@ -119,7 +119,7 @@ var rules = []rule{
 		why: "this package is for programs of 2017 to 2021, and a layer over the library, which does not use it",
 	},
 	{
-		of: []string{"internal/core/..."}, only: []string{"std", "internal/cnm", "internal/netstate", "internal/undo", "internal/parallel", "internal/kernel"},
+		of: []string{"internal/core/..."}, only: []string{"std", "internal/cnm", "internal/netstate", "internal/undo", "internal/parallel", "internal/spelling", "internal/kernel"},
 		why: "the core knows features by their contract",
 	},
 	{
