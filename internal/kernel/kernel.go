@@ -37,6 +37,8 @@ type Host interface {
 	Watch(ctx context.Context, notify func(owners []string)) error
 	// Firewall returns the host's packet filter.
 	Firewall() Firewall
+	// PacketLog returns what the firewall logs and counts.
+	PacketLog() sys.PacketLog
 	// Close waits for deletions under way and releases all descriptors. It removes
 	// nothing.
 	Close() error

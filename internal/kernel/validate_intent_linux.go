@@ -25,6 +25,8 @@ func validateIntent(verb netstate.Verb, i netstate.Intent) error {
 		return errors.Join(validateName(i.From), validateName(i.Link))
 	case netstate.Inbound, netstate.Confine, netstate.Loopback, netstate.Separate, netstate.Guard, netstate.Bound, netstate.Encrypting, netstate.Relay, netstate.Isolate:
 		return validateName(i.Link)
+	case netstate.Trace:
+		return validateName(i.Link)
 	case netstate.Sender:
 		if i.MAC.IsZero() || i.Source.Zone() != "" || i.Source.Is4In6() {
 			return fmt.Errorf("sender %s %s: want a MAC address and a plain IP address", i.MAC, i.Source)

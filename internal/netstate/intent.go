@@ -135,7 +135,7 @@ const MostPolicies = 16
 // carries these out, whatever filters the rest.
 func (i Intent) Guards() bool {
 	switch i.Kind {
-	case Guard, Bound, Sender, Tunneled, Admit, Encrypting, Relay, Isolate:
+	case Trace, Guard, Bound, Sender, Tunneled, Admit, Encrypting, Relay, Isolate:
 		return true
 	}
 	return false
@@ -224,7 +224,7 @@ func (i Intent) String() string {
 		return fmt.Sprintf("confine %s %s", family(i.IPv6), i.Link)
 	case Allow:
 		return fmt.Sprintf("allow %s to %s", i.From, i.Link)
-	case Loopback, Separate, Guard, Bound, Encrypting, Relay, Isolate:
+	case Trace, Loopback, Separate, Guard, Bound, Encrypting, Relay, Isolate:
 		return fmt.Sprintf("%s %s", i.Kind, i.Link)
 	case Sender:
 		return fmt.Sprintf("sender %s %s %s", i.Link, i.MAC, i.Source)

@@ -2,6 +2,10 @@ package netstate
 
 import "net/netip"
 
+// Trace is the kind of intent that logs the first packet of each connection from and to the port Link of a bridge. It ends with the
+// process that added it.
+const Trace IntentKind = "trace"
+
 // LogReason says why the firewall logged a packet. It is the log prefix in the kernel.
 type LogReason string
 
@@ -9,12 +13,15 @@ type LogReason string
 const (
 	// LogInboundDrop is a packet to a container that no policy allows.
 	LogInboundDrop LogReason = "inbound-drop"
+	// LogClientDrop is a client of a published port that a FilterClients has dropped.
+	LogClientDrop LogReason = "client-drop"
 	// LogEgressDrop is a packet from a container that no egress policy allows.
 	LogEgressDrop LogReason = "egress-drop"
 	// LogEgressAudit would be a LogEgressDrop if the policies were enforced.
 	LogEgressAudit LogReason = "egress-audit"
-	// LogConnection is the first packet of a connection that policies have let pass.
-	LogConnection LogReason = "connection"
+	// LogSent and LogReceived are the first packet of a connection from or to a port with a Trace, after policies have let it pass.
+	LogSent     LogReason = "sent"
+	LogReceived LogReason = "received"
 )
 
 // LoggedPacket is a packet that the firewall logged.

@@ -42,6 +42,7 @@ type Filter struct {
 	remnant bool
 	// changed, if it is not nil, takes note of the intents that come or go.
 	changed map[entry]bool
+	traces  traces
 }
 
 // entry is an intent with its owner.
@@ -84,6 +85,16 @@ func (f *Filter) Close() error { return f.conn.CloseLasting() }
 func (f *Filter) Apply(ctx context.Context, changes netstate.Changes) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if !slices.ContainsFunc(changes, isTrace) {
+		return f.apply(ctx, changes)
+	}
+	if err := f.apply(ctx, slices.DeleteFunc(slices.Clone(changes), isTrace)); err != nil {
+		return err
+	}
+	return errno.Wrap("nftables: trace", f.trace(changes))
+}
+
+func (f *Filter) apply(ctx context.Context, changes netstate.Changes) error {
 	if f.options.Brief && f.present == nil {
 		err := f.attemptUnseen(changes)
 		adds := slices.ContainsFunc(changes, func(c netstate.Change) bool { return c.Verb == netstate.Add })

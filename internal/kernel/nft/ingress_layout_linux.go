@@ -60,7 +60,7 @@ func newIngressLayout(f family, name string, want *netstate.Ingress) ingressLayo
 	l.chains = append(l.chains, l.routing()...)
 	l.chains = append(l.chains, l.restoring(want.MTU)...)
 	if len(want.Filters) > 0 {
-		l.addClientFilter(f)
+		l.addClientFilter(drop(), f)
 	}
 	return l
 }

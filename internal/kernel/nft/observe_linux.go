@@ -24,7 +24,7 @@ func (f *Filter) Observe(ctx context.Context) ([]netstate.Part, error) {
 	if err := f.load(); err != nil {
 		return nil, err
 	}
-	return netstate.IntentParts(maps.Keys(f.present), entry.split), nil
+	return f.parts(), nil
 }
 
 // observeBeside reads the tables while others change them by the same filter: for a thousand containers that
@@ -58,7 +58,12 @@ func (f *Filter) observeBeside() ([]netstate.Part, bool) {
 			return nil, false
 		}
 	}
-	return netstate.IntentParts(maps.Keys(f.present), entry.split), true
+	return f.parts(), true
+}
+
+func (f *Filter) parts() []netstate.Part {
+	all := slices.AppendSeq(slices.Collect(maps.Keys(f.present)), maps.Keys(f.traces.present))
+	return netstate.IntentParts(slices.Values(all), entry.split)
 }
 
 // noteChanges has Apply note what it changes; it reports false if it is not known what there is.

@@ -54,7 +54,7 @@ func (s *socket) prepare() error {
 	return errors.Join(controlErr, err, s.raw.SetReadBuffer(socketBuffer), s.raw.SetWriteBuffer(socketBuffer))
 }
 
-// passthrough is a netlink.Socket that changes nothing but what the library cannot express: see [verbatim] and [setOriginalZone].
+// passthrough is a netlink.Socket that changes nothing but what the library cannot express: see [verbatim], [setOriginalZone] and [ownTraceTable].
 type passthrough struct{ to *netlink.Conn }
 
 func (p passthrough) Close() error { return cause(p.to.Close()) }
@@ -66,6 +66,8 @@ func (p passthrough) SendMessages(messages []netlink.Message) error {
 		switch messages[i].Header.Type {
 		case unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWRULE:
 			rewriteZone(&messages[i])
+		case unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWTABLE:
+			ownTraceTable(&messages[i])
 		case unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWSET:
 			if err := rewriteSet(&messages[i]); err != nil {
 				return err

@@ -1,13 +1,18 @@
 package nft
 
 import (
+	"encoding/binary"
+	"errors"
 	"hash/fnv"
+	"maps"
+	"strings"
 	"time"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
 	"golang.org/x/sys/unix"
 
+	"github.com/docker/libnetwork/internal/kernel/errno"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -84,4 +89,43 @@ func (v verdictLog) log() match { return jump(chainLog + string(v.reason) + v.su
 // updateSet adds or refreshes the key in the first register, and evaluates the element's expressions.
 func updateSet(set string, timeout time.Duration, expressions ...expr.Any) match {
 	return match{&expr.Dynset{SrcRegKey: register1, SetName: set, Operation: unix.NFT_DYNSET_OP_UPDATE, Timeout: timeout, Exprs: expressions}}
+}
+
+// Counters returns what the verdict logs of all tables have counted.
+func (f *Filter) Counters() (netstate.VerdictCounters, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	sets := maps.Clone(f.sets)
+	maps.Copy(sets, f.traces.sets)
+	out, err := f.readCounters(sets)
+	out.Unlogged += f.traces.unlogged
+	return out, errno.Wrap("nftables: read counters", err)
+}
+
+func (s socket) readCounters(sets map[string]*nftables.Set) (netstate.VerdictCounters, error) {
+	out := netstate.VerdictCounters{Packets: make(map[netstate.PolicyVerdict]uint64)}
+	for name, set := range sets {
+		reason, byPolicy := strings.CutPrefix(name, setCounted)
+		if !byPolicy && !strings.HasPrefix(name, setUnlogged) {
+			continue
+		}
+		// The library's error for the elements does not tell a missing table from others.
+		if _, err := s.conn.GetSetByName(set.Table, name); errors.Is(err, unix.ENOENT) {
+			continue
+		}
+		elements, err := s.conn.GetSetElements(set)
+		if err != nil {
+			return out, err
+		}
+		for _, e := range elements {
+			switch {
+			case e.Counter == nil:
+			case byPolicy:
+				out.Packets[netstate.PolicyVerdict{Number: binary.NativeEndian.Uint32(e.Key), Reason: netstate.LogReason(reason)}] = e.Counter.Packets
+			default:
+				out.Unlogged += e.Counter.Packets
+			}
+		}
+	}
+	return out, nil
 }

@@ -1,0 +1,2 @@
+// Package nflog reads the packets that firewall rules log to a group (nfnetlink_log).
+package nflog

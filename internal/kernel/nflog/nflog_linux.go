@@ -1,0 +1,138 @@
+package nflog
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/errno"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Messages and attributes (include/uapi/linux/netfilter/nfnetlink_log.h).
+const (
+	messagePacket = unix.NFNL_SUBSYS_ULOG << 8
+	messageConfig = unix.NFNL_SUBSYS_ULOG<<8 | 1
+
+	configCommand, configBuffer, configTimeout, configFlags = 1, 3, 4, 6
+	commandBind, flagSequence                               = 1, 1
+
+	attributePortIn, attributePortOut                    = 6, 7
+	attributePayload, attributePrefix, attributeSequence = 9, 10, 12
+
+	// genericSize is that of struct nfgenmsg, which precedes the attributes.
+	genericSize = 4
+)
+
+const (
+	// socketBuffer, in bytes, holds a second or two of the highest rate that the rules log.
+	socketBuffer = 4 << 20
+	// The kernel sends a batch when it has batchBytes, or batchTime hundredths of a second after its first packet.
+	batchBytes, batchTime = 16 << 10, 1
+	// mostNames bounds the cache of port names.
+	mostNames = 1 << 13
+)
+
+// Reader is the one reader of a group.
+type Reader struct {
+	conn *netlink.Conn
+	// names are those of bridge ports, by index. The kernel does not reuse an index.
+	names map[uint32]string
+	// next is the sequence number that the next packet has if none is lost.
+	next uint32
+}
+
+// Open binds a group in the namespace of the calling thread.
+func Open(group uint16) (*Reader, error) {
+	const op = "read the firewall's log (CONFIG_NETFILTER_NETLINK_LOG, module nfnetlink_log)"
+	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
+	if err != nil {
+		return nil, errno.Wrap(op, err)
+	}
+	config := netlink.NewAttributeEncoder()
+	config.ByteOrder = binary.BigEndian
+	config.Uint8(configCommand, commandBind)
+	config.Uint32(configBuffer, batchBytes)
+	config.Uint32(configTimeout, batchTime)
+	config.Uint16(configFlags, flagSequence)
+	attributes, err := config.Encode()
+	// Losses show in the sequence numbers. With ENOBUFS the kernel would discard everything until the buffer is empty.
+	if err = errors.Join(err, conn.SetReadBuffer(socketBuffer), conn.SetOption(netlink.NoENOBUFS, true)); err == nil {
+		_, err = conn.Execute(netlink.Message{
+			Header: netlink.Header{Type: messageConfig, Flags: netlink.Request | netlink.Acknowledge},
+			Data:   append(binary.BigEndian.AppendUint16([]byte{unix.AF_UNSPEC, unix.NFNETLINK_V0}, group), attributes...),
+		})
+	}
+	if err != nil {
+		return nil, errno.Wrap(op, errors.Join(err, conn.Close()))
+	}
+	return &Reader{conn: conn, names: make(map[uint32]string)}, nil
+}
+
+// Close ends Read.
+func (r *Reader) Close() error { return r.conn.Close() }
+
+// Read waits for packets, and returns them with the number that the kernel has lost before them.
+func (r *Reader) Read() (packets []netstate.LoggedPacket, lost uint64, err error) {
+	messages, err := r.conn.Receive()
+	for _, m := range messages {
+		if m.Header.Type != messagePacket || len(m.Data) < genericSize {
+			continue
+		}
+		p, sequence, valid := r.decode(m.Data[genericSize:])
+		lost += uint64(sequence - r.next)
+		r.next = sequence + 1
+		if valid {
+			packets = append(packets, p)
+		}
+	}
+	return packets, lost, err
+}
+
+func (r *Reader) decode(attributes []byte) (p netstate.LoggedPacket, sequence uint32, valid bool) {
+	sequence = r.next
+	d, err := netlink.NewAttributeDecoder(attributes)
+	if err != nil {
+		return p, sequence, false
+	}
+	for d.ByteOrder = binary.BigEndian; d.Next(); {
+		switch d.Type() {
+		case attributePrefix:
+			p.Reason = netstate.LogReason(d.String())
+		case attributeSequence:
+			sequence = d.Uint32()
+		case attributePortIn:
+			p.In = r.name(d.Uint32())
+		case attributePortOut:
+			p.Out = r.name(d.Uint32())
+		case attributePayload:
+			d.Do(func(packet []byte) error { valid = parse(packet, &p); return nil })
+		}
+	}
+	return p, sequence, valid
+}
+
+// name returns that of a link; empty if it was deleted before its first packet was read.
+func (r *Reader) name(index uint32) string {
+	name, known := r.names[index]
+	if known {
+		return name
+	}
+	raw, err := r.conn.SyscallConn()
+	request, requestErr := unix.NewIfreq("")
+	if err != nil || requestErr != nil {
+		return ""
+	}
+	request.SetUint32(index)
+	// The ioctl is answered in the socket's namespace.
+	if raw.Control(func(fd uintptr) { err = unix.IoctlIfreq(int(fd), unix.SIOCGIFNAME, request) }) == nil && err == nil {
+		name = request.Name()
+	}
+	if len(r.names) >= mostNames {
+		clear(r.names)
+	}
+	r.names[index] = name
+	return name
+}

@@ -1,0 +1,175 @@
+package nft
+
+import (
+	"bytes"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// The trace table logs the first packet of connections at bridge ports, where conntrack sees nothing without br_netfilter. It belongs to
+// the filter's socket: no other program can change or flush it, and the kernel deletes it when the process ends, however it ends.
+
+const (
+	// traceInfix is in the table's name, before a random part. A saved ruleset that named a live table could not be reloaded.
+	traceInfix = "-flows."
+	// tableOwner is NFT_TABLE_F_OWNER, from Linux 5.12 on.
+	tableOwner = 2
+
+	setTraced = "traced" // bridge ports
+	setLogged = "logged" // port, and the address, protocol and ports of a UDP or SCTP flow that was logged
+)
+
+const (
+	// connectionsEach is how many connections of one port and direction are logged in a second, and at once.
+	connectionsEach = 20000
+	// knownTime is how long a flow without packets stays known (nf_conntrack_udp_timeout).
+	knownTime = 30 * time.Second
+	// mostKnown bounds the flows of a family; an entry takes some 150 bytes.
+	mostKnown = 1 << 17
+	// tracePriority follows all filter chains and br_netfilter.
+	tracePriority   = 250
+	icmpEchoRequest = 8
+)
+
+// traces is the state of the table. Only this socket changes it, so it is never read back.
+type traces struct {
+	present map[entry]bool
+	// table and sets are nil while no port is traced.
+	table *nftables.Table
+	sets  map[string]*nftables.Set
+	// unlogged is what earlier tables have counted.
+	unlogged uint64
+}
+
+func isTrace(c netstate.Change) bool { return c.Object.(netstate.Intent).Kind == netstate.Trace }
+
+func (o Options) traceTable() *nftables.Table {
+	return &nftables.Table{Name: o.Table + traceInfix + strings.ToLower(rand.Text()[:6]), Family: nftables.TableFamilyBridge}
+}
+
+func (o Options) tracing() layout {
+	l := layout{table: o.traceTable(), shapes: []setShape{{name: setTraced, key: types(nftables.TypeIFName)}}}
+	for suffix, address := range map[string]nftables.SetDatatype{ipv4: nftables.TypeIPAddr, ipv6: nftables.TypeIP6Addr} {
+		key := types(nftables.TypeIFName, address, nftables.TypeInetProto, nftables.TypeInetService, nftables.TypeInetService)
+		l.shapes = append(l.shapes, setShape{name: setLogged + suffix, key: key, learned: mostKnown})
+	}
+	sent, received := o.verdictLog(netstate.LogSent, expr.MetaKeyIIFNAME), o.verdictLog(netstate.LogReceived, expr.MetaKeyOIFNAME)
+	sent.rate, received.rate = connectionsEach, connectionsEach
+	l.chains = append(firstPackets(sent, func(f family) match {
+		return f.conversation(sent.link, f.destination, offsetDestinationPort, offsetSourcePort)
+	}), firstPackets(received, func(f family) match {
+		return f.conversation(received.link, f.source, offsetSourcePort, offsetDestinationPort)
+	})...)
+	traced := func(v verdictLog) rule {
+		return static("a container whose connections are recorded", meta(v.link, register1), inSet(setTraced), jump(string(v.reason)))
+	}
+	priority := nftables.ChainPriorityRef(tracePriority)
+	l.chains = append(l.chains,
+		base("input", nftables.ChainHookInput, priority, nftables.ChainTypeFilter, traced(sent)),
+		base("forward", nftables.ChainHookForward, priority, nftables.ChainTypeFilter, traced(sent), traced(received)),
+		base("output", nftables.ChainHookOutput, priority, nftables.ChainTypeFilter, traced(received)))
+	sent.addTo(&l)
+	received.addTo(&l)
+	return l
+}
+
+// firstPackets returns the chains that log what begins a connection in one direction. Flow loads a key that both directions share.
+func firstPackets(v verdictLog, flow func(family) match) []chain {
+	is := func(protocol netstate.Protocol) match { return all(transport(), equals(byte(protocol))) }
+	datagrams, fresh := chain{name: string(v.reason) + "-datagrams"}, []rule(nil)
+	for _, f := range families() {
+		known, refresh := setLogged+f.suffix, all(flow(f), updateSet(setLogged+f.suffix, knownTime))
+		datagrams.rules = append(datagrams.rules, static("a known flow, or its reply", etherType(f.etherType()), flow(f), inSet(known), refresh, leave()))
+		fresh = append(fresh, static("a new one, if there is room to remember it", etherType(f.etherType()), refresh, v.log()))
+	}
+	datagrams.rules = append(datagrams.rules, fresh...)
+	return []chain{datagrams, {name: string(v.reason), rules: []rule{
+		static("TCP, but for the first segment", is(netstate.TCP), masked(tcpFlags, tcpSyn|tcpAck),
+			match{&expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: []byte{tcpSyn}}}, accept()),
+		static("broadcasts and multicasts", toMany(), accept()),
+		static("the first segment", is(netstate.TCP), v.log()),
+		static("once is enough, also between two recorded containers", is(netstate.TCP), accept()),
+		static("UDP", is(netstate.UDP), goTo(datagrams.name)),
+		static("SCTP", is(netstate.SCTP), goTo(datagrams.name)),
+		static("ping", etherType(unix.ETH_P_IP), is(netstate.ICMP), transportByte(0), equals(icmpEchoRequest), v.log()),
+		static("ping", etherType(unix.ETH_P_IPV6), icmp6(icmp6EchoRequest), v.log()),
+	}}}
+}
+
+// trace makes the changes that are traces, in one batch. The table comes with the first and goes with the last.
+func (f *Filter) trace(changes netstate.Changes) error {
+	next := f.traces
+	next.present = make(map[entry]bool)
+	maps.Copy(next.present, f.traces.present)
+	for _, c := range changes {
+		if e := (entry{c.Owner, c.Object.(netstate.Intent)}); c.Verb == netstate.Add && isTrace(c) {
+			next.present[e] = true
+		} else {
+			delete(next.present, e)
+		}
+	}
+	switch {
+	case len(next.present) == 0 && next.table == nil:
+		return nil
+	case len(next.present) == 0:
+		last, _ := f.readCounters(next.sets) // the table must go, even without its count
+		f.conn.DelTable(next.table)
+		next = traces{unlogged: next.unlogged + last.Unlogged}
+	case next.table == nil:
+		l := f.options.tracing()
+		next.table, next.sets = l.table, make(map[string]*nftables.Set)
+		for i, shape := range l.shapes {
+			next.sets[shape.name] = shape.set(l.table, uint32(i+1))
+		}
+		l.make(f.conn, next.sets)
+	}
+	var err error
+	if next.table != nil {
+		err = replace(f.conn, next.sets[setTraced], f.traces.ports(), next.ports())
+	}
+	if err = errors.Join(err, f.conn.Flush()); err == nil {
+		f.traces = next
+	}
+	return err
+}
+
+func (t traces) ports() elements {
+	out := make(elements)
+	for e := range t.present {
+		out.put(nil, linkName(e.intent.Link))
+	}
+	return out
+}
+
+// CanTrace returns Unsupported if the kernel cannot tie a table to a process.
+func (f *Filter) CanTrace() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.traces.table != nil {
+		return nil
+	}
+	f.conn.DelTable(f.conn.AddTable(f.options.traceTable()))
+	if err := f.conn.Flush(); err != nil {
+		return cnm.E("", cnm.Unsupported, fmt.Errorf("recording connections needs Linux 5.12 or later, with CONFIG_NF_TABLES_BRIDGE: %w", err))
+	}
+	return nil
+}
+
+// ownTraceTable sets tableOwner in a message that creates the trace table. The library writes the flags last, and always as zero.
+func ownTraceTable(m *netlink.Message) {
+	if bytes.Contains(m.Data, []byte(traceInfix)) {
+		m.Data[len(m.Data)-1] = tableOwner
+	}
+}
