@@ -23,6 +23,7 @@ import (
 	"github.com/docker/libnetwork/internal/feature/egress"
 	"github.com/docker/libnetwork/internal/feature/encrypt"
 	"github.com/docker/libnetwork/internal/feature/event"
+	"github.com/docker/libnetwork/internal/feature/flows"
 	"github.com/docker/libnetwork/internal/feature/identity"
 	"github.com/docker/libnetwork/internal/feature/ingress"
 	"github.com/docker/libnetwork/internal/feature/naming"
@@ -87,6 +88,7 @@ func (e opening) setFeatures() {
 	})
 	e.setClusterFeatures()
 	e.setAccess()
+	e.flows = flows.New(flows.Options{Node: e.id, Core: e.core, Log: e.host.PacketLog(), Sandbox: e.attach.Sandbox, Egress: e.outbound})
 	e.core.Use(
 		e.events,
 		e.identity,
@@ -104,6 +106,7 @@ func (e opening) setFeatures() {
 		},
 		policies,
 		e.outbound,
+		e.flows,
 		plugin.Connectivity{Feature: e.calls},
 		e.publish,
 		e.naming,

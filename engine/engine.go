@@ -36,6 +36,7 @@ import (
 	hosts "github.com/docker/libnetwork/internal/feature/cluster"
 	"github.com/docker/libnetwork/internal/feature/encrypt"
 	"github.com/docker/libnetwork/internal/feature/event"
+	"github.com/docker/libnetwork/internal/feature/flows"
 	"github.com/docker/libnetwork/internal/feature/identity"
 	"github.com/docker/libnetwork/internal/feature/ingress"
 	"github.com/docker/libnetwork/internal/feature/naming"
@@ -137,6 +138,7 @@ type Engine struct {
 	access    *access.Feature
 	outbound  *outbound.Feature
 	events    *event.Feature
+	flows     *flows.Feature
 
 	statistics opstats.Recorder[cnm.Kind]
 	// repaired counts the times that something was made true again.

@@ -15,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/access"
+	"github.com/docker/libnetwork/internal/feature/flows"
 	"github.com/docker/libnetwork/internal/feature/identity"
 	"github.com/docker/libnetwork/internal/feature/ingress"
 	"github.com/docker/libnetwork/internal/feature/naming"
@@ -33,6 +34,7 @@ type Inside struct {
 	Naming *naming.Feature
 	Access *access.Feature
 	Egress *outbound.Feature
+	Flows  *flows.Feature
 	Shared *store.Table // nil without a store in common
 	Agent  *agent.Agent // likewise
 	Store  Store
@@ -42,7 +44,7 @@ type Inside struct {
 
 // Inside returns what the engine consists of. It is for this module alone, and may change any day.
 func (e *Engine) Inside() Inside {
-	return Inside{Engine: e, Claims: e.claims, Outbox: e.outbox, Naming: e.naming, Access: e.access, Egress: e.outbound, Shared: e.shared, Agent: e.agent, Store: e.store, Config: e.config}
+	return Inside{Engine: e, Claims: e.claims, Outbox: e.outbox, Naming: e.naming, Access: e.access, Egress: e.outbound, Flows: e.flows, Shared: e.shared, Agent: e.agent, Store: e.store, Config: e.config}
 }
 
 // Records are all that an engine has at one moment, each list sorted by id. They are shared, and must not

@@ -2,6 +2,7 @@ package cnm
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 )
@@ -128,4 +129,20 @@ func (n *Network) egressWarnings(p *Policy, containers []map[string]string) (out
 		}
 	}
 	return out
+}
+
+// PublicAddress reports whether a DNS name can open an address: whether it is on the Internet. For NAT64 it returns the IPv4 address.
+func PublicAddress(address netip.Addr) (netip.Addr, bool) {
+	bytes := address.AsSlice()
+	switch {
+	case !address.IsGlobalUnicast() || address.IsPrivate() || address.Is4In6():
+		return address, false
+	case address.Is4() && (bytes[0] == 0 || bytes[0] >= 240 || bytes[0] == 100 && bytes[1]&0xc0 == 64): // reserved, and RFC 6598
+		return address, false
+	case address.Is6() && string(bytes[:4]) == "\x00\x64\xff\x9b": // NAT64 (RFC 6052, RFC 8215)
+		return PublicAddress(netip.AddrFrom4([4]byte(bytes[12:])))
+	case address.Is6() && bytes[0]&0xe0 != 0x20: // only 2000::/3 is assigned (RFC 4291)
+		return address, false
+	}
+	return address, true
 }

@@ -65,6 +65,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	s.etcd()
 	s.addresses()
 	s.services()
+	s.flows()
 	s.cluster()
 	s.operations(statistics.Operations)
 	s.forwarder(statistics)

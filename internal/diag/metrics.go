@@ -77,6 +77,8 @@ func metrics(perContainer bool) []metric {
 		{metricAvailable, gauge, []string{"network", "pool"}, "Addresses free for automatic allocation; omitted if the IPAM driver does not report it."},
 		{metricMembers, gauge, []string{"network", "service", "state"}, "Service backends on all hosts; the state is \"ready\", \"draining\" or \"out\"."},
 		{metricServed, gauge, []string{"network", "service"}, "Open connections to service backends on this host."},
+		{metricPolicyPackets, counter, []string{"network", "policy", "verdict"}, "Packets that a policy \"dropped\" or \"audited\" on this host."},
+		{metricFlowsMissed, counter, []string{"limit"}, "Connections and drops that no flow shows, by the limit: \"rate\", \"buffer\" or \"table\"."},
 		{metricPublished, gauge, []string{"protocol"}, "Published host ports, counted once per host address."},
 		{metricProxied, gauge, nil, "TCP connections and UDP flows in the userland proxy."},
 		{metricProxyMost, gauge, nil, "Limit on userland proxy connections and flows."},

@@ -162,10 +162,11 @@ const (
 	actionTaken = "taken"
 )
 
-// hostRequest is what a daemon asks of another one. Other questions between hosts have neither field.
+// hostRequest is what a daemon asks of another one. Other questions between hosts have none of these fields.
 type hostRequest struct {
 	Service *serviceRequest `json:"service,omitempty"`
 	Why     *whyRequest     `json:"why,omitempty"`
+	Flows   *flowRequest    `json:"flows,omitempty"`
 }
 
 type serviceRequest struct {
@@ -178,6 +179,7 @@ type serviceRequest struct {
 type hostReply struct {
 	Service *serviceReply `json:"service,omitempty"`
 	Why     *whyReply     `json:"why,omitempty"`
+	Flows   *flowReply    `json:"flows,omitempty"`
 }
 
 type serviceReply struct {
@@ -186,11 +188,14 @@ type serviceReply struct {
 	Endpoint  *engine.Endpoint  `json:"endpoint,omitempty"`
 }
 
-// AnswerHost does what another host asks, if the question is one about services here or a packet from here.
+// AnswerHost does what another host asks, if the question is one about services, packets or flows here.
 func (s *Server) AnswerHost(ctx context.Context, question json.RawMessage) (answer any, is bool) {
 	var asked hostRequest
-	if err := json.Unmarshal(question, &asked); err != nil || asked.Service == nil && asked.Why == nil {
+	if err := json.Unmarshal(question, &asked); err != nil || asked.Service == nil && asked.Why == nil && asked.Flows == nil {
 		return nil, false
+	}
+	if asked.Flows != nil {
+		return hostReply{Flows: new(s.serveFlows(ctx, *asked.Flows, true))}, true
 	}
 	if asked.Why != nil {
 		return hostReply{Why: s.explainForHost(ctx, *asked.Why)}, true

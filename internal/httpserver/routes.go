@@ -53,7 +53,7 @@ func routes() []route {
 }
 
 func groups() []func() []route {
-	return []func() []route{networkRoutes, endpointRoutes, serviceRoutes, balancedRoutes, policyRoutes, accessRoutes, sandboxRoutes, applyRoutes, clusterRoutes, systemRoutes, debugRoutes}
+	return []func() []route{networkRoutes, endpointRoutes, serviceRoutes, balancedRoutes, policyRoutes, flowRoutes, accessRoutes, sandboxRoutes, applyRoutes, clusterRoutes, systemRoutes, debugRoutes}
 }
 
 func networkRoutes() []route {

@@ -114,6 +114,7 @@ func New(o Options) *Server {
 		mux: http.NewServeMux(), first: firstElements(), writeTime: 30 * time.Second, givenTime: givenTime,
 		confirming: make(chan struct{}, 1),
 	}
+	s.engine.Flows.Enable()
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	for _, r := range routes() {
 		s.mux.HandleFunc(r.method+" "+r.path, func(w http.ResponseWriter, req *http.Request) { s.serve(w, req, r) })

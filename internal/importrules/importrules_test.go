@@ -127,8 +127,12 @@ var rules = []rule{
 		why: "features describe parts, and the core has them applied: kernel/sys is all that they may ask of the host",
 	},
 	{
-		of: []string{"..."}, except: []string{"internal/feature/...", "engine/...", "."}, never: []string{"internal/feature/..."},
+		of: []string{"..."}, except: []string{"internal/feature/...", "engine/...", ".", "internal/httpserver"}, never: []string{"internal/feature/..."},
 		why: "features are used by the engine, and by each other where one is built on another",
+	},
+	{
+		of: []string{"internal/httpserver"}, never: []string{"internal/feature/..."}, allow: []string{"internal/feature/flows"},
+		why: "the REST API uses features through the engine; only flows have no Go API there",
 	},
 	{
 		of: []string{"..."}, except: []string{"stores/...", "datastore/etcd", "datastore/consul", "datastore/zookeeper", "gossip", "networkdb", "encryption", "dhcp", "internal/datastore/...", "internal/cluster/gossip", "internal/kernel/wireguard", "internal/networkdb/...", "test/..."}, notInTests: true,

@@ -22,7 +22,7 @@ func (a *app) policyCommand() *cobra.Command {
 one of its policies allows. Egress policies limit in the same way where it may connect to.
 In POLICY.NETWORK, omit .NETWORK if the name is unique.`,
 	},
-		a.policyCreateCommand(), a.policyListCommand(), a.policyInspectCommand(), a.policyRemoveCommand())
+		a.policyCreateCommand(), a.policyListCommand(), a.policyInspectCommand(), a.policyRemoveCommand(), a.policySuggestCommand())
 }
 
 func (a *app) policyCreateCommand() *cobra.Command {

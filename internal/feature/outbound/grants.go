@@ -179,18 +179,8 @@ func targets(address netip.Addr, ports []cnm.PolicyPorts) (out []target) {
 // outside reports whether a DNS answer may open an address. Whoever controls a name could otherwise point it at the host's
 // neighbours, a cloud's metadata service or another container.
 func (m *moment) outside(address netip.Addr) bool {
-	bytes := address.AsSlice()
-	switch {
-	case !address.IsGlobalUnicast() || address.IsPrivate() || address.Is4In6():
-		return false
-	case address.Is4() && (bytes[0] == 0 || bytes[0] >= 240 || bytes[0] == 100 && bytes[1]&0xc0 == 64): // reserved, and RFC 6598
-		return false
-	case address.Is6() && string(bytes[:4]) == "\x00\x64\xff\x9b": // NAT64 (RFC 6052, RFC 8215)
-		return m.outside(netip.AddrFrom4([4]byte(bytes[12:])))
-	case address.Is6() && bytes[0]&0xe0 != 0x20: // only 2000::/3 is assigned (RFC 4291)
-		return false
-	}
-	return !slices.ContainsFunc(m.subnets(), func(p netip.Prefix) bool { return p.Contains(address) })
+	address, public := cnm.PublicAddress(address)
+	return public && !slices.ContainsFunc(m.subnets(), func(p netip.Prefix) bool { return p.Contains(address) })
 }
 
 // grant adds grants to the firewall. The caller holds mu.

@@ -151,24 +151,36 @@ type Lookup struct {
 	Refused, Audit bool
 }
 
-// Observe has a function called with the lookups of all containers, before they get the answer. It must not block. Nil ends that.
-func (f *Feature) Observe(observer func(Lookup)) {
-	if observer == nil {
-		f.observer.Store(nil)
-		return
-	}
-	f.observer.Store(&observer)
+// Observer gets lookups before the containers get their answers. Its methods must not block.
+type Observer interface {
+	// Observe gets those of the containers that policies select, and of those that it records.
+	Observe(Lookup)
+	// Recording reports whether Records may be true for any sandbox.
+	Recording() bool
+	Records(sandboxID string) bool
 }
 
+// SetObserver sets the one observer.
+func (f *Feature) SetObserver(o Observer) { f.observer.Store(&o) }
+
 func (f *Feature) report(l Lookup) {
-	if observer := f.observer.Load(); observer != nil {
-		(*observer)(l)
+	if o := f.observer.Load(); o != nil {
+		(*o).Observe(l)
 	}
+}
+
+// recorder returns the observer while it records, and otherwise nil.
+func (f *Feature) recorder() Observer {
+	if o := f.observer.Load(); o != nil && (*o).Recording() {
+		return *o
+	}
+	return nil
 }
 
 // Gate returns the gate for a sandbox's DNS queries; nil if it needs none.
 func (f *Feature) Gate(sandboxID string) resolver.Gate {
-	observed := f.observer.Load() != nil
+	recorder := f.recorder()
+	observed := recorder != nil && recorder.Records(sandboxID)
 	if !observed && !f.now.Load().used() {
 		return nil
 	}
@@ -180,7 +192,7 @@ func (f *Feature) Gate(sandboxID string) resolver.Gate {
 
 // GateAt is Gate for a client of the DNS server on the host.
 func (f *Feature) GateAt(client netip.Addr) resolver.Gate {
-	if m := f.now.Load(); m.used() || f.observer.Load() != nil {
+	if m := f.now.Load(); m.used() || f.recorder() != nil {
 		return f.Gate(m.clients()[client.Unmap()])
 	}
 	return nil

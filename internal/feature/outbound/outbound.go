@@ -52,7 +52,7 @@ type Feature struct {
 	editing *semaphore.Weighted
 	// now stands for the records since the last commit.
 	now      atomic.Pointer[moment]
-	observer atomic.Pointer[func(Lookup)]
+	observer atomic.Pointer[Observer]
 	// containers has a *container by sandbox ID, and indexes an *index for each *cnm.Egress.
 	containers, indexes sync.Map
 }

@@ -1,0 +1,251 @@
+// Package suggest turns recorded flows into the policies that allow them, and nothing else.
+package suggest
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Input is what a suggestion is made of.
+type Input struct {
+	// For selects the containers, and Name starts the names of the policies.
+	For  map[string]string
+	Name string
+	// Flows are those of a request for that selector.
+	Flows []httpapi.Flow
+	// Dropped also allows the flows that policies have dropped.
+	Dropped bool
+	// Networks are the names of those that this host has, and Egress its egress policies.
+	Networks []string
+	Egress   []httpapi.Policy
+}
+
+// Suggestion has no networks if nothing was seen.
+type Suggestion struct {
+	httpapi.Declaration
+	// Notes say what a reader should check. They have text that containers have chosen.
+	Notes []string
+}
+
+// set has no duplicates.
+type set = map[string]bool
+
+type builder struct {
+	Input
+	// allow has the destinations, by network. Each network of a selected container is there.
+	allow map[string]set
+	// sources has, by network and port, who has connected.
+	sources map[string]map[string]set
+	// audits are the policies that have audited a flow, as NAME.NETWORK, and named the DNS names that are allowed.
+	audits, named, notes set
+}
+
+// Policies returns an egress policy for each network in which the containers were seen, and ingress policies where they have accepted
+// connections.
+func Policies(in Input) (out Suggestion) {
+	b := &builder{Input: in, allow: map[string]set{}, sources: map[string]map[string]set{}, audits: set{}, named: set{}, notes: set{}}
+	for _, f := range in.Flows {
+		b.add(f)
+	}
+	b.keepAudited()
+	for _, f := range in.Flows {
+		if f.Protocol == httpapi.FlowLookup && !b.named[f.To.Name] {
+			b.note("not allowed: %s, which was looked up without a connection", f.To.Name)
+		}
+	}
+	out.Networks = make(map[string]httpapi.DeclaredNetwork)
+	for network, allow := range b.allow {
+		policies := b.ingress(network)
+		policies[in.Name+"-egress"] = httpapi.DeclaredPolicy{Egress: &httpapi.EgressRule{For: in.For, Allow: append([]string{}, sorted(allow)...)}}
+		out.Networks[network] = httpapi.DeclaredNetwork{External: true, Policies: policies}
+	}
+	out.Notes = sorted(b.notes)
+	return out
+}
+
+func sorted[T any](m map[string]T) []string { return slices.Sorted(maps.Keys(m)) }
+
+func (b *builder) note(format string, values ...any) { b.notes[fmt.Sprintf(format, values...)] = true }
+
+func (b *builder) add(f httpapi.Flow) {
+	if f.Verdict == httpapi.FlowDropped && !b.Dropped {
+		if f.Protocol != httpapi.FlowLookup {
+			b.note("not allowed: %s to %s (%s), which was dropped", f.From.Name, f.To.Name, portText(f))
+		}
+		return
+	}
+	if home := b.home(f.From); home != "" {
+		for _, policy := range f.Policies {
+			b.audits[policy] = true
+		}
+		if f.Protocol != httpapi.FlowLookup {
+			b.outbound(home, f)
+		}
+	}
+	if b.home(f.To) != "" && b.selects(f.To, f.To.Network) {
+		b.inbound(f)
+	}
+}
+
+// selects reports whether a policy of the network can select the end.
+func (b *builder) selects(end httpapi.FlowEnd, network string) bool {
+	return slices.Contains(end.SelectedIn, network) && slices.Contains(b.Networks, network)
+}
+
+// home returns the network that has the egress policy of an end; empty if the selector does not select it.
+func (b *builder) home(end httpapi.FlowEnd) string {
+	for _, network := range append([]string{end.Network}, end.SelectedIn...) {
+		if b.selects(end, network) {
+			b.destinations(network)
+			return network
+		}
+	}
+	if len(end.SelectedIn) > 0 {
+		b.note("left out: %s, which matches only in networks of another host", end.Name)
+	}
+	return ""
+}
+
+func (b *builder) destinations(network string) set {
+	if b.allow[network] == nil {
+		b.allow[network] = set{}
+	}
+	return b.allow[network]
+}
+
+func portText(f httpapi.Flow) string {
+	if f.Port == 0 {
+		return f.Protocol
+	}
+	return fmt.Sprintf("%d/%s", f.Port, f.Protocol)
+}
+
+// portsOf reports false for a protocol that policies cannot name.
+func portsOf(f httpapi.Flow) (cnm.PolicyPorts, bool) {
+	ports, err := cnm.ParsePolicyPorts(portText(f))
+	return ports, err == nil && ports.Port == f.Port // the number of a protocol would read as a port
+}
+
+const dnsPort = 53
+
+func (b *builder) outbound(home string, f httpapi.Flow) {
+	to := f.To
+	ports, valid := portsOf(f)
+	if !valid {
+		b.note("not allowed: protocol %s to %s, which needs a destination without ports", f.Protocol, to.Name)
+		return
+	}
+	address := cnm.Destination{Prefix: netip.PrefixFrom(to.Address, to.Address.BitLen()), Ports: ports}
+	switch {
+	case to.Container != "" && b.selects(f.From, to.Network) && b.permit(to.Network, peer(to, ports)):
+	case to.Container != "":
+		b.permit(home, address)
+		b.note("%s is allowed by its address %s, which may change", to.Name, to.Address)
+	case f.Port == dnsPort:
+		// These are mostly the embedded server's own queries. A container that reaches a DNS server can send data through it.
+		b.note("not allowed: the DNS server %s; allowed names resolve without it", address)
+	default:
+		byName := false
+		for _, name := range to.Domains {
+			// A container can look up "*.example.org", too.
+			if cnm.PlainDomain(name) && b.permit(home, cnm.Destination{Name: name, Ports: ports}) {
+				byName, b.named[name] = true, true
+			}
+		}
+		if _, public := cnm.PublicAddress(to.Address); !byName || !public {
+			b.permit(home, address)
+		}
+	}
+}
+
+func peer(to httpapi.FlowEnd, ports cnm.PolicyPorts) cnm.Destination {
+	if to.Service != "" {
+		return cnm.Destination{Service: to.Service, Ports: ports}
+	}
+	return cnm.Destination{Labels: to.Selector, Ports: ports}
+}
+
+// permit adds a destination, unless its text would mean something else.
+func (b *builder) permit(network string, d cnm.Destination) bool {
+	read, err := cnm.ParseDestination(d.String())
+	if err != nil || !reflect.DeepEqual(read, d) {
+		return false
+	}
+	b.destinations(network)[d.String()] = true
+	return true
+}
+
+// keepAudited adds what the containers' audit policies allow. Those connections are not recorded, and an enforced policy overrides them.
+func (b *builder) keepAudited() {
+	for _, p := range b.Egress {
+		title := p.Name + "." + p.Network
+		if !p.Egress.Audit || len(p.Egress.Allow) == 0 || !b.audits[title] && (b.allow[p.Network] == nil || !cnm.Selected(p.Egress.For, b.For)) {
+			continue
+		}
+		for _, text := range p.Egress.Allow {
+			b.destinations(p.Network)[text] = true
+		}
+		b.note("includes the destinations of the audit policy %s", title)
+	}
+}
+
+func (b *builder) inbound(f httpapi.Flow) {
+	network, source := f.To.Network, f.From.Address.String()
+	if _, valid := portsOf(f); !valid {
+		b.note("not allowed: protocol %s from %s, which needs a policy without ports", f.Protocol, f.From.Name)
+		return
+	}
+	if f.From.Network == network && len(f.From.Selector) > 0 {
+		source = cnm.FormatSelector(f.From.Selector)
+	} else if f.From.Container != "" {
+		b.note("%s is allowed by its address %s, which may change", f.From.Name, source)
+	}
+	if b.sources[network] == nil {
+		b.sources[network] = make(map[string]set)
+	}
+	if b.sources[network][portText(f)] == nil {
+		b.sources[network][portText(f)] = set{}
+	}
+	b.sources[network][portText(f)][source] = true
+}
+
+// ingress returns a policy for each set of sources, with the ports that they have connected to.
+func (b *builder) ingress(network string) map[string]httpapi.DeclaredPolicy {
+	const many = 16 // sources, which look like the clients of a public service
+	out, names := make(map[string]httpapi.DeclaredPolicy), make(map[string]string)
+	for _, port := range sorted(b.sources[network]) {
+		from := sorted(b.sources[network][port])
+		key := strings.Join(from, " ")
+		if names[key] == "" {
+			names[key] = b.Name + "-ingress"
+			if len(out) > 0 {
+				names[key] += fmt.Sprint("-", len(out)+1)
+			}
+		}
+		if len(from) > many {
+			b.note("port %s has had %d sources; for a public service write from: [all]", port, len(from))
+		}
+		out[names[key]] = httpapi.DeclaredPolicy{To: b.For, From: from, Ports: append(out[names[key]].Ports, port)}
+	}
+	return out
+}
+
+// Name returns a name for the policies of a selector, made of its values.
+func Name(selector map[string]string) string {
+	const longest = 48 // leaves room for the suffixes
+	var words []string
+	for _, key := range sorted(selector) {
+		words = append(words, strings.FieldsFunc(strings.ToLower(selector[key]), func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') })...)
+	}
+	if name := strings.Join(words, "-"); name != "" {
+		return name[:min(len(name), longest)]
+	}
+	return "suggested"
+}

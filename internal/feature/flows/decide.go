@@ -1,0 +1,123 @@
+package flows
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// The kernel logs that policies have dropped a packet, or let it pass. Which ones follows from the records.
+
+// reportedLater reports whether a packet that has left a container is yet to be judged by rules that log their own verdict.
+func (f *Feature) reportedLater(s sighting) bool {
+	// The bridge leaves routed datagrams to conntrack, which knows the replies among them.
+	if s.routed && s.Protocol != netstate.TCP && len(f.egress(s.at.Container, Dropped))+len(f.egress(s.at.Container, Audited)) > 0 {
+		if verdict := f.judge(s.at.sandboxID, s); !verdict.Allowed || !verdict.Selected() {
+			return true
+		}
+	}
+	if s.To.Container == nil || s.To.Container.Node == f.Node && !s.routed {
+		return false
+	}
+	selecting, allowing := f.inbound(s)
+	return len(selecting) > 0 && len(allowing) == 0
+}
+
+func (f *Feature) judge(sandboxID string, s sighting) cnm.EgressVerdict {
+	return f.Egress.Judge(sandboxID, s.Protocol, netip.AddrPortFrom(s.To.Address, s.Port))
+}
+
+// deciding returns the names of the policies that have allowed a flow, or of those that should have.
+func (f *Feature) deciding(s sighting) []string {
+	if s.Verdict != Allowed && !s.inbound {
+		return f.egress(s.at.Container, s.Verdict)
+	}
+	selecting, allowing := f.inbound(s)
+	if s.Verdict != Allowed {
+		return selecting
+	}
+	sender := s.at
+	if s.inbound {
+		if sender = f.directory.byAddress[s.From.Address]; sender.resident == nil || sender.Container != s.From.Container {
+			return allowing
+		}
+	}
+	verdict := f.judge(sender.sandboxID, s)
+	if verdict.By != "" {
+		return append([]string{verdict.By}, allowing...)
+	}
+	// The container may have ended since, and its lookups with it.
+	if enforced := f.egress(sender.Container, Dropped); !verdict.Selected() && len(enforced) == 1 {
+		return append(enforced, allowing...)
+	}
+	return allowing
+}
+
+// egress returns a container's egress policies that have this verdict for what they do not allow.
+func (f *Feature) egress(c *Container, verdict Verdict) (names []string) {
+	for _, m := range c.memberships {
+		n := f.Core.View().Network(m.networkID)
+		if n == nil {
+			continue
+		}
+		for i := range n.Policies {
+			if p := &n.Policies[i]; p.Egress != nil && verdictOf(p) == verdict && cnm.Selected(p.To, m.labels) {
+				names = append(names, p.Name+"."+n.Name)
+			}
+		}
+	}
+	return names
+}
+
+// verdictOf returns what a policy does with what it does not allow.
+func verdictOf(p *cnm.Policy) Verdict {
+	if p.Egress != nil && p.Egress.Audit {
+		return Audited
+	}
+	return Dropped
+}
+
+// inbound returns the policies that select a flow's destination, and those of them that allow it.
+func (f *Feature) inbound(s sighting) (selecting, allowing []string) {
+	to := s.To.Container
+	if to == nil {
+		return nil, nil
+	}
+	v := f.Core.View()
+	for _, m := range to.memberships {
+		n := v.Network(m.networkID)
+		// A gateway link and a published port have the policies of all networks that they serve.
+		if n == nil || m.network != s.To.Network && (!s.inbound || !s.at.gateway && !s.uncounted) {
+			continue
+		}
+		for _, p := range cnm.Selecting(n, m.labels) {
+			if p.Name == "" {
+				continue // the container's labels are not known yet
+			}
+			selecting = append(selecting, p.Name+"."+n.Name)
+			if cnm.Covers(p, uint8(s.Protocol), s.Port) && admits(v, n, p, s.From) {
+				allowing = append(allowing, p.Name+"."+n.Name)
+			}
+		}
+	}
+	return selecting, allowing
+}
+
+// admits reports whether a source is one of a policy's.
+func admits(v *cnm.View, n *cnm.Network, p *cnm.Policy, from End) bool {
+	if c := from.Container; c != nil && from.Network == n.Name {
+		var networks []string
+		for _, m := range c.memberships {
+			networks = append(networks, m.network)
+		}
+		if p.Names(c.labelsIn(n.Name), networks) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(p.From, func(peer cnm.PolicyPeer) bool {
+		other := v.NetworkByName(peer.Network)
+		return peer.Everybody || peer.Prefix.Contains(from.Address) || other != nil && other.ID != n.ID && within(other, from.Address)
+	})
+}

@@ -1,0 +1,204 @@
+package flows
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/linkoption"
+)
+
+const (
+	// departedTime is how long a deleted container is still found: its last packets may be on their way from the kernel.
+	departedTime = 2 * time.Second
+	// mostPeers bounds the cache of who has an address.
+	mostPeers = 1 << 12
+)
+
+// directory finds the containers of this host by their ports and addresses, and those of others by their addresses.
+type directory struct {
+	f         *Feature
+	residents map[string]*resident // by sandbox ID
+	byLink    map[string]attachment
+	byAddress map[netip.Addr]attachment
+	departed  []departure
+	// generation counts the changes; what was derived from the records in an earlier one may be outdated.
+	generation uint64
+	peers      map[peerKey]End
+}
+
+// resident is a container of this host.
+type resident struct {
+	*Container
+	sandboxID string
+	links     []string
+	addresses []netip.Addr
+	names     *names
+}
+
+// attachment is a resident in one of its networks. The network of a gateway link is the resident's first.
+type attachment struct {
+	*resident
+	membership
+	gateway bool
+}
+
+type departure struct {
+	*resident
+	at time.Time
+}
+
+type peerKey struct {
+	networkID string
+	address   netip.Addr
+}
+
+func newDirectory(f *Feature) *directory {
+	d := &directory{
+		f: f, residents: make(map[string]*resident), byLink: make(map[string]attachment), byAddress: make(map[netip.Addr]attachment),
+		peers: make(map[peerKey]End),
+	}
+	v := f.Core.View()
+	for _, sb := range v.Sandboxes() {
+		d.update(v, []string{sb.ID})
+	}
+	return d
+}
+
+// update follows a change that concerned these sandboxes.
+func (d *directory) update(v *cnm.View, sandboxIDs []string) {
+	d.generation++
+	clear(d.peers)
+	now := time.Now()
+	for len(d.departed) > 0 && now.Sub(d.departed[0].at) > departedTime {
+		d.forget(d.departed[0].resident)
+		d.departed = d.departed[1:]
+	}
+	for _, id := range sandboxIDs {
+		resolved := new(names)
+		if was := d.residents[id]; was != nil {
+			resolved, d.departed = was.names, append(d.departed, departure{was, now})
+			delete(d.residents, id)
+		}
+		if sb := v.Sandbox(id); sb != nil {
+			d.add(v, sb, resolved)
+		}
+	}
+}
+
+// forget removes the links and addresses that no successor has taken.
+func (d *directory) forget(r *resident) {
+	for _, link := range r.links {
+		if d.byLink[link].resident == r {
+			delete(d.byLink, link)
+		}
+	}
+	for _, address := range r.addresses {
+		if d.byAddress[address].resident == r {
+			delete(d.byAddress, address)
+		}
+	}
+}
+
+func (d *directory) add(v *cnm.View, sb *cnm.Sandbox, resolved *names) {
+	r := &resident{Container: containerOf(v, sb), sandboxID: sb.ID, names: resolved}
+	r.Node, d.residents[sb.ID] = d.f.Node, r
+	if len(r.memberships) == 0 {
+		return
+	}
+	ports, _ := d.f.ports(v, sb) // the commit has computed them; without them, addresses still find the container
+	attach := func(owner, networkID string, addresses []netip.Addr) {
+		a := attachment{r, r.memberships[0], true}
+		if i := slices.IndexFunc(r.memberships, func(m membership) bool { return m.networkID == networkID }); i >= 0 {
+			a = attachment{r, r.memberships[i], false}
+		}
+		for _, p := range ports {
+			if p.owner == owner {
+				d.byLink[p.link], r.links = a, append(r.links, p.link)
+			}
+		}
+		for _, address := range addresses {
+			d.byAddress[address], r.addresses = a, append(r.addresses, address)
+		}
+	}
+	for _, ep := range v.Members(sb.ID) {
+		attach(ep.Owner(), ep.NetworkID, append(core.Addresses(ep), linkoption.LinkLocal(ep.MAC)))
+	}
+	attach(sb.Owner(), "", sb.Runtime.Uplink.Addresses())
+}
+
+// at returns the resident at a port, or else the one with the address.
+func (d *directory) at(link string, address netip.Addr) (attachment, bool) {
+	if a, found := d.byLink[link]; found {
+		return a, true
+	}
+	a, found := d.byAddress[address]
+	return a, found
+}
+
+func (a attachment) end(address netip.Addr) End {
+	return End{Address: address, Container: a.Container, Network: a.network}
+}
+
+// peer returns who has an address, as seen from an attachment.
+func (d *directory) peer(from attachment, address netip.Addr) End {
+	if len(d.peers) >= mostPeers {
+		clear(d.peers)
+	}
+	key := peerKey{from.networkID, address}
+	end, known := d.peers[key]
+	if !known {
+		end = d.find(from.networkID, address)
+		d.peers[key] = end
+	}
+	return end
+}
+
+// find prefers the network itself: two networks can have the same address.
+func (d *directory) find(networkID string, address netip.Addr) End {
+	v := d.f.Core.View()
+	local, isLocal := d.byAddress[address]
+	if n := v.Network(networkID); n != nil && n.Scope == cnm.Global && (!isLocal || local.networkID != n.ID) && within(n, address) {
+		for _, p := range d.f.Core.View().Remotes(n.ID) {
+			if slices.Contains(p.Addresses, address) {
+				return d.withService(n, End{Address: address, Container: containerAt(n, p), Network: n.Name})
+			}
+		}
+	}
+	if isLocal {
+		return d.withService(v.Network(local.networkID), local.end(address))
+	}
+	return End{Address: address, Host: slices.ContainsFunc(v.Networks(), func(n *cnm.Network) bool {
+		return slices.ContainsFunc(slices.Concat(n.Subnets4, n.Subnets6), func(s cnm.Subnet) bool { return s.Gateway.Addr() == address })
+	})}
+}
+
+func within(n *cnm.Network, address netip.Addr) bool {
+	return slices.ContainsFunc(slices.Concat(n.Subnets4, n.Subnets6), func(s cnm.Subnet) bool { return s.Pool.Prefix.Contains(address) })
+}
+
+// withService names the service that a container is a backend of. A client translates the VIP itself, so packets have only the backend.
+func (d *directory) withService(n *cnm.Network, end End) End {
+	if n == nil {
+		return end
+	}
+	labels := end.Container.labelsIn(n.Name)
+	consider := func(name string) {
+		if (end.Service == "" || name < end.Service) && cnm.Selected(map[string]string{cnm.LabelName: name}, labels) {
+			end.Service = name
+		}
+	}
+	for _, ep := range d.f.Core.View().EndpointsOf(n.ID) {
+		if ep.Balanced {
+			consider(ep.Name)
+		}
+	}
+	for _, p := range d.f.Core.View().Remotes(n.ID) {
+		if p.Service {
+			consider(p.Name)
+		}
+	}
+	return end
+}

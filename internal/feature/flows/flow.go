@@ -1,0 +1,164 @@
+package flows
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Verdict is what policies did with a flow.
+type Verdict string
+
+// Verdicts.
+const (
+	// Allowed says that no policy dropped the flow, not that it was answered.
+	Allowed Verdict = "allowed"
+	Dropped Verdict = "dropped"
+	// Audited flows would be dropped if their policies were enforced.
+	Audited Verdict = "audited"
+)
+
+// Flow is all connections from one end to a port of another that had the same verdict.
+type Flow struct {
+	From, To End
+	// Protocol is zero for the lookup of a name that policies do not allow.
+	Protocol netstate.Protocol
+	Port     uint16
+	Verdict  Verdict
+	// Policies decided, as NAME.NETWORK. None means that no policy selects either end.
+	Policies    []string
+	Count       uint64
+	First, Last time.Time
+	// Sequence grows with each change of any flow.
+	Sequence uint64
+}
+
+// End is the source or the destination of a flow. What it refers to is shared, and must not be changed.
+type End struct {
+	// Address is the last one that was used; zero in a lookup.
+	Address netip.Addr
+	// Container is nil for the host and for what is outside.
+	Container *Container
+	// Host says that the address is a gateway of one of this host's networks.
+	Host bool
+	// Network is the name of the container's, and Service that of the service that it is a backend of there.
+	Network, Service string
+	// Names are those that the source has resolved to the address, the latest first.
+	Names []string
+}
+
+// Container is one of any host, as it was when a flow was seen.
+type Container struct {
+	// Node is its host's ID.
+	Node, ID, Name string
+	// shared says that it is in a cluster network.
+	shared      bool
+	memberships []membership
+}
+
+// membership is a container's endpoint in a network.
+type membership struct {
+	networkID, network string
+	labels             map[string]string
+}
+
+// shortID is how many digits of an ID people see and type.
+const shortID = 12
+
+func shown(id string) string {
+	if len(id) >= 32 && strings.Trim(id, "0123456789abcdef") == "" {
+		return id[:shortID]
+	}
+	return id
+}
+
+// containerOf describes a sandbox. Its gateway networks are no memberships, unless it has no others.
+func containerOf(v *cnm.View, sb *cnm.Sandbox) *Container {
+	members := v.Members(sb.ID)
+	c := &Container{ID: sb.ContainerID, Name: cmp.Or(cnm.RuntimeName(sb, members), shown(sb.ContainerID))}
+	var gateways []membership
+	for _, ep := range members {
+		n := v.Network(ep.NetworkID)
+		if n == nil {
+			continue
+		}
+		if m := (membership{n.ID, n.Name, cnm.LabelsOf(ep, sb)}); n.IsGateway() {
+			gateways = append(gateways, m)
+		} else {
+			c.memberships = append(c.memberships, m)
+		}
+		c.shared = c.shared || n.Scope == cnm.Global
+	}
+	if len(c.memberships) == 0 {
+		c.memberships = gateways
+	}
+	return c
+}
+
+// containerAt describes the container of another host's endpoint.
+func containerAt(n *cnm.Network, p *cnm.Remote) *Container {
+	c := &Container{Node: p.Node, ID: cmp.Or(p.Container, p.Name), shared: true, memberships: []membership{{n.ID, n.Name, p.Labels}}}
+	if c.Name = shown(c.ID); c.Name == c.ID {
+		return c
+	}
+	// A runtime's name for it is the last that was added.
+	for name := range strings.SplitSeq(p.Labels[cnm.LabelName], "\n") {
+		if name != "" && name != p.MemberOf {
+			c.Name = name
+		}
+	}
+	return c
+}
+
+func (c *Container) called(key string) bool {
+	return key == c.Name || key == c.ID || len(key) >= shortID && shown(c.ID) != c.ID && strings.HasPrefix(c.ID, key)
+}
+
+// NetworksWith returns the names of the networks in which the container has all these labels.
+func (c *Container) NetworksWith(labels map[string]string) (names []string) {
+	for _, m := range c.memberships {
+		if cnm.Selected(labels, m.labels) {
+			names = append(names, m.network)
+		}
+	}
+	return names
+}
+
+// labelsIn returns nil if the container is not in the network.
+func (c *Container) labelsIn(network string) map[string]string {
+	for _, m := range c.memberships {
+		if m.network == network {
+			return m.labels
+		}
+	}
+	return nil
+}
+
+// Selector returns one that a policy of the network can name the container by: its own labels, else its Compose service, else its name.
+func (c *Container) Selector(network string) map[string]string {
+	const project, service = "com.docker.compose.project", "com.docker.compose.service"
+	all := c.labelsIn(network)
+	out := maps.Clone(all)
+	maps.DeleteFunc(out, func(key, value string) bool {
+		// Keys with a domain, and maintainer, come from runtimes and images.
+		return key == cnm.LabelName || key == "maintainer" || strings.Contains(key, ".") || cnm.CheckSelector(map[string]string{key: value}) != nil
+	})
+	names := strings.Split(all[cnm.LabelName], "\n")
+	switch {
+	case len(out) > 0:
+		return out
+	case all[project] != "" && all[service] != "":
+		return map[string]string{project: all[project], service: all[service]}
+	case slices.Contains(names, c.Name):
+		return map[string]string{cnm.LabelName: c.Name}
+	case names[0] != "":
+		return map[string]string{cnm.LabelName: names[0]}
+	}
+	return nil
+}

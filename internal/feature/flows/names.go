@@ -1,0 +1,36 @@
+package flows
+
+import (
+	"net/netip"
+	"slices"
+)
+
+const (
+	// mostAddresses is how many resolved addresses of a container are remembered at least, and half as many as at most.
+	mostAddresses = 512
+	// mostNames bounds those of one address.
+	mostNames = 8
+)
+
+// names are what a container has resolved lately. The zero names is empty.
+type names struct{ recent, older map[netip.Addr][]string }
+
+// of returns the names of an address, the latest first. The slice never changes.
+func (n *names) of(address netip.Addr) []string {
+	if found := n.recent[address]; found != nil {
+		return found
+	}
+	return n.older[address]
+}
+
+func (n *names) add(name string, address netip.Addr) {
+	all := n.of(address)
+	if len(all) == 0 || all[0] != name {
+		others := slices.DeleteFunc(slices.Clone(all), func(other string) bool { return other == name })
+		all = append([]string{name}, others[:min(len(others), mostNames-1)]...)
+	}
+	if n.recent == nil || len(n.recent) >= mostAddresses && n.recent[address] == nil {
+		n.recent, n.older = make(map[netip.Addr][]string), n.recent
+	}
+	n.recent[address] = all
+}

@@ -1,0 +1,130 @@
+package flows
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+const (
+	// repeatTime is how long packets with the same addresses and ports count as one connection.
+	repeatTime = 10 * time.Second
+	// mostRepeats bounds their memory.
+	mostRepeats = 1 << 12
+)
+
+// repeats recognises retransmissions, the datagrams of a dropped flow, and a packet that is logged at two ports.
+type repeats map[connection]time.Time
+
+type connection struct {
+	from, to netip.AddrPort
+	protocol netstate.Protocol
+	dropped  bool
+	// sender is the ID of the sandbox, whose addresses another may have next; empty if it is not on this host.
+	sender string
+	// name is that of a lookup, which has no addresses.
+	name string
+}
+
+func (r repeats) has(c connection, now time.Time) bool {
+	if now.Sub(r[c]) < repeatTime {
+		return true
+	}
+	if len(r) >= mostRepeats {
+		clear(r)
+	}
+	r[c] = now
+	return false
+}
+
+// deliver takes what the kernel has logged.
+func (f *Feature) deliver(packets []netstate.LoggedPacket, lost uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.lost += lost
+	now := time.Now()
+	for _, p := range packets {
+		if f.directory != nil {
+			f.observe(p, now)
+		}
+	}
+}
+
+// sighting is a packet, at the container whose port or policies have logged it.
+type sighting struct {
+	Flow
+	at attachment
+	// inbound says that the container is the destination.
+	inbound bool
+	// routed says that the packet has come from, or goes to, the host's IP stack.
+	routed bool
+	// uncounted says that the kernel has not counted the verdict for a policy: it is about a lookup or a published port.
+	uncounted bool
+}
+
+func (f *Feature) observe(p netstate.LoggedPacket, now time.Time) {
+	s, found := f.sight(p)
+	if !found || s.Verdict == Allowed && !s.inbound && f.reportedLater(s) {
+		return
+	}
+	c := connection{from: p.From, to: p.To, protocol: p.Protocol, dropped: s.Verdict == Dropped}
+	if sender, local := f.directory.at(p.In, p.From.Addr()); local {
+		c.sender = sender.sandboxID
+	}
+	if !f.repeats.has(c, now) {
+		f.count(s, now)
+	}
+}
+
+func (f *Feature) count(s sighting, now time.Time) {
+	e := f.table.add(s.at.ID, s.Flow, now)
+	if e.Count == 1 || e.generation != f.directory.generation {
+		e.Policies, e.generation = f.deciding(s), f.directory.generation
+	}
+	if s.uncounted {
+		for _, policy := range e.Policies {
+			f.denied[denial{policy, s.Verdict}]++
+		}
+	}
+}
+
+// sight finds both ends of a packet.
+func (f *Feature) sight(p netstate.LoggedPacket) (s sighting, found bool) {
+	s.Protocol, s.Port, s.routed = p.Protocol, p.To.Port(), p.In == "" || p.Out == ""
+	switch p.Reason {
+	case netstate.LogSent:
+		s.Verdict = Allowed
+	case netstate.LogReceived:
+		s.Verdict, s.inbound = Allowed, true
+	case netstate.LogInboundDrop, netstate.LogClientDrop:
+		s.Verdict, s.inbound = Dropped, true
+	case netstate.LogEgressDrop:
+		s.Verdict = Dropped
+	case netstate.LogEgressAudit:
+		s.Verdict = Audited
+	default:
+		return s, false
+	}
+	d, from, to := f.directory, p.From.Addr(), p.To.Addr()
+	if s.inbound {
+		s.at, found = d.at(p.Out, to)
+	} else {
+		s.at, found = d.at(p.In, from)
+	}
+	if !found || p.Protocol == 0 {
+		return s, false
+	}
+	s.uncounted = p.Reason == netstate.LogClientDrop
+	if !s.inbound {
+		s.From, s.To = s.at.end(from), d.peer(s.at, to)
+		if s.To.Container == nil {
+			s.To.Names = s.at.names.of(to)
+		}
+		return s, true
+	}
+	s.From, s.To = d.peer(s.at, from), d.peer(s.at, to)
+	s.From.Service = ""
+	// A bridge floods frames for an unknown MAC address to all ports.
+	return s, s.To.Container == s.at.Container || s.To.Container != nil && s.To.Container.ID == s.at.ID
+}

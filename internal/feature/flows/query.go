@@ -1,0 +1,99 @@
+package flows
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// page is the most flows that one call of Flows returns. It bounds how long a caller keeps the reader of the log waiting.
+const page = 1000
+
+// Filter selects flows. Zero fields select all.
+type Filter struct {
+	// Selection is for either end. With Shared, it leaves out flows of which either end is a container outside all cluster networks.
+	Selection
+	// Network is the name of that of either end.
+	Network string
+	Verdict Verdict
+	// Policy is NAME or NAME.NETWORK.
+	Policy string
+	Port   uint16
+	Since  time.Time
+}
+
+func (w Filter) wants(f *Flow) bool {
+	private := func(e End) bool { return e.Container != nil && !e.Container.shared }
+	switch {
+	case w.Shared && (private(f.From) || private(f.To)),
+		w.Network != "" && w.Network != f.From.Network && w.Network != f.To.Network,
+		w.Verdict != "" && w.Verdict != f.Verdict,
+		w.Port != 0 && w.Port != f.Port,
+		f.Last.Before(w.Since):
+		return false
+	case w.Policy != "" && !slices.ContainsFunc(f.Policies, func(name string) bool { return name == w.Policy || strings.HasPrefix(name, w.Policy+".") }):
+		return false
+	}
+	return w.has(f.From.Container) || w.has(f.To.Container)
+}
+
+// Flows returns the flows that have changed after a Sequence, the oldest change first. More says to ask again behind the last.
+func (f *Feature) Flows(filter Filter, after uint64) (flows []Flow, more bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	flows = f.table.after(after, time.Now(), filter.wants)
+	return flows, len(flows) == page
+}
+
+// Counters are totals of this host.
+type Counters struct {
+	// Policies has all that can drop packets here, also those that have not.
+	Policies []PolicyCount
+	// Unlogged packets exceeded a container's rate limit, and Lost ones the reader's buffer. Evicted are the connections of flows that
+	// made room for others.
+	Unlogged, Lost, Evicted uint64
+}
+
+// Missed returns how many connections or packets no flow shows.
+func (c Counters) Missed() uint64 { return c.Unlogged + c.Lost + c.Evicted }
+
+// PolicyCount is how many packets a policy has dropped, or audited.
+type PolicyCount struct {
+	Network, Policy string
+	Verdict         Verdict
+	Packets         uint64
+}
+
+// Counters reads the kernel's, unless nothing can have been counted.
+func (f *Feature) Counters(ctx context.Context) (Counters, error) {
+	f.mu.Lock()
+	out, used := Counters{Lost: f.lost, Evicted: f.table.evicted}, f.table.entries != nil
+	denied := maps.Clone(f.denied)
+	f.mu.Unlock()
+	networks := slices.DeleteFunc(f.Core.View().Networks(), func(n *cnm.Network) bool { return !hasPolicies(n) })
+	if !used && len(networks) == 0 {
+		return out, nil
+	}
+	counted, err := f.Log.Counters(ctx)
+	if err != nil && !errors.Is(err, cnm.Unsupported) {
+		return out, err
+	}
+	out.Unlogged = counted.Unlogged
+	for _, n := range networks {
+		for _, p := range n.Policies {
+			verdict, reason := verdictOf(&p), netstate.LogInboundDrop
+			if p.Egress != nil {
+				reason = map[Verdict]netstate.LogReason{Dropped: netstate.LogEgressDrop, Audited: netstate.LogEgressAudit}[verdict]
+			}
+			packets := counted.Packets[netstate.PolicyVerdict{Number: p.Number, Reason: reason}] + denied[denial{p.Name + "." + n.Name, verdict}]
+			out.Policies = append(out.Policies, PolicyCount{n.Name, p.Name, verdict, packets})
+		}
+	}
+	return out, nil
+}

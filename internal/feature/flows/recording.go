@@ -1,0 +1,116 @@
+package flows
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+const (
+	mostRecordings = 64
+	// LongestRecording is the most that one request can ask for.
+	LongestRecording = 7 * 24 * time.Hour
+)
+
+// Recording has the connections of some containers logged for a time. It is not stored.
+type Recording struct {
+	Name string
+	Selection
+	Until time.Time
+}
+
+// Selection names containers. The zero Selection is all of them.
+type Selection struct {
+	// Container is a name, an ID, or at least 12 digits of one.
+	Container string
+	// Labels are those that a container has in one of its networks.
+	Labels map[string]string
+	// Shared leaves out containers that are in no cluster network. It is for requests of other hosts.
+	Shared bool
+}
+
+func (s Selection) has(c *Container) bool {
+	return c != nil && (s.Container == "" || c.called(s.Container)) && (!s.Shared || c.shared) && (len(s.Labels) == 0 || len(c.NetworksWith(s.Labels)) > 0)
+}
+
+// selects reports whether a sandbox is to be traced. While its runtime is being asked for its name and labels, it is.
+func selects(recordings []Recording, v *cnm.View, sandboxID string) bool {
+	if len(recordings) == 0 {
+		return false
+	}
+	sb := v.Sandbox(sandboxID)
+	if sb == nil {
+		return false
+	}
+	c := containerOf(v, sb)
+	pending := len(c.NetworksWith(map[string]string{cnm.LabelRuntimeLabels: cnm.LabelsPending})) > 0
+	return len(c.memberships) > 0 && slices.ContainsFunc(recordings, func(r Recording) bool { return r.has(c) || pending && (!r.Shared || c.shared) })
+}
+
+// Record starts a recording, or replaces the one of that name. It returns when the running containers are traced.
+func (f *Feature) Record(ctx context.Context, r Recording) error {
+	const op = "record flows"
+	if err := f.Log.CanTrace(ctx); err != nil {
+		return cnm.Wrap(op, err)
+	}
+	var renewed, full bool
+	f.edit(func(all []Recording) []Recording {
+		if i := slices.IndexFunc(all, func(other Recording) bool { return other.Name == r.Name }); i >= 0 {
+			renewed, all[i] = reflect.DeepEqual(all[i].Selection, r.Selection), r
+			return all
+		}
+		if full = len(all) >= mostRecordings; full {
+			return all
+		}
+		return append(all, r)
+	})
+	if full {
+		return cnm.E(op, cnm.Exhausted, fmt.Errorf("%d recordings are running; stop some with: dnet flows stop", mostRecordings))
+	}
+	if !renewed {
+		f.Core.Queue.Wait(ctx, kind, "")
+	}
+	for _, failure := range f.Core.Queue.Failures() {
+		if failure.Kind == kind {
+			return cnm.Wrap(op, failure.Err)
+		}
+	}
+	return nil
+}
+
+// StopRecording ends the recording of a name, if there is one. What it has seen stays.
+func (f *Feature) StopRecording(ctx context.Context, name string) {
+	f.edit(func(all []Recording) []Recording {
+		return slices.DeleteFunc(all, func(r Recording) bool { return r.Name == name })
+	})
+	f.Core.Queue.Wait(ctx, kind, "")
+}
+
+// Recordings returns those that are running. They must not be changed.
+func (f *Feature) Recordings() []Recording { return f.current() }
+
+// edit replaces the recordings, and sets the timer for the first that ends.
+func (f *Feature) edit(change func([]Recording) []Recording) {
+	f.editing.Lock()
+	defer f.editing.Unlock()
+	all := change(slices.Clone(f.current()))
+	f.recordings.Store(&all)
+	if f.expiry != nil {
+		f.expiry.Stop()
+	}
+	if len(all) > 0 {
+		first := slices.MinFunc(all, func(a, b Recording) int { return a.Until.Compare(b.Until) })
+		f.expiry = time.AfterFunc(time.Until(first.Until), f.expire)
+	}
+}
+
+func (f *Feature) expire() {
+	f.edit(func(all []Recording) []Recording {
+		return slices.DeleteFunc(all, func(r Recording) bool { return time.Until(r.Until) <= 0 })
+	})
+	f.Core.Queue.Add(kind, "")
+}

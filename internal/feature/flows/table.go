@@ -1,0 +1,135 @@
+package flows
+
+import (
+	"container/list"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+const (
+	// mostFlows bounds the table; a flow takes some 700 bytes.
+	mostFlows = 1 << 14
+	// mostOfOne bounds the flows of one container, so that a scan displaces only its own.
+	mostOfOne = mostFlows / 8
+	// keepTime is how long a flow outlives its last connection.
+	keepTime = LongestRecording
+)
+
+// table has the flows of this host. The zero table is empty.
+type table struct {
+	entries map[key]*entry
+	// all has the entries by their Sequence, and so has each list of byOwner.
+	all     list.List
+	byOwner map[string]*list.List
+	// sequence starts at the time of the first flow, so that a cursor of an earlier process is behind it.
+	sequence uint64
+	// evicted counts the connections of flows that made room for others.
+	evicted uint64
+}
+
+type entry struct {
+	Flow
+	key            key
+	owner          string
+	inAll, inOwner *list.Element
+	// generation is the directory's when Policies were found.
+	generation uint64
+}
+
+type key struct {
+	from, to endKey
+	protocol netstate.Protocol
+	port     uint16
+	verdict  Verdict
+}
+
+// endKey is a container in a network, a name, or an address.
+type endKey struct {
+	node, name, network string
+	address             netip.Addr
+}
+
+func (e End) key() endKey {
+	switch {
+	case e.Container != nil:
+		return endKey{node: e.Container.Node, name: e.Container.ID, network: e.Network}
+	case len(e.Names) == 0:
+		return endKey{address: e.Address}
+	}
+	if _, public := cnm.PublicAddress(e.Address); public {
+		return endKey{name: e.Names[0]} // its addresses may change with each lookup
+	}
+	return endKey{name: e.Names[0], address: e.Address} // a policy needs both
+}
+
+// add counts a connection of the flow, which was seen at the container with the ID owner.
+func (t *table) add(owner string, f Flow, now time.Time) *entry {
+	if t.entries == nil {
+		t.entries, t.byOwner, t.sequence = make(map[key]*entry), make(map[string]*list.List), uint64(now.UnixMicro())
+	}
+	k := key{f.From.key(), f.To.key(), f.Protocol, f.Port, f.Verdict}
+	e := t.entries[k]
+	if e == nil {
+		t.makeRoom(owner)
+		if t.byOwner[owner] == nil {
+			t.byOwner[owner] = list.New()
+		}
+		e = &entry{Flow: f, key: k, owner: owner}
+		t.entries[k], e.First = e, now
+		e.inAll, e.inOwner = t.all.PushBack(e), t.byOwner[owner].PushBack(e)
+	}
+	t.all.MoveToBack(e.inAll)
+	t.byOwner[e.owner].MoveToBack(e.inOwner)
+	t.sequence++
+	e.From, e.To, e.Last, e.Sequence = f.From, f.To, now, t.sequence
+	e.Count++
+	return e
+}
+
+func (t *table) makeRoom(owner string) {
+	from := &t.all
+	if own := t.byOwner[owner]; own != nil && own.Len() >= mostOfOne {
+		from = own
+	} else if t.all.Len() < mostFlows {
+		return
+	}
+	oldest := from.Front().Value.(*entry)
+	t.evicted += oldest.Count
+	t.remove(oldest)
+}
+
+func (t *table) remove(e *entry) {
+	delete(t.entries, e.key)
+	t.all.Remove(e.inAll)
+	own := t.byOwner[e.owner]
+	if own.Remove(e.inOwner); own.Len() == 0 {
+		delete(t.byOwner, e.owner)
+	}
+}
+
+// after returns the flows that have changed since a sequence number and that are wanted, the oldest change first.
+func (t *table) after(sequence uint64, now time.Time, wanted func(*Flow) bool) (out []Flow) {
+	for t.all.Len() > 0 && now.Sub(t.all.Front().Value.(*entry).Last) > keepTime {
+		t.remove(t.all.Front().Value.(*entry))
+	}
+	var first *list.Element
+	for at := t.all.Back(); at != nil && at.Value.(*entry).Sequence > sequence; at = at.Prev() {
+		first = at
+	}
+	for at := first; at != nil && len(out) < page; at = at.Next() {
+		if f := &at.Value.(*entry).Flow; wanted(f) {
+			out = append(out, *f)
+		}
+	}
+	return out
+}
+
+// Identity returns text that is the same for the ends of one flow, on all hosts.
+func (e End) Identity() string {
+	k := e.key()
+	return fmt.Sprintf("%q %q %q %s", k.node, k.name, k.network, k.address)
+}

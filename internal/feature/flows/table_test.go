@@ -1,0 +1,65 @@
+package flows
+
+import (
+	"fmt"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+func TestTableIsBounded(t *testing.T) {
+	var flows table
+	now, added := time.Now(), uint64(0)
+	connect := func(container string, ports int) {
+		from := End{Container: &Container{ID: container}}
+		for port := range ports {
+			flows.add(container, Flow{From: from, To: End{Address: netip.IPv6Loopback()}, Protocol: netstate.TCP, Port: uint16(port), Verdict: Allowed}, now)
+			added++
+		}
+	}
+	// count pages through the table, as a client does.
+	count := func(container string) (found int, connections uint64) {
+		for after := uint64(0); ; {
+			some := flows.after(after, now, func(f *Flow) bool { return container == "" || f.From.Container.ID == container })
+			if len(some) == 0 {
+				return found, connections
+			}
+			for _, f := range some {
+				found, connections, after = found+1, connections+f.Count, f.Sequence
+			}
+		}
+	}
+	connect("quiet", 3)
+	connect("quiet", 3)
+	connect("scanner", 3*mostFlows)
+	if found, connections := count("quiet"); found != 3 || connections != 6 {
+		t.Errorf("after another container's scan there are %d flows with %d connections, want 3 with 6", found, connections)
+	}
+	for i := range 10 {
+		connect(fmt.Sprint("scanner", i), mostOfOne)
+	}
+	if found, connections := count(""); found != mostFlows || connections+flows.evicted != added {
+		t.Errorf("%d flows with %d connections, and %d evicted; want %d flows and %d in all", found, connections, flows.evicted, mostFlows, added)
+	}
+	now = now.Add(keepTime + time.Second)
+	if found, _ := count(""); found+len(flows.entries)+len(flows.byOwner) > 0 {
+		t.Errorf("%d flows and %d owners outlive their time", len(flows.entries), len(flows.byOwner))
+	}
+}
+
+func TestNamesAreBounded(t *testing.T) {
+	var resolved names
+	shared := netip.MustParseAddr("192.0.2.1")
+	for i := range 10 * mostAddresses {
+		resolved.add(fmt.Sprint("n", i), shared)
+		resolved.add("changing", netip.AddrFrom4([4]byte{198, 18, byte(i >> 8), byte(i)}))
+	}
+	if all := resolved.of(shared); len(all) != mostNames || all[0] != fmt.Sprint("n", 10*mostAddresses-1) {
+		t.Errorf("a shared address has the names %q", all)
+	}
+	if size := len(resolved.recent) + len(resolved.older); size > 2*mostAddresses {
+		t.Errorf("%d addresses are remembered", size)
+	}
+}

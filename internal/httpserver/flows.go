@@ -1,0 +1,231 @@
+package httpserver
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/feature/flows"
+)
+
+func flowRoutes() []route {
+	return []route{
+		{
+			method: "GET", path: "/flows", summary: "list the connections and drops that the hosts have seen",
+			query: []string{"container", "for", "network", "verdict", "policy", "port", "since", "after", "local"},
+			out:   httpapi.FlowReport{}, status: 200, handle: (*Server).listFlows,
+		},
+		{
+			method: "POST", path: "/flows/recordings", summary: "start or renew a recording of connections, on all hosts", query: []string{"local"},
+			in: body[httpapi.FlowRecording], out: []httpapi.FlowHost{}, status: 200, handle: (*Server).recordFlows,
+		},
+		{
+			method: "DELETE", path: "/flows/recordings/{recording}", summary: "stop a recording; what it has seen stays", query: []string{"local"},
+			out: []httpapi.FlowHost{}, status: 200, handle: (*Server).stopFlows,
+		},
+	}
+}
+
+// flowRequest is what each host is asked: one of Record, Stop and List.
+type flowRequest struct {
+	Record *httpapi.FlowRecording `json:"record,omitempty"`
+	Stop   string                 `json:"stop,omitempty"`
+	List   *flowQuery             `json:"list,omitempty"`
+}
+
+type flowQuery struct {
+	Container string            `json:"container,omitempty"`
+	For       map[string]string `json:"for,omitempty"`
+	Network   string            `json:"network,omitempty"`
+	Verdict   string            `json:"verdict,omitempty"`
+	Policy    string            `json:"policy,omitempty"`
+	Port      uint16            `json:"port,omitempty"`
+	// Since is an age, because the hosts' clocks may differ.
+	Since time.Duration `json:"since,omitempty"`
+	// After has the last sequence number that is known of each host, by its ID.
+	After map[string]uint64 `json:"after,omitempty"`
+}
+
+type flowReply struct {
+	httpapi.FlowHost
+	Flows []httpapi.Flow `json:"flows,omitempty"`
+	// Sequence is that of the last flow, and More says that others follow it.
+	Sequence uint64 `json:"sequence,omitempty"`
+	More     bool   `json:"more,omitempty"`
+}
+
+func (r *request) flowQuery() (q flowQuery, err error) {
+	q = flowQuery{Container: r.query.Get("container"), Network: r.query.Get("network"), Verdict: r.query.Get("verdict"), Policy: r.query.Get("policy")}
+	if !slices.Contains([]string{"", httpapi.FlowAllowed, httpapi.FlowDropped, httpapi.FlowAudited}, q.Verdict) {
+		return q, invalid("verdict %q: want allowed, dropped or audited", q.Verdict)
+	}
+	if text := r.query.Get("for"); text != "" {
+		if q.For, err = cnm.ParseSelector(text); err != nil {
+			return q, err
+		}
+	}
+	if text := r.query.Get("port"); text != "" {
+		port, err := strconv.ParseUint(text, 10, 16)
+		if q.Port = uint16(port); err != nil || port == 0 {
+			return q, invalid("port %q: want a number from 1 to 65535", text)
+		}
+	}
+	if text := r.query.Get("since"); text != "" {
+		if q.Since, err = time.ParseDuration(text); err != nil || q.Since <= 0 {
+			return q, invalid("since %q: want a positive duration, such as 5m", text)
+		}
+	}
+	q.After = make(map[string]uint64)
+	for part := range strings.FieldsFuncSeq(r.query.Get("after"), func(c rune) bool { return c == ',' }) {
+		id, number, _ := strings.Cut(part, ":")
+		if q.After[id], err = strconv.ParseUint(number, 10, 64); err != nil {
+			return q, invalid("query \"after\": value %q: want the cursor of an earlier report", r.query.Get("after"))
+		}
+	}
+	return q, nil
+}
+
+// mostPages bounds how often a host is asked for one report. The cursor leads to the rest.
+const mostPages = 128
+
+func (s *Server) listFlows(r *request) (any, error) {
+	q, err := r.flowQuery()
+	if err != nil {
+		return nil, err
+	}
+	due, err := s.flowHosts(r)
+	if err != nil {
+		return nil, err
+	}
+	found, hosts := make(map[string]httpapi.Flow), make(map[string]httpapi.FlowHost)
+	for page := 0; len(due) > 0 && page < mostPages; page++ {
+		replies := s.askFlows(r.Context(), due, flowRequest{List: &q})
+		due = nil
+		for _, reply := range replies {
+			hosts[reply.ID] = reply.FlowHost
+			for _, f := range reply.Flows {
+				found[f.ID] = mergeFlows(found[f.ID], f)
+			}
+			if reply.Sequence > 0 {
+				q.After[cursorKey(reply.ID)] = reply.Sequence
+			}
+			if reply.More {
+				due = append(due, httpapi.FlowHost{ID: reply.ID, Name: reply.Name})
+			}
+		}
+	}
+	out := httpapi.FlowReport{Flows: slices.AppendSeq([]httpapi.Flow{}, maps.Values(found)), Hosts: slices.Collect(maps.Values(hosts))}
+	slices.SortFunc(out.Flows, func(a, b httpapi.Flow) int { return cmp.Or(a.Last.Compare(b.Last), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(out.Hosts, func(a, b httpapi.FlowHost) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	var cursor []string
+	for _, id := range slices.Sorted(maps.Keys(q.After)) {
+		cursor = append(cursor, fmt.Sprintf("%s:%d", id, q.After[id]))
+	}
+	out.Cursor = strings.Join(cursor, ",")
+	return out, nil
+}
+
+// cursorKey keeps the cursor of a large cluster short.
+func cursorKey(hostID string) string { return hostID[:min(len(hostID), 12)] }
+
+// mergeFlows joins what the hosts of both ends have seen of the same connections.
+func mergeFlows(a, b httpapi.Flow) httpapi.Flow {
+	if a.ID == "" {
+		return b
+	}
+	if b.Count > a.Count {
+		a, b = b, a
+	}
+	a.Policies = slices.Compact(slices.Sorted(slices.Values(slices.Concat(a.Policies, b.Policies))))
+	a.Policies = append([]string{}, a.Policies...)
+	return a
+}
+
+func checkRecording(in httpapi.FlowRecording) error {
+	if named, _ := regexp.MatchString(`^[\w-]{1,63}$`, in.Name); !named {
+		return invalid("recording %q: want a name of 1 to 63 letters, digits, '-' and '_'", in.Name)
+	}
+	if longest := int(flows.LongestRecording.Seconds()); in.Seconds < 1 || in.Seconds > longest {
+		return invalid("recording %q: %d seconds: want 1 to %d (a week)", in.Name, in.Seconds, longest)
+	}
+	return cnm.CheckSelector(in.For)
+}
+
+func (s *Server) recordFlows(r *request) (any, error) {
+	in := r.body.(*httpapi.FlowRecording)
+	if err := checkRecording(*in); err != nil {
+		return nil, err
+	}
+	return s.tellFlows(r, flowRequest{Record: in})
+}
+
+func (s *Server) stopFlows(r *request) (any, error) {
+	return s.tellFlows(r, flowRequest{Stop: r.PathValue("recording")})
+}
+
+// tellFlows has the hosts start or stop a recording. It fails if none does.
+func (s *Server) tellFlows(r *request, asked flowRequest) (any, error) {
+	hosts, err := s.flowHosts(r)
+	if err != nil {
+		return nil, err
+	}
+	var out []httpapi.FlowHost
+	for _, reply := range s.askFlows(r.Context(), hosts, asked) {
+		out = append(out, reply.FlowHost)
+	}
+	if !slices.ContainsFunc(out, func(h httpapi.FlowHost) bool { return h.Error == "" }) {
+		return nil, cnm.E("", cnm.Unavailable, errors.New(out[0].Error))
+	}
+	return out, nil
+}
+
+// serveFlows does this host's part. Another host may be a worker, so it learns only of containers in cluster networks.
+func (s *Server) serveFlows(ctx context.Context, asked flowRequest, remote bool) (reply flowReply) {
+	feature := s.engine.Flows
+	// Other hosts' recordings have names of their own, so that they cannot replace or stop those of this one.
+	name := func(text string) string {
+		if remote {
+			return text + remoteRecording
+		}
+		return text
+	}
+	var err error
+	switch in := asked.Record; {
+	case in != nil:
+		if err = checkRecording(*in); err == nil {
+			err = feature.Record(ctx, flows.Recording{
+				Name: name(in.Name), Selection: flows.Selection{Container: in.Container, Labels: in.For, Shared: remote},
+				Until: time.Now().Add(time.Duration(in.Seconds) * time.Second),
+			})
+		}
+	case asked.Stop != "":
+		feature.StopRecording(ctx, name(asked.Stop))
+		feature.StopRecording(ctx, asked.Stop+remoteRecording)
+	case asked.List != nil:
+		reply = s.flowPage(*asked.List, remote)
+	}
+	counters, countErr := feature.Counters(ctx)
+	if err = cmp.Or(err, countErr); err != nil {
+		reply.Error = err.Error()
+	}
+	reply.Missed, reply.Recordings = counters.Missed(), []httpapi.FlowRecording{}
+	for _, r := range feature.Recordings() {
+		if r.Shared || !remote {
+			reply.Recordings = append(reply.Recordings, httpapi.FlowRecording{
+				Name: strings.TrimSuffix(r.Name, remoteRecording), Container: r.Container, For: r.Labels, Seconds: int(time.Until(r.Until).Seconds()) + 1,
+			})
+		}
+	}
+	return reply
+}
+
+const remoteRecording = "@cluster"
