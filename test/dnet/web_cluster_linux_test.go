@@ -56,6 +56,13 @@ func TestWebCluster(t *testing.T) {
 	b.until("the whole name inside its tile", `[...document.querySelectorAll(".tile, .tile b")].every((e) => e.scrollWidth <= e.clientWidth + 1)`)
 	b.shows("[data-policy=db]", "policy db allows app=friend to app=db on 80/tcp selects 1 container")
 	b.shows("[data-id="+long+"]", "policy closed")
+	one.dnet("policy", "create", "out.app", "--egress", "--for", "name=www", "--allow", "*.example.org:443")
+	b.shows("[data-policy=out]", "egress policy out limits name=www to *.example.org:443/tcp selects 1 container")
+	one.dnet("flows", "record")
+	two.await("a connection", func() error { return two.fetch("friend", "db") }, two.daemon.log)
+	two.reaches(long, db, false)
+	b.shows("#flows", long+" → db:80\ndropped by db.app")
+	b.until("a line for each pair", `[...document.querySelectorAll("#drawn path")].map((line) => line.classList[0]).join() == "allowed,dropped"`)
 	b.explains("friend", "db", "friend on rack2 to db ("+db+") port 80/tcp: arrives")
 	b.explains(long, "db", long+" on rack2 to db ("+db+") port 80/tcp: does not arrive")
 
@@ -104,4 +111,41 @@ func wantLocalNetworksPrivate(t *testing.T, one, two *machine) {
 			return nil
 		}, one.daemon.log)
 	}
+}
+
+// BenchmarkWebPicture writes docs/pictures/web.png to the file that SCREENSHOT names.
+func BenchmarkWebPicture(b *testing.B) {
+	hosts := newCluster(b, 3)
+	one, two := hosts[0], hosts[1]
+	for _, network := range []string{"data", "shop"} {
+		one.dnet("network", "create", "--driver", "overlay", "--encrypt=false", network)
+	}
+	for i, m := range hosts {
+		name := fmt.Sprint("api-", i+1)
+		m.connect("shop", name, "--service", "api")
+		m.await("the network", func() error { _, err := m.try("network", "connect", "--label", "app=api", "data", name); return err }, m.daemon.log)
+		kerneltest.Serve(b, m.dnet("sandbox", "key", name), name, 80)
+	}
+	one.connect("shop", "storefront", "--publish", "8080:80", "--label", "app=front")
+	two.connect("data", "nightly-report")
+	one.connect("data", "postgres", "--label", "app=db")
+	kerneltest.Serve(b, one.dnet("sandbox", "key", "postgres"), "postgres", 5432)
+	one.dnet("policy", "create", "db.data", "--to", "app=db", "--from", "app=api", "--port", "5432")
+	one.dnet("policy", "create", "front.shop", "--egress", "--for", "app=front", "--allow", "service:api:80", "--allow", "*.example.org:443")
+	one.dnet("flows", "record")
+	send := func(m *machine, from, to string, times int) {
+		for range times {
+			_, _ = kerneltest.Ask(m.dnet("sandbox", "key", from), "tcp", to, unanswered) // some are dropped
+		}
+	}
+	db := one.address("data", "postgres") + ":5432"
+	send(one, "api-1", db, 4)
+	send(two, "nightly-report", db, 2)
+	send(one, "storefront", one.address("shop", "api")+":80", 9)
+	hosts[2].powerOff()
+	page := browse(b, one.web())
+	page.call("Emulation.setDeviceMetricsOverride", map[string]any{"width": 1280, "height": 860, "deviceScaleFactor": 1, "mobile": false})
+	page.shows("#verdict", "1 of 3 hosts down")
+	page.shows("#flows", "dropped by db.data")
+	page.screenshot()
 }

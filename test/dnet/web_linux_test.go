@@ -123,10 +123,15 @@ func BenchmarkWeb(b *testing.B) {
 	slices.Sort(took)
 	b.ReportMetric(float64(took[len(took)/2]), "paint-median-ms")
 	b.ReportMetric(float64(took[len(took)-1]), "paint-max-ms")
+	page.screenshot()
+}
+
+// screenshot writes the page to the file that SCREENSHOT names, if it does.
+func (b *browser) screenshot() {
 	if path := os.Getenv("SCREENSHOT"); path != "" {
-		picture, err := base64.StdEncoding.DecodeString(fmt.Sprint(page.call("Page.captureScreenshot", nil)["data"]))
+		picture, err := base64.StdEncoding.DecodeString(fmt.Sprint(b.call("Page.captureScreenshot", nil)["data"]))
 		if err = errors.Join(err, os.WriteFile(path, picture, 0o600)); err != nil {
-			b.Fatal(err)
+			b.t.Fatal(err)
 		}
 	}
 }

@@ -51,6 +51,10 @@ func ReadOverview(ctx context.Context, c *client.Client) (Overview, error) {
 	if err != nil && !lacks(err) {
 		return Overview{}, err
 	}
+	egress, err := c.EgressPolicies(ctx, "")
+	if err != nil && !lacks(err) {
+		return Overview{}, err
+	}
 	health, err := c.Health(ctx)
 	if err != nil && !lacks(err) {
 		return Overview{}, err
@@ -60,7 +64,7 @@ func ReadOverview(ctx context.Context, c *client.Client) (Overview, error) {
 		unlisted = err
 	}
 	out := b.overview(health, unlisted)
-	out.Policies = list(policies)
+	out.Policies = list(slices.Concat(policies, egress))
 	return out, nil
 }
 

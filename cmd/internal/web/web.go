@@ -39,6 +39,7 @@ const (
 type server struct {
 	client            *client.Client
 	asking, following chan struct{}
+	recent            flowCache
 }
 
 // Handler returns a handler of the page and of what it asks for. Requests must have an address, localhost, or name in
@@ -53,6 +54,7 @@ func Handler(ctx context.Context, c *client.Client, name string) http.Handler {
 	mux.Handle("GET /", http.FileServerFS(page))
 	mux.HandleFunc("GET /topology", answer(s, func(r *http.Request) (topology.Overview, error) { return topology.ReadOverview(r.Context(), c) }))
 	mux.HandleFunc("GET /traffic", answer(s, s.traffic))
+	mux.HandleFunc("GET /flows", answer(s, s.flows))
 	mux.HandleFunc("GET /why", answer(s, s.why))
 	mux.HandleFunc("GET /events", func(w http.ResponseWriter, r *http.Request) { s.events(ctx, w, r) })
 	return guard(mux, name)

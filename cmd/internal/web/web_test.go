@@ -49,6 +49,8 @@ func (d *daemon) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			<-d.busy
 		}
 		answer = httpapi.Explanation{From: r.URL.Query().Get("from") + r.URL.Query().Get("host"), Outcome: httpapi.OutcomeArrives}
+	case "/flows":
+		answer = httpapi.FlowReport{Flows: []httpapi.Flow{{ID: "often", Verdict: httpapi.FlowAllowed, Count: 9}, {ID: "once", Verdict: httpapi.FlowDropped, Count: 1}}}
 	case "/health":
 		answer = httpapi.Health{Problems: []string{"the disk is full"}}
 	case "/hosts":
@@ -114,7 +116,7 @@ func TestAnswers(t *testing.T) {
 	for path, want := range map[string]string{
 		"/": "<title>dnet</title>", "/page.js": "import", "/page.css": ":root", "/icon.svg": "<svg",
 		"/topology": `"name":"\u003c/script\u003e\u003cscript\u003ealert(1)`, "/traffic": `[{"container":"c1","interface":"eth0","received":7,"sent":8}]`,
-		"/why?from=a&to=b&port=80": `"from":"a"`, "/why?from=a&to=b&port=80&host=2": `"from":"a2"`, "/topology?": `"the disk is full"`,
+		"/flows": `{"flows":[{"id":"once"`, "/why?from=a&to=b&port=80": `"from":"a"`, "/why?from=a&to=b&port=80&host=2": `"from":"a2"`, "/topology?": `"the disk is full"`,
 	} {
 		status, header, text := ask(t, http.MethodGet, url+path)
 		if status != http.StatusOK || !strings.Contains(text, want) {

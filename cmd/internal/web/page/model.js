@@ -7,7 +7,8 @@
  * @typedef {{id?: string, name: string, address?: string, state: "up" | "down" | "silent" | "unknown", silent?: string, etcd?: boolean, relay?: string}} HostFacts
  * @typedef {{name: string, endpoint: string, state: string, reason?: string}} Member
  * @typedef {{name: string, network_id: string, addresses: string[], ports: Port[], port_hosts: string[], members: Member[]}} Service
- * @typedef {{name: string, network_id: string, to?: Record<string, string>, from: string[], ports?: string[], warnings?: string[]}} Policy
+ * @typedef {{for?: Record<string, string>, allow: string[], audit?: boolean}} Egress
+ * @typedef {{name: string, network_id: string, to?: Record<string, string>, from: string[], ports?: string[], egress?: Egress, warnings?: string[]}} Policy
  * @typedef {{level: "error" | "warning", title: string, detail: string, command?: string}} Problem
  * @typedef {HostFacts & {networks: (NetworkFacts & {containers: Container[]})[], apart: Container[]}} ListedHost
  * @typedef {{hosts: ListedHost[], services: Service[], policies: Policy[], problems: Problem[], last_view: boolean}} Overview

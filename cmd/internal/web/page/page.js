@@ -1,5 +1,6 @@
-// Keeps the page current: reads the topology, traffic and events, and follows the mouse and the keys.
+// Keeps the page current: reads the topology, traffic, flows and events, and follows the mouse and the keys.
 import { all, byId, clock, count, digits, element } from "./dom.js";
+import { Flows } from "./flows.js";
 import { showHealth } from "./health.js";
 import { Model } from "./model.js";
 import { Picture } from "./picture.js";
@@ -11,6 +12,7 @@ import { Why } from "./why.js";
 const eventsShown = 30;
 // In milliseconds:
 const trafficPause = 2000; // between two looks at the counters
+const flowPause = 4000; // between two readings of the flows
 const readPause = 500; // at least between two readings of the topology
 const pollPause = 3000; // at most: health and other hosts change without events
 const slowTime = 5000; // after which a reading no longer counts as current
@@ -19,6 +21,7 @@ const root = byId("picture");
 const search = /** @type {HTMLInputElement} */ (byId("search"));
 const traffic = new Traffic();
 const why = new Why(root);
+const flows = new Flows(root);
 /** @type {import("./health.js").Contact} */
 const contact = { error: "", slow: false, at: null };
 /** @type {Picture | null} */
@@ -77,6 +80,16 @@ function draw(model) {
 	byId("summary").textContent = parts.join(", ");
 	traffic.show(picture);
 	why.update(model);
+	flows.draw(model);
+}
+
+async function watch() {
+	try {
+		if (!document.hidden) flows.show(JSON.parse(await ask("flows")));
+	} catch (error) {
+		flows.fail(/** @type {Error} */ (error).message);
+	}
+	setTimeout(watch, flowPause);
 }
 
 async function measure() {
@@ -143,6 +156,7 @@ root.addEventListener("click", (event) => {
 function same(event) {
 	const who = event.type === "mouseout" || event.type === "focusout" ? null : around(event, ".tile.container")?.dataset.who;
 	for (const tile of all(root, ".tile.container")) tile.classList.toggle("same", tile.dataset.who === who);
+	flows.highlight(who);
 }
 for (const name of ["mouseover", "mouseout", "focusin", "focusout"]) root.addEventListener(name, same);
 
@@ -171,9 +185,13 @@ document.addEventListener("keydown", (event) => {
 
 search.addEventListener("input", () => picture && draw(picture.model));
 document.addEventListener("visibilitychange", read);
-new ResizeObserver(() => why.mark()).observe(root);
+new ResizeObserver(() => {
+	why.mark();
+	flows.draw();
+}).observe(root);
 
 read();
 follow();
 measure();
+watch();
 setInterval(measure, trafficPause);

@@ -2,7 +2,7 @@
 import { clock, count, element, portText, some } from "./dom.js";
 
 /**
- * @import { Host, Member, Network, Placed, Policy, Service } from "./model.js"
+ * @import { Egress, Host, Member, Network, Placed, Policy, Service } from "./model.js"
  * @typedef {{kind: "outside"} | {kind: "host", host: Host} | {kind: "container", network: Network, one: Placed}
  *   | {kind: "service", network: Network, service: Service}} Subject
  */
@@ -90,17 +90,28 @@ export function serviceTile(network, service) {
 	return out;
 }
 
+/** @param {string} text */
+const code = (text) => element("code", null, text);
+
+/** @param {Record<string, string>} [labels] */
+const selector = (labels = {}) => (Object.keys(labels).length ? code(Object.entries(labels).map(([key, value]) => `${key}=${value}`).join(",")) : "all containers");
+
+/** @param {Policy} policy */
+function ingressRule(policy) {
+	const from = policy.from.filter((source) => source !== "none");
+	if (!from.length) return ["allows nothing to ", selector(policy.to)];
+	return ["allows ", code(some(from, 8, " or ")), " to ", selector(policy.to), ...(policy.ports ? [" on ", code(some(policy.ports, 8))] : [" on all ports"])];
+}
+
+/** @param {Egress} egress */
+const egressRule = (egress) => [egress.audit ? "would limit " : "limits ", selector(egress.for), " to ", egress.allow.length ? code(some(egress.allow, 6)) : "no destination"];
+
 /** @param {Policy} policy @param {number} selected counts its containers on all hosts */
 export function policyRow(policy, selected) {
-	/** @param {string} text */
-	const code = (text) => element("code", null, text);
-	const to = Object.entries(policy.to ?? {}).map(([key, value]) => `${key}=${value}`).join(",");
-	const from = policy.from.filter((source) => source !== "none");
-	const ports = policy.ports ? [" on ", code(some(policy.ports, 8))] : [" on all ports"];
+	const { egress } = policy;
 	return element("li", { "data-policy": policy.name },
-		element("b", { class: "guarded" }, "policy ", element("bdi", null, policy.name)), " ",
-		...(from.length ? ["allows ", code(some(from, 8, " or ")), " to "] : ["allows nothing to "]),
-		to ? code(to) : "all containers", ...(from.length ? ports : []), " ",
-		element("small", null, `selects ${count(selected, "container", "containers")}`),
+		element("b", { class: "guarded" }, egress ? "egress policy " : "policy ", element("bdi", null, policy.name)), " ",
+		...(egress ? egressRule(egress) : ingressRule(policy)), " ",
+		element("small", null, `${egress?.audit ? "audits" : "selects"} ${count(selected, "container", "containers")}`),
 		...(policy.warnings ?? []).map((warning) => element("p", { class: "unknown" }, warning)));
 }

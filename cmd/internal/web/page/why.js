@@ -1,4 +1,5 @@
 // The question whether packets arrive: its form, what is chosen in the picture, and the answer.
+import { curve } from "./curve.js";
 import { all, byId, element } from "./dom.js";
 import { subjects } from "./tiles.js";
 
@@ -7,7 +8,6 @@ import { subjects } from "./tiles.js";
  * @import { Subject } from "./tiles.js"
  * @typedef {{where: string, what: string, rule?: string, verdict?: string}} Step
  * @typedef {{from: string, to: string, address: string, port: number, protocol: string, outcome: string, next?: string, steps: Step[]}} Explanation
- * @typedef {{x: number, y: number, w: number, h: number}} Box
  */
 
 /** @type {Record<string, string>} */
@@ -219,38 +219,9 @@ export class Why {
 		const way = byId("way");
 		way.setAttribute("class", from && to ? `drawn ${this.outcome}` : "");
 		if (!from || !to) return;
-		const origin = way.getBoundingClientRect();
-		/** @param {HTMLElement} tile */
-		const box = (tile) => {
-			const r = tile.getBoundingClientRect();
-			return { x: r.x - origin.x, y: r.y - origin.y, w: r.width, h: r.height };
-		};
-		byId("line").setAttribute("d", curve(box(from), box(to)));
+		byId("line").setAttribute("d", curve(way, from, to));
 	}
 }
 
 /** @param {Subject} subject */
 const hostOf = (subject) => (subject.kind === "host" ? subject.host : subject.kind === "container" ? subject.one.host : undefined);
-
-/**
- * curve leads from one box to another, from edge to edge.
- * @param {Box} a @param {Box} b
- */
-function curve(a, b) {
-	/** @param {Box} r */
-	const middle = (r) => ({ x: r.x + r.w / 2, y: r.y + r.h / 2 });
-	const [p, q] = [middle(a), middle(b)];
-	const gap = 4;
-	if (Math.abs(p.y - q.y) < a.h / 2 + b.h / 2) {
-		const right = q.x > p.x;
-		const [x1, x2] = right ? [a.x + a.w, b.x - gap] : [a.x, b.x + b.w + gap];
-		if (Math.abs(x2 - x1) < 60) return `M${x1} ${Math.min(p.y, q.y)}H${x2}`;
-		const [y1, y2] = [a.y + a.h, b.y + b.h + gap]; // below what is between them
-		const depth = Math.max(y1, y2) + 40;
-		return `M${p.x} ${y1}C${p.x} ${depth} ${q.x} ${depth} ${q.x} ${y2}`;
-	}
-	const down = q.y > p.y;
-	const [y1, y2] = down ? [a.y + a.h, b.y - gap] : [a.y, b.y + b.h + gap];
-	const bend = (y1 + y2) / 2;
-	return `M${p.x} ${y1}C${p.x} ${bend} ${q.x} ${bend} ${q.x} ${y2}`;
-}

@@ -1,0 +1,54 @@
+package web
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/docker/libnetwork/client"
+	"github.com/docker/libnetwork/httpapi"
+)
+
+const (
+	// flowWindow is how long a flow is shown after its last connection.
+	flowWindow = 5 * time.Minute
+	// mostFlows is more than a picture can show.
+	mostFlows = 200
+	// flowsFor is how long all pages share one answer, for which all hosts are asked.
+	flowsFor = 2 * time.Second
+)
+
+// recentFlows is the answer of /flows.
+type recentFlows struct {
+	// Flows has drops first, and then the most frequent. Total counts those that were left out, too.
+	Flows []httpapi.Flow     `json:"flows"`
+	Total int                `json:"total"`
+	Hosts []httpapi.FlowHost `json:"hosts"`
+}
+
+type flowCache struct {
+	sync.Mutex
+	last recentFlows
+	at   time.Time
+}
+
+func (s *server) flows(r *http.Request) (recentFlows, error) {
+	s.recent.Lock()
+	defer s.recent.Unlock()
+	if time.Since(s.recent.at) < flowsFor {
+		return s.recent.last, nil
+	}
+	report, err := s.client.Flows(r.Context(), client.FlowFilter{Since: flowWindow})
+	if err != nil {
+		return recentFlows{}, err
+	}
+	order := []string{httpapi.FlowDropped, httpapi.FlowAudited, httpapi.FlowAllowed}
+	slices.SortFunc(report.Flows, func(a, b httpapi.Flow) int {
+		return cmp.Or(slices.Index(order, a.Verdict)-slices.Index(order, b.Verdict), cmp.Compare(b.Count, a.Count), cmp.Compare(a.ID, b.ID))
+	})
+	s.recent.last = recentFlows{Flows: report.Flows[:min(len(report.Flows), mostFlows)], Total: len(report.Flows), Hosts: report.Hosts}
+	s.recent.at = time.Now()
+	return s.recent.last, nil
+}
