@@ -141,3 +141,23 @@ func TestNewerRecords(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 }
+
+// TestEgressRaisesTheVersion: earlier releases refuse the record, and do not take the policy for an ingress one.
+func TestEgressRaisesTheVersion(t *testing.T) {
+	store := memory.New()
+	c := core.New(kerneltest.NewFake(), store, slog.New(slog.DiscardHandler))
+	if err := c.CreateNetwork(t.Context(), &cnm.Network{ID: "n", Name: "web"}, false); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []int{cnm.EgressSchemaVersion, cnm.SchemaVersion} {
+		p := cnm.Policy{Name: "p"}
+		if want == cnm.EgressSchemaVersion {
+			p.Egress = &cnm.Egress{}
+		}
+		editErr := c.EditPolicies(t.Context(), "n", func([]cnm.Policy) ([]cnm.Policy, error) { return []cnm.Policy{p}, nil })
+		next := core.New(kerneltest.NewFake(), store, slog.New(slog.DiscardHandler))
+		if _, err := next.Load(t.Context()); editErr != nil || err != nil || next.View().Network("n").Schema != want {
+			t.Errorf("read %+v, errors %v and %v; want version %d", next.View().Network("n"), editErr, err, want)
+		}
+	}
+}

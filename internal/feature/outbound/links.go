@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -12,10 +13,18 @@ import (
 
 // This file finds the ways out of a container that its policies do not cover.
 
+// startTime is how long Docker may take to start a container before its hold is a problem.
+const startTime = 30 * time.Second
+
 // Problems describes the containers whose egress policies are not enforced as they are written.
 func (f *Feature) Problems(ctx context.Context) (out []string) {
 	v := f.View()
 	for _, sb := range v.Sandboxes() {
+		if held(v, sb) && time.Since(sb.Created) > startTime {
+			out = append(out, fmt.Sprintf("container %q: egress policies may select it and its link to %s is not known, so new containers there reach nothing; "+
+				"give the daemon Docker's API socket, or remove the container", sb.Called(), cnm.GatewayNetwork))
+			continue
+		}
 		c := cnm.EgressOf(v, sb)
 		if len(c.Policies) == 0 {
 			continue
@@ -124,17 +133,23 @@ func wantedHold(v *cnm.View) *netstate.Hold {
 		if gateway := sb.Runtime.Uplink.Gateway; gateway != "" {
 			hold.Known = append(hold.Known, gateway)
 		}
-		members := v.Members(sb.ID)
-		undescribed := slices.ContainsFunc(members, labelled(cnm.LabelsPending)) || slices.ContainsFunc(members, labelled(cnm.LabelsUnavailable))
-		if undescribed && lacksGateway(sb, members) {
-			c := cnm.EgressOf(v, sb)
-			wanted = wanted || c.Selected() && !c.Audit
-		}
+		wanted = wanted || held(v, sb)
 	}
 	if !wanted {
 		return nil
 	}
 	return hold
+}
+
+// held reports whether a container needs the hold.
+func held(v *cnm.View, sb *cnm.Sandbox) bool {
+	members := v.Members(sb.ID)
+	undescribed := slices.ContainsFunc(members, labelled(cnm.LabelsPending)) || slices.ContainsFunc(members, labelled(cnm.LabelsUnavailable))
+	if !undescribed || !lacksGateway(sb, members) {
+		return false
+	}
+	c := cnm.EgressOf(v, sb)
+	return c.Selected() && !c.Audit
 }
 
 // handsOver reports whether a change concerns a Docker container.

@@ -144,6 +144,7 @@ func (o Options) egressPackets() layout {
 			}},
 			tagged(routedSuffix),
 			base("prerouting", nftables.ChainHookPrerouting, beside(nftables.ChainPriorityConntrack, 1), nftables.ChainTypeFilter,
+				static("most tagged packets: those of open connections", hasPriority(), answers(), isTag(routedSuffix), pass()),
 				static("what no policy has allowed", hasPriority(), goTo(chainTagged)),
 				static("link-local frames, which pass no bridge", toLink, meta(expr.MetaKeyIIFNAME, register1), inSet(setConfined+routedSuffix), drop())),
 		},
@@ -207,10 +208,14 @@ func icmp6Between(first, last byte) match {
 
 func discovery() match { return icmp6Between(icmp6FirstLocal, icmp6LastLocal) }
 
-// tagged tells our tags from other priorities.
+// isTag tells the tags of policies from other priorities.
+func isTag(suffix string) match {
+	return all(meta(expr.MetaKeyPRIORITY, register1), inSet(setTags+suffix))
+}
+
 func tagged(suffix string) chain {
 	return chain{name: chainTagged, rules: []rule{
-		static("the tag of a policy", meta(expr.MetaKeyPRIORITY, register1), inSet(setTags+suffix), goTo(chainReplies)),
+		static("the tag of a policy", isTag(suffix), goTo(chainReplies)),
 		static("the tag of a container whose labels are not known yet", meta(expr.MetaKeyPRIORITY, register1), equals(native(netstate.PendingPolicy)...), goTo(chainReplies)),
 	}}
 }
