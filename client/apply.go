@@ -2,8 +2,10 @@ package client
 
 import (
 	"context"
+	"errors"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // Apply makes a declaration true: all of it or nothing. With dryRun it only reports what there is to do.
@@ -17,7 +19,11 @@ func (c *Client) Apply(ctx context.Context, declaration httpapi.Apply, dryRun bo
 
 // Declaration returns what there is in the form that Apply takes: what an owner has declared, or all if the owner is empty.
 func (c *Client) Declaration(ctx context.Context, owner string) (httpapi.Declaration, error) {
-	return ask[httpapi.Declaration](ctx, c, get("apply").where("owner", owner))
+	out, err := ask[httpapi.Declaration](ctx, c, get("apply").where("owner", owner))
+	if errors.Is(err, cnm.Unsupported) { // daemons of earlier releases would refuse the parameter
+		return ask[httpapi.Declaration](ctx, c, get("apply").where("owner", owner, "egress", "true"))
+	}
+	return out, err
 }
 
 // Confirm keeps what an owner has applied for a time only. NotFound means that it has gone back already.

@@ -3,6 +3,7 @@ package httpserver
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"reflect"
 	"slices"
@@ -16,7 +17,7 @@ import (
 func applyRoutes() []route {
 	return []route{
 		{
-			method: "GET", path: "/apply", summary: "export the current state in the form that POST takes, for one owner or all", query: []string{"owner"},
+			method: "GET", path: "/apply", summary: "export the current state in the form that POST takes, for one owner or all; egress policies need egress=true", query: []string{"owner", "egress"},
 			out: httpapi.Declaration{}, status: 200, handle: (*Server).getDeclaration,
 		},
 		{
@@ -207,7 +208,19 @@ func portsOfText(ports []string) ([]engine.PortBinding, error) {
 }
 
 func (s *Server) getDeclaration(r *request) (any, error) {
-	return declarationOf(s.engine.View().WithServices(), r.query.Get("owner")), nil
+	egress, err := r.flag("egress")
+	if err != nil {
+		return nil, err
+	}
+	out := declarationOf(s.engine.View().WithServices(), r.query.Get("owner"))
+	for network, n := range out.Networks {
+		for name, p := range n.Policies {
+			if p.Egress != nil && !egress { // a client of an earlier release would save it as an ingress policy
+				return nil, cnm.E(quote("policy", name+"."+network), cnm.Unsupported, errors.New("is an egress policy; upgrade the client, or ask with egress=true"))
+			}
+		}
+	}
+	return out, nil
 }
 
 // declarationOf returns what an owner has declared, or all if the owner is empty, but for what the engine makes by itself.

@@ -104,7 +104,7 @@ func parameterSchema(name string) map[string]any {
 	switch name {
 	case "label":
 		return map[string]any{"type": "array", "items": map[string]any{"type": "string"}}
-	case "force", "dry-run":
+	case "force", "dry-run", "egress":
 		return map[string]any{"type": "boolean"}
 	case "port":
 		return map[string]any{"type": "integer", "minimum": 0, "maximum": 1<<16 - 1}

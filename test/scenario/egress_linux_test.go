@@ -49,7 +49,7 @@ func (l *lab) inRouter(do func() error) error {
 	return kerneltest.Do(fmt.Sprintf("/proc/%d/ns/net", l.router.Process.Pid), do)
 }
 
-// serveUpstream starts the router's DNS server. OutsideName is an alias for the Stranger, and all other names are the Office.
+// serveUpstream starts the router's DNS server. OutsideName is an alias for the Stranger, and the names in example.net are the Office.
 func (l *lab) serveUpstream() error {
 	if !l.hosts[0].Upstream {
 		return nil
@@ -62,10 +62,12 @@ func (l *lab) serveUpstream() error {
 			reply.Answer = []dns.RR{&dns.CNAME{Hdr: header, Target: edge}}
 			header.Name, owner = edge, model.Stranger
 		}
-		switch header.Rrtype = q.Qtype; q.Qtype {
-		case dns.TypeA:
+		switch header.Rrtype = q.Qtype; {
+		case header.Name != edge && !strings.HasSuffix(q.Name, ".example.net."):
+			reply.Rcode = dns.RcodeNameError
+		case q.Qtype == dns.TypeA:
 			reply.Answer = append(reply.Answer, &dns.A{Hdr: header, A: outsideAddress(owner, false).AsSlice()})
-		case dns.TypeAAAA:
+		case q.Qtype == dns.TypeAAAA:
 			reply.Answer = append(reply.Answer, &dns.AAAA{Hdr: header, AAAA: outsideAddress(owner, true).AsSlice()})
 		}
 		_ = w.WriteMsg(reply)
