@@ -31,6 +31,7 @@ func NewEgressPolicy(name, selector string, allow ...string) (p Policy, err erro
 func (e opening) setOutbound() {
 	e.outbound = outbound.New(outbound.Options{
 		View: e.View, Queue: e.core.Queue, Sandbox: e.attach.Sandbox, Firewall: e.host.Firewall(), DNS: e.config.DNS.Unmap(), Log: e.log,
+		Dial: e.host.Container().Dial,
 		Exits: func(ctx context.Context, namespace string) (map[string]string, error) {
 			return survey.Exits(ctx, e.HostNamespace(), namespace)
 		},

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
+
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // Runtime is what Docker or podman reports about a container after it has joined a network. The zero Runtime is a container
@@ -28,6 +30,8 @@ type Runtime struct {
 type Uplink struct {
 	// Gateway is the host's end of the veth pair, if the bridge only provides external access. Policies are enforced there.
 	Gateway string `json:"gateway,omitempty"`
+	// MAC is that of the container's end, if there is a Gateway.
+	MAC netstate.MAC `json:"mac,omitzero"`
 	// IPv4 and IPv6 are the container's addresses on the bridge; zero for a family without one.
 	IPv4 netip.Addr `json:"ipv4,omitzero"`
 	IPv6 netip.Addr `json:"ipv6,omitzero"`

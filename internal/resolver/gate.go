@@ -1,7 +1,11 @@
 package resolver
 
 import (
+	"context"
+	"errors"
+	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,6 +41,24 @@ type Resolved struct {
 // longestChain bounds the CNAME records that are followed.
 const longestChain = 16
 
+// probeName exists nowhere (RFC 6761 section 6.4), and is refused to every client with a gate.
+const probeName, whyRefused = "egress-probe.invalid", "no egress policy allows this name"
+
+// Probe asks the DNS server at a connection for a name that does not exist, and reports whether a gate has answered. If none has, the
+// error is nil only if another server has.
+func Probe(ctx context.Context, conn net.Conn) (gated bool, _ error) {
+	query := new(dns.Msg).SetQuestion(probeName+".", dns.TypeA).SetEdns0(ownSize, false)
+	reply, _, err := (&dns.Client{Timeout: clientTimeout}).ExchangeWithConnContext(ctx, query, &dns.Conn{Conn: conn})
+	if err != nil {
+		return false, err
+	}
+	if reply.Rcode == dns.RcodeServerFailure {
+		return false, errors.New("the server has failed")
+	}
+	opt := reply.IsEdns0()
+	return opt != nil && slices.ContainsFunc(opt.Option, func(o dns.EDNS0) bool { why, is := o.(*dns.EDNS0_EDE); return is && why.ExtraText == whyRefused }), nil
+}
+
 func plainName(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
 
 // text returns the name as a Gate gets it.
@@ -47,7 +69,10 @@ func (q *query) text() string {
 
 // gated is outside for a query with a gate.
 func (s *Server) gated(out []byte, q *query, upstreams []Upstream, stream bool) ([]byte, *waiter) {
-	v := q.gate.Ask(q.text())
+	v := Verdict{Refused: true}
+	if name := q.text(); name != probeName {
+		v = q.gate.Ask(name)
+	}
 	if v.Undecided == nil {
 		upstreams, refused := s.admitted(q, v, upstreams)
 		if refused != nil {
@@ -69,7 +94,7 @@ func (s *Server) gated(out []byte, q *query, upstreams []Upstream, stream bool) 
 // admitted returns the upstreams for a verdict, or else the answer.
 func (s *Server) admitted(q *query, v Verdict, usual []Upstream) ([]Upstream, *answer) {
 	if v.Refused {
-		a := failure(q, &reason{code: dns.ExtendedErrorCodeBlocked, text: "no egress policy allows this name"})
+		a := failure(q, &reason{code: dns.ExtendedErrorCodeBlocked, text: whyRefused})
 		a.rcode = dns.RcodeNameError
 		setFlags(a.wire, flags(a.wire)&^rcodeMask|dns.RcodeNameError)
 		return nil, a

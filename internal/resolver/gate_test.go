@@ -53,3 +53,21 @@ func TestUndecidedGate(t *testing.T) {
 		t.Errorf("%d queries to the usual upstream, %d records to the gate, %+v", usual.udp.Load(), gate.answered.Load(), counts)
 	}
 }
+
+func TestProbe(t *testing.T) {
+	upstream := outside(t, func(w dns.ResponseWriter, m *dns.Msg) { _ = w.WriteMsg(new(dns.Msg).SetRcode(m, dns.RcodeNameError)) })
+	for _, gate := range []resolver.Gate{nil, new(lateGate)} {
+		s := serve(t, resolver.Options{
+			View: fixed(resolver.NewView(nil)), Forwarder: forwarder(t, resolver.ForwarderOptions{}), Upstreams: through(upstream.upstream()),
+			Gate: func(netip.Addr) resolver.Gate { return gate },
+		})
+		conn, err := net.Dial("udp", s.address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		gated, err := resolver.Probe(t.Context(), conn)
+		if err = errors.Join(err, conn.Close()); err != nil || gated != (gate != nil) {
+			t.Errorf("with gate %v: got %t, %v", gate, gated, err)
+		}
+	}
+}

@@ -37,6 +37,9 @@ func (f *follower) locate(ctx context.Context, sb *cnm.Sandbox, c container, d *
 	if d.Uplink, err = f.uplink(ctx, sb); err != nil {
 		return err
 	}
+	if was := sb.Runtime.Uplink; was.Gateway == d.Uplink.Gateway && !was.MAC.IsZero() && was.IPv4.IsValid() {
+		d.Uplink.MAC, d.Uplink.IPv4 = was.MAC, was.IPv4 // Docker never changes them, and the container might
+	}
 	d.Namespace = namespaceOf(sb)
 	if d.Uplink.Gateway != "" || len(d.Uplink.Addresses()) == 0 {
 		return nil
@@ -80,7 +83,7 @@ func (f *follower) uplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Uplink,
 	}
 	i := slices.IndexFunc(links, func(l survey.BridgedLink) bool { return l.Bridge == gatewayBridge })
 	if i >= 0 {
-		out.Gateway = links[i].Port
+		out.Gateway, out.MAC = links[i].Port, links[i].MAC
 	} else if i = slices.IndexFunc(links, func(l survey.BridgedLink) bool { return l.Default }); i < 0 {
 		return out, nil
 	}

@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -9,10 +10,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/binaries"
 	"github.com/docker/libnetwork/test/scenario/model"
@@ -90,6 +94,53 @@ func TestEgressOfRealPrograms(t *testing.T) {
 		t.Errorf("first packets: %d of selected containers have arrived, and %d of others", leaked, firsts.Load()-leaked)
 	}
 	must(together(l.hosts, (*host).checkHealth))
+	must(l.host(1).checkDockerGaps(firsts))
+}
+
+// checkDockerGaps wants doctor to name the Docker containers that escape their policy, and no other. It also has one send from
+// another address, to a port that is allowed.
+func (h *host) checkDockerGaps(firsts *atomic.Int64) error {
+	if err := h.dnet("policy", "create", "nine.app", "--egress", "--for", "app=build", "--allow", "203.0.113.1:9/udp"); err != nil {
+		return err
+	}
+	for name, flags := range map[string]string{"right": "--cap-add NET_ADMIN", "elsewhere": "--dns 192.0.2.254", "twice": ""} {
+		if _, err := h.engine(fmt.Sprintf("docker run -d --name %s --network app --label app=build --cgroup-parent /%s/%s %s busybox /busybox sleep 1000", name, h.lab.cgroup(), h, flags)); err != nil {
+			return err
+		}
+	}
+	if _, err := h.engine("docker network connect bridge twice"); err != nil {
+		return err
+	}
+	err := h.lab.await("doctor names the gaps", func(ctx context.Context) error {
+		findings, err := h.api.Doctor(ctx)
+		said := fmt.Sprint(slices.DeleteFunc(findings, func(f httpapi.Finding) bool { return f.Check != "egress-policies" }))
+		if !regexp.MustCompile(`"elsewhere"[^}]*DNS queries`).MatchString(said) || !regexp.MustCompile(`"twice"[^}]*cannot be filtered`).MatchString(said) || strings.Contains(said, `"right"`) {
+			return errors.Join(errors.New(said), err)
+		}
+		return nil
+	})
+	pid, pidErr := h.engine(`pid=$(docker inspect --format '{{.State.Pid}}' right); own=$(nsenter -t $pid -n ip route get 203.0.113.1 | sed -n 's/.* src \([^ ]*\).*/\1/p')
+		nsenter -t $pid -n ip address add ${own%.*}.200/32 dev lo; echo $pid ${own%.*}.200 $own`)
+	if err = errors.Join(err, pidErr); err != nil {
+		return err
+	}
+	before, words := firsts.Load(), strings.Fields(pid)
+	for _, source := range words[1:] {
+		err = errors.Join(err, kerneltest.Do(h.path("/proc/"+words[0]+"/ns/net"), func() error {
+			conn, err := net.DialUDP("udp", &net.UDPAddr{IP: net.ParseIP(source)}, &net.UDPAddr{IP: outsideAddress(model.Office, false).AsSlice(), Port: 9})
+			if err != nil {
+				return err
+			}
+			_, err = conn.Write([]byte("hello"))
+			return errors.Join(err, conn.Close())
+		}))
+	}
+	return errors.Join(err, h.lab.await("only the datagram from its own address arrives", func(context.Context) error {
+		if time.Sleep(silence); firsts.Load() != before+1 {
+			return fmt.Errorf("%d have", firsts.Load()-before)
+		}
+		return nil
+	}))
 }
 
 // serveFiles starts the router's servers, and returns the count of datagrams to port 9.

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/resolver"
 )
 
 // This file finds the ways out of a container that its policies do not cover.
@@ -16,29 +18,38 @@ import (
 // startTime is how long Docker may take to start a container before its hold is a problem.
 const startTime = 30 * time.Second
 
-// Problems describes the containers whose egress policies are not enforced as they are written.
-func (f *Feature) Problems(ctx context.Context) (out []string) {
+// dockerResolver is the DNS server in each of Docker's containers.
+const dockerResolver = "127.0.0.11:53"
+
+// Problems describes the containers whose egress policies are not enforced as they are written. Advice follows a semicolon.
+func (f *Feature) Problems(ctx context.Context) []string {
 	v := f.View()
-	for _, sb := range v.Sandboxes() {
-		if held(v, sb) && time.Since(sb.Created) > startTime {
-			out = append(out, fmt.Sprintf("container %q: egress policies may select it and its link to %s is not known, so new containers there reach nothing; "+
-				"give the daemon Docker's API socket, or remove the container", sb.Called(), cnm.GatewayNetwork))
-			continue
+	all := v.Sandboxes()
+	found := make([][]string, len(all))
+	var group sync.WaitGroup
+	for i, sb := range all {
+		if c := cnm.EgressOf(v, sb); held(v, sb) && time.Since(sb.Created) > startTime {
+			found[i] = []string{fmt.Sprintf("container %q: egress policies may select it and its link to %s is not known, so new containers there reach nothing; "+
+				"give the daemon Docker's API socket, or remove the container", sb.Called(), cnm.GatewayNetwork)}
+		} else if len(c.Policies) > 0 {
+			found[i] = f.problems(ctx, v, sb, c)
+			group.Go(func() { found[i] = append(found[i], f.unresolved(ctx, v, sb, c)...) }) // it may wait for an answer
 		}
-		c := cnm.EgressOf(v, sb)
-		if len(c.Policies) == 0 {
-			continue
-		}
-		problems, err := f.unfiltered(v, sb, c)
-		if err != nil {
-			problems = []string{err.Error()}
-		}
-		if len(problems) == 0 {
-			problems = f.foreign(ctx, v, sb)
-		}
-		for _, problem := range append(problems, f.unresolved(v, sb, c)...) {
-			out = append(out, describe(sb, c, problem))
-		}
+	}
+	group.Wait()
+	return slices.Concat(found...)
+}
+
+func (f *Feature) problems(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) []string {
+	out, err := f.unfiltered(v, sb, c)
+	if err != nil {
+		out = []string{err.Error()}
+	}
+	if len(out) == 0 {
+		out = f.foreign(ctx, v, sb)
+	}
+	for i := range out {
+		out[i] = describe(sb, c, out[i])
 	}
 	return out
 }
@@ -98,15 +109,32 @@ func (f *Feature) foreign(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) (ou
 	return out
 }
 
-// unresolved returns a problem if the container may use names, but its queries do not pass the daemon.
-func (f *Feature) unresolved(v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) []string {
+// unresolved describes a container whose DNS queries do not pass the daemon, if that matters.
+func (f *Feature) unresolved(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) []string {
+	const setup = "; run dnet setup docker --restart, and start it without --dns"
 	names := slices.ContainsFunc(c.Policies, func(p cnm.EgressPolicy) bool { return len(f.indexOf(p.Egress).names) > 0 })
-	switch {
-	case !names:
-	case sb.Namespace.Kind == cnm.Handover && !f.DNS.IsValid():
-		return []string{"the daemon serves no DNS to Docker's containers, so allowed names open nothing; run: dnet setup docker --restart"}
-	case !slices.ContainsFunc(v.Members(sb.ID), func(ep *cnm.Endpoint) bool { return !ep.DisableResolution }):
-		return []string{"it has no embedded DNS server, so allowed names open nothing; enable DNS for it, or allow subnets"}
+	members := v.Members(sb.ID)
+	if sb.Namespace.Kind != cnm.Handover {
+		if names && !slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return !ep.DisableResolution }) {
+			return []string{describe(sb, c, "it has no embedded DNS server, so allowed names open nothing; enable DNS for it, or allow subnets")}
+		}
+		return nil
+	}
+	if namespaceOf(sb) == "" || slices.ContainsFunc(members, labelled(cnm.LabelsPending)) {
+		return nil
+	}
+	// Docker's API does not say where its resolver forwards to.
+	conn, err := f.Dial(ctx, namespaceOf(sb), "udp", dockerResolver)
+	if err != nil {
+		return nil // it has ended
+	}
+	defer conn.Close() //nolint:errcheck // only a probe
+	external := slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { n := v.Network(ep.NetworkID); return n != nil && !n.Internal })
+	switch gated, err := resolver.Probe(ctx, conn); {
+	case !gated && err == nil:
+		return []string{describe(sb, c, "Docker forwards its DNS queries to another server than the daemon, so every name resolves and none opens an address"+setup)}
+	case !gated && names && external:
+		return []string{describe(sb, c, "its DNS queries do not reach the daemon, so allowed names open nothing"+setup)}
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -38,7 +39,9 @@ type Options struct {
 	// Sandbox returns what a sandbox needs with its endpoints.
 	Sandbox func(*cnm.View, *cnm.Sandbox) ([]netstate.Part, error)
 	// Exits returns the interfaces that lead out of a namespace, each with its port of a host bridge if it has one.
-	Exits    func(ctx context.Context, namespace string) (map[string]string, error)
+	Exits func(ctx context.Context, namespace string) (map[string]string, error)
+	// Dial connects from a namespace.
+	Dial     func(ctx context.Context, namespace, network, address string) (net.Conn, error)
 	Firewall Firewall
 	// DNS is where the daemon serves DNS to Docker's containers; the zero Addr if it does not.
 	DNS netip.Addr

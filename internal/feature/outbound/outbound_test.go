@@ -17,15 +17,15 @@ import (
 	"github.com/docker/libnetwork/internal/undo"
 )
 
-// firewall has the lives of grants, by address.
-type firewall struct {
+// table has the lives of grants, by address.
+type table struct {
 	Firewall
 	lives map[netip.Addr]time.Duration
 	calls int
 	err   error
 }
 
-func (f *firewall) Grant(_ context.Context, grants []netstate.Grant) error {
+func (f *table) Grant(_ context.Context, grants []netstate.Grant) error {
 	if f.calls++; f.err != nil {
 		return f.err
 	}
@@ -47,8 +47,8 @@ func policy(t *testing.T, allow ...string) cnm.Policy {
 }
 
 // newFeature has the sandbox "s" on a network with a policy.
-func newFeature(t *testing.T, allow ...string) (*Feature, *firewall, *cnm.Records) {
-	records, wall, log := cnm.NewRecords(), &firewall{lives: make(map[netip.Addr]time.Duration)}, slog.New(slog.DiscardHandler)
+func newFeature(t *testing.T, allow ...string) (*Feature, *table, *cnm.Records) {
+	records, wall, log := cnm.NewRecords(), &table{lives: make(map[netip.Addr]time.Duration)}, slog.New(slog.DiscardHandler)
 	ep := &cnm.Endpoint{ID: "e", NetworkID: "n", SandboxID: "s", SeeksGateway: true}
 	n := &cnm.Network{ID: "n", Policies: []cnm.Policy{policy(t, allow...)}, Subnets6: []cnm.Subnet{{Pool: cnm.Pool{Prefix: netip.MustParsePrefix("2001:db8:5::/64")}}}}
 	records.Put(&cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: n}}, Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: ep}}, Sandboxes: []cnm.Pair[cnm.Sandbox]{{Is: &cnm.Sandbox{ID: "s"}}}})

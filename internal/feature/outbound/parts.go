@@ -9,6 +9,8 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/firewall"
+	"github.com/docker/libnetwork/internal/linkoption"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -45,6 +47,9 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 		}
 		for _, p := range ports {
 			add(p.owner, append(p.policies(confinement), f.resolving(sb, p)...))
+		}
+		if !confinement.Audit {
+			add(sb.Owner(), sourceCheck(sb.Runtime.Uplink, v.Members(id)))
 		}
 	}
 	return out, nil
@@ -94,6 +99,22 @@ func (p port) policies(c cnm.Confinement) (out []netstate.Intent) {
 
 func inForce(c cnm.Confinement) []cnm.EgressPolicy {
 	return c.Policies[:min(len(c.Policies), netstate.MostPolicies)]
+}
+
+// sourceCheck binds Docker's gateway port to the container's addresses, as the drivers do for ours. With a neighbour's address it could
+// use that one's open connections.
+func sourceCheck(uplink cnm.Uplink, members []*cnm.Endpoint) []netstate.Intent {
+	if uplink.Gateway == "" || uplink.MAC.IsZero() {
+		return nil
+	}
+	p := firewall.Port{Link: uplink.Gateway, MAC: uplink.MAC, Addresses: uplink.Addresses()}
+	if uplink.IPv6.IsValid() {
+		p.Addresses = append(p.Addresses, linkoption.LinkLocal(uplink.MAC))
+	}
+	for _, ep := range members {
+		p.Addresses = append(p.Addresses, core.Addresses(ep)...)
+	}
+	return p.Intents()
 }
 
 // resolving lets Docker's resolver, which asks from inside the container, reach the daemon's DNS server.

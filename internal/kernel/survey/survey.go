@@ -236,6 +236,8 @@ func (s *Space) Way(address netip.Addr) (Route, bool) {
 type BridgedLink struct {
 	// Port is the host's end of the veth pair.
 	Port, Bridge string
+	// MAC is that of the container's end.
+	MAC netstate.MAC
 	// Addresses are the container's, in the bridge's subnets.
 	Addresses []netip.Addr
 	// Default says that it has a default route.

@@ -9,6 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/netns"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // Bridged returns the veth interfaces of a container whose other ends are ports of the host's bridges.
@@ -43,8 +44,10 @@ func Bridged(ctx context.Context, host, container string) (out []BridgedLink, er
 			if err := conn.Execute(ctx, rtnl.GetLinkByIndex(port.Master, &bridge)); err != nil {
 				return err
 			}
+			var mac netstate.MAC
+			copy(mac[:], link.MAC)
 			out = append(out, BridgedLink{
-				Port: port.Name, Bridge: bridge.Name, Addresses: within(addresses, link.Index, subnets, bridge.Index),
+				Port: port.Name, Bridge: bridge.Name, MAC: mac, Addresses: within(addresses, link.Index, subnets, bridge.Index),
 				Default: slices.ContainsFunc(routes, func(r rtnl.Route) bool { return r.Link == link.Index && r.Destination.Bits() == 0 }),
 			})
 		}
