@@ -63,7 +63,7 @@ const (
 	LabelPodmanName = "podman.name"
 )
 
-// LabelEngineNamespace, of a Handover sandbox, has the path of the namespace in which the engine puts its interfaces.
+// LabelEngineNamespace has, for a Handover sandbox, the path of the namespace in which the engine puts its interfaces.
 const LabelEngineNamespace = "dnet.plugin.key"
 
 // PodmanSocket is where podman.socket listens.

@@ -5,8 +5,11 @@ import (
 	"strings"
 )
 
-// OutsideName has the address of the Stranger, and Wildcard matches it.
-const OutsideName, Wildcard = "files.example.org", "*.example.org"
+// The one name outside has the address of the Stranger.
+const (
+	OutsideName = "files.example.org"
+	Wildcard    = "*.example.org"
+)
 
 // Destination is what an egress policy allows: a selector, "service:NAME", an address range by its name, Wildcard or "all".
 type Destination struct {
