@@ -38,8 +38,22 @@ func (r request) local(local bool) request {
 	return r.where("local", "true")
 }
 
-// Flows returns what the hosts have seen: the verdicts of policies, and the connections of recordings.
+// Flows returns what the hosts have seen: the verdicts of policies, and the connections of recordings. More is set only if new flows
+// come faster than they can be read.
 func (c *Client) Flows(ctx context.Context, f FlowFilter) (httpapi.FlowReport, error) {
+	const mostPages = 100 // more than a host's full table takes
+	all := []httpapi.Flow{}
+	for page := 1; ; page++ {
+		report, err := c.flowPage(ctx, f)
+		if all, f.After = append(all, report.Flows...), report.Cursor; err != nil || !report.More || page == mostPages {
+			report.Flows = all
+			report.Compact()
+			return report, err
+		}
+	}
+}
+
+func (c *Client) flowPage(ctx context.Context, f FlowFilter) (httpapi.FlowReport, error) {
 	r := get("flows").where("container", f.Container, "for", cnm.FormatSelector(f.For), "network", f.Network, "verdict", f.Verdict, "policy", f.Policy, "after", f.After)
 	if f.Port != 0 {
 		r = r.where("port", strconv.Itoa(int(f.Port)))
@@ -87,6 +101,9 @@ func (c *Client) FollowFlows(ctx context.Context, f FlowFilter) iter.Seq2[httpap
 			if len(report.Hosts) != 1 {
 				pause *= 4
 			}
+			if report.More {
+				pause /= 10
+			}
 			select {
 			case <-ctx.Done():
 				return
@@ -120,7 +137,7 @@ func (f *follower) next(ctx context.Context) (httpapi.FlowReport, error) {
 			f.refusals[h.ID] = h.Error
 		}
 	}
-	report, err := f.client.Flows(ctx, f.filter)
+	report, err := f.client.flowPage(ctx, f.filter)
 	if err != nil {
 		return report, err
 	}

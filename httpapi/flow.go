@@ -1,7 +1,9 @@
 package httpapi
 
 import (
+	"cmp"
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -57,11 +59,33 @@ type FlowEnd struct {
 
 // FlowReport is what the hosts have seen.
 type FlowReport struct {
-	// Flows are sorted by their Last.
+	// Flows are sorted by their Last. A host adds a few hundred at most.
 	Flows []Flow     `json:"flows"`
 	Hosts []FlowHost `json:"hosts"`
 	// Cursor, as the parameter "after", asks for the flows that change after this report.
 	Cursor string `json:"cursor"`
+	// More says that a host has more flows than one report takes; Cursor leads to them.
+	More bool `json:"more"`
+}
+
+// Compact sorts the flows, and joins those with one ID: the hosts of both ends report the same connections, and a later report
+// repeats a flow that has grown.
+func (r *FlowReport) Compact() {
+	slices.SortFunc(r.Flows, func(a, b Flow) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(b.Count, a.Count)) })
+	out := r.Flows[:0]
+	for _, f := range r.Flows {
+		if len(out) == 0 || out[len(out)-1].ID != f.ID {
+			out = append(out, f)
+			continue
+		}
+		for _, policy := range f.Policies {
+			if kept := &out[len(out)-1]; !slices.Contains(kept.Policies, policy) {
+				kept.Policies = append(slices.Clip(kept.Policies), policy)
+			}
+		}
+	}
+	slices.SortStableFunc(out, func(a, b Flow) int { return a.Last.Compare(b.Last) })
+	r.Flows = out
 }
 
 // FlowHost is a host's part in a request about flows.

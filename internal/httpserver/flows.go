@@ -94,38 +94,23 @@ func (r *request) flowQuery() (q flowQuery, err error) {
 	return q, nil
 }
 
-// mostPages bounds how often a host is asked for one report. The cursor leads to the rest.
-const mostPages = 128
-
 func (s *Server) listFlows(r *request) (any, error) {
 	q, err := r.flowQuery()
 	if err != nil {
 		return nil, err
 	}
-	due, err := s.flowHosts(r)
+	hosts, err := s.flowHosts(r)
 	if err != nil {
 		return nil, err
 	}
-	found, hosts := make(map[string]httpapi.Flow), make(map[string]httpapi.FlowHost)
-	for page := 0; len(due) > 0 && page < mostPages; page++ {
-		replies := s.askFlows(r.Context(), due, flowRequest{List: &q})
-		due = nil
-		for _, reply := range replies {
-			hosts[reply.ID] = reply.FlowHost
-			for _, f := range reply.Flows {
-				found[f.ID] = mergeFlows(found[f.ID], f)
-			}
-			if reply.Sequence > 0 {
-				q.After[cursorKey(reply.ID)] = reply.Sequence
-			}
-			if reply.More {
-				due = append(due, httpapi.FlowHost{ID: reply.ID, Name: reply.Name})
-			}
+	out := httpapi.FlowReport{Flows: []httpapi.Flow{}}
+	for _, reply := range s.askFlows(r.Context(), hosts, flowRequest{List: &q}) {
+		out.Flows, out.Hosts, out.More = append(out.Flows, reply.Flows...), append(out.Hosts, reply.FlowHost), out.More || reply.More
+		if reply.Sequence > 0 {
+			q.After[cursorKey(reply.ID)] = reply.Sequence
 		}
 	}
-	out := httpapi.FlowReport{Flows: slices.AppendSeq([]httpapi.Flow{}, maps.Values(found)), Hosts: slices.Collect(maps.Values(hosts))}
-	slices.SortFunc(out.Flows, func(a, b httpapi.Flow) int { return cmp.Or(a.Last.Compare(b.Last), cmp.Compare(a.ID, b.ID)) })
-	slices.SortFunc(out.Hosts, func(a, b httpapi.FlowHost) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	out.Compact()
 	var cursor []string
 	for _, id := range slices.Sorted(maps.Keys(q.After)) {
 		cursor = append(cursor, fmt.Sprintf("%s:%d", id, q.After[id]))
@@ -136,19 +121,6 @@ func (s *Server) listFlows(r *request) (any, error) {
 
 // cursorKey keeps the cursor of a large cluster short.
 func cursorKey(hostID string) string { return hostID[:min(len(hostID), 12)] }
-
-// mergeFlows joins what the hosts of both ends have seen of the same connections.
-func mergeFlows(a, b httpapi.Flow) httpapi.Flow {
-	if a.ID == "" {
-		return b
-	}
-	if b.Count > a.Count {
-		a, b = b, a
-	}
-	a.Policies = slices.Compact(slices.Sorted(slices.Values(slices.Concat(a.Policies, b.Policies))))
-	a.Policies = append([]string{}, a.Policies...)
-	return a
-}
 
 func checkRecording(in httpapi.FlowRecording) error {
 	if named, _ := regexp.MatchString(`^[\w-]{1,63}$`, in.Name); !named {

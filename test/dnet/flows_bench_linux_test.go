@@ -67,6 +67,9 @@ func BenchmarkGoalFlows(b *testing.B) {
 			b.ReportMetric(peak-before, "MB")
 			b.ReportMetric(float64((busy-idle).Microseconds())/(rate*seconds), "daemon-µs/connection")
 			b.ReportMetric(float64(missed), "missed")
+			if took > seconds*time.Second*21/20 {
+				b.Errorf("the clients took %v for the connections of %d seconds; is the machine idle?", took, seconds)
+			}
 			if peak-before > mostMB || ports == 1 && missed > 0 {
 				b.Errorf("the daemon has grown by %.0f MB and missed %d connections; want %d MB at most", peak-before, missed, mostMB)
 			}

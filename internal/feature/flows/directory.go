@@ -24,9 +24,9 @@ type directory struct {
 	byLink    map[string]attachment
 	byAddress map[netip.Addr]attachment
 	departed  []departure
-	// generation counts the changes; what was derived from the records in an earlier one may be outdated.
-	generation uint64
+	// peers were found in this generation of the feature.
 	peers      map[peerKey]End
+	generation uint64
 }
 
 // resident is a container of this host.
@@ -69,7 +69,6 @@ func newDirectory(f *Feature) *directory {
 
 // update follows a change that concerned these sandboxes.
 func (d *directory) update(v *cnm.View, sandboxIDs []string) {
-	d.generation++
 	clear(d.peers)
 	now := time.Now()
 	for len(d.departed) > 0 && now.Sub(d.departed[0].at) > departedTime {
@@ -144,7 +143,8 @@ func (a attachment) end(address netip.Addr) End {
 
 // peer returns who has an address, as seen from an attachment.
 func (d *directory) peer(from attachment, address netip.Addr) End {
-	if len(d.peers) >= mostPeers {
+	if now := d.f.generation.Load(); now != d.generation || len(d.peers) >= mostPeers {
+		d.generation = now
 		clear(d.peers)
 	}
 	key := peerKey{from.networkID, address}

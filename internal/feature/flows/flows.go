@@ -48,6 +48,8 @@ type Feature struct {
 	stop func()
 	// broken is why the reader has ended by itself.
 	broken atomic.Pointer[error]
+	// generation counts the changes; what was derived from the records in an earlier one may be outdated.
+	generation atomic.Uint64
 
 	editing sync.Mutex // held while recordings are replaced
 	expiry  *time.Timer
@@ -173,6 +175,10 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 	if due {
 		f.Core.Queue.Add(kind, "")
+	}
+	defer f.generation.Add(1)
+	if len(ids) == 0 {
+		return // what is learned of other hosts waits for no reader
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -79,8 +79,8 @@ func (f *Feature) observe(p netstate.LoggedPacket, now time.Time) {
 
 func (f *Feature) count(s sighting, now time.Time) {
 	e := f.table.add(s.at.ID, s.Flow, now)
-	if e.Count == 1 || e.generation != f.directory.generation {
-		e.Policies, e.generation = f.deciding(s), f.directory.generation
+	if generation := f.generation.Load(); e.Count == 1 || e.generation != generation {
+		e.Policies, e.generation = f.deciding(s), generation
 	}
 	if s.uncounted {
 		for _, policy := range e.Policies {

@@ -13,7 +13,7 @@ import (
 )
 
 // page is the most flows that one call of Flows returns. It bounds how long a caller keeps the reader of the log waiting.
-const page = 1000
+const page = 500
 
 // Filter selects flows. Zero fields select all.
 type Filter struct {

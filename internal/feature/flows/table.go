@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// mostFlows bounds the table; a flow takes some 700 bytes.
-	mostFlows = 1 << 14
+	// mostFlows bounds the table; a flow takes about 1 KB.
+	mostFlows = 1 << 13
 	// mostOfOne bounds the flows of one container, so that a scan displaces only its own.
-	mostOfOne = mostFlows / 8
+	mostOfOne = mostFlows / 4
 	// keepTime is how long a flow outlives its last connection.
 	keepTime = LongestRecording
 )
@@ -36,7 +36,7 @@ type entry struct {
 	key            key
 	owner          string
 	inAll, inOwner *list.Element
-	// generation is the directory's when Policies were found.
+	// generation is the feature's when Policies were found.
 	generation uint64
 }
 
