@@ -76,14 +76,13 @@ export class Flows {
 		for (const tile of all(this.root, ".tile, .more")) {
 			const [subject, network] = [subjects.get(tile), tile.closest("[data-network]")?.getAttribute("data-network")];
 			if (subject?.kind === "container") found.set(`${network} ${subject.one.who}`, tile);
-			else if (subject?.kind === "service") found.set(`${network} service ${subject.service.name}`, tile);
 			else if (subject?.kind === "host") found.set(`host ${subject.host.key}`, tile);
-			else found.set(subject ? "outside" : `${network} more`, tile);
+			else if (subject?.kind !== "service") found.set(subject ? "outside" : `${network} more`, tile);
 		}
 		/** @param {End} end @param {End} other */
 		return (end, other) => {
 			if (!end.container_id) return found.get(end.name === "host" ? `host ${this.whoIs(other).split("/")[0]}` : "outside");
-			return found.get(`${end.network} ${this.whoIs(end)}`) ?? found.get(`${end.network} service ${end.service}`) ?? found.get(`${end.network} more`);
+			return found.get(`${end.network} ${this.whoIs(end)}`) ?? found.get(`${end.network} more`);
 		};
 	}
 
