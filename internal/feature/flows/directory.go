@@ -76,13 +76,16 @@ func (d *directory) update(v *cnm.View, sandboxIDs []string) {
 		d.departed = d.departed[1:]
 	}
 	for _, id := range sandboxIDs {
-		resolved := new(names)
-		if was := d.residents[id]; was != nil {
+		resolved, was := new(names), d.residents[id]
+		if was != nil {
 			resolved, d.departed = was.names, append(d.departed, departure{was, now})
 			delete(d.residents, id)
 		}
 		if sb := v.Sandbox(id); sb != nil {
 			d.add(v, sb, resolved)
+		}
+		if is := d.residents[id]; was != nil && is != nil && was.pending() {
+			d.f.table.describe(was.Container, is.Container)
 		}
 	}
 }

@@ -130,6 +130,11 @@ func (c *Container) NetworksWith(labels map[string]string) (names []string) {
 	return names
 }
 
+// pending reports whether the container's runtime is being asked for its name and labels.
+func (c *Container) pending() bool {
+	return slices.ContainsFunc(c.memberships, func(m membership) bool { return m.labels[cnm.LabelRuntimeLabels] == cnm.LabelsPending })
+}
+
 // labelsIn returns nil if the container is not in the network.
 func (c *Container) labelsIn(network string) map[string]string {
 	for _, m := range c.memberships {

@@ -47,8 +47,7 @@ func selects(recordings []Recording, v *cnm.View, sandboxID string) bool {
 		return false
 	}
 	c := containerOf(v, sb)
-	pending := len(c.NetworksWith(map[string]string{cnm.LabelRuntimeLabels: cnm.LabelsPending})) > 0
-	return len(c.memberships) > 0 && slices.ContainsFunc(recordings, func(r Recording) bool { return r.has(c) || pending && (!r.Shared || c.shared) })
+	return len(c.memberships) > 0 && slices.ContainsFunc(recordings, func(r Recording) bool { return r.has(c) || c.pending() && (!r.Shared || c.shared) })
 }
 
 // Record starts a recording, or replaces the one of that name. It returns when the running containers are traced.

@@ -90,6 +90,25 @@ func (t *table) add(owner string, f Flow, now time.Time) *entry {
 	return e
 }
 
+// describe gives the first flows of a container the name and labels that its runtime has reported since.
+func (t *table) describe(was, is *Container) {
+	own := t.byOwner[was.ID]
+	if own == nil {
+		return
+	}
+	for at := own.Front(); at != nil; at = at.Next() {
+		e := at.Value.(*entry)
+		for _, end := range []*End{&e.From, &e.To} {
+			if end.Container == was {
+				end.Container = is
+			}
+		}
+		t.sequence++ // filters that have passed over it see it again
+		e.Sequence = t.sequence
+		t.all.MoveToBack(e.inAll)
+	}
+}
+
 func (t *table) makeRoom(owner string) {
 	from := &t.all
 	if own := t.byOwner[owner]; own != nil && own.Len() >= mostOfOne {

@@ -63,3 +63,16 @@ func TestNamesAreBounded(t *testing.T) {
 		t.Errorf("%d addresses are remembered", size)
 	}
 }
+
+func TestLateLabels(t *testing.T) {
+	var flows table
+	now := time.Now()
+	was := &Container{ID: "c1"}
+	is := &Container{ID: "c1", Name: "builder", memberships: []membership{{network: "ci", labels: map[string]string{"app": "build"}}}}
+	cursor := flows.add("c1", Flow{From: End{Container: was}, Verdict: Allowed}, now).Sequence
+	flows.describe(was, is)
+	filter := Filter{Selection: Selection{Labels: map[string]string{"app": "build"}}}
+	if got := flows.after(cursor, now, filter.wants); len(got) != 1 || got[0].From.Container.Name != "builder" || got[0].Count != 1 {
+		t.Errorf("after the labels have come, the selector finds %+v", got)
+	}
+}
