@@ -21,7 +21,7 @@ const egressSuffix = "-egress"
 // Sets of these tables.
 const (
 	setConfined  = "confined"     // port, to its tag
-	setPlaced    = "placed"       // place of a policy and its port
+	setPlaced    = "placed"       // place of a policy and its port; Linux 6.1 cannot test a map for a key
 	setPlaces    = "places"       // the same, to the number of the policy
 	setTags      = "tags"         // policies
 	setAudited   = "audited"      // policies that drop nothing
@@ -123,7 +123,7 @@ func (o Options) egressFrames() layout {
 			// Before the policies of the receiver, which use the priority too.
 			base("forward", nftables.ChainHookForward, beside(bridgeFilter(), -1), nftables.ChainTypeFilter,
 				static("what conntrack has not judged", hasPriority(), jump(chainTagged)),
-				static("who sends to containers with egress policies?", meta(expr.MetaKeyOIFNAME, register1), inSet(setConfined), goTo(chainHears))),
+				static("who sends to containers with egress policies?", policyAt(expr.MetaKeyOIFNAME, 0), inSet(setPlaced), goTo(chainHears))),
 		},
 	}
 	o.addDenied(&l, "", toMany())

@@ -105,6 +105,17 @@ func TestOpenConnectionsOutliveGrants(t *testing.T) {
 			t.Errorf("%+v has expired: a new connection gets %v, the open one %v", g, err, openErr)
 		}
 	}
+	// TCP is dropped by the bridge table, and UDP by the inet table.
+	counted, err := b.filter.Counters()
+	if drops := counted.Packets[netstate.PolicyVerdict{Number: 1, Reason: netstate.LogEgressDrop}]; err != nil || drops < uint64(len(grants)) || len(counted.Packets) != 1 {
+		t.Errorf("counted are %+v, %v", counted, err)
+	}
+}
+
+// TestEgressOnOlderKernels: they accept fewer rules, and cannot change the timeout of an element.
+func TestEgressOnOlderKernels(t *testing.T) {
+	kerneltest.NeedGuest(t)
+	TestOpenConnectionsOutliveGrants(t)
 }
 
 // TestEgressByAnUplink covers a bridge with a port that may lead to a router.

@@ -105,7 +105,7 @@ func (f *Filter) Counters() (netstate.VerdictCounters, error) {
 func (s socket) readCounters(sets map[string]*nftables.Set) (netstate.VerdictCounters, error) {
 	out := netstate.VerdictCounters{Packets: make(map[netstate.PolicyVerdict]uint64)}
 	for name, set := range sets {
-		reason, byPolicy := strings.CutPrefix(name, setCounted)
+		reason, byPolicy := strings.CutPrefix(strings.TrimSuffix(name, routedSuffix), setCounted)
 		if !byPolicy && !strings.HasPrefix(name, setUnlogged) {
 			continue
 		}
@@ -121,7 +121,7 @@ func (s socket) readCounters(sets map[string]*nftables.Set) (netstate.VerdictCou
 			switch {
 			case e.Counter == nil:
 			case byPolicy:
-				out.Packets[netstate.PolicyVerdict{Number: binary.NativeEndian.Uint32(e.Key), Reason: netstate.LogReason(reason)}] = e.Counter.Packets
+				out.Packets[netstate.PolicyVerdict{Number: binary.NativeEndian.Uint32(e.Key), Reason: netstate.LogReason(reason)}] += e.Counter.Packets
 			default:
 				out.Unlogged += e.Counter.Packets
 			}
