@@ -41,7 +41,7 @@ func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 	to.DataDir, to.ExecRoot, to.HostNamespace = d.DataDir, d.ExecRoot, d.HostNamespace
 	to.DefaultDriver, to.Bridge, to.Firewall, to.AcceptMark, to.AcceptMask = d.DefaultDriver, bridge, firewall(ctx, d.FirewallBackend, bridge), mark, mask
 	to.AnnounceCount, to.AnnounceInterval, to.NeverUse = d.Announce.Count, d.Announce.Interval, never
-	to.RotateKeys, to.GossipMTU = d.RotateKeys, d.NetworkControlPlaneMTU
+	to.RotateKeys, to.GossipMTU, to.DisableFastPath = d.RotateKeys, d.NetworkControlPlaneMTU, d.DisableFastPath
 	to.Plugins, to.Transient, to.Sockets = pluginOptions(cfg), d.Transient, cfg.DNSSockets
 	to.SetAddress(cfg.Cluster.Address)
 	for _, pool := range pools {

@@ -101,6 +101,9 @@ type DaemonCfg struct {
 	// AcceptMark lets packets into all networks that bear this mark, written as mark or
 	// mark/mask in any base, such as "0x1/0xff". Empty means none.
 	AcceptMark string
+	// DisableFastPath sends every packet between containers through the bridge and the
+	// firewall, not only the start of each connection.
+	DisableFastPath bool
 	// Transient says that the process ends with one operation. New then only loads the
 	// records: it repairs and watches nothing, and neither names nor ports are served by
 	// the process. Repair can be called.

@@ -145,6 +145,11 @@ func OptionAcceptMark(mark string) Option {
 	return func(c *Config) { c.Daemon.AcceptMark = mark }
 }
 
+// OptionDisableFastPath sets DaemonCfg.DisableFastPath.
+func OptionDisableFastPath(disable bool) Option {
+	return func(c *Config) { c.Daemon.DisableFastPath = disable }
+}
+
 // OptionAnnounce sets how often (0 to 3 times) and at what interval (100 ms to 2 s)
 // new addresses are made known on the link. With 0 times the interval is ignored.
 func OptionAnnounce(count int, interval time.Duration) Option {

@@ -70,6 +70,9 @@ type Config struct {
 	// AcceptMark and AcceptMask let packets into all networks whose mark, masked, is the mark. A mask
 	// of zero lets none in.
 	AcceptMark, AcceptMask uint32
+	// DisableFastPath sends every packet between containers through the bridge and the firewall, not only the start of each
+	// connection.
+	DisableFastPath bool
 	// ServiceMask has the bits of connections' marks that published ports of services may use, two or more side by side. Others
 	// are left as they are. Zero means 0xff000000, which is enough for a cluster of 128 hosts.
 	ServiceMask uint32

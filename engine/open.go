@@ -99,7 +99,7 @@ func (e opening) open(ctx context.Context, settings bridge.Config) (err error) {
 func (e opening) assemble(ctx context.Context) error {
 	e.paths = newPaths(e.config.ExecRoot, e.id)
 	e.core = core.New(e.host, e.store, e.log)
-	e.core.RecordFirst = e.config.Transient
+	e.core.RecordFirst, e.core.NoFastPath = e.config.Transient, e.config.DisableFastPath
 	e.core.Repaired = e.noteRepair
 	e.node = node.New(node.Options{
 		ID: e.id, Running: e.background.ctx, Core: e.core, Host: e.host, Disk: e.store, Shared: e.config.Shared, Address: e.config.Address, Toward: e.config.Toward, Site: e.config.Site,

@@ -130,10 +130,14 @@ func (b *backend) sandboxCreate() *httpapi.SandboxCreate {
 func (a *attachment) endpointCreate() httpapi.EndpointCreate {
 	options := map[string]string{optInterface: a.ifname}
 	maps.Copy(options, a.limits)
+	labels := map[string]string{labelContainer: a.container, labelInterface: a.ifname}
+	if a.chained {
+		labels[cnm.LabelFullPath] = "true"
+	}
 	// The name is made of ids, and too long for DNS with most runtimes: an address is to be called by an alias.
 	return httpapi.EndpointCreate{
 		Anonymous: true, Name: a.key().endpointName(), MyAliases: a.aliases, IPv4: a.ipv4, IPv6: a.ipv6, MAC: a.mac, MACFromIP: true,
-		DriverOpts: options, Labels: map[string]string{labelContainer: a.container, labelInterface: a.ifname}, Ports: a.ports,
+		DriverOpts: options, Labels: labels, Ports: a.ports,
 	}
 }
 

@@ -210,7 +210,7 @@ func (c *configuration) decodeRest(o *object, r *request) error {
 	if err := dns.done(); err != nil {
 		return err
 	}
-	c.attachment = attachment{container: r.container, ifname: r.ifname, netns: r.netns}
+	c.attachment = attachment{container: r.container, ifname: r.ifname, netns: r.netns, chained: !capabilities["bandwidth"]}
 	if err := c.decodeRuntime(o, r); err != nil {
 		return err
 	}

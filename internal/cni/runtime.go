@@ -24,6 +24,8 @@ type attachment struct {
 	ports      []httpapi.PortMapping
 	// limits are options of the endpoint.
 	limits map[string]string
+	// chained says that the bandwidth plugin may follow in the list. It needs the place of the fast path's qdisc.
+	chained bool
 	// dns is what was asked for this container.
 	dns types.DNS
 	// aliases are names for the whole network.

@@ -55,6 +55,9 @@ const (
 	LabelsUnavailable = "unavailable"
 )
 
+// LabelFullPath, with any value but the empty one, keeps an endpoint off the fast path, and so its port free of our qdisc.
+const LabelFullPath = "dnet.fullpath"
+
 // Labels of endpoints that the CNI and netavark plugins create.
 const (
 	// LabelCNIContainer has the container's ID.

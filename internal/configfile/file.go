@@ -70,6 +70,7 @@ type Daemon struct {
 	NeverUse            []string
 	FirewallBackend     string
 	AcceptMark          string
+	DisableFastPath     bool
 	DefaultAddressPools []AddressPool
 	AnnounceCount       int
 	AnnounceInterval    time.Duration

@@ -45,6 +45,8 @@ type Core struct {
 	// RecordFirst has the kernel's work wait for every commit. It is for processes that end with one
 	// operation: when one is killed, no restart follows that would find what has no record.
 	RecordFirst bool
+	// NoFastPath sends all frames by the full path.
+	NoFastPath bool
 	// Queue applies what follows from facts that no operation of this host has caused.
 	Queue *Queue
 }
@@ -134,14 +136,17 @@ func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
 	}
 	change.DropUnchanged()
 	after := before.With(change)
-	wanted, err := c.Parts(after, change)
+	wanted, err := c.featureParts(after, change)
 	if err != nil {
 		return err
 	}
 	var there []netstate.Part
 	if change.Found != nil {
 		there = change.Found(wanted)
-	} else if there, err = c.Parts(before, change); err != nil {
+	} else if there, err = c.featureParts(before, change); err != nil {
+		return err
+	}
+	if there, wanted, err = c.withFastPaths(before, after, change, there, wanted); err != nil {
 		return err
 	}
 	done = c.underWay.add(change, wanted)
@@ -205,6 +210,12 @@ func (c *Core) reserve(ctx context.Context, u *undo.Stack, before *cnm.View, cha
 
 // Parts returns what the machine must hold for all that the change concerns, by the records of the view.
 func (c *Core) Parts(v *cnm.View, change *cnm.Change) ([]netstate.Part, error) {
+	parts, err := c.featureParts(v, change)
+	return append(parts, c.fastPaths(v, parts)...), err
+}
+
+// featureParts is Parts without the fast path.
+func (c *Core) featureParts(v *cnm.View, change *cnm.Change) ([]netstate.Part, error) {
 	var out []netstate.Part
 	for _, f := range c.features {
 		parts, err := f.Parts(v, change)

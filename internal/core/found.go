@@ -81,6 +81,11 @@ func (f *found) addForeign(foreign *netstate.Part, p netstate.Part) {
 			continue
 		}
 		foreign.Links = append(foreign.Links, link)
+		for _, fast := range f.host.FastPaths {
+			if fast.Link == link.Name {
+				foreign.FastPaths = append(foreign.FastPaths, fast)
+			}
+		}
 		for _, a := range f.host.Addrs {
 			if a.Link == link.Name {
 				foreign.Addrs = append(foreign.Addrs, a)

@@ -74,6 +74,7 @@ func Explain(ctx context.Context, o Options, from, to string, port int, protocol
 		if w.mesh != nil && w.arrived {
 			w.followMesh(ctx, o)
 		}
+		w.whichPath(ctx, o)
 	}
 	out.Allowed, out.Steps, out.Outcome, out.Next = w.arrived, w.steps, w.outcome(), w.next
 	if w.arrived && w.source.IsValid() {

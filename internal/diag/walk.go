@@ -59,6 +59,8 @@ type walk struct {
 	// remote is the packet if it goes to a container of another host; nil otherwise. It leaves by the endpoint by.
 	remote *packet
 	by     *cnm.Endpoint
+	// overBridge is set if the packet goes from a container over its bridge, without NAT.
+	overBridge *overBridge
 }
 
 func (w *walk) step(where, what, rule, verdict string) {
@@ -217,6 +219,9 @@ func (w *walk) onLink(ep *cnm.Endpoint) {
 		return
 	}
 	to := w.holder(w.destination)
+	if bridge != "" {
+		w.overBridge = &overBridge{ep, w.source, w.destination, len(w.steps)}
+	}
 	if host := w.tunnelTo(ep.NetworkID, w.destination); to == nil && host.IsValid() {
 		port, way := strconv.Itoa(int(host.Port())), ""
 		if netstate.EncryptedHosts().Contains(host.Addr()) {

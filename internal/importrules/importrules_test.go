@@ -41,7 +41,7 @@ var registering = []string{"stores/...", "gossip", "encryption", "dhcp", "intern
 // kernelLibraries make system calls.
 var kernelLibraries = []string{
 	"golang.org/x/sys/unix/...", "github.com/vishvananda/netlink/...", "github.com/vishvananda/netns/...",
-	"github.com/google/nftables/...", "github.com/moby/ipvs/...",
+	"github.com/google/nftables/...", "github.com/moby/ipvs/...", "github.com/cilium/ebpf/...",
 }
 
 // contracts are the folders in which each subfolder fulfils one contract. What two of

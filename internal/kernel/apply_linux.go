@@ -28,7 +28,7 @@ func (h *host) Apply(ctx context.Context, changes netstate.Changes) error {
 	if err := h.firewall.connections.waitForForgetting(ctx, changes); err != nil {
 		return cnm.E("apply", cnm.Timeout, err)
 	}
-	a := &application{h: h, ctx: ctx, known: make(map[netstate.Peer]rtnl.Link)}
+	a := &application{h: h, ctx: ctx, all: changes, known: make(map[netstate.Peer]rtnl.Link)}
 	defer a.leave()
 	if slices.ContainsFunc(changes, changesSubnets) {
 		defer h.keepPrecedence(ctx)
@@ -56,6 +56,10 @@ type application struct {
 	marksOnly bool
 	// known holds links by namespace and name, as they will be after the steps.
 	known map[netstate.Peer]rtnl.Link
+	// all is the whole list. The host links that it deletes, and the tc blocks of links, are read when they are needed.
+	all     netstate.Changes
+	deleted map[string]bool
+	blocks  map[int]rtnl.Blocks
 }
 
 // step is a request with the change it is for.

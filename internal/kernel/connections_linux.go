@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/conntrack"
+	"github.com/docker/libnetwork/internal/kernel/fastpath"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -24,6 +25,7 @@ type connections struct {
 	mu             sync.Mutex // guards what follows
 	removed, added []conntrack.Publication
 	released       []netip.Addr
+	changedPath    []fastpath.Entry
 	// leading holds the addresses to which obsolete connections may still lead.
 	leading map[netip.Addr]bool
 	// idle is closed when the worker has ended; nil while there is none.
@@ -148,11 +150,14 @@ func (c *connections) order(addresses []netip.Addr, add func(), count int) {
 func (c *connections) work() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for len(c.removed)+len(c.added)+len(c.released) > 0 {
-		removed, added, released := c.removed, c.added, c.released
-		c.removed, c.added, c.released = nil, nil, nil
+	for len(c.removed)+len(c.added)+len(c.released)+len(c.changedPath) > 0 {
+		removed, added, released, changedPath := c.removed, c.added, c.released, c.changedPath
+		c.removed, c.added, c.released, c.changedPath = nil, nil, nil, nil
 		c.mu.Unlock()
 		err := c.forget(removed, added, released)
+		if err == nil && len(changedPath) > 0 {
+			err = c.h.fastPaths.forgetNeighbours(context.Background(), c.conn, changedPath)
+		}
 		c.mu.Lock()
 		switch {
 		case errors.Is(err, cnm.Unsupported) && c.unable:

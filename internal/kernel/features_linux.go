@@ -146,6 +146,8 @@ func unknown(err error) bool { return errors.Is(err, unix.EOPNOTSUPP) || errors.
 // prober implements Prober. What the kernel has does not change while it runs, but for
 // modules that are installed, so it looks once.
 type prober struct {
+	fastPaths *fastPaths
+
 	mu   sync.Mutex // guards list
 	list []FeatureStatus
 }
@@ -174,3 +176,6 @@ func (p *prober) Require(features ...Feature) error {
 }
 
 func (h *host) Features() Prober { return &h.prober }
+
+// FastPath implements Prober.
+func (p *prober) FastPath() error { return p.fastPaths.available() }

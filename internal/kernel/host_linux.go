@@ -25,6 +25,7 @@ type host struct {
 	resident     *resident
 	pool         *pool
 	firewall     firewall
+	fastPaths    fastPaths
 	prober       prober
 	sysctls      sysctl.Root
 	log          *slog.Logger
@@ -82,6 +83,7 @@ func Open(options Options) (Host, error) {
 	if h.log == nil {
 		h.log = slog.New(slog.DiscardHandler)
 	}
+	h.fastPaths.h, h.prober.fastPaths = h, &h.fastPaths
 	h.resident, h.pool = newResident(h), newPool(h, options.Ready)
 	h.firewall = firewall{h: h, options: options.Firewall, instance: options.Instance, connections: connections{h: h}}
 	if h.openWireGuard = options.WireGuard; h.openWireGuard != nil {
@@ -194,6 +196,7 @@ func (h *host) Close() error {
 	h.spaces.Wait()
 	h.sysctls.Close()
 	h.firewall.close()
+	h.fastPaths.close()
 	return h.reaper.close()
 }
 

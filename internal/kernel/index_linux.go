@@ -23,6 +23,8 @@ func (a *application) applyPackets(run netstate.Changes) error {
 	for _, c := range run {
 		if link, ok := c.Object.(netstate.Link); ok {
 			err = a.applyLink(c, link)
+		} else if fast, ok := c.Object.(netstate.FastPath); ok {
+			err = a.applyFastPath(c, fast)
 		} else {
 			err = a.applyIndexed(c, foreign)
 		}
@@ -55,6 +57,9 @@ func (a *application) unknown(run netstate.Changes) []string {
 			need(netstate.LinkOf(c.Object))
 			if limit, ok := c.Object.(netstate.Limit); ok {
 				need(limit.Through)
+			}
+			if fast, ok := c.Object.(netstate.FastPath); ok {
+				need(fast.Bridge)
 			}
 		case c.Verb == netstate.Create:
 			made[link.Name] = true
@@ -215,14 +220,20 @@ func (a *application) applyIndexed(c netstate.Change, theirs foreign) error {
 			a.h.removals.add(rtnl.Entry{Link: link.Index, IP: o.IP})
 		}
 	case netstate.Forward:
-		if s.request = rtnl.RemoveForward(link.Index, o.MAC, o.Host); add {
-			s.request = rtnl.AddForward(link.Index, o.MAC, o.Host)
-		} else {
-			a.leaveBridge(c, link, o.MAC)
-		}
+		return a.applyForward(s, link, o)
 	}
 	a.add(s, false)
 	return nil
+}
+
+func (a *application) applyForward(s step, tunnel rtnl.Link, f netstate.Forward) error {
+	if s.request = rtnl.RemoveForward(tunnel.Index, f.MAC, f.Host); s.change.Verb == netstate.Add {
+		s.request = rtnl.AddForward(tunnel.Index, f.MAC, f.Host)
+	} else {
+		a.leaveBridge(s.change, tunnel, f.MAC)
+	}
+	a.add(s, false)
+	return a.followForward(s.change.Verb, tunnel, f.MAC)
 }
 
 // leaveBridge removes the entry that leads the frames for a MAC address from a bridge to its tunnel.

@@ -204,6 +204,11 @@ func (h *host) observeSpace(ctx context.Context, s *space, peers *peerFinder) ([
 	if err := p.addLimits(ctx, s.conn); err != nil {
 		return nil, err
 	}
+	if s.name == "" {
+		if err := h.fastPaths.observe(ctx, s.conn, p); err != nil {
+			return nil, err
+		}
+	}
 	var parts []netstate.Part
 	for _, part := range p.parts {
 		sortPart(part)

@@ -60,6 +60,8 @@ func (h *host) validateChange(c netstate.Change) error {
 		return validateTable(c, o)
 	case netstate.Limit:
 		return validateLimit(c.Verb, o)
+	case netstate.FastPath:
+		return validateFastPath(c, o)
 	case netstate.Intent:
 		if c.Namespace != "" {
 			return errors.New("the firewall is managed only in the host's namespace")
@@ -79,6 +81,16 @@ func validateChannel(namespace string, c netstate.Channel) error {
 		return errors.New("channels are the host's, and between IPv4 addresses")
 	}
 	return nil
+}
+
+func validateFastPath(c netstate.Change, f netstate.FastPath) error {
+	if c.Namespace != "" {
+		return errors.New("the fast path is managed only in the host's namespace")
+	}
+	if c.Verb == netstate.Update {
+		return validateName(f.Link)
+	}
+	return validateIndexed(c.Verb, f.Link)
 }
 
 func validateForward(verb netstate.Verb, f netstate.Forward) error {

@@ -17,7 +17,7 @@ const (
 	// with Adopt.
 	Create Verb = "create"
 	// Update sets MAC, MTU and Master of a Link, marks it with the owner, and
-	// leaves unset fields as they are.
+	// leaves unset fields as they are. Of a FastPath it sets TCPOnly.
 	Update Verb = "update"
 	// Raise brings a Link up, a VLAN with its Parent, after checking that it can carry the
 	// load in Carries.
@@ -25,16 +25,16 @@ const (
 	// Delete removes a Link that bears the owner's mark. It is no error if the link is gone;
 	// a link that is not ours stays as it is.
 	Delete Verb = "delete"
-	// Add puts an Addr, Route, Neighbor, Forward, Channel, Limit or Intent in place, replacing what differs.
+	// Add puts an Addr, Route, Neighbor, Forward, Channel, Limit, FastPath or Intent in place, replacing what differs.
 	Add Verb = "add"
-	// Remove takes an Addr, Route, Neighbor, Forward, Channel, Limit or Intent of ours away; gone is no error.
+	// Remove takes an Addr, Route, Neighbor, Forward, Channel, Limit, FastPath or Intent of ours away; gone is no error.
 	Remove Verb = "remove"
 	// Write sets a Sysctl.
 	Write Verb = "write"
 )
 
 // Object is what a change is about: a [Link], [Addr], [Route], [Neighbor], [Forward], [Channel],
-// [Limit], [Sysctl], [Intent] or [Table].
+// [Limit], [FastPath], [Sysctl], [Intent] or [Table].
 type Object interface {
 	fmt.Stringer
 	object()
@@ -225,6 +225,8 @@ func LinkOf(object Object) string {
 	case Forward:
 		return o.Link
 	case Limit:
+		return o.Link
+	case FastPath:
 		return o.Link
 	}
 	return ""

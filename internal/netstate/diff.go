@@ -10,14 +10,14 @@ import (
 // either what was wanted before or what has been observed; To is the desired state.
 //
 // The order is exact. First sysctls that go back, since the packet filter may guard what
-// they allow, and deleted ports that have policies. Then the packet filter, what goes and then what comes, so that nothing is
+// they allow, fast paths that go, and deleted ports that have policies. Then the packet filter, what goes and then what comes, so that nothing is
 // reachable before its filter stands and nothing is sent to what is gone.
 // Then what goes: in each container's namespace and then on
 // the host, routes, neighbours, addresses and limits; then links, ports before their
 // bridges, and what hangs on a parent before the parent. Then what comes: links,
 // bridges and parents first; sysctls, which must hold before
 // a link is up; then for the host and for each container's namespace updates of
-// links, limits, links brought up, addresses, neighbours, and routes, direct ones before
+// links, limits, fast paths, links brought up, addresses, neighbours, and routes, direct ones before
 // those that need a gateway, and last where tunnels lead. Channels come before that, and go
 // after all else, so that no frame leaves in clear.
 //
@@ -39,6 +39,7 @@ func Diff(from, to []Part) Changes {
 	}
 	d.classify()
 	d.takeBackSysctls()
+	d.removeFastPaths()
 	d.deleteRestricted()
 	d.changeIntents()
 	d.removeAll()
@@ -286,6 +287,7 @@ func (d *differ) completeAll() {
 	for _, namespace := range d.to.namespaces() {
 		d.updateLinks(namespace)
 		d.addLimits(namespace)
+		d.addFastPaths(namespace)
 		d.raiseLinks(namespace)
 		d.addAddrs(namespace)
 		for _, key := range d.to.neighbors.near(namespace) {

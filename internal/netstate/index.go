@@ -120,6 +120,7 @@ type index struct {
 	sysctls   table[sysctlKey, Sysctl]
 	intents   table[intentKey, Intent]
 	tables    table[tableKey, Table]
+	fastPaths table[string, FastPath]
 	// creator maps the born end of each veth pair to the end that creates it.
 	creator map[linkKey]linkKey
 	// keeps has the owners of parts with KeepForwards.
@@ -163,6 +164,9 @@ func (x *index) add(p Part) {
 	for _, l := range p.Limits {
 		x.limits.put(limitKey{linkKey{p.Namespace, l.Link}, l.Through != ""}, owned[Limit]{p.Owner, p.Namespace, l})
 	}
+	for _, f := range p.FastPaths {
+		x.fastPaths.put(f.Link, owned[FastPath]{p.Owner, p.Namespace, f})
+	}
 	for _, s := range p.Sysctls {
 		x.sysctls.put(sysctlKey{p.Namespace, s.Key}, owned[Sysctl]{p.Owner, p.Namespace, s})
 	}
@@ -184,6 +188,7 @@ func (x *index) namespaces() []string {
 	collect(set, x.neighbors)
 	collect(set, x.forwards)
 	collect(set, x.limits)
+	collect(set, x.fastPaths)
 	return slices.Sorted(maps.Keys(set))
 }
 

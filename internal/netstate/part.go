@@ -28,6 +28,8 @@ type Part struct {
 	KeepForwards bool     `json:"keepForwards,omitempty"`
 	Limits       []Limit  `json:"limits,omitempty"`
 	Sysctls      []Sysctl `json:"sysctls,omitempty"`
+	// FastPaths are derived from the rest, in parts of their own; only the host's namespace has them.
+	FastPaths []FastPath `json:"fastPaths,omitempty"`
 	// Intents are the packet filter's; only the host's namespace has them.
 	Intents []Intent `json:"intents,omitempty"`
 	// Tables are in no observed part: a host compares them on request.

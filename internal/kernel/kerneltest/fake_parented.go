@@ -116,3 +116,6 @@ func (f *Fake) applyLimit(s *fakeSpace, verb netstate.Verb, o netstate.Limit) er
 	}
 	return nil
 }
+
+// FastPath implements kernel.Prober: the fake is a kernel without eBPF.
+func (fakeProber) FastPath() error { return kernel.Absent("eBPF") }

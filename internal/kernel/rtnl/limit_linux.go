@@ -174,7 +174,7 @@ func parseQdisc(body []byte) (discipline, bool) {
 	if err != nil {
 		return discipline{}, false
 	}
-	d := discipline{limit: Limit{Link: int(header.Ifindex)}, ingress: header.Parent == handleIngress}
+	d := discipline{limit: Limit{Link: int(header.Ifindex)}, ingress: header.Parent == handleIngress && parseBlocks(body[nl.SizeofTcMsg:]) == Blocks{}}
 	ours := header.Parent == handleRoot && header.Handle == limitHandle
 	for _, a := range attributes {
 		if a.kind == nl.TCA_OPTIONS && ours {

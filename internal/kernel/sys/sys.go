@@ -67,4 +67,6 @@ type Prober interface {
 	List() ([]FeatureStatus, error)
 	// Require returns an Unsupported error that names the first feature that is absent.
 	Require(features ...Feature) error
+	// FastPath returns why this process cannot carry out a netstate.FastPath, or nil. It probes nothing else.
+	FastPath() error
 }

@@ -1,0 +1,26 @@
+package engine
+
+import (
+	"context"
+	"errors"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// FastPaths returns the fast paths that the kernel holds, by link, or why this host has none.
+func (e Inside) FastPaths(ctx context.Context) (map[string]netstate.FastPath, error) {
+	if e.config.DisableFastPath {
+		return nil, errors.New("the setting disablefastpath is on")
+	}
+	if err := e.host.Features().FastPath(); err != nil {
+		return nil, err
+	}
+	parts, err := e.host.Observe(ctx, "")
+	out := make(map[string]netstate.FastPath)
+	for _, p := range parts {
+		for _, f := range p.FastPaths {
+			out[f.Link] = f
+		}
+	}
+	return out, err
+}

@@ -1,0 +1,89 @@
+package core
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// fastPaths derives the fast path from the parts of all features. An intent of a sandbox counts for each of its endpoints.
+func (c *Core) fastPaths(v *cnm.View, parts []netstate.Part) []netstate.Part {
+	if c.NoFastPath {
+		return nil
+	}
+	clearances := netstate.Clearances(parts)
+	out := netstate.FastPaths(parts, func(owner string) netstate.Clearance {
+		switch ep := v.Endpoint(OwnerID("endpoint", owner)); {
+		case ep == nil:
+			return clearances[owner]
+		case ep.Labels[cnm.LabelFullPath] != "" || v.Sandbox(ep.SandboxID) == nil:
+			return netstate.ClearNothing
+		default:
+			return max(clearances[owner], clearances[v.Sandbox(ep.SandboxID).Owner()])
+		}
+	})
+	if len(out) == 0 || c.host.Features().FastPath() != nil {
+		return nil
+	}
+	return out
+}
+
+// withFastPaths completes both sides of a change. A change can reach owners whose links it does not describe, as a new policy
+// does. If that alters their clearance, the rest of their parts is fetched.
+func (c *Core) withFastPaths(before, after *cnm.View, change *cnm.Change, there, wanted []netstate.Part) (from, to []netstate.Part, err error) {
+	if change.Repair { // what is there was observed
+		return there, append(wanted, c.fastPaths(after, wanted)...), nil
+	}
+	others := cleared(after, change, there, wanted)
+	complete := func(v *cnm.View, parts []netstate.Part) ([]netstate.Part, error) {
+		all := parts
+		if len(others.Networks)+len(others.Sandboxes) > 0 {
+			rest, err := c.featureParts(v, others)
+			if err != nil {
+				return nil, err
+			}
+			all = slices.Concat(parts, rest)
+		}
+		// Found may have been computed with fast paths, and may share its memory with the other side.
+		parts = slices.DeleteFunc(slices.Clone(parts), func(p netstate.Part) bool { return len(p.FastPaths) > 0 })
+		return append(parts, c.fastPaths(v, all)...), nil
+	}
+	if from, err = complete(before, there); err != nil {
+		return nil, nil, err
+	}
+	to, err = complete(after, wanted)
+	return from, to, err
+}
+
+// cleared returns the networks and sandboxes outside a change whose clearance it alters.
+func cleared(v *cnm.View, change *cnm.Change, there, wanted []netstate.Part) *cnm.Change {
+	was, is := netstate.Clearances(there), netstate.Clearances(wanted)
+	out := &cnm.Change{}
+	if maps.Equal(was, is) {
+		return out
+	}
+	seen := make(map[string]bool)
+	for _, id := range slices.Concat(change.NetworkIDs(), change.SandboxIDs()) {
+		seen[id] = true
+	}
+	for _, p := range slices.Concat(there, wanted) {
+		if was[p.Owner] == is[p.Owner] {
+			continue
+		}
+		sandboxID := OwnerID("sandbox", p.Owner)
+		if ep := v.Endpoint(OwnerID("endpoint", p.Owner)); ep != nil {
+			sandboxID = ep.SandboxID
+		}
+		if sb := v.Sandbox(sandboxID); sb != nil && !seen[sb.ID] {
+			seen[sb.ID] = true
+			out.Sandboxes = append(out.Sandboxes, cnm.Pair[cnm.Sandbox]{Was: sb, Is: sb})
+		}
+		if n := v.Network(OwnerID("network", p.Owner)); n != nil && !seen[n.ID] {
+			seen[n.ID] = true
+			out.Networks = append(out.Networks, cnm.Pair[cnm.Network]{Was: n, Is: n})
+		}
+	}
+	return out
+}

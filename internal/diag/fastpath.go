@@ -1,0 +1,94 @@
+package diag
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// overBridge is a packet's way over a bridge, from a container to a neighbour or a tunnel.
+type overBridge struct {
+	from                *cnm.Endpoint
+	source, destination netip.Addr
+	// step is where it belongs among the steps.
+	step int
+}
+
+// whichPath says whether the packets that follow the first one take the fast path on this host.
+func (w *walk) whichPath(ctx context.Context, o Options) {
+	if w.overBridge == nil || !w.arrived || w.protocol != netstate.TCP && w.protocol != netstate.UDP {
+		return
+	}
+	what := "after the handshake, the connection takes the fast path on this host, past the bridge and the firewall"
+	if w.protocol == netstate.UDP {
+		what = "the flow takes the fast path on this host; one datagram a second passes the bridge and the firewall"
+	}
+	fast, err := o.Engine.Inside().FastPaths(ctx)
+	if err == nil {
+		err = w.fullPath(*w.overBridge, fast)
+	}
+	if err != nil {
+		what = "all packets take the full path on this host, through the bridge and the firewall: " + err.Error()
+	}
+	where := fmt.Sprintf("network %q", w.networkName(w.overBridge.from.NetworkID))
+	w.steps = slices.Insert(w.steps, w.overBridge.step, httpapi.Step{Where: where, What: what})
+}
+
+// fullPath returns why a packet cannot take the fast path, or nil.
+func (w *walk) fullPath(c overBridge, fast map[string]netstate.FastPath) error {
+	family := netip.IPv6Unspecified()
+	if c.destination.Is4() {
+		family = netip.IPv4Unspecified()
+	}
+	n := w.networks[c.from.NetworkID]
+	if err := w.member("the network", fast, w.bridge(c.from), family, n.Owner()); err != nil {
+		return err
+	}
+	if err := w.endpointMember("the sender", fast, c.from, c.source); err != nil {
+		return err
+	}
+	if to := w.holder(c.destination); to != nil && to.NetworkID == n.ID {
+		return w.endpointMember("the receiver", fast, to, c.destination)
+	}
+	for _, p := range w.records.Parts(n.Owner()) {
+		if i := slices.IndexFunc(p.Links, func(l netstate.Link) bool { return l.Kind == netstate.VXLAN }); i >= 0 {
+			return w.member("the tunnel", fast, p.Links[i].Name, netip.Addr{})
+		}
+	}
+	return nil
+}
+
+func (w *walk) endpointMember(who string, fast map[string]netstate.FastPath, ep *cnm.Endpoint, address netip.Addr) error {
+	if ep.Labels[cnm.LabelFullPath] != "" {
+		return fmt.Errorf("%s has the label %s, which CNI sets unless the plugin has the capability bandwidth", who, cnm.LabelFullPath)
+	}
+	return w.member(who, fast, w.portOf(ep).Name, address, ep.Owner())
+}
+
+// member returns why a link does not carry the packet by the fast path, or nil. A tunnel has no address.
+func (w *walk) member(who string, fast map[string]netstate.FastPath, link string, address netip.Addr, owners ...string) error {
+	f, there := fast[link]
+	switch {
+	case f.Blocked:
+		return fmt.Errorf("another program has put a qdisc on %q", link)
+	case f.Damaged:
+		return fmt.Errorf("the fast path of %q is incomplete; run dnet repair", link)
+	case f.TCPOnly && w.protocol == netstate.UDP:
+		return fmt.Errorf("a policy selects %s, and checks all UDP", who)
+	case there && (!address.IsValid() || slices.Contains(f.Addresses, address)):
+		return nil
+	}
+	for _, owner := range owners {
+		for _, p := range w.records.Parts(owner) {
+			if i := slices.IndexFunc(p.Intents, func(i netstate.Intent) bool { return i.Clearance() == netstate.ClearNothing }); i >= 0 {
+				return fmt.Errorf("%s has the rule %q", who, p.Intents[i])
+			}
+		}
+	}
+	return fmt.Errorf("%s has none for this address; it needs source checks, and NAT or an internal network", who)
+}

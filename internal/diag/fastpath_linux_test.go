@@ -1,0 +1,41 @@
+package diag_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+)
+
+func TestExplainNamesThePath(t *testing.T) {
+	kerneltest.RequireRoot(t)
+	m := newMachine(t, kerneltest.NewNamespace(t), engine.Config{})
+	n := m.network(t, engine.Network{Name: "app"})
+	for _, name := range []string{"a", "b", "guarded", "confined"} {
+		m.attach(t, n, name)
+	}
+	m.join(t, engine.Sandbox{ContainerID: "labelled"}, engine.Endpoint{Name: "labelled", NetworkID: n.ID, Labels: map[string]string{cnm.LabelFullPath: "true"}})
+	check(t, m.engine.CreatePolicy(t.Context(), n, must[engine.Policy](t)(engine.NewPolicy("in", "name=guarded", []string{"name=a"}))))
+	check(t, m.engine.CreatePolicy(t.Context(), n, must[engine.Policy](t)(engine.NewEgressPolicy("out", "name=confined", "name=a"))))
+	want := func(to, protocol, text string) {
+		t.Helper()
+		steps := fmt.Sprint(must[httpapi.Explanation](t)(diag.Explain(t.Context(), m.options(), "a", to, portWeb, protocol)).Steps)
+		if !strings.Contains(steps, text) {
+			t.Errorf("to %s by %s: want %q in %s", to, protocol, text, steps)
+		}
+	}
+	want("b", "tcp", "the connection takes the fast path")
+	want("b", "udp", "the flow takes the fast path")
+	want("guarded", "tcp", "the connection takes the fast path")
+	want("guarded", "udp", "firewall: a policy selects the receiver")
+	want("confined", "tcp", `firewall: the receiver has the rule "egress`)
+	want("labelled", "tcp", "firewall: the receiver has the label dnet.fullpath")
+	m.engine.Close()
+	m.open(t, engine.Config{DisableFastPath: true})
+	want("b", "tcp", "firewall: the setting disablefastpath is on")
+}

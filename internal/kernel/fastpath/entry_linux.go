@@ -1,0 +1,96 @@
+package fastpath
+
+import (
+	"encoding/binary"
+	"net/netip"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Layout of the table of members, in bytes. Both keys and values begin with the index of a link.
+const (
+	keyMAC     = 4
+	keyFamily  = 10
+	keyAddress = 12
+	keySize    = 28
+	valueLink  = 0
+	valueFlags = 4
+	valueSize  = 8
+
+	familyIPv4, familyIPv6 = 4, 6
+
+	flagTCPOnly  = 1
+	flagReceiver = 2
+)
+
+// Entry is a row of the table of members. A container's address has two: one by its port, for what it sends, and one by the bridge,
+// for what it receives.
+type Entry struct {
+	// Link is the index of the member, and Bridge that of its bridge; zero for the bridge itself.
+	Link, Bridge int
+	// MAC and Address are zero where any will do.
+	MAC      netstate.MAC
+	Address  netip.Addr
+	Receiver bool
+	TCPOnly  bool
+}
+
+// Entries returns those of a link. A tunnel also needs a [Remote] for each MAC address behind it.
+func Entries(f netstate.FastPath, link, bridge int) (out []Entry) {
+	if len(f.Addresses) == 0 {
+		return []Entry{{Link: link, Bridge: bridge}}
+	}
+	for _, address := range f.Addresses {
+		e := Entry{Link: link, Bridge: bridge, MAC: f.MAC, Address: address, TCPOnly: f.TCPOnly}
+		out = append(out, e)
+		if e.Receiver = true; bridge != 0 {
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
+// Remote leads the frames for a MAC address to a tunnel.
+func Remote(mac netstate.MAC, tunnel, bridge int) Entry {
+	return Entry{Link: tunnel, Bridge: bridge, MAC: mac, Receiver: true}
+}
+
+func (e Entry) encode() (key, value []byte) {
+	key, value = make([]byte, keySize), make([]byte, valueSize)
+	by, to, flags := e.Link, e.Bridge, uint32(0)
+	if e.Receiver {
+		by, to, flags = e.Bridge, e.Link, flagReceiver
+	}
+	if e.TCPOnly {
+		flags |= flagTCPOnly
+	}
+	binary.NativeEndian.PutUint32(key, uint32(by))
+	copy(key[keyMAC:], e.MAC[:])
+	if e.Address.Is4() {
+		binary.NativeEndian.PutUint16(key[keyFamily:], familyIPv4)
+	} else if e.Address.Is6() {
+		binary.NativeEndian.PutUint16(key[keyFamily:], familyIPv6)
+	}
+	copy(key[keyAddress:], e.Address.AsSlice())
+	binary.NativeEndian.PutUint32(value[valueLink:], uint32(to))
+	binary.NativeEndian.PutUint32(value[valueFlags:], flags)
+	return key, value
+}
+
+func decode(key, value []byte) Entry {
+	flags := binary.NativeEndian.Uint32(value[valueFlags:])
+	e := Entry{
+		Link: int(binary.NativeEndian.Uint32(key)), Bridge: int(binary.NativeEndian.Uint32(value[valueLink:])),
+		MAC: netstate.MAC(key[keyMAC:keyFamily]), Receiver: flags&flagReceiver != 0, TCPOnly: flags&flagTCPOnly != 0,
+	}
+	if e.Receiver {
+		e.Link, e.Bridge = e.Bridge, e.Link
+	}
+	switch binary.NativeEndian.Uint16(key[keyFamily:]) {
+	case familyIPv4:
+		e.Address = netip.AddrFrom4([4]byte(key[keyAddress:]))
+	case familyIPv6:
+		e.Address = netip.AddrFrom16([16]byte(key[keyAddress:]))
+	}
+	return e
+}

@@ -1,0 +1,235 @@
+package fastpath
+
+import (
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/cilium/ebpf/asm"
+	"golang.org/x/sys/unix"
+)
+
+// Version is the name of our tc filters. It must change with the programs or the layout of their maps, so that a daemon
+// replaces those of another release; a test checks that.
+const Version = "libnetwork-fastpath-1"
+
+// FlowTime is how long a UDP flow takes the fast path before one of its datagrams has to pass the firewall again.
+const FlowTime = time.Second
+
+// Offsets in struct __sk_buff (include/uapi/linux/bpf.h).
+const (
+	skbLength   = 0
+	skbProtocol = 16
+	skbTagged   = 20
+	skbCameBy   = 36
+	skbLink     = 40
+	skbIndex    = 44
+)
+
+// Sizes and offsets of headers, in bytes (IEEE 802.3, RFC 791, RFC 8200, RFC 9293).
+const (
+	ethernet   = 14
+	headerIPv4 = 20
+	headerIPv6 = 40
+	headerUDP  = 8
+	headerTCP  = 20
+	tcpFlags   = 13
+	tcpSyn     = 2
+	longest    = ethernet + headerIPv6 + headerTCP
+)
+
+// The stack. The keys of sender and receiver, followed by the ports, are the key of a flow.
+const (
+	atSender   = -64
+	atReceiver = atSender + keySize
+	atPorts    = atReceiver + keySize
+	atScratch  = -96 // a key
+	atTime     = -104
+	atHeaders  = -182 // aligns the IP header
+	flowSize   = 2*keySize + 4
+)
+
+// Registers that calls preserve.
+const (
+	skb       = asm.R6
+	protocol  = asm.R7
+	flags     = asm.R8 // of both members
+	otherLink = asm.R9
+)
+
+// probe, in a packet's tc_index, asks the learner to note its flow. Forging it gains nothing: the packet has been delivered.
+const probe = 0x6c6e
+
+// Labels.
+const (
+	toBridge = "full path"
+	parsed   = "parsed"
+)
+
+type code = asm.Instructions
+
+func label(name string, c code) code {
+	c[0] = c[0].WithSymbol(name)
+	return c
+}
+
+// asLoaded returns the value that a load of a number in network order yields.
+func asLoaded(value uint16) int32 {
+	return int32(binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, value)))
+}
+
+func move(to asm.Register, toOffset int16, from asm.Register, fromOffset, length int16, size asm.Size) (c code) {
+	for at := int16(0); at < length; at += int16(size.Sizeof()) {
+		c = append(c, asm.LoadMem(asm.R1, from, fromOffset+at, size), asm.StoreMem(to, toOffset+at, asm.R1, size))
+	}
+	return c
+}
+
+func zero(offset, length int16) code {
+	c := code{asm.Mov.Imm(asm.R1, 0)}
+	for at := int16(0); at < length; at += 8 {
+		c = append(c, asm.StoreMem(asm.RFP, offset+at, asm.R1, asm.DWord))
+	}
+	return c
+}
+
+// unlessHas jumps if the frame, whose length is in R3, is shorter than length.
+func unlessHas(length int32, target string) code { return code{asm.JLT.Imm(asm.R3, length, target)} }
+
+// copyHeaders leaves the address of a copy of the frame's beginning in R2, and its length in R3. Reading the frame in place would
+// need bpf_skb_pull_data for headers in pages, which reallocates those of every TCP segment.
+func copyHeaders() code {
+	return slices.Concat(zero(atHeaders-2, longest+6), code{
+		asm.LoadMem(asm.R4, skb, skbLength, asm.Word),
+		asm.JLT.Imm(asm.R4, ethernet+headerIPv4+headerUDP, toBridge),
+		asm.JLE.Imm(asm.R4, longest, "short"),
+		asm.Mov.Imm(asm.R4, longest),
+		asm.Mov.Reg(asm.R1, skb).WithSymbol("short"),
+		asm.Mov.Imm(asm.R2, 0),
+	}, stackAddress(asm.R3, atHeaders), code{
+		asm.FnSkbLoadBytes.Call(),
+		asm.JNE.Imm(asm.R0, 0, toBridge),
+		asm.LoadMem(asm.R3, skb, skbLength, asm.Word),
+	}, stackAddress(asm.R2, atHeaders))
+}
+
+// parse fills both keys but for their links, the ports, and the register protocol. It goes on at the label parsed with UDP, and
+// TCP without SYN. IPv4 options, fragments, IPv6 extension headers and VLAN tags take the full path.
+func parse() code {
+	const versionAndLength, moreFragmentsAndOffset = 0x45, 0x3fff
+	return slices.Concat(
+		code{asm.LoadMem(asm.R1, skb, skbTagged, asm.Word), asm.JNE.Imm(asm.R1, 0, toBridge)},
+		copyHeaders(), zero(atSender, -atSender),
+		move(asm.RFP, atReceiver+keyMAC, asm.R2, 0, 6, asm.Half), move(asm.RFP, atSender+keyMAC, asm.R2, 6, 6, asm.Half),
+		code{
+			asm.LoadMem(asm.R1, skb, skbProtocol, asm.Word),
+			asm.JEq.Imm(asm.R1, asLoaded(unix.ETH_P_IPV6), "ipv6"),
+			asm.JNE.Imm(asm.R1, asLoaded(unix.ETH_P_IP), toBridge),
+			asm.LoadMem(asm.R1, asm.R2, ethernet, asm.Byte),
+			asm.JNE.Imm(asm.R1, versionAndLength, toBridge),
+			asm.LoadMem(asm.R1, asm.R2, ethernet+6, asm.Half),
+			asm.JSet.Imm(asm.R1, asLoaded(moreFragmentsAndOffset), toBridge),
+		},
+		parseFamily(familyIPv4, 9, 12, 4, headerIPv4),
+		label("ipv6", unlessHas(ethernet+headerIPv6+headerUDP, toBridge)),
+		parseFamily(familyIPv6, 6, 8, 16, headerIPv6))
+}
+
+// parseFamily takes offsets in the IP header, where the destination follows the source.
+func parseFamily(family int64, protocolAt, sourceAt, addressSize, headerSize int16) code {
+	transport := ethernet + headerSize
+	return slices.Concat(
+		code{asm.StoreImm(asm.RFP, atSender+keyFamily, family, asm.Half), asm.StoreImm(asm.RFP, atReceiver+keyFamily, family, asm.Half)},
+		move(asm.RFP, atSender+keyAddress, asm.R2, ethernet+sourceAt, addressSize, asm.Word),
+		move(asm.RFP, atReceiver+keyAddress, asm.R2, ethernet+sourceAt+addressSize, addressSize, asm.Word),
+		move(asm.RFP, atPorts, asm.R2, transport, 4, asm.Word),
+		code{
+			asm.LoadMem(protocol, asm.R2, ethernet+protocolAt, asm.Byte),
+			asm.JEq.Imm(protocol, unix.IPPROTO_UDP, parsed),
+			asm.JNE.Imm(protocol, unix.IPPROTO_TCP, toBridge),
+		},
+		unlessHas(int32(transport+headerTCP), toBridge),
+		code{asm.LoadMem(asm.R1, asm.R2, transport+tcpFlags, asm.Byte), asm.JSet.Imm(asm.R1, tcpSyn, toBridge), asm.Ja.Label(parsed)})
+}
+
+func stackAddress(to asm.Register, offset int32) code {
+	return code{asm.Mov.Reg(to, asm.RFP), asm.Add.Imm(to, offset)}
+}
+
+// lookUp leaves a pointer to the value, or zero, in R0.
+func lookUp(table int, key int32) code {
+	return slices.Concat(code{asm.LoadMapPtr(asm.R1, table)}, stackAddress(asm.R2, key), code{asm.FnMapLookupElem.Call()})
+}
+
+// lookUpPart looks for a member by the link of a key and length bytes at an offset in it, and takes the full path without one.
+func lookUpPart(members int, key, offset, length int16) code {
+	return slices.Concat(zero(atScratch, keySize), move(asm.RFP, atScratch, asm.RFP, key, 4, asm.Word),
+		move(asm.RFP, atScratch+offset, asm.RFP, key+offset, length, asm.Half),
+		lookUp(members, atScratch), code{asm.JEq.Imm(asm.R0, 0, toBridge)})
+}
+
+// fullPath ends a program with TC_ACT_UNSPEC, which leaves the frame to further filters.
+func fullPath() code { return code{asm.Mov.Imm(asm.R0, -1).WithSymbol(toBridge), asm.Return()} }
+
+// forwarder is the program for what a port receives.
+func forwarder(members, flows int) code {
+	return slices.Concat(
+		code{asm.Mov.Reg(skb, asm.R1)}, parse(),
+		// The sender is a container with its own addresses, or a tunnel.
+		label(parsed, move(asm.RFP, atSender, skb, skbLink, 4, asm.Word)),
+		lookUp(members, atSender), code{asm.JNE.Imm(asm.R0, 0, "sender")}, lookUpPart(members, atSender, 0, 0),
+		code{asm.LoadMem(flags, asm.R0, valueFlags, asm.Word).WithSymbol("sender")},
+		move(asm.RFP, atReceiver, asm.R0, valueLink, 4, asm.Word),
+		// The receiver is a container on the same bridge, or a MAC address behind its tunnel.
+		lookUp(members, atReceiver), code{asm.JNE.Imm(asm.R0, 0, "receiver")}, lookUpPart(members, atReceiver, keyMAC, 6),
+		code{
+			asm.LoadMem(otherLink, asm.R0, valueLink, asm.Word).WithSymbol("receiver"),
+			asm.LoadMem(asm.R1, asm.R0, valueFlags, asm.Word),
+			asm.Or.Reg(flags, asm.R1),
+			asm.JEq.Imm(otherLink, 0, toBridge),
+			asm.LoadMem(asm.R1, skb, skbLink, asm.Word),
+			asm.JEq.Reg(otherLink, asm.R1, toBridge),
+		},
+		// The bridge takes part, in this family.
+		lookUpPart(members, atReceiver, keyFamily, 2),
+		code{
+			asm.JEq.Imm(protocol, unix.IPPROTO_TCP, "redirect"),
+			asm.JSet.Imm(flags, flagTCPOnly, toBridge),
+			asm.StoreMem(asm.RFP, atReceiver, otherLink, asm.Word),
+		},
+		lookUp(flows, atSender),
+		code{
+			asm.JEq.Imm(asm.R0, 0, "probe"),
+			asm.LoadMem(asm.R8, asm.R0, 0, asm.DWord),
+			asm.FnKtimeGetNs.Call(),
+			asm.Sub.Reg(asm.R0, asm.R8),
+			asm.JGT.Imm(asm.R0, int32(FlowTime), "probe"),
+
+			asm.Mov.Imm(asm.R2, 0).WithSymbol("redirect"),
+			asm.StoreMem(skb, skbIndex, asm.R2, asm.Word),
+			asm.Mov.Reg(asm.R1, otherLink),
+			asm.FnRedirect.Call(),
+			asm.Return(),
+
+			asm.Mov.Imm(asm.R1, probe).WithSymbol("probe"),
+			asm.StoreMem(skb, skbIndex, asm.R1, asm.Word),
+		}, fullPath())
+}
+
+// learner is the program for what a port sends. It names the table of members only so that another process can find it.
+func learner(members, flows int) code {
+	return slices.Concat(
+		code{
+			asm.Mov.Reg(skb, asm.R1),
+			asm.LoadMem(asm.R1, skb, skbIndex, asm.Word),
+			asm.JNE.Imm(asm.R1, probe, toBridge),
+			asm.LoadMapPtr(asm.R1, members),
+			asm.Mov.Imm(asm.R1, 0),
+			asm.StoreMem(skb, skbIndex, asm.R1, asm.Word),
+		}, parse(),
+		code{asm.JNE.Imm(protocol, unix.IPPROTO_UDP, toBridge).WithSymbol(parsed)},
+		move(asm.RFP, atSender, skb, skbCameBy, 4, asm.Word), move(asm.RFP, atReceiver, skb, skbLink, 4, asm.Word),
+		code{asm.FnKtimeGetNs.Call(), asm.StoreMem(asm.RFP, atTime, asm.R0, asm.DWord), asm.LoadMapPtr(asm.R1, flows)},
+		stackAddress(asm.R2, atSender), stackAddress(asm.R3, atTime),
+		code{asm.Mov.Imm(asm.R4, unix.BPF_ANY), asm.FnMapUpdateElem.Call()}, fullPath())
+}

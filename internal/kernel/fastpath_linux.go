@@ -1,0 +1,286 @@
+package kernel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/fastpath"
+	"github.com/docker/libnetwork/internal/kernel/rtnl"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// fastPaths is the host's fast path. Ports have a clsact qdisc with two shared blocks, which hold the programs. Bridges have the
+// egress block only: it keeps the table alive while there is neither a port nor a daemon.
+type fastPaths struct {
+	h *host
+
+	mu sync.Mutex // guards what follows, and is held for no longer than a few system calls
+	// table is nil while there is none; looked says that the kernel was asked for one.
+	table  *fastpath.Table
+	looked bool
+	// unable is why this host has no fast path, once that is known.
+	unable error
+}
+
+// blocks returns those of a link; their indexes follow from the instance.
+func (f *fastPaths) blocks(link rtnl.Link) rtnl.Blocks {
+	if link.Kind == string(netstate.Bridge) {
+		return rtnl.Blocks{Egress: f.h.group}
+	}
+	return rtnl.Blocks{Ingress: f.h.group + 1, Egress: f.h.group}
+}
+
+// find opens the table of an earlier process, if there is one. The caller holds mu.
+func (f *fastPaths) find(ctx context.Context, conn *rtnl.Conn) error {
+	if f.looked {
+		return nil
+	}
+	id, err := conn.Program(ctx, f.h.group, fastpath.Version)
+	if err != nil && !errors.Is(err, unix.EOPNOTSUPP) {
+		return err
+	}
+	if f.looked = true; id != 0 {
+		if f.table, err = fastpath.Open(id); err != nil {
+			f.h.log.Warn("cannot open the fast path of an earlier process; replacing it", "error", err)
+		}
+	}
+	return nil
+}
+
+// prepare finds or creates the table, unless the host is unable to. The caller holds mu.
+func (f *fastPaths) prepare(ctx context.Context, conn *rtnl.Conn) error {
+	if err := f.find(ctx, conn); err != nil || f.table != nil || f.unable != nil {
+		return err
+	}
+	var err error
+	if f.table, err = fastpath.New(); err != nil {
+		f.giveUp(err)
+	}
+	return nil
+}
+
+func (f *fastPaths) giveUp(err error) {
+	f.unable = cnm.E("fast path", cnm.Unsupported,
+		fmt.Errorf("it needs root, CONFIG_BPF_SYSCALL, CONFIG_NET_CLS_BPF and CONFIG_NET_SCH_INGRESS: %w", err))
+	f.h.log.Debug("all packets take the full path", "reason", f.unable)
+}
+
+// available implements Prober.FastPath.
+func (f *fastPaths) available() error {
+	s, err := f.h.space("")
+	if err != nil {
+		return err
+	}
+	defer s.release()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err := f.prepare(context.Background(), s.conn); err != nil {
+		return err
+	}
+	return f.unable
+}
+
+func (f *fastPaths) close() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.table != nil {
+		f.table.Close()
+	}
+	f.table, f.looked, f.unable = nil, true, cnm.E("", cnm.Unavailable, errors.New("the host is closed"))
+}
+
+// applyFastPath adds, updates or removes one.
+func (a *application) applyFastPath(c netstate.Change, want netstate.FastPath) error {
+	if err := a.lookUp(slices.DeleteFunc([]string{want.Link, want.Bridge}, func(name string) bool {
+		_, known := a.known[a.key(name)]
+		return known || name == ""
+	})); err != nil {
+		return err
+	}
+	link, bridge := a.known[a.key(want.Link)], a.known[a.key(want.Bridge)]
+	if c.Verb == netstate.Remove {
+		return a.removeFastPath(c, want, link, bridge)
+	}
+	if link.Index == 0 || want.Bridge != "" && bridge.Index == 0 {
+		return nil // a link that has gone needs none, and its repair adds one
+	}
+	newPort := !link.Up && link.Kind == string(netstate.Veth)
+	if !newPort {
+		if err := a.flush(); err != nil {
+			return err
+		}
+	}
+	f := &a.h.fastPaths
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err := f.prepare(a.ctx, a.space.conn); err != nil || f.unable != nil {
+		return err
+	}
+	entries := fastpath.Entries(want, link.Index, bridge.Index)
+	if c.Verb == netstate.Update {
+		if _, member := f.table.Find(entries[0]); !member {
+			return nil
+		}
+		return f.table.Put(entries...)
+	}
+	requests, err := f.attachment(a.ctx, a.space.conn, link)
+	if err != nil {
+		return err
+	}
+	if !newPort {
+		return a.addToLink(requests, entries, link, bridge)
+	}
+	// These share the datagram that raises the port. If they fail, it sends by the full path, and a repair tries again.
+	for _, r := range requests {
+		a.add(step{change: c, request: r, tolerate: func(error) bool { return true }}, false)
+	}
+	return f.put(entries)
+}
+
+// addToLink gives a fast path to a link that may have a qdisc, forwarding entries and open connections.
+func (a *application) addToLink(requests []rtnl.Request, entries []fastpath.Entry, link, bridge rtnl.Link) error {
+	f := &a.h.fastPaths
+	if attached, err := f.attach(a.ctx, a.space.conn, link, requests); err != nil || !attached {
+		return err
+	}
+	if link.Kind == string(netstate.VXLAN) {
+		forwards, err := a.space.conn.Forwards(a.ctx, link.Index)
+		if err != nil {
+			return err
+		}
+		for _, to := range forwards {
+			if !to.MAC.IsZero() {
+				entries = append(entries, fastpath.Remote(to.MAC, link.Index, bridge.Index))
+			}
+		}
+	}
+	if link.Up {
+		defer a.h.firewall.connections.switched(entries)
+	}
+	return f.put(entries)
+}
+
+// put adds all entries or, if the table is full, none.
+func (f *fastPaths) put(entries []fastpath.Entry) error {
+	if err := f.table.Put(entries...); !errors.Is(err, unix.E2BIG) {
+		return err
+	}
+	return f.table.Delete(entries...)
+}
+
+// attachment returns the requests that give a link its qdisc, and then the blocks their programs. Setting a program that is
+// there already is cheaper than asking for it.
+func (f *fastPaths) attachment(ctx context.Context, conn *rtnl.Conn, link rtnl.Link) ([]rtnl.Request, error) {
+	blocks := f.blocks(link)
+	out := []rtnl.Request{rtnl.AddBlocks(link.Index, blocks), rtnl.SetProgram(blocks.Egress, f.table.Learner().FD, fastpath.Version)}
+	if blocks.Ingress == 0 {
+		return out, nil
+	}
+	forwarder, err := f.table.Forwarder(func() (uint32, error) { return conn.Program(ctx, blocks.Ingress, fastpath.Version) })
+	return append(out, rtnl.SetProgram(blocks.Ingress, forwarder.FD, fastpath.Version)), err
+}
+
+// attach gives a link the programs. It reports false if the kernel lacks what that takes, or another program's qdisc is in the way.
+func (f *fastPaths) attach(ctx context.Context, conn *rtnl.Conn, link rtnl.Link, requests []rtnl.Request) (attached bool, err error) {
+	if err = conn.Execute(ctx, requests[0]); errors.Is(err, unix.EEXIST) {
+		var all map[int]rtnl.Blocks
+		if all, err = conn.Blocks(ctx); err != nil || all[link.Index] != f.blocks(link) {
+			return false, err
+		}
+	}
+	if err == nil {
+		err = conn.Execute(ctx, requests[1:]...)
+	}
+	switch {
+	case errors.Is(err, unix.ENODEV):
+		return false, nil
+	case errors.Is(err, unix.ENOENT), errors.Is(err, unix.EOPNOTSUPP):
+		f.giveUp(err)
+		_ = conn.Execute(ctx, rtnl.RemoveBlocks(link.Index)) // there may be none
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// removeFastPath deletes the entries of a link, which may be gone, and its qdisc unless the link is about to go.
+func (a *application) removeFastPath(c netstate.Change, have netstate.FastPath, link, bridge rtnl.Link) error {
+	entries, err := a.h.fastPaths.remove(a.ctx, a.space.conn, have, link.Index, bridge.Index)
+	if err != nil || link.Index == 0 || a.deletes(have.Link) && (have.Bridge != "" || !a.isForeign(link)) {
+		return err
+	}
+	a.h.firewall.connections.switched(entries)
+	if a.blocks == nil {
+		if a.blocks, err = a.space.conn.Blocks(a.ctx); err != nil {
+			return err
+		}
+	}
+	if a.blocks[link.Index] == a.h.fastPaths.blocks(link) {
+		a.add(step{change: c, request: rtnl.RemoveBlocks(link.Index), tolerate: notThere}, false)
+	}
+	return nil
+}
+
+// isForeign reports whether a link is another program's, such as an adopted bridge, which a Delete leaves in place.
+func (a *application) isForeign(link rtnl.Link) bool {
+	_, ours := a.h.owner(link)
+	return !ours
+}
+
+// deletes reports whether the list of changes deletes a link of the host.
+func (a *application) deletes(name string) bool {
+	if a.deleted == nil {
+		a.deleted = make(map[string]bool)
+		for _, c := range a.all {
+			if c.Verb == netstate.Delete && c.Namespace == "" {
+				a.deleted[netstate.LinkOf(c.Object)] = true
+			}
+		}
+	}
+	return a.deleted[name]
+}
+
+// remove deletes and returns the entries of a link. Without the index of the link or its bridge, zero, some may be left to prune.
+func (f *fastPaths) remove(ctx context.Context, conn *rtnl.Conn, have netstate.FastPath, link, bridge int) ([]fastpath.Entry, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err := f.find(ctx, conn); err != nil || f.table == nil {
+		return nil, err
+	}
+	entries := fastpath.Entries(have, link, bridge)
+	if last := entries[len(entries)-1]; link == 0 && last.Receiver { // the port has gone with its container
+		if found, there := f.table.Find(last); there {
+			entries = fastpath.Entries(have, found.Link, bridge)
+		}
+	} else if have.Damaged || len(have.Addresses) == 0 || have.Bridge != "" && bridge == 0 {
+		all, err := f.table.All()
+		if err != nil {
+			return nil, err
+		}
+		entries = all[link]
+	}
+	return entries, f.table.Delete(entries...)
+}
+
+// followForward keeps the fast path of a tunnel, if it has one, in step with its forwarding table.
+func (a *application) followForward(verb netstate.Verb, tunnel rtnl.Link, mac netstate.MAC) error {
+	f := &a.h.fastPaths
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err := f.find(a.ctx, a.space.conn); err != nil || f.table == nil || mac.IsZero() {
+		return err
+	}
+	own, member := f.table.Find(fastpath.Entry{Link: tunnel.Index})
+	if !member {
+		return nil
+	}
+	if verb == netstate.Remove {
+		return f.table.Delete(fastpath.Remote(mac, own.Link, own.Bridge))
+	}
+	return f.put([]fastpath.Entry{fastpath.Remote(mac, own.Link, own.Bridge)})
+}

@@ -1,0 +1,215 @@
+package netstate
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// FastPath lets a link of the host take part in the fast path, which hands frames from one port of a bridge to another, past
+// the bridge and the firewall. A frame takes it only if its bridge and both ports have a FastPath, its source is the port's own,
+// and it is one of these:
+//
+//   - a TCP segment without SYN;
+//   - a UDP datagram of a flow that the full path has delivered within the last second.
+//
+// So the firewall still decides about every connection. No feature describes a FastPath: [FastPaths] derives it from what
+// else an owner has, and an owner with an intent that it does not know gets none.
+type FastPath struct {
+	Link string `json:"link"`
+	// Bridge is the one that Link is a port of; empty for the bridge itself.
+	Bridge string `json:"bridge,omitempty"`
+	// MAC and Addresses, sorted, are those of the container behind a port. A bridge has the unspecified address of each family that
+	// may take the fast path. A tunnel has neither: it leads to the MAC addresses of its Forwards.
+	MAC       MAC          `json:"mac,omitzero"`
+	Addresses []netip.Addr `json:"addresses,omitempty"`
+	// TCPOnly leaves UDP to the full path.
+	TCPOnly bool `json:"tcpOnly,omitempty"`
+	// Damaged, only in observed parts, says that something of it is missing or left over.
+	Damaged bool `json:"damaged,omitempty"`
+	// Blocked, only in observed parts, says that another program's qdisc has its place. The link takes the full path.
+	Blocked bool `json:"blocked,omitempty"`
+}
+
+func (FastPath) object() {}
+
+// String returns "fast path dev LINK [master BRIDGE] [MAC] [ADDRESS...] [tcp only]".
+func (f FastPath) String() string {
+	words := []string{"fast path dev", f.Link}
+	if f.Bridge != "" {
+		words = append(words, "master", f.Bridge)
+	}
+	if !f.MAC.IsZero() {
+		words = append(words, f.MAC.String())
+	}
+	for _, address := range f.Addresses {
+		words = append(words, fmt.Sprint(address))
+	}
+	if f.TCPOnly {
+		words = append(words, "tcp only")
+	}
+	return strings.Join(words, " ")
+}
+
+// Clearance says what an owner's intents leave to the fast path.
+type Clearance int
+
+// Clearances, from the widest on.
+const (
+	ClearAll Clearance = iota
+	ClearTCP
+	ClearNothing
+)
+
+// Clearance is the allow-list of the fast path. An intent is on it if it has nothing to say about frames between two ports after
+// the start of a connection. Whatever is not listed, be it a new kind or a new field, sends its owner by the full path.
+func (i Intent) Clearance() Clearance {
+	known := Intent{
+		Kind: i.Kind, Link: i.Link, From: i.From, IPv6: i.IPv6, Policy: i.Policy, Prefix: i.Prefix, Source: i.Source, MAC: i.MAC,
+		Protocol: i.Protocol, Host: i.Host, Port: i.Port, PortEnd: i.PortEnd, Target: i.Target, TargetPort: i.TargetPort,
+		TunnelID: i.TunnelID, Encrypted: i.Encrypted, Channeled: i.Channeled, PolicyNumber: i.PolicyNumber, Place: i.Place,
+	}
+	if i != known {
+		return ClearNothing
+	}
+	switch i.Kind {
+	case Inbound, Confine, Allow, Loopback, Hairpin, Masquerade, Publish, Open, FilterClients, AllowClients: // about what is routed
+		return ClearAll
+	case Guard, Bound, Sender: // the fast path checks sources itself
+		return ClearAll
+	case Tunneled, Admit, Relay: // about the outer packet, and frames that return to their tunnel
+		return ClearAll
+	case Permit, PermitPorts, Enforce, Audit, Reach: // without effect until a port has a Restrict or an Egress
+		return ClearAll
+	case Restrict: // judges TCP by its first segment, but needs to see all UDP
+		return ClearTCP
+	}
+	return ClearNothing
+}
+
+// Clearances returns the narrowest clearance among the intents of each owner. Owners with ClearAll are left out.
+func Clearances(parts []Part) map[string]Clearance {
+	out := make(map[string]Clearance)
+	for _, p := range parts {
+		for _, i := range p.Intents {
+			if c := i.Clearance(); c > out[p.Owner] {
+				out[p.Owner] = c
+			}
+		}
+	}
+	return out
+}
+
+// FastPaths returns a part for each part of the host whose links may take the fast path. The function clearance must account for
+// all intents of an owner.
+func FastPaths(parts []Part, clearance func(owner string) Clearance) (out []Part) {
+	for _, p := range parts {
+		if p.Namespace != "" || len(p.Links) == 0 {
+			continue
+		}
+		c := clearance(p.Owner)
+		var found []FastPath
+		for _, l := range p.Links {
+			switch {
+			case l.Kind == Bridge && c == ClearAll:
+				found = append(found, p.bridgeFastPaths(l.Name)...)
+			case l.Kind == Veth && l.Master != "" && !l.Isolated && c != ClearNothing:
+				found = append(found, p.portFastPaths(l, c)...)
+			}
+		}
+		if len(found) > 0 {
+			out = append(out, Part{Owner: p.Owner, FastPaths: found})
+		}
+	}
+	return out
+}
+
+// bridgeFastPaths returns those of a bridge whose containers may talk to each other, and of its tunnel.
+//
+// With br_netfilter a container can reach a neighbour by DNAT, and the replies must pass conntrack. A family is therefore
+// included only if Hairpin makes such replies go to the host, or nothing is forwarded at all.
+func (p Part) bridgeFastPaths(bridge string) []FastPath {
+	if !slices.Contains(p.Intents, Intent{Kind: Allow, From: bridge, Link: bridge}) || !slices.Contains(p.Intents, Intent{Kind: Guard, Link: bridge}) {
+		return nil
+	}
+	own := FastPath{Link: bridge}
+	for _, family := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
+		if slices.ContainsFunc(p.Intents, func(i Intent) bool {
+			return (i.Kind == Hairpin || i.Kind == Confine) && i.Link == bridge && i.Is6() == family.Is6()
+		}) {
+			own.Addresses = append(own.Addresses, family)
+		}
+	}
+	if len(own.Addresses) == 0 {
+		return nil
+	}
+	out := []FastPath{own}
+	for _, l := range p.Links {
+		if l.Kind == VXLAN && l.Master == bridge {
+			out = append(out, FastPath{Link: l.Name, Bridge: bridge})
+		}
+	}
+	return out
+}
+
+// portFastPaths returns that of a port whose sources are checked. A limit on what the port sends still applies, since the fast
+// path ends in the port's queue.
+func (p Part) portFastPaths(l Link, c Clearance) []FastPath {
+	if !slices.Contains(p.Intents, Intent{Kind: Bound, Link: l.Name}) || slices.ContainsFunc(p.Limits, func(l Limit) bool { return l.Through != "" }) {
+		return nil
+	}
+	own := FastPath{Link: l.Name, Bridge: l.Master, TCPOnly: c == ClearTCP}
+	for _, i := range p.Intents {
+		if i.Kind != Sender || i.Link != l.Name || i.Source.IsLinkLocalUnicast() {
+			continue
+		}
+		if i.MAC.IsZero() || len(own.Addresses) > 0 && own.MAC != i.MAC {
+			return nil
+		}
+		own.MAC, own.Addresses = i.MAC, append(own.Addresses, i.Source)
+	}
+	if len(own.Addresses) == 0 {
+		return nil
+	}
+	slices.SortFunc(own.Addresses, netip.Addr.Compare)
+	own.Addresses = slices.Compact(own.Addresses)
+	return []FastPath{own}
+}
+
+// keepsFastPath reports whether the link has the wanted FastPath, but for TCPOnly.
+func (d *differ) keepsFastPath(link string) bool {
+	from, there := d.from.fastPaths.get(link)
+	to, wanted := d.to.fastPaths.get(link)
+	have, want := from.object, to.object
+	return there && wanted && !d.lost(linkKey{"", link}) && !d.lost(linkKey{"", want.Bridge}) && (have.Blocked ||
+		!have.Damaged && have.Bridge == want.Bridge && have.MAC == want.MAC && slices.Equal(have.Addresses, want.Addresses))
+}
+
+// removeFastPaths comes before the firewall changes, so that no frame passes by a new rule. It includes links that are
+// deleted, whose entries would outlive them.
+func (d *differ) removeFastPaths() {
+	for _, link := range d.from.fastPaths.keys {
+		if row := d.from.fastPaths.rows[link]; !row.object.Blocked && !d.keepsFastPath(link) {
+			d.emit(row.change(Remove))
+		}
+	}
+}
+
+// addFastPaths comes before links are raised: the kernel pauses a link that is up to give it a qdisc.
+func (d *differ) addFastPaths(namespace string) {
+	if namespace != "" {
+		return
+	}
+	for _, link := range d.to.fastPaths.keys {
+		row := d.to.fastPaths.rows[link]
+		change := row.change(Add)
+		if have := d.from.fastPaths.rows[link].object; d.keepsFastPath(link) {
+			if have.Blocked || have.TCPOnly == row.object.TCPOnly {
+				continue
+			}
+			change.Verb = Update
+		}
+		d.emit(change)
+	}
+}
