@@ -27,7 +27,14 @@ const (
 
 // TestAttacks has each attacker try everything, and wants of each back end of the packet
 // filter what docs/operations/security.md says.
-func TestAttacks(t *testing.T) {
+func TestAttacks(t *testing.T) { wantTable(t, false) }
+
+func TestAttacksWithoutFastPath(t *testing.T) {
+	kerneltest.NeedLong(t)
+	wantTable(t, true)
+}
+
+func wantTable(t *testing.T, fullPath bool) {
 	kerneltest.RequireRoot(t)
 	text, err := os.ReadFile(page)
 	if err != nil {
@@ -36,7 +43,7 @@ func TestAttacks(t *testing.T) {
 	head, table, _ := strings.Cut(string(text), tableBegin)
 	found := make([][]string, len(attempts()))
 	for _, backend := range []string{config.FirewallNFTables, config.FirewallIPTables} {
-		s := newScene(t, backend)
+		s := newScene(t, backend, fullPath)
 		for _, v6 := range []bool{false, true} {
 			for i, arrived := range play(t, s, v6, table) {
 				found[i] = append(found[i], arrived)
@@ -49,7 +56,7 @@ func TestAttacks(t *testing.T) {
 		today.WriteString(line(a, found[i]))
 	}
 	switch {
-	case *update:
+	case *update && !fullPath:
 		if err := os.WriteFile(page, []byte(head+tableBegin+today.String()), 0o644); err != nil {
 			t.Fatal(err)
 		}

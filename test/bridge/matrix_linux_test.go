@@ -82,7 +82,7 @@ func (s scene) set(t *testing.T, b backend) (*stage, libnetwork.NetworkControlle
 	t.Helper()
 	l := fixture.NewLAN(t)
 	b.prepare(t, l)
-	options := []config.Option{config.OptionFirewallBackend(b.name)}
+	options := []config.Option{config.OptionFirewallBackend(b.name), config.OptionDisableFastPath(b.fullPath)}
 	if s.proxy {
 		options = append(options, config.OptionDriverConfig("bridge", map[string]interface{}{"EnableUserlandProxy": true}))
 	}
@@ -319,13 +319,17 @@ type backend struct {
 	name string
 	// bridged: the rules for IP see what bridges pass on too (br_netfilter).
 	bridged bool
+	// fullPath disables the fast path.
+	fullPath bool
 }
 
 func backends() []backend {
-	return []backend{
-		{config.FirewallNFTables, false}, {config.FirewallNFTables, true},
-		{config.FirewallIPTablesNFT, false}, {config.FirewallIPTablesLegacy, true},
+	var out []backend
+	for _, fullPath := range []bool{false, true}[:kerneltest.Count(1, 2)] {
+		out = append(out, backend{config.FirewallNFTables, false, fullPath}, backend{config.FirewallNFTables, true, fullPath},
+			backend{config.FirewallIPTablesNFT, false, fullPath}, backend{config.FirewallIPTablesLegacy, true, fullPath})
 	}
+	return out
 }
 
 // prepare makes the host one where the back end works so.

@@ -19,7 +19,7 @@ import (
 // A router that repeats an old segment, or a slow reader on a fast line: a segment outside of
 // the window does not end a connection of a container, whichever side began it.
 func TestSegmentOutsideOfTheWindow(t *testing.T) {
-	for _, b := range []backend{{config.FirewallNFTables, false}, {config.FirewallIPTables, false}} {
+	for _, b := range []backend{{name: config.FirewallNFTables, bridged: false}, {name: config.FirewallIPTables, bridged: false}} {
 		l := fixture.NewLAN(t)
 		c := l.Open(t, config.OptionFirewallBackend(b.name))
 		n := fixture.Must[libnetwork.Network](t)(c.NewNetwork("bridge", "n", "", libnetwork.NetworkOptionEnableIPv6(true)))

@@ -129,7 +129,7 @@ func (h *host) start() error {
 	if h.IPTables {
 		backend = "iptables"
 	}
-	settings := fmt.Appendf(nil, "[daemon]\nfirewallbackend = %q\n", backend)
+	settings := fmt.Appendf(nil, "[daemon]\nfirewallbackend = %q\ndisablefastpath = %t\n", backend, h.FullPath)
 	if h.Runtime == model.Docker {
 		settings = fmt.Appendf(settings, "[dnet]\nplugin = \"dnet\"\ndns = %q\n", dockerBridge)
 	}

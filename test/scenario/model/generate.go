@@ -40,6 +40,9 @@ func Generate(seed uint64) Scenario {
 	for range pick(g, 1, 1, 2, 2, 2, 3, 4) {
 		g.world.Hosts = append(g.world.Hosts, Host{BridgeNetfilter: g.percent(60), IPTables: g.percent(30), StrictRPFilter: g.percent(30), ForwardDrop: g.percent(25)})
 	}
+	for i := range g.world.Hosts { // draws nothing, so the seed's other choices stay
+		g.world.Hosts[i].FullPath = (seed+uint64(i))%3 == 2
+	}
 	if g.sites = seed > LANSeeds && seed <= SiteSeeds; g.sites {
 		g.spread()
 	}

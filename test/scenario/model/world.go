@@ -16,6 +16,8 @@ type Host struct {
 	Runtime          Runtime
 	// Upstream makes the router the host's DNS server.
 	Upstream bool
+	// FullPath disables the fast path.
+	FullPath bool
 }
 
 // Runtime starts containers beside those of dnet.
