@@ -231,6 +231,38 @@ func TestFastPathIsRepaired(t *testing.T) {
 	}
 }
 
+// The container counts what it receives by the fast path, and a qdisc that the operator adds to its port applies.
+func TestFastPathKeepsCountersAndQueues(t *testing.T) {
+	l := newFastLab(t)
+	tcp, _ := l.connect(7000)
+	count := func(namespace, pattern string, command ...string) (sum int) {
+		for _, found := range regexp.MustCompile(pattern).FindAllStringSubmatch(l.run(namespace, command...), -1) {
+			sum += must[int](t)(strconv.Atoi(found[1]))
+		}
+		return sum
+	}
+	const sent = 200 * 1400 // by wantPath
+	l.wantPath("at first", true, tcp[0])
+	if n := count(l.all["b"].Namespace(), `"rx":\{"bytes":(\d+)`, "ip", "-json", "-stats", "link", "show", "eth0"); n < sent {
+		t.Errorf("the container has counted %d bytes of %d", n, sent)
+	}
+	host := l.config.HostNamespace
+	for _, port := range regexp.MustCompile(`clsact \S+ dev (veth\S+)`).FindAllStringSubmatch(l.run(host, "tc", "qdisc"), -1) {
+		l.run(host, "tc", "qdisc", "add", "dev", port[1], "root", "pfifo", "limit", "100")
+	}
+	queued := func() int { return count(host, `pfifo .*\n Sent (\d+)`, "tc", "-s", "qdisc") }
+	for range kerneltest.Poll(kerneltest.Limit) {
+		before := queued()
+		if ok(t, echo(tcp[0], kerneltest.Limit)); queued()-before >= 2*1400 && l.differences(true) == "[]" {
+			break
+		}
+	}
+	before := queued()
+	if l.wantPath("with queues", true, tcp[0]); queued()-before < 2*sent {
+		t.Errorf("the operator's queues have seen %d bytes of %d", queued()-before, 2*sent)
+	}
+}
+
 // An egress policy is not on the allow-list: the container that it selects takes the full path, and no other.
 func TestFastPathUnderEgressPolicy(t *testing.T) {
 	l := newFastLab(t)

@@ -80,7 +80,9 @@ func (t *linkTracker) follow(e rtnl.LinkEvent) {
 	} else if e.Port != nil {
 		is.SetPort(e.Port)
 	}
-	if tracked && (e.Deleted || e.ReversePath || e.Queue && was.Queue == bucketKind || !sameAttributes(was, is)) {
+	// A port's new qdisc needs its fast path to end in the queue.
+	requeued := e.Queue && (was.Queue == bucketKind || was.Kind == string(netstate.Veth) && was.Master != 0)
+	if tracked && (e.Deleted || e.ReversePath || requeued || !sameAttributes(was, is)) {
 		owner, _ := t.h.owner(was)
 		t.lost[owner] = true
 	}

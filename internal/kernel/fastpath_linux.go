@@ -26,6 +26,8 @@ type fastPaths struct {
 	looked bool
 	// unable is why this host has no fast path, once that is known.
 	unable error
+	// countsDirect reports whether the kernel counts what bpf_redirect_peer delivers.
+	countsDirect func() bool
 }
 
 // blocks returns those of a link; their indexes follow from the instance.
@@ -122,6 +124,7 @@ func (a *application) applyFastPath(c netstate.Change, want netstate.FastPath) e
 	if err := f.prepare(a.ctx, a.space.conn); err != nil || f.unable != nil {
 		return err
 	}
+	want.Direct = want.Direct && !hasQueue(link) && f.countsDirect()
 	entries := fastpath.Entries(want, link.Index, bridge.Index)
 	if c.Verb == netstate.Update {
 		if _, member := f.table.Find(entries[0]); !member {
@@ -142,6 +145,9 @@ func (a *application) applyFastPath(c netstate.Change, want netstate.FastPath) e
 	}
 	return f.put(entries)
 }
+
+// hasQueue reports whether a link has a root qdisc, which a veth lacks by default.
+func hasQueue(link rtnl.Link) bool { return link.Queue != "noqueue" && link.Queue != "noop" }
 
 // addToLink gives a fast path to a link that may have a qdisc, forwarding entries and open connections.
 func (a *application) addToLink(requests []rtnl.Request, entries []fastpath.Entry, link, bridge rtnl.Link) error {

@@ -88,7 +88,7 @@ func (p *picture) fastPath(link rtnl.Link, entries []fastpath.Entry) netstate.Fa
 		if there[e] = true; e.Receiver {
 			continue
 		}
-		bridge, out.Bridge, out.MAC, out.TCPOnly = e.Bridge, p.links[e.Bridge].Name, e.MAC, e.TCPOnly
+		bridge, out.Bridge, out.MAC, out.TCPOnly, out.Direct = e.Bridge, p.links[e.Bridge].Name, e.MAC, e.TCPOnly, e.Direct
 		if e.Address.IsValid() {
 			out.Addresses = append(out.Addresses, e.Address)
 		}
@@ -100,7 +100,8 @@ func (p *picture) fastPath(link rtnl.Link, entries []fastpath.Entry) netstate.Fa
 			want = append(want, fastpath.Remote(to.MAC, link.Index, bridge))
 		}
 	}
-	out.Damaged = bridge != 0 && out.Bridge == "" || len(want) != len(there) || slices.ContainsFunc(want, func(e fastpath.Entry) bool { return !there[e] })
+	out.Damaged = out.Direct && hasQueue(link) || bridge != 0 && out.Bridge == "" ||
+		len(want) != len(there) || slices.ContainsFunc(want, func(e fastpath.Entry) bool { return !there[e] })
 	return out
 }
 

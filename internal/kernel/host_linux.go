@@ -83,6 +83,7 @@ func Open(options Options) (Host, error) {
 	if h.log == nil {
 		h.log = slog.New(slog.DiscardHandler)
 	}
+	h.fastPaths.countsDirect = sync.OnceValue(func() bool { return atLeast(Release(), 6, 7) })
 	h.fastPaths.h, h.prober.fastPaths = h, &h.fastPaths
 	h.resident, h.pool = newResident(h), newPool(h, options.Ready)
 	h.firewall = firewall{h: h, options: options.Firewall, instance: options.Instance, connections: connections{h: h}}

@@ -17,7 +17,7 @@ const (
 	// with Adopt.
 	Create Verb = "create"
 	// Update sets MAC, MTU and Master of a Link, marks it with the owner, and
-	// leaves unset fields as they are. Of a FastPath it sets TCPOnly.
+	// leaves unset fields as they are. Of a FastPath it sets TCPOnly and Direct.
 	Update Verb = "update"
 	// Raise brings a Link up, a VLAN with its Parent, after checking that it can carry the
 	// load in Carries.

@@ -26,6 +26,9 @@ type FastPath struct {
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	// TCPOnly leaves UDP to the full path.
 	TCPOnly bool `json:"tcpOnly,omitempty"`
+	// Direct lets frames skip the port's queue. The kernel layer drops it for a port that has a qdisc, and before Linux 6.7,
+	// where the container's counters would miss them.
+	Direct bool `json:"direct,omitempty"`
 	// Damaged, only in observed parts, says that something of it is missing or left over.
 	Damaged bool `json:"damaged,omitempty"`
 	// Blocked, only in observed parts, says that another program's qdisc has its place. The link takes the full path.
@@ -153,13 +156,13 @@ func (p Part) bridgeFastPaths(bridge string) []FastPath {
 	return out
 }
 
-// portFastPaths returns that of a port whose sources are checked. A limit on what the port sends still applies, since the fast
-// path ends in the port's queue.
+// portFastPaths returns that of a port whose sources are checked. With a limit on what the port sends, the fast path ends in the
+// port's queue.
 func (p Part) portFastPaths(l Link, c Clearance) []FastPath {
 	if !slices.Contains(p.Intents, Intent{Kind: Bound, Link: l.Name}) || slices.ContainsFunc(p.Limits, func(l Limit) bool { return l.Through != "" }) {
 		return nil
 	}
-	own := FastPath{Link: l.Name, Bridge: l.Master, TCPOnly: c == ClearTCP}
+	own := FastPath{Link: l.Name, Bridge: l.Master, TCPOnly: c == ClearTCP, Direct: len(p.Limits) == 0}
 	for _, i := range p.Intents {
 		if i.Kind != Sender || i.Link != l.Name || i.Source.IsLinkLocalUnicast() {
 			continue
@@ -177,7 +180,7 @@ func (p Part) portFastPaths(l Link, c Clearance) []FastPath {
 	return []FastPath{own}
 }
 
-// keepsFastPath reports whether the link has the wanted FastPath, but for TCPOnly.
+// keepsFastPath reports whether the link has the wanted FastPath, but for TCPOnly and Direct.
 func (d *differ) keepsFastPath(link string) bool {
 	from, there := d.from.fastPaths.get(link)
 	to, wanted := d.to.fastPaths.get(link)
@@ -205,7 +208,7 @@ func (d *differ) addFastPaths(namespace string) {
 		row := d.to.fastPaths.rows[link]
 		change := row.change(Add)
 		if have := d.from.fastPaths.rows[link].object; d.keepsFastPath(link) {
-			if have.Blocked || have.TCPOnly == row.object.TCPOnly {
+			if have.Blocked || have.TCPOnly == row.object.TCPOnly && (row.object.Direct || !have.Direct) {
 				continue
 			}
 			change.Verb = Update

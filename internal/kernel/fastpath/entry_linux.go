@@ -21,6 +21,7 @@ const (
 
 	flagTCPOnly  = 1
 	flagReceiver = 2
+	flagDirect   = 4
 )
 
 // Entry is a row of the table of members. A container's address has two: one by its port, for what it sends, and one by the bridge,
@@ -33,6 +34,8 @@ type Entry struct {
 	Address  netip.Addr
 	Receiver bool
 	TCPOnly  bool
+	// Direct delivers to the other end of a veth pair, past the port's queue.
+	Direct bool
 }
 
 // Entries returns those of a link. A tunnel also needs a [Remote] for each MAC address behind it.
@@ -41,7 +44,7 @@ func Entries(f netstate.FastPath, link, bridge int) (out []Entry) {
 		return []Entry{{Link: link, Bridge: bridge}}
 	}
 	for _, address := range f.Addresses {
-		e := Entry{Link: link, Bridge: bridge, MAC: f.MAC, Address: address, TCPOnly: f.TCPOnly}
+		e := Entry{Link: link, Bridge: bridge, MAC: f.MAC, Address: address, TCPOnly: f.TCPOnly, Direct: f.Direct}
 		out = append(out, e)
 		if e.Receiver = true; bridge != 0 {
 			out = append(out, e)
@@ -64,6 +67,9 @@ func (e Entry) encode() (key, value []byte) {
 	if e.TCPOnly {
 		flags |= flagTCPOnly
 	}
+	if e.Direct {
+		flags |= flagDirect
+	}
 	binary.NativeEndian.PutUint32(key, uint32(by))
 	copy(key[keyMAC:], e.MAC[:])
 	if e.Address.Is4() {
@@ -82,6 +88,7 @@ func decode(key, value []byte) Entry {
 	e := Entry{
 		Link: int(binary.NativeEndian.Uint32(key)), Bridge: int(binary.NativeEndian.Uint32(value[valueLink:])),
 		MAC: netstate.MAC(key[keyMAC:keyFamily]), Receiver: flags&flagReceiver != 0, TCPOnly: flags&flagTCPOnly != 0,
+		Direct: flags&flagDirect != 0,
 	}
 	if e.Receiver {
 		e.Link, e.Bridge = e.Bridge, e.Link

@@ -19,6 +19,7 @@ const FlowTime = time.Second
 // Offsets in struct __sk_buff (include/uapi/linux/bpf.h).
 const (
 	skbLength   = 0
+	skbMark     = 8
 	skbProtocol = 16
 	skbTagged   = 20
 	skbCameBy   = 36
@@ -102,7 +103,11 @@ func copyHeaders() code {
 	return slices.Concat(zero(atHeaders-2, longest+6), code{
 		asm.LoadMem(asm.R4, skb, skbLength, asm.Word),
 		asm.JLT.Imm(asm.R4, ethernet+headerIPv4+headerUDP, toBridge),
-		asm.JLE.Imm(asm.R4, longest, "short"),
+		asm.LoadMem(asm.R1, skb, skbProtocol, asm.Word),
+		asm.JEq.Imm(asm.R1, asLoaded(unix.ETH_P_IPV6), "long"),
+		asm.JLE.Imm(asm.R4, ethernet+headerIPv4+headerTCP, "short"),
+		asm.Mov.Imm(asm.R4, ethernet+headerIPv4+headerTCP),
+		asm.JLE.Imm(asm.R4, longest, "short").WithSymbol("long"),
 		asm.Mov.Imm(asm.R4, longest),
 		asm.Mov.Reg(asm.R1, skb).WithSymbol("short"),
 		asm.Mov.Imm(asm.R2, 0),
@@ -178,7 +183,7 @@ func forwarder(members, flows int) code {
 		// The sender is a container with its own addresses, or a tunnel.
 		label(parsed, move(asm.RFP, atSender, skb, skbLink, 4, asm.Word)),
 		lookUp(members, atSender), code{asm.JNE.Imm(asm.R0, 0, "sender")}, lookUpPart(members, atSender, 0, 0),
-		code{asm.LoadMem(flags, asm.R0, valueFlags, asm.Word).WithSymbol("sender")},
+		code{asm.LoadMem(flags, asm.R0, valueFlags, asm.Word).WithSymbol("sender"), asm.And.Imm(flags, flagTCPOnly)},
 		move(asm.RFP, atReceiver, asm.R0, valueLink, 4, asm.Word),
 		// The receiver is a container on the same bridge, or a MAC address behind its tunnel.
 		lookUp(members, atReceiver), code{asm.JNE.Imm(asm.R0, 0, "receiver")}, lookUpPart(members, atReceiver, keyMAC, 6),
@@ -200,15 +205,26 @@ func forwarder(members, flows int) code {
 		lookUp(flows, atSender),
 		code{
 			asm.JEq.Imm(asm.R0, 0, "probe"),
-			asm.LoadMem(asm.R8, asm.R0, 0, asm.DWord),
+			asm.LoadMem(protocol, asm.R0, 0, asm.DWord), // which is not needed any more
 			asm.FnKtimeGetNs.Call(),
-			asm.Sub.Reg(asm.R0, asm.R8),
+			asm.Sub.Reg(asm.R0, protocol),
 			asm.JGT.Imm(asm.R0, int32(FlowTime), "probe"),
 
 			asm.Mov.Imm(asm.R2, 0).WithSymbol("redirect"),
 			asm.StoreMem(skb, skbIndex, asm.R2, asm.Word),
+			asm.JSet.Imm(flags, flagDirect, "direct"),
 			asm.Mov.Reg(asm.R1, otherLink),
 			asm.FnRedirect.Call(),
+			asm.Return(),
+
+			// What a veth would do on the way.
+			asm.StoreMem(skb, skbMark, asm.R2, asm.Word).WithSymbol("direct"),
+			asm.Mov.Reg(asm.R1, skb),
+			asm.Mov.Imm(asm.R2, unix.PACKET_HOST),
+			asm.FnSkbChangeType.Call(),
+			asm.Mov.Reg(asm.R1, otherLink),
+			asm.Mov.Imm(asm.R2, 0),
+			asm.FnRedirectPeer.Call(),
 			asm.Return(),
 
 			asm.Mov.Imm(asm.R1, probe).WithSymbol("probe"),

@@ -13,7 +13,7 @@ import (
 
 // A daemon keeps the programs of an earlier one that has the same Version.
 func TestVersionNamesThePrograms(t *testing.T) {
-	const version, digest = "libnetwork-fastpath-1", "7687c250afc17dad"
+	const version, digest = "libnetwork-fastpath-1", "dd5a3183c2bd232b"
 	var both []byte
 	for _, program := range []code{forwarder(3, 4), learner(3, 4)} {
 		encoded, err := encode(program)
@@ -29,7 +29,7 @@ func TestVersionNamesThePrograms(t *testing.T) {
 
 func TestEntriesSurviveEncoding(t *testing.T) {
 	mac, v4, v6 := netstate.MAC{2, 0, 0, 0, 0, 1}, netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("::ffff:10.0.0.2")
-	entries := Entries(netstate.FastPath{MAC: mac, Addresses: []netip.Addr{v4, v6}, TCPOnly: true}, 7, 3)
+	entries := Entries(netstate.FastPath{MAC: mac, Addresses: []netip.Addr{v4, v6}, TCPOnly: true, Direct: true}, 7, 3)
 	entries = append(entries, Entries(netstate.FastPath{Addresses: []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}}, 3, 0)...)
 	entries = append(entries, Entries(netstate.FastPath{}, 4, 3)[0], Remote(mac, 4, 3))
 	keys := make(map[string]bool)
