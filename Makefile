@@ -6,7 +6,7 @@ GO ?= go
 export GOFLAGS := $(GOFLAGS) -buildvcs=false
 
 .DEFAULT_GOAL := help
-.PHONY: help build dnet dnet-cni dnet-swarm install uninstall deb rpm packages check test long engine engine-suite lint bench bench-page fuzz demo
+.PHONY: help build dnet dnet-cni dnet-swarm install uninstall deb rpm packages check test long engine engine-suite lint bench bench-page bench-path fuzz demo
 
 help: ## list the verbs
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -108,6 +108,9 @@ bench-page: ## measure what docs/performance.md says, and write it: some minutes
 		-bench '^Benchmark(Attach|Floor|Scale|DNS)$$/^(store=bolt|present=.+|containers=.+|local|cached)$$' ./test/bench >>bin/bench.txt
 	$(GO) run ./test/benchpage <bin/bench.txt >bin/performance.md
 	mv bin/performance.md docs/performance.md
+
+bench-path: ## measure the packet path beside Docker and netavark, and write its table in docs/performance.md
+	$(GO) test -run '^$$' -bench GoalPacketPath -benchtime 1x ./test/engine -args -page $(CURDIR)/docs/performance.md
 
 fuzz: ## run each fuzz target for a while (FUZZTIME=20s)
 	@./scripts/fuzz

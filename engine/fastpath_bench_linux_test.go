@@ -1,0 +1,52 @@
+package engine_test
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+)
+
+// BenchmarkGoalFastPathAttach attaches and detaches containers on two hosts in turns, one of them without the fast path.
+func BenchmarkGoalFastPathAttach(b *testing.B) {
+	kerneltest.RequireRoot(b)
+	const rounds, goal = 300, 1.10
+	ctx := b.Context()
+	var cycles [2]func(name string) (attach, detach time.Duration)
+	for i := range cycles {
+		e := must[*engine.Engine](b)(engine.Open(ctx, engine.Config{
+			DataDir: b.TempDir(), ExecRoot: b.TempDir(), HostNamespace: kerneltest.NewNamespace(b), DisableFastPath: i == 0, Log: slog.New(slog.DiscardHandler),
+		})).Inside()
+		defer e.Close()
+		n := must[*engine.Network](b)(e.EnsureNetwork(ctx, "web"))
+		cycles[i] = func(name string) (attach, detach time.Duration) {
+			time.Sleep(30 * time.Millisecond) // for what the last one left to the background
+			start := time.Now()
+			sb, _, err := e.Attach(ctx, engine.Sandbox{ContainerID: name}, engine.Endpoint{NetworkID: n.ID})
+			attach = time.Since(start)
+			ok(b, err)
+			time.Sleep(10 * time.Millisecond)
+			start = time.Now()
+			ok(b, e.DeleteSandbox(ctx, sb))
+			return attach, time.Since(start)
+		}
+	}
+	took := map[string]*[2][]time.Duration{"attach": {}, "detach": {}}
+	for round := range rounds {
+		for _, i := range []int{round % 2, 1 - round%2} {
+			attach, detach := cycles[i](fmt.Sprint("c", round))
+			took["attach"][i], took["detach"][i] = append(took["attach"][i], attach), append(took["detach"][i], detach)
+		}
+	}
+	for what, both := range took {
+		without, with := slices.Sorted(slices.Values(both[0]))[rounds/2], slices.Sorted(slices.Values(both[1]))[rounds/2]
+		ratio := float64(with) / float64(without)
+		if b.ReportMetric(ratio, what+"-ratio"); ratio > goal {
+			b.Errorf("%s: %s with the fast path and %s without, %.2f times as long; want at most %.2f", what, with, without, ratio, goal)
+		}
+	}
+}

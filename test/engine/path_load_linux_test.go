@@ -1,0 +1,221 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+)
+
+// Loads that a path is measured with.
+const (
+	loadTCP    = "tcp"
+	loadIPv6   = "tcp6"
+	loadUDP    = "udp"
+	loadStream = "stream"
+)
+
+// route is a way from one namespace to port 80 of another. It has an address and port for each family that it carries.
+type route struct {
+	client, server string
+	to             []netip.AddrPort
+}
+
+// probe is a connection of which this process holds both ends, so that no other CPU has to wake up.
+type probe struct {
+	client, server int
+	// peer is where the server's datagrams go; nil for TCP.
+	peer unix.Sockaddr
+	// costs has the result of each round: nanoseconds for a round trip, or CPU nanoseconds for a KiB.
+	costs []float64
+}
+
+// listeners are the servers' TCP and UDP sockets, by namespace.
+type listeners map[string][2]int
+
+func (l listeners) at(b *testing.B, namespace string) [2]int {
+	if _, there := l[namespace]; !there {
+		ok(b, kerneltest.Do(namespace, func() error {
+			var both [2]int
+			for i, kind := range []int{unix.SOCK_STREAM, unix.SOCK_DGRAM} {
+				both[i] = patientSocket(b, unix.AF_INET6, kind)
+				if err := unix.Bind(both[i], &unix.SockaddrInet6{Port: 80}); err != nil {
+					return err
+				}
+			}
+			l[namespace] = both
+			return unix.Listen(both[0], 16)
+		}))
+	}
+	return l[namespace]
+}
+
+// patientSocket returns a blocking socket of the current namespace that gives up after a while.
+func patientSocket(b *testing.B, family, kind int) int {
+	fd, err := unix.Socket(family, kind|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		b.Error(err)
+	}
+	b.Cleanup(func() { _ = unix.Close(fd) })
+	limit := unix.NsecToTimeval(int64(2 * time.Second))
+	_ = unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &limit)
+	_ = unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_SNDTIMEO, &limit)
+	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
+	_ = unix.SetsockoptString(fd, unix.IPPROTO_TCP, unix.TCP_CONGESTION, "cubic")
+	return fd
+}
+
+// open connects a route for a load, as soon as it works. It returns nil if the route lacks the family.
+func (l listeners) open(b *testing.B, r route, load string) *probe {
+	i := slices.IndexFunc(r.to, func(to netip.AddrPort) bool { return to.Addr().Is6() == (load == loadIPv6) })
+	if i < 0 {
+		return nil
+	}
+	var err error
+	for range kerneltest.Poll(time.Minute) {
+		var p *probe
+		if p, err = dialProbe(b, r.client, r.to[i], l.at(b, r.server), load == loadUDP); err == nil {
+			return p
+		}
+	}
+	b.Fatalf("%s to %s: %v", load, r.to[i], err)
+	return nil
+}
+
+func dialProbe(b *testing.B, namespace string, to netip.AddrPort, servers [2]int, udp bool) (*probe, error) {
+	p, family, kind := &probe{}, unix.AF_INET6, unix.SOCK_STREAM
+	var address unix.Sockaddr = &unix.SockaddrInet6{Addr: to.Addr().As16(), Port: int(to.Port())}
+	if to.Addr().Is4() {
+		family, address = unix.AF_INET, &unix.SockaddrInet4{Addr: to.Addr().As4(), Port: int(to.Port())}
+	}
+	if udp {
+		kind = unix.SOCK_DGRAM
+	}
+	err := kerneltest.Do(namespace, func() error {
+		p.client = patientSocket(b, family, kind)
+		return unix.Connect(p.client, address)
+	})
+	if err == nil && udp {
+		p.server = servers[1]
+		if _, err = unix.Write(p.client, []byte{0}); err == nil {
+			_, p.peer, err = unix.Recvfrom(p.server, make([]byte, 1), 0)
+		}
+	} else if err == nil {
+		if p.server, _, err = unix.Accept4(servers[0], unix.SOCK_CLOEXEC); err == nil {
+			b.Cleanup(func() { _ = unix.Close(p.server) })
+		}
+	}
+	return p, err
+}
+
+func receiveByte(fd int, one []byte) error {
+	for {
+		if _, err := unix.Read(fd, one); !errors.Is(err, unix.EINTR) {
+			return err
+		}
+	}
+}
+
+// trips notes the median time of a byte there and back. Nothing waits in a trip, so that is its CPU time, and the median leaves out
+// those that were preempted.
+func (p *probe) trips(count int) error {
+	one, took := make([]byte, 1), make([]float64, count)
+	for i := range took {
+		start := time.Now()
+		if err := errors.Join(unix.Sendto(p.client, one, 0, nil), receiveByte(p.server, one), unix.Sendto(p.server, one, 0, p.peer), receiveByte(p.client, one)); err != nil {
+			return err
+		}
+		took[i] = float64(time.Since(start))
+	}
+	p.costs = append(p.costs, middle(took))
+	return nil
+}
+
+// stream notes the CPU time of a stream, as the sum of some clocks.
+func (p *probe) stream(clocks []int32) error {
+	const size = 48 << 20
+	block, start := make([]byte, 128<<10), cpuTime(clocks)
+	for sent, received := 0, 0; received < size; {
+		wrote := 0
+		if sent < size {
+			wrote, _ = unix.SendmsgN(p.client, block[:min(len(block), size-sent)], nil, nil, unix.MSG_DONTWAIT)
+			sent += max(wrote, 0)
+		}
+		wait := unix.MSG_DONTWAIT
+		if wrote <= 0 {
+			wait = 0
+		}
+		n, _, err := unix.Recvfrom(p.server, block, wait)
+		if err != nil && !errors.Is(err, unix.EINTR) && (wait == 0 || !errors.Is(err, unix.EAGAIN)) {
+			return fmt.Errorf("after %d bytes: %w", received, err)
+		}
+		received += max(n, 0)
+	}
+	p.costs = append(p.costs, float64(cpuTime(clocks)-start)/(size>>10))
+	return nil
+}
+
+func cpuTime(clocks []int32) (sum int64) {
+	for _, clock := range clocks {
+		var t unix.Timespec
+		_ = unix.ClockGettime(clock, &t)
+		sum += t.Nano()
+	}
+	return sum
+}
+
+// cpuClocks returns the clock of this process, and those of all dnet-wireguard processes (clock_getcpuclockid(3)).
+func cpuClocks() []int32 {
+	clocks := []int32{unix.CLOCK_PROCESS_CPUTIME_ID}
+	names, _ := filepath.Glob("/proc/[0-9]*/comm")
+	for _, name := range names {
+		if text, _ := os.ReadFile(name); strings.TrimSpace(string(text)) == "dnet-wireguard" {
+			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(name)))
+			clocks = append(clocks, int32(^pid<<3|2))
+		}
+	}
+	return clocks
+}
+
+func middle(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
+
+// against returns the median, over the rounds, of a probe's cost divided by another's; zero if one is missing.
+func (p *probe) against(base *probe) float64 {
+	if p == nil || base == nil {
+		return 0
+	}
+	ratios := make([]float64, len(p.costs))
+	for i := range ratios {
+		ratios[i] = p.costs[i] / base.costs[i]
+	}
+	return middle(ratios)
+}
+
+// globalAddresses returns those of a link, with a port.
+func globalAddresses(b *testing.B, namespace, link string, port uint16) (out []netip.AddrPort) {
+	ok(b, kerneltest.Do(namespace, func() error {
+		found, err := net.InterfaceByName(link)
+		if err != nil {
+			return err
+		}
+		addresses, err := found.Addrs()
+		for _, a := range addresses {
+			if address := netip.MustParsePrefix(a.String()).Addr(); address.IsGlobalUnicast() {
+				out = append(out, netip.AddrPortFrom(address, port))
+			}
+		}
+		return err
+	}))
+	return out
+}
