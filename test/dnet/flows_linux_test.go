@@ -101,6 +101,16 @@ func wantDropsWithoutRecording(t *testing.T, m *machine) {
 	if out := m.listsFlows("other -> db:80  dropped by db.shop\n", "other -> db:80/udp  dropped by db.shop\n"); strings.Contains(out, "web") || m.tracing() {
 		t.Errorf("connections are recorded unasked:\n%s", out)
 	}
+	// This port is entered by another network, so the bridge of the policy's own never sees the client.
+	m.dnet("network", "create", "--subnet", "10.6.0.0/24", "front")
+	m.dnet("container", "create", "public", "--publish", "8080:80")
+	m.dnet("network", "connect", "--label", "app=db", "shop", "public")
+	m.dnet("network", "connect", "--priority", "1", "front", "public")
+	kerneltest.Serve(t, m.dnet("sandbox", "key", "public"), "public", 80)
+	if _, err := kerneltest.Ask(m.host, "tcp", "10.6.0.1:8080", unanswered); err == nil {
+		t.Error("the published port is open")
+	}
+	m.listsFlows("host -> public:80  dropped by db.shop\n")
 	c := m.client()
 	defer c.Close()
 	var metrics strings.Builder
@@ -141,17 +151,23 @@ func wantConnections(t *testing.T, m *machine) {
 	if out := m.dnet("repair", "--dry-run"); strings.Contains(out, "trace") {
 		t.Errorf("repair would undo the recording: %s", out)
 	}
-	// A ruleset that is saved meanwhile loads at boot, and leaves nothing that records.
+	if !strings.Contains(m.settings, "iptables") { // the nft program cannot load its own listing of those rules
+		wantSavedRulesetToLoad(t, m)
+	}
+	f.stop()
+	if m.tracing() {
+		t.Error("the recording outlives its follower")
+	}
+}
+
+// wantSavedRulesetToLoad boots with a ruleset that was saved during a recording. Nothing may record then.
+func wantSavedRulesetToLoad(t *testing.T, m *machine) {
 	booted, saved := kerneltest.NewNamespace(t), filepath.Join(t.TempDir(), "nftables.conf")
 	if err := os.WriteFile(saved, []byte(run(t, m.host, "nft", "list", "ruleset")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if run(t, booted, "nft", "-f", saved); strings.Contains(run(t, booted, "nft", "list", "tables"), "-flows.") {
 		t.Error("the saved ruleset records")
-	}
-	f.stop()
-	if m.tracing() {
-		t.Error("the recording outlives its follower")
 	}
 }
 
