@@ -85,6 +85,8 @@ func (i Intent) Clearance() Clearance {
 		return ClearAll
 	case Permit, PermitPorts, Enforce, Audit, Reach: // without effect until a port has a Restrict or an Egress
 		return ClearAll
+	case Trace: // about first packets, which take the full path
+		return ClearAll
 	case Restrict: // judges TCP by its first segment, but needs to see all UDP
 		return ClearTCP
 	}
