@@ -193,31 +193,35 @@ func newAgents(b *testing.B, count int) (all []*bare, stop func()) {
 	ctx, cancel := context.WithCancel(b.Context())
 	var group sync.WaitGroup
 	b.Cleanup(group.Wait)
+	b.Cleanup(cancel)
+	const batch = 50 // all share this machine, which the first reads and heartbeats of more would overload
 	for i, a := range all {
 		if err := a.start(ctx, &group, server.Address, i, tunnel); err != nil {
 			b.Fatal(err)
+		}
+		if started := i + 1; started%batch == 0 || started == count {
+			awaitQuiet(b, all[:started])
 		}
 	}
 	return all, func() { cancel(); group.Wait() }
 }
 
-// settled reports whether all hosts have ended their heartbeats.
-func settled(all []*bare) bool {
-	return !slices.ContainsFunc(all, func(a *bare) bool {
-		others := a.Table.Others()
-		return !a.Table.Live() || len(others) != len(all)-1 || slices.ContainsFunc(others, func(h cluster.Host) bool { return !h.Quiet })
-	})
+// awaitQuiet waits until these hosts all know that they have ended their heartbeats.
+func awaitQuiet(b *testing.B, started []*bare) {
+	end := time.Now().Add(5 * time.Minute)
+	for _, a := range started {
+		for !a.Table.Live() || len(slices.DeleteFunc(a.Table.Others(), func(h cluster.Host) bool { return !h.Quiet })) < len(started)-1 {
+			if time.Sleep(time.Second); time.Now().After(end) {
+				b.Fatalf("%d hosts do not end their heartbeats", len(started))
+			}
+		}
+	}
 }
 
 // agentTraffic returns a host's mean bytes per idle second, and per cycle of a container on the first host: for the others, and for all.
 func agentTraffic(b *testing.B, count int) map[string]float64 {
 	all, stop := newAgents(b, count)
 	defer stop()
-	for end := time.Now().Add(5 * time.Minute); !settled(all); time.Sleep(time.Second) {
-		if time.Now().After(end) {
-			b.Fatalf("%d hosts do not end their heartbeats", count)
-		}
-	}
 	cycle := func(i int) {
 		if err := all[0].cycle(b.Context(), hostID(count+i)); err != nil {
 			b.Fatal(err)
@@ -248,7 +252,8 @@ func agentTraffic(b *testing.B, count int) map[string]float64 {
 	return map[string]float64{"B/s-idle": (idleFirst + idleOthers) / hosts, "B/cycle-others": others / (hosts - 1), "B/cycle-all": (first + others) / hosts}
 }
 
-// BenchmarkGoalAgentTraffic compares a host's traffic with etcd among 3 and 500 hosts, or as many as AGENTS says.
+// BenchmarkGoalAgentTraffic compares a host's traffic with etcd among 3 and 500 hosts, or as many as AGENTS says. A real
+// cluster of that size needs a service mask of 10 bits, which changes nothing in the store.
 func BenchmarkGoalAgentTraffic(b *testing.B) {
 	const flat, small = 1.5, 3
 	large := number("AGENTS", 500)
