@@ -114,9 +114,13 @@ func (c *Core) Repair(ctx context.Context, r *Repair) error {
 // RepairSome is Repair for some networks and sandboxes.
 func (c *Core) RepairSome(ctx context.Context, r *Repair, networks []*cnm.Network, sandboxes []*cnm.Sandbox) error {
 	defer c.underWay.follow()()
-	s, _, err := c.look(ctx, sandboxes)
-	if err != nil { // one of them may be on its way out: each is observed with its lock held
-		s = &observation{}
+	// Without an observation, each is observed with its lock held. A single one is often locked by an operation that deletes it,
+	// and needs none then.
+	s := &observation{}
+	if len(networks)+len(sandboxes) > 1 {
+		if all, _, err := c.look(ctx, sandboxes); err == nil { // one of them may be on its way out
+			s = all
+		}
 	}
 	return c.repairAll(ctx, r, s, networks, sandboxes)
 }
