@@ -19,10 +19,12 @@ const relayTime = 30 * time.Second
 
 // Parts implements cnm.Feature.
 func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ error) {
-	ids := c.NetworkIDs()
+	ids, changes := c.NetworkIDs(), make(map[string]cnm.Pair[cnm.Forwarding])
 	for _, p := range c.Forwarding {
 		if !slices.Contains(ids, p.Is.NetworkID) {
-			ids = append(ids, p.Is.NetworkID)
+			if ids = append(ids, p.Is.NetworkID); p.Was != nil && c.Found == nil {
+				changes[p.Is.NetworkID] = p
+			}
 		}
 	}
 	for _, id := range ids {
@@ -32,7 +34,11 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 		case forwarding == nil:
 			out = append(out, netstate.Part{Owner: n.Owner(), KeepForwards: true})
 		default:
-			part, err := f.entries(n, forwarding)
+			endpoints := forwarding.Endpoints
+			if p, only := changes[id]; only {
+				endpoints = affected(endpoints, p.Was.Endpoints, p.Is.Endpoints)
+			}
+			part, err := f.entries(n, forwarding, endpoints)
 			if err != nil {
 				return nil, err
 			}
@@ -42,8 +48,44 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 	return out, nil
 }
 
-// entries returns a network's for other hosts, always in the same order.
-func (f *Feature) entries(n *cnm.Network, forwarding *cnm.Forwarding) (netstate.Part, error) {
+// affected returns those of the endpoints whose entries may differ between was and is. The others are left out of both sides of the
+// difference, which would otherwise take long in a large network. While an address moves, two endpoints compete for one entry: then
+// all are returned.
+func affected(endpoints, was, is map[string]*cnm.Remote) map[string]*cnm.Remote {
+	out, macs, addresses := make(map[string]*cnm.Remote), make(map[netstate.MAC]bool), make(map[netip.Addr]bool)
+	note := func(id string, p *cnm.Remote) {
+		if macs[p.MAC] = true; endpoints[id] != nil {
+			out[id] = endpoints[id]
+		}
+		for _, address := range p.Addresses {
+			addresses[address] = true
+		}
+	}
+	kept := make([]*cnm.Remote, 0, len(is))
+	for id, p := range is {
+		if was[id] == p {
+			kept = append(kept, p)
+		} else {
+			note(id, p)
+		}
+	}
+	if len(kept) < len(was) {
+		for id, p := range was {
+			if is[id] != p {
+				note(id, p)
+			}
+		}
+	}
+	for _, p := range kept {
+		if macs[p.MAC] || slices.ContainsFunc(p.Addresses, func(a netip.Addr) bool { return addresses[a] }) {
+			return endpoints
+		}
+	}
+	return out
+}
+
+// entries returns a network's for other hosts and for some of their endpoints, always in the same order.
+func (f *Feature) entries(n *cnm.Network, forwarding *cnm.Forwarding, endpoints map[string]*cnm.Remote) (netstate.Part, error) {
 	part := netstate.Part{Owner: n.Owner()}
 	links, err := f.Driver(n.Driver).Network(n)
 	plan, planErr := f.plan(n)
@@ -51,15 +93,17 @@ func (f *Feature) entries(n *cnm.Network, forwarding *cnm.Forwarding) (netstate.
 		return part, err
 	}
 	tunnel, bridge := tunnelOf(links)
-	hosts := make(map[netip.Addr]bool)
-	for _, p := range forwarding.Endpoints {
-		hosts[p.Host] = true
+	for _, p := range endpoints {
 		part.Forwards = append(part.Forwards, netstate.Forward{Link: tunnel, MAC: p.MAC, Host: p.Host})
 		for _, address := range p.Addresses {
 			part.Neighbors = append(part.Neighbors, netstate.Neighbor{Link: bridge, IP: address, MAC: p.MAC})
 		}
 	}
 	if plan.Multicast {
+		hosts := make(map[netip.Addr]bool)
+		for _, p := range forwarding.Endpoints {
+			hosts[p.Host] = true
+		}
 		for host := range hosts {
 			part.Forwards = append(part.Forwards, netstate.Forward{Link: tunnel, Host: host})
 		}
@@ -67,7 +111,7 @@ func (f *Feature) entries(n *cnm.Network, forwarding *cnm.Forwarding) (netstate.
 	for _, host := range slices.SortedFunc(maps.Keys(forwarding.Admitted), netip.Addr.Compare) {
 		part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Admit, Source: host, TunnelID: n.TunnelID})
 	}
-	part.Intents = slices.Concat(part.Intents, policy.Elsewhere(n, forwarding.Endpoints), outbound.Elsewhere(n, forwarding.Endpoints))
+	part.Intents = slices.Concat(part.Intents, policy.Elsewhere(n, endpoints), outbound.Elsewhere(n, endpoints))
 	slices.SortFunc(part.Forwards, func(a, b netstate.Forward) int {
 		return cmp.Or(slices.Compare(a.MAC[:], b.MAC[:]), a.Host.Compare(b.Host))
 	})
@@ -89,16 +133,20 @@ func tunnelOf(parts []netstate.Part) (tunnel, bridge string) {
 	return "", ""
 }
 
-// reachable returns the containers of other hosts, but for those of hosts that are cut off.
+// reachable returns the containers of other hosts, but for those of hosts that are cut off. The caller must not change the map.
 func reachable(there *cnm.Elsewhere) map[string]*cnm.Remote {
 	if there == nil {
 		return nil
 	}
-	out := make(map[string]*cnm.Remote, len(there.Endpoints))
+	out, shared := there.Endpoints, true // records never change
 	for id, p := range there.Endpoints {
 		if p.Host.IsValid() && !p.MAC.IsZero() && !there.Fenced[p.Node] {
-			out[id] = p
+			continue
 		}
+		if shared {
+			out, shared = maps.Clone(out), false
+		}
+		delete(out, id)
 	}
 	return out
 }
