@@ -95,8 +95,14 @@ func (k *Keeper) Publishing(ctx context.Context, places map[string]*cluster.Plac
 // ofRuntimes counts this host's containers in a network that came by Docker or by a CNI or netavark plugin.
 func (k *Keeper) ofRuntimes(n *cnm.Network) (count int) {
 	v := k.Core.View()
+	ofDocker := make(map[string]bool)
+	for _, sb := range v.Sandboxes() {
+		if sb.Namespace.Kind == cnm.Handover {
+			ofDocker[sb.ID] = true
+		}
+	}
 	for _, ep := range v.EndpointsOf(n.ID) {
-		if sb := v.Sandbox(ep.SandboxID); sb != nil && (sb.Namespace.Kind == cnm.Handover || ep.Labels[cnm.LabelCNIContainer] != "") {
+		if ofDocker[ep.SandboxID] || ep.SandboxID != "" && ep.Labels[cnm.LabelCNIContainer] != "" {
 			count++
 		}
 	}

@@ -15,16 +15,11 @@ func (a *Agent) peers() map[string]bool {
 		return *known
 	}
 	// A change meanwhile clears the placeholder, and the result is not kept.
-	placeholder, backends, out := new(map[string]bool), make(map[string]bool), make(map[string]bool)
+	placeholder, out := new(map[string]bool), make(map[string]bool)
 	a.probed.Store(placeholder)
-	for _, n := range a.core.View().Networks() {
-		for _, p := range a.Table.Places(n.ID) {
-			backends[p.Node] = backends[p.Node] || p.Backend
-		}
-	}
 	for _, h := range a.Table.Others() {
 		if h.Current() {
-			out[h.ID] = backends[h.ID]
+			out[h.ID] = a.Table.HasBackends(h.ID)
 		}
 	}
 	a.probed.CompareAndSwap(placeholder, &out)

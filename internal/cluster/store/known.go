@@ -73,12 +73,9 @@ func (t *Table) toAcknowledge() map[string]known {
 		return nil
 	}
 	wanted := make(map[string]known)
-	for networkID, places := range t.places {
-		for _, p := range places {
-			if p.Node == t.Node && !p.MAC.IsZero() {
-				wanted[networkID] = maps.Clone(t.applied[networkID])
-				break
-			}
+	for networkID, hosts := range t.containers {
+		if hosts[t.Node] > 0 {
+			wanted[networkID] = maps.Clone(t.applied[networkID])
 		}
 		for key, count := range wanted[networkID] {
 			if node, is := strings.CutPrefix(key, knownReleased); is {

@@ -23,14 +23,9 @@ func (t *Table) Legacy() (names []string) {
 			names = append(names, cmp.Or(h.Name, cluster.ShortNode(h.ID)))
 		}
 	}
-	for _, places := range t.places {
-		for _, p := range places {
-			if p.Schema != cluster.FirstVersion || p.Node == t.Node {
-				continue
-			}
-			if _, reports := t.others[keyHost+p.Node]; !reports {
-				names = append(names, cluster.ShortNode(p.Node))
-			}
+	for node := range t.ofFirstVersion {
+		if _, reports := t.others[keyHost+node]; !reports && node != t.Node {
+			names = append(names, cluster.ShortNode(node))
 		}
 	}
 	slices.Sort(names)

@@ -59,13 +59,7 @@ func (t *Table) Released(ctx context.Context, networkID, id string, address neti
 func (t *Table) withContainers(networkID, except string) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	nodes := make(map[string]bool)
-	for _, p := range t.places[networkID] {
-		if p.Node != except && !p.MAC.IsZero() {
-			nodes[p.Node] = true
-		}
-	}
-	return slices.Sorted(maps.Keys(nodes))
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.containers[networkID])), func(node string) bool { return node == except })
 }
 
 // Unaware returns the hosts that may still give a released address the rights of its last endpoint. Urgent is for an address that

@@ -31,6 +31,10 @@ type view struct {
 	places map[string]map[string]*cluster.Place
 	// holders are the same by address. Two have one address while it moves.
 	holders map[located][]*cluster.Place
+	// containers counts those with a MAC address, by the ids of their networks and hosts.
+	containers map[string]map[string]int
+	// backends and ofFirstVersion count the places that are such, by the ids of their hosts.
+	backends, ofFirstVersion map[string]int
 	// released has the counts of keyReleased by the rest of their keys, and savedReleased those that are on disk.
 	released, savedReleased map[string]int64
 	// placesLive and hostsLive say that the store has answered.
@@ -52,7 +56,8 @@ type located struct {
 func newView() view {
 	return view{
 		holders: make(map[located][]*cluster.Place), released: make(map[string]int64), savedReleased: make(map[string]int64),
-		dirty: make(map[string][]byte), onDisk: make(map[string]bool),
+		dirty: make(map[string][]byte), onDisk: make(map[string]bool), containers: make(map[string]map[string]int),
+		backends: make(map[string]int), ofFirstVersion: make(map[string]int),
 	}
 }
 
@@ -93,7 +98,11 @@ func (t *Table) placesOf(networkID string, own bool) map[string]*cluster.Place {
 	if t.places == nil {
 		return nil
 	}
-	out := make(map[string]*cluster.Place)
+	size := t.containers[networkID][t.Node]
+	if !own {
+		size = len(t.places[networkID]) - size
+	}
+	out := make(map[string]*cluster.Place, size)
 	for id, p := range t.places[networkID] {
 		if (p.Node == t.Node && !p.HandedOver) == own { // a service that was handed over has no record here yet
 			out[id] = p
@@ -227,7 +236,45 @@ func (t *Table) concernsFeatures(p *cluster.Place) bool {
 	return p.Node != t.Node && (len(p.Names) > 0 || len(p.Addresses) > 0 || !p.MAC.IsZero())
 }
 
+// add changes a count, and deletes it at zero.
+func add(counts map[string]int, key string, delta int) {
+	if counts[key] += delta; counts[key] == 0 {
+		delete(counts, key)
+	}
+}
+
+// tally adds a number to the counts that a place is in. The place may be nil.
+func (v *view) tally(networkID string, p *cluster.Place, delta int) {
+	if p == nil {
+		return
+	}
+	if p.Backend {
+		add(v.backends, p.Node, delta)
+	}
+	if p.Schema == cluster.FirstVersion {
+		add(v.ofFirstVersion, p.Node, delta)
+	}
+	if p.MAC.IsZero() {
+		return
+	}
+	if v.containers[networkID] == nil {
+		v.containers[networkID] = make(map[string]int)
+	}
+	if add(v.containers[networkID], p.Node, delta); len(v.containers[networkID]) == 0 {
+		delete(v.containers, networkID)
+	}
+}
+
+// HasBackends reports whether a host has a backend of a service, in any network.
+func (t *Table) HasBackends(node string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.backends[node] > 0
+}
+
 func (v *view) setPlace(networkID, id string, p *cluster.Place) {
+	v.tally(networkID, p, 1)
+	v.tally(networkID, v.places[networkID][id], -1)
 	if was := v.places[networkID][id]; was != nil {
 		for _, address := range was.Addresses {
 			at := located{networkID, address}

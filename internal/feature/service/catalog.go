@@ -227,13 +227,13 @@ func (f *Feature) look(networkID string, due *pending) {
 	var all []naming.Named
 	if c == nil {
 		f.hasServices(networkID, true) // what changes from now on is noted
-	}
-	if due.all || c == nil || c.down > 0 {
-		all = append([]naming.Named{}, f.Known(v, networkID)...) // not nil
-		if c == nil && !slices.ContainsFunc(all, func(one naming.Named) bool { return one.Service }) {
+		if !anyService(v, networkID) {
 			f.hasServices(networkID, false)
 			return
 		}
+	}
+	if due.all || c == nil || c.down > 0 {
+		all = append([]naming.Named{}, f.Known(v, networkID)...) // not nil
 	}
 	if c == nil {
 		c = newCatalog()
@@ -332,4 +332,14 @@ func (f *Feature) noteServices(u *update, v *cnm.View, networkID string) {
 	if renamed { // names are withheld only where they are those of services
 		f.learnHealth(networkID)
 	}
+}
+
+// anyService reports whether a network has a service, on any host.
+func anyService(v *cnm.View, networkID string) bool {
+	for _, p := range v.Remotes(networkID) {
+		if p.Service {
+			return true
+		}
+	}
+	return slices.ContainsFunc(v.EndpointsOf(networkID), func(ep *cnm.Endpoint) bool { return ep.Balanced })
 }
