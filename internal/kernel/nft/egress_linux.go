@@ -122,7 +122,9 @@ func (o Options) egressFrames() layout {
 				static("tag what a container with egress policies sends", tag(), goTo(chainSends))),
 			// Before the policies of the receiver, which use the priority too.
 			base("forward", nftables.ChainHookForward, beside(bridgeFilter(), -1), nftables.ChainTypeFilter,
-				static("what conntrack has not judged", hasPriority(), jump(chainTagged)),
+				static("what conntrack has not judged", hasPriority(), goTo(chainTagged))),
+			// After all policies, which end their chains with an accept.
+			base("delivered", nftables.ChainHookForward, beside(bridgeFilter(), 1), nftables.ChainTypeFilter,
 				static("who sends to containers with egress policies?", policyAt(expr.MetaKeyOIFNAME, 0), inSet(setPlaced), goTo(chainHears))),
 		},
 	}

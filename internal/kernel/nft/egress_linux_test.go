@@ -144,6 +144,15 @@ func TestEgressByAnUplink(t *testing.T) {
 	}
 }
 
+// TestRepliesToAnAuditedNeighbour: its packets pass although no policy allows them, and so must the replies.
+func TestRepliesToAnAuditedNeighbour(t *testing.T) {
+	b := newBridged(t, 2)
+	b.run("sysctl", "-qe", "net.bridge.bridge-nf-call-iptables=0", "net.bridge.bridge-nf-call-ip6tables=0")
+	b.apply(changes(netstate.Add, "network/1", parse(t, "audit by 00000001", "egress veth1 place 0 by 00000001", "enforce by 00000002", "egress veth2 place 0 by 00000002")...))
+	b.want(b.containers[0], 2, "udp", 80, true)
+	b.want(b.containers[1], 1, "udp", 80, false)
+}
+
 func TestHold(t *testing.T) {
 	b := newBridged(t, 2)
 	kerneltest.Serve(t, b.namespace, "host", 80)
