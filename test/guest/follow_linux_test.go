@@ -102,7 +102,7 @@ func TestFollow(t *testing.T) {
 func TestGuestThatEnds(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	status := -1
-	err := boot(context.Background(), stableKernel, inTurn(
+	err := boot(context.Background(), machine{kernel: stableKernel}, inTurn(
 		job.Program{Path: "/bin/sh", Args: []string{"-c", "exit 7"}},
 		job.Program{Path: "/bin/sh", Args: []string{"-c", "echo 1 >/proc/sys/kernel/sysrq; echo c >/proc/sysrq-trigger; sleep 60"}},
 	), func(e job.Event) {
@@ -124,7 +124,7 @@ func TestGuestThatTakesTooLong(t *testing.T) {
 	over := errors.New("its time is over")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	defer cancel(nil)
-	err := boot(ctx, stableKernel, inTurn(job.Program{Path: "/bin/sleep", Args: []string{"600"}}), func(e job.Event) {
+	err := boot(ctx, machine{kernel: stableKernel}, inTurn(job.Program{Path: "/bin/sleep", Args: []string{"600"}}), func(e job.Event) {
 		if e.Kind == job.Begun {
 			cancel(over)
 		}
