@@ -37,13 +37,7 @@ func (h *host) validateChange(c netstate.Change) error {
 		}
 		return validateIndexed(c.Verb, o.Link)
 	case netstate.Route:
-		if !o.Destination.IsValid() {
-			return errors.New("the destination is missing or has no prefix length")
-		}
-		if o.Gateway.IsValid() && o.Gateway.Is4() != o.Destination.Addr().Is4() {
-			return errors.New("destination and gateway are of different families")
-		}
-		return validateIndexed(c.Verb, o.Link)
+		return validateRoute(c.Verb, o)
 	case netstate.Neighbor:
 		if !o.IP.IsValid() || c.Verb == netstate.Add && o.MAC.IsZero() {
 			return errors.New("the IP or MAC address is missing")
@@ -81,6 +75,16 @@ func validateChannel(namespace string, c netstate.Channel) error {
 		return errors.New("channels are the host's, and between IPv4 addresses")
 	}
 	return nil
+}
+
+func validateRoute(verb netstate.Verb, r netstate.Route) error {
+	if !r.Destination.IsValid() {
+		return errors.New("the destination is missing or has no prefix length")
+	}
+	if r.Gateway.IsValid() && r.Gateway.Is4() != r.Destination.Addr().Is4() {
+		return errors.New("destination and gateway are of different families")
+	}
+	return validateIndexed(verb, r.Link)
 }
 
 func validateFastPath(c netstate.Change, f netstate.FastPath) error {
