@@ -145,7 +145,7 @@ func (p *probe) trips(count int) error {
 // stream notes the CPU time of a stream, as the sum of some clocks.
 func (p *probe) stream(clocks []int32) error {
 	const size = 48 << 20
-	block, start := make([]byte, 128<<10), cpuTime(clocks)
+	block, end, start := make([]byte, 128<<10), time.Now().Add(time.Minute), cpuTime(clocks)
 	for sent, received := 0, 0; received < size; {
 		wrote := 0
 		if sent < size {
@@ -157,7 +157,8 @@ func (p *probe) stream(clocks []int32) error {
 			wait = 0
 		}
 		n, _, err := unix.Recvfrom(p.server, block, wait)
-		if err != nil && !errors.Is(err, unix.EINTR) && (wait == 0 || !errors.Is(err, unix.EAGAIN)) {
+		// A retransmission may take longer than the socket waits, and costs no CPU time.
+		if err != nil && !errors.Is(err, unix.EINTR) && (!errors.Is(err, unix.EAGAIN) || time.Now().After(end)) {
 			return fmt.Errorf("after %d bytes: %w", received, err)
 		}
 		received += max(n, 0)
