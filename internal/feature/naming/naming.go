@@ -53,6 +53,8 @@ type Feature struct {
 	// forwarder asks name servers outside for the DNS servers of all sandboxes.
 	forwarder *resolver.Forwarder
 	upstreams atomic.Pointer[readUpstreams]
+	// commits counts those that have changed this host's records.
+	commits atomic.Uint64
 
 	mu       sync.Mutex // guards the maps
 	networks map[string]*networkNames
@@ -202,6 +204,9 @@ func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { retur
 
 // Follow implements cnm.Feature.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
+	if len(c.Networks)+len(c.Endpoints)+len(c.Sandboxes) > 0 {
+		f.commits.Add(1)
+	}
 	for _, id := range append(c.Learned(), c.Health...) {
 		f.changed(id)
 	}

@@ -83,10 +83,10 @@ type everything struct {
 	now atomic.Pointer[moment]
 }
 
-// moment is what there was when the records were those of the view.
+// moment is what there was after a number of commits.
 type moment struct {
-	view *cnm.View
-	box  box
+	commits uint64
+	box     box
 	// clients are the IDs of Docker containers' sandboxes, by the addresses that their queries come from.
 	clients map[netip.Addr]string
 }
@@ -101,7 +101,7 @@ func (e *everything) lookAs(client netip.Addr) *resolver.View {
 		return nil
 	}
 	var own, others []*resolver.Names
-	members := m.view.Members(id)
+	members := e.f.View().Members(id)
 	for _, n := range m.box.surroundings.Load().networks {
 		if slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.NetworkID == n.id }) {
 			own = append(own, e.f.current(n, false))
@@ -114,8 +114,9 @@ func (e *everything) lookAs(client netip.Addr) *resolver.View {
 
 func (e *everything) moment() *moment {
 	m := e.now.Load()
-	if v := e.f.View(); m == nil || m.view != v {
-		m = &moment{view: v, box: box{f: e.f, outside: true}, clients: make(map[netip.Addr]string)}
+	if commits := e.f.commits.Load(); m == nil || m.commits != commits {
+		v := e.f.View()
+		m = &moment{commits: commits, box: box{f: e.f, outside: true}, clients: make(map[netip.Addr]string)}
 		for _, sb := range v.Sandboxes() {
 			if sb.Runtime.Namespace == "" {
 				continue
