@@ -28,22 +28,25 @@ const (
 
 // KnownFeatures returns the table of features, as if none were present.
 func KnownFeatures() []FeatureStatus {
+	row := func(feature Feature, purpose, since, config, module string) FeatureStatus {
+		return FeatureStatus{Feature: feature, Purpose: purpose, Since: since, Config: config, Module: module}
+	}
 	return []FeatureStatus{
-		{FeatureBridge, "bridge networks", "2.6", "CONFIG_BRIDGE", "bridge", false},
-		{FeatureVeth, "bridge networks", "2.6.24", "CONFIG_VETH", "veth", false},
-		{FeatureMacvlan, "macvlan networks", "2.6.38", "CONFIG_MACVLAN", "macvlan", false},
-		{FeatureIPvlan, "ipvlan networks", "3.19", "CONFIG_IPVLAN", "ipvlan", false},
-		{FeatureIPvlanL3S, "ipvlan networks in mode l3s", "4.9", "CONFIG_IPVLAN_L3S", "ipvlan", false},
-		{FeatureVLAN, "parents such as eth0.10", "2.6", "CONFIG_VLAN_8021Q", "8021q", false},
-		{FeatureDummy, "macvlan and ipvlan networks without a parent", "2.6", "CONFIG_DUMMY", "dummy", false},
-		{FeatureVXLAN, "overlay networks", "3.7", "CONFIG_VXLAN", "vxlan", false},
-		{FeatureWireGuard, "encrypted overlay networks", "5.6", "CONFIG_WIREGUARD", "wireguard", false},
-		{FeatureESP, "encrypted overlay networks of a swarm", "5.0", "CONFIG_INET_ESP and CONFIG_CRYPTO_GCM", "esp4", false},
-		{FeatureTBF, "bandwidth limits", "2.6", "CONFIG_NET_SCH_TBF", "sch_tbf", false},
-		{FeatureIFB, "ingress limits of macvlan and ipvlan endpoints", "2.6.16", "CONFIG_IFB", "ifb", false},
-		{FeatureIngress, "ingress limits of macvlan and ipvlan endpoints", "2.6", "CONFIG_NET_SCH_INGRESS", "sch_ingress", false},
-		{FeatureU32, "ingress limits of macvlan and ipvlan endpoints", "2.6", "CONFIG_NET_CLS_U32", "cls_u32", false},
-		{FeatureMirred, "ingress limits of macvlan and ipvlan endpoints", "2.6", "CONFIG_NET_ACT_MIRRED", "act_mirred", false},
+		row(FeatureBridge, "bridge networks", "2.6", "CONFIG_BRIDGE", "bridge"),
+		row(FeatureVeth, "bridge networks", "2.6.24", "CONFIG_VETH", "veth"),
+		row(FeatureMacvlan, "macvlan networks", "2.6.38", "CONFIG_MACVLAN", "macvlan"),
+		row(FeatureIPvlan, "ipvlan networks", "3.19", "CONFIG_IPVLAN", "ipvlan"),
+		row(FeatureIPvlanL3S, "ipvlan networks in mode l3s", "4.9", "CONFIG_IPVLAN_L3S", "ipvlan"),
+		row(FeatureVLAN, "parents such as eth0.10", "2.6", "CONFIG_VLAN_8021Q", "8021q"),
+		row(FeatureDummy, "macvlan and ipvlan networks without a parent", "2.6", "CONFIG_DUMMY", "dummy"),
+		row(FeatureVXLAN, "overlay networks", "3.7", "CONFIG_VXLAN", "vxlan"),
+		row(FeatureWireGuard, "encrypted overlay networks", "5.6", "CONFIG_WIREGUARD", "wireguard"),
+		row(FeatureESP, "encrypted overlay networks of a swarm", "5.0", "CONFIG_INET_ESP and CONFIG_CRYPTO_GCM", "esp4"),
+		row(FeatureTBF, "bandwidth limits", "2.6", "CONFIG_NET_SCH_TBF", "sch_tbf"),
+		row(FeatureIFB, "ingress limits of macvlan and ipvlan endpoints", "2.6.16", "CONFIG_IFB", "ifb"),
+		row(FeatureIngress, "ingress limits of macvlan and ipvlan endpoints", "2.6", "CONFIG_NET_SCH_INGRESS", "sch_ingress"),
+		row(FeatureU32, "ingress limits of macvlan and ipvlan endpoints", "2.6", "CONFIG_NET_CLS_U32", "cls_u32"),
+		row(FeatureMirred, "ingress limits of macvlan and ipvlan endpoints", "2.6", "CONFIG_NET_ACT_MIRRED", "act_mirred"),
 	}
 }
 

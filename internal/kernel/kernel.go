@@ -82,14 +82,22 @@ const (
 
 // Contracts and values of package sys.
 type (
-	Ports         = sys.Ports
-	ProbeSocket   = sys.ProbeSocket
-	Namespaces    = sys.Namespaces
-	Container     = sys.Container
-	Statistics    = sys.Statistics
-	Feature       = sys.Feature
+	// Ports takes ports of the host.
+	Ports = sys.Ports
+	// ProbeSocket sends liveness probes.
+	ProbeSocket = sys.ProbeSocket
+	// Namespaces creates and removes network namespaces.
+	Namespaces = sys.Namespaces
+	// Container acts inside a namespace.
+	Container = sys.Container
+	// Statistics are a link's counters.
+	Statistics = sys.Statistics
+	// Feature is something that a kernel may be built without.
+	Feature = sys.Feature
+	// FeatureStatus says whether it has one.
 	FeatureStatus = sys.FeatureStatus
-	Prober        = sys.Prober
+	// Prober finds that out.
+	Prober = sys.Prober
 )
 
 // OpenWireGuard returns the WireGuard links of a namespace. Inside runs a function on a thread there.
