@@ -55,7 +55,7 @@ const (
 	LabelsUnavailable = "unavailable"
 )
 
-// LabelFullPath, with any value but the empty one, keeps an endpoint off the fast path, and so its port free of our qdisc.
+// LabelFullPath keeps an endpoint off the fast path, and so its port free of our qdisc, unless its value is empty.
 const LabelFullPath = "dnet.fullpath"
 
 // Labels of endpoints that the CNI and netavark plugins create.

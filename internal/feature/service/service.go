@@ -156,17 +156,7 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 	for _, id := range c.Learned() {
 		f.changed(id)
 	}
-	told := make(map[string]bool) // the sandboxes that are in other networks than before, or in another namespace
-	for _, p := range c.Sandboxes {
-		switch {
-		case p.Is == nil:
-			f.mu.Lock()
-			delete(f.clients, p.Was.ID)
-			f.mu.Unlock()
-		case p.Was != nil && p.Was.NamespacePath() != p.Is.NamespacePath(): // a runtime has handed it in
-			told[p.Is.ID] = true
-		}
-	}
+	told := f.followSandboxes(c) // those that are in other networks than before, or in another namespace
 	for _, p := range c.Endpoints {
 		if cnm.Leaves(p) {
 			f.forget(p.Was)
@@ -203,6 +193,22 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 			}
 		})
 	}
+}
+
+// followSandboxes forgets the deleted ones, and returns those that have another namespace.
+func (f *Feature) followSandboxes(c *cnm.Change) map[string]bool {
+	told := make(map[string]bool)
+	for _, p := range c.Sandboxes {
+		switch {
+		case p.Is == nil:
+			f.mu.Lock()
+			delete(f.clients, p.Was.ID)
+			f.mu.Unlock()
+		case p.Was != nil && p.Was.NamespacePath() != p.Is.NamespacePath(): // a runtime has handed it in
+			told[p.Is.ID] = true
+		}
+	}
+	return told
 }
 
 // note has an endpoint looked at that has changed, if that may matter to services.
