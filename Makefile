@@ -6,10 +6,10 @@ GO ?= go
 export GOFLAGS := $(GOFLAGS) -buildvcs=false
 
 .DEFAULT_GOAL := help
-.PHONY: help build dnet dnet-cni dnet-swarm install uninstall deb rpm packages check test long engine engine-suite lint bench bench-page bench-path fuzz demo
+.PHONY: help build dnet dnet-cni dnet-swarm install uninstall deb rpm packages check test long engine engine-suite lint bench bench-page bench-path bench-path-guest fuzz demo
 
 help: ## list the verbs
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## compile everything, for this system and for the others
 	$(GO) build ./...
@@ -111,6 +111,12 @@ bench-page: ## measure what docs/performance.md says, and write it: some minutes
 
 bench-path: ## measure the packet path beside Docker and netavark, and write its table in docs/performance.md
 	$(GO) test -run '^$$' -bench GoalPacketPath -benchtime 1x ./test/engine -args -page $(CURDIR)/docs/performance.md
+
+bench-path-guest: ## measure the path that the kernel's WireGuard encrypts, by instructions in the guest
+	$(GO) run ./test/binaries/build -real-intervals bin/guest dnet dnetd dnet-store dnet-relay
+	CGO_ENABLED=0 $(GO) test -c -o bin/guest/test ./test/engine
+	$(GO) run ./test/guest -icount run /usr/bin/env LIBNETWORK_PROGRAMS=$(CURDIR)/bin/guest $(CURDIR)/bin/guest/test \
+		-test.run '^$$' -test.bench GoalPacketPath -test.benchtime 1x -scenes kernel -paths kernel/ -rounds 17 -stream 4
 
 fuzz: ## run each fuzz target for a while (FUZZTIME=20s)
 	@./scripts/fuzz

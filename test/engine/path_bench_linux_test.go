@@ -20,9 +20,10 @@ import (
 
 var (
 	pathPage   = flag.String("page", "", "the `file` whose table BenchmarkGoalPacketPath replaces")
-	pathScenes = flag.String("scenes", "dnet,full,busy,crowded,docker,netavark", "the scenes that BenchmarkGoalPacketPath builds")
+	pathScenes = flag.String("scenes", "dnet,full,busy,crowded,docker,netavark", "the scenes that BenchmarkGoalPacketPath builds; kernel needs WireGuard")
 	pathOnly   = flag.String("paths", "", "a regular `expression` for the scene/path/load that it measures, as for a profile")
 	pathRounds = flag.Int("rounds", 41, "how often it measures each round trip; streams take a quarter of that")
+	pathStream = flag.Int("stream", 48, "the size of a stream, in MiB")
 )
 
 // pathRow is a row of the table. The goals are the most for a TCP round trip and the least for a stream; zero is none.
@@ -49,6 +50,7 @@ func pathRows() []pathRow {
 		{"... without the fast path", "full/overlay", "overlay", 0, 0},
 		{"Published service, by a host without a backend", "busy/mesh", "mesh", 1.30, 0},
 		{"Overlay, encrypted by `dnet-wireguard`", "dnet/encrypted", "encrypted", 0, 0.80},
+		{"Overlay, encrypted by the kernel", "kernel/encrypted", "kernel/encrypted", 0, 0.70},
 	}
 }
 
@@ -73,7 +75,7 @@ func comparePaths(b *testing.B) []string {
 	for scene := range strings.SplitSeq(*pathScenes, ",") {
 		build, known := map[string]func(){
 			"dnet": func() { r.plain(scene, "") }, "full": func() { r.plain(scene, "disablefastpath = true\n") },
-			"busy": r.busy, "crowded": r.crowded,
+			"kernel": r.kernel, "busy": r.busy, "crowded": r.crowded,
 			"docker": func() { versions[scene] = r.docker() }, "netavark": func() { versions[scene] = r.netavark() },
 		}[scene]
 		if !known {
@@ -121,12 +123,16 @@ func (r *rack) measure(only *regexp.Regexp) map[string]*probe {
 		rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 		for _, name := range names {
 			var err error
-			if !strings.HasSuffix(name, loadStream) {
-				err = probes[name].trips(trips)
-			} else if round%roundsPerStream == 0 && strings.Contains(name, "/encrypted/") {
-				err = probes[name].stream(clocks)
-			} else if round%roundsPerStream == 0 {
-				err = probes[name].stream([]int32{unix.CLOCK_THREAD_CPUTIME_ID})
+			switch p := probes[name]; {
+			case !strings.HasSuffix(name, loadStream):
+				err = p.trips(trips)
+			case round%roundsPerStream != 0:
+			case strings.Contains(name, "kernel/"):
+				err = p.stream(func() int64 { return machineTime(r.b) })
+			case strings.Contains(name, "/encrypted/"):
+				err = p.stream(func() int64 { return cpuTime(clocks) })
+			default:
+				err = p.stream(func() int64 { return cpuTime([]int32{unix.CLOCK_THREAD_CPUTIME_ID}) })
 			}
 			if err != nil {
 				r.b.Fatalf("%s: %v", name, err)

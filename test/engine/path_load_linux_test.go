@@ -142,10 +142,10 @@ func (p *probe) trips(count int) error {
 	return nil
 }
 
-// stream notes the CPU time of a stream, as the sum of some clocks.
-func (p *probe) stream(clocks []int32) error {
-	const size = 48 << 20
-	block, end, start := make([]byte, 128<<10), time.Now().Add(time.Minute), cpuTime(clocks)
+// stream notes the CPU time of a stream, by a clock in nanoseconds.
+func (p *probe) stream(clock func() int64) error {
+	size := *pathStream << 20
+	block, end, start := make([]byte, 128<<10), time.Now().Add(time.Minute), clock()
 	for sent, received := 0, 0; received < size; {
 		wrote := 0
 		if sent < size {
@@ -163,7 +163,7 @@ func (p *probe) stream(clocks []int32) error {
 		}
 		received += max(n, 0)
 	}
-	p.costs = append(p.costs, float64(cpuTime(clocks)-start)/(size>>10))
+	p.costs = append(p.costs, float64(clock()-start)/float64(size>>10))
 	return nil
 }
 
@@ -172,6 +172,20 @@ func cpuTime(clocks []int32) (sum int64) {
 		var t unix.Timespec
 		_ = unix.ClockGettime(clock, &t)
 		sum += t.Nano()
+	}
+	return sum
+}
+
+// machineTime returns the CPU time of all tasks, the kernel's WireGuard workers included (Documentation/scheduler/sched-stats.rst).
+func machineTime(b *testing.B) (sum int64) {
+	text, err := os.ReadFile("/proc/schedstat")
+	ok(b, err)
+	for line := range strings.Lines(string(text)) {
+		if fields := strings.Fields(line); strings.HasPrefix(line, "cpu") {
+			running, err := strconv.ParseInt(fields[7], 10, 64)
+			ok(b, err)
+			sum += running
+		}
 	}
 	return sum
 }

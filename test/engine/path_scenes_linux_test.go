@@ -3,6 +3,7 @@ package engine
 import (
 	"crypto/ecdh"
 	"crypto/rand"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -116,17 +117,24 @@ func (r *rack) byHand() {
 	r.wireGuardByHand([2]string(hosts[:2]), near, attach(1, "local", 1))
 }
 
-// wireGuardByHand routes through wireguard-go, with its own offloads, in this process. It adds nothing where dnet would have the
-// kernel encrypt, in threads whose time cannot be told from others'.
+// wireGuardByHand routes through wireguard-go, with its own offloads, in this process, or through the kernel's WireGuard where dnet would.
 func (r *rack) wireGuardByHand(hosts [2]string, client, server string) {
-	if kerneltest.Do(hosts[0], exec.Command("ip", "link", "add", "probe", "type", "wireguard").Run) == nil {
-		return
-	}
 	var keys [2]*ecdh.PrivateKey
 	for i := range keys {
 		var err error
 		keys[i], err = ecdh.X25519().GenerateKey(rand.Reader)
 		ok(r.b, err)
+	}
+	if kerneltest.Do(hosts[0], exec.Command("sh", "-ec", "ip link add hand type wireguard; ip link delete hand").Run) == nil {
+		for i, host := range hosts {
+			r.sh(host, `ip link add hand mtu 1440 type wireguard
+				echo %s | wg set hand private-key /dev/stdin listen-port 4787 peer %s endpoint %s:4787 allowed-ips 10.9.%d.0/24
+				ip link set hand up; ip route add 10.9.%[4]d.0/24 dev hand`,
+				base64.StdEncoding.EncodeToString(keys[i].Bytes()), base64.StdEncoding.EncodeToString(keys[1-i].PublicKey().Bytes()), r.address(hosts[1-i]), 2-i)
+			r.gather(host)
+		}
+		r.between("hand/kernel/encrypted", client, server)
+		return
 	}
 	for i, host := range hosts {
 		settings := fmt.Sprintf("private_key=%x\nlisten_port=4787\npublic_key=%x\nendpoint=%s:4787\nallowed_ip=10.9.%d.0/24\n",
@@ -144,6 +152,12 @@ func (r *rack) wireGuardByHand(hosts [2]string, client, server string) {
 	}
 	r.between("hand/encrypted", client, server)
 	r.onlyIPv4("hand/encrypted")
+}
+
+// gather gives a host's WireGuard link a NAPI thread. A single CPU would otherwise pass each packet up before the next is decrypted,
+// and GRO would join none, unlike on a real machine.
+func (r *rack) gather(host string) {
+	r.sh(host, `unshare --mount sh -ec 'mount -t sysfs sysfs /sys; echo 1 >/sys/class/net/$(wg show interfaces)/threaded'`)
 }
 
 // withoutEvents keeps wireguard-go from opening its socket again on a thread of another namespace.
@@ -241,6 +255,18 @@ func (r *rack) plain(scene, settings string) {
 	r.overlay(hosts, scene, "overlay")
 	if _, there := r.routes["hand/encrypted"]; there && settings == "" {
 		r.overlay(hosts, scene, "encrypted")
+	}
+}
+
+// kernel has an overlay network that the kernel encrypts.
+func (r *rack) kernel() {
+	if _, there := r.routes["hand/kernel/encrypted"]; !there {
+		r.b.Fatal("this kernel has no WireGuard; make bench-path-guest runs the scene in one that has")
+	}
+	hosts := r.daemons(2, "")
+	r.overlay(hosts, "kernel", "encrypted")
+	for _, d := range hosts {
+		r.gather(d.host)
 	}
 }
 
