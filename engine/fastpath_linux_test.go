@@ -284,3 +284,14 @@ func TestFastPathUnderEgressPolicy(t *testing.T) {
 	ok(t, l.DeletePolicy(t.Context(), l.network, "a"))
 	l.wantPath("after an egress policy", true, all...)
 }
+
+// The verifiers of older kernels accept the programs, which deliver by the port there.
+func TestFastPathOnOlderKernels(t *testing.T) {
+	kerneltest.NeedGuest(t)
+	l := newFastLab(t)
+	tcp, udp := l.connect(7000)
+	l.wantPath("in the guest", true, append(tcp, udp...)...)
+	if found := l.differences(true); found != "[]" {
+		t.Errorf("a repair finds %s", found)
+	}
+}
