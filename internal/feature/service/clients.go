@@ -68,8 +68,13 @@ func (f *Feature) tell(ctx context.Context, sandboxID string) error {
 	if err == nil && len(gone)+len(unreachable) > 0 {
 		err = f.Container.Forget(ctx, sb.NamespacePath(), gone, unreachable)
 	}
-	if sb == nil || f.Core.View().Sandbox(sandboxID) == nil || errors.Is(err, cnm.NotFound) {
-		return nil // the container has just ended
+	if err == nil || sb == nil || f.Core.View().Sandbox(sandboxID) == nil || errors.Is(err, cnm.NotFound) {
+		return nil // or the container has just ended
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if c := f.clients[sandboxID]; c != nil { // for the next attempt
+		c.gone, c.unreachable = append(c.gone, gone...), append(c.unreachable, unreachable...)
 	}
 	return cnm.Wrap(fmt.Sprintf("container %q", sb.ContainerID), err)
 }
