@@ -130,6 +130,7 @@ func TestEachMetricIsThere(t *testing.T) {
 		t.Fatal("a second sandbox of one container")
 	}
 	must[*engine.Endpoint](t)(p.engine.CreateEndpoint(t.Context(), engine.Endpoint{Name: "service", NetworkID: p.network.ID, Balanced: true}))
+	check(t, p.engine.CreatePolicy(t.Context(), p.network, engine.Policy{Name: "closed"}))
 	there := make(map[string]bool)
 	for name := range gather(t, p.options()) {
 		there[name[:strings.IndexByte(name, '{')]] = true
