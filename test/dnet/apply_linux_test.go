@@ -194,7 +194,9 @@ func TestApplyConfirmed(t *testing.T) {
 			return err
 		}, m.daemon.log)
 	}
-	m.dnet("apply", "-f", m.declares(next), "--confirm", "1s")
+	// wait leaves room for one more command on a busy machine.
+	const wait = 5 * time.Second
+	m.dnet("apply", "-f", m.declares(next), "--confirm", wait.String())
 	m.dnet("diff", "-f", m.declares(next))
 	is("the old state", blue)
 
@@ -205,9 +207,9 @@ func TestApplyConfirmed(t *testing.T) {
 	m.start()
 	is("the old state after a crash", blue)
 
-	m.dnet("apply", "-f", m.declares(next), "--confirm", "1s")
+	m.dnet("apply", "-f", m.declares(next), "--confirm", wait.String())
 	m.dnet("apply", "-f", m.declares(next), "--confirmed")
-	time.Sleep(1500 * time.Millisecond)
+	time.Sleep(wait + time.Second/2)
 	is("what was confirmed", next)
 	m.refuse("nothing to confirm", "apply", "--owner", "shop", "--confirmed")
 }

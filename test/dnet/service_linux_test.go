@@ -143,9 +143,19 @@ func conversation(t testing.TB, namespace, address string, pause time.Duration) 
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
+	raw, err := conn.(*net.UDPConn).SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
 	return func() string {
 		t.Helper()
 		buffer := make([]byte, 128)
+		// A question that was repeated may have been answered twice.
+		_ = raw.Control(func(fd uintptr) {
+			for err := error(nil); err == nil; {
+				_, err = syscall.Read(int(fd), buffer)
+			}
+		})
 		for end := time.Now().Add(kerneltest.Limit); time.Now().Before(end); {
 			_, _ = conn.Write([]byte("?")) // it returns the error of the question before
 			_ = conn.SetReadDeadline(time.Now().Add(pause))
