@@ -14,7 +14,7 @@ import (
 func TestTroubledConnections(t *testing.T) {
 	t.Parallel()
 	proxy := storeserver.NewProxy(t, storeserver.ZooKeeper(t).Address)
-	storetest.Disturbed(t, open(t, proxy.Address, zookeeper.Options{}), 60, proxy.Trouble)
+	storetest.Disturbed(t, open(t, proxy.Address, zookeeper.Options{Timeout: kerneltest.Limit}), 60, proxy.Trouble)
 }
 
 func TestOutage(t *testing.T) {
