@@ -79,7 +79,7 @@ func TestAttachments(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := attachment{
-		container: "c1", ifname: "eth0", netns: "/run/netns/c1", mac: "02:00:00:00:00:01",
+		container: "c1", ifname: "eth0", netns: "/run/netns/c1", mac: "02:00:00:00:00:01", chained: true,
 		ipv4: netip.MustParseAddr("10.0.0.6"), ipv6: netip.MustParseAddr("fd00::6"),
 		ports: []httpapi.PortMapping{
 			{Protocol: "tcp", ContainerPort: 80, HostPort: 8080},

@@ -32,7 +32,7 @@ func TestPolicies(t *testing.T) {
 		"network":     read(t, map[string]string{"compose.yaml": services + "networks: {default: {x-dnet: " + policies + "}}"}, "."),
 	} {
 		n := got.Networks["shop_default"]
-		if fmt.Sprint(n.Policies["p"]) != "{map[app:db] [network:shop_default] [80] map[]}" || n.External || !strings.HasSuffix(got.Source, "shop/compose.yaml") {
+		if fmt.Sprint(n.Policies["p"]) != "{map[app:db] [network:shop_default] [80] map[] <nil>}" || n.External || !strings.HasSuffix(got.Source, "shop/compose.yaml") {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
