@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/kernel/netns"
 )
@@ -109,6 +110,14 @@ func probes() []probe {
 			func(c *nftables.Conn, table *nftables.Table) error {
 				chain := c.AddChain(base(table, "states", nftables.ChainTypeFilter, nftables.ChainHookForward))
 				c.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: []expr.Any{&expr.Ct{Register: 1, Key: expr.CtKeySTATE}}})
+				return nil
+			},
+		},
+		{
+			Ability{Name: "nftables: nflog, for policies", Config: "CONFIG_NFT_LOG, CONFIG_NETFILTER_NETLINK_LOG", Module: "nft_log"},
+			func(c *nftables.Conn, table *nftables.Table) error {
+				chain := c.AddChain(&nftables.Chain{Name: "log", Table: table})
+				c.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: []expr.Any{&expr.Log{Key: 1 << unix.NFTA_LOG_GROUP}}})
 				return nil
 			},
 		},
