@@ -58,9 +58,11 @@ func (s *Store) byCode(err error) error {
 	case codes.InvalidArgument, codes.Unimplemented, codes.FailedPrecondition:
 		return cnm.E(s.name, cnm.Internal, err)
 	}
-	// The second is what a server answers that is about to end.
-	if strings.Contains(err.Error(), "no available endpoints") || strings.Contains(err.Error(), "unexpected HTTP status code received from server") {
-		return cnm.E(s.name, cnm.Unavailable, err)
+	// These have no code. The first is the client's; the others come from a member that is stopping, or is losing its leader.
+	for _, text := range []string{"no available endpoints", "unexpected HTTP status code received from server", "raft: stopped", "raft proposal dropped"} {
+		if strings.Contains(err.Error(), text) {
+			return cnm.E(s.name, cnm.Unavailable, err)
+		}
 	}
 	return cnm.E(s.name, cnm.Internal, err)
 }

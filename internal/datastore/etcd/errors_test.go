@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -12,6 +14,7 @@ import (
 func TestKindsOfErrors(t *testing.T) {
 	for cause, kind := range map[error]cnm.Kind{
 		rpctypes.ErrTooManyRequests: cnm.Unavailable, rpctypes.ErrNoSpace: cnm.Exhausted, rpctypes.ErrFutureRev: cnm.Conflict,
+		status.Error(codes.Unknown, "raft: stopped"): cnm.Unavailable, status.Error(codes.Unknown, "raft proposal dropped"): cnm.Unavailable,
 	} {
 		if err := new(Store).wrap(cause); !errors.Is(err, kind) {
 			t.Errorf("%v: is %q, want %q", cause, cnm.KindOf(err), kind)
