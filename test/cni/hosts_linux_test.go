@@ -44,7 +44,7 @@ $DNET container rm --force db
 await $DNET network rm app
 $DNET network rm docker_gwbridge
 touch $SHARED/gone
-`
+` + awaitClean
 
 // secondHost has joined the first one, and goes on with the containers of podman.
 const secondHost = hostBegin + hostDaemon + `
@@ -58,6 +58,11 @@ const secondHostEnds = `
 touch $SHARED/done
 for i in $(seq 200); do test -e $SHARED/gone && break; sleep 0.1; done
 for i in $(seq 200); do $DNET network rm docker_gwbridge && break; sleep 0.1; done
+` + awaitClean
+
+// awaitClean lets a daemon finish with a deleted network before it is killed with its script.
+const awaitClean = `
+await sh -c '! ip -o link | grep -q ": vx-" && ! nft list tables | grep -q libnetwork'
 `
 
 // TestPodman5OnOtherHost is the example of docs/runtimes/podman.md for several hosts: a container of podman asks one that dnet runs on another
