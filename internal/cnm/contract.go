@@ -171,7 +171,7 @@ type KeyValue struct {
 // DefaultIPAM is the name of the built-in IPAM driver.
 const DefaultIPAM = "default"
 
-// IPAMPlugin is an address manager in another process.
+// IPAMPlugin is an IPAM driver in another process.
 type IPAMPlugin interface {
 	IPAM
 	// RequiresMAC asks whether it wants to know the MAC address that an address is for.

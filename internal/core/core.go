@@ -40,7 +40,7 @@ type Core struct {
 	// Reconfiguring is held while the kernel follows a change that is in no record, such as that of this host's address or its tunnels.
 	// The difference until then is our own, and not for the watcher.
 	Reconfiguring sync.Mutex
-	// Repaired is told what the watcher has restored, once for each time.
+	// Repaired is called with each repair that the watcher makes.
 	Repaired func(details ...string)
 	// RecordFirst has the kernel's work wait for every commit. It is for processes that end with one
 	// operation: when one is killed, no restart follows that would find what has no record.

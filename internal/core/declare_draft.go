@@ -93,7 +93,7 @@ func (d *Declared) checkPeers(v *cnm.View) error {
 	return nil
 }
 
-// CheckPeers refuses networks that are not among all: a name that was mistyped would permit nobody.
+// CheckPeers refuses networks that are not among all: a name that was mistyped would allow no traffic.
 func CheckPeers(of *cnm.Network, p *cnm.Policy, all []*cnm.Network) error {
 	for _, peer := range p.From {
 		i := slices.IndexFunc(all, func(n *cnm.Network) bool { return n.Name == peer.Network })

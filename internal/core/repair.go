@@ -118,7 +118,7 @@ func (c *Core) RepairSome(ctx context.Context, r *Repair, networks []*cnm.Networ
 	// and needs none then.
 	s := &observation{}
 	if len(networks)+len(sandboxes) > 1 {
-		if all, _, err := c.look(ctx, sandboxes); err == nil { // one of them may be on its way out
+		if all, _, err := c.look(ctx, sandboxes); err == nil { // one of them may be terminating
 			s = all
 		}
 	}

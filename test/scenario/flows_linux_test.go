@@ -5,24 +5,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/test/binaries"
 	"github.com/docker/libnetwork/test/scenario/model"
 )
 
 // TestFlowsOfRuntimes records short-lived containers of Docker and podman on an overlay network, and applies what one host suggests.
 func TestFlowsOfRuntimes(t *testing.T) {
-	kerneltest.NeedLong(t)
-	l := &lab{options: newOptions(t), ctx: t.Context()}
-	l.programs, l.podman, l.probes = binaries.Dir(t, "dnet-netavark"), kerneltest.Conda(t, "podman"), 0
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatalf("%v\n%s%s", err, l.host(1).warnings(), l.host(2).warnings())
-		}
-	}
+	l, must := runtimeLab(t)
 	defer func() { must(l.close()) }()
-	must(l.open([]model.Host{{Upstream: true, Runtime: model.Docker, BridgeNetfilter: true, IPTables: true}, {Upstream: true, Runtime: model.Podman}}))
+	must(l.open(runtimeHosts()))
 	_, err := l.serveFiles(t)
 	must(err)
 	must(l.step(0, model.Network{Name: "app", Host: 1, Overlay: true}))

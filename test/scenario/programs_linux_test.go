@@ -60,17 +60,9 @@ try "other address after tampering" curl -fsS -m $2 http://203.0.113.1:8080/file
 // TestEgressOfRealPrograms runs curl, git and apt in containers of dnet, Docker and podman, before and after a reboot. Containers that
 // no policy selects show that all the servers can be reached.
 func TestEgressOfRealPrograms(t *testing.T) {
-	kerneltest.NeedLong(t)
-	l := &lab{options: newOptions(t), ctx: t.Context()}
-	l.programs, l.podman, l.probes = binaries.Dir(t, "dnet-netavark"), kerneltest.Conda(t, "podman"), 0
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatalf("%v\n%s%s", err, l.host(1).warnings(), l.host(2).warnings())
-		}
-	}
+	l, must := runtimeLab(t)
 	defer func() { must(l.close()) }()
-	must(l.open([]model.Host{{Upstream: true, Runtime: model.Docker, BridgeNetfilter: true, IPTables: true}, {Upstream: true, Runtime: model.Podman}}))
+	must(l.open(runtimeHosts()))
 	firsts, err := l.serveFiles(t)
 	must(err)
 	for _, n := range []model.Network{{Name: "app", Host: 1, Overlay: true, IPv6: true}, {Name: "ci1", Host: 1, IPv6: true}, {Name: "ci2", Host: 2, IPv6: true}} {
@@ -195,4 +187,23 @@ func (h *host) runClient(t *testing.T, runtime model.Runtime, network, app strin
 		t.Errorf("it says\n%s", said)
 	}
 	return err
+}
+
+// runtimeLab returns a lab for runtimeHosts, and a function that fails the test with their warnings.
+func runtimeLab(t *testing.T) (l *lab, must func(error)) {
+	t.Helper()
+	kerneltest.NeedLong(t)
+	l = &lab{options: newOptions(t), ctx: t.Context()}
+	l.programs, l.podman, l.probes = binaries.Dir(t, "dnet-netavark"), kerneltest.Conda(t, "podman"), 0
+	return l, func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatalf("%v\n%s%s", err, l.host(1).warnings(), l.host(2).warnings())
+		}
+	}
+}
+
+// runtimeHosts are one with Docker and one with podman.
+func runtimeHosts() []model.Host {
+	return []model.Host{{Upstream: true, Runtime: model.Docker, BridgeNetfilter: true, IPTables: true}, {Upstream: true, Runtime: model.Podman}}
 }

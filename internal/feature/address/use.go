@@ -19,7 +19,7 @@ type SubnetUse struct {
 	// Holders are sorted by address.
 	Holders []Holder
 	// Available counts the addresses that an endpoint can still get without asking for one. The
-	// largest uint64 stands for that or more; Known is false if the address manager does not tell.
+	// largest uint64 stands for that or more; Known is false if the IPAM driver does not report it.
 	Available uint64
 	Known     bool
 }
@@ -37,7 +37,7 @@ type Holder struct {
 	Host string
 }
 
-// poolStatus is what an address manager may tell of its pools.
+// poolStatus is what an IPAM driver may report about its pools.
 type poolStatus interface {
 	Status(poolID string) (builtin.Status, error)
 }

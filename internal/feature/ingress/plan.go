@@ -110,7 +110,7 @@ func (k portKey) compare(o portKey) int {
 	return cmp.Or(cmp.Compare(k.port, o.port), cmp.Compare(k.protocol, o.protocol))
 }
 
-// plan says what the packet filter does.
+// plan says what the firewall does.
 func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cluster.Handover) netstate.Ingress {
 	if len(wanted) == 0 {
 		return netstate.Ingress{}
