@@ -31,8 +31,9 @@ const (
 func Serve(ctx context.Context, listener *net.UnixListener, set func(context.Context, Request) error, log *slog.Logger) {
 	var group sync.WaitGroup
 	defer group.Wait()
-	stop := context.AfterFunc(ctx, func() { _ = listener.Close() }) // it removes the socket
-	defer stop()
+	// Closing removes the socket. The loop can see that ctx is done before the function below has run.
+	defer listener.Close() //nolint:errcheck // it may be closed already
+	defer context.AfterFunc(ctx, func() { _ = listener.Close() })()
 	room := make(chan struct{}, atOnce)
 	for {
 		room <- struct{}{}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -165,5 +166,26 @@ func TestSendWithoutAController(t *testing.T) {
 	silent := server(t, func(_ setkey.Request, conn net.Conn, _ net.Listener) { _, _ = conn.Read(make([]byte, 1)) })
 	if err := setkey.Send(ctx, silent, request); !errors.Is(err, cnm.Timeout) {
 		t.Errorf("no answer: %v", err)
+	}
+}
+
+func TestServeRemovesTheSocketBeforeItReturns(t *testing.T) {
+	path := setkey.Socket(t.TempDir(), "0123456789ab")
+	for range 200 {
+		listener, err := setkey.Listen(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		waiting, err := net.Dial("unix", path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		setkey.Serve(ctx, listener, nil, slog.Default())
+		if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
+			t.Fatalf("the socket is left: %v", err)
+		}
+		_ = waiting.Close()
 	}
 }
