@@ -265,6 +265,7 @@ func TestRestoreGoesBackInTime(t *testing.T) {
 	one.start()
 	one.dnet("repair", "--controller", id[:12])
 	one.dnet("cluster", "restore", one.folder+"/backup")
+	one.dnet("network", "inspect", "app")
 	one.has("newer")
 	two.reaches("client", two.address("app", "db"), true)
 	one.dnet("policy", "create", "db.app", "--to", "app=db", "--from", "none")

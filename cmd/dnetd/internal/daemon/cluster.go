@@ -201,6 +201,7 @@ func (p *part) Create(ctx context.Context, asked httpapi.ClusterCreate) (out htt
 		if err := p.restoreHere(ctx, host, asked); err != nil {
 			return out, cnm.Wrap("restore the cluster", err)
 		}
+		p.awaitNetworks(ctx)
 		return p.Invite(ctx, 0, false)
 	}
 	if err := p.enter(); err != nil {
@@ -239,6 +240,9 @@ func (p *part) Create(ctx context.Context, asked httpapi.ClusterCreate) (out htt
 	p.daemon.log.Info("created a cluster", "address", host.Address)
 	if err := p.daemon.replace(ctx, func(context.Context) error { return nil }); err != nil {
 		return out, cnm.Wrap(op, err)
+	}
+	if backup != nil {
+		p.awaitNetworks(ctx)
 	}
 	out, err = p.Invite(ctx, 0, false)
 	if host.Translated() {
@@ -327,16 +331,25 @@ func (p *part) Join(ctx context.Context, asked httpapi.ClusterJoin) (out httpapi
 	if err := p.daemon.replace(ctx, func(context.Context) error { return nil }); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
-	// The next command may start a container in one of the networks.
 	ctx, cancel := context.WithTimeout(ctx, networksTime)
 	defer cancel()
-	if err := p.daemon.engine().Cluster().Matched(ctx); err != nil {
-		p.daemon.log.Warn("the cluster networks have not reached this host yet; they will appear automatically", "error", err)
+	if !p.awaitNetworks(ctx) {
 		out.Warning = fmt.Sprintf("etcd does not answer this host yet; open TCP port %d on its members", membership.StorePort)
 		return out, nil
 	}
 	out.Warning = strings.TrimSuffix(strings.Join(append(p.collisions(), p.testPath(ctx)), "; "), "; ")
 	return out, nil
+}
+
+// awaitNetworks reports whether this host has got the cluster's networks in time. The next command may use one.
+func (p *part) awaitNetworks(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, networksTime)
+	defer cancel()
+	err := p.daemon.engine().Cluster().Matched(ctx)
+	if err != nil {
+		p.daemon.log.Warn("the cluster networks have not reached this host yet; they will appear automatically", "error", err)
+	}
+	return err == nil
 }
 
 // Leave implements httpserver.Membership.
