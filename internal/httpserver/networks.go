@@ -169,9 +169,9 @@ func (s *Server) connect(r *request) (_ any, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := r.Context().Err(); err != nil {
+	if abandoned(r.Context()) {
 		// A client that was killed is followed by one that deletes what there is, maybe before this.
-		return nil, cnm.E("connect", cnm.Timeout, fmt.Errorf("the client has disconnected: %w", err))
+		return nil, cnm.E("connect", cnm.Timeout, errors.New("the client has disconnected"))
 	}
 	return s.endpointView(made), nil
 }

@@ -77,7 +77,7 @@ func (l *lifetimes) end(which func(id string) bool) {
 
 // Owner implements httpserver.Lifetimes.
 func (l *lifetimes) Owner(ctx context.Context, pid int) (httpserver.Owner, error) {
-	conn, ok := ctx.Value(connectionKey{}).(net.Conn)
+	conn, ok := httpserver.Connection(ctx)
 	if limited, is := conn.(*limitedConn); is {
 		conn = limited.Conn
 	}

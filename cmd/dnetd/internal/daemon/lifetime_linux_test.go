@@ -199,7 +199,7 @@ func TestOwnerIsWhoAsksOrIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close() //nolint:errcheck // nothing to lose
-	ctx := context.WithValue(t.Context(), connectionKey{}, conn)
+	ctx := httpserver.WithConnection(t.Context(), conn)
 	for asked, want := range map[int]int{0: os.Getpid(), os.Getppid(): os.Getppid()} {
 		if owner, err := l.Owner(ctx, asked); err != nil || owner != ownerOf(t, want) {
 			t.Errorf("%d: %+v, %v", asked, owner, err)

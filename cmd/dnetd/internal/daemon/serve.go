@@ -23,9 +23,6 @@ const (
 	maxHead  = 64 << 10
 )
 
-// connectionKey finds the connection of a request in its context.
-type connectionKey struct{}
-
 // serve answers requests at all listeners until ctx is done, a signal ends it, or a
 // listener fails.
 func (d *daemon) serve(ctx context.Context, listeners []listener) error {
@@ -71,10 +68,8 @@ func (d *daemon) newServer(l listener, handler http.Handler) *http.Server {
 	}
 	return &http.Server{
 		Handler: handler, ReadHeaderTimeout: headTime, ReadTimeout: bodyTime, IdleTimeout: idleTime, MaxHeaderBytes: maxHead,
-		ErrorLog: slog.NewLogLogger(d.log.Handler(), slog.LevelDebug),
-		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
-			return context.WithValue(ctx, connectionKey{}, conn)
-		},
+		ErrorLog:    slog.NewLogLogger(d.log.Handler(), slog.LevelDebug),
+		ConnContext: httpserver.WithConnection,
 	}
 }
 

@@ -1,0 +1,27 @@
+package httpserver
+
+import (
+	"context"
+	"net"
+
+	"github.com/docker/libnetwork/internal/kernel/hangup"
+)
+
+type connectionKey struct{}
+
+// WithConnection is an http.Server's ConnContext that makes Connection work.
+func WithConnection(ctx context.Context, conn net.Conn) context.Context {
+	return context.WithValue(ctx, connectionKey{}, conn)
+}
+
+// Connection returns that of a request's context.
+func Connection(ctx context.Context) (conn net.Conn, known bool) {
+	conn, known = ctx.Value(connectionKey{}).(net.Conn)
+	return conn, known
+}
+
+// abandoned reports whether a request's client has disconnected. The context alone says so only when another goroutine has noticed.
+func abandoned(ctx context.Context) bool {
+	conn, known := Connection(ctx)
+	return ctx.Err() != nil || known && hangup.Seen(conn)
+}
