@@ -55,7 +55,7 @@ func (f *firewall) holdsIngress(want netstate.Ingress, deep bool) (same bool, er
 	}
 	f.ingress.mu.Lock()
 	defer f.ingress.mu.Unlock()
-	f.ingress.table.Table = f.ingressTable()
+	f.ingress.table.Table, f.ingress.table.Filter = f.ingressTable(), f.table()
 	err = f.inside(func() (err error) {
 		same, err = f.ingress.table.Holds(&want, deep)
 		return err
@@ -65,7 +65,7 @@ func (f *firewall) holdsIngress(want netstate.Ingress, deep bool) (same bool, er
 
 // applyIngress is called with the lock held.
 func (f *firewall) applyIngress(check bool) (made bool, err error) {
-	f.ingress.table.Table = f.ingressTable()
+	f.ingress.table.Table, f.ingress.table.Filter = f.ingressTable(), f.table()
 	err = f.inside(func() error {
 		var closeSocket func() error
 		made, closeSocket, err = f.ingress.table.Apply(f.ingress.want, check)

@@ -69,7 +69,7 @@ func (l packetLog) Counters(ctx context.Context) (netstate.VerdictCounters, erro
 	if err != nil {
 		return netstate.VerdictCounters{}, err
 	}
-	return tables.Counters()
+	return tables.Counters(l.ingressTable())
 }
 
 // CanTrace implements sys.PacketLog.

@@ -6,6 +6,9 @@ import "net/netip"
 // process that added it.
 const Trace IntentKind = "trace"
 
+// OtherPorts, as the Link of a Trace, stands for all ports without one. Only what they send to the host or through it is logged.
+const OtherPorts = "*"
+
 // LogReason says why the firewall logged a packet. It is the log prefix in the kernel.
 type LogReason string
 
@@ -22,6 +25,8 @@ const (
 	// LogSent and LogReceived are the first packet of a connection from or to a port with a Trace, after policies have let it pass.
 	LogSent     LogReason = "sent"
 	LogReceived LogReason = "received"
+	// LogOther is LogSent for OtherPorts.
+	LogOther LogReason = "other"
 )
 
 // LoggedPacket is a packet that the firewall logged.

@@ -202,6 +202,29 @@ func wantRecordingsToEnd(t *testing.T, m *machine) {
 	f.prints("db -> other:80  allowed\n")
 }
 
+// A policy of an overlay network drops a client of a service's published port on the backend's host, whichever host it came to.
+func TestFlowsOfPublishedService(t *testing.T) {
+	beside(t, 2)
+	hosts := newCluster(t, 2)
+	one, two := hosts[0], hosts[1]
+	client := outside(t, one)
+	one.dnet("network", "create", "--driver", "overlay", "app")
+	one.dnet("service", "create", "--publish", "8080:80", "--publish", "8081:81", "web.app")
+	one.connect("app", "backend", "--service", "web", "--label", "app=web")
+	kerneltest.Serve(t, one.dnet("sandbox", "key", "backend"), "backend", 80)
+	two.answeredBy(client, "192.0.2.2:8080", "backend")
+	one.dnet("policy", "create", "web.app", "--to", "app=web", "--from", "10.99.0.0/24")
+	for address, port := range map[string]string{"192.0.2.1:8080": "80", "192.0.2.2:8081": "81"} {
+		one.await("the drop", func() error {
+			if _, err := kerneltest.Ask(client, "tcp", address, unanswered); err == nil {
+				t.Errorf("%s is open", address)
+			}
+			return hasAll(two.dnet("flows"), []string{" -> web:" + port + " (backend backend", "dropped by web.app"})
+		}, one.daemon.log)
+	}
+	t.Log(two.dnet("flows"))
+}
+
 func TestFlowsOfCluster(t *testing.T) {
 	beside(t, 2)
 	hosts := newCluster(t, 2)

@@ -16,7 +16,10 @@ const (
 )
 
 // addClientFilter adds the sets and chains. They run after SNAT, so they see the source address that the container would.
-func (l *layout) addClientFilter(deny match, of ...family) {
+func (l *layout) addClientFilter(o Options, of ...family) {
+	drops := o.verdictLog(netstate.LogClientDrop, expr.MetaKeyOIFNAME)
+	l.chains = append([]chain{{name: chainDenied, rules: []rule{static("log it", drops.log()), static("no policy permits it", drop())}}}, l.chains...)
+	drops.addTo(l)
 	check := chain{name: chainClients}
 	for _, f := range of {
 		address, proto, service := nftables.TypeIPAddr, nftables.TypeInetProto, nftables.TypeInetService
@@ -36,7 +39,7 @@ func (l *layout) addClientFilter(deny match, of ...family) {
 		for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
 			check.rules = append(check.rules, static("clients that no policy allows", inFamily, transport(), equals(byte(protocol)),
 				published, inSet(setFiltered+f.suffix),
-				published, f.address(f.source, f.afterProtocolAddress+1), notInSet(setClients+f.suffix), deny))
+				published, f.address(f.source, f.afterProtocolAddress+1), notInSet(setClients+f.suffix), goTo(chainDenied)))
 		}
 	}
 	l.chains = append(l.chains, check,

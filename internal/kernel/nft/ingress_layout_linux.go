@@ -59,9 +59,6 @@ func newIngressLayout(f family, name string, want *netstate.Ingress) ingressLayo
 	l.chains = append(l.chains, l.deciding()...)
 	l.chains = append(l.chains, l.routing()...)
 	l.chains = append(l.chains, l.restoring(want.MTU)...)
-	if len(want.Filters) > 0 {
-		l.addClientFilter(drop(), f)
-	}
 	return l
 }
 

@@ -19,6 +19,8 @@ import (
 type Ingress struct {
 	// Table is the table's name, in families ip and ip6.
 	Table string
+	// Filter is Options.Table of the filter whose log gets the drops.
+	Filter string
 	// made is what this process has made, by family.
 	made [2]madeIngress
 	// noZones is set for a kernel without CONFIG_NF_CONNTRACK_ZONES.
@@ -62,6 +64,9 @@ func (i *Ingress) Forget() { i.made = [2]madeIngress{} }
 
 func (i *Ingress) layout(f family, want *netstate.Ingress) ingressLayout {
 	l := newIngressLayout(f, i.Table, want)
+	if len(want.Filters) > 0 {
+		l.addClientFilter(Options{Table: i.Filter}, f)
+	}
 	if !i.noZones {
 		l.chains = append(l.chains, l.returning())
 	}

@@ -130,10 +130,7 @@ func (o Options) published() layout {
 		chains: []chain{base("prerouting", nftables.ChainHookPrerouting, nftables.ChainPriorityNATSource, nftables.ChainTypeFilter,
 			static("answers of published ports, for the bridge", noTCP(), replying(), translated(), setPriority(answerPriority)))},
 	}
-	drops := o.verdictLog(netstate.LogClientDrop, expr.MetaKeyOIFNAME)
-	l.chains = append([]chain{{name: chainDenied, rules: []rule{static("log it", drops.log()), static("no policy permits it", drop())}}}, l.chains...)
-	l.addClientFilter(goTo(chainDenied), families()...)
-	drops.addTo(&l)
+	l.addClientFilter(o, families()...)
 	return l
 }
 

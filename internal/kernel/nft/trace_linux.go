@@ -3,9 +3,11 @@ package nft
 import (
 	"bytes"
 	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,6 +30,7 @@ const (
 	tableOwner = 2
 
 	setTraced = "traced" // bridge ports
+	setOthers = "others" // EtherTypes that are traced at all other ports
 	setLogged = "logged" // port, and the address, protocol and ports of a UDP or SCTP flow that was logged
 )
 
@@ -60,28 +63,35 @@ func (o Options) traceTable() *nftables.Table {
 }
 
 func (o Options) tracing() layout {
-	l := layout{table: o.traceTable(), shapes: []setShape{{name: setTraced, key: types(nftables.TypeIFName)}}}
+	l := layout{table: o.traceTable(), shapes: []setShape{
+		{name: setTraced, key: types(nftables.TypeIFName)}, {name: setOthers, key: types(nftables.TypeEtherType)},
+	}}
 	for suffix, address := range map[string]nftables.SetDatatype{ipv4: nftables.TypeIPAddr, ipv6: nftables.TypeIP6Addr} {
 		key := types(nftables.TypeIFName, address, nftables.TypeInetProto, nftables.TypeInetService, nftables.TypeInetService)
 		l.shapes = append(l.shapes, setShape{name: setLogged + suffix, key: key, learned: mostKnown})
 	}
 	sent, received := o.verdictLog(netstate.LogSent, expr.MetaKeyIIFNAME), o.verdictLog(netstate.LogReceived, expr.MetaKeyOIFNAME)
-	sent.rate, received.rate = connectionsEach, connectionsEach
-	l.chains = append(firstPackets(sent, func(f family) match {
+	other := o.verdictLog(netstate.LogOther, sent.link)
+	sent.rate, received.rate, other.rate = connectionsEach, connectionsEach, connectionsEach
+	outbound := func(f family) match {
 		return f.conversation(sent.link, f.destination, offsetDestinationPort, offsetSourcePort)
-	}), firstPackets(received, func(f family) match {
+	}
+	l.chains = slices.Concat(firstPackets(sent, outbound), firstPackets(other, outbound), firstPackets(received, func(f family) match {
 		return f.conversation(received.link, f.source, offsetSourcePort, offsetDestinationPort)
-	})...)
+	}))
 	traced := func(v verdictLog) rule {
 		return static("a container whose connections are recorded", meta(v.link, register1), inSet(setTraced), jump(string(v.reason)))
 	}
 	priority := nftables.ChainPriorityRef(tracePriority)
 	l.chains = append(l.chains,
-		base("input", nftables.ChainHookInput, priority, nftables.ChainTypeFilter, traced(sent)),
+		base("input", nftables.ChainHookInput, priority, nftables.ChainTypeFilter, traced(sent),
+			static("a container whose port is not known yet", meta(expr.MetaKeyPROTOCOL, register1), inSet(setOthers),
+				meta(other.link, register1), notInSet(setTraced), jump(string(other.reason)))),
 		base("forward", nftables.ChainHookForward, priority, nftables.ChainTypeFilter, traced(sent), traced(received)),
 		base("output", nftables.ChainHookOutput, priority, nftables.ChainTypeFilter, traced(received)))
 	sent.addTo(&l)
 	received.addTo(&l)
+	other.addTo(&l)
 	return l
 }
 
@@ -124,7 +134,7 @@ func (f *Filter) trace(changes netstate.Changes) error {
 	case len(next.present) == 0 && next.table == nil:
 		return nil
 	case len(next.present) == 0:
-		last, _ := f.readCounters(next.sets) // the table must go, even without its count
+		last, _ := f.readCounters(maps.Values(next.sets)) // the table must go, even without its count
 		f.conn.DelTable(next.table)
 		next = traces{unlogged: next.unlogged + last.Unlogged}
 	case next.table == nil:
@@ -137,7 +147,10 @@ func (f *Filter) trace(changes netstate.Changes) error {
 	}
 	var err error
 	if next.table != nil {
-		err = replace(f.conn, next.sets[setTraced], f.traces.ports(), next.ports())
+		before, after := f.traces.elements(), next.elements()
+		for _, name := range []string{setTraced, setOthers} {
+			err = errors.Join(err, replace(f.conn, next.sets[name], before[name], after[name]))
+		}
 	}
 	if err = errors.Join(err, f.conn.Flush()); err == nil {
 		f.traces = next
@@ -145,10 +158,17 @@ func (f *Filter) trace(changes netstate.Changes) error {
 	return err
 }
 
-func (t traces) ports() elements {
-	out := make(elements)
+// elements returns those of each set, by its name.
+func (t traces) elements() map[string]elements {
+	out := map[string]elements{setTraced: {}, setOthers: {}}
 	for e := range t.present {
-		out.put(nil, linkName(e.intent.Link))
+		if e.intent.Link != netstate.OtherPorts {
+			out[setTraced].put(nil, linkName(e.intent.Link))
+			continue
+		}
+		for _, f := range families() {
+			out[setOthers].put(nil, binary.BigEndian.AppendUint16(nil, f.etherType()))
+		}
 	}
 	return out
 }

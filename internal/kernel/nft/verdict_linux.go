@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/fnv"
+	"iter"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -91,20 +93,25 @@ func updateSet(set string, timeout time.Duration, expressions ...expr.Any) match
 	return match{&expr.Dynset{SrcRegKey: register1, SetName: set, Operation: unix.NFT_DYNSET_OP_UPDATE, Timeout: timeout, Exprs: expressions}}
 }
 
-// Counters returns what the verdict logs of all tables have counted.
-func (f *Filter) Counters() (netstate.VerdictCounters, error) {
+// Counters returns what the verdict logs of all tables have counted, and those of the Ingress tables of these names.
+func (f *Filter) Counters(ingress ...string) (netstate.VerdictCounters, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	sets := maps.Clone(f.sets)
-	maps.Copy(sets, f.traces.sets)
-	out, err := f.readCounters(sets)
+	all := slices.AppendSeq(slices.Collect(maps.Values(f.sets)), maps.Values(f.traces.sets))
+	for _, name := range ingress {
+		for _, family := range []nftables.TableFamily{nftables.TableFamilyIPv4, nftables.TableFamilyIPv6} {
+			all = append(all, &nftables.Set{Table: &nftables.Table{Name: name, Family: family}, Name: setUnlogged + string(netstate.LogClientDrop)})
+		}
+	}
+	out, err := f.readCounters(slices.Values(all))
 	out.Unlogged += f.traces.unlogged
 	return out, errno.Wrap("nftables: read counters", err)
 }
 
-func (s socket) readCounters(sets map[string]*nftables.Set) (netstate.VerdictCounters, error) {
+func (s socket) readCounters(sets iter.Seq[*nftables.Set]) (netstate.VerdictCounters, error) {
 	out := netstate.VerdictCounters{Packets: make(map[netstate.PolicyVerdict]uint64)}
-	for name, set := range sets {
+	for set := range sets {
+		name := set.Name
 		reason, byPolicy := strings.CutPrefix(strings.TrimSuffix(name, routedSuffix), setCounted)
 		if !byPolicy && !strings.HasPrefix(name, setUnlogged) {
 			continue
