@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"net/netip"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/feature/outbound"
@@ -34,6 +35,9 @@ func (e opening) setOutbound() {
 		Dial: e.host.Container().Dial,
 		Exits: func(ctx context.Context, namespace string) (map[string]string, error) {
 			return survey.Exits(ctx, e.HostNamespace(), namespace)
+		},
+		Subnets: func(ctx context.Context, link string) ([]netip.Prefix, error) {
+			return survey.Subnets(ctx, e.HostNamespace(), link)
 		},
 	})
 }

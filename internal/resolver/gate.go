@@ -29,7 +29,12 @@ type Verdict struct {
 	Trusted bool
 	// Undecided, unless it is nil, makes the query wait. The gate is asked again when it is closed.
 	Undecided <-chan struct{}
+	// Lenient ends that wait after lenientWait, and forwards the query. Otherwise it fails when the client's time is over.
+	Lenient bool
 }
+
+// lenientWait leaves an upstream half of the 4 seconds that Docker's resolver waits.
+const lenientWait = 2 * time.Second
 
 // Resolved is a record of an answer: an address, or the target of a CNAME.
 type Resolved struct {
@@ -86,7 +91,7 @@ func (s *Server) gated(out []byte, q *query, upstreams []Upstream, stream bool) 
 		s.limited.Add(1)
 		return refusal(out, q, bitRA, dns.RcodeServerFailure, whyBusy()), nil
 	}
-	w := &waiter{undecided: v.Undecided, upstreams: upstreams, until: time.Now().Add(s.options.Forwarder.options.Wait)}
+	w := &waiter{verdict: v, upstreams: upstreams, until: time.Now().Add(s.options.Forwarder.options.Wait)}
 	w.query.copyFrom(q)
 	return nil, w
 }
@@ -119,9 +124,16 @@ func (s *Server) failedFor(a *answer) {
 
 // decide waits for the gate's verdict. It returns the answer, unless the waiter has a flight then or the server has ended.
 func (s *Server) decide(w *waiter, late <-chan time.Time) *answer {
-	q, v := &w.query, Verdict{Undecided: w.undecided}
+	q, v := &w.query, w.verdict
+	patience := time.After(lenientWait)
 	for v.Undecided != nil {
+		var lenient <-chan time.Time
+		if v.Lenient {
+			lenient = patience
+		}
 		select {
+		case <-lenient:
+			v = Verdict{}
 		case <-v.Undecided:
 			v = q.gate.Ask(q.text())
 		case <-late:

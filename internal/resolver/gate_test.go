@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/miekg/dns"
 
@@ -69,5 +70,24 @@ func TestProbe(t *testing.T) {
 		if err = errors.Join(err, conn.Close()); err != nil || gated != (gate != nil) {
 			t.Errorf("with gate %v: got %t, %v", gate, gated, err)
 		}
+	}
+}
+
+// silentGate never decides.
+type silentGate struct{ lateGate }
+
+func (*silentGate) Ask(string) resolver.Verdict {
+	return resolver.Verdict{Undecided: make(chan struct{}), Lenient: true}
+}
+
+func TestLenientGateForwardsInTheEnd(t *testing.T) {
+	t.Parallel()
+	upstream := outside(t, func(w dns.ResponseWriter, m *dns.Msg) { _ = w.WriteMsg(new(dns.Msg).SetReply(m)) })
+	s := serve(t, resolver.Options{
+		View: fixed(resolver.NewView(nil)), Forwarder: forwarder(t, resolver.ForwarderOptions{Wait: time.Minute}), Upstreams: through(upstream.upstream()),
+		Gate: func(netip.Addr) resolver.Gate { return new(silentGate) },
+	})
+	if reply := s.exchange(t, "udp", question("example.org", dns.TypeA)); reply.Rcode != dns.RcodeSuccess || upstream.udp.Load() == 0 {
+		t.Errorf("%d queries to the upstream: %v", upstream.udp.Load(), reply)
 	}
 }

@@ -253,7 +253,7 @@ func (s *Server) outside(out []byte, q *query, upstreams []Upstream, stream bool
 // waiter is a query that waits for an answer.
 type waiter struct {
 	flight    *flight // nil while the query's gate is undecided
-	undecided <-chan struct{}
+	verdict   Verdict
 	query     query
 	upstreams []Upstream
 	until     time.Time // then the client gets the error that there is no answer yet

@@ -90,8 +90,8 @@ func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, mem
 		return r.inspect(ctx, cmp.Or(sb.Runtime.ID, sb.ContainerID))
 	}
 	// Any network counts, because the container may be about to join more.
-	restricted := slices.ContainsFunc(f.Engine.View().Networks(), func(n *cnm.Network) bool { return len(n.Policies) > 0 })
-	if restricted && joined(members[0]) && !absent(r) {
+	urgent := f.recording() || slices.ContainsFunc(f.Engine.View().Networks(), func(n *cnm.Network) bool { return len(n.Policies) > 0 })
+	if urgent && joined(members[0]) && !absent(r) {
 		starting, started := context.WithCancel(ctx)
 		var group sync.WaitGroup
 		group.Go(func() { f.awaitGateway(starting, sb) })
@@ -103,7 +103,7 @@ func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, mem
 		return container{}, err
 	}
 	var labels map[string]string
-	if restricted { // so that policies allow the container's first connections
+	if urgent { // so that policies allow the container's first connections, and its flows have labels even if it ends at once
 		if labels, err = r.labelsOf(ctx, name); err != nil {
 			return container{}, err
 		}
@@ -122,6 +122,9 @@ func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, mem
 	}
 	return r.inspect(ctx, name)
 }
+
+// recording reports whether the connections of any containers are being recorded.
+func (f *follower) recording() bool { return f.Engine.Inside().Flows.Recording() }
 
 // joined reports whether a Docker container's endpoint is on a network of the daemon. On its own networks, Docker resolves names.
 func joined(ep *cnm.Endpoint) bool { return ep.Labels[server.LabelNetwork] != "" }

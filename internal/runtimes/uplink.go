@@ -101,19 +101,19 @@ func (f *follower) uplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Uplink,
 }
 
 // awaitGateway records the gateway port as soon as a starting container has it, so that policies cover its published ports before
-// Docker answers. Egress policies drop the container's packets until then, and need its addresses for DNS.
+// Docker answers. Egress policies drop the container's packets until then, and need its addresses for DNS, as recordings do.
 func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
-	egress, patience := slices.ContainsFunc(f.Engine.View().Networks(), (*cnm.Network).HasEgress), time.Duration(10)
-	if egress {
+	addressed, patience := f.recording() || slices.ContainsFunc(f.Engine.View().Networks(), (*cnm.Network).HasEgress), time.Duration(10)
+	if addressed {
 		patience = 200
 	}
 	for began := time.Now(); ctx.Err() == nil; sleep(ctx, gatewayPoll+time.Since(began)/patience) {
 		uplink, err := f.uplink(ctx, sb)
-		if err != nil || uplink.Gateway == "" || egress && !uplink.IPv4.IsValid() {
+		if err != nil || uplink.Gateway == "" || addressed && !uplink.IPv4.IsValid() {
 			continue
 		}
 		err = f.Engine.Inside().EditContainer(context.WithoutCancel(ctx), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
-			if sb.Runtime.Uplink.Gateway = uplink.Gateway; egress {
+			if sb.Runtime.Uplink.Gateway = uplink.Gateway; addressed {
 				sb.Runtime.Uplink = uplink
 			}
 		})

@@ -22,33 +22,43 @@ func TestFlowsOfRuntimes(t *testing.T) {
 		must(err)
 		return said
 	}
-	// Each container connects four times, because Docker's gateway link is not traced in its first moments.
-	fetch := func(name string, want bool) {
+	// A container connects once, as soon as it runs, and ends.
+	fetch := func(label, name string, want bool) {
 		t.Helper()
 		for _, h := range l.hosts {
 			said, err := h.engine(fmt.Sprintf(`{ $engine network inspect app || $engine network create %s app; } >/dev/null
-				$engine run --rm --name builder%d --network app --label app=build --cgroup-parent /%s/%s -v /usr:/usr:ro -v /usr/lib:/lib:ro -v /usr/lib64:/lib64:ro \
-					busybox /usr/bin/curl -sS -m 30 --rate 1/s -H 'Connection: close' "http://%s:8080/file?[1-4]" 2>&1 || true`,
-				h.networkFlags("app"), h.number, l.cgroup(), h, name))
+				$engine run --rm --name %s%d --network app --label app=%[2]s --cgroup-parent /%[4]s/%s -v /usr:/usr:ro -v /usr/lib:/lib:ro -v /usr/lib64:/lib64:ro \
+					busybox /usr/bin/curl -sS -m 8 http://%s:8080/file 2>&1 || true`,
+				h.networkFlags("app"), label, h.number, l.cgroup(), h, name))
 			if must(err); strings.Contains(said, "hello") != want {
 				t.Errorf("%s fetches from %s: %s; want that it is reached: %v", h, name, said, want)
 			}
 		}
 	}
-	dnet(l.host(1), "flows record --for app=build")
-	fetch("files.example.org", true)
+	dnet(l.host(1), "flows record")
+	fetch("build", "files.example.org", true)
+	fetch("bare", "198.51.100.1", true)
 	t.Log(dnet(l.host(1), "policy suggest --for app=build | tee /var/lib/build.yaml"))
 	dnet(l.host(1), "apply -f /var/lib/build.yaml")
 	_, err = l.host(2).engine(fmt.Sprintf("timeout 60 sh -c 'until %s/dnet policy inspect build-egress.app; do sleep 0.1; done'", l.host(2).programs()))
 	must(err)
-	fetch("files.example.org", true)
-	fetch("other.example.net", false)
-	listed := dnet(l.host(1), "flows --for app=build")
+	fetch("build", "files.example.org", true)
+	fetch("build", "other.example.net", false)
+	fetch("build", "198.51.100.1", false)
+	dnet(l.host(1), "policy create watch.app --egress --audit --for app=watch --allow files.example.org:8080")
+	fetch("watch", "files.example.org", true)
+	fetch("watch", "other.example.net", true)
+	listed := ""
+	for _, label := range []string{"build", "bare", "watch"} {
+		listed += dnet(l.host(1), "flows --for app="+label) + "\n"
+	}
 	for _, h := range l.hosts {
 		for _, want := range []string{
-			"files.example.org:8080  allowed  (", "files.example.org:8080  allowed by build-egress.app", "other.example.net (DNS lookup)  dropped by build-egress.app",
+			"build%d -> files.example.org:8080  allowed\n", "bare%d -> 198.51.100.1:8080  allowed\n",
+			"build%d -> files.example.org:8080  allowed by build-egress.app", "build%d -> other.example.net (DNS lookup)  dropped by build-egress.app",
+			"watch%d -> files.example.org:8080  allowed by watch.app", "watch%d -> other.example.net (DNS lookup)  audited by watch.app",
 		} {
-			if want = fmt.Sprintf("builder%d -> %s", h.number, want); !strings.Contains(listed, want) {
+			if want = fmt.Sprintf(want, h.number); !strings.Contains(listed, want) {
 				t.Errorf("want %q", want)
 			}
 		}

@@ -59,6 +59,7 @@ type Feature struct {
 	directory *directory
 	table     table
 	repeats   repeats
+	unclaimed unclaimed
 	// lost counts packets that the kernel could not deliver.
 	lost uint64
 	// denied counts the verdicts that the kernel does not.
@@ -131,9 +132,13 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, err er
 		if !selects(f.appliedTo(id), v, id) {
 			continue
 		}
-		ports, err := f.ports(v, v.Sandbox(id))
+		sb := v.Sandbox(id)
+		ports, err := f.ports(v, sb)
 		if err != nil {
 			return nil, err
+		}
+		if outbound.AwaitsGateway(v, sb) {
+			ports = append(ports, port{sb.Owner(), netstate.OtherPorts})
 		}
 		for _, p := range ports {
 			out = append(out, netstate.Part{Owner: p.owner, Intents: []netstate.Intent{{Kind: netstate.Trace, Link: p.link}}})
@@ -185,6 +190,9 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if f.directory != nil {
 		f.directory.update(v, ids)
 	}
+	if len(f.unclaimed) > 0 {
+		c.Later(func(context.Context) { f.claim() }) // when the egress feature has followed too
+	}
 }
 
 func hasPolicies(n *cnm.Network) bool { return n != nil && len(n.Policies) > 0 }
@@ -223,9 +231,9 @@ func (f *Feature) setDirectory(wanted bool) {
 	defer f.mu.Unlock()
 	switch {
 	case !wanted:
-		f.directory, f.repeats = nil, nil
+		f.directory, f.repeats, f.unclaimed = nil, nil, nil
 		clear(f.denied)
 	case f.directory == nil:
-		f.directory, f.repeats = newDirectory(f), make(repeats)
+		f.directory, f.repeats, f.unclaimed = newDirectory(f), make(repeats), make(unclaimed)
 	}
 }

@@ -45,7 +45,11 @@ func (f *Feature) deliver(packets []netstate.LoggedPacket, lost uint64) {
 	f.lost += lost
 	now := time.Now()
 	for _, p := range packets {
-		if f.directory != nil {
+		switch {
+		case f.directory == nil:
+		case p.Reason == netstate.LogOther:
+			f.observeOther(p, now)
+		default:
 			f.observe(p, now)
 		}
 	}

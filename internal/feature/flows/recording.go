@@ -46,7 +46,10 @@ func selects(recordings []Recording, v *cnm.View, sandboxID string) bool {
 	if sb == nil {
 		return false
 	}
-	c := containerOf(v, sb)
+	return covers(recordings, containerOf(v, sb))
+}
+
+func covers(recordings []Recording, c *Container) bool {
 	return len(c.memberships) > 0 && slices.ContainsFunc(recordings, func(r Recording) bool { return r.has(c) || c.pending() && (!r.Shared || c.shared) })
 }
 

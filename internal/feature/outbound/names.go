@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
@@ -23,6 +24,10 @@ type moment struct {
 	clients func() map[netip.Addr]string
 	// subnets returns those of all networks.
 	subnets func() []netip.Prefix
+	// starting returns the sandboxes that AwaitsGateway is true for.
+	starting func() []*cnm.Sandbox
+	// gateway has the subnets of Docker's gateway bridge, once they were needed and found.
+	gateway atomic.Pointer[[]netip.Prefix]
 }
 
 func (f *Feature) newMoment() *moment {
@@ -30,6 +35,10 @@ func (f *Feature) newMoment() *moment {
 		over:    make(chan struct{}),
 		used:    sync.OnceValue(func() bool { return slices.ContainsFunc(f.View().Networks(), (*cnm.Network).HasEgress) }),
 		clients: sync.OnceValue(func() map[netip.Addr]string { return clientsOf(f.View()) }),
+		starting: sync.OnceValue(func() []*cnm.Sandbox {
+			v := f.View()
+			return slices.DeleteFunc(v.Sandboxes(), func(sb *cnm.Sandbox) bool { return !AwaitsGateway(v, sb) })
+		}),
 		subnets: sync.OnceValue(func() (out []netip.Prefix) {
 			for _, n := range f.View().Networks() {
 				for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
@@ -105,6 +114,8 @@ type rules struct {
 	// indexes are those of the policies in force, and links the container's bridge ports.
 	indexes []*index
 	links   []string
+	// unlabelled is the sandbox as long as its labels may yet bring an audit; otherwise nil.
+	unlabelled *cnm.Sandbox
 }
 
 func (r *rules) ports(name string) (out []cnm.PolicyPorts) {
@@ -128,6 +139,9 @@ func (c *container) rules() *rules {
 	r := &rules{moment: m, Confinement: cnm.EgressOf(v, sb)}
 	for _, p := range inForce(r.Confinement) {
 		r.indexes = append(r.indexes, c.f.indexOf(p.Egress))
+	}
+	if sb != nil && awaitsLabels(v, sb) && mayBeAudited(v, sb) {
+		r.unlabelled = sb
 	}
 	if r.Selected() {
 		ports, _, err := c.f.ports(v, sb)
@@ -184,7 +198,7 @@ func (f *Feature) Gate(sandboxID string) resolver.Gate {
 	if !observed && !f.now.Load().used() {
 		return nil
 	}
-	if c := f.container(sandboxID); c != nil && (observed || c.rules().Selected()) {
+	if c := f.container(sandboxID); c != nil && (observed || c.rules().Selected() || c.rules().unlabelled != nil) {
 		return c
 	}
 	return nil
@@ -192,8 +206,15 @@ func (f *Feature) Gate(sandboxID string) resolver.Gate {
 
 // GateAt is Gate for a client of the DNS server on the host.
 func (f *Feature) GateAt(client netip.Addr) resolver.Gate {
-	if m := f.now.Load(); m.used() || f.recorder() != nil {
-		return f.Gate(m.clients()[client.Unmap()])
+	m := f.now.Load()
+	if !m.used() && f.recorder() == nil {
+		return nil
+	}
+	if id, known := m.clients()[client.Unmap()]; known {
+		return f.Gate(id)
+	}
+	if f.expects(m) && f.onGateway(m, client.Unmap()) {
+		return newcomer{f, client.Unmap()}
 	}
 	return nil
 }
@@ -215,6 +236,8 @@ func (f *Feature) container(id string) *container {
 func (c *container) Ask(name string) resolver.Verdict {
 	r := c.rules()
 	switch {
+	case !r.Selected() && r.unlabelled != nil && isNew(r.unlabelled):
+		return resolver.Verdict{Undecided: r.over, Lenient: true}
 	case !r.Selected():
 		return resolver.Verdict{}
 	case r.resolves(name) || r.resolves(c.originOf(name)):

@@ -40,6 +40,8 @@ type Options struct {
 	Sandbox func(*cnm.View, *cnm.Sandbox) ([]netstate.Part, error)
 	// Exits returns the interfaces that lead out of a namespace, each with its port of a host bridge if it has one.
 	Exits func(ctx context.Context, namespace string) (map[string]string, error)
+	// Subnets returns those of a link of the host.
+	Subnets func(ctx context.Context, link string) ([]netip.Prefix, error)
 	// Dial connects from a namespace.
 	Dial     func(ctx context.Context, namespace, network, address string) (net.Conn, error)
 	Firewall Firewall

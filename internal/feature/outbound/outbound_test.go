@@ -163,3 +163,56 @@ func TestStartingContainer(t *testing.T) {
 		t.Error("the hold outlasts the search for the gateway port")
 	}
 }
+
+// starting adds a Docker container that has no labels and no gateway link yet, on a network whose policy audits.
+func starting(t *testing.T, f *Feature, records *cnm.Records) *cnm.Sandbox {
+	p := policy(t, "example.org")
+	p.Egress.Audit, p.To = true, map[string]string{"app": "build"}
+	sb := &cnm.Sandbox{ID: "d", Created: time.Now(), Namespace: cnm.Namespace{Kind: cnm.Handover}}
+	ep := &cnm.Endpoint{ID: "de", NetworkID: "audited", SandboxID: sb.ID, SeeksGateway: true, Labels: map[string]string{cnm.LabelRuntimeLabels: cnm.LabelsPending}}
+	commit(t, f, records, &cnm.Change{
+		Networks:  []cnm.Pair[cnm.Network]{{Is: &cnm.Network{ID: "audited", Policies: []cnm.Policy{p}}}},
+		Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: ep}}, Sandboxes: []cnm.Pair[cnm.Sandbox]{{Is: sb}},
+	})
+	return sb
+}
+
+func commit(t *testing.T, f *Feature, records *cnm.Records, c *cnm.Change) {
+	records.Put(c)
+	f.Follow(t.Context(), records.View(), c)
+}
+
+func TestQueryWaitsForStartingContainer(t *testing.T) {
+	f, wall, records := newFeature(t, "example.org")
+	f.Subnets = func(context.Context, string) ([]netip.Prefix, error) {
+		return []netip.Prefix{netip.MustParsePrefix("172.18.0.0/16")}, nil
+	}
+	client, public := netip.MustParseAddr("172.18.0.2"), netip.MustParseAddr("192.0.2.1")
+	if f.GateAt(client) != nil {
+		t.Error("a query waits although no container starts")
+	}
+	sb := starting(t, f, records)
+	if f.GateAt(netip.MustParseAddr("172.17.0.2")) != nil {
+		t.Error("a client on another bridge waits")
+	}
+	gate := f.GateAt(client)
+	for _, learn := range []func(*cnm.Runtime){
+		func(r *cnm.Runtime) { r.Uplink = cnm.Uplink{Gateway: "veth2", IPv4: client} },
+		func(r *cnm.Runtime) { r.Name, r.Labels = "builder", map[string]string{"app": "build"} },
+	} {
+		verdict, next := gate.Ask("example.org"), *sb
+		if verdict.Undecided == nil || !verdict.Lenient {
+			t.Fatalf("with %+v: %+v", sb.Runtime, verdict)
+		}
+		learn(&next.Runtime)
+		commit(t, f, records, &cnm.Change{Sandboxes: []cnm.Pair[cnm.Sandbox]{{Was: sb, Is: &next}}})
+		sb = &next
+		<-verdict.Undecided
+	}
+	if verdict := gate.Ask("example.org"); verdict != (resolver.Verdict{}) {
+		t.Errorf("when all is known: %+v", verdict)
+	}
+	if err := gate.Answered("example.org", []resolver.Resolved{{Address: public}}); err != nil || wall.lives[public] == 0 {
+		t.Errorf("the answer opens its address for %s, error %v", wall.lives[public], err)
+	}
+}

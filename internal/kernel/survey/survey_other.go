@@ -40,3 +40,6 @@ func Bridged(context.Context, string, string) ([]BridgedLink, error) { return ni
 
 // Exits returns Unsupported.
 func Exits(context.Context, string, string) (map[string]string, error) { return nil, errUnsupported }
+
+// Subnets returns Unsupported.
+func Subnets(context.Context, string, string) ([]netip.Prefix, error) { return nil, errUnsupported }

@@ -107,3 +107,21 @@ func Exits(ctx context.Context, host, container string) (map[string]string, erro
 	})
 	return out, cnm.Wrap("inspect the host's bridges", err)
 }
+
+// Subnets returns those of a link's addresses.
+func Subnets(ctx context.Context, namespace, name string) (out []netip.Prefix, err error) {
+	err = withConn(namespace, func(conn *rtnl.Conn) error {
+		var link rtnl.Link
+		if err := conn.Execute(ctx, rtnl.GetLink(name, &link)); err != nil {
+			return err
+		}
+		addresses, err := conn.Addrs(ctx)
+		for _, a := range addresses {
+			if a.Link == link.Index {
+				out = append(out, a.Prefix.Masked())
+			}
+		}
+		return err
+	})
+	return out, cnm.Wrap("inspect link "+name, err)
+}

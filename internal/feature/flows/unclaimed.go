@@ -1,0 +1,90 @@
+package flows
+
+import (
+	"maps"
+	"time"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Docker adds a container's gateway link without telling the plugin, so the container can connect before the daemon has found the link.
+// Meanwhile all other ports are traced too, and their packets are kept until a container turns out to have the port.
+
+const (
+	// mostUnclaimed bounds the ports, and the packets of each.
+	mostUnclaimed = 256
+	// unclaimedTime is how long the packets of a port are kept at least.
+	unclaimedTime = 30 * time.Second
+)
+
+// unclaimed has packets by the unknown port that they came from.
+type unclaimed map[string]*backlog
+
+type backlog struct {
+	since   time.Time
+	packets []netstate.LoggedPacket
+	// lost counts those for which there was no room.
+	lost uint64
+}
+
+func (u unclaimed) add(p netstate.LoggedPacket, now time.Time) {
+	b := u[p.In]
+	if b == nil {
+		if u.expire(now); len(u) >= mostUnclaimed {
+			return
+		}
+		b = &backlog{since: now}
+		u[p.In] = b
+	}
+	if len(b.packets) < mostUnclaimed {
+		b.packets = append(b.packets, p)
+	} else {
+		b.lost++
+	}
+}
+
+func (u unclaimed) expire(now time.Time) {
+	maps.DeleteFunc(u, func(_ string, b *backlog) bool { return now.Sub(b.since) > unclaimedTime })
+}
+
+// observeOther takes a packet of a port that was not traced itself. The caller holds mu.
+func (f *Feature) observeOther(p netstate.LoggedPacket, now time.Time) {
+	at, known := f.directory.byLink[p.In]
+	if !known {
+		f.unclaimed.add(p, now)
+		return
+	}
+	if !at.gateway || !covers(f.current(), at.Container) {
+		return
+	}
+	// The port had no egress rules yet. Where they are enforced, the hold has dropped the packet and the container sends it again.
+	switch verdict := f.Egress.Judge(at.sandboxID, p.Protocol, p.To); {
+	case verdict.Allowed:
+		p.Reason = netstate.LogSent
+	case verdict.Audit:
+		p.Reason = netstate.LogEgressAudit
+	default:
+		return
+	}
+	f.observe(p, now)
+}
+
+// claim observes the kept packets of the ports that are known now.
+func (f *Feature) claim() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	now := time.Now()
+	for link, b := range f.unclaimed {
+		at, known := f.directory.byLink[link]
+		if !known {
+			continue
+		}
+		if delete(f.unclaimed, link); covers(f.current(), at.Container) {
+			f.lost += b.lost
+		}
+		for _, p := range b.packets {
+			f.observeOther(p, now)
+		}
+	}
+	f.unclaimed.expire(now)
+}
