@@ -80,6 +80,7 @@ func TestStoreAway(t *testing.T) {
 	web := fixture.Must[libnetwork.Network](t)(a.NewNetwork("macvlan", "web", "", fixture.GlobalOption("192.0.2.0/24")...))
 	sbA, epA := fixture.Place(t, a, web, "first")
 	sbB, epB := fixture.Place(t, b, h.Network(b, "web"), "second")
+	fixture.AwaitSpare(t, b)
 	h.Etcd.Kill()
 	b.Stop()
 	b = h.Open(1)

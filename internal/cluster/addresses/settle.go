@@ -21,7 +21,7 @@ func (k *Keeper) settle(ctx context.Context) error {
 	}
 	var errs []error
 	pending := false
-	for _, step := range []func(context.Context) error{k.verify, k.settleClaims, k.liftFences, k.stock, k.save} {
+	for _, step := range []func(context.Context) error{k.verify, k.settleClaims, k.liftFences, k.stock} {
 		if err := step(ctx); errors.Is(err, core.ErrPending) || k.Table.Away() {
 			pending = true
 		} else {
@@ -31,7 +31,8 @@ func (k *Keeper) settle(ctx context.Context) error {
 			break
 		}
 	}
-	if err := errors.Join(errs...); err != nil || !pending {
+	// What was claimed just before an outage must outlast a restart during it.
+	if err := errors.Join(append(errs, k.save(ctx))...); err != nil || !pending {
 		return err
 	}
 	return core.ErrPending
