@@ -6,7 +6,7 @@ import "net/netip"
 // process that added it.
 const Trace IntentKind = "trace"
 
-// OtherPorts, as the Link of a Trace, stands for all ports without one. Only what they send to the host or through it is logged.
+// OtherPorts is the Link of a Trace of all ports that have none. Only what they send to the host or through it is logged.
 const OtherPorts = "*"
 
 // LogReason says why the firewall logged a packet. It is the log prefix in the kernel.
