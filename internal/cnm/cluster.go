@@ -53,6 +53,10 @@ type Elsewhere struct {
 type Forwarding struct {
 	NetworkID string
 	Endpoints map[string]*Remote
+	// Altered are the ids of the endpoints whose entries may differ from those of the record before.
+	Altered []string
+	// Hosts are the tunnel addresses of the endpoints.
+	Hosts map[netip.Addr]bool
 	// Admitted are the tunnel addresses that frames are accepted from, with the time since when a host has had no endpoint; zero while
 	// it has one.
 	Admitted map[netip.Addr]time.Time

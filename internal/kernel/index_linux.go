@@ -1,6 +1,8 @@
 package kernel
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -107,15 +109,18 @@ type foreign struct{ addrs, neighbors map[onLink]bool }
 // foreign returns the foreign objects that matter to a run: addresses on links that are
 // not ours, and neighbours that are to be removed.
 func (a *application) foreign(run netstate.Changes) (out foreign, err error) {
-	var addrs, neighbors bool
+	var addrs bool
+	var neighbors []onLink
 	for _, c := range run {
 		link, known := a.known[a.key(netstate.LinkOf(c.Object))]
 		_, ours := a.h.owner(link)
-		switch c.Object.(type) {
+		switch o := c.Object.(type) {
 		case netstate.Addr:
 			addrs = addrs || known && !ours
 		case netstate.Neighbor:
-			neighbors = neighbors || known && c.Verb == netstate.Remove
+			if known && c.Verb == netstate.Remove {
+				neighbors = append(neighbors, neighborOn(link.Index, o.IP))
+			}
 		}
 	}
 	if addrs {
@@ -123,8 +128,8 @@ func (a *application) foreign(run netstate.Changes) (out foreign, err error) {
 			return out, err
 		}
 	}
-	if neighbors {
-		out.neighbors, err = a.foreignNeighbors()
+	if len(neighbors) > 0 {
+		out.neighbors, err = a.foreignNeighbors(neighbors)
 	}
 	return out, err
 }
@@ -149,16 +154,19 @@ func (a *application) foreignAddrs() (map[onLink]bool, error) {
 	return out, nil
 }
 
-func (a *application) foreignNeighbors() (map[onLink]bool, error) {
-	rows, err := a.space.conn.Neighbors(a.ctx)
-	if err != nil {
+// foreignNeighbors asks for each entry: a dump would take longer with every container of other hosts.
+func (a *application) foreignNeighbors(among []onLink) (map[onLink]bool, error) {
+	rows, requests := make([]rtnl.Neighbor, len(among)), make([]rtnl.Request, len(among))
+	for i, at := range among {
+		requests[i] = rtnl.GetNeighbor(at.link, at.prefix.Addr(), &rows[i])
+	}
+	refusals, err := a.space.conn.ExecuteAll(a.ctx, requests...)
+	if err = cmp.Or(err, errors.Join(slices.DeleteFunc(refusals, gone)...)); err != nil {
 		return nil, err
 	}
 	out := make(map[onLink]bool)
-	for _, row := range rows {
-		if row.Protocol != rtnl.Protocol {
-			out[neighborOn(row.Link, row.IP)] = true
-		}
+	for i, row := range rows {
+		out[among[i]] = row.IP.IsValid() && row.Protocol != rtnl.Protocol
 	}
 	return out, nil
 }

@@ -38,9 +38,9 @@ func (k known) advances(before known) bool {
 func (t *Table) Applying(networkID string) (applied func(policies int)) {
 	newest := make(known)
 	t.mu.Lock()
-	for _, p := range t.places[networkID] {
-		if p.Node != t.Node && !p.MAC.IsZero() {
-			newest[p.Node] = max(newest[p.Node], p.Published)
+	for _, p := range t.sides[side{networkID, false}] {
+		if last, seen := newest[p.Node]; (!seen || p.Published > last) && p.Node != t.Node && !p.MAC.IsZero() {
+			newest[p.Node] = p.Published
 		}
 	}
 	for key, count := range t.released {

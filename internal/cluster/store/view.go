@@ -29,6 +29,8 @@ const (
 type view struct {
 	// places are by the ids of their networks and their own; nil until they were read, from the store or from disk.
 	places map[string]map[string]*cluster.Place
+	// sides are the same, with this host's apart. A copy of one is cheaper than a filter.
+	sides map[side]map[string]*cluster.Place
 	// holders are the same by address. Two have one address while it moves.
 	holders map[located][]*cluster.Place
 	// containers counts those with a MAC address, by the ids of their networks and hosts.
@@ -57,7 +59,7 @@ func newView() view {
 	return view{
 		holders: make(map[located][]*cluster.Place), released: make(map[string]int64), savedReleased: make(map[string]int64),
 		dirty: make(map[string][]byte), onDisk: make(map[string]bool), containers: make(map[string]map[string]int),
-		backends: make(map[string]int), ofFirstVersion: make(map[string]int),
+		backends: make(map[string]int), ofFirstVersion: make(map[string]int), sides: make(map[side]map[string]*cluster.Place),
 	}
 }
 
@@ -98,17 +100,20 @@ func (t *Table) placesOf(networkID string, own bool) map[string]*cluster.Place {
 	if t.places == nil {
 		return nil
 	}
-	size := t.containers[networkID][t.Node]
-	if !own {
-		size = len(t.places[networkID]) - size
+	if some := t.sides[side{networkID, own}]; some != nil {
+		return maps.Clone(some)
 	}
-	out := make(map[string]*cluster.Place, size)
-	for id, p := range t.places[networkID] {
-		if (p.Node == t.Node && !p.HandedOver) == own { // a service that was handed over has no record here yet
-			out[id] = p
-		}
-	}
-	return out
+	return make(map[string]*cluster.Place)
+}
+
+// side is this host's part of a network, or that of all others.
+type side struct {
+	networkID string
+	own       bool
+}
+
+func (t *Table) sideOf(networkID string, p *cluster.Place) side {
+	return side{networkID, p.Node == t.Node && !p.HandedOver} // a service that was handed over has no record here yet
 }
 
 // Holder returns the endpoint that has an address, on any host; nil if none is known.
@@ -272,29 +277,37 @@ func (t *Table) HasBackends(node string) bool {
 	return t.backends[node] > 0
 }
 
-func (v *view) setPlace(networkID, id string, p *cluster.Place) {
-	v.tally(networkID, p, 1)
-	v.tally(networkID, v.places[networkID][id], -1)
-	if was := v.places[networkID][id]; was != nil {
+func (t *Table) setPlace(networkID, id string, p *cluster.Place) {
+	t.tally(networkID, p, 1)
+	t.tally(networkID, t.places[networkID][id], -1)
+	if was := t.places[networkID][id]; was != nil {
+		of := t.sideOf(networkID, was)
+		if delete(t.sides[of], id); len(t.sides[of]) == 0 {
+			delete(t.sides, of)
+		}
 		for _, address := range was.Addresses {
 			at := located{networkID, address}
-			if v.holders[at] = slices.DeleteFunc(v.holders[at], func(q *cluster.Place) bool { return q == was }); len(v.holders[at]) == 0 {
-				delete(v.holders, at)
+			if t.holders[at] = slices.DeleteFunc(t.holders[at], func(q *cluster.Place) bool { return q == was }); len(t.holders[at]) == 0 {
+				delete(t.holders, at)
 			}
 		}
 	}
 	if p == nil {
-		if delete(v.places[networkID], id); len(v.places[networkID]) == 0 {
-			delete(v.places, networkID)
+		if delete(t.places[networkID], id); len(t.places[networkID]) == 0 {
+			delete(t.places, networkID)
 		}
 		return
 	}
-	if v.places[networkID] == nil {
-		v.places[networkID] = make(map[string]*cluster.Place)
+	if t.places[networkID] == nil {
+		t.places[networkID] = make(map[string]*cluster.Place)
 	}
-	v.places[networkID][id] = p
+	of := t.sideOf(networkID, p)
+	if t.sides[of] == nil {
+		t.sides[of] = make(map[string]*cluster.Place)
+	}
+	t.places[networkID][id], t.sides[of][id] = p, p
 	for _, address := range p.Addresses {
-		v.holders[located{networkID, address}] = append(v.holders[located{networkID, address}], p)
+		t.holders[located{networkID, address}] = append(t.holders[located{networkID, address}], p)
 	}
 }
 

@@ -199,8 +199,8 @@ func (f *Feature) connect(ctx context.Context, id string) error {
 	if err != nil || reached == nil {
 		return err
 	}
-	for _, p := range reachable(f.Core.View().Elsewhere(id)) {
-		if p.Host.IsValid() && !reached[p.Host] {
+	for host := range cmp.Or(f.Core.View().Forwarding(id), &cnm.Forwarding{}).Hosts {
+		if !reached[host] {
 			return errUnknown // its record comes
 		}
 	}
@@ -233,6 +233,9 @@ func (f *Feature) refresh(ctx context.Context, id string) (err error) {
 	pair, now := cnm.Pair[cnm.Forwarding]{}, time.Now()
 	edit := func(v *cnm.View, c *cnm.Change) bool {
 		pair = cnm.Pair[cnm.Forwarding]{Was: v.Forwarding(id), Is: next(v, id, now)}
+		if pair.Was != nil && pair.Is != nil {
+			pair.Is.Altered = altered(pair.Was.Endpoints, pair.Is.Endpoints)
+		}
 		c.Forwarding = append(c.Forwarding, pair)
 		return pair.Is != nil
 	}

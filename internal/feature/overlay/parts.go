@@ -36,7 +36,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 		default:
 			endpoints := forwarding.Endpoints
 			if p, only := changes[id]; only {
-				endpoints = affected(endpoints, p.Was.Endpoints, p.Is.Endpoints)
+				endpoints = pick(endpoints, p.Is.Altered)
 			}
 			part, err := f.entries(n, forwarding, endpoints)
 			if err != nil {
@@ -48,15 +48,13 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 	return out, nil
 }
 
-// affected returns those of the endpoints whose entries may differ between was and is. The others are left out of both sides of the
+// altered returns the ids of the endpoints whose entries may differ between was and is. The others are left out of both sides of the
 // difference, which would otherwise take long in a large network. While an address moves, two endpoints compete for one entry: then
 // all are returned.
-func affected(endpoints, was, is map[string]*cnm.Remote) map[string]*cnm.Remote {
-	out, macs, addresses := make(map[string]*cnm.Remote), make(map[netstate.MAC]bool), make(map[netip.Addr]bool)
+func altered(was, is map[string]*cnm.Remote) (ids []string) {
+	macs, addresses := make(map[netstate.MAC]bool), make(map[netip.Addr]bool)
 	note := func(id string, p *cnm.Remote) {
-		if macs[p.MAC] = true; endpoints[id] != nil {
-			out[id] = endpoints[id]
-		}
+		ids, macs[p.MAC] = append(ids, id), true
 		for _, address := range p.Addresses {
 			addresses[address] = true
 		}
@@ -69,16 +67,29 @@ func affected(endpoints, was, is map[string]*cnm.Remote) map[string]*cnm.Remote 
 			note(id, p)
 		}
 	}
-	if len(kept) < len(was) {
-		for id, p := range was {
-			if is[id] != p {
-				note(id, p)
-			}
+	left := len(was) - len(kept)
+	for id, p := range was {
+		if left == 0 {
+			break
+		}
+		if is[id] != p {
+			note(id, p)
+			left--
 		}
 	}
-	for _, p := range kept {
-		if macs[p.MAC] || slices.ContainsFunc(p.Addresses, func(a netip.Addr) bool { return addresses[a] }) {
-			return endpoints
+	if len(ids) > 0 && slices.ContainsFunc(kept, func(p *cnm.Remote) bool {
+		return macs[p.MAC] || slices.ContainsFunc(p.Addresses, func(a netip.Addr) bool { return addresses[a] })
+	}) {
+		return slices.AppendSeq(ids, maps.Keys(is))
+	}
+	return ids
+}
+
+func pick(endpoints map[string]*cnm.Remote, ids []string) map[string]*cnm.Remote {
+	out := make(map[string]*cnm.Remote, len(ids))
+	for _, id := range ids {
+		if p := endpoints[id]; p != nil {
+			out[id] = p
 		}
 	}
 	return out
@@ -100,11 +111,7 @@ func (f *Feature) entries(n *cnm.Network, forwarding *cnm.Forwarding, endpoints 
 		}
 	}
 	if plan.Multicast {
-		hosts := make(map[netip.Addr]bool)
-		for _, p := range forwarding.Endpoints {
-			hosts[p.Host] = true
-		}
-		for host := range hosts {
+		for host := range forwarding.Hosts {
 			part.Forwards = append(part.Forwards, netstate.Forward{Link: tunnel, Host: host})
 		}
 	}
@@ -133,14 +140,19 @@ func tunnelOf(parts []netstate.Part) (tunnel, bridge string) {
 	return "", ""
 }
 
-// reachable returns the containers of other hosts, but for those of hosts that are cut off. The caller must not change the map.
-func reachable(there *cnm.Elsewhere) map[string]*cnm.Remote {
+// reachable returns the containers of other hosts with their tunnel addresses, but for those of hosts that are cut off. The caller must
+// not change the containers' map.
+func reachable(there *cnm.Elsewhere) (out map[string]*cnm.Remote, hosts map[netip.Addr]bool) {
 	if there == nil {
-		return nil
+		return nil, nil
 	}
-	out, shared := there.Endpoints, true // records never change
+	out, hosts = there.Endpoints, make(map[netip.Addr]bool)
+	shared := true // records never change
 	for id, p := range there.Endpoints {
 		if p.Host.IsValid() && !p.MAC.IsZero() && !there.Fenced[p.Node] {
+			if !hosts[p.Host] {
+				hosts[p.Host] = true
+			}
 			continue
 		}
 		if shared {
@@ -148,19 +160,20 @@ func reachable(there *cnm.Elsewhere) map[string]*cnm.Remote {
 		}
 		delete(out, id)
 	}
-	return out
+	return out, hosts
 }
 
 // next returns the record that follows from what other hosts have in a network; nil as long as that is not known.
 func next(v *cnm.View, networkID string, now time.Time) *cnm.Forwarding {
-	out := &cnm.Forwarding{NetworkID: networkID, Endpoints: reachable(v.Elsewhere(networkID)), Admitted: make(map[netip.Addr]time.Time)}
+	out := &cnm.Forwarding{NetworkID: networkID, Admitted: make(map[netip.Addr]time.Time)}
+	out.Endpoints, out.Hosts = reachable(v.Elsewhere(networkID))
 	hosts := v.Cluster()
 	// To admit only one key of a host that has two would drop its frames.
 	if out.Endpoints == nil || len(out.Endpoints) > 0 && hosts != nil && hosts.Nodes == nil {
 		return nil
 	}
-	for _, p := range out.Endpoints {
-		out.Admitted[p.Host] = time.Time{}
+	for host := range out.Hosts {
+		out.Admitted[host] = time.Time{}
 	}
 	for _, node := range cmp.Or(hosts, &cnm.Cluster{}).Nodes {
 		sources := node.Sources()
@@ -180,5 +193,5 @@ func next(v *cnm.View, networkID string, now time.Time) *cnm.Forwarding {
 
 // same reports whether a commit would change nothing.
 func same(was, is *cnm.Forwarding) bool {
-	return was != nil && maps.Equal(was.Endpoints, is.Endpoints) && maps.Equal(was.Admitted, is.Admitted)
+	return was != nil && len(is.Altered) == 0 && maps.Equal(was.Admitted, is.Admitted)
 }

@@ -21,13 +21,14 @@ func (flooding) Network(*cnm.Network) ([]netstate.Part, error) {
 	return []netstate.Part{{Links: []netstate.Link{{Name: "vx", Kind: netstate.VXLAN, Master: "br"}}}}, nil
 }
 
-// The affected endpoints alone give the same changes as all, also while several have one address.
-func TestAffectedEndpointsSuffice(t *testing.T) {
+// The altered endpoints alone give the same changes as all, also while several have one address.
+func TestAlteredEndpointsSuffice(t *testing.T) {
 	f, n := New(Options{Driver: func(string) cnm.Driver { return flooding{} }}), &cnm.Network{ID: "app", TunnelID: 5000}
 	changes := func(was, is map[string]*cnm.Remote, some func(map[string]*cnm.Remote) map[string]*cnm.Remote) (out []string) {
 		var parts [2][]netstate.Part
 		for i, all := range []map[string]*cnm.Remote{was, is} {
-			part, err := f.entries(n, &cnm.Forwarding{Endpoints: all}, some(all))
+			_, hosts := reachable(&cnm.Elsewhere{Endpoints: all})
+			part, err := f.entries(n, &cnm.Forwarding{Endpoints: all, Hosts: hosts}, some(all))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -52,11 +53,11 @@ func TestAffectedEndpointsSuffice(t *testing.T) {
 			}
 		}
 		want := changes(was, is, func(all map[string]*cnm.Remote) map[string]*cnm.Remote { return all })
-		got := changes(was, is, func(all map[string]*cnm.Remote) map[string]*cnm.Remote { return affected(all, was, is) })
+		got := changes(was, is, func(all map[string]*cnm.Remote) map[string]*cnm.Remote { return pick(all, altered(was, is)) })
 		if !slices.Equal(got, want) {
 			t.Fatalf("the changes are %q, want %q", got, want)
 		}
-		if len(want) > 0 && len(affected(is, was, is)) < len(is) {
+		if len(want) > 0 && len(pick(is, altered(was, is))) < len(is) {
 			shortened++
 		}
 		was = is

@@ -136,6 +136,18 @@ func RemoveNeighbor(link int, ip netip.Addr) Request {
 	return Request{message: neighborRequest(unix.RTM_DELNEIGH, 0, link, ip)}
 }
 
+// GetNeighbor reads an entry into out, if it is a permanent one.
+func GetNeighbor(link int, ip netip.Addr, out *Neighbor) Request {
+	r := nl.NewNetlinkRequest(unix.RTM_GETNEIGH, 0)
+	r.AddData(&neighborHeader{family: uint8(family(ip)), index: uint32(link)})
+	r.AddData(nl.NewRtAttr(unix.NDA_DST, ip.AsSlice()))
+	return Request{message: r, reply: func(body []byte) {
+		if n, permanent := permanentNeighbor(body); permanent {
+			*out = n
+		}
+	}}
+}
+
 func neighborRequest(kind, flags, link int, ip netip.Addr) *nl.NetlinkRequest {
 	r := nl.NewNetlinkRequest(kind, flags)
 	r.AddData(&neighborHeader{family: uint8(family(ip)), index: uint32(link), state: unix.NUD_PERMANENT})
