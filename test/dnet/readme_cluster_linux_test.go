@@ -17,7 +17,9 @@ func TestReadmeCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	hosts := newHosts(t, 3)
-	t.Cleanup(func() { _, _ = hosts[0].typed("dnet rm --force $(dnet ps -q)") })
+	for _, host := range hosts {
+		t.Cleanup(func() { _, _ = host.typed("dnet rm --force $(dnet ps -q)") }) // a host may have none
+	}
 	const curlTimedOut = 28
 	var join, out string
 	var allowed, denied bool

@@ -61,7 +61,7 @@ func again() int {
 		// What is mounted in there must not outlive this process.
 		Pdeathsig: syscall.SIGKILL,
 	}
-	if err := command.Start(); err != nil {
+	if err := errors.Join(adoptOrphans(), command.Start()); err != nil {
 		fmt.Fprintln(os.Stderr, "kerneltest: start in new namespaces:", err)
 		return 1
 	}
@@ -72,17 +72,16 @@ func again() int {
 			_ = command.Process.Signal(s)
 		}
 	}()
-	err := command.Wait()
-	var exit *exec.ExitError
-	switch {
-	case err == nil:
-		return 0
-	case errors.As(err, &exit) && exit.ExitCode() >= 0:
-		return exit.ExitCode()
-	default:
+	defer killOrphans()
+	status, err := reapUntil(command.Process.Pid)
+	if err == nil && status.Signaled() {
+		err = fmt.Errorf("signal: %v", status.Signal())
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "kerneltest:", err)
 		return 1
 	}
+	return status.ExitStatus()
 }
 
 // furnish makes the new mount namespace private, with a /run of its own and a machine

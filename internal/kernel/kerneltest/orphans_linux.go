@@ -1,0 +1,50 @@
+package kerneltest
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// Some programs outlive the daemon on purpose, as dnet-wireguard does. A scratch host has no shutdown that would end them, so the
+// process that waits for the tests adopts them, and kills them at the end.
+
+func adoptOrphans() error { return unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
+
+// reapUntil reaps children, as init would, until one of them has ended.
+func reapUntil(pid int) (status unix.WaitStatus, _ error) {
+	for {
+		ended, err := unix.Wait4(-1, &status, 0, nil)
+		if ended == pid || err != nil && !errors.Is(err, unix.EINTR) {
+			return status, err
+		}
+	}
+}
+
+// killOrphans kills all children, and those that it adopts from them.
+func killOrphans() {
+	for all := children(); len(all) > 0; all = children() {
+		for _, pid := range all {
+			_ = unix.Kill(pid, unix.SIGKILL) // a child keeps its PID until it is reaped
+		}
+		if _, err := reapUntil(all[0]); err != nil {
+			return
+		}
+	}
+}
+
+func children() (pids []int) {
+	files, _ := filepath.Glob("/proc/[0-9]*/status") // the pattern is valid
+	parent := "\nPPid:\t" + strconv.Itoa(os.Getpid()) + "\n"
+	for _, file := range files {
+		if status, err := os.ReadFile(file); err == nil && strings.Contains(string(status), parent) {
+			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(file))) // it is digits
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
