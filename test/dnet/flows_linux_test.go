@@ -222,7 +222,9 @@ func TestFlowsOfPublishedService(t *testing.T) {
 			return hasAll(two.dnet("flows"), []string{" -> web:" + port + " (backend backend", "dropped by web.app"})
 		}, one.daemon.log)
 	}
-	t.Log(two.dnet("flows"))
+	if out := one.dnet("repair", "--dry-run"); strings.Contains(out, "published services") {
+		t.Errorf("the counters of the log are taken for drift: %s", out)
+	}
 }
 
 func TestFlowsOfCluster(t *testing.T) {

@@ -101,6 +101,9 @@ func (i *Ingress) holdsFamily(f family, want *netstate.Ingress) (bool, error) {
 	}
 	wanted := l.elements(want)
 	for _, shape := range l.shapes {
+		if shape.learned > 0 {
+			continue // packets fill it
+		}
 		if same, err := holds(opened.conn, shape.set(l.table, 0), wanted[shape.name]); !same {
 			return false, err
 		}
