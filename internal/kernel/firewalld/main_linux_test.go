@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -145,7 +146,13 @@ func newBus(t testing.TB) *bus {
 	check(t, os.WriteFile(configuration, fmt.Appendf(nil, busConfiguration, socket), 0o600))
 	b := &bus{folder: folder, address: "unix:path=" + socket}
 	b.daemon = start(t, "/proc/thread-self/ns/net", filepath.Join(folder, "bus.log"), "", program, "--nofork", "--config-file="+configuration)
-	eventually(t, "start of dbus-daemon", func() error { _, err := os.Stat(socket); return err })
+	eventually(t, "start of dbus-daemon", func() error {
+		conn, err := net.Dial("unix", socket) // the file is there before the daemon listens
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	})
 	return b
 }
 
