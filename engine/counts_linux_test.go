@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -27,6 +28,8 @@ const (
 	countedChild = "LIBNETWORK_TEST_COUNTED"
 	// beforeAttach and afterAttach are no processes: asking for their groups marks the place in the list.
 	beforeAttach, afterAttach = 1 << 30, 1<<30 + 1
+	// counted is how many attachments are. The cheapest stands for all: the engine's periodic comparison may run during one.
+	counted = 3
 )
 
 // TestCostOfAttach counts what the kernel is asked for while another process attaches a container.
@@ -48,20 +51,23 @@ func TestCostOfAttach(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rest, began := strings.Cut(withoutNewNamespaces(string(text)), fmt.Sprintf("getpgid(%d", beforeAttach))
-	during, _, ended := strings.Cut(rest, fmt.Sprintf("getpgid(%d", afterAttach))
-	if !began || !ended {
-		t.Fatalf("the attachment is not in the list of system calls, which begins with %.500s", text)
+	all := strings.Split(withoutNewNamespaces(string(text)), fmt.Sprintf("getpgid(%d", beforeAttach))[1:]
+	if len(all) != counted {
+		t.Fatalf("%d attachments are in the list of system calls, which begins with %.500s", len(all), text)
 	}
-	count := func(call string) int { return len(regexp.MustCompile(`(?m)^\d+ +`+call).FindAllString(during, -1)) }
-	processes := count(`execve\(`)
-	// A commit waits for the disk twice: for its pages, and for the page that says which ones count.
-	commits := count(`fdatasync\(`) / 2
-	datagrams := count(`send(to|msg|mmsg)\([^\n]*AF_NETLINK`)
+	for i := range all {
+		all[i], _, _ = strings.Cut(all[i], fmt.Sprintf("getpgid(%d", afterAttach))
+	}
+	count := func(calls, call string) int { return len(regexp.MustCompile(`(?m)^\d+ +`+call).FindAllString(calls, -1)) }
 	// The kernel has a thread begin a call again that would have to wait for a lock of network links.
-	all := count(`\w+\(`) - strings.Count(during, "ERESTART")
-	t.Logf("%d processes, %d commits, %d netlink datagrams, %d system calls", processes, commits, datagrams, all)
-	if processes != 0 || commits != 1 || datagrams > mostDatagrams || all > mostSystemCalls {
+	total := func(calls string) int { return count(calls, `\w+\(`) - strings.Count(calls, "ERESTART") }
+	during := slices.MinFunc(all, func(a, b string) int { return total(a) - total(b) })
+	processes := count(strings.Join(all, ""), `execve\(`)
+	// A commit waits for the disk twice: for its pages, and for the page that says which ones count.
+	commits := count(during, `fdatasync\(`) / 2
+	datagrams := count(during, `send(to|msg|mmsg)\([^\n]*AF_NETLINK`)
+	t.Logf("%d processes, %d commits, %d netlink datagrams, %d system calls", processes, commits, datagrams, total(during))
+	if processes != 0 || commits != 1 || datagrams > mostDatagrams || total(during) > mostSystemCalls {
 		t.Errorf("want 0 processes, 1 commit, at most %d datagrams and %d system calls; they were\n%s", mostDatagrams, mostSystemCalls, during)
 	}
 }
@@ -88,8 +94,8 @@ func withoutNewNamespaces(calls string) string {
 	return out.String()
 }
 
-// attachCounted attaches containers, each when all namespaces are ready that the engine makes in advance. The last one
-// is counted, and must get one of these. The others take those that were made before the first one had a DNS server:
+// attachCounted attaches containers, each when all namespaces are ready that the engine makes in advance. The last ones
+// are counted, and must get one of these. The others take those that were made before the first one had a DNS server:
 // only then does the engine know where to have one ready, too.
 func attachCounted(t *testing.T) {
 	ctx := t.Context()
@@ -110,23 +116,28 @@ func attachCounted(t *testing.T) {
 	}
 	others := len(openNamespaces(t))
 	var there map[string]bool
-	for i := range 1 + engine.ReadyNamespaces {
-		attach(fmt.Sprint("before", i))
+	readyFor := make(map[string]map[string]bool) // by container
+	for i := range 1 + engine.ReadyNamespaces + counted {
+		if name := fmt.Sprint("c", i); i <= engine.ReadyNamespaces {
+			attach(name)
+		} else {
+			readyFor[name] = there
+			_, _ = syscall.Getpgid(beforeAttach)
+			attach(name)
+			_, _ = syscall.Getpgid(afterAttach)
+		}
 		for end := time.Now().Add(kerneltest.Limit); len(there) < others+i+1+engine.ReadyNamespaces; time.Sleep(10 * time.Millisecond) {
 			if there = openNamespaces(t); time.Now().After(end) {
 				t.Fatalf("%d namespaces are open beside %d containers, and %d before; %d should be ready", len(there), i+1, others, engine.ReadyNamespaces)
 			}
 		}
 	}
-	_, _ = syscall.Getpgid(beforeAttach)
-	attach("counted")
-	_, _ = syscall.Getpgid(afterAttach)
 	for _, sb := range e.View().Sandboxes() {
 		var its syscall.Stat_t
 		if err := syscall.Stat(sb.Namespace.Path, &its); err != nil {
 			t.Error(err)
 		}
-		if sb.ContainerID == "counted" && !there[fmt.Sprintf("net:[%d]", its.Ino)] {
+		if ready := readyFor[sb.ContainerID]; ready != nil && !ready[fmt.Sprintf("net:[%d]", its.Ino)] {
 			t.Error("the container did not get a namespace that was ready")
 		}
 		if err := e.DeleteSandbox(ctx, sb); err != nil {
