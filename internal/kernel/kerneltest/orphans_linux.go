@@ -29,7 +29,9 @@ func reapUntil(pid int) (status unix.WaitStatus, _ error) {
 func killOrphans() {
 	for all := children(); len(all) > 0; all = children() {
 		for _, pid := range all {
-			_ = unix.Kill(pid, unix.SIGKILL) // a child keeps its PID until it is reaped
+			if unix.Kill(pid, unix.SIGKILL) != nil { // a child keeps its PID until it is reaped
+				return
+			}
 		}
 		if _, err := reapUntil(all[0]); err != nil {
 			return
@@ -37,7 +39,12 @@ func killOrphans() {
 	}
 }
 
+// children returns none if /proc is that of another PID namespace, whose numbers mean other processes. The tests of such a namespace
+// end with its first process.
 func children() (pids []int) {
+	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
+		return nil
+	}
 	files, _ := filepath.Glob("/proc/[0-9]*/status") // the pattern is valid
 	parent := "\nPPid:\t" + strconv.Itoa(os.Getpid()) + "\n"
 	for _, file := range files {
