@@ -58,7 +58,9 @@ func TestCostOfAttach(t *testing.T) {
 	for i := range all {
 		all[i], _, _ = strings.Cut(all[i], fmt.Sprintf("getpgid(%d", afterAttach))
 	}
-	count := func(calls, call string) int { return len(regexp.MustCompile(`(?m)^\d+ +`+call).FindAllString(calls, -1)) }
+	count := func(calls, call string) int {
+		return len(regexp.MustCompile(`(?m)^\d+ +`+call).FindAllString(calls, -1))
+	}
 	// The kernel has a thread begin a call again that would have to wait for a lock of network links.
 	total := func(calls string) int { return count(calls, `\w+\(`) - strings.Count(calls, "ERESTART") }
 	during := slices.MinFunc(all, func(a, b string) int { return total(a) - total(b) })
