@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -53,7 +54,7 @@ func succession(saved string) string {
 		} else if rule, is := strings.CutPrefix(line, "-A "); is {
 			chain, _, _ := strings.Cut(rule, " ")
 			if leads := dockerChain(rule[strings.LastIndex(rule, " ")+1:]); leads || dockerChain(chain) {
-				for _, found := range ruleLink.FindAllStringSubmatch(rule, -1) {
+				for _, found := range ruleLink().FindAllStringSubmatch(rule, -1) {
 					bridges[found[1]] = true
 				}
 			}
@@ -98,24 +99,29 @@ func dockerChain(name string) bool {
 // The forms of an engine's rules in chains that it has not made: what its bridges forward, what leaves them, and what a container
 // sends to a port of its own.
 var (
-	ruleLink     = regexp.MustCompile(` -[io] (\S+)`)
-	ruleForwards = regexp.MustCompile(`^FORWARD(?: !? ?-[io] \S+){1,2}(?: -m conntrack --ctstate RELATED,ESTABLISHED)? -j (?:ACCEPT|DROP)$`)
-	ruleLeaves   = regexp.MustCompile(`^POSTROUTING -s \S+ ! -o \S+ -j (?:MASQUERADE|SNAT --to-source \S+)$`)
-	ruleReturns  = regexp.MustCompile(`^POSTROUTING -s (\S+) -d (\S+) -p \S+ -m \S+ --dport \d+ -j MASQUERADE$`)
+	ruleLink     = lazily(` -[io] (\S+)`)
+	ruleForwards = lazily(`^FORWARD(?: !? ?-[io] \S+){1,2}(?: -m conntrack --ctstate RELATED,ESTABLISHED)? -j (?:ACCEPT|DROP)$`)
+	ruleLeaves   = lazily(`^POSTROUTING -s \S+ ! -o \S+ -j (?:MASQUERADE|SNAT --to-source \S+)$`)
+	ruleReturns  = lazily(`^POSTROUTING -s (\S+) -d (\S+) -p \S+ -m \S+ --dport \d+ -j MASQUERADE$`)
 )
 
 // ofBridge reports whether a rule in a chain that stays is one of an engine's.
 func ofBridge(rule string, bridges map[string]bool) bool {
-	if found := ruleReturns.FindStringSubmatch(rule); found != nil {
+	if found := ruleReturns().FindStringSubmatch(rule); found != nil {
 		return found[1] == found[2] && len(bridges) > 0
 	}
-	if !ruleForwards.MatchString(rule) && !ruleLeaves.MatchString(rule) {
+	if !ruleForwards().MatchString(rule) && !ruleLeaves().MatchString(rule) {
 		return false
 	}
-	for _, found := range ruleLink.FindAllStringSubmatch(rule, -1) {
+	for _, found := range ruleLink().FindAllStringSubmatch(rule, -1) {
 		if !bridges[found[1]] {
 			return false
 		}
 	}
 	return true
+}
+
+// lazily compiles an expression when it is first used. Each call of a CNI plugin would pay for it at the start.
+func lazily(expression string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
 }
