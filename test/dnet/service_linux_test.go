@@ -85,11 +85,13 @@ func TestService(t *testing.T) {
 		t.Errorf("%s answers, and then %s", first, again)
 	}
 	m.dnet("container", "rm", "--force", first)
-	next := ask()
 	left := slices.DeleteFunc([]string{"one", "three", "two"}, func(name string) bool { return name == first })
-	if !slices.Contains(left, next) {
-		t.Errorf("%s answers after the end of %s", next, first)
-	}
+	m.await("another member", func() error { // the command does not wait until the kernel has deleted the link
+		if next := ask(); !slices.Contains(left, next) {
+			return fmt.Errorf("%s answers after the end of %s", next, first)
+		}
+		return nil
+	}, m.daemon.log)
 	m.dnet("network", "disconnect", "net", left[0])
 	want("the end of two members", "client", left[1])
 	m.dnet("container", "rm", "--force", left[1])
