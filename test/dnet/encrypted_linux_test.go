@@ -187,9 +187,12 @@ func TestNothingInClear(t *testing.T) {
 	hears("when the daemon has made all of it anew")
 
 	one.dnet("container", "rm", "--force", "first")
-	if err := ask(300 * time.Millisecond); err == nil {
-		t.Error("a container that is gone answers")
-	}
+	one.await("the deletion of its link", func() error {
+		if ask(300*time.Millisecond) == nil {
+			return errors.New("a container that is gone answers")
+		}
+		return nil
+	}, one.daemon.log)
 	two.dnet("container", "rm", "--force", "second")
 	one.dnet("network", "rm", "lan")
 	for i, m := range both {
