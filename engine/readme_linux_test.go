@@ -1,7 +1,6 @@
 package engine_test
 
 import (
-	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -26,12 +25,13 @@ func TestReadme(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	for _, end := range []syscall.Signal{syscall.SIGKILL, syscall.SIGINT} {
-		var log bytes.Buffer
+		var log kerneltest.Log
 		command := exec.Command(program)
 		command.Stdout, command.Stderr, command.SysProcAttr = &log, &log, &syscall.SysProcAttr{Setpgid: true}
 		ok(t, kerneltest.Do(l.Host, command.Start))
 		for _, from := range []string{l.Remote, l.Host} {
-			fetch := exec.Command("curl", "--silent", "--show-error", "--retry", "20", "--retry-delay", "1", "--retry-connrefused", "--max-time", "30", "http://"+kerneltest.HostIPv4+":8080/")
+			// Until the server listens, the kernel refuses a connection, or the userland proxy resets it.
+			fetch := exec.Command("curl", "--silent", "--show-error", "--retry", "60", "--retry-delay", "1", "--retry-all-errors", "--max-time", "30", "http://"+kerneltest.HostIPv4+":8080/")
 			var page []byte
 			if err := kerneltest.Do(from, func() (err error) { page, err = fetch.CombinedOutput(); return err }); err != nil || !strings.Contains(string(page), "Directory listing") {
 				t.Errorf("%v: %s; the program: %s", err, page, log.String())
