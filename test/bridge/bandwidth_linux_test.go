@@ -79,9 +79,9 @@ func testBandwidth(t *testing.T, driver string, options ...string) {
 	before := w.Picture(t)
 	c := w.Open(t)
 	n := fixture.Must[libnetwork.Network](t)(c.NewNetwork(driver, "n", "", fixture.OnWire(options...)...))
-	a, epA := fixture.Place(t, c, n, "a", fixture.Limited("80M", "20M"))
+	a, epA := fixture.Place(t, c, n, "a", fixture.Limited("40M", "20M"))
 	b, epB := fixture.Place(t, c, n, "b")
-	wantRate(t, "ingress", 80e6, b.Key(), a.Key(), fixture.Address(epA).String())
+	wantRate(t, "ingress", 40e6, b.Key(), a.Key(), fixture.Address(epA).String())
 	wantRate(t, "egress", 20e6, a.Key(), b.Key(), fixture.Address(epB).String())
 	picture := w.Picture(t, a.Key())
 	if strings.Count(picture, " limit dev ") != 2 {
@@ -104,7 +104,7 @@ func testBandwidth(t *testing.T, driver string, options ...string) {
 	if after := w.Picture(t, a.Key()); after != picture {
 		t.Errorf("before:\n%s\nafter the restart:\n%s", picture, after)
 	}
-	wantRate(t, "ingress after repair and restart", 80e6, b.Key(), a.Key(), fixture.Address(epA).String())
+	wantRate(t, "ingress after repair and restart", 40e6, b.Key(), a.Key(), fixture.Address(epA).String())
 	fixture.Empty(t, c)
 	w.WantAsBefore(t, before)
 }
