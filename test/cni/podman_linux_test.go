@@ -67,8 +67,10 @@ want "name server after all" "$($P exec web cat /etc/resolv.conf)" "nameserver 1
 $P restart -t 0 web
 want "port after a restart" "$(ask)" hello
 
-for i in 1 2 3 4; do run "--rm --network app --network two" ip -o -4 addr >$LAB/at$i & jobs="${jobs:-} $!"; done
+for i in 1 2 3 4; do run "-d --name at$i --network app --network two" sleep 1000 >/dev/null & jobs="${jobs:-} $!"; done
 for job in $jobs; do wait $job; done
+for i in 1 2 3 4; do $P exec at$i ip -o -4 addr >$LAB/at$i; done
+$P rm -f -t 0 at1 at2 at3 at4
 want "addresses of containers at once" "$(cat $LAB/at? | grep eth | awk '{print $4}' | sort -u | wc -l)" 8
 
 for delay in 0.05 0.1 0.15 0.2 0.25 0.3 0.4; do
