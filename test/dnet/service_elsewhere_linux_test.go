@@ -39,7 +39,7 @@ func TestServicesOfOtherHosts(t *testing.T) {
 	gone := func(m *machine, service string) {
 		t.Helper()
 		m.await("the end of "+service, func() error {
-			if out := m.dnet("service", "ls", "--network", "app"); strings.Contains(out, service) {
+			if out := m.dnet("service", "ls", "--network", "app"); strings.Contains(out, " "+service+" ") {
 				return errors.New(out)
 			}
 			return nil
