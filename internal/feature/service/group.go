@@ -74,7 +74,7 @@ func (g *group) of(own []*cnm.Endpoint, before func(vip netip.Addr) netip.Addr) 
 	return out
 }
 
-// choose returns the backend that a client stays with: the one that it had, as long as that is there. Clients that choose anew divide
+// choose returns a client's backend under session affinity: its current one, while that exists. Clients without one divide
 // themselves among the members: the one whose address gives the highest hash with the client's name is chosen (Thaler and Ravishankar,
 // "Using name-based mappings to increase hit rates", 1998).
 func choose(own []*cnm.Endpoint, members []netip.Addr, before netip.Addr) (best netip.Addr) {
