@@ -69,6 +69,17 @@ type Dnet struct {
 	// ServiceMask has the bits of connections' marks that published ports of services may use, such as "0xff000000", which is
 	// also what empty means.
 	ServiceMask string
+	// DefaultBindingIP is the host address for containers' published ports when neither the
+	// port nor its network names one. Empty means all addresses.
+	DefaultBindingIP string
+	// UserlandProxy serves published ports on the IPv4 loopback through the proxy instead of
+	// DNAT. Publishing a port without firewall rules requires it.
+	UserlandProxy bool
+	// DisableIPForwarding leaves the host's IP forwarding sysctls unchanged.
+	DisableIPForwarding bool
+	// DisableIPTables and DisableIP6Tables turn off filtering and NAT for the IPv4 or IPv6
+	// traffic of bridge networks, with any firewall backend.
+	DisableIPTables, DisableIP6Tables bool
 	// NoDefaultNetwork keeps the daemon from making the default network.
 	NoDefaultNetwork bool
 	// ShutdownClean deletes all sandboxes, endpoints and networks at the end.
@@ -124,6 +135,11 @@ func (d *Dnet) checkAddresses() (found Problems) {
 	if d.DefaultSubnet != "" {
 		if prefix, err := netip.ParsePrefix(d.DefaultSubnet); err != nil || !prefix.Addr().Is4() {
 			found = append(found, fmt.Errorf("default subnet %q: want an IPv4 subnet such as 10.20.0.0/24", d.DefaultSubnet))
+		}
+	}
+	if d.DefaultBindingIP != "" {
+		if address, err := netip.ParseAddr(d.DefaultBindingIP); err != nil || address.Zone() != "" || address.IsMulticast() {
+			found = append(found, fmt.Errorf("default binding IP %q: want an address of the host without a port or zone, such as 127.0.0.1", d.DefaultBindingIP))
 		}
 	}
 	if d.DNS != "" {

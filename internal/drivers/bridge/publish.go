@@ -63,7 +63,7 @@ func (p *publisher) expand() ([]cnm.PortBinding, error) {
 			return nil, cnm.E("", cnm.Unsupported, errors.New("a rootless daemon publishes only TCP and UDP ports of networks with NAT"))
 		}
 		if p.options.translates(binding.IP) && p.filterOff(binding.IP) && !binding.Proxy {
-			return nil, cnm.E("", cnm.Unsupported, errors.New("the driver's firewall is disabled; enable it, or set EnableUserlandProxy"))
+			return nil, cnm.E("", cnm.Unsupported, errors.New("the driver's firewall is disabled; enable it, or set userlandproxy (in Go, EnableUserlandProxy)"))
 		}
 	}
 	return out, nil

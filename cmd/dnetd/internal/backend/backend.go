@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -83,7 +84,7 @@ func engineConfig(f *configfile.File) (engine.Config, error) {
 	out := engine.Config{
 		DataDir: d.DataDir, ExecRoot: d.ExecRoot, HostNamespace: d.HostNamespace, DefaultDriver: d.DefaultDriver,
 		Firewall: d.FirewallBackend, AnnounceCount: d.AnnounceCount, AnnounceInterval: d.AnnounceInterval,
-		RotateKeys: d.RotateKeys, DisableFastPath: d.DisableFastPath,
+		RotateKeys: d.RotateKeys, DisableFastPath: d.DisableFastPath, Bridge: bridgeOptions(&f.Dnet),
 	}
 	pools, never, err := configfile.ParsePools(d.DefaultAddressPools, d.NeverUse)
 	if err != nil {
@@ -121,6 +122,17 @@ func engineConfig(f *configfile.File) (engine.Config, error) {
 		out.Shared, err = engine.OpenStore(global.Provider, global.Address, options)
 	}
 	return out, cnm.Wrap("global-scope store", err)
+}
+
+// bridgeOptions translates the daemon's settings into the bridge driver's options.
+func bridgeOptions(d *configfile.Dnet) map[string]string {
+	return map[string]string{
+		"DefaultBindingIP":    d.DefaultBindingIP,
+		"EnableUserlandProxy": strconv.FormatBool(d.UserlandProxy),
+		"EnableIPForwarding":  strconv.FormatBool(!d.DisableIPForwarding),
+		"EnableIPTables":      strconv.FormatBool(!d.DisableIPTables),
+		"EnableIP6Tables":     strconv.FormatBool(!d.DisableIP6Tables),
+	}
 }
 
 func storeOptions(c configfile.Client) (engine.StoreOptions, error) {
