@@ -15,22 +15,13 @@ import (
 )
 
 // introduction is what the page says before the labels.
-const introduction = `# Labels and options
+const introduction = `# Label constants
 
-Set options with ` + "`--opt NAME=VALUE`" + ` on ` + "`dnet network create`" + ` or ` + "`dnet network connect`" + `. Booleans are "true" or "false".
-Unknown options are refused. The driver pages describe these driver-specific options:
+Package ` + "`netlabel`" + ` has a constant for each label of the legacy API. ` + "`go doc -all ./netlabel`" + ` gives the Go type of each value, and
+[options](../reference/options.md) the accepted values and defaults. This table is generated from the package.
 
-| Driver | Options |
+| Constant | Label |
 |---|---|
-| [bridge](drivers/bridge.md) | ` + "`com.docker.network.bridge.source_check`" + `, ` + "`com.docker.network.endpoint.source_check`" + `, ` + "`com.docker.network.endpoint.allowed_addresses`" + ` |
-| [overlay](drivers/overlay.md) | ` + "`encrypted`" + `, ` + "`multicast`" + ` |
-| [macvlan](drivers/macvlan.md) | ` + "`parent`" + `, ` + "`macvlan_mode`" + ` |
-| [ipvlan](drivers/ipvlan.md) | ` + "`parent`" + `, ` + "`ipvlan_mode`" + `, ` + "`ipvlan_flag`" + ` |
-
-The next table is generated from package ` + "`netlabel`" + `.
-
-| Label | Constant | Meaning |
-|---|---|---|
 `
 
 // page returns the reference, of the constants that are labels.
@@ -66,27 +57,22 @@ func page(t *testing.T) string {
 			}
 			for _, spec := range group.Specs {
 				value := spec.(*ast.ValueSpec)
-				text := value.Doc.Text()
-				if text == "" {
-					text = group.Doc.Text()
-				}
 				name := value.Names[0].Name
 				label := constant.StringVal(known.Scope().Lookup(name).(*types.Const).Val())
 				if strings.HasSuffix(name, "Prefix") && name != "ContainerIfacePrefix" {
 					continue // it is the beginning of labels
 				}
-				text = strings.TrimPrefix(strings.Join(strings.Fields(text), " "), name+" ")
-				fmt.Fprintf(&b, "| `%s` | `%s` | %s |\n", label, name, text)
+				fmt.Fprintf(&b, "| `%s` | `%s` |\n", name, label)
 			}
 		}
 	}
 	return b.String()
 }
 
-// TestReference keeps docs/reference/options.md equal to the documentation. Write it anew with
+// TestReference keeps docs/library/labels.md equal to the package. Regenerate it with
 // UPDATE=1.
 func TestReference(t *testing.T) {
-	const path = "../docs/reference/options.md"
+	const path = "../docs/library/labels.md"
 	want := page(t)
 	if os.Getenv("UPDATE") != "" {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
@@ -98,6 +84,6 @@ func TestReference(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Errorf("%s is not what the package says; write it anew with UPDATE=1", path)
+		t.Errorf("%s is not what the package says; regenerate it with UPDATE=1", path)
 	}
 }
