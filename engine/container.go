@@ -94,8 +94,8 @@ func (c *Container) Sandbox() *Sandbox {
 	return c.sandbox
 }
 
-// Endpoints returns the records of the container's places in networks, by the names of these. They are shared, and must
-// not be changed.
+// Endpoints returns the container's endpoints, by priority and then by network name, with the gateway network last. The
+// records are shared, and must not be changed.
 func (c *Container) Endpoints() []*Endpoint { return c.engine.Members(c.sandbox.ID) }
 
 // Addresses returns the container's addresses in all networks, in the order of Endpoints.

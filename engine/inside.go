@@ -147,11 +147,8 @@ func (e Inside) Key(sb *Sandbox) string {
 	return sb.Namespace.Path
 }
 
-// Members returns the endpoints in a sandbox, the one with the default route first.
-func (e Inside) Members(sandboxID string) []*Endpoint {
-	v := e.View()
-	return core.Ranked(v, v.Members(sandboxID))
-}
+// Members returns the endpoints in a sandbox, by priority and then by network name. The gateway network is last.
+func (e Inside) Members(sandboxID string) []*Endpoint { return core.Listed(e.View(), sandboxID) }
 
 // EndpointInfo returns what a network's plugin tells of an endpoint beyond its record; nil if a driver of
 // this build serves the network.

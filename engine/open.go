@@ -150,8 +150,8 @@ func (e opening) start(ctx context.Context) {
 		lost(e).closeLostPorts(ctx)
 	}
 	e.background.run(func(ctx context.Context) { e.naming.FollowHost(ctx, names) })
-	if address := e.config.DNS; address.IsValid() {
-		e.background.run(func(ctx context.Context) { e.naming.ServeOutside(ctx, address) })
+	if e.config.DNS.IsValid() {
+		e.background.run(e.naming.ServeOutside)
 	}
 	e.background.run(e.service.Run)
 	e.core.Watch(e.background.ctx, e.background.run)

@@ -10,7 +10,7 @@ import (
 
 // Ranked orders the endpoints of a sandbox by which is to give the default route: the highest
 // priority, then the name of the network, then the first that joined. For each address family
-// the first that has a gateway does.
+// the first that has a gateway does. Use Listed for anything but routes.
 func Ranked(v *cnm.View, members []*cnm.Endpoint) []*cnm.Endpoint {
 	name := func(ep *cnm.Endpoint) string {
 		if n := v.Network(ep.NetworkID); n != nil {
@@ -21,6 +21,36 @@ func Ranked(v *cnm.View, members []*cnm.Endpoint) []*cnm.Endpoint {
 	return slices.SortedFunc(slices.Values(members), func(a, b *cnm.Endpoint) int {
 		return cmp.Or(cmp.Compare(b.Priority, a.Priority), cmp.Compare(name(a), name(b)), cmp.Compare(a.Order, b.Order))
 	})
+}
+
+// Listed returns a sandbox's endpoints in the order in which users and programs see them: as Ranked does, but with the
+// gateway network last, whatever the names and priorities of the others.
+func Listed(v *cnm.View, sandboxID string) []*cnm.Endpoint {
+	var own, gateways []*cnm.Endpoint
+	for _, ep := range Ranked(v, v.Members(sandboxID)) {
+		if onGatewayNetwork(v, ep) {
+			gateways = append(gateways, ep)
+		} else {
+			own = append(own, ep)
+		}
+	}
+	return append(own, gateways...)
+}
+
+// OwnAddresses returns the addresses that a sandbox's name stands for, in the order of Listed. Its neighbours cannot reach it on
+// the gateway network, so those addresses are left out unless it has no other in either family.
+func OwnAddresses(v *cnm.View, sandboxID string) (out []netip.Addr) {
+	for _, ep := range Listed(v, sandboxID) {
+		if len(out) == 0 || !onGatewayNetwork(v, ep) {
+			out = append(out, Addresses(ep)...)
+		}
+	}
+	return out
+}
+
+func onGatewayNetwork(v *cnm.View, ep *cnm.Endpoint) bool {
+	n := v.Network(ep.NetworkID)
+	return n != nil && n.IsGateway()
 }
 
 // Gateway4 and Gateway6 return an endpoint's gateway of a family.

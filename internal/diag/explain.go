@@ -193,7 +193,7 @@ func (w *walk) target(to string) (known bool, err error) {
 	if sb.Namespace.Kind == cnm.HostNamespace {
 		return w.targetHost(), nil
 	}
-	for _, ep := range w.members[sb.ID] {
+	for _, ep := range w.named(sb) {
 		for _, prefix := range addressesOf(ep) {
 			if !prefix.Addr().IsLinkLocalUnicast() && w.fits(prefix.Addr()) {
 				w.destination = prefix.Addr()

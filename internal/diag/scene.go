@@ -74,6 +74,18 @@ func (s *scene) byGatewayRank(a, b *cnm.Endpoint) int {
 	)
 }
 
+// named returns the endpoints that a sandbox's name stands for: not those on the gateway network, unless no other has an address.
+func (s *scene) named(sb *cnm.Sandbox) []*cnm.Endpoint {
+	own := slices.DeleteFunc(slices.Clone(s.members[sb.ID]), func(ep *cnm.Endpoint) bool {
+		n := s.networks[ep.NetworkID]
+		return n != nil && n.IsGateway() || !ep.IPv4.IsValid() && !ep.IPv6.IsValid()
+	})
+	if len(own) == 0 {
+		return s.members[sb.ID]
+	}
+	return own
+}
+
 func (s *scene) networkName(id string) string {
 	if n := s.networks[id]; n != nil {
 		return n.Name

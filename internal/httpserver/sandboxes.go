@@ -212,7 +212,7 @@ func (s *Server) resolve(r *request) (any, error) {
 	case found.Known && len(out.Answers) > 0:
 		out.Source = "network"
 	case found.Known && notAddress == nil:
-		out.Source, out.Reason = "network", "the address is in a network of the sandbox, and is not in use"
+		out.Source, out.Reason = "network", "the address is in a network of the sandbox, and has no name"
 	case found.Known:
 		out.Source, out.Reason = "network", "the name is known, and has no address"
 	case len(out.Servers) == 0:

@@ -104,7 +104,7 @@ func (s *Server) admitted(q *query, v Verdict, usual []Upstream) ([]Upstream, *a
 		setFlags(a.wire, flags(a.wire)&^rcodeMask|dns.RcodeNameError)
 		return nil, a
 	}
-	if v.Trusted && s.options.TrustedUpstreams != nil {
+	if v.Trusted && s.options.TrustedUpstreams != nil && !s.isSplit(q) {
 		usual = s.options.TrustedUpstreams()
 	}
 	if len(usual) == 0 {

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,6 +45,10 @@ type Options struct {
 	Gate func(client netip.Addr) Gate
 	// TrustedUpstreams are Upstreams, asked so that the client cannot forge their answers. Nil stands for Upstreams.
 	TrustedUpstreams func() []Upstream
+	// SplitDomains, if set, returns domains in lower case and without a final dot. Queries for names in them go to
+	// SplitUpstreams, which must be trusted, unless there are no Upstreams at all. Both are called as Upstreams is.
+	SplitDomains   func() []string
+	SplitUpstreams func() []Upstream
 	// Forwarder asks them; it is not closed with the server. Nil stands for no upstreams.
 	Forwarder *Forwarder
 	// MaxConcurrent bounds the queries that wait for upstreams; 0 stands for 1024. Each
@@ -200,6 +206,9 @@ func (s *Server) handle(out, msg []byte, q *query, stream bool) (answer []byte, 
 		s.local.Add(1)
 		return out, nil
 	}
+	if len(upstreams) > 0 && s.isSplit(q) {
+		upstreams = s.options.SplitUpstreams()
+	}
 	if len(upstreams) == 0 {
 		s.failed.Add(1)
 		return refusal(out, q, ra, dns.RcodeServerFailure, whyNoUpstream()), nil
@@ -210,6 +219,19 @@ func (s *Server) handle(out, msg []byte, q *query, stream bool) (answer []byte, 
 		}
 	}
 	return s.outside(out, q, upstreams, stream)
+}
+
+// isSplit reports whether a query is for a name in one of Options.SplitDomains.
+func (s *Server) isSplit(q *query) bool {
+	if s.options.SplitDomains == nil {
+		return false
+	}
+	domains := s.options.SplitDomains()
+	if len(domains) == 0 {
+		return false
+	}
+	name := "." + q.text()
+	return slices.ContainsFunc(domains, func(domain string) bool { return strings.HasSuffix(name, "."+domain) })
 }
 
 // outside answers from what is kept, or begins to ask upstreams.

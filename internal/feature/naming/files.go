@@ -149,7 +149,7 @@ func (b *box) hasIPv6(ctx context.Context, sb *cnm.Sandbox) bool {
 func (f *Feature) hostsEntries(v *cnm.View, sb *cnm.Sandbox) []etchosts.Entry {
 	var entries []etchosts.Entry
 	if names := ownNames(sb); len(names) > 0 {
-		for _, address := range addresses(v, sb) {
+		for _, address := range core.OwnAddresses(v, sb.ID) {
 			entries = append(entries, etchosts.Entry{IP: address, Names: names})
 		}
 	}
@@ -209,14 +209,6 @@ func ownNames(sb *cnm.Sandbox) []string {
 	}
 }
 
-// addresses are those of a sandbox's endpoints, the one with the default route first.
-func addresses(v *cnm.View, sb *cnm.Sandbox) (out []netip.Addr) {
-	for _, ep := range core.Ranked(v, v.Members(sb.ID)) {
-		out = append(out, core.Addresses(ep)...)
-	}
-	return out
-}
-
 // parentEntries are the lines that other sandboxes want in this container's file.
 func (f *Feature) parentEntries(v *cnm.View, containerID string) []etchosts.Entry {
 	f.mu.Lock()
@@ -234,7 +226,7 @@ func (f *Feature) parentEntries(v *cnm.View, containerID string) []etchosts.Entr
 			if update.ContainerID != containerID {
 				continue
 			}
-			own := addresses(v, child)
+			own := core.OwnAddresses(v, child.ID)
 			if given, err := netip.ParseAddr(update.IP); err == nil {
 				own = []netip.Addr{given}
 			}
@@ -362,7 +354,7 @@ const resolverNdots = 0
 // givenNameServers are those of the sandbox, or else of its endpoints, or else of their networks.
 func givenNameServers(v *cnm.View, sb *cnm.Sandbox) []netip.Addr {
 	given := sb.DNS
-	ranked := core.Ranked(v, v.Members(sb.ID))
+	ranked := core.Listed(v, sb.ID)
 	if len(given) == 0 {
 		for _, ep := range ranked {
 			given = append(given, ep.DNS...)

@@ -51,14 +51,19 @@ func (f *Feature) current(n *networkNames, outside bool) *resolver.Names {
 	if made := n.made.Load(); made != nil && made.version == version {
 		return made.of(outside)
 	}
-	v, prefixes, name := f.View(), []netip.Prefix(nil), n.id
+	v, prefixes, name, gateway := f.View(), []netip.Prefix(nil), n.id, false
 	if rec := v.Network(n.id); rec != nil {
-		name = rec.Name
+		name, gateway = rec.Name, rec.IsGateway()
 		for _, subnet := range slices.Concat(rec.Subnets4, rec.Subnets6) {
 			prefixes = append(prefixes, subnet.Pool.Prefix)
 		}
 	}
-	all := f.Known(v, n.id)
+	// Containers of unrelated networks share the gateway network, so it has no names. Its prefixes keep reverse queries
+	// from being forwarded.
+	var all []Named
+	if !gateway {
+		all = f.Known(v, n.id)
+	}
 	inside := records(all, name)
 	made := &namesOf{version: version, names: resolver.NewNames(inside, ports(all, name, false), prefixes)}
 	if made.outside = made.names; slices.ContainsFunc(all, func(one Named) bool { return one.Service }) {
@@ -304,7 +309,7 @@ func (b *box) look() *resolver.View {
 func (b *box) see(v *cnm.View) {
 	s := new(surroundings)
 	// Tasks of unrelated services meet in an ingress network, and reach only published ports there.
-	named := slices.DeleteFunc(core.Ranked(v, v.Members(b.id)), func(ep *cnm.Endpoint) bool {
+	named := slices.DeleteFunc(core.Listed(v, b.id), func(ep *cnm.Endpoint) bool {
 		n := v.Network(ep.NetworkID)
 		return n != nil && n.Ingress
 	})

@@ -38,6 +38,8 @@ type Options struct {
 	// Gate returns what restricts a sandbox's queries, and GateAt those of a client of ServeOutside. Both may be nil.
 	Gate   func(sandboxID string) resolver.Gate
 	GateAt func(client netip.Addr) resolver.Gate
+	// Outside is the host address at which ServeOutside listens; zero for none.
+	Outside netip.Addr
 	// Files is the folder with one folder for each sandbox's files.
 	Files string
 	// Silent starts no DNS servers: the process ends with one operation.
@@ -53,6 +55,8 @@ type Feature struct {
 	// forwarder asks name servers outside for the DNS servers of all sandboxes.
 	forwarder *resolver.Forwarder
 	upstreams atomic.Pointer[readUpstreams]
+	// hostDomains are the names of the networks with host access. Writers hold mu.
+	hostDomains atomic.Pointer[[]string]
 	// commits counts those that have changed this host's records.
 	commits atomic.Uint64
 
@@ -241,6 +245,9 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		}
 		b.due.Store(true)
 		c.Later(b.writeDue)
+	}
+	if slices.ContainsFunc(c.Networks, hasHostAccess) {
+		f.readHostDomains()
 	}
 	for _, p := range c.Networks {
 		if p.Is == nil {

@@ -20,10 +20,11 @@ import (
 // when it starts.
 const bindAgain = time.Second
 
-// ServeOutside answers at an address of the host for the names of containers in all networks, until ctx is done:
+// ServeOutside answers at the address Outside for the names of containers in all networks, until ctx is done:
 // for programs of the host, and for containers of an engine that has DNS servers of its own. The host's name
 // servers are asked for everything else.
-func (f *Feature) ServeOutside(ctx context.Context, address netip.Addr) {
+func (f *Feature) ServeOutside(ctx context.Context) {
+	address := f.Outside
 	packets, streams := f.listenOutside(ctx, netip.AddrPortFrom(address, dnsPort))
 	if packets == nil {
 		return

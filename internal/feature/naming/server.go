@@ -45,6 +45,8 @@ type box struct {
 	upstreams    atomic.Pointer[[]resolver.Upstream]
 	// trusted are the same servers, asked from the host.
 	trusted atomic.Pointer[[]resolver.Upstream]
+	// asksResolved says that the host's systemd-resolved is one of them.
+	asksResolved atomic.Bool
 	containerFiles
 }
 
@@ -102,7 +104,7 @@ func (b *box) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.Listene
 	b.f.Keep(core.Scope{Kind: kindRedirect, ID: sb.ID}, core.InSandbox(sb, redirect))
 	b.server.Store(resolver.Serve(datagram.New(packets), streams, resolver.Options{
 		View: b.look, Upstreams: upstreams, Forwarder: b.f.forwarder, Log: b.f.Log.With("container", sb.ContainerID),
-		Gate: b.gate, TrustedUpstreams: b.trustedServers,
+		Gate: b.gate, TrustedUpstreams: b.trustedServers, SplitDomains: b.splitDomains, SplitUpstreams: b.f.hostUpstreams,
 	}))
 }
 
@@ -135,6 +137,7 @@ func (f *Feature) ServerAddresses(sandboxID string) (udp, tcp netip.AddrPort) {
 // Resume starts the DNS servers of sandboxes that an earlier process had, before the first change: programs
 // in containers wait for answers. One that cannot be started is started when its sandbox is repaired.
 func (f *Feature) Resume(ctx context.Context) {
+	f.readHostDomains()
 	v := f.View()
 	sandboxes := v.Sandboxes()
 	parallel.Each(len(sandboxes), func(i int) {
@@ -214,7 +217,7 @@ func (b *box) nameServers() []resolver.Upstream {
 
 // place is what the container reaches, as its records say.
 func (b *box) place(v *cnm.View) resolvconf.Container {
-	place := resolvconf.Container{Local: b.f.hasAddress}
+	place := resolvconf.Container{Local: b.f.hasAddress, Ours: b.f.servesHost}
 	for _, ep := range v.Members(b.id) {
 		place.IPv4 = place.IPv4 || ep.IPv4.IsValid()
 		place.IPv6 = place.IPv6 || ep.IPv6.IsValid()
@@ -289,6 +292,7 @@ func (b *box) setNameServers(v *cnm.View, sb *cnm.Sandbox, outside resolvconf.Ou
 	if inside {
 		upstreams = nil
 	}
+	b.asksResolved.Store(slices.ContainsFunc(outside.Servers, func(s resolvconf.External) bool { return s.Host && resolvconf.IsResolvedStub(s.Addr) }))
 	b.trusted.Store(&trusted)
 	b.upstreams.Store(&upstreams)
 }

@@ -46,6 +46,9 @@ type Container struct {
 	// Local reports whether an address is one of the host's own, whose packet filter may be
 	// closed to containers; nil stands for none.
 	Local func(netip.Addr) bool
+	// Ours reports whether a server of the host's file is one that the daemon runs for the host. It is left out,
+	// because it answers for networks that the container is not on. Nil stands for none.
+	Ours func(netip.Addr) bool
 }
 
 // Internal makes the embedded resolver, which listens on the given address in the
@@ -67,6 +70,10 @@ func (f *File) Internal(listener netip.Addr, ndots int, c Container) Outside {
 		if here := server.Unmap(); here.IsUnspecified() && !f.given {
 			// Programs, and libc, use this address for the machine itself.
 			server = loopback(here.Is4())
+		}
+		if !f.given && c.Ours != nil && c.Ours(server) {
+			f.note("left out name server %s: it serves container names to the host", server)
+			continue
 		}
 		external := External{Addr: server, Host: f.fromHost(server, c)}
 		external.Fallback = !f.given && !external.Host
