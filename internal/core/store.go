@@ -109,6 +109,7 @@ func (c *Core) Load(ctx context.Context) ([]*cnm.Message, error) {
 		return nil, err
 	}
 	l.connect()
+	c.dropExecChecks(&l)
 	for key, damage := range l.damaged {
 		c.log.Error("load: a record is damaged; it is set aside, and its resources are removed", "record", key, "error", damage.err)
 	}
@@ -117,6 +118,21 @@ func (c *Core) Load(ctx context.Context) ([]*cnm.Message, error) {
 	}
 	c.records.Put(&l.Change)
 	return l.messages, nil
+}
+
+// dropExecChecks removes exec health checks from the services of cluster networks. Earlier releases stored them when they took
+// over a service that another host had forged.
+func (c *Core) dropExecChecks(l *loaded) {
+	global := make(map[string]bool)
+	for _, p := range l.Networks {
+		global[p.Is.ID] = p.Is.Scope == cnm.Global
+	}
+	for _, p := range l.Endpoints {
+		if ep := p.Is; global[ep.NetworkID] && strings.HasPrefix(ep.HealthCheck, cnm.CheckByProgram) {
+			c.log.Warn("load: dropped an exec health check that another host wrote; an earlier release may have run it", "service", ep.Name, "check", ep.HealthCheck)
+			ep.HealthCheck, l.edited = "", append(l.edited, ep)
+		}
+	}
 }
 
 // setAside keeps what could not be read below keys that nothing reads.
@@ -129,6 +145,9 @@ func (c *Core) setAside(ctx context.Context, l *loaded) error {
 	b.deletes = append(b.deletes, l.replaced...)
 	for _, m := range l.fresh {
 		b.put(keyMessage+m.Key(), m)
+	}
+	for _, ep := range l.edited {
+		b.put(keyEndpoint+ep.ID, ep)
 	}
 	if len(b.puts)+len(b.deletes) == 0 {
 		return nil
@@ -144,6 +163,8 @@ type loaded struct {
 	// fresh are messages that take the place of the entries replaced.
 	fresh    []*cnm.Message
 	replaced []string
+	// edited are the endpoints that were changed while loading, and are written back.
+	edited []*cnm.Endpoint
 }
 
 type damage struct {

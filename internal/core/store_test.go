@@ -52,6 +52,35 @@ func keys(t *testing.T, store cnm.Store) (out []string) {
 	return out
 }
 
+// TestStoredExecChecks loads an exec health check that an earlier release took over from another host.
+func TestStoredExecChecks(t *testing.T) {
+	v, _, store, err := load(t, map[string]string{
+		"network/g":       `{"schema":3,"id":"g","name":"app","scope":"global"}`,
+		"network/l":       `{"schema":3,"id":"l","name":"lab","scope":"local"}`,
+		"endpoint/forged": `{"schema":3,"id":"forged","networkID":"g","balanced":true,"healthCheck":"exec:/bin/true"}`,
+		"endpoint/tcp":    `{"schema":3,"id":"tcp","networkID":"g","balanced":true,"healthCheck":"tcp:80"}`,
+		"endpoint/local":  `{"schema":3,"id":"local","networkID":"l","balanced":true,"healthCheck":"exec:/bin/true"}`,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for id, want := range map[string]string{"forged": "", "tcp": "tcp:80", "local": "exec:/bin/true"} {
+		if got := v.Endpoint(id).HealthCheck; got != want {
+			t.Errorf("service %s has the check %q, want %q", id, got, want)
+		}
+	}
+	err = store.View(t.Context(), func(tx cnm.Tx) error {
+		entries, err := tx.List("endpoint/forged")
+		if len(entries) != 1 || strings.Contains(string(entries[0].Value), "exec:") {
+			t.Errorf("stored: %s", entries)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestOlderRecords reads what the schemas 1 and 2 said of namespaces, and of calls to plugins.
 func TestOlderRecords(t *testing.T) {
 	v, messages, store, err := load(t, map[string]string{

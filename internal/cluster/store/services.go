@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -21,6 +22,14 @@ func (t *Table) MayDeclare(ctx context.Context) error {
 }
 
 func takenKey(node, id string) string { return keyTaken + node + "/" + id }
+
+// dropExecCheck removes an exec health check from a shared record. No host creates one on a cluster network, so it is forged, and
+// would run as root on the host that takes the service over.
+func dropExecCheck(p *cluster.Place) {
+	if strings.HasPrefix(p.HealthCheck, cnm.CheckByProgram) {
+		p.HealthCheck = ""
+	}
+}
 
 // HandOver gives a service to a host, which adopts it when it sees that. Move transfers the VIPs in the same commit. The host that
 // had it must be able to give it up, unless it is being removed.
@@ -43,7 +52,10 @@ func (t *Table) HandOver(ctx context.Context, networkID, id, to string, removed 
 			err = tx.Delete(takenKey(to, id))
 		}
 		return errors.Join(err, move(tx, &p.Place), put(tx, takenKey(p.Node, id), count{Schema: cluster.FirstVersion}),
-			p.edit(tx, func(p *cluster.Place) { p.Node, p.HandedOver = to, true }))
+			p.edit(tx, func(p *cluster.Place) {
+				p.Node, p.HandedOver = to, true
+				dropExecCheck(p) // the new owner may run a release that does not
+			}))
 	})
 }
 
@@ -53,6 +65,7 @@ func (t *Table) HandedOver(ctx context.Context, networkID, id string) (out *clus
 		p, err := getPlace(tx, placeKey(networkID, id))
 		if p != nil && p.Node == t.Node && p.HandedOver {
 			out = &p.Place
+			dropExecCheck(out)
 		}
 		return err
 	})

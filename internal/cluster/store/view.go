@@ -211,6 +211,7 @@ func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) (
 				t.log.Error("an endpoint of another host cannot be read", "key", change.Key, "error", err)
 				continue
 			}
+			dropExecCheck(p)
 			t.setPlace(networkID, id, p)
 		}
 		dirty[change.Key] = change.Value

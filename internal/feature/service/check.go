@@ -25,6 +25,8 @@ const (
 	firstCheck = 100 * time.Millisecond
 )
 
+var errClusterExec = errors.New("exec health checks are not allowed on cluster networks; use tcp:PORT or http:PORT/PATH")
+
 // member is an endpoint as a member of one service: each may have a check of its own.
 type member struct{ endpointID, service string }
 
@@ -84,15 +86,16 @@ func (f *Feature) checkDue(ctx context.Context, now time.Time) {
 		sb, check := v.Sandbox(ep.SandboxID), f.served[key{ep.NetworkID, m.service}]
 		if sb != nil && sb.NamespacePath() != "" && check != "" {
 			h.checking = true
-			f.group.Go(func() { f.checkOne(ctx, ep, sb, m, check) })
+			n := v.Network(ep.NetworkID)
+			f.group.Go(func() { f.checkOne(ctx, n, ep, sb, m, check) })
 		}
 	}
 }
 
 // checkOne checks a member, and has all know if it is ready and was not, or the other way round.
-func (f *Feature) checkOne(ctx context.Context, ep *cnm.Endpoint, sb *cnm.Sandbox, m member, check string) {
+func (f *Feature) checkOne(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint, sb *cnm.Sandbox, m member, check string) {
 	limited, cancel := context.WithTimeout(ctx, checkEach)
-	err := f.ask(limited, sb.NamespacePath(), core.Addresses(ep), check)
+	err := f.ask(limited, n, sb.NamespacePath(), core.Addresses(ep), check)
 	cancel()
 	f.mu.Lock()
 	h := f.members[m]
@@ -123,12 +126,15 @@ func (f *Feature) checkOne(ctx context.Context, ep *cnm.Endpoint, sb *cnm.Sandbo
 
 // ask does what the check says, in the container's namespace: see cnm.ParseHealthCheck. By HTTP it wants an answer with a status of 200
 // to 399.
-func (f *Feature) ask(ctx context.Context, namespace string, addresses []netip.Addr, text string) error {
+func (f *Feature) ask(ctx context.Context, n *cnm.Network, namespace string, addresses []netip.Addr, text string) error {
 	check, err := cnm.ParseHealthCheck(text)
 	if err != nil {
 		return err
 	}
 	if check.Protocol == "exec" {
+		if n == nil || n.Scope == cnm.Global { // any host of the cluster may have written the check
+			return errClusterExec
+		}
 		return f.Container.Run(ctx, namespace, check.Command)
 	}
 	if len(addresses) == 0 {

@@ -42,7 +42,7 @@ func TestAsk(t *testing.T) {
 	ask := func(check string) error {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		defer cancel()
-		return f.ask(ctx, "", []netip.Addr{netip.MustParseAddr("127.0.0.1")}, check)
+		return f.ask(ctx, &cnm.Network{}, "", []netip.Addr{netip.MustParseAddr("127.0.0.1")}, check)
 	}
 	for check, says := range map[string]string{
 		"tcp:80": "", "http:80/ready": "", "http:80/ill": "status 503", "http:80/slow": "i/o timeout", "http:80": "status 404",
@@ -55,6 +55,32 @@ func TestAsk(t *testing.T) {
 	if err := ask("http:80"); err == nil || !strings.Contains(err.Error(), "not HTTP") {
 		t.Errorf("a server of something else: %v", err)
 	}
+}
+
+// TestExecOnlyOnLocalNetworks checks the last guard, for a record that has passed all others.
+func TestExecOnlyOnLocalNetworks(t *testing.T) {
+	for name, c := range map[string]struct {
+		network *cnm.Network
+		runs    bool
+	}{"local": {&cnm.Network{Scope: cnm.Local}, true}, "cluster": {&cnm.Network{Scope: cnm.Global}, false}, "deleted": {nil, false}} {
+		programs := &runner{}
+		f := &Feature{Options: Options{Container: programs}}
+		err := f.ask(t.Context(), c.network, "", nil, "exec:/bin/true")
+		if programs.ran != c.runs || (err == nil) != c.runs {
+			t.Errorf("%s network: ran %t with error %v, want %t", name, programs.ran, err, c.runs)
+		}
+	}
+}
+
+// runner records whether it was asked to run a program.
+type runner struct {
+	kernel.Container
+	ran bool
+}
+
+func (r *runner) Run(context.Context, string, []string) error {
+	r.ran = true
+	return nil
 }
 
 // dialer connects to one address, whatever it is asked for.

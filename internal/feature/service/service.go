@@ -117,7 +117,7 @@ func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.
 func (f *Feature) check(after *cnm.View, p cnm.Pair[cnm.Endpoint]) error {
 	service, was := p.Is, cmp.Or(p.Was, &cnm.Endpoint{})
 	if service.HealthCheck != was.HealthCheck && strings.HasPrefix(service.HealthCheck, cnm.CheckByProgram) && after.Network(service.NetworkID).Scope == cnm.Global {
-		return cnm.E("", cnm.Unsupported, fmt.Errorf("health check %q: exec health checks are not allowed on cluster networks; use tcp:PORT or http:PORT/PATH", service.HealthCheck))
+		return cnm.E("", cnm.Unsupported, fmt.Errorf("health check %q: %w", service.HealthCheck, errClusterExec))
 	}
 	added := slices.DeleteFunc(slices.Clone(service.MyAliases), func(alias string) bool { return slices.Contains(was.MyAliases, alias) })
 	for _, alias := range added {

@@ -186,6 +186,9 @@ func (c *commit) endpoint(rest string, w remotestore.Write) error {
 	if is.Service && !is.Implied && (!was.Service || was.Implied) {
 		return errors.New("it is a service; " + errShared.Error())
 	}
+	if strings.HasPrefix(is.HealthCheck, cnm.CheckByProgram) {
+		return errors.New("exec health checks are not allowed on cluster networks")
+	}
 	for _, address := range is.Addresses {
 		if !slices.Contains(was.Addresses, address) && !c.holds(address.Unmap().WithZone("")) {
 			return fmt.Errorf("it has not claimed the address %s", address)
