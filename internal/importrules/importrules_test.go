@@ -49,7 +49,7 @@ var kernelLibraries = []string{
 var contracts = []string{"internal/drivers", "internal/ipams", "internal/datastore"}
 
 // suites are imported by tests alone, with the programs below test/.
-var suites = []string{"internal/faketime", "internal/datastore/storetest", "datastore/storetest", "testutils", "internal/kernel/kerneltest", "internal/plugin/plugintest", "plugin/plugintest", "test/storeserver", "test/binaries", "test/fixture"}
+var suites = []string{"internal/faketime", "internal/datastore/storetest", "datastore/storetest", "testutils", "internal/kernel/kerneltest", "internal/plugin/plugintest", "plugin/plugintest", "test/storeserver", "test/binaries", "test/fixture", "test/fixture/testhost"}
 
 // rules are checked for each file of the packages in of that are not in except. An
 // import must match one of only, if there are any, and none of never.
