@@ -11,6 +11,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/binaries"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 	"github.com/docker/libnetwork/test/scenario/model"
 )
 
@@ -23,6 +24,7 @@ func TestOneHostBootsAlone(t *testing.T) {
 	kerneltest.NeedLong(t)
 	l := &lab{options: newOptions(t), ctx: t.Context()}
 	l.programs, l.podman = binaries.Dir(t, "dnet-netavark"), kerneltest.Conda(t, "podman")
+	testhost.Reserve(t, 3)
 	must := func(steps ...func() error) {
 		t.Helper()
 		if err := inOrder(steps...); err != nil {

@@ -46,7 +46,7 @@ func declareEgress(into object, p model.Policy) {
 }
 
 func (l *lab) inRouter(do func() error) error {
-	return kerneltest.Do(fmt.Sprintf("/proc/%d/ns/net", l.router.Process.Pid), do)
+	return kerneltest.Do(l.router.Namespace(), do)
 }
 
 // serveUpstream starts the router's DNS server. OutsideName is an alias for the Stranger, and the names in example.net are the Office.

@@ -1,11 +1,9 @@
 package scenario
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -15,6 +13,7 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 	"github.com/docker/libnetwork/test/scenario/model"
 )
 
@@ -23,22 +22,18 @@ type host struct {
 	model.Host
 	lab    *lab
 	number int
-	init   *exec.Cmd
-	power  io.Closer // init ends when this is closed, also if the test is killed
-	daemon *exec.Cmd
+	init   *testhost.Machine
+	daemon *testhost.Process
 	api    *client.Client
 	// router is nil for a host on the LAN.
-	router      *exec.Cmd
-	routerPower io.Closer
+	router *testhost.Machine
 }
 
-func (h *host) String() string { return fmt.Sprint("h", h.number) }
-func (h *host) dir() string    { return filepath.Join(h.lab.dir, h.String()) }
-func (h *host) path(own string) string {
-	return fmt.Sprintf("/proc/%d/root%s", h.init.Process.Pid, own)
-}
-func (h *host) namespace() string { return fmt.Sprintf("/proc/%d/ns/net", h.init.Process.Pid) }
-func (h *host) socket() string    { return "unix://" + h.path("/run/libnetwork/dnet.sock") }
+func (h *host) String() string         { return fmt.Sprint("h", h.number) }
+func (h *host) dir() string            { return filepath.Join(h.lab.dir, h.String()) }
+func (h *host) path(own string) string { return h.init.File(own) }
+func (h *host) namespace() string      { return h.init.Namespace() }
+func (h *host) socket() string         { return "unix://" + h.path("/run/libnetwork/dnet.sock") }
 
 func lanAddress(host int, ipv6 bool) netip.Addr {
 	if ipv6 {
@@ -68,7 +63,7 @@ func (h *host) boot() error {
 			net.ipv4.conf.all.rp_filter=%[3]d net.ipv4.conf.default.rp_filter=%[3]d net.ipv4.ip_forward=0`,
 		h, digit(h.BridgeNetfilter), digit(h.StrictRPFilter))
 	var err error
-	if h.init, h.power, err = machine(script); err != nil {
+	if h.init, err = testhost.Boot(script); err != nil {
 		return err
 	}
 	if h.api, err = client.New(h.socket()); err != nil {
@@ -77,31 +72,8 @@ func (h *host) boot() error {
 	return inOrder(h.plugIn, h.useExitNode, h.dropForward, h.start, h.startRuntime, h.followAdvice)
 }
 
-// machine starts the first process of new namespaces, and waits until it has run a script.
-func machine(script string) (*exec.Cmd, io.Closer, error) {
-	init := exec.Command("sh", "-ec", "exec 2>&1\n"+script+"\necho ready; cat; exit")
-	init.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS}
-	power, inErr := init.StdinPipe()
-	output, outErr := init.StdoutPipe()
-	if err := errors.Join(inErr, outErr, init.Start()); err != nil {
-		return nil, nil, err
-	}
-	if line, _ := bufio.NewReader(output).ReadString('\n'); line != "ready\n" {
-		return nil, nil, errors.Join(fmt.Errorf("boot: %s", line), power.Close(), init.Wait())
-	}
-	return init, power, nil
-}
-
-func enter(init *exec.Cmd, script string) *exec.Cmd {
-	return exec.Command("nsenter", "--target", fmt.Sprint(init.Process.Pid), "--net", "--mount", "--uts", "--pid", "sh", "-ec", script)
-}
-
-func shell(init *exec.Cmd, script string) error {
-	if out, err := enter(init, script).CombinedOutput(); err != nil {
-		return fmt.Errorf("%s: %w: %s", script, err, out)
-	}
-	return nil
-}
+func enter(machine *testhost.Machine, script string) *exec.Cmd { return machine.Command(script) }
+func shell(machine *testhost.Machine, script string) error     { return machine.Shell(script) }
 
 func (h *host) dropForward() error {
 	if !h.ForwardDrop {
@@ -136,10 +108,11 @@ func (h *host) start() error {
 	if err := os.WriteFile(filepath.Join(h.dir(), "settings"), settings, 0o600); err != nil {
 		return err
 	}
-	h.daemon = enter(h.init, fmt.Sprintf("echo $$ >/var/lib/pid; exec '%s/dnetd' -c /var/lib/settings >>/var/lib/log 2>&1", h.programs()))
-	if err := h.daemon.Start(); err != nil {
+	daemon, err := h.init.StartDaemon("/var/lib/pid", fmt.Sprintf("'%s/dnetd' -c /var/lib/settings >>/var/lib/log 2>&1", h.programs()))
+	if err != nil {
 		return err
 	}
+	h.daemon = daemon
 	return h.lab.await(h.String()+" starts", func(ctx context.Context) error { _, err := h.api.Info(ctx); return err })
 }
 
@@ -148,12 +121,12 @@ func (h *host) stop(kill bool) error {
 	if kill {
 		signal = syscall.SIGKILL
 	}
-	if err := shell(h.init, fmt.Sprintf("kill -%d $(cat /var/lib/pid)", signal)); err != nil {
-		return err
+	if !h.daemon.Running() {
+		return errors.Join(fmt.Errorf("%s: the daemon has exited by itself", h), h.daemon.Wait())
 	}
-	err := h.daemon.Wait()
-	if h.daemon = nil; err != nil && !kill {
-		return fmt.Errorf("%s: the daemon ended with %w", h, err)
+	err := h.daemon.Stop(signal)
+	if h.daemon = nil; err != nil {
+		return fmt.Errorf("%s: %w", h, err)
 	}
 	return nil
 }
@@ -163,12 +136,12 @@ func (h *host) powerOff() error {
 	if h.init == nil {
 		return nil
 	}
-	err := errors.Join(shell(h.lab.router, "ip link delete "+h.String()), h.power.Close(), h.init.Wait())
+	err := errors.Join(shell(h.lab.router, "ip link delete "+h.String()), h.init.PowerOff())
 	if h.daemon != nil {
 		_ = h.daemon.Wait() // it was killed
 	}
 	if h.router != nil {
-		err = errors.Join(err, h.routerPower.Close(), h.router.Wait())
+		err = errors.Join(err, h.router.PowerOff())
 	}
 	h.api.Close()
 	h.init, h.daemon, h.router = nil, nil, nil

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/netip"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +16,7 @@ import (
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 	"github.com/docker/libnetwork/test/scenario/model"
 )
 
@@ -35,10 +35,9 @@ func outsideAddress(name string, ipv6 bool) netip.Addr {
 // lab is hosts on a LAN. Its router has the addresses of the clients outside, and no uplink.
 type lab struct {
 	options
-	ctx         context.Context
-	dir         string
-	router      *exec.Cmd
-	routerPower io.Closer
+	ctx    context.Context
+	dir    string
+	router *testhost.Machine
 	// upstream is the router's DNS server; nil if the hosts have none.
 	upstream io.Closer
 	hosts    []*host
@@ -107,7 +106,7 @@ func (l *lab) await(what string, holds func(context.Context) error) error {
 	}
 }
 
-// open boots the hosts and forms a cluster.
+// open boots the hosts and forms a cluster. The test must have reserved them with testhost.Reserve.
 func (l *lab) open(hosts []model.Host) (err error) {
 	l.world, l.addresses = &model.World{Hosts: hosts}, make(map[[2]string][]netip.Prefix)
 	l.servers, l.flows, l.containers = make(map[model.Source]*server), make(map[model.Probe]*flow), make(map[string]string)
@@ -120,14 +119,14 @@ func (l *lab) open(hosts []model.Host) (err error) {
 	for _, name := range []string{model.Office, model.Stranger} {
 		script += fmt.Sprintf("\nip addr add %s dev lo; ip addr add %s dev lo", outsideAddress(name, false), outsideAddress(name, true))
 	}
-	if l.router, l.routerPower, err = machine(script); err != nil {
+	if l.router, err = testhost.Boot(script); err != nil {
 		return err
 	}
 	for i, setup := range hosts {
 		l.hosts = append(l.hosts, &host{Host: setup, lab: l, number: i + 1})
 		l.note("# h%d: %+v", i+1, setup)
 	}
-	if err := l.serve(model.Source{}, string(model.Egress), fmt.Sprintf("/proc/%d/ns/net", l.router.Process.Pid)); err != nil {
+	if err := l.serve(model.Source{}, string(model.Egress), l.router.Namespace()); err != nil {
 		return err
 	}
 	return inOrder(l.serveUpstream, func() error { return together(l.hosts, (*host).boot) }, l.formCluster, l.awaitQuorum)
@@ -154,9 +153,9 @@ func (l *lab) close() error {
 		errs = append(errs, l.upstream.Close())
 	}
 	if l.router != nil {
-		errs = append(errs, l.routerPower.Close(), l.router.Wait())
+		errs = append(errs, l.router.PowerOff())
 	}
-	return errors.Join(append(errs, l.removeCgroups(), os.RemoveAll(l.dir))...)
+	return errors.Join(append(errs, testhost.RemoveCgroup(l.cgroup(), 2*kerneltest.Limit), os.RemoveAll(l.dir))...)
 }
 
 // connected returns the hosts that reach an etcd with quorum.

@@ -19,6 +19,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/binaries"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 	"github.com/docker/libnetwork/test/scenario/model"
 )
 
@@ -195,6 +196,7 @@ func runtimeLab(t *testing.T) (l *lab, must func(error)) {
 	kerneltest.NeedLong(t)
 	l = &lab{options: newOptions(t), ctx: t.Context()}
 	l.programs, l.podman, l.probes = binaries.Dir(t, "dnet-netavark"), kerneltest.Conda(t, "podman"), 0
+	testhost.Reserve(t, len(runtimeHosts()))
 	return l, func(err error) {
 		t.Helper()
 		if err != nil {

@@ -2,12 +2,9 @@ package scenario
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/docker/libnetwork/test/scenario/model"
@@ -46,28 +43,6 @@ func (h *host) programs() string {
 
 // cgroup is the parent of all the lab's containers.
 func (l *lab) cgroup() string { return "libnetwork-" + filepath.Base(l.dir) }
-
-// removeCgroups waits for the processes of hosts that were powered off.
-func (l *lab) removeCgroups() error {
-	roots, _ := filepath.Glob("/sys/fs/cgroup/*/" + l.cgroup())
-	return l.await("the cgroups are empty", func(context.Context) error {
-		var dirs []string
-		for _, root := range append(roots, "/sys/fs/cgroup/"+l.cgroup()) {
-			_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-				if err == nil && entry.IsDir() {
-					dirs = append(dirs, path)
-				}
-				return nil
-			})
-		}
-		for _, dir := range slices.Backward(dirs) {
-			if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return err
-			}
-		}
-		return nil
-	})
-}
 
 // engine runs a script on the host in which $engine is the runtime's command.
 func (h *host) engine(script string) (string, error) {

@@ -10,12 +10,12 @@ import (
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/binaries"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 	"github.com/docker/libnetwork/test/scenario/model"
 )
 
 var (
 	seeds      = flag.Uint64("seeds", 0, "run the seeds from 1 to this instead of the fixed ones")
-	labs       = flag.Int("labs", 6, "how many scenarios run at a time")
 	shrinkTime = flag.Duration("shrink", 3*time.Minute, "how long to shrink a failed scenario")
 	patience   = flag.Duration("patience", kerneltest.Limit, "how long a change may take to reach all hosts")
 	inspect    = flag.String("inspect", "", "a shell command to run on each host after a failure")
@@ -31,16 +31,11 @@ func newOptions(t *testing.T) options {
 	return options{programs: binaries.Dir(t), patience: *patience, probes: 32, spread: 4, totals: new(totals)}
 }
 
-// subtests runs several at a time. They mostly wait, so the number of CPUs, which bounds t.Parallel, is too low a limit.
+// subtests starts all at once. Each then waits for its hosts, whose limit replaces that of t.Parallel.
 func subtests[T any](t *testing.T, all []T, name func(T) string, run func(*testing.T, T)) {
-	slots := make(chan bool, *labs)
 	var group sync.WaitGroup
 	for _, one := range all {
-		slots <- true
-		group.Go(func() {
-			defer func() { <-slots }()
-			t.Run(name(one), func(t *testing.T) { run(t, one) })
-		})
+		group.Go(func() { t.Run(name(one), func(t *testing.T) { run(t, one) }) })
 	}
 	group.Wait()
 }
@@ -59,6 +54,7 @@ func TestGenerated(t *testing.T) {
 		if s.Hosts[0].Runtime != model.NoRuntime {
 			o.programs, o.podman = binaries.Dir(t, "dnet-netavark"), kerneltest.Conda(t, "podman")
 		}
+		testhost.Reserve(t, len(s.Hosts))
 		if f := play(t.Context(), s, o); f != nil {
 			t.Errorf("seed %d, step %d: %s\nrepeat: go test ./test/scenario -run 'Generated/seed=%[1]d$' -args -seeds %[1]d",
 				seed, f.step, shrink(t.Context(), s, o, f, *shrinkTime))

@@ -3,8 +3,8 @@ package scenario
 import (
 	"fmt"
 	"net/netip"
-	"os/exec"
 
+	"github.com/docker/libnetwork/test/fixture/testhost"
 	"github.com/docker/libnetwork/test/scenario/model"
 )
 
@@ -31,12 +31,12 @@ func (h *host) addressFlag() netip.Addr {
 func (h *host) plugIn() (err error) {
 	edge := h.init
 	if h.Site != model.OnLAN {
-		if h.router, h.routerPower, err = machine("sysctl -q net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1 net.ipv6.conf.default.accept_dad=0"); err != nil {
+		if h.router, err = testhost.Boot("sysctl -q net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1 net.ipv6.conf.default.accept_dad=0"); err != nil {
 			return err
 		}
 		edge = h.router
 	}
-	if err := shell(h.lab.router, fmt.Sprintf("ip link add %s up master lan type veth peer name eth0 netns /proc/%d/ns/net", h, edge.Process.Pid)); err != nil {
+	if err := shell(h.lab.router, fmt.Sprintf("ip link add %s up master lan type veth peer name eth0 netns %s", h, edge.Namespace())); err != nil {
 		return err
 	}
 	err = configure(edge, h.number, lanAddress(h.number, false), lanAddress(h.number, true), "192.0.2.254", "2001:db8::254")
@@ -49,7 +49,7 @@ func (h *host) plugIn() (err error) {
 	return configure(h.init, h.number, h.local(false), h.local(true), "100.64.0.1", "2001:db8:3::1")
 }
 
-func configure(machine *exec.Cmd, number int, four, six netip.Addr, gateway4, gateway6 string) error {
+func configure(machine *testhost.Machine, number int, four, six netip.Addr, gateway4, gateway6 string) error {
 	return shell(machine, fmt.Sprintf(`sysctl -q net.ipv6.conf.eth0.accept_dad=0; ip -batch - <<-end
 		link set lo up
 		link set eth0 address 02:00:00:00:00:0%d up

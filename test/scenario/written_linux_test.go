@@ -3,6 +3,7 @@ package scenario
 import (
 	"testing"
 
+	"github.com/docker/libnetwork/test/fixture/testhost"
 	"github.com/docker/libnetwork/test/scenario/model"
 )
 
@@ -117,6 +118,7 @@ func playWritten(t *testing.T, hosts []model.Host, steps []model.Step, o options
 			t.Fatalf("step %+v is not possible", step)
 		}
 	}
+	testhost.Reserve(t, len(hosts))
 	if f := play(t.Context(), model.Scenario{Hosts: hosts, Steps: steps}, o); f != nil {
 		t.Error(f)
 	}
