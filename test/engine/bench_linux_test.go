@@ -45,14 +45,14 @@ func (s *site) started(arguments ...string) int {
 	s.t.Helper()
 	trace := s.start("strace", "strace", "-f", "-e", "trace=execve", "-p", strconv.Itoa(s.engine.Process.Pid))
 	s.await("strace", func() error {
-		if !strings.Contains(s.logs["strace"].String(), "attached") {
+		if !strings.Contains(s.scratch.Log("strace"), "attached") {
 			return errors.New("it has not attached")
 		}
 		return nil
 	})
 	s.dockerDo(arguments...)
 	s.end(&trace, syscall.SIGKILL)
-	return strings.Count(s.logs["strace"].String(), "execve(")
+	return strings.Count(s.scratch.Log("strace"), "execve(")
 }
 
 func (s *site) rules() int {

@@ -330,11 +330,8 @@ func TestBuiltInSettings(t *testing.T) {
 // beside returns the neighbouring host for another engine, which is not started yet.
 func (s *site) beside(daemon string) *site {
 	s.t.Helper()
-	lan := *s.Lan
-	lan.Host = s.Neighbor
-	folder, err := os.MkdirTemp("/run", "eng")
-	ok(s.t, err)
-	far := &site{Lan: &lan, t: s.t, folder: folder, docker: s.docker, daemon: daemon, cgroup: s.cgroup + "-far", logs: make(map[string]*kerneltest.Log)}
+	far := s.neighbor()
+	far.docker, far.daemon, far.cgroup = s.docker, daemon, s.cgroup+"-far"
 	far.begin()
 	return far
 }

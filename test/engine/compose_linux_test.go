@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // project is a folder of testdata with a compose file.
@@ -207,42 +208,28 @@ func (p project) reach(t *testing.T, lan *kerneltest.Lan, inside func(container 
 type applied struct {
 	*kerneltest.Lan
 	t            testing.TB
+	scratch      *testhost.Host
 	path, folder string
 }
 
 func newApplied(t testing.TB, path string) *applied {
 	t.Helper()
-	folder, err := os.MkdirTemp("/run", "applied")
-	ok(t, err)
-	a := &applied{Lan: kerneltest.NewLan(t), t: t, path: path, folder: folder}
+	lan := kerneltest.NewLan(t)
+	a := &applied{Lan: lan, t: t, scratch: testhost.New(t, lan.Host), path: path}
+	a.folder = a.scratch.Dir
 	a.Route(t, "", "0.0.0.0/0", kerneltest.NeighborIPv4, kerneltest.LanLink)
-	file := filepath.Join(folder, "libnetwork.toml")
-	ok(t, os.WriteFile(file, []byte(fmt.Sprintf("[daemon]\nhostnamespace = %q\ndatadir = %q\nexecroot = %q\n", a.Host, folder+"/data", folder+"/run")), 0o600))
-	log := &kerneltest.Log{}
-	daemon := exec.Command(path, "daemon", "-c", file, "-H", "unix://"+folder+"/s", "--shutdown-clean")
-	daemon.Stdout, daemon.Stderr = log, log
-	ok(t, daemon.Start())
+	daemon := a.scratch.StartOutside(t, "daemon",
+		exec.Command(path, "daemon", "-c", a.scratch.WriteConfig(t, ""), "-H", "unix://"+a.scratch.Socket(), "--shutdown-clean"))
 	t.Cleanup(func() {
-		ok(t, daemon.Process.Signal(syscall.SIGTERM))
-		if err := daemon.Wait(); err != nil || t.Failed() {
-			t.Errorf("the daemon ended with %v:\n%s", err, log)
-		}
-		ok(t, os.RemoveAll(folder))
+		ok(t, daemon.Stop(syscall.SIGTERM))
+		a.scratch.WantNoMounts(t)
 	})
-	for end := time.Now().Add(kerneltest.Limit); ; time.Sleep(20 * time.Millisecond) {
-		if dial(folder+"/s") == nil {
-			return a
-		}
-		if time.Now().After(end) {
-			t.Fatalf("the daemon does not listen:\n%s", log)
-		}
-	}
+	a.scratch.AwaitDaemon(t, daemon)
+	return a
 }
 
 func (a *applied) command(arguments ...string) *exec.Cmd {
-	cmd := exec.Command(a.path, arguments...)
-	cmd.Env = append(os.Environ(), "DNET_HOST=unix://"+a.folder+"/s")
-	return cmd
+	return a.scratch.CLI(a.path, arguments...)
 }
 
 func (a *applied) dnet(arguments ...string) string {

@@ -18,6 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/plugin/manage"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // TestEngine has one engine for all scenarios, as each takes a while to start.
@@ -291,7 +292,7 @@ func forgotten(s *site) {
 // daemon: a daemon is a plugin beside what else it does.
 func daemon(s *site) {
 	socket := filepath.Join(s.folder, "dnet.sock")
-	start := func() *exec.Cmd {
+	start := func() *testhost.Process {
 		cmd := s.start("daemon", "env", "DOCKER_HOST=unix://"+s.folder+"/d.sock", s.dnet, "daemon", "--host", "unix://"+socket, "--data-dir", s.folder+"/daemon", "--exec-root", s.folder+"/run",
 			"--no-default-network", "--plugin", "beside", "--cfg-file", "/dev/null")
 		s.await("the daemon", func() error {

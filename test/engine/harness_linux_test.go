@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -13,8 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -28,6 +25,7 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/manage"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 	"github.com/docker/libnetwork/test/binaries"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // program returns the path of dnet.
@@ -48,10 +46,10 @@ type site struct {
 	docker     string
 	daemon     string // the engine's program
 	cgroup     string
-	containerd *exec.Cmd
-	engine     *exec.Cmd
-	plugin     *exec.Cmd
-	logs       map[string]*kerneltest.Log
+	scratch    *testhost.Host
+	containerd *testhost.Process
+	engine     *testhost.Process
+	plugin     *testhost.Process
 }
 
 // image is what containers are made of.
@@ -69,17 +67,28 @@ func newSite(t testing.TB) *site {
 	return s
 }
 
-// newHost returns a host on which nothing runs but containerd.
+// siteOn returns a site on the host of a LAN, on which nothing runs yet.
+func siteOn(t testing.TB, lan *kerneltest.Lan) *site {
+	t.Helper()
+	scratch := testhost.New(t, lan.Host)
+	return &site{Lan: lan, t: t, scratch: scratch, folder: scratch.Dir}
+}
+
+// neighbor returns a site on the LAN's other machine.
+func (s *site) neighbor() *site {
+	s.t.Helper()
+	lan := *s.Lan
+	lan.Host = s.Neighbor
+	return siteOn(s.t, &lan)
+}
+
+// newHost returns a host on which nothing runs but containerd. It reserves a second host, which many tests add later.
 func newHost(t testing.TB) *site {
 	t.Helper()
-	kerneltest.RequireRoot(t)
+	testhost.Reserve(t, 2)
 	ok(t, mountProc())
-	folder, err := os.MkdirTemp("/run", "eng") // the paths of sockets must be short
-	ok(t, err)
-	s := &site{
-		Lan: kerneltest.NewLan(t), t: t, folder: folder, docker: "docker", daemon: "dockerd",
-		cgroup: fmt.Sprintf("libnetwork-%d", time.Now().UnixNano()), logs: make(map[string]*kerneltest.Log),
-	}
+	s := siteOn(t, kerneltest.NewLan(t))
+	s.docker, s.daemon, s.cgroup = "docker", "dockerd", fmt.Sprintf("libnetwork-%d", time.Now().UnixNano())
 	// That of the package which the engine is of, if there is more than one.
 	if _, err := os.Stat("/usr/bin/docker"); err == nil {
 		s.docker = "/usr/bin/docker"
@@ -116,40 +125,31 @@ func dial(socket string) error {
 }
 
 // start starts a process on the site's host.
-func (s *site) start(name, program string, arguments ...string) *exec.Cmd {
+func (s *site) start(name, program string, arguments ...string) *testhost.Process {
 	s.t.Helper()
-	if s.logs[name] == nil {
-		s.logs[name] = &kerneltest.Log{}
-	}
-	cmd := exec.Command(program, arguments...)
-	cmd.Stdout, cmd.Stderr = s.logs[name], s.logs[name]
-	ok(s.t, kerneltest.Do(s.Host, cmd.Start))
-	return cmd
+	return s.scratch.Start(s.t, name, exec.Command(program, arguments...))
 }
+
+// awaitLimit is long enough for an engine in the emulated guest.
+const awaitLimit = 3 * time.Minute
 
 func (s *site) await(what string, try func() error) {
 	s.t.Helper()
-	var err error
-	for end := time.Now().Add(3 * time.Minute); time.Now().Before(end); {
+	err := testhost.Await(awaitLimit, what, func() error {
 		begin := time.Now()
-		if err = try(); err == nil {
-			return
+		err := try()
+		if err != nil {
+			// In an emulator, asking would take the one processor from what is waited for.
+			time.Sleep(min(time.Since(begin), time.Second))
 		}
-		// In an emulator, asking would take the one processor from what is waited for.
-		time.Sleep(20*time.Millisecond + min(time.Since(begin), time.Second))
+		return err
+	})
+	if err != nil {
+		s.t.Fatalf("%v\n%s", err, s.allLogs())
 	}
-	s.t.Fatalf("waited for %s: %v\n%s", what, err, s.allLogs())
 }
 
-func (s *site) allLogs() string {
-	var out strings.Builder
-	for name, l := range s.logs {
-		// Engines and containerd say much that would crowd out what went wrong.
-		text := regexp.MustCompile(`(?m)^.* level=info .*\n`).ReplaceAllString(l.String(), "")
-		fmt.Fprintf(&out, "--- %s\n%s\n", name, text[max(0, len(text)-4000):])
-	}
-	return out.String()
-}
+func (s *site) allLogs() string { return s.scratch.Logs() }
 
 func (s *site) startEngine(more ...string) {
 	s.t.Helper()
@@ -167,17 +167,15 @@ func (s *site) startPlugin() {
 }
 
 // end ends a process by a signal and waits for it.
-func (s *site) end(cmd **exec.Cmd, signal syscall.Signal) {
+func (s *site) end(process **testhost.Process, signal syscall.Signal) {
 	s.t.Helper()
-	if *cmd == nil {
+	if *process == nil {
 		return
 	}
-	ok(s.t, (*cmd).Process.Signal(signal))
-	err := (*cmd).Wait()
-	if signal != syscall.SIGKILL && err != nil {
-		s.t.Errorf("%s ended with %v\n%s", (*cmd).Path, err, s.allLogs())
+	if err := (*process).Stop(signal); err != nil {
+		s.t.Error(err)
 	}
-	*cmd = nil
+	*process = nil
 }
 
 // removeAll removes all containers.
@@ -191,51 +189,10 @@ func (s *site) stop() {
 	if s.engine != nil {
 		s.removeAll()
 	}
-	for _, cmd := range []**exec.Cmd{&s.plugin, &s.engine, &s.containerd} {
-		s.end(cmd, syscall.SIGTERM)
+	for _, process := range []**testhost.Process{&s.plugin, &s.engine, &s.containerd} {
+		s.end(process, syscall.SIGTERM)
 	}
-	s.await("the control groups to be empty", s.removeGroups)
-	if s.t.Failed() {
-		s.t.Log(s.allLogs())
-	}
-	s.unmount()
-	ok(s.t, os.RemoveAll(s.folder))
-}
-
-// unmount unmounts what an engine that was killed has left mounted.
-func (s *site) unmount() {
-	text, err := os.ReadFile("/proc/self/mounts")
-	ok(s.t, err)
-	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	slices.Reverse(lines)
-	for _, line := range lines {
-		if fields := strings.Fields(line); strings.HasPrefix(fields[1], s.folder+"/") {
-			ok(s.t, unix.Unmount(fields[1], unix.MNT_DETACH))
-		}
-	}
-}
-
-// removeGroups removes the control groups that the engine has made, which are the whole
-// machine's.
-func (s *site) removeGroups() error {
-	var errs []error
-	roots, _ := filepath.Glob("/sys/fs/cgroup/*/" + s.cgroup)
-	for _, root := range append(roots, "/sys/fs/cgroup/"+s.cgroup) {
-		var all []string
-		_ = filepath.WalkDir(root, func(path string, entry os.DirEntry, err error) error {
-			if err == nil && entry.IsDir() {
-				all = append(all, path)
-			}
-			return nil
-		})
-		slices.Reverse(all)
-		for _, path := range all {
-			if err := os.Remove(path); !errors.Is(err, os.ErrNotExist) {
-				errs = append(errs, err)
-			}
-		}
-	}
-	return errors.Join(errs...)
+	ok(s.t, testhost.RemoveCgroup(s.cgroup, awaitLimit))
 }
 
 // tryDocker runs the engine's command line.

@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 
 	"golang.zx2c4.com/wireguard/conn"
@@ -20,6 +19,7 @@ import (
 	"golang.zx2c4.com/wireguard/tun"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // rack is hosts on one switch, and the routes through them, named "scene/path".
@@ -178,15 +178,13 @@ type racked struct {
 // daemons starts hosts, as a cluster if there are several.
 func (r *rack) daemons(count int, settings string) (out []racked) {
 	for range count {
-		folder, err := os.MkdirTemp("/run", "path")
-		ok(r.b, err)
-		d := racked{r, r.plug(kerneltest.NewNamespace(r.b)), "unix://" + folder + "/s"}
+		scratch := testhost.New(r.b, r.plug(kerneltest.NewNamespace(r.b)))
+		d := racked{r, scratch.Namespace, "unix://" + scratch.Socket()}
 		r.sh(d.host, "ip route add default via 203.0.113.254")
-		ok(r.b, os.WriteFile(folder+"/toml", fmt.Appendf(nil, "[daemon]\ndatadir = '%s/data'\nexecroot = '%[1]s/run'\nannouncecount = 0\n%s", folder, settings), 0o600))
-		daemon := exec.Command("unshare", "--uts", "sh", "-c", `hostname "$0"; exec "$@"`, fmt.Sprint("rack", r.hosts),
-			program(r.b), "daemon", "-c", folder+"/toml", "-H", d.socket, "--no-default-network")
-		ok(r.b, kerneltest.Do(d.host, daemon.Start))
-		r.b.Cleanup(func() { _ = daemon.Process.Signal(syscall.SIGKILL); _ = daemon.Wait() }) // its children end with the PID namespace
+		file := scratch.Dir + "/toml" // without hostnamespace, as on a real host
+		ok(r.b, os.WriteFile(file, fmt.Appendf(nil, "[daemon]\ndatadir = '%s/data'\nexecroot = '%[1]s/run'\nannouncecount = 0\n%s", scratch.Dir, settings), 0o600))
+		scratch.Start(r.b, "daemon", exec.Command("unshare", "--uts", "sh", "-c", `hostname "$0"; exec "$@"`, fmt.Sprint("rack", r.hosts),
+			program(r.b), "daemon", "-c", file, "-H", d.socket, "--no-default-network"))
 		d.await("info")
 		out = append(out, d)
 	}

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -15,12 +13,13 @@ import (
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/binaries"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // member is a host with a daemon, which takes part in a swarm without an engine.
 type member struct {
 	*site
-	daemon, swarm *exec.Cmd
+	daemon, swarm *testhost.Process
 	program       string
 }
 
@@ -28,25 +27,17 @@ type member struct {
 func newMember(s *site) *member {
 	s.t.Helper()
 	program := binaries.Path(s.t, "dnet-swarm")
-	lan := *s.Lan
-	lan.Host = s.Neighbor
-	folder, err := os.MkdirTemp("/run", "eng")
-	ok(s.t, err)
-	m := &member{site: &site{Lan: &lan, t: s.t, folder: folder, dnet: s.dnet, logs: make(map[string]*kerneltest.Log)}, program: program}
+	m := &member{site: s.neighbor(), program: program}
+	m.dnet = s.dnet
 	s.t.Cleanup(func() {
 		m.end(&m.swarm, syscall.SIGTERM)
 		m.end(&m.daemon, syscall.SIGTERM)
-		if s.t.Failed() {
-			s.t.Log(m.allLogs())
-		}
-		m.unmount()
-		ok(s.t, os.RemoveAll(folder))
 	})
 	m.startDaemon()
 	return m
 }
 
-func (m *member) host() string { return "unix://" + filepath.Join(m.folder, "dnet.sock") }
+func (m *member) host() string { return "unix://" + m.scratch.Socket() }
 
 func (m *member) startDaemon() {
 	m.t.Helper()
@@ -148,7 +139,7 @@ func TestWorker(t *testing.T) {
 	t.Log("the host is promoted, and stays a worker")
 	manager.dockerDo("node", "promote", m.node(manager))
 	m.await("the advice to users", func() error {
-		if log := m.logs["swarm"].String(); !strings.Contains(log, "stays a worker") {
+		if log := m.scratch.Log("swarm"); !strings.Contains(log, "stays a worker") {
 			return errors.New(log)
 		}
 		return nil
