@@ -239,15 +239,20 @@ func (st *stage) called(address string) string {
 	return address
 }
 
-// table renders what was found: a line for each way, a column for each IP version.
-func (st *stage) table(results []string) string {
-	var out strings.Builder
-	out.WriteString("| from | to | IPv4 | IPv6 |\n|---|---|---|---|\n")
+// table renders the results, with a row for each probe and a column for each IP version. Rows
+// that equal those of the defaults are left out.
+func (st *stage) table(results, defaults []string) string {
+	var rows strings.Builder
 	half := len(results) / 2
 	for i, p := range st.probes[:half] {
-		fmt.Fprintf(&out, "| %s | %s | %s | %s |\n", p.from, p.to, results[i], results[half+i])
+		if defaults == nil || results[i] != defaults[i] || results[half+i] != defaults[half+i] {
+			fmt.Fprintf(&rows, "| %s | %s | %s | %s |\n", p.from, p.to, results[i], results[half+i])
+		}
 	}
-	return out.String()
+	if rows.Len() == 0 {
+		return "The same as the default.\n"
+	}
+	return "| from | to | IPv4 | IPv6 |\n|---|---|---|---|\n" + rows.String()
 }
 
 const (
@@ -255,14 +260,23 @@ const (
 	tablesBegin  = "<!-- What follows is written by TestReachability with -update. -->\n"
 )
 
-// documented returns the cells of a scene's table, in the order of the probes, of the page.
+// documented returns the page's cells for a scene, in the order of the probes: those of the first
+// scene, overridden by the scene's own rows.
 func documented(page, title string) []string {
-	_, section, _ := strings.Cut(page, "\n## "+title+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	var v4, v6 []string
-	for line := range strings.Lines(section) {
-		if cells := strings.Split(strings.TrimSpace(line), "|"); len(cells) == 6 && !strings.HasPrefix(line, "| from") && !strings.HasPrefix(line, "|-") {
-			v4, v6 = append(v4, strings.TrimSpace(cells[3])), append(v6, strings.TrimSpace(cells[4]))
+	var ways, v4, v6 []string
+	for _, heading := range []string{scenes()[0].title, title} {
+		_, section, _ := strings.Cut(page, "\n## "+heading+"\n")
+		section, _, _ = strings.Cut(section, "\n## ")
+		for line := range strings.Lines(section) {
+			cells := strings.Split(strings.TrimSpace(line), "|")
+			if len(cells) != 6 || strings.HasPrefix(line, "| from") || strings.HasPrefix(line, "|-") {
+				continue
+			}
+			i := slices.Index(ways, cells[1]+cells[2])
+			if i < 0 {
+				i, ways, v4, v6 = len(ways), append(ways, cells[1]+cells[2]), append(v4, ""), append(v6, "")
+			}
+			v4[i], v6[i] = strings.TrimSpace(cells[3]), strings.TrimSpace(cells[4])
 		}
 	}
 	return append(v4, v6...)
@@ -278,6 +292,7 @@ func TestReachability(t *testing.T) {
 	}
 	head, _, _ := strings.Cut(string(page), tablesBegin)
 	var fresh strings.Builder
+	var defaults []string
 	for turn, s := range scenes() {
 		want := documented(string(page), s.title)
 		if *updateDocs {
@@ -292,7 +307,10 @@ func TestReachability(t *testing.T) {
 			fixture.Empty(t, c)
 			if want == nil {
 				want = got
-				fmt.Fprintf(&fresh, "\n## %s\n\n%s", s.title, st.table(got))
+				fmt.Fprintf(&fresh, "\n## %s\n\n%s", s.title, st.table(got, defaults))
+				if turn == 0 {
+					defaults = got
+				}
 			}
 			if len(want) != len(got) {
 				t.Fatalf("%s: %d cells, want %d", s.title, len(got), len(want))
