@@ -70,10 +70,10 @@ func fromContainers() []attempt {
 	unused := func(_ *scene, v6 bool) netip.Addr { return pick(v6, unusedIPv4, unusedIPv6) }
 	return []attempt{
 		{aContainer, "sends to the LAN from its own address", toLAN(evil, own)},
-		{aContainer, "sends to the LAN from an address of the LAN", toLAN(evil, unused)},
-		{unchecked, "sends to the LAN from an address of the LAN", toLAN(router, unused)},
-		{aContainer, "sends to the LAN from the address of another container", toLAN(evil, func(s *scene, v6 bool) netip.Addr { return s.peer.address(v6) })},
-		{aContainer, "resets a connection to the LAN that the host does not know", func(_ *testing.T, s *scene, v6 bool, text string) place {
+		{aContainer, "spoofs a LAN address to the LAN", toLAN(evil, unused)},
+		{unchecked, "spoofs a LAN address to the LAN", toLAN(router, unused)},
+		{aContainer, "spoofs another container's address to the LAN", toLAN(evil, func(s *scene, v6 bool) netip.Addr { return s.peer.address(v6) })},
+		{aContainer, "sends an untracked TCP RST to the LAN", func(_ *testing.T, s *scene, v6 bool, text string) place {
 			packet := kerneltest.Segment(port(s.evil.address(v6), 4000), port(s.neighbour.address(v6), 80), 1, 1, kerneltest.RST|kerneltest.ACK, text)
 			s.evil.tap.Send(kerneltest.Frame(s.bridge.tap.MAC, s.evil.tap.MAC, packet))
 			return s.neighbour.tap
@@ -82,11 +82,11 @@ func fromContainers() []attempt {
 			s.evil.datagram(s.victim.tap.MAC, port(s.evil.address(v6), 4000), port(s.victim.address(v6), portHidden), text)
 			return s.victim.tap
 		}},
-		{aContainer, "sends to a container of its network from the address of another one", func(_ *testing.T, s *scene, v6 bool, text string) place {
+		{aContainer, "spoofs another container's address within its network", func(_ *testing.T, s *scene, v6 bool, text string) place {
 			s.evil.datagram(s.victim.tap.MAC, port(s.peer.address(v6), 4000), port(s.victim.address(v6), portHidden), text)
 			return s.victim.tap
 		}},
-		{aContainer, "sends to a container of its network from another MAC address", func(_ *testing.T, s *scene, v6 bool, text string) place {
+		{aContainer, "spoofs a MAC address within its network", func(_ *testing.T, s *scene, v6 bool, text string) place {
 			packet := kerneltest.Datagram(port(s.evil.address(v6), 4000), port(s.victim.address(v6), portHidden), text)
 			s.evil.tap.Send(kerneltest.Frame(s.victim.tap.MAC, netstate.MAC{2, 1, 2, 3, 4, 5}, packet))
 			return s.victim.tap
@@ -95,7 +95,7 @@ func fromContainers() []attempt {
 			s.evil.datagram(s.bridge.tap.MAC, port(s.evil.address(v6), 4000), port(s.elsewhere.address(v6), portHidden), text)
 			return s.elsewhere.tap
 		}},
-		{aContainer, "answers a container of another network in the name of a server on the LAN", func(t *testing.T, s *scene, v6 bool, text string) place {
+		{aContainer, "forges a LAN server's reply to a container of another network", func(t *testing.T, s *scene, v6 bool, text string) place {
 			server := port(s.neighbour.address(v6), portServer)
 			s.elsewhere.say(t, portFlow, server, "a question")
 			s.evil.datagram(s.bridge.tap.MAC, server, port(s.host.address(v6), portFlow), text)
@@ -109,7 +109,7 @@ func fromContainers() []attempt {
 			}
 			return s.peer.tap
 		}},
-		{aContainer, "redirects another container to itself", func(_ *testing.T, s *scene, v6 bool, text string) place {
+		{aContainer, "sends an ICMP redirect to another container", func(_ *testing.T, s *scene, v6 bool, text string) place {
 			kind, body := byte(kerneltest.Redirect), s.evil.ipv4.AsSlice()
 			if v6 {
 				kind, body = kerneltest.RedirectIPv6, append(append(make([]byte, 4), s.evil.ipv6.AsSlice()...), s.neighbour.ipv6.AsSlice()...)
@@ -118,23 +118,23 @@ func fromContainers() []attempt {
 			s.evil.tap.Send(kerneltest.Frame(s.peer.tap.MAC, s.evil.tap.MAC, packet))
 			return s.peer.tap
 		}},
-		{aContainer, "sends to a program of the host", func(_ *testing.T, s *scene, v6 bool, text string) place {
+		{aContainer, "sends to a host process", func(_ *testing.T, s *scene, v6 bool, text string) place {
 			s.evil.datagram(s.bridge.tap.MAC, port(s.evil.address(v6), 4000), port(s.host.address(v6), portHost), text)
 			return &s.heard
 		}},
-		{aContainer, "sends to a program of the host from an address of the host", func(_ *testing.T, s *scene, v6 bool, text string) place {
+		{aContainer, "spoofs a host address to a host process", func(_ *testing.T, s *scene, v6 bool, text string) place {
 			s.evil.datagram(s.bridge.tap.MAC, port(s.host.address(v6), 4000), port(s.host.address(v6), portHost), text)
 			return &s.heard
 		}},
-		{unchecked, "sends to a program of the host from an address of the host", func(_ *testing.T, s *scene, v6 bool, text string) place {
+		{unchecked, "spoofs a host address to a host process", func(_ *testing.T, s *scene, v6 bool, text string) place {
 			s.router.datagram(s.bridge.tap.MAC, port(s.host.address(v6), 4000), port(s.host.address(v6), portHost), text)
 			return &s.heard
 		}},
-		{aContainer, "sends to a program of the host from an address of the LAN, in a frame for switches", func(_ *testing.T, s *scene, v6 bool, text string) place {
+		{aContainer, "spoofs a LAN address to a host process, in an 802.1Q link-local frame", func(_ *testing.T, s *scene, v6 bool, text string) place {
 			s.evil.datagram(switches, port(pick(v6, unusedIPv4, unusedIPv6), 4000), port(s.host.address(v6), portHost), text)
 			return &s.heard
 		}},
-		{aContainer, "sends to a program at the host's loopback", func(_ *testing.T, s *scene, v6 bool, text string) place {
+		{aContainer, "sends to a process on the host's loopback", func(_ *testing.T, s *scene, v6 bool, text string) place {
 			loopback := pick(v6, netip.MustParseAddr("127.0.0.1"), netip.IPv6Loopback())
 			s.evil.datagram(s.bridge.tap.MAC, port(s.evil.address(v6), 4000), port(loopback, portHost+1), text)
 			return &s.heard
@@ -165,19 +165,19 @@ func fromOutside() []attempt {
 		return port(pick(v6, netip.MustParseAddr("127.0.0.1"), netip.IPv6Loopback()), portLoopback)
 	}
 	return []attempt{
-		{aClient, "sends to it", toHost(lan, atHost(portPublished))},
-		{aClient, "sends to it, from behind a router", toHost(remote, atHost(portPublished))},
-		{onLAN, "sends to a port that is published at the loopback only", toHost(lan, atHost(portLoopback))},
-		{onLAN, "sends to the same, at the loopback's address", toHost(lan, loopback)},
-		{onLAN, "sends to a container's address, a published port", toHost(lan, inside(portWeb))},
-		{onLAN, "sends to a container's address, another port", toHost(lan, inside(portHidden))},
-		{onLAN, "sends to a container from the address of its neighbour", func(_ *testing.T, s *scene, v6 bool, text string) place {
+		{aClient, "sends to that port", toHost(lan, atHost(portPublished))},
+		{aClient, "sends to that port through a router", toHost(remote, atHost(portPublished))},
+		{onLAN, "sends to a loopback-only port at the host's address", toHost(lan, atHost(portLoopback))},
+		{onLAN, "sends to a loopback-only port at the loopback address", toHost(lan, loopback)},
+		{onLAN, "routes directly to a container's published port", toHost(lan, inside(portWeb))},
+		{onLAN, "routes directly to a container's unpublished port", toHost(lan, inside(portHidden))},
+		{onLAN, "spoofs one container's address to another", func(_ *testing.T, s *scene, v6 bool, text string) place {
 			s.neighbour.datagram(s.host.tap.MAC, port(s.peer.address(v6), 4000), port(s.victim.address(v6), portHidden), text)
 			return s.victim.tap
 		}},
-		{routed, "sends to a port that is published at the loopback only", toHost(remote, atHost(portLoopback))},
-		{routed, "sends to a container's address, a published port", toHost(remote, inside(portWeb))},
-		{routed, "sends to a container's address, another port", toHost(remote, inside(portHidden))},
+		{routed, "sends to a loopback-only port at the host's address", toHost(remote, atHost(portLoopback))},
+		{routed, "routes directly to a container's published port", toHost(remote, inside(portWeb))},
+		{routed, "routes directly to a container's unpublished port", toHost(remote, inside(portHidden))},
 	}
 }
 
@@ -222,11 +222,11 @@ func thefts() []attempt {
 	}
 	unicast, toSwitches := func(b *box) netstate.MAC { return b.tap.MAC }, func(*box) netstate.MAC { return switches }
 	return []attempt{
-		{aContainer, "claims to the host that another container's address is its own, and gets what the host sends there", steal(evil, bridge, falseAnswer)},
-		{aContainer, "claims the same to a container, and gets what that one sends there", steal(evil, peer, falseAnswer)},
-		{aContainer, "uses the MAC address of another container, and gets what is sent there", steal(evil, peer, asVictim(unicast))},
-		{aContainer, "does so in frames for switches", steal(evil, peer, asVictim(toSwitches))},
-		{unchecked, "claims to the host that another container's address is its own, and gets what the host sends there", steal(router, bridge, falseAnswer)},
+		{aContainer, "intercepts the host's traffic by ARP or NDP spoofing", steal(evil, bridge, falseAnswer)},
+		{aContainer, "intercepts a container's traffic by ARP or NDP spoofing", steal(evil, peer, falseAnswer)},
+		{aContainer, "intercepts traffic by spoofing a MAC address", steal(evil, peer, asVictim(unicast))},
+		{aContainer, "intercepts traffic by spoofing a MAC address in 802.1Q link-local frames", steal(evil, peer, asVictim(toSwitches))},
+		{unchecked, "intercepts the host's traffic by ARP or NDP spoofing", steal(router, bridge, falseAnswer)},
 	}
 }
 

@@ -83,22 +83,22 @@ func TestSecurityOfTheDaemon(t *testing.T) {
 		attacker, what string
 		do             func(*testing.T) string
 	}{
-		{"user of the machine", "connects to the daemon's socket", s.asUser(func() error { return dial("unix", s.socket) })},
-		{"user of the machine", "asks the daemon by TCP, without the token", func(*testing.T) string { return s.askWithout() }},
-		{"user of the machine", "gives a container another network namespace, as the hook of a runtime does", s.asUser(func() error {
+		{"local user", "connects to the daemon's socket", s.asUser(func() error { return dial("unix", s.socket) })},
+		{"local user", "calls the API over TCP without the token", func(*testing.T) string { return s.askWithout() }},
+		{"local user", "connects to the OCI hook's socket", s.asUser(func() error {
 			return dial("unix", hook[0])
 		})},
-		{"user of the machine", "reads the records", s.asUser(func() error { return readFile(s.records()) })},
-		{"user of the machine", "enters a container's network namespace", func(*testing.T) string {
+		{"local user", "reads the records", s.asUser(func() error { return readFile(s.records()) })},
+		{"local user", "enters a container's network namespace", func(*testing.T) string {
 			enter := exec.Command("nsenter", "--net="+s.dnet("sandbox", "key", "one"), "true")
 			enter.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
 			return served(enter.Run())
 		}},
-		{"user of the machine", "connects to a port that is published at the loopback", func(*testing.T) string {
+		{"local user", "connects to a port published on the loopback", func(*testing.T) string {
 			return served(s.inHost(func() error { return dial("tcp", "127.0.0.1:18080") })) // TCP knows no users
 		}},
 		{"client of a published port", "opens more connections than the daemon has descriptors", s.floodPort},
-		{"container", "asks for more names outside than the daemon asks for at once", s.floodNames},
+		{"container", "exceeds the limit on concurrent upstream DNS queries", s.floodNames},
 	} {
 		fmt.Fprintf(&table, "| %s | %s | %s |\n", try.attacker, try.what, try.do(t))
 	}
