@@ -46,9 +46,12 @@ func rows() []row {
 
 const head = `# Performance
 
-` + "`make bench-page`" + ` generates the first table. Its figures are medians of %d runs on %s idle cores
-(%s), with records on disk. *Kernel* is the time to create
-the same links, addresses and routes directly, without records.
+Each section names its command and machine. The machines differ, so compare figures only within a section.
+
+## One host
+
+` + "`make bench-page`" + `: medians of %d runs on %s idle cores (%s), with records on disk.
+*Kernel* is the time to create the same links, addresses and routes directly. The DNS client is ` + "`dnsperf`" + `, with 100 queries in flight.
 
 | Operation | Result | Kernel |
 |---|---|---|
@@ -80,7 +83,8 @@ func copySections(to io.Writer, page string) error {
 		return err
 	}
 	const heading = "\n## "
-	if _, sections, found := strings.Cut(string(old), heading); found {
+	_, rest, _ := strings.Cut(string(old), heading) // the first section is the generated one
+	if _, sections, found := strings.Cut(rest, heading); found {
 		_, err = io.WriteString(to, heading+sections)
 	}
 	return err

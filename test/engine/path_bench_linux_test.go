@@ -151,7 +151,7 @@ func pathTable(probes map[string]*probe, versions map[string]string) (table stri
 		return fmt.Sprintf("%.2f", value)
 	}
 	table = fmt.Sprintf("Linux %s, %d cores, Docker %s, netavark %s:\n\n", kernel.Release(), runtime.NumCPU(), versions["docker"], versions["netavark"]) +
-		"| Path | By hand, µs | TCP | TCP, IPv6 | UDP | Stream | Goal | Docker: TCP; stream | netavark: TCP; stream |\n|---|---|---|---|---|---|---|---|---|\n"
+		"| Path | By hand, µs | TCP | TCP, IPv6 | UDP | Stream | Docker: TCP; stream | netavark: TCP; stream |\n|---|---|---|---|---|---|---|---|\n"
 	for _, row := range pathRows() {
 		hand := func(load string) *probe { return probes["hand/"+row.baseline+"/"+load] }
 		trip := func(name, load string) float64 { return probes[name+"/"+load].against(hand(load)) }
@@ -160,19 +160,14 @@ func pathTable(probes map[string]*probe, versions map[string]string) (table stri
 		if tcp == 0 && rate == 0 {
 			continue
 		}
-		var goals []string
-		goal := func(wanted bool, text string, met bool, got float64) {
-			if wanted && got != 0 && !met {
-				missed, text = append(missed, fmt.Sprintf("%s: %.2f, want %s", row.name, got, text)), text+", missed"
-			}
-			if wanted {
-				goals = append(goals, text)
-			}
-		}
 		const rounding = 0.005
-		goal(row.trip != 0, "TCP ≤ "+figure(row.trip), tcp < row.trip+rounding, tcp)
-		goal(row.stream != 0, "stream ≥ "+figure(row.stream), rate >= row.stream-rounding, rate)
-		cells := []string{row.title, "", figure(tcp), figure(trip(row.name, loadIPv6)), figure(trip(row.name, loadUDP)), figure(rate), strings.Join(goals, "; ")}
+		if row.trip != 0 && tcp >= row.trip+rounding {
+			missed = append(missed, fmt.Sprintf("%s: %.2f, want TCP ≤ %.2f", row.name, tcp, row.trip))
+		}
+		if rate != 0 && rate < row.stream-rounding {
+			missed = append(missed, fmt.Sprintf("%s: %.2f, want stream ≥ %.2f", row.name, rate, row.stream))
+		}
+		cells := []string{row.title, "", figure(tcp), figure(trip(row.name, loadIPv6)), figure(trip(row.name, loadUDP)), figure(rate)}
 		if tcp != 0 {
 			cells[1] = fmt.Sprintf("%.1f", middle(hand(loadTCP).costs)/1000)
 		}
