@@ -14,12 +14,13 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // newHosts makes hosts on one segment, rack1 at 192.0.2.1 and so on, each with a daemon that runs in its namespace.
 func newHosts(t testing.TB, count int) []*machine {
 	t.Helper()
-	kerneltest.RequireRoot(t)
+	testhost.Reserve(t, count)
 	segment := kerneltest.NewNamespace(t)
 	run(t, segment, "ip", "link", "add", "segment", "type", "bridge")
 	run(t, segment, "ip", "link", "set", "segment", "up")

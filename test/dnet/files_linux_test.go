@@ -9,6 +9,7 @@ import (
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 func wantEcho(t *testing.T, from, address, name string) {
@@ -24,6 +25,7 @@ func wantEcho(t *testing.T, from, address, name string) {
 
 // TestApplyRestores: the output of get gives a plain container on another host its labels, ports and policies.
 func TestApplyRestores(t *testing.T) {
+	testhost.Reserve(t, 2)
 	lan := kerneltest.NewLan(t)
 	old, m := newMachine(t, kerneltest.NewNamespace(t)), newMachine(t, lan.Host)
 	old.start()

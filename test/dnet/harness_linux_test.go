@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/binaries"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // program returns the path of dnet, which has the programs that it starts beside it.
@@ -27,6 +27,7 @@ func program(t testing.TB) string {
 type machine struct {
 	segment string // the namespace of the switch that hosts of a cluster are on
 	t       testing.TB
+	scratch *testhost.Host
 	folder  string
 	host    string
 	socket  string
@@ -40,30 +41,29 @@ type machine struct {
 	daemon  *daemon
 }
 
-// daemon is a process.
+// process lets daemon embed a testhost.Process without hiding its field Process.
+type process = *testhost.Process
+
+// daemon is a dnetd and its log.
 type daemon struct {
-	*exec.Cmd
+	process
 	log *kerneltest.Log
 }
 
 func newMachine(t testing.TB, host string) *machine {
 	t.Helper()
-	kerneltest.RequireRoot(t)
-	// The path of a socket must be short.
-	folder, err := os.MkdirTemp("/run", "dnet")
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := &machine{t: t, folder: folder, host: host, socket: filepath.Join(folder, "s")}
+	scratch := testhost.New(t, host)
+	m := &machine{t: t, scratch: scratch, folder: scratch.Dir, host: host, socket: scratch.Socket()}
 	t.Cleanup(func() {
 		if m.daemon != nil {
 			m.stop(syscall.SIGTERM)
 		}
-		m.arguments = append(m.arguments, "--shutdown-clean")
-		m.start()
-		m.stop(syscall.SIGTERM)
-		if err := os.RemoveAll(folder); err != nil {
-			t.Error(err)
+		// The long form also checks that a daemon starts from whatever state the test has left, and can delete it.
+		if kerneltest.Count(0, 1) == 1 {
+			m.arguments = append(m.arguments, "--shutdown-clean")
+			m.start()
+			m.stop(syscall.SIGTERM)
+			scratch.WantNoMounts(t)
 		}
 	})
 	return m
@@ -72,12 +72,7 @@ func newMachine(t testing.TB, host string) *machine {
 // run starts a daemon with more arguments, and does not wait for it.
 func (m *machine) run(more ...string) *daemon {
 	m.t.Helper()
-	file := filepath.Join(m.folder, "libnetwork.toml")
-	text := fmt.Sprintf("[daemon]\nhostnamespace = %q\ndatadir = %q\nexecroot = %q\nannouncecount = 0\n%s",
-		m.host, filepath.Join(m.folder, "data"), filepath.Join(m.folder, "run"), m.settings)
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		m.t.Fatal(err)
-	}
+	file := m.scratch.WriteConfig(m.t, "announcecount = 0\n"+m.settings)
 	arguments := append([]string{"daemon", "-c", file}, m.arguments...)
 	if !strings.Contains(strings.Join(append(arguments, more...), " "), "-H ") {
 		arguments = append(arguments, "-H", "unix://"+m.socket)
@@ -86,16 +81,12 @@ func (m *machine) run(more ...string) *daemon {
 	if m.descriptors > 0 {
 		command = append([]string{"sh", "-c", fmt.Sprintf(`ulimit -n %d; exec "$@"`, m.descriptors), "sh"}, command...)
 	}
-	d := &daemon{Cmd: exec.Command(command[0], command[1:]...), log: &kerneltest.Log{}}
-	d.Stdout = d.log.File(m.t)
-	d.Stderr = d.Stdout
+	cmd := exec.Command(command[0], command[1:]...)
 	if m.prepare != nil {
-		m.prepare(d.Cmd)
+		m.prepare(cmd)
 	}
-	if err := d.Start(); err != nil {
-		m.t.Fatal(err)
-	}
-	return d
+	p := m.scratch.StartOutside(m.t, "daemon", cmd)
+	return &daemon{p, p.Log}
 }
 
 // start starts the machine's daemon, if there is none, and waits until it answers.
@@ -105,7 +96,7 @@ func (m *machine) start() {
 		return
 	}
 	m.daemon = m.run()
-	m.await("a daemon", func() error { return m.client().ping() }, m.daemon.log)
+	m.scratch.AwaitDaemon(m.t, m.daemon.process)
 }
 
 // await tries for as long as a busy machine may need.
@@ -117,24 +108,16 @@ func (m *machine) await(what string, try func() error, log fmt.Stringer) {
 // awaitFor tries for as long.
 func (m *machine) awaitFor(limit time.Duration, what string, try func() error, log fmt.Stringer) {
 	m.t.Helper()
-	var err error
-	for range kerneltest.Poll(limit) {
-		if err = try(); err == nil {
-			return
-		}
+	if err := testhost.Await(limit, what, try); err != nil {
+		m.t.Fatalf("%v\n%s", err, log)
 	}
-	m.t.Fatalf("waited for %s: %v\n%s", what, err, log)
 }
 
 // stop ends the machine's daemon by a signal and waits for it.
 func (m *machine) stop(signal syscall.Signal) {
 	m.t.Helper()
-	if err := m.daemon.Process.Signal(signal); err != nil {
-		m.t.Fatal(err)
-	}
-	err := m.daemon.Wait()
-	if signal != syscall.SIGKILL && err != nil {
-		m.t.Errorf("the daemon ended with %v:\n%s", err, m.daemon.log)
+	if err := m.daemon.Stop(signal); err != nil {
+		m.t.Error(err)
 	}
 	m.daemon = nil
 }
@@ -168,9 +151,7 @@ func (m *machine) dnet(arguments ...string) string {
 }
 
 func (m *machine) try(arguments ...string) (string, error) {
-	cmd := exec.Command(program(m.t), arguments...)
-	cmd.Env = append(os.Environ(), "DNET_HOST=unix://"+m.socket)
-	out, err := cmd.CombinedOutput()
+	out, err := m.scratch.CLI(program(m.t), arguments...).CombinedOutput()
 	return string(out), err
 }
 
@@ -188,15 +169,7 @@ func (m *machine) refused(says string, arguments ...string) {
 
 func run(t testing.TB, namespace string, arguments ...string) string {
 	t.Helper()
-	var out []byte
-	err := kerneltest.Do(namespace, func() (err error) {
-		out, err = exec.Command(arguments[0], arguments[1:]...).CombinedOutput()
-		return err
-	})
-	if err != nil {
-		t.Fatalf("%q: %v: %s", arguments, err, out)
-	}
-	return string(out)
+	return testhost.Run(t, namespace, arguments...)
 }
 
 func read(t testing.TB, from io.Reader) string {

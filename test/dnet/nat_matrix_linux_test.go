@@ -26,7 +26,7 @@ func pathBetween(a, b *site) string {
 // Every pair of sites has names, a VIP, the routing mesh, bulk transfer and a policy, and nothing is in clear text on the way.
 func TestSiteMatrix(t *testing.T) {
 	if kerneltest.Count(0, 1) == 1 {
-		beside(t, mostHosts)
+		beside(t, 6) // the largest cluster of allPairs
 		allPairs(t)
 		return
 	}
