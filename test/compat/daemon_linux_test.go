@@ -20,6 +20,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/binaries"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 func TestMain(m *testing.M) { kerneltest.Main(m) }
@@ -71,18 +72,15 @@ type daemon struct {
 
 func startDaemon(t *testing.T, dataDir string) *daemon {
 	t.Helper()
-	dir := runDir(t)
-	d := &daemon{t: t, namespace: kerneltest.NewNamespace(t), socket: filepath.Join(dir, "dnet.sock")}
+	host := testhost.New(t, kerneltest.NewNamespace(t))
+	d, dir := &daemon{t: t, namespace: host.Namespace, socket: host.Socket()}, host.Dir
 	notify, err := net.ListenPacket("unixgram", filepath.Join(dir, "notify"))
 	check(t, err)
 	defer notify.Close() //nolint:errcheck // it is only read
 	command := exec.Command(program(t, "dnetd"), "-H", "unix://"+d.socket, "--data-dir", dataDir, "--exec-root", dir)
-	command.Env, command.Stderr = append(os.Environ(), "NOTIFY_SOCKET="+notify.LocalAddr().String()), t.Output()
-	check(t, kerneltest.Do(d.namespace, command.Start))
-	d.stop = sync.OnceFunc(func() {
-		check(t, command.Process.Signal(syscall.SIGTERM))
-		check(t, command.Wait())
-	})
+	command.Env = append(os.Environ(), "NOTIFY_SOCKET="+notify.LocalAddr().String())
+	process := host.Start(t, "dnetd", command)
+	d.stop = sync.OnceFunc(func() { check(t, process.Stop(syscall.SIGTERM)) })
 	t.Cleanup(d.stop)
 	check(t, notify.SetDeadline(time.Now().Add(time.Minute)))
 	for message := make([]byte, 1024); !bytes.Contains(message, []byte("READY=1")); {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/kernel/netns"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // TestStoredData boots a host from the data directory of each release.
@@ -63,6 +64,7 @@ func (d *daemon) storedValues() (facts []string) {
 }
 
 func recordData(t *testing.T, r release) {
+	testhost.Reserve(t, 2)
 	dir := t.TempDir()
 	d := startDaemon(t, dir)
 	d.run("network create shop --subnet 10.62.0.0/24 --gateway 10.62.0.254 --ip-range 10.62.0.0/26 --aux-address printer=10.62.0.5" +

@@ -1,7 +1,6 @@
 package hook
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -23,6 +22,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/binaries"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 func TestMain(m *testing.M) { kerneltest.Main(m) }
@@ -35,13 +35,13 @@ func program(t testing.TB, name string) string {
 // machine is a host among others, with a daemon and a network called web, in which there
 // is a container called peer that serves port 80.
 type machine struct {
-	t      testing.TB
-	lan    *kerneltest.Lan
-	folder string
-	socket string
-	daemon *exec.Cmd
-	log    bytes.Buffer
-	client *client.Client
+	t       testing.TB
+	lan     *kerneltest.Lan
+	folder  string
+	socket  string
+	scratch *testhost.Host
+	daemon  *testhost.Process
+	client  *client.Client
 	// peer is the address of the container peer, and peerKey its namespace.
 	peer    netip.Addr
 	peerKey string
@@ -50,17 +50,20 @@ type machine struct {
 
 func newMachine(t testing.TB) *machine {
 	t.Helper()
-	kerneltest.RequireRoot(t)
-	folder, err := os.MkdirTemp("/run", "hook")
-	ok(t, err)
-	m := &machine{t: t, lan: kerneltest.NewLan(t), folder: folder, socket: filepath.Join(folder, "s")}
+	lan := kerneltest.NewLan(t)
+	scratch := testhost.New(t, lan.Host)
+	m := &machine{t: t, lan: lan, scratch: scratch, folder: scratch.Dir, socket: scratch.Socket()}
 	m.start()
 	t.Cleanup(func() {
 		m.stop()
-		m.start("--shutdown-clean")
-		m.stop()
-		ok(t, os.RemoveAll(folder))
+		// The long form also checks that a daemon starts from whatever state the test has left, and can delete it.
+		if kerneltest.Count(0, 1) == 1 {
+			m.start("--shutdown-clean")
+			m.stop()
+			scratch.WantNoMounts(t)
+		}
 	})
+	var err error
 	m.client, err = client.New("unix://" + m.socket)
 	ok(t, err)
 	t.Cleanup(m.client.Close)
@@ -83,29 +86,18 @@ func newMachine(t testing.TB) *machine {
 // start starts the daemon and waits until it answers.
 func (m *machine) start(more ...string) {
 	m.t.Helper()
-	file := filepath.Join(m.folder, "libnetwork.toml")
-	text := fmt.Sprintf("[daemon]\nhostnamespace = %q\ndatadir = %q\nexecroot = %q\nannouncecount = 0\n",
-		m.lan.Host, filepath.Join(m.folder, "data"), filepath.Join(m.folder, "run"))
-	ok(m.t, os.WriteFile(file, []byte(text), 0o600))
-	m.daemon = exec.Command(program(m.t, "dnet"), append([]string{"daemon", "-c", file, "--no-default-network", "-H", "unix://" + m.socket}, more...)...)
-	m.daemon.Stdout, m.daemon.Stderr = &m.log, &m.log
-	ok(m.t, m.daemon.Start())
-	await(m.t, "the daemon", func() error {
-		c, err := client.New("unix://" + m.socket)
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		_, err = c.Version(context.Background())
-		return err
-	})
+	arguments := []string{"daemon", "-c", m.scratch.WriteConfig(m.t, "announcecount = 0\n"), "--no-default-network", "-H", "unix://" + m.socket}
+	m.daemon = m.scratch.StartOutside(m.t, "daemon", exec.Command(program(m.t, "dnet"), append(arguments, more...)...))
+	m.scratch.AwaitDaemon(m.t, m.daemon)
 }
 
 func (m *machine) stop() {
 	m.t.Helper()
-	ok(m.t, m.daemon.Process.Signal(syscall.SIGTERM))
-	if err := m.daemon.Wait(); err != nil {
-		m.t.Errorf("the daemon ended with %v:\n%s", err, &m.log)
+	if !m.daemon.Running() {
+		m.t.Fatalf("the daemon does not run:\n%s", m.daemon.Log)
+	}
+	if err := m.daemon.Stop(syscall.SIGTERM); err != nil {
+		m.t.Error(err)
 	}
 }
 
@@ -289,13 +281,7 @@ func (c *container) remove() {
 // await tries for some seconds.
 func await(t testing.TB, what string, try func() error) {
 	t.Helper()
-	var err error
-	for range kerneltest.Poll(kerneltest.Limit) {
-		if err = try(); err == nil {
-			return
-		}
-	}
-	t.Fatalf("waited for %s: %v", what, err)
+	ok(t, testhost.Await(kerneltest.Limit, what, try))
 }
 
 func ok(t testing.TB, err error) {

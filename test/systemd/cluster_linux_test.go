@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // router is the test's own address on the hosts' LAN. Nothing lies behind it.
@@ -43,6 +44,7 @@ func newLAN(t testing.TB) string {
 func newCluster(t testing.TB, variable string, runtimes ...string) *cluster {
 	t.Helper()
 	c, base := &cluster{}, newLAN(t)
+	testhost.Reserve(t, len(runtimes))
 	for i, runtime := range runtimes {
 		h := newHost(t, base, i+1, runtime)
 		c.hosts = append(c.hosts, h)
