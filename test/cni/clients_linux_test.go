@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/binaries"
 )
 
@@ -50,12 +49,10 @@ func (m *machine) begin(text string, variables ...string) (end func() string) {
 	c.Env = append(os.Environ(), append(variables, "LAB="+m.folder, "PLUGINS="+plugins, "CONF="+m.list())...)
 	var out bytes.Buffer
 	c.Stdout, c.Stderr = &out, &out
-	if err := kerneltest.Do(m.host, c.Start); err != nil {
-		m.t.Fatal(err)
-	}
+	process := m.scratchHost().Start(m.t, "script", c)
 	return func() string {
 		m.t.Helper()
-		if err := c.Wait(); err != nil {
+		if err := process.Wait(); err != nil {
 			m.t.Fatalf("%v:\n%s", err, out.String())
 		}
 		return out.String()

@@ -1,7 +1,6 @@
 package cni
 
 import (
-	"fmt"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -10,60 +9,41 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // daemon is a process of dnet that the machine's plugin asks.
 type daemon struct {
 	m            *machine
 	socket, file string
-	*exec.Cmd
-	log strings.Builder
+	*testhost.Process
 }
 
 // withDaemon makes the machine's plugin ask a daemon, which runs until the test ends.
 func (m *machine) withDaemon() *daemon {
 	m.t.Helper()
-	// The path of a socket must be short.
-	folder, err := os.MkdirTemp("/run", "cni")
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	d := &daemon{m: m, socket: filepath.Join(folder, "s"), file: filepath.Join(folder, "libnetwork.toml")}
+	host := m.scratchHost()
+	d := &daemon{m: m, socket: host.Socket(), file: host.WriteConfig(m.t, "")}
 	m.configuration["socket"] = d.socket
-	text := fmt.Sprintf("[daemon]\nhostnamespace = %q\ndatadir = %q\nexecroot = %q\n", m.host, folder, filepath.Join(folder, "run"))
-	if err := os.WriteFile(d.file, []byte(text), 0o600); err != nil {
-		m.t.Fatal(err)
-	}
 	d.start()
 	m.t.Cleanup(func() {
-		if d.ProcessState == nil {
+		if d.Running() {
 			m.must(m.call("GC", key{}, nil))
 		}
 		d.stop()
 		delete(m.configuration, "socket") // the last call works without a daemon
-		if err := os.RemoveAll(folder); err != nil {
-			m.t.Error(err)
-		}
+		host.WantNoMounts(m.t)
 	})
 	return d
 }
 
 func (d *daemon) start() {
 	d.m.t.Helper()
-	d.Cmd = exec.Command(program(d.m.t, buildDaemon), "daemon", "-c", d.file, "-H", "unix://"+d.socket, "--no-default-network")
-	d.Stdout, d.Stderr = &d.log, &d.log
-	if err := d.Start(); err != nil {
-		d.m.t.Fatal(err)
-	}
-	for end := time.Now().Add(kerneltest.Limit); d.dnet("version") != nil; time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			d.stop()
-			d.m.t.Fatalf("the daemon does not answer:\n%s", d.log.String())
-		}
-	}
+	d.Process = d.m.scratch.StartOutside(d.m.t, "daemon",
+		exec.Command(program(d.m.t, buildDaemon), "daemon", "-c", d.file, "-H", "unix://"+d.socket, "--no-default-network"))
+	d.m.scratch.AwaitDaemon(d.m.t, d.Process)
 }
 
 func (d *daemon) dnet(arguments ...string) error {
@@ -72,17 +52,15 @@ func (d *daemon) dnet(arguments ...string) error {
 }
 
 func (d *daemon) says(arguments ...string) (string, error) {
-	c := exec.Command(program(d.m.t, buildDaemon), arguments...)
-	c.Env = append(os.Environ(), "DNET_HOST=unix://"+d.socket)
-	out, err := c.CombinedOutput()
+	out, err := d.m.scratch.CLI(program(d.m.t, buildDaemon), arguments...).CombinedOutput()
 	return string(out), err
 }
 
 func (d *daemon) stop() {
-	if d.ProcessState != nil {
-		return
+	d.m.t.Helper()
+	if err := d.Stop(syscall.SIGTERM); err != nil {
+		d.m.t.Error(err)
 	}
-	_, _ = d.Process.Signal(syscall.SIGTERM), d.Wait()
 }
 
 // TestDaemon: the verbs, by the daemon, which both programs ask.

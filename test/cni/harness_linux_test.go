@@ -18,6 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/kernel/netns"
 	"github.com/docker/libnetwork/test/binaries"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // asPlugin, in the environment, has the test binary be the plugin: for a kernel that has
@@ -60,6 +61,8 @@ type machine struct {
 	containers    int
 	// whole says that dnet-cni asks the daemon itself, in place of dnet-cni-client.
 	whole bool
+	// scratch is nil until the host runs a daemon or a runtime.
+	scratch *testhost.Host
 }
 
 // newMachine returns a host of its own. When the test ends, GC without valid attachments
@@ -77,6 +80,15 @@ func newMachine(t testing.TB) *machine {
 		m.clean()
 	})
 	return m
+}
+
+// scratchHost returns the host on which daemons and runtimes run. Plugin calls alone do not count against the limit on hosts.
+func (m *machine) scratchHost() *testhost.Host {
+	m.t.Helper()
+	if m.scratch == nil {
+		m.scratch = testhost.New(m.t, m.host)
+	}
+	return m.scratch
 }
 
 // clean says what is left on the host: links and rules.
@@ -204,15 +216,7 @@ func (m *machine) exec(arguments ...string) string {
 
 func run(t testing.TB, namespace string, arguments ...string) string {
 	t.Helper()
-	var out []byte
-	err := kerneltest.Do(namespace, func() (err error) {
-		out, err = exec.Command(arguments[0], arguments[1:]...).CombinedOutput()
-		return err
-	})
-	if err != nil {
-		t.Fatalf("%q: %v: %s", arguments, err, out)
-	}
-	return string(out)
+	return testhost.Run(t, namespace, arguments...)
 }
 
 // address returns the address of a result, without its length.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // ownRun gives a host a folder /run of its own.
@@ -86,6 +87,7 @@ $DNET network rm two
 
 func testOtherHost(t *testing.T, second *machine, script string, variables ...string) {
 	t.Helper()
+	testhost.Reserve(t, 2)
 	first := client(t, "busybox")
 	run(t, first.host, "ip", "link", "add", "eth0", "type", "veth", "peer", "name", "eth0", "netns", second.host)
 	t.Cleanup(func() { run(t, first.host, "ip", "link", "delete", "eth0") })

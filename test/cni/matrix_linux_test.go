@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 var update = flag.Bool("update", false, "write the matrix of docs/runtimes/README.md")
@@ -101,6 +102,7 @@ func TestMatrix(t *testing.T) {
 	kerneltest.NeedLong(t)
 	kerneltest.RequireRoot(t)
 	runtimes := matrixRuntimes(kerneltest.Conda(t, "podman"))
+	testhost.Reserve(t, len(runtimes))
 	results := make([][]string, len(runtimes))
 	var group sync.WaitGroup
 	for i, r := range runtimes {

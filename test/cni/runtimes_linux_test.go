@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // hostReady gives a host folders, processes and an address of its own, and programs and an image where users have them.
@@ -104,6 +105,7 @@ func TestRuntimes(t *testing.T) {
 			hosts = append(hosts, &shell{participant: p})
 		})
 	}
+	testhost.Reserve(t, len(hosts))
 	for i, h := range hosts {
 		h.open(t)
 		port := fmt.Sprintf("port%d", i+1)
@@ -261,36 +263,32 @@ type shell struct {
 	folder    string
 	stdin     *os.File
 	log       kerneltest.Log
-	ended     chan struct{}
+	process   *testhost.Process
 	parts     int
 }
 
 func (h *shell) open(t testing.TB) {
 	t.Helper()
-	h.t, h.namespace, h.folder, h.ended = t, kerneltest.NewNamespace(t), t.TempDir(), make(chan struct{})
+	h.t, h.namespace, h.folder = t, kerneltest.NewNamespace(t), t.TempDir()
+	t.Cleanup(func() { // after the shell was killed
+		_ = h.stdin.Close()
+		if text := h.log.String(); t.Failed() {
+			t.Logf("%s:\n%s", h.title, text[max(0, len(text)-10000):])
+		}
+	})
+	host := testhost.New(t, h.namespace)
 	in, out, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer in.Close() //nolint:errcheck // the shell has its own
 	h.stdin = out
 	c := exec.Command("sh", "-eu")
 	c.Stdin, c.Stdout, c.Stderr = in, &h.log, &h.log
 	c.Env = append(os.Environ(), "LAB="+h.folder, "PLUGINS="+filepath.Dir(program(t, buildPlugin)), "PROGRAMS="+filepath.Dir(program(t, buildDaemon)))
 	// What it leaves running, and mounted, ends with it.
 	c.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWPID | unix.CLONE_NEWNS}
-	err = kerneltest.Do(h.namespace, c.Start)
-	_ = in.Close()
-	if err != nil {
-		t.Fatal(err)
-	}
-	go func() { _ = c.Wait(); close(h.ended) }()
-	t.Cleanup(func() {
-		_, _ = c.Process.Kill(), out.Close()
-		<-h.ended
-		if text := h.log.String(); t.Failed() {
-			t.Logf("%s:\n%s", h.title, text[max(0, len(text)-10000):])
-		}
-	})
+	h.process = host.Start(t, "shell", c)
 }
 
 // do runs commands, all of which must succeed, and returns what was written meanwhile.
@@ -306,12 +304,8 @@ func (h *shell) do(commands string) string {
 	_, _ = fmt.Fprintf(h.stdin, ". %s </dev/null\necho '%s'\n", file, mark) // an error is seen below: the shell has ended
 	for end := time.Now().Add(2 * kerneltest.Limit); time.Now().Before(end); time.Sleep(25 * time.Millisecond) {
 		said, _, done := strings.Cut(h.log.String()[before:], mark)
-		select {
-		case <-h.ended:
-		default:
-			if !done {
-				continue
-			}
+		if !done && h.process.Running() {
+			continue
 		}
 		if !done {
 			h.t.Errorf("%s: one of these has failed, and the host has ended:\n%s", h.title, commands)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/binaries"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // TestSwarm has a Docker Engine as the manager of a swarm, and hosts with other runtimes in it, by the commands of the page for users.
@@ -20,12 +21,14 @@ func TestSwarm(t *testing.T) {
 	for _, title := range []string{"podman", "containerd"} {
 		page[title] = regexp.MustCompile(`(?m)^dnet cluster join .*$`).ReplaceAllLiteralString(recipes(t)[title], swarmJoin)
 	}
+	titles := []string{"Docker", "dnet", "podman", "containerd"}
+	testhost.Reserve(t, len(titles))
 	segment := kerneltest.NewNamespace(t)
 	run(t, segment, "ip", "link", "add", "segment", "type", "bridge")
 	run(t, segment, "ip", "link", "set", "segment", "up")
 	var hosts []*shell
 	var group sync.WaitGroup
-	for i, title := range []string{"Docker", "dnet", "podman", "containerd"} {
+	for i, title := range titles {
 		at := slices.IndexFunc(participants, func(p participant) bool { return p.title == title })
 		h := &shell{participant: participants[at]}
 		hosts = append(hosts, h)
