@@ -43,7 +43,28 @@ func (x *examination) checkFirewall() []complaint {
 	case "":
 		return []complaint{wrong("install the nftables or iptables package, or boot a kernel with CONFIG_NF_TABLES", "no firewall backend is available")}
 	}
-	return nil
+	var out []complaint
+	for _, family := range []struct {
+		name, setting string
+		ipv6          bool
+	}{{"IPv4", "disableiptables", false}, {"IPv6", "disableip6tables", true}} {
+		if x.unfiltered(family.ipv6) {
+			out = append(out, warn("remove the setting "+family.setting+", or filter that traffic yourself",
+				"%s rules are disabled: bridge networks are not isolated and have no NAT", family.name))
+		}
+	}
+	return out
+}
+
+// unfiltered reports whether a bridge network has no inbound rule for the IP family.
+func (x *examination) unfiltered(ipv6 bool) bool {
+	for link, n := range x.bridges {
+		inbound := func(i netstate.Intent) bool { return i.Kind == netstate.Inbound && i.Link == link && i.IPv6 == ipv6 }
+		if n.Driver == "bridge" && !slices.ContainsFunc(x.intents, inbound) {
+			return true
+		}
+	}
+	return false
 }
 
 func (x *examination) checkForwarding() []complaint {

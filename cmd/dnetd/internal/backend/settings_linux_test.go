@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/configfile"
+	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
@@ -95,6 +98,17 @@ func TestDisableIPTables(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("with %q, IPv4 and IPv6 are masqueraded: %v, want %v", table, got, want)
+		}
+	}
+}
+
+func TestDoctorNamesDisabledRules(t *testing.T) {
+	for table, want := range map[string]string{"": "", "disableiptables = true": "disableiptables", "disableip6tables = true": "disableip6tables"} {
+		findings, err := diag.Doctor(t.Context(), diag.Options{Engine: openConfigured(t, table).engine})
+		ok(t, err)
+		warnings := slices.DeleteFunc(findings, func(f httpapi.Finding) bool { return f.Check != "firewall" || f.Level != httpapi.LevelWarning })
+		if len(warnings) != min(len(want), 1) || !strings.Contains(fmt.Sprint(warnings), want) {
+			t.Errorf("with %q, doctor warns: %+v", table, warnings)
 		}
 	}
 }
