@@ -8,6 +8,7 @@ package kernel
 import (
 	"context"
 	"log/slog"
+	"net/netip"
 
 	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -64,6 +65,9 @@ type Firewall interface {
 	Granted(ctx context.Context) ([]netstate.Grant, error)
 	// Hold begins or continues the one hold that a host can have; nil ends it.
 	Hold(ctx context.Context, want *netstate.Hold) error
+	// Track creates the host's conntrack entries for a container that has left the fast path: one for each open TCP connection from
+	// one of its addresses to a neighbour. It does nothing without br_netfilter.
+	Track(ctx context.Context, namespace string, addresses []netip.Addr, isNeighbour func(netip.Addr) bool) error
 	// Clean removes what is ours from back ends that are not in use.
 	Clean(ctx context.Context) error
 }

@@ -36,7 +36,9 @@ const (
 	diagStates       = 4      // where the states are in a request
 	diagPort         = 4      // where the port is in a message, in the network's order
 	diagAddress      = 8      // where the address is
-	diagInode        = 68     // where the inode is
+	diagPeerPort     = 6      // the same for the peer
+	diagPeerAddress  = 24
+	diagInode        = 68 // where the inode is
 	lengthOfBytecode = 16
 )
 
@@ -46,15 +48,11 @@ const (
 func socketsAt(protocol netstate.Protocol, ports netstate.PortRange) ([]boundSocket, error) {
 	var all []boundSocket
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
-		request := nl.NewNetlinkRequest(unix.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP)
-		body := make([]byte, diagRequestSize)
-		body[0], body[1] = family, uint8(protocol)
 		states := uint32(anyState)
 		if protocol == netstate.TCP {
 			states = 1 << stateListen
 		}
-		binary.NativeEndian.PutUint32(body[diagStates:], states)
-		request.AddRawData(body)
+		request := socketDump(family, protocol, states)
 		request.AddRawData(nl.NewRtAttr(diagBytecode, portFilter(ports)).Serialize())
 		messages, err := request.Execute(unix.NETLINK_SOCK_DIAG, 0)
 		if errors.Is(err, unix.ENOENT) && protocol == netstate.SCTP {
@@ -68,6 +66,16 @@ func socketsAt(protocol netstate.Protocol, ports netstate.PortRange) ([]boundSoc
 		}
 	}
 	return all, nil
+}
+
+// socketDump returns a request for the sockets in some states, which are a bit each.
+func socketDump(family uint8, protocol netstate.Protocol, states uint32) *nl.NetlinkRequest {
+	request := nl.NewNetlinkRequest(unix.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP)
+	body := make([]byte, diagRequestSize)
+	body[0], body[1] = family, uint8(protocol)
+	binary.NativeEndian.PutUint32(body[diagStates:], states)
+	request.AddRawData(body)
+	return request
 }
 
 // portFilter is a program of two instructions, each with the port in a second one. To jump
@@ -91,23 +99,28 @@ func parseSocket(message []byte) []boundSocket {
 	if len(message) < diagMessageSize {
 		return nil
 	}
-	size := 4
-	if message[0] == unix.AF_INET6 {
-		size = 16
-	}
-	address, _ := netip.AddrFromSlice(message[diagAddress : diagAddress+size])
-	port, inode := binary.BigEndian.Uint16(message[diagPort:]), binary.NativeEndian.Uint32(message[diagInode:])
-	out := []boundSocket{{netip.AddrPortFrom(address.Unmap(), port), inode}}
-	if address != netip.IPv6Unspecified() {
+	local, inode := socketEnd(message, diagAddress, diagPort), binary.NativeEndian.Uint32(message[diagInode:])
+	out := []boundSocket{{local, inode}}
+	if local.Addr() != netip.IPv6Unspecified() {
 		return out
 	}
 	attributes, err := nl.ParseRouteAttr(message[diagMessageSize:])
 	for _, a := range attributes {
 		if err == nil && a.Attr.Type == diagIPv6Only && len(a.Value) > 0 && a.Value[0] == 0 {
-			out = append(out, boundSocket{netip.AddrPortFrom(netip.IPv4Unspecified(), port), inode})
+			out = append(out, boundSocket{netip.AddrPortFrom(netip.IPv4Unspecified(), local.Port()), inode})
 		}
 	}
 	return out
+}
+
+// socketEnd returns the address and port at these offsets of a whole message. An IPv4-mapped address is returned as IPv4.
+func socketEnd(message []byte, addressAt, portAt int) netip.AddrPort {
+	size := 4
+	if message[0] == unix.AF_INET6 {
+		size = 16
+	}
+	address, _ := netip.AddrFromSlice(message[addressAt : addressAt+size])
+	return netip.AddrPortFrom(address.Unmap(), binary.BigEndian.Uint16(message[portAt:]))
 }
 
 // holder names the process that has a socket, as well as it can be found.

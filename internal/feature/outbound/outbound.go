@@ -30,6 +30,7 @@ type Firewall interface {
 	Grant(context.Context, []netstate.Grant) error
 	Granted(context.Context) ([]netstate.Grant, error)
 	Hold(context.Context, *netstate.Hold) error
+	Track(ctx context.Context, namespace string, addresses []netip.Addr, isNeighbour func(netip.Addr) bool) error
 }
 
 // Options are what the feature works with.
@@ -168,6 +169,7 @@ func (f *Feature) check(ctx context.Context, before, after *cnm.View, c *cnm.Cha
 // Follow implements cnm.Feature.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	close(f.now.Swap(f.newMoment()).over)
+	f.trackOpenConnections(v, c)
 	holds := len(edited(c)) > 0 || slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool { return p.Is == nil && p.Was.HasEgress() })
 	if holds {
 		f.indexes.Clear()

@@ -11,7 +11,7 @@ import (
 )
 
 // Between deletes the entries of TCP connections without NAT whose ends are in the same group. The kernel picks such a
-// connection up again with its next segment. The zero group is none.
+// connection up again with its next segment, as a new one unless [Conn.Establish] comes first. The zero group is none.
 func (c *Conn) Between(ctx context.Context, groups map[netip.Addr]int) (deleted int, err error) {
 	match := func(e *entry) bool {
 		from, to := e.original.source, e.original.destination

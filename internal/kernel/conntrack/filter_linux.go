@@ -165,11 +165,13 @@ func (t tuple) flags() (flags uint32) {
 func (t tuple) encode() []byte {
 	var ip, protocol, out []byte
 	for _, end := range []struct {
-		at         netip.AddrPort
-		kind, port uint16
-	}{{t.source, ip4Source, protocolSourcePort}, {t.destination, ip4Destination, protocolDestinationPort}} {
-		if end.at.Addr().IsValid() {
-			ip = appendAttribute(ip, end.kind, end.at.Addr().AsSlice())
+		at             netip.AddrPort
+		ip4, ip6, port uint16
+	}{{t.source, ip4Source, ip6Source, protocolSourcePort}, {t.destination, ip4Destination, ip6Destination, protocolDestinationPort}} {
+		if address := end.at.Addr(); address.Is4() {
+			ip = appendAttribute(ip, end.ip4, address.AsSlice())
+		} else if address.Is6() {
+			ip = appendAttribute(ip, end.ip6, address.AsSlice())
 		}
 		if end.at.Port() != 0 {
 			protocol = appendAttribute(protocol, end.port, binary.BigEndian.AppendUint16(nil, end.at.Port()))

@@ -12,6 +12,7 @@ import (
 // Messages of the conntrack subsystem (enum cntl_msg_types in
 // include/uapi/linux/netfilter/nfnetlink_conntrack.h).
 const (
+	messageNew      = unix.NFNL_SUBSYS_CTNETLINK << 8
 	messageGet      = unix.NFNL_SUBSYS_CTNETLINK<<8 | 1
 	messageDelete   = unix.NFNL_SUBSYS_CTNETLINK<<8 | 2
 	messageGetStats = unix.NFNL_SUBSYS_CTNETLINK<<8 | 5
@@ -24,6 +25,7 @@ const (
 	attributeReply      = 2
 	attributeStatus     = 3
 	attributeProtocol   = 4
+	attributeTimeout    = 7
 	attributeID         = 12
 	attributeZone       = 18
 	attributeFilter     = 25
@@ -75,10 +77,10 @@ func newMessage(kind uint16, ipv6 bool) []byte {
 	return m
 }
 
-// seal completes a request.
+// seal completes a request, and adds to its flags.
 func seal(m []byte, sequence uint32, flags uint16) {
 	binary.NativeEndian.PutUint32(m, uint32(len(m)))
-	binary.NativeEndian.PutUint16(m[6:], unix.NLM_F_REQUEST|flags)
+	binary.NativeEndian.PutUint16(m[6:], binary.NativeEndian.Uint16(m[6:])|unix.NLM_F_REQUEST|flags)
 	binary.NativeEndian.PutUint32(m[8:], sequence)
 }
 

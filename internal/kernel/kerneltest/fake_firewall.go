@@ -120,10 +120,13 @@ func (fakePorts) DHCP(context.Context, string, uint32) (cnm.ClientSocket, error)
 	return nil, cnm.E("ask DHCP servers", cnm.Unsupported, fmt.Errorf("a fake host has no traffic"))
 }
 
-// Grant, Granted and Hold keep nothing: a fake host has no traffic.
+// Grant, Granted, Hold and Track keep nothing: a fake host has no traffic.
 func (fakeFirewall) Grant(context.Context, []netstate.Grant) error     { return nil }
 func (fakeFirewall) Granted(context.Context) ([]netstate.Grant, error) { return nil, nil }
 func (fakeFirewall) Hold(context.Context, *netstate.Hold) error        { return nil }
+func (fakeFirewall) Track(context.Context, string, []netip.Addr, func(netip.Addr) bool) error {
+	return nil
+}
 
 func (p fakePorts) DialChecked(ctx context.Context, network, address string) (net.Conn, error) {
 	return p.Dial(ctx, network, address)

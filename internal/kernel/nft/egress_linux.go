@@ -222,12 +222,12 @@ func tagged(suffix string) chain {
 	}}
 }
 
-// sends removes the tag from what is allowed. What is frequent comes first.
+// sends removes the tag from allowed frames. That includes TCP in mid-stream, so that an allowed connection does not depend on its
+// conntrack entry.
 func sends() chain {
 	v6 := families()[1]
 	linkLocal := match{&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: v6.destination, Len: 2, DestRegister: register1}}
 	return chain{name: chainSends, rules: []rule{
-		static("TCP keeps the tag, but for the first segment of a connection", midStream(), accept()),
 		static("who has this address?", etherType(unix.ETH_P_ARP), pass()),
 		static("is it allowed?", jump(chainAllowed)),
 		static("neighbour discovery that the host does not route", etherType(unix.ETH_P_IPV6), discovery(), meta(expr.MetaKeyPKTTYPE, register1), differs(unix.PACKET_HOST), pass()),
@@ -311,7 +311,7 @@ func replies() chain {
 			static("replies to a port", etherType(f.etherType()), f.conversation(expr.MetaKeyIIFNAME, f.destination, offsetDestinationPort, offsetSourcePort), inSet(setHeard+f.suffix), pass()),
 			static("replies without ports", etherType(f.etherType()), f.portless(expr.MetaKeyIIFNAME, f.destination), inSet(setHeardBare+f.suffix), pass()))
 	}
-	c.rules = append(c.rules, static("TCP that leaves by an uplink of the bridge", midStream(), jump(chainAllowed)), static("no policy allows it", tag(), goTo(chainDenied)))
+	c.rules = append(c.rules, static("no policy allows it", goTo(chainDenied)))
 	return c
 }
 

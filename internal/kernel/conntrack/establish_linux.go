@@ -1,0 +1,90 @@
+package conntrack
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// From nfnetlink_conntrack.h, nf_conntrack_common.h and nf_conntrack_tcp.h in include/uapi/linux/netfilter.
+const (
+	protocolTCP      = 1 // CTA_PROTOINFO_TCP
+	tcpFlagsOriginal = 4 // CTA_PROTOINFO_TCP_FLAGS_ORIGINAL
+	tcpFlagsReply    = 5
+	tcpEstablished   = 3    // TCP_CONNTRACK_ESTABLISHED
+	tcpLiberal       = 0x08 // IP_CT_TCP_FLAG_BE_LIBERAL
+	statusSeenReply  = 1 << 1
+	statusConfirmed  = 1 << 3
+)
+
+// establishedSeconds is the default of nf_conntrack_tcp_timeout_established. The next segment sets the host's own timeout.
+const establishedSeconds = 5 * 24 * 60 * 60
+
+// Establish creates entries for open TCP connections without NAT, so that the next segment from either side is ESTABLISHED. It leaves
+// existing entries unchanged.
+func (c *Conn) Establish(ctx context.Context, connections []Connection) error {
+	const op = "conntrack: create entries for open connections"
+	var refused error
+	for batch := range slices.Chunk(connections, batchSize) {
+		var requests [][]byte
+		for _, connection := range batch {
+			requests = append(requests, creation(connection))
+		}
+		err := c.retry(ctx, func() error {
+			return c.execute(requests, func([]byte) {}, func(err error) {
+				if !errors.Is(err, unix.EEXIST) {
+					refused = err
+				}
+			})
+		})
+		if err != nil {
+			return cnm.Wrap(op, explain(err))
+		}
+	}
+	return cnm.Wrap(op, explain(refused))
+}
+
+// creation returns the request for an established entry. The entry is liberal, like one that the kernel picks up in mid-stream: without
+// the handshake it cannot know the window scale.
+func creation(c Connection) []byte {
+	m := newMessage(messageNew, c.From.Addr().Is6())
+	binary.NativeEndian.PutUint16(m[6:], unix.NLM_F_CREATE|unix.NLM_F_EXCL)
+	m = appendNested(m, attributeOriginal, tuple{c.From, c.To, c.Protocol}.encode())
+	m = appendNested(m, attributeReply, tuple{c.To, c.From, c.Protocol}.encode())
+	m = appendAttribute(m, attributeStatus, binary.BigEndian.AppendUint32(nil, statusConfirmed|statusSeenReply|statusAssured))
+	m = appendAttribute(m, attributeTimeout, binary.BigEndian.AppendUint32(nil, establishedSeconds))
+	tcp := appendAttribute(nil, protocolState, []byte{tcpEstablished})
+	for _, direction := range []uint16{tcpFlagsOriginal, tcpFlagsReply} {
+		tcp = appendAttribute(tcp, direction, []byte{tcpLiberal, tcpLiberal}) // flags and mask
+	}
+	return appendNested(m, attributeProtocol, appendNested(nil, protocolTCP, tcp))
+}
+
+// Translate returns the connections as they are after DNAT in this namespace.
+func (c *Conn) Translate(ctx context.Context, connections []Connection) ([]Connection, error) {
+	translated := make(map[Connection]Connection)
+	for _, ipv6 := range []bool{false, true} {
+		if !slices.ContainsFunc(connections, func(c Connection) bool { return c.From.Addr().Is6() == ipv6 }) {
+			continue
+		}
+		err := c.read(ctx, filter{ipv6: ipv6, translated: true}, func() {}, func(e *entry) {
+			protocol := e.original.protocol
+			translated[Connection{protocol, e.original.source, e.original.destination}] = Connection{protocol, e.reply.destination, e.reply.source}
+		})
+		if err != nil {
+			return nil, cnm.Wrap("conntrack: read translated connections", explain(err))
+		}
+	}
+	out := slices.Clone(connections)
+	for i, connection := range out {
+		if after, found := translated[connection]; found {
+			out[i] = after
+		}
+	}
+	return out, nil
+}

@@ -1,0 +1,96 @@
+package kernel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/conntrack"
+	"github.com/docker/libnetwork/internal/kernel/netns"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// openStates has a bit for each TCP state in which data may still be sent or acknowledged: ESTABLISHED, FIN_WAIT1, FIN_WAIT2,
+// CLOSE_WAIT, LAST_ACK and CLOSING (include/net/tcp_states.h).
+const openStates = 1<<1 | 1<<4 | 1<<5 | 1<<8 | 1<<9 | 1<<11
+
+// Track implements Firewall.
+func (f *firewall) Track(ctx context.Context, namespace string, addresses []netip.Addr, isNeighbour func(netip.Addr) bool) error {
+	addresses, err := f.bridgeFiltered(addresses)
+	if err != nil || len(addresses) == 0 {
+		return err
+	}
+	f.connections.wait() // for the deletion of the entries that the fast path has left behind
+	// The namespace may be another engine's, so it is not kept open.
+	container, err := netns.Open(namespace)
+	if err != nil {
+		return err
+	}
+	var open []conntrack.Connection
+	err = container.Do(func() (err error) {
+		open, err = outgoingConnections(ctx, addresses)
+		return err
+	})
+	err = errors.Join(err, container.Close())
+	open = slices.DeleteFunc(open, func(c conntrack.Connection) bool {
+		return !slices.Contains(addresses, c.From.Addr()) || !isNeighbour(c.To.Addr())
+	})
+	if err != nil || len(open) == 0 {
+		return err
+	}
+	return f.inside(func() error {
+		tracker, err := conntrack.Dial()
+		if err != nil {
+			return err
+		}
+		return errors.Join(tracker.Establish(ctx, open), tracker.Close())
+	})
+}
+
+// bridgeFiltered returns the addresses of the families whose bridged packets pass conntrack. An entry for another family would not see
+// its connection end.
+func (f *firewall) bridgeFiltered(addresses []netip.Addr) ([]netip.Addr, error) {
+	s, err := f.h.space("")
+	if err != nil {
+		return nil, err
+	}
+	defer s.release()
+	return slices.DeleteFunc(slices.Clone(addresses), func(address netip.Addr) bool {
+		key := "net/bridge/bridge-nf-call-iptables"
+		if address.Is6() {
+			key = "net/bridge/bridge-nf-call-ip6tables"
+		}
+		value, err := s.sysctls.Read(key)
+		return err != nil || value == "0" // the key exists only with br_netfilter
+	}), nil
+}
+
+// outgoingConnections returns the open TCP connections at some addresses of the calling thread's namespace, as their packets leave it:
+// From is the local end, and To is the backend of a VIP.
+func outgoingConnections(ctx context.Context, addresses []netip.Addr) ([]conntrack.Connection, error) {
+	var open []conntrack.Connection
+	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
+		messages, err := socketDump(family, netstate.TCP, openStates).Execute(unix.NETLINK_SOCK_DIAG, 0)
+		if err != nil {
+			return nil, fmt.Errorf("list TCP sockets, which needs CONFIG_INET_DIAG: %w", err)
+		}
+		for _, m := range messages {
+			if len(m) < diagMessageSize {
+				continue
+			}
+			if local := socketEnd(m, diagAddress, diagPort); slices.Contains(addresses, local.Addr()) {
+				open = append(open, conntrack.Connection{Protocol: unix.IPPROTO_TCP, From: local, To: socketEnd(m, diagPeerAddress, diagPeerPort)})
+			}
+		}
+	}
+	tracker, err := conntrack.Dial()
+	if err != nil {
+		return nil, err
+	}
+	open, err = tracker.Translate(ctx, open)
+	return open, errors.Join(err, tracker.Close())
+}
