@@ -28,6 +28,7 @@ func TestOneHostBootsAlone(t *testing.T) {
 	must := func(steps ...func() error) {
 		t.Helper()
 		if err := inOrder(steps...); err != nil {
+			t.Log(l.state())
 			for _, h := range l.hosts {
 				t.Log(h.warnings())
 			}
@@ -53,11 +54,11 @@ func TestOneHostBootsAlone(t *testing.T) {
 func (h *host) createRestarting() error {
 	network := "--driver dnet"
 	if h.Runtime == model.Docker {
-		network += " --ipam-driver null --opt network=app"
+		network += " --ipam-driver null --opt network=shop"
 	}
-	_, err := h.engine(fmt.Sprintf(`$engine network create %[1]s app
+	_, err := h.engine(fmt.Sprintf(`$engine network create %[1]s shop
 		for i in $(seq %[2]d); do
-			$engine run --detach --restart always --name %[3]s-$i --hostname %[3]s-$i --network app --label dnet.service=%[3]s \
+			$engine run --detach --restart always --name %[3]s-$i --hostname %[3]s-$i --network shop --label dnet.service=%[3]s \
 				--cgroup-parent /%[4]s/%[3]s busybox /busybox httpd -f -h /etc
 		done`, network, restarting, h, h.lab.cgroup()))
 	return err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -23,6 +24,7 @@ const (
 	large     aspect = "large payload"
 	longLived aspect = "long-lived socket"
 	names     aspect = "DNS answer"
+	byName    aspect = "connection to the first answer"
 	why       aspect = "dnet why"
 )
 
@@ -72,7 +74,7 @@ func (l *lab) guard(p model.Probe, may ...string) func(receiver string) {
 func (l *lab) check(p model.Probe, before model.Expectation) error {
 	r, want := l.route(p), l.expected[p]
 	if p.DNS() {
-		return l.converge(p, names, func(timeout time.Duration) error { return l.checkNames(r, want, timeout) })
+		return l.checkName(r)
 	}
 	if err := l.checkOutsideName(r); err != nil {
 		return err
@@ -110,7 +112,7 @@ func (l *lab) check(p model.Probe, before model.Expectation) error {
 	answered := func(a aspect, size int) func() error {
 		return func() error {
 			return l.converge(p, a, func(timeout time.Duration) error {
-				return together(sockets, func(int) error { return l.send(r, l.ticket(guard), size, timeout) })
+				return allOf(sockets, func(int) error { return l.send(r, l.ticket(guard), size, timeout) })
 			})
 		}
 	}
@@ -125,24 +127,11 @@ func (l *lab) continueFlow(r route, guard func(string), timeout time.Duration) e
 	if err != nil {
 		return err
 	}
-	return echo(f, l.ticket(func(receiver string) {
+	return l.echo(f, l.ticket(func(receiver string) {
 		if !f.established.Swap(true) {
 			guard(receiver)
 		}
 	}), ticketSize, timeout)
-}
-
-func (l *lab) checkNames(r route, want model.Expectation, timeout time.Duration) error {
-	var may []string
-	for _, name := range want.May {
-		may = append(may, l.address(name, r.Network, r.IPv6).String())
-	}
-	slices.Sort(may)
-	got, err := l.lookup(r, timeout)
-	if want.Must && !slices.Equal(got, may) || !want.Outdated && slices.ContainsFunc(got, func(a string) bool { return !slices.Contains(may, a) }) {
-		return errors.Join(fmt.Errorf("got %q, want %q", got, may), err)
-	}
-	return nil
 }
 
 // explainer returns the host on which a user would ask why, and the sender's name there; nil if no one daemon can know.
@@ -171,8 +160,9 @@ func (l *lab) checkWhy(p model.Probe) error {
 	if p.Host != 0 && !p.Loopback {
 		r.to = netip.AddrPortFrom(h.local(p.IPv6), r.to.Port())
 	}
+	to := cmp.Or(l.bareName(p), r.to.Addr().String())
 	return l.converge(p, why, func(time.Duration) error {
-		e, err := h.api.Explain(l.ctx, from, r.to.Addr().String(), r.to.Port(), p.Protocol())
+		e, err := h.api.Explain(l.ctx, from, to, r.to.Port(), p.Protocol())
 		agrees := (e.Outcome == httpapi.OutcomeArrives) == l.expected[p].Must
 		if e.Outcome == httpapi.OutcomeUnknown {
 			agrees = l.world.Outage.Host != 0
@@ -184,7 +174,7 @@ func (l *lab) checkWhy(p model.Probe) error {
 		for _, s := range e.Steps {
 			steps = append(steps, s.Where+": "+s.What)
 		}
-		return fmt.Errorf("%s$ dnet why %s %s/%s says %q:\n\t%s", h, from, r.to, p.Protocol(), e.Outcome, strings.Join(steps, "\n\t"))
+		return fmt.Errorf("%s$ dnet why %s %s/%s says %q:\n\t%s", h, from, net.JoinHostPort(to, fmt.Sprint(r.to.Port())), p.Protocol(), e.Outcome, strings.Join(steps, "\n\t"))
 	})
 }
 

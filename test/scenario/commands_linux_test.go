@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/docker/libnetwork/test/scenario/model"
 )
@@ -73,7 +74,7 @@ func sources(p model.Policy) (out []string) {
 
 func (l *lab) connect(e model.Endpoint) error {
 	command := []string{"network", "connect", e.Network, e.Container, "--label", "app=" + e.App}
-	return l.host(l.world.Container(e.Container).Host).dnet(slices.Concat(command, flags("--service", e.Service), flags("--publish", ports(e.Port)...))...)
+	return l.host(l.world.Container(e.Container).Host).dnet(slices.Concat(command, flags("--alias", e.Alias()), flags("--service", e.Service), flags("--publish", ports(e.Port)...))...)
 }
 
 // startContainer starts the server last, as a runtime does.
@@ -82,7 +83,7 @@ func (l *lab) startContainer(c model.Container) error {
 		return l.runContainer(c)
 	}
 	h := l.host(c.Host)
-	if err := h.dnet(append([]string{"container", "create", c.Name}, flags("--publish", ports(c.Port)...)...)...); err != nil {
+	if err := h.dnet(append([]string{"container", "create", c.Name, "--hostname", c.Hostname()}, flags("--publish", ports(c.Port)...)...)...); err != nil {
 		return err
 	}
 	for _, e := range l.world.EndpointsOf(c.Name) {
@@ -94,7 +95,7 @@ func (l *lab) startContainer(c model.Container) error {
 	if err != nil {
 		return err
 	}
-	return l.serve(model.Source{Container: c.Name, Host: c.Host}, c.Name, h.path(sandbox.Key))
+	return l.serveContainer(c, sandbox.Key, sandbox.HostsPath, sandbox.ResolvConfPath)
 }
 
 func (l *lab) remove(step model.Step) error {
@@ -161,6 +162,7 @@ func (l *lab) apply(a model.Apply) error {
 		case model.Endpoint:
 			e := file.at("containers", s.Container, "networks", s.Network)
 			e.at("labels")["app"] = s.App
+			e.list("aliases", strings.Fields(s.Alias()))
 			if e.list("ports", ports(s.Port)); s.Service != "" {
 				e["service"] = s.Service
 			}

@@ -90,7 +90,7 @@ func (l *lab) checkOutsideName(r route) error {
 	}
 	return l.converge(r.Probe, names, func(timeout time.Duration) error {
 		got, err := l.lookup(r, timeout)
-		if slices.Contains(got, r.to.Addr().String()) != want.Resolves {
+		if slices.Contains(got, r.to.Addr()) != want.Resolves {
 			return errors.Join(fmt.Errorf("got %q; want it to resolve: %t", got, want.Resolves), err)
 		}
 		return nil
@@ -99,12 +99,13 @@ func (l *lab) checkOutsideName(r route) error {
 
 // TestWrittenEgress has what the fixed seeds lack: egress policies across hosts, by a file, and through a reboot.
 func TestWrittenEgress(t *testing.T) {
+	kerneltest.NeedLong(t)
 	t.Parallel()
 	dual := clearNet
 	dual.IPv6 = true
-	policy := model.Policy{Name: "out", Network: "app", Host: 1, App: "client", Egress: true, Allow: []model.Destination{{To: model.Wildcard, Ports: "80/tcp"}, {To: "service:web"}}}
+	policy := model.Policy{Name: "out", Network: "shop", Host: 1, App: "client", Egress: true, Allow: []model.Destination{{To: model.Wildcard, Ports: "80/tcp"}, {To: "service:web"}}}
 	plain := func(name string, host int) model.Start {
-		return model.Start{Container: model.Container{Name: name, Host: host}, Endpoints: []model.Endpoint{{Container: name, Network: "app", App: name}}}
+		return model.Start{Container: model.Container{Name: name, Host: host}, Endpoints: []model.Endpoint{{Container: name, Network: "shop", App: name}}}
 	}
 	o := newOptions(t)
 	o.only = func(p model.Probe) bool { return p.From.Container == "client" && p.IPv6 == p.UDP && p.Host != 2 }

@@ -200,7 +200,7 @@ func runtimeLab(t *testing.T) (l *lab, must func(error)) {
 	return l, func(err error) {
 		t.Helper()
 		if err != nil {
-			t.Fatalf("%v\n%s%s", err, l.host(1).warnings(), l.host(2).warnings())
+			t.Fatalf("%s\n%s%s%v", l.state(), l.host(1).warnings(), l.host(2).warnings(), err)
 		}
 	}
 }

@@ -38,9 +38,14 @@ type failure struct {
 	// step is the index of the step, or -1 if the hosts did not come up.
 	step           int
 	commands, logs string
+	// state is what the hosts' kernels held.
+	state string
 }
 
-func (f *failure) String() string { return fmt.Sprintf("%v\n\n%s\n\n%s", f.cause, f.commands, f.logs) }
+// String puts the long state first, so that the end of a test's output shows the cause.
+func (f *failure) String() string { return f.state + "\n" + f.summary() }
+
+func (f *failure) summary() string { return fmt.Sprintf("%s\n\n%s\n%v", f.commands, f.logs, f.cause) }
 
 // play runs a scenario and returns nil if all went well. It skips steps that are not possible.
 func play(ctx context.Context, s model.Scenario, o options) *failure {
@@ -52,6 +57,9 @@ func play(ctx context.Context, s model.Scenario, o options) *failure {
 	}
 	if f.cause == nil && l.world.Outage.Host == 0 {
 		f.cause = together(l.hosts, (*host).checkHealth)
+	}
+	if f.cause != nil {
+		f.state = l.state()
 	}
 	for _, h := range l.hosts {
 		f.logs += h.warnings()
@@ -66,6 +74,17 @@ func play(ctx context.Context, s model.Scenario, o options) *failure {
 	}
 	f.commands = strings.Join(l.journal, "\n")
 	return f
+}
+
+// allOf calls do for all at once, and returns every error.
+func allOf[T any](all []T, do func(T) error) error {
+	errs := make([]error, len(all))
+	var group sync.WaitGroup
+	for i, one := range all {
+		group.Go(func() { errs[i] = do(one) })
+	}
+	group.Wait()
+	return errors.Join(errs...)
 }
 
 func (l *lab) step(index int, step model.Step) error {
@@ -87,7 +106,7 @@ func (l *lab) step(index int, step model.Step) error {
 		return err
 	}
 	probes := l.sample(index, l.probes, slices.Collect(maps.Keys(expected)), was)
-	err = together(probes, func(p model.Probe) error { return l.check(p, was[p]) })
+	err = allOf(probes, func(p model.Probe) error { return l.check(p, was[p]) })
 	probes = slices.DeleteFunc(probes, func(p model.Probe) bool { h, _ := l.explainer(l.route(p)); return h == nil })
 	for _, p := range l.sample(-index, l.probes/probesEachWhy, probes, was) {
 		if err == nil {
@@ -96,7 +115,7 @@ func (l *lab) step(index int, step model.Step) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return cmp.Or(l.leaked, err)
+	return errors.Join(l.leaked, err)
 }
 
 // sample picks probes evenly from classes, so that rare paths are sent as often as common ones. It depends on the scenario alone.
@@ -105,8 +124,8 @@ func (l *lab) sample(salt, count int, all []model.Probe, was map[model.Probe]mod
 		return slices.DeleteFunc(slices.Clone(all), func(p model.Probe) bool { return !l.only(p) })
 	}
 	type class struct {
-		path                                       model.Path
-		must, policy, detour, changed, open, local bool
+		path                                             model.Path
+		must, policy, detour, changed, open, local, late bool
 	}
 	type ranked struct {
 		model.Probe
@@ -127,6 +146,9 @@ func (l *lab) sample(salt, count int, all []model.Probe, was map[model.Probe]mod
 		if e.Must || e.Policy {
 			c.must, c.policy, c.detour, c.open = e.Must, e.Policy, e.Detour, e.Must && l.flows[p.Probe] != nil
 			c.local = p.From.Container != ""
+		}
+		if p.DNS() { // which answer is right depends on how the network's name sorts
+			c.late = len(e.Networks) > 0 && e.Must && e.Networks[0] > model.Gateway
 		}
 		order[i].round = rounds[c]
 		rounds[c]++

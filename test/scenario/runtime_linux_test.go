@@ -94,21 +94,24 @@ func (h *host) networkFlags(name string) string {
 // runContainer creates a container by the host's runtime, or starts it again after a reboot.
 func (l *lab) runContainer(c model.Container) error {
 	h, e := l.host(c.Host), l.world.EndpointsOf(c.Name)[0]
-	network, labels := h.networkFlags(e.Network), "--label app="+e.App
+	network, settings := h.networkFlags(e.Network), fmt.Sprintf("--hostname %s --label app=%s", c.Hostname(), e.App)
 	if e.Service != "" {
-		labels += " --label dnet.service=" + e.Service
+		settings += " --label dnet.service=" + e.Service
 	}
-	l.note("%s$ %s run --detach --name %s --network %s %s busybox", h, c.Runtime, c.Name, e.Network, labels)
+	if e.Alias() != "" {
+		settings += " --network-alias " + e.Alias()
+	}
+	l.note("%s$ %s run --detach --name %s --network %s %s busybox", h, c.Runtime, c.Name, e.Network, settings)
 	pid, err := h.engine(fmt.Sprintf(`{
 			$engine network inspect %[2]s || $engine network create %[3]s %[2]s
 			$engine container inspect %[1]s || $engine create --name %[1]s --network %[2]s %[4]s --cgroup-parent /%[5]s/%[6]s busybox /busybox sleep 1000000
 			$engine start %[1]s
 		} >/dev/null
-		$engine container inspect --format '{{.State.Pid}}' %[1]s`, c.Name, e.Network, network, labels, l.cgroup(), h))
+		$engine container inspect --format '{{.State.Pid}}' %[1]s`, c.Name, e.Network, network, settings, l.cgroup(), h))
 	if err != nil {
 		return err
 	}
-	if err := l.serve(model.Source{Container: c.Name, Host: c.Host}, c.Name, h.path("/proc/"+pid+"/ns/net")); err != nil {
+	if err := l.serveContainer(c, "/proc/"+pid+"/ns/net", "/proc/"+pid+"/root/etc/hosts", "/proc/"+pid+"/root/etc/resolv.conf"); err != nil {
 		return err
 	}
 	return l.await(h.String()+" knows the name "+c.Name, func(ctx context.Context) error {

@@ -21,14 +21,14 @@ var (
 	inspect    = flag.String("inspect", "", "a shell command to run on each host after a failure")
 )
 
-// fixedSeeds cover every kind of step and host: see TestFixedSeedsCoverEverything.
+// fixedSeeds cover every kind of step and host: see TestFixedSeedsCoverEverything. The short form runs only the first.
 var fixedSeeds = []uint64{19, 108, 165}
 
 func TestMain(m *testing.M) { kerneltest.Main(m) }
 
 func newOptions(t *testing.T) options {
 	kerneltest.RequireRoot(t)
-	return options{programs: binaries.Dir(t), patience: *patience, probes: 32, spread: 4, totals: new(totals)}
+	return options{programs: binaries.Dir(t), patience: *patience, probes: 40, spread: 4, totals: new(totals)}
 }
 
 // subtests starts all at once. Each then waits for its hosts, whose limit replaces that of t.Parallel.
@@ -42,7 +42,7 @@ func subtests[T any](t *testing.T, all []T, name func(T) string, run func(*testi
 
 func TestGenerated(t *testing.T) {
 	t.Parallel()
-	o, all := newOptions(t), fixedSeeds
+	o, all := newOptions(t), fixedSeeds[:kerneltest.Count(1, len(fixedSeeds))]
 	if *seeds > 0 {
 		all = nil
 		for seed := range *seeds {
@@ -56,8 +56,10 @@ func TestGenerated(t *testing.T) {
 		}
 		testhost.Reserve(t, len(s.Hosts))
 		if f := play(t.Context(), s, o); f != nil {
-			t.Errorf("seed %d, step %d: %s\nrepeat: go test ./test/scenario -run 'Generated/seed=%[1]d$' -args -seeds %[1]d",
-				seed, f.step, shrink(t.Context(), s, o, f, *shrinkTime))
+			t.Errorf("seed %d, step %d:\n%s\nrepeat: go test ./test/scenario -run 'Generated/seed=%[1]d$' -args -seeds %[1]d", seed, f.step, f)
+			if shorter := shrink(t.Context(), s, o, f, *shrinkTime); shorter != f {
+				t.Logf("fewer steps that fail:\n%s", shorter.summary())
+			}
 		}
 	})
 	t.Log(o.totals)

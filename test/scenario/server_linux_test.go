@@ -3,6 +3,7 @@ package scenario
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"sync"
@@ -17,17 +18,20 @@ import (
 // server echoes TCP and UDP at port 80. It reports each message, so a forbidden one counts even if the reply is lost.
 type server struct {
 	namespace string
-	tcp       net.Listener
-	udp       *net.UDPConn
-	report    func(ticket uint32)
-	group     sync.WaitGroup
+	// hosts and resolvConf are the paths of a container's files.
+	hosts, resolvConf string
+	tcp               net.Listener
+	udp               *net.UDPConn
+	lab               *lab
+	name              string
+	group             sync.WaitGroup
 }
 
 // ticketSize is the length of the number that each message starts with.
 const ticketSize = 4
 
 func (l *lab) serve(at model.Source, name, namespace string) error {
-	s := &server{namespace: namespace, report: func(ticket uint32) { l.arrived(ticket, name) }}
+	s := &server{namespace: namespace, lab: l, name: name}
 	err := kerneltest.Do(namespace, func() (err error) {
 		if s.tcp, err = net.Listen("tcp", ":80"); err != nil {
 			return err
@@ -49,12 +53,23 @@ func (l *lab) serve(at model.Source, name, namespace string) error {
 	return errors.Join(controlErr, err)
 }
 
+// serveContainer starts a container's server, and notes where its files are. The paths are those on its host.
+func (l *lab) serveContainer(c model.Container, namespace, hosts, resolvConf string) error {
+	at, h := model.Source{Container: c.Name, Host: c.Host}, l.host(c.Host)
+	if err := l.serve(at, c.Name, h.path(namespace)); err != nil {
+		return err
+	}
+	l.servers[at].hosts, l.servers[at].resolvConf = h.path(hosts), h.path(resolvConf)
+	return nil
+}
+
 func (s *server) streams() {
 	open := new(sync.Map)
 	defer open.Range(func(conn, _ any) bool { _ = conn.(net.Conn).Close(); return true })
 	for {
 		conn, err := s.tcp.Accept()
 		if err != nil {
+			s.ended(err)
 			return
 		}
 		open.Store(conn, true)
@@ -63,7 +78,7 @@ func (s *server) streams() {
 			_ = conn.SetDeadline(time.Now().Add(kerneltest.Limit))
 			head := make([]byte, ticketSize)
 			if _, err := io.ReadFull(conn, head); err == nil {
-				s.report(binary.BigEndian.Uint32(head))
+				s.lab.arrived(binary.BigEndian.Uint32(head), s.name)
 				_, _ = conn.Write(head)
 				_, _ = io.Copy(conn, conn)
 			}
@@ -77,11 +92,24 @@ func (s *server) datagrams() {
 	for {
 		n, _, _, from, err := s.udp.ReadMsgUDPAddrPort(message, control)
 		if err != nil {
+			s.ended(err)
 			return
 		}
-		s.report(binary.BigEndian.Uint32(message))
+		number := binary.BigEndian.Uint32(message)
+		s.lab.arrived(number, s.name)
 		asked := unix.Inet6Pktinfo{Addr: [16]byte(control[unix.CmsgLen(0):])}
-		_, _, _ = s.udp.WriteMsgUDPAddrPort(message[:n], unix.PktInfo6(&asked), from)
+		if _, _, err := s.udp.WriteMsgUDPAddrPort(message[:n], unix.PktInfo6(&asked), from); err != nil {
+			s.lab.replyFailed(number, s.name, err)
+		}
+	}
+}
+
+// ended fails the scenario unless the lab has closed the socket. A dead server would pass every probe that must not arrive.
+func (s *server) ended(err error) {
+	s.lab.mu.Lock()
+	defer s.lab.mu.Unlock()
+	if !errors.Is(err, net.ErrClosed) {
+		s.lab.leaked = errors.Join(s.lab.leaked, fmt.Errorf("the test's server in %s has ended: %w", s.name, err))
 	}
 }
 

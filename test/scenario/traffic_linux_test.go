@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -9,10 +10,9 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
-
-	"github.com/miekg/dns"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/scenario/model"
@@ -40,8 +40,6 @@ func (l *lab) route(p model.Probe) route {
 		r.namespace, r.source = l.servers[model.Source{}].namespace, outsideAddress(p.From.Outside, p.IPv6)
 	}
 	switch {
-	case p.DNS():
-		address, port = netip.MustParseAddr("127.0.0.11"), 53
 	case p.Path == model.Egress:
 		address = outsideAddress(model.Office, p.IPv6)
 	case p.Path == model.Named:
@@ -78,12 +76,14 @@ type ticket struct {
 	number uint32
 	// arrived is called with the lab's lock held, however late that is.
 	arrived func(receiver string)
+	// fate says what the servers did with the messages. The lab's lock guards it.
+	fate []string
 }
 
 func (l *lab) ticket(arrived func(receiver string)) *ticket {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	t := &ticket{uint32(len(l.tickets)), arrived}
+	t := &ticket{number: uint32(len(l.tickets)), arrived: arrived}
 	l.tickets = append(l.tickets, t)
 	return t
 }
@@ -92,10 +92,25 @@ func (l *lab) arrived(number uint32, receiver string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.tickets[number].arrived(receiver)
+	l.tickets[number].note(receiver + " received it")
 }
 
-// echo sends a message and reads it back. It skips late replies to earlier datagrams.
-func echo(conn net.Conn, t *ticket, size int, limit time.Duration) error {
+// replyFailed records that a server could not send its reply.
+func (l *lab) replyFailed(number uint32, receiver string, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.tickets[number].note(fmt.Sprintf("%s could not reply: %v", receiver, err))
+}
+
+func (t *ticket) note(event string) {
+	if !slices.Contains(t.fate, event) {
+		t.fate = append(t.fate, event)
+	}
+}
+
+// echo sends a message and reads it back. It skips late replies to earlier datagrams. An error says whether the message or
+// the reply was lost.
+func (l *lab) echo(conn net.Conn, t *ticket, size int, limit time.Duration) error {
 	message, reply := bytes.Repeat([]byte{'x'}, size), make([]byte, size)
 	binary.BigEndian.PutUint32(message, t.number)
 	if err := conn.SetDeadline(time.Now().Add(limit)); err != nil {
@@ -105,7 +120,12 @@ func echo(conn net.Conn, t *ticket, size int, limit time.Duration) error {
 	for err == nil && !bytes.Equal(message, reply) {
 		_, err = io.ReadFull(conn, reply)
 	}
-	return err
+	if err == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return fmt.Errorf("%w (%s)", err, cmp.Or(strings.Join(t.fate, "; "), "no server received it"))
 }
 
 // send sends a message from a new socket.
@@ -114,7 +134,7 @@ func (l *lab) send(r route, t *ticket, size int, limit time.Duration) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(echo(conn, t, size, limit), conn.Close())
+	return errors.Join(l.echo(conn, t, size, limit), conn.Close())
 }
 
 // flow is a UDP socket that stays open across steps.
@@ -142,29 +162,4 @@ func (l *lab) flow(r route) (*flow, error) {
 	}
 	l.flows[r.Probe] = &flow{Conn: conn}
 	return l.flows[r.Probe], err
-}
-
-// lookup returns the addresses that a container's resolver has for the target.
-func (l *lab) lookup(r route, limit time.Duration) (addresses []string, err error) {
-	name := r.Name + "." + r.Network + "."
-	if r.Path == model.Tasks {
-		name = "tasks." + name
-	}
-	if r.Path == model.Named {
-		name, r.UDP, r.to = model.OutsideName+".", true, netip.MustParseAddrPort("127.0.0.11:53")
-	}
-	conn, err := l.dial(r, limit)
-	if err != nil {
-		return nil, err
-	}
-	query := new(dns.Msg).SetQuestion(name, []uint16{dns.TypeA, dns.TypeAAAA}[digit(r.IPv6)])
-	reply, _, err := (&dns.Client{Timeout: limit}).ExchangeWithConn(query, &dns.Conn{Conn: conn})
-	if err = errors.Join(err, conn.Close()); err != nil {
-		return nil, err
-	}
-	for _, record := range reply.Answer {
-		addresses = append(addresses, dns.Field(record, 1))
-	}
-	slices.Sort(addresses)
-	return addresses, nil
 }

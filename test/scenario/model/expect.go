@@ -11,9 +11,11 @@ type Expectation struct {
 	May []string
 	// Must says that it is answered. A DNS answer then has all of May.
 	Must bool
+	// Networks are those on which a DNS answer has the addresses of May, in order.
+	Networks []string
 	// Policy says that a policy keeps it from a container, and Detour that it enters a container by a second network.
 	Policy, Detour bool
-	// Outdated says that a DNS answer may also have backends that were removed during the outage.
+	// Outdated says that a DNS answer may also have other addresses, such as those of backends that were removed during the outage.
 	Outdated bool
 	// Unfragmented says that only datagrams which need no fragments must be answered.
 	Unfragmented bool
@@ -220,41 +222,4 @@ func (w *World) ingress(p Probe) Expectation {
 		out.Must = out.Must && (!onDockerBridge(backend) || !onDockerBridge(p.From.Container)) // it has no hairpin NAT
 		return out, entry != ""
 	})
-}
-
-// resolve is for names, which the daemon answers within a network, whatever the policies are.
-func (w *World) resolve(p Probe) Expectation {
-	n, own := w.Network(p.Network), w.connected(p.From.Container, p.Network)
-	// Docker forwards to the host's DNS server, which has all networks. On an internal network, or without the daemon, it knows only its own.
-	if w.Container(p.From.Container).Runtime == Docker && (!own || n.Internal || w.Has(p.From.Host, Stopped)) {
-		out := w.lookup(p)
-		if !own { // a VIP would not work, so a service has the addresses of its backends
-			out.May = append(out.May, w.tasks(p).May...)
-		}
-		out.Must, out.Outdated = false, out.Outdated || w.Service(p.Name).Name != "" && w.Outage.Host != 0
-		return out
-	}
-	if !own || p.IPv6 && !n.IPv6 || w.Has(p.From.Host, Stopped) {
-		return Expectation{}
-	}
-	return w.lookup(p)
-}
-
-func (w *World) lookup(p Probe) Expectation {
-	if p.Path == Tasks {
-		return w.tasks(p)
-	}
-	return Expectation{May: []string{p.Name}, Must: !w.stale(p.Network, p.From.Host) && w.Linked(p.From.Host, w.Container(p.Name).Host)}
-}
-
-// tasks is for the names of a service's backends: those that the host reaches, or all if it reaches none.
-func (w *World) tasks(p Probe) Expectation {
-	out := w.balance(p, p.From.Host, func(backend string) (Expectation, bool) { return judged(backend, true), true })
-	if len(out.May) == 0 {
-		for _, b := range w.Backends(p.Name) {
-			out.May = append(out.May, b.Container)
-		}
-	}
-	out.Outdated = w.changed[p.Network] && w.stale(p.Network, p.From.Host)
-	return out
 }

@@ -30,8 +30,11 @@ const (
 	Ingress   Path = "published service"
 	Egress    Path = "outside"
 	Named     Path = "outside name" // OutsideName is resolved, and its address used whatever the answer
-	Lookup    Path = "name"         // of a container or a service
+	Lookup    Path = "name"         // of a container or a service, with its network
 	Tasks     Path = "tasks name"   // of a service
+	Bare      Path = "bare name"    // of a container or a service, also a removed one
+	Alias     Path = "alias"        // of an endpoint
+	Own       Path = "own host name"
 )
 
 // Target is the destination of a probe.
@@ -51,8 +54,10 @@ type Probe struct {
 	IPv6, UDP bool
 }
 
-// DNS reports whether the probe is a DNS query.
-func (p Probe) DNS() bool { return p.Path == Lookup || p.Path == Tasks }
+// DNS reports whether the probe looks up the name of a container or a service.
+func (p Probe) DNS() bool {
+	return p.Path == Lookup || p.Path == Tasks || p.Path == Bare || p.Path == Alias || p.Path == Own
+}
 
 // Protocol returns "tcp" or "udp".
 func (p Probe) Protocol() string {
@@ -64,7 +69,9 @@ func (p Probe) Protocol() string {
 
 func (p Probe) String() string {
 	text := fmt.Sprintf("%s -> %s %s.%s", p.From, p.Path, p.Name, p.Network)
-	if p.Loopback {
+	if p.DNS() {
+		text = fmt.Sprintf("%s -> %s %s", p.From, p.Path, p.Query())
+	} else if p.Loopback {
 		text += fmt.Sprintf(" at localhost:%d", p.Port)
 	} else if p.Host != 0 {
 		text += fmt.Sprintf(" at h%d:%d", p.Host, p.Port)
@@ -100,7 +107,7 @@ func (w *World) Probes() map[Probe]Expectation {
 }
 
 func (w *World) targets() []Target {
-	out := []Target{{Path: Egress}}
+	out := append(w.nameTargets(), Target{Path: Egress})
 	if w.Hosts[0].Upstream {
 		out = append(out, Target{Path: Named})
 	}
@@ -114,13 +121,11 @@ func (w *World) targets() []Target {
 		out = append(out, Target{Path: Direct, Name: c.Name, Network: Gateway})
 		for _, e := range w.EndpointsOf(c.Name) {
 			port(Published, c.Name, e.Network, c.Host, e.Port)
-			out = append(out, Target{Path: Direct, Name: c.Name, Network: e.Network}, Target{Path: Lookup, Name: c.Name, Network: e.Network})
+			out = append(out, Target{Path: Direct, Name: c.Name, Network: e.Network})
 		}
 	}
 	for _, s := range w.Services {
-		for _, path := range []Path{VIP, Lookup, Tasks} {
-			out = append(out, Target{Path: path, Name: s.Name, Network: s.Network})
-		}
+		out = append(out, Target{Path: VIP, Name: s.Name, Network: s.Network})
 		for i := range w.Hosts {
 			port(Ingress, s.Name, s.Network, i+1, s.Port)
 		}
@@ -132,6 +137,8 @@ func (w *World) targets() []Target {
 func (w *World) addressable(p Probe) bool {
 	n := w.Network(p.Network)
 	switch {
+	case p.Path == Own: // a runtime writes the hosts file itself, and decides whether that has IPv6
+		return p.From.Container == p.Name && (!p.IPv6 || w.Container(p.Name).Runtime == NoRuntime)
 	case p.Path == Egress || p.Path == Named || p.DNS():
 		return p.From.Container != ""
 	case p.Host != 0:

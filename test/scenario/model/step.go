@@ -121,12 +121,14 @@ func (r Remove) apply(w *World) bool {
 		return w.editable(w.Network(o.Network), o.Host) && drop(&w.Policies, func(p Policy) bool { return p.Name == o.Name })
 	case Service:
 		w.note(o.Network, true)
+		w.removed = append(w.removed, o.Name)
 		return w.editable(w.Network(o.Network), o.Host) && len(w.Backends(o.Name)) == 0 && drop(&w.Services, func(s Service) bool { return s == o })
 	case Network:
 		return w.removeNetwork(o)
 	case Endpoint:
 		return w.Container(o.Container).Runtime == NoRuntime && w.disconnect(o)
 	case Start:
+		w.removed = append(w.removed, o.Name)
 		for _, e := range w.EndpointsOf(o.Name) {
 			w.disconnect(e)
 		}

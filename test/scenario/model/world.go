@@ -133,6 +133,8 @@ type World struct {
 	lastKnown []Policy
 	// changed has the networks whose endpoints changed during the outage; true if one was removed.
 	changed map[string]bool
+	// removed are the names of the containers and services that have been removed.
+	removed []string
 }
 
 // After returns the world after a step, or nil if the step is not possible.
@@ -140,6 +142,7 @@ func (w *World) After(s Step) *World {
 	next := *w
 	next.Networks, next.Containers, next.Endpoints = slices.Clone(w.Networks), slices.Clone(w.Containers), slices.Clone(w.Endpoints)
 	next.Services, next.Policies, next.changed = slices.Clone(w.Services), slices.Clone(w.Policies), maps.Clone(w.changed)
+	next.removed = slices.Clone(w.removed)
 	if !s.apply(&next) {
 		return nil
 	}
