@@ -32,13 +32,13 @@ func commands(t *testing.T, page, name string) string {
 }
 
 // runPage runs commands of a page as they stand, on a host with a daemon, and checks what they
-// print.
-func runPage(t *testing.T, script string, wanted ...string) {
+// print. At the end it removes the page's network.
+func runPage(t *testing.T, script, network string, wanted ...string) {
 	t.Helper()
 	m := newMachine(t, kerneltest.NewNamespace(t))
 	m.start()
 	folder, programs := t.TempDir(), filepath.Dir(program(t))
-	cmd := exec.Command("bash", "-c", "set -e\n"+script+"\nfor name in $(dnet ps -q); do dnet stop $name; done\ndnet network rm web\n")
+	cmd := exec.Command("bash", "-c", "set -e\n"+script+"\nfor name in $(dnet ps -q); do dnet stop $name; done\ndnet network rm "+network+"\n")
 	cmd.Dir = folder
 	cmd.Env = append(os.Environ(), "DNET_HOST=unix://"+m.socket, "PATH="+programs+":"+os.Getenv("PATH"))
 	var out []byte
@@ -56,9 +56,24 @@ func runPage(t *testing.T, script string, wanted ...string) {
 	}
 }
 
+// onBothSides runs a test of a page with the network's name as written, which sorts after bridge, docker_gwbridge, host and none, and
+// with one that sorts before them. Rename puts the name into the page's commands.
+func onBothSides(t *testing.T, written string, test func(t *testing.T, network string, rename func(string) string)) {
+	t.Helper()
+	t.Parallel()
+	word := regexp.MustCompile(`\b` + written + `\b`)
+	for _, network := range []string{written, "app"} {
+		t.Run(network, func(t *testing.T) {
+			test(t, network, func(text string) string { return word.ReplaceAllString(text, network) })
+		})
+	}
+}
+
 func TestGettingStarted(t *testing.T) {
-	beside(t, 1)
-	runPage(t, commands(t, "../../docs/getting-started.md", "dnet"), "0.0.0.0:8080->80/tcp", "10.88.0.77/24", "does not arrive", "10.88.0.2")
+	onBothSides(t, "web", func(t *testing.T, network string, rename func(string) string) {
+		beside(t, 1)
+		runPage(t, rename(commands(t, "../../docs/getting-started.md", "dnet")), network, "0.0.0.0:8080->80/tcp", "10.88.0.77/24", "does not arrive", "10.88.0.2")
+	})
 }
 
 func TestApplyPage(t *testing.T) {
@@ -73,10 +88,13 @@ func TestApplyPage(t *testing.T) {
 	script := write + "\n" + commands(t, page, "dnet") +
 		"echo 'networks: {}' | dnet apply -f - --owner shop\ndnet container rm www\n" +
 		"dnet network create web\n" // which each page has at its end
-	runPage(t, script, "create network shop", "create service db in network back", "everything is up to date", "subnet: 10.88.0.0/24", "delete container www in network shop")
+	runPage(t, script, "web", "create network shop", "create service db in network back", "everything is up to date", "subnet: 10.88.0.0/24", "delete container www in network shop")
 }
 
 func TestReadme(t *testing.T) {
-	beside(t, 1)
-	runPage(t, commands(t, "../../README.md", "dnet"), "Directory listing for /", "0.0.0.0:8080->80/tcp", "does not arrive", " passed\n")
+	onBothSides(t, "shop", func(t *testing.T, network string, rename func(string) string) {
+		beside(t, 1)
+		runPage(t, rename(commands(t, "../../README.md", "dnet")), network,
+			"Directory listing for /", "HTTP/1.0 200 OK", "0.0.0.0:8080->80/tcp", "does not arrive", " passed\n")
+	})
 }
