@@ -23,9 +23,9 @@ type PortMapping struct {
 	// range of which one free port is taken.
 	HostPort    uint16 `json:"host_port,omitempty"`
 	HostPortEnd uint16 `json:"host_port_end,omitempty"`
-	// Held says that the program which asks binds the host's port itself afterwards, as podman does: no
-	// socket of the daemon holds it. That is the port at HostIP, or with HostIP zero at the
-	// addresses of IPv4. It needs a HostPort.
+	// Held says that the caller binds the host port itself, as podman and nerdctl do, so the daemon
+	// neither holds nor proxies it. With HostIP zero that is the IPv4 port, and also the IPv6 port
+	// if the caller has already bound a dual-stack socket. It needs a HostPort.
 	Held bool `json:"held,omitempty"`
 }
 

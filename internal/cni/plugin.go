@@ -82,6 +82,7 @@ func run(ctx context.Context, p Process) (string, any, error) {
 		if err := checkNamespace(r.netns); err != nil {
 			return c.version, nil, err
 		}
+		c.attachment.markReserved()
 	}
 	result, err := p.perform(ctx, r, c)
 	if result == nil {

@@ -26,6 +26,8 @@ type attachment struct {
 	limits map[string]string
 	// chained says that the bandwidth plugin may follow in the list. It needs the place of the fast path's qdisc.
 	chained bool
+	// nerdctl says that CNI_ARGS has the key that only nerdctl sets.
+	nerdctl bool
 	// dns is what was asked for this container.
 	dns types.DNS
 	// aliases are names for the whole network.
@@ -149,6 +151,7 @@ func (c *configuration) decodeArgs(text string) error {
 		case "MAC":
 			a.mac = value
 		case "NERDCTL_CNI_DHCP_HOSTNAME":
+			a.nerdctl = true
 			a.alias(value)
 		default:
 			if !ignore {

@@ -242,7 +242,7 @@ const mostIngressPorts = 64
 func (b PortBinding) follows(before PortBinding) bool {
 	count := uint16(before.Count())
 	return b.HostPort != 0 && b.HostPortEnd == 0 && before.HostPortEnd == 0 &&
-		before.Protocol == b.Protocol && before.IP == b.IP && before.HostIP == b.HostIP &&
+		before.Protocol == b.Protocol && before.IP == b.IP && before.HostIP == b.HostIP && before.Held == b.Held &&
 		b.Port > before.Port && b.Port-before.Port == count && b.HostPort-before.HostPort == count && b.HostPort > before.HostPort
 }
 

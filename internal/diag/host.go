@@ -21,7 +21,7 @@ func (w *walk) binding(proxied bool) (*cnm.PortBinding, *cnm.Endpoint) {
 		for _, b := range ep.Published {
 			at := b.HostIP == w.destination || b.HostIP.IsValid() && b.HostIP.IsUnspecified() && b.HostIP.Is4() == w.destination.Is4()
 			in := b.HostPort <= w.port && int(w.port) < int(b.HostPort)+b.Count()
-			if at && in && netstate.Protocol(b.Protocol) == w.protocol && b.Proxy == proxied && ep.SandboxID != "" {
+			if at && in && netstate.Protocol(b.Protocol) == w.protocol && (b.Proxy && !b.Held) == proxied && ep.SandboxID != "" {
 				return &b, ep
 			}
 		}

@@ -125,7 +125,8 @@ func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 		out.Routes = append(out.Routes, httpapi.Route(route))
 	}
 	ports := e.Published
-	if ports == nil {
+	// The endpoint with the default route lists what is published for an overlay endpoint.
+	if n := v.Network(e.NetworkID); ports == nil && (e.SandboxID == "" || n == nil || n.Driver != "overlay") {
 		ports = e.PortBindings
 	}
 	out.Ports, out.IngressPorts = mappings(ports), mappings(e.IngressPorts)

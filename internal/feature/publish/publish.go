@@ -1,6 +1,6 @@
 // Package publish is the feature that publishes ports of containers on the host: those of an
-// endpoint as long as it is in a sandbox, and those of a sandbox by the endpoint that gives its
-// default route.
+// endpoint as long as it is in a sandbox, and those of a sandbox and of its overlay endpoints by
+// the endpoint that gives its default route.
 package publish
 
 import (
@@ -61,27 +61,31 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	return nil
 }
 
-// giveUp lets go of the ports of endpoints that leave, or publish others, if the same change publishes ports of endpoints: they may be
-// the same ones. The packet filter leads to the old containers until it leads to the new ones.
+// giveUp releases the ports that a change no longer publishes, if it also publishes ports of endpoints: they may be the same
+// ones. The firewall forwards to the old containers until it forwards to the new ones.
 func (f *Feature) giveUp(u *undo.Stack, v *cnm.View, c *cnm.Change) {
-	takes, leaves := false, make(map[string]*cnm.Endpoint)
+	after, takes := v.With(c), false
+	leaves := make(map[string]string) // sandbox IDs by owner
 	for _, p := range c.Endpoints {
 		edited := p.Was != nil && p.Is != nil && p.Was.SandboxID != "" && !slices.Equal(p.Was.PortBindings, p.Is.PortBindings)
 		takes = takes || p.Is != nil && len(p.Is.PortBindings) > 0 && (edited || cnm.Joins(p))
-		if (edited || cnm.Leaves(p)) && len(f.holds(p.Was.Owner())) > 0 {
-			leaves[p.Was.ID] = p.Was
+		if edited || cnm.Leaves(p) {
+			leaves[p.Was.Owner()] = p.Was.SandboxID
 		}
 	}
-	if !takes {
-		return
+	for _, id := range c.SandboxIDs() {
+		takes = noteOverlayChange(v, after, id, leaves) || takes || len(overlayPorts(after, id)) > 0
 	}
-	for _, ep := range leaves {
+	for owner, sandboxID := range leaves {
+		if !takes || len(f.holds(owner)) == 0 {
+			continue
+		}
 		u.Push("reserve the ports again", func(ctx context.Context) error {
-			err := f.restore(ctx, v, ep.SandboxID)
-			f.serveAgain(v, ep.SandboxID)
+			err := f.restore(ctx, v, sandboxID)
+			f.serveAgain(v, sandboxID)
 			return err
 		})
-		f.hold(ep.Owner(), nil)
+		f.hold(owner, nil)
 	}
 }
 
@@ -93,12 +97,20 @@ func (f *Feature) reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	if sb == nil {
 		return nil
 	}
+	shared := sandboxPorts(after, id)
+	var overlays []*cnm.Endpoint
 	for _, ep := range after.Members(id) {
-		// An engine gives the ports of a container to its sandbox, and to its first endpoint too.
-		asked := without(ep.PortBindings, sb.PortBindings)
 		before := v.Endpoint(ep.ID)
 		stays := before != nil && before.SandboxID == id
-		if stays && slices.Equal(before.PortBindings, ep.PortBindings) || !stays && len(asked) == 0 {
+		if onOverlay(after, ep) {
+			if !stays || !slices.Equal(before.PortBindings, ep.PortBindings) {
+				overlays = append(overlays, ep)
+			}
+			continue
+		}
+		// An engine gives the ports of a container to its sandbox, and to its first endpoint too.
+		asked := without(ep.PortBindings, shared)
+		if stays && !asksAnew(v, after, before, ep) || !stays && len(asked) == 0 {
 			continue
 		}
 		if stays {
@@ -117,7 +129,10 @@ func (f *Feature) reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	if was != nil && was.Namespace.Kind == cnm.Awaited && sb.Namespace.Entered() {
 		c.Then(func(context.Context) error { return f.serve(after, sb) })
 	}
-	return f.move(ctx, u, v, c, sb)
+	if err := f.move(ctx, u, v, c, sb); err != nil {
+		return err
+	}
+	return checkOverlays(v.With(c), overlays)
 }
 
 // move publishes the sandbox's ports through another endpoint when the default route changes, or
@@ -125,12 +140,11 @@ func (f *Feature) reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 func (f *Feature) move(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change, sb *cnm.Sandbox) error {
 	after := v.With(c)
 	from, to := core.Publishing(v, v.Members(sb.ID)), core.Publishing(after, after.Members(sb.ID))
-	was := v.Sandbox(sb.ID)
+	asked := sandboxPorts(after, sb.ID)
 	stays := from == nil && to == nil || from != nil && to != nil && from.ID == to.ID
-	if asksAnew := was != nil && !slices.Equal(was.PortBindings, sb.PortBindings); !asksAnew && (stays || len(sb.PortBindings) == 0) {
+	if changed := v.Sandbox(sb.ID) != nil && !slices.Equal(sandboxPorts(v, sb.ID), asked); !changed && (stays || len(asked) == 0) {
 		return nil
 	}
-	asked := sb.PortBindings
 	if from != nil {
 		asked = withPorts(asked, from.Published, true)
 		if left := after.Endpoint(from.ID); left != nil && left.SandboxID == sb.ID {
@@ -163,12 +177,11 @@ func (f *Feature) take(ctx context.Context, u *undo.Stack, c *cnm.Change, holder
 	groups := make([][]cnm.PortBinding, 0, len(asked))
 	for _, binding := range asked {
 		group, err := f.driver(n.Driver).PortBindings(n, ep, binding)
+		if err == nil && binding.Held {
+			group, err = f.leaveToRuntime(ctx, c, n, ep, binding, group)
+		}
 		if err != nil {
 			return nil, err
-		}
-		for i := range group {
-			// Who names no address binds those of IPv4.
-			group[i].Held = binding.Held && (binding.HostIP.IsValid() || group[i].HostIP.Is4())
 		}
 		if len(group) > 0 {
 			groups = append(groups, group)

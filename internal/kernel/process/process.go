@@ -1,15 +1,24 @@
 // Package process finds out what a service must know of processes: which one is at the
-// other end of a Unix socket, when it ends, which one holds the lock of a file, and how
-// many descriptors this one may have.
+// other end of a Unix socket, when it ends, which ports it has bound, which one holds the
+// lock of a file, and how many descriptors this one may have.
 //
 // On systems other than Linux every function returns an error of kind Unsupported, or zero.
 package process
 
 import (
 	"fmt"
+	"net/netip"
 	"strconv"
 	"strings"
+
+	"github.com/docker/libnetwork/internal/netstate"
 )
+
+// Socket is an IP socket of a process, with its local address.
+type Socket struct {
+	Protocol netstate.Protocol
+	Address  netip.AddrPort
+}
 
 // startField is the number of the start time in /proc/PID/stat, counted from the field
 // behind the name (proc_pid_stat(5): the name is the 2nd field, the start the 22nd).

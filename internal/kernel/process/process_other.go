@@ -35,6 +35,9 @@ func (*Process) Wait(context.Context) error { return errUnsupported }
 // Close does nothing.
 func (*Process) Close() error { return nil }
 
+// BoundSockets returns Unsupported.
+func BoundSockets(int) ([]Socket, error) { return nil, errUnsupported }
+
 // LockHolder returns Unsupported.
 func LockHolder(string) (pid int, name string, err error) { return 0, "", errUnsupported }
 

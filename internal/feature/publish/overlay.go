@@ -1,0 +1,90 @@
+package publish
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// The host has no address on an overlay network, so the ports of an overlay endpoint are published like the sandbox's own:
+// through the endpoint that has the default route. They go when the overlay endpoint leaves.
+
+func onOverlay(v *cnm.View, ep *cnm.Endpoint) bool {
+	n := v.Network(ep.NetworkID)
+	return n != nil && n.Driver == "overlay"
+}
+
+// overlayPorts returns the ports that a sandbox's overlay endpoints request, each once.
+func overlayPorts(v *cnm.View, sandboxID string) (out []cnm.PortBinding) {
+	for _, ep := range v.Members(sandboxID) {
+		if len(ep.PortBindings) > 0 && ep.SeeksGateway && onOverlay(v, ep) {
+			out = append(out, without(ep.PortBindings, out)...)
+		}
+	}
+	return out
+}
+
+// sandboxPorts returns the ports that follow a sandbox's default route.
+func sandboxPorts(v *cnm.View, sandboxID string) []cnm.PortBinding {
+	sb := v.Sandbox(sandboxID)
+	if sb == nil {
+		return nil
+	}
+	return slices.Concat(sb.PortBindings, without(overlayPorts(v, sandboxID), sb.PortBindings))
+}
+
+// asksAnew reports whether an endpoint that stays in its sandbox publishes other ports than before. CNI runtimes give the same
+// ports to each network, so an overlay endpoint that joins or leaves can cause that too.
+func asksAnew(v, after *cnm.View, was, is *cnm.Endpoint) bool {
+	if !slices.Equal(was.PortBindings, is.PortBindings) {
+		return true
+	}
+	return len(is.PortBindings) > 0 &&
+		!slices.Equal(without(is.PortBindings, overlayPorts(v, is.SandboxID)), without(is.PortBindings, overlayPorts(after, is.SandboxID)))
+}
+
+// noteOverlayChange reports whether a change alters the overlay ports of a sandbox. It adds the owners that lose ports by it
+// to leaves, with the sandbox's ID.
+func noteOverlayChange(v, after *cnm.View, sandboxID string, leaves map[string]string) bool {
+	sb := v.Sandbox(sandboxID)
+	if sb == nil || slices.Equal(overlayPorts(v, sandboxID), overlayPorts(after, sandboxID)) {
+		return false
+	}
+	if len(without(sandboxPorts(v, sandboxID), sandboxPorts(after, sandboxID))) > 0 {
+		leaves[sb.Owner()] = sandboxID
+	}
+	for _, was := range v.Members(sandboxID) {
+		if is := after.Endpoint(was.ID); is != nil && asksAnew(v, after, was, is) {
+			leaves[was.Owner()] = sandboxID
+		}
+	}
+	return true
+}
+
+// checkOverlays refuses overlay endpoints that request ports which nothing has published. The view has the whole change.
+func checkOverlays(v *cnm.View, endpoints []*cnm.Endpoint) error {
+	for _, ep := range endpoints {
+		if err := checkOverlay(v, ep); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkOverlay(v *cnm.View, ep *cnm.Endpoint) error {
+	if len(without(ep.PortBindings, v.Sandbox(ep.SandboxID).PortBindings)) == 0 {
+		return nil
+	}
+	n := v.Network(ep.NetworkID)
+	if n.Internal {
+		return cnm.E("publish ports", cnm.Invalid, fmt.Errorf("network %q is internal, and cannot be reached from outside", n.Name))
+	}
+	for _, member := range v.Members(ep.SandboxID) {
+		if slices.ContainsFunc(member.Published, func(b cnm.PortBinding) bool { return b.Sandbox }) {
+			return nil
+		}
+	}
+	return cnm.E("publish ports", cnm.Unsupported, fmt.Errorf("network %q publishes through the container's default route, "+
+		"which is not on a bridge network; publish the ports on the network that has it", n.Name))
+}

@@ -1,0 +1,46 @@
+package portmap
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// DualStack reports whether another program has the first host port of an IPv6 binding through a socket that also has the
+// IPv4 port. It reports false if the port is free, if a proxy of the mapper has it, or if that cannot be found out: Reserve
+// then takes the port, or says why it cannot.
+func (m *Mapper) DualStack(ctx context.Context, b cnm.PortBinding) bool {
+	six := &claim{protocol: netstate.Protocol(b.Protocol), address: b.HostIP, ports: netstate.PortRange{First: b.HostPort, Last: b.HostPort}, proxied: b.Proxy}
+	four := &claim{protocol: six.protocol, address: netip.IPv4Unspecified(), ports: six.ports}
+	m.mu.Lock()
+	own := m.claims.meeting(six)
+	m.mu.Unlock()
+	if own != nil && own.proxied || !m.busy(ctx, six) || !m.busy(ctx, four) {
+		return false
+	}
+	// A dual-stack socket is listed once for each family. A TCP socket that does not listen is not listed.
+	used, err := m.sockets.InUse(ctx, six.protocol, six.ports)
+	return err == nil && !slices.ContainsFunc(used, func(u netstate.PortUse) bool {
+		twin := netstate.PortUse{Address: netip.AddrPortFrom(four.address, b.HostPort), Holder: u.Holder}
+		return overlap(b.HostIP, u.Address.Addr()) && (!u.Address.Addr().IsUnspecified() || !slices.Contains(used, twin))
+	})
+}
+
+// busy reports whether a socket prevents binding a claim of one port.
+func (m *Mapper) busy(ctx context.Context, c *claim) bool {
+	socket, err := m.bindOne(ctx, c, netip.AddrPortFrom(c.address, c.ports.First))
+	if err != nil {
+		return errors.Is(err, cnm.Exists)
+	}
+	m.mu.Lock()
+	m.noteClosed(c)
+	m.mu.Unlock()
+	if err := socket.Close(); err != nil {
+		m.log.Warn("release port", "socket", socket.Name(), "error", err)
+	}
+	return false
+}
