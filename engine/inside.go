@@ -96,6 +96,9 @@ func (e Inside) Failures() []core.Failure {
 	return slices.DeleteFunc(e.core.Queue.Failures(), func(f core.Failure) bool { return f.Kind == ingress.Kind || f.Kind == core.KindFirewall })
 }
 
+// WaitIdle waits until the queue of background work is empty. Tests call it before they compare the kernel with the records.
+func (e Inside) WaitIdle(ctx context.Context) error { return e.core.Queue.WaitIdle(ctx) }
+
 // Self returns what this host tells the others of a cluster of itself.
 func (e Inside) Self() cluster.Host { return e.node.Underlay.Self() }
 

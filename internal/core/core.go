@@ -11,7 +11,6 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -37,9 +36,6 @@ type Core struct {
 	underWay owners
 	kept     holdings
 	stopped  atomic.Bool
-	// Reconfiguring is held while the kernel follows a change that is in no record, such as that of this host's address or its tunnels.
-	// The difference until then is our own, and not for the watcher.
-	Reconfiguring sync.Mutex
 	// Repaired is called with each repair that the watcher makes.
 	Repaired func(details ...string)
 	// RecordFirst has the kernel's work wait for every commit. It is for processes that end with one

@@ -129,7 +129,11 @@ func (c *Core) compare(ctx context.Context, id string, deep bool, found func(Sco
 	}
 	for _, kind := range c.kept.kinds(id) {
 		s := Scope{kind, id}
-		release, busy := c.locks.acquire(ctx, deep, []Lock{ofScope(s)})
+		locks := []Lock{ofScope(s)}
+		if id == "" { // a reconfiguration replaces links first, and their peers afterwards
+			locks = append(locks, ofHost())
+		}
+		release, busy := c.locks.acquire(ctx, deep, locks)
 		if busy != nil {
 			continue
 		}

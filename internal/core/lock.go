@@ -19,11 +19,12 @@ type Lock struct {
 	Subject string
 }
 
-// kind orders locks: networks, then sandboxes, then endpoints, then scopes, each by id.
+// kind orders locks: the host, then networks, then sandboxes, then endpoints, then scopes, each by id.
 type kind int
 
 const (
-	networkLock kind = iota
+	hostLock kind = iota
+	networkLock
 	sandboxLock
 	endpointLock
 	scopeLock

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -45,6 +46,8 @@ type Queue struct {
 	retries  map[Scope]*retry
 	// running is the context of Start; nil before and after it.
 	running context.Context
+	// idle is closed when the last lane ends; nil while nobody waits for that.
+	idle chan struct{}
 }
 
 type handler struct {
@@ -137,6 +140,29 @@ func (q *Queue) Busy(kind, id string) bool {
 	return q.lanes[q.laneOf(Scope{kind, id})] != nil
 }
 
+// WaitIdle waits until no scope is queued or being applied. It does not wait for the retry of a failed scope, nor for a queue
+// that is not running. If ctx ends first, the error names the scopes that are left.
+func (q *Queue) WaitIdle(ctx context.Context) error {
+	q.mu.Lock()
+	if q.running == nil || len(q.lanes) == 0 {
+		q.mu.Unlock()
+		return nil
+	}
+	if q.idle == nil {
+		q.idle = make(chan struct{})
+	}
+	idle := q.idle
+	q.mu.Unlock()
+	select {
+	case <-idle:
+		return nil
+	case <-ctx.Done():
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		return fmt.Errorf("still applying %q: %w", slices.Collect(maps.Keys(q.lanes)), ctx.Err())
+	}
+}
+
 func (q *Queue) start(key Scope, l *lane) {
 	if ctx := q.running; ctx != nil && !l.busy {
 		l.busy = true
@@ -161,6 +187,10 @@ func (q *Queue) work(ctx context.Context, key Scope, l *lane) {
 		}
 	}
 	delete(q.lanes, key)
+	if len(q.lanes) == 0 && q.idle != nil {
+		close(q.idle)
+		q.idle = nil
+	}
 }
 
 // note records the result of an attempt, and schedules the next one after a failure. An error that repeats is logged once.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,6 +47,27 @@ func TestQueueRetriesWithBackoff(t *testing.T) {
 		}
 		if want := []int64{0, 250, 750, 1750, 3750, 7750, 12750, 17750}; !slices.Equal(got, want) || q.Failures() != nil {
 			t.Errorf("attempts at %v ms, want %v; failures: %v", got, want, q.Failures())
+		}
+	})
+}
+
+func TestQueueWaitIdle(t *testing.T) {
+	faketime.Test(t, func(t *testing.T) {
+		q, start := core.NewQueue(slog.New(slog.DiscardHandler)), time.Now()
+		q.Handle("first", func(context.Context, string) error { time.Sleep(time.Second); q.Add("second", ""); return nil })
+		q.Handle("second", func(context.Context, string) error { time.Sleep(time.Second); return errors.New("refused") })
+		q.Add("first", "")
+		if err := q.WaitIdle(t.Context()); err != nil {
+			t.Errorf("before Start: %v", err)
+		}
+		defer startQueue(t, q)()
+		short, cancel := context.WithTimeout(t.Context(), time.Second/2)
+		defer cancel()
+		if err := q.WaitIdle(short); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "first") {
+			t.Errorf("while a scope is applied: %v", err)
+		}
+		if err := q.WaitIdle(t.Context()); err != nil || time.Since(start) != 2*time.Second {
+			t.Errorf("idle after %s, want after both scopes and before the retry: %v", time.Since(start), err)
 		}
 	})
 }

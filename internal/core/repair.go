@@ -32,6 +32,9 @@ type Repair struct {
 
 	// Differences is what was found.
 	Differences []Difference
+
+	// awaitHost makes overlay networks wait for a reconfiguration. It is false for the repairs that are steps of one.
+	awaitHost bool
 }
 
 // Difference is what the machine held otherwise than the records say.
@@ -76,6 +79,7 @@ func (c *Core) Repair(ctx context.Context, r *Repair) error {
 	if err := c.Running(); err != nil {
 		return err
 	}
+	r.awaitHost = true
 	v := c.View()
 	networks, sandboxes := v.Networks(), v.Sandboxes()
 	var errs []error
@@ -102,12 +106,11 @@ func (c *Core) Repair(ctx context.Context, r *Repair) error {
 	defer c.underWay.follow()()
 	changed := c.underWay.mark()
 	s, observed, err := c.look(ctx, sandboxes)
-	others := changed()
 	if err != nil {
 		return joinKinds(append(errs, err))
 	}
 	// First what has no record: it may hold a port, or a name, that a record gives another.
-	errs = append(errs, c.sweep(ctx, observed, others, r))
+	errs = append(errs, c.sweep(ctx, observed, changed, r))
 	return joinKinds(append(errs, c.repairAll(ctx, r, s, networks, sandboxes)))
 }
 
@@ -145,7 +148,7 @@ func (c *Core) repairAll(ctx context.Context, r *Repair, s *observation, network
 	var mu sync.Mutex // guards done, and the calls of Progress
 	done := 0
 	one := func(i int, subject string, locks func(*cnm.View) []Lock, edit func(*cnm.View) *cnm.Change) {
-		own := &Repair{DryRun: r.DryRun, Try: r.Try}
+		own := &Repair{DryRun: r.DryRun, Try: r.Try, awaitHost: r.awaitHost}
 		errs[i] = cnm.Wrap(subject, c.repairOne(ctx, own, s, locks, edit))
 		differences[i] = own.Differences
 		mu.Lock()
@@ -155,7 +158,7 @@ func (c *Core) repairAll(ctx context.Context, r *Repair, s *observation, network
 		}
 	}
 	for i, n := range networks {
-		one(i, OfNetwork(n).Subject, lockNetwork(n.ID), func(v *cnm.View) *cnm.Change {
+		one(i, OfNetwork(n).Subject, r.networkLocks(n), func(v *cnm.View) *cnm.Change {
 			if n := v.Network(n.ID); n != nil {
 				return &cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Was: n, Is: n}}}
 			}
@@ -287,7 +290,7 @@ func (c *Core) repairOne(ctx context.Context, r *Repair, s *observation, locks f
 		if change == nil {
 			return nil, nil
 		}
-		if !s.shows(change) || c.underWay.touched(change.Owners()) {
+		if !s.shows(change) || c.underWay.touched(r.dependencies(change)) {
 			var own []*cnm.Sandbox
 			for _, p := range change.Sandboxes {
 				own = append(own, p.Is)
@@ -372,8 +375,10 @@ func (c *Core) deleteDead(ctx context.Context, r *Repair) error {
 
 // sweep deletes what bears our mark without a record, unless operations have changed it while it was
 // observed, or are under way for it.
-func (c *Core) sweep(ctx context.Context, observed []netstate.Part, changed map[string]bool, r *Repair) error {
+func (c *Core) sweep(ctx context.Context, observed []netstate.Part, since func() map[string]bool, r *Repair) error {
 	known, whole := c.wantedOwners()
+	changed := since()
+	whole = whole && !changed[hostOwner] // a reconfiguration replaces shared links
 	maps.Copy(known, changed)
 	if slices.ContainsFunc(observed, func(p netstate.Part) bool { return strings.HasPrefix(p.Owner, netstate.Unmarked) }) {
 		c.claimUnmarked(known)

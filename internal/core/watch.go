@@ -135,10 +135,11 @@ func (c *Core) RestoreOwner(ctx context.Context, owner string) (restored bool, e
 	if len(networks)+len(sandboxes) == 0 {
 		return false, nil
 	}
-	if !c.Reconfiguring.TryLock() {
-		return false, cnm.E("", cnm.Conflict, errors.New("the tunnels are being changed"))
+	release, err := c.locks.acquire(ctx, false, []Lock{ofHost()})
+	if err != nil {
+		return false, err
 	}
-	defer c.Reconfiguring.Unlock()
+	defer release()
 	r := &Repair{Try: true}
 	err = c.RepairSome(ctx, r, networks, sandboxes)
 	if len(r.Differences) == 0 {

@@ -170,6 +170,7 @@ func (d *daemon) clear(t testing.TB, but string) {
 // checkMachine reports what the machine holds otherwise than the records say.
 func (d *daemon) checkMachine(t testing.TB) {
 	t.Helper()
+	kerneltest.WaitIdle(t, d.engine.Inside())
 	if found, err := d.engine.Repair(context.Background(), engine.RepairOptions{DryRun: true}); err != nil || len(found) > 0 {
 		t.Errorf("differs from the records: %v %v", found, err)
 	}

@@ -198,6 +198,7 @@ func (s *site) resolve(c *engine.Container, name string, rcode int) {
 
 func (s *site) wantNoDrift() {
 	s.Helper()
+	kerneltest.WaitIdle(s, s.engine.Inside())
 	if found, err := s.engine.Repair(s.Context(), engine.RepairOptions{DryRun: true}); err != nil || len(found) > 0 {
 		s.Errorf("the kernel differs from the records: %v, %+v", err, found)
 	}

@@ -101,6 +101,7 @@ func (h *host) sees(client string, vip netip.Addr) string {
 			slots = balancers.Except(netstate.Balancers{})[vip]
 		}
 	}
+	kerneltest.WaitIdle(h.t, h.Inside())
 	differences, err := h.Repair(h.t.Context(), engine.RepairOptions{DryRun: true})
 	if err != nil {
 		h.t.Fatal(err)

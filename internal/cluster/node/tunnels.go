@@ -88,8 +88,11 @@ func (n *Node) openHandovers(ctx context.Context) {
 // SetHandovers makes the tunnels what they are to be. All networks on several hosts have them in common.
 func (n *Node) SetHandovers(ctx context.Context, now []cluster.Handover) error {
 	defer n.features.WireGuard.Hold()() // the repair also concerns the links that encrypt
-	n.core.Reconfiguring.Lock()
-	defer n.core.Reconfiguring.Unlock()
+	done, err := n.core.Reconfigure(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
 	before := n.Overlay()
 	value, err := cnm.MarshalList(now, handoversVersion)
 	if err == nil {

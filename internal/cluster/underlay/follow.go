@@ -37,13 +37,16 @@ func (u *Underlay) Follow(ctx context.Context) {
 }
 
 func (u *Underlay) adopt(ctx context.Context, is way) error {
-	u.Core.Reconfiguring.Lock()
+	done, err := u.Core.Reconfigure(ctx)
+	if err != nil {
+		return err
+	}
 	u.way.Store(&is)
 	u.Changed()
 	networks, sandboxes := u.tunneled()
 	// A daemon that stopped halfway would leave two MTUs in one network.
-	err := u.Core.RepairSome(context.WithoutCancel(ctx), &core.Repair{}, networks, sandboxes)
-	u.Core.Reconfiguring.Unlock()
+	err = u.Core.RepairSome(context.WithoutCancel(ctx), &core.Repair{}, networks, sandboxes)
+	done()
 	return errors.Join(err, u.resizeHandedOver(ctx), u.saveWay(ctx, is))
 }
 

@@ -236,10 +236,15 @@ func (w *WireGuard) anyEncrypted(v *cnm.View) *cnm.Network {
 func (w *WireGuard) setKeys(ctx context.Context, from, to *cluster.Keys) error {
 	w.links.Lock()
 	defer w.links.Unlock()
+	done, err := w.Core.Reconfigure(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
 	if err := saveKeys(ctx, w.disk, to); err != nil {
 		return err
 	}
-	err := w.exchangeLinks(ctx, from, to)
+	err = w.exchangeLinks(ctx, from, to)
 	if err == nil && w.anyEncrypted(w.Core.View()) != nil {
 		if _, err = w.greet(ctx); err != nil {
 			err = errors.Join(err, w.exchangeLinks(context.WithoutCancel(ctx), to, from))
