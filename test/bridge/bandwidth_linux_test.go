@@ -1,9 +1,12 @@
 package bridge_test
 
 import (
-	"encoding/json"
 	"fmt"
+	"io"
+	"net"
 	"os/exec"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -13,46 +16,46 @@ import (
 	"github.com/docker/libnetwork/test/fixture"
 )
 
-// throughput is what iperf3 measures from one namespace to a server in another, in bits
-// per second, without the first second, in which a burst passes.
-func throughput(t *testing.T, client, server, address string) float64 {
+// transfer sends bytes by TCP from one namespace to an address in another, and returns the time until the last one has arrived.
+func transfer(t *testing.T, size int64, client, server, address string) time.Duration {
 	t.Helper()
-	inside := func(namespace string, args ...string) *exec.Cmd {
-		return exec.CommandContext(t.Context(), "nsenter", append([]string{"--net=" + namespace, "iperf3"}, args...)...)
-	}
-	serving := inside(server, "--server", "--one-off", "--bind", address)
-	fixture.OK(t, serving.Start())
-	defer serving.Wait()         //nolint:errcheck // it ends by itself, or is killed
-	defer serving.Process.Kill() //nolint:errcheck // it may have ended
-	var report struct {
-		End struct {
-			Received struct {
-				Rate float64 `json:"bits_per_second"`
-			} `json:"sum_received"`
-		} `json:"end"`
-	}
-	var said string
-	for range 40 { // until the server listens
-		out, err := inside(client, "--client", address, "--time", "2", "--omit", "1", "--json").CombinedOutput()
-		said = fmt.Sprint(string(out), err)
-		// That the connection was refused is in the report; the status is 0.
-		if err == nil && json.Unmarshal(out, &report) == nil && report.End.Received.Rate > 0 {
-			return report.End.Received.Rate
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-	t.Fatalf("iperf3: %s", said)
-	return 0
+	var listener net.Listener
+	var from net.Conn
+	fixture.OK(t, kerneltest.Do(server, func() (err error) { listener, err = net.Listen("tcp", net.JoinHostPort(address, "0")); return err }))
+	defer listener.Close() //nolint:errcheck // nothing to lose
+	fixture.OK(t, kerneltest.Do(client, func() (err error) {
+		from, err = net.DialTimeout("tcp", listener.Addr().String(), kerneltest.Limit)
+		return err
+	}))
+	defer from.Close() //nolint:errcheck // the receiver counts the bytes
+	to := fixture.Must[net.Conn](t)(listener.Accept())
+	defer to.Close() //nolint:errcheck // read only
+	start, sent := time.Now(), make(chan error, 1)
+	fixture.OK(t, to.SetDeadline(start.Add(kerneltest.Limit)))
+	go func() { _, err := from.Write(make([]byte, size)); sent <- err }()
+	fixture.Must[int64](t)(io.CopyN(io.Discard, to, size))
+	took := time.Since(start)
+	fixture.OK(t, <-sent)
+	return took
 }
 
-// wantRate allows a tenth: headers count for the limit, and not for iperf3.
-// A rate needs an idle machine, so scripts/steps runs the tests named TestBandwidthOf... last and alone.
-func wantRate(t *testing.T, what string, want float64, client, server, address string) {
+// wantLimit checks that the kernel has a limit with the rate, in bits per second, and that data is no faster than that. A busy
+// machine can only slow the transfer down. BenchmarkGoalBandwidth checks that the rate is reached.
+func wantLimit(t *testing.T, what, picture string, rate int64, client, server, address string) {
 	t.Helper()
-	got := throughput(t, client, server, address)
-	t.Logf("%s: %.2f Mbit/s of %.2f", what, got/1e6, want/1e6)
-	if got < want*0.9 || got > want*1.1 {
-		t.Errorf("%s: %.2f Mbit/s, want %.2f", what, got/1e6, want/1e6)
+	found := regexp.MustCompile(fmt.Sprintf(` limit dev .* rate %d burst (\d+)`, rate)).FindStringSubmatch(picture)
+	if found == nil {
+		t.Fatalf("%s: no limit of %d bit/s:\n%s", what, rate, picture)
+	}
+	burst := fixture.Must[int64](t)(strconv.ParseInt(found[1], 10, 64))
+	size := rate / 8 // for one second
+	if burst > size/2 {
+		t.Errorf("%s: a burst of %d bytes defeats a limit of %d bit/s", what, burst, rate)
+	}
+	got := float64(8*size) / transfer(t, burst+size, client, server, address).Seconds()
+	t.Logf("%s: %.2f Mbit/s of %.2f", what, got/1e6, float64(rate)/1e6)
+	if got > float64(rate)*1.1 {
+		t.Errorf("%s: %.2f Mbit/s, want at most %.2f", what, got/1e6, float64(rate)/1e6)
 	}
 }
 
@@ -72,18 +75,15 @@ func TestBandwidthOfIPvlan(t *testing.T) {
 }
 
 func testBandwidth(t *testing.T, driver string, options ...string) {
-	if _, err := exec.LookPath("iperf3"); err != nil {
-		t.Fatal("iperf3 is needed: scripts/install-deps installs it")
-	}
 	w := fixture.NewWire(t)
 	before := w.Picture(t)
 	c := w.Open(t)
 	n := fixture.Must[libnetwork.Network](t)(c.NewNetwork(driver, "n", "", fixture.OnWire(options...)...))
 	a, epA := fixture.Place(t, c, n, "a", fixture.Limited("40M", "20M"))
 	b, epB := fixture.Place(t, c, n, "b")
-	wantRate(t, "ingress", 40e6, b.Key(), a.Key(), fixture.Address(epA).String())
-	wantRate(t, "egress", 20e6, a.Key(), b.Key(), fixture.Address(epB).String())
 	picture := w.Picture(t, a.Key())
+	wantLimit(t, "ingress", picture, 40e6, b.Key(), a.Key(), fixture.Address(epA).String())
+	wantLimit(t, "egress", picture, 20e6, a.Key(), b.Key(), fixture.Address(epB).String())
 	if strings.Count(picture, " limit dev ") != 2 {
 		t.Errorf("want two limits:\n%s", picture)
 	}
@@ -104,7 +104,7 @@ func testBandwidth(t *testing.T, driver string, options ...string) {
 	if after := w.Picture(t, a.Key()); after != picture {
 		t.Errorf("before:\n%s\nafter the restart:\n%s", picture, after)
 	}
-	wantRate(t, "ingress after repair and restart", 40e6, b.Key(), a.Key(), fixture.Address(epA).String())
+	wantLimit(t, "ingress after repair and restart", picture, 40e6, b.Key(), a.Key(), fixture.Address(epA).String())
 	fixture.Empty(t, c)
 	w.WantAsBefore(t, before)
 }
