@@ -3,7 +3,6 @@ package diag_test
 import (
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -194,7 +193,7 @@ func TestExplainedAsItIs(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	total, arrived := 0, 0
 	step := kerneltest.Count(11, 3)
-	number := rand.IntN(step)
+	number := int(kerneltest.Seed(t) % uint64(step))
 	if *allWays {
 		step = 1
 	}

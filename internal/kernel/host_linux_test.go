@@ -182,8 +182,9 @@ func TestWalk(t *testing.T) {
 	host := kerneltest.NewHost(t)
 	namespaces := []string{newNamespace(t, host), newNamespace(t, host), newNamespace(t, host)}
 	var now []netstate.Part
+	random := rand.New(rand.NewPCG(kerneltest.Seed(t), 0))
 	for step := range 60 {
-		next := randomParts(namespaces)
+		next := randomParts(random, namespaces)
 		changes := netstate.Diff(now, next)
 		check(t, host.Apply(t.Context(), changes))
 		if rest := differs(t, host, next, namespaces...); len(rest) > 0 {
@@ -194,24 +195,24 @@ func TestWalk(t *testing.T) {
 }
 
 // randomParts returns a network with some of its containers, variously furnished.
-func randomParts(namespaces []string) []netstate.Part {
+func randomParts(random *rand.Rand, namespaces []string) []netstate.Part {
 	network := networkPart()
-	network[0].Links[0].MTU = rand.IntN(2) * 1400
-	network[0].Addrs = network[0].Addrs[:rand.IntN(3)]
+	network[0].Links[0].MTU = random.IntN(2) * 1400
+	network[0].Addrs = network[0].Addrs[:random.IntN(3)]
 	parts := network
 	for i, namespace := range namespaces {
-		if rand.IntN(3) == 0 {
+		if random.IntN(3) == 0 {
 			continue
 		}
 		endpoint := endpointParts(i, namespace)
-		if rand.IntN(2) == 0 {
+		if random.IntN(2) == 0 {
 			endpoint[0].Links[0].Master = ""
 		}
 		inside := &endpoint[1]
-		inside.Links[0].NoIPv6 = rand.IntN(2) == 0
-		inside.Links[0].MTU = rand.IntN(2) * 1400
-		if rand.IntN(2) == 0 {
-			inside.Routes = inside.Routes[:rand.IntN(2)]
+		inside.Links[0].NoIPv6 = random.IntN(2) == 0
+		inside.Links[0].MTU = random.IntN(2) * 1400
+		if random.IntN(2) == 0 {
+			inside.Routes = inside.Routes[:random.IntN(2)]
 		}
 		parts = append(parts, endpoint...)
 	}

@@ -138,7 +138,7 @@ func TestKilled(t *testing.T) {
 		if links := m.exec("ip", "-o", "link"); strings.Count(links, "veth") != 1 {
 			t.Fatalf("killed, and there are\n%s", links)
 		}
-		if rules := m.exec("nft", "list", "ruleset"); strings.Contains(rules, "8080") {
+		if rules := m.exec("nft", "list", "ruleset"); kerneltest.ContainsWord(rules, "8080") {
 			t.Fatalf("killed, and there is\n%s", rules)
 		}
 		// The same container, its address and its port can be had at once.
@@ -231,7 +231,7 @@ func TestGC(t *testing.T) {
 	m.must(m.call("ADD", red, other))
 	valid := []object{{"containerID": keys[4].container, "ifname": "eth0"}, {"containerID": keys[5].container, "ifname": "eth1"}}
 	m.must(m.call("GC", key{}, object{"cni.dev/valid-attachments": valid}))
-	if rules := m.exec("nft", "list", "ruleset"); strings.Count(rules, ": publish ") != 1 || !strings.Contains(rules, "8084") {
+	if rules := m.exec("nft", "list", "ruleset"); strings.Count(rules, ": publish ") != 1 || !kerneltest.ContainsWord(rules, "8084") {
 		t.Errorf("published ports are\n%s", rules)
 	}
 	for _, k := range []key{keys[4], red} {

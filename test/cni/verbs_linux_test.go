@@ -253,7 +253,7 @@ func TestIPTables(t *testing.T) {
 	}
 	m.must(m.call("CHECK", one, with(published(8080), object{"prevResult": made.took})))
 	m.must(m.call("DEL", one, published(8080)))
-	if rules := m.exec("iptables-save"); strings.Contains(rules, "8080") {
+	if rules := m.exec("iptables-save"); kerneltest.ContainsWord(rules, "8080") {
 		t.Errorf("the port is left:\n%s", rules)
 	}
 }

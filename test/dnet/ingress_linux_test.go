@@ -390,7 +390,7 @@ func TestPublishedServiceOfOneHost(t *testing.T) {
 	if out := m.dnet("why", "outside", "host:8080"); !strings.Contains(out, `service "web"`) || !strings.Contains(out, "2 backends, 2 of which are on this host") || !strings.Contains(out, "arrives") {
 		t.Errorf("why outside host:8080 says\n%s", out)
 	}
-	if out := m.dnet("service", "inspect", "web.shop"); !strings.Contains(out, "8080") {
+	if out := m.dnet("service", "inspect", "web.shop"); !kerneltest.ContainsWord(out, "8080") {
 		t.Errorf("the service does not show its published port:\n%s", out)
 	}
 	stop, err := kerneltest.StartServer(m.host, "program", ":9090")
@@ -430,7 +430,7 @@ func TestPublishedServiceOfOneHost(t *testing.T) {
 		if _, err := kerneltest.Ask(client, "tcp", "192.0.2.1:8080", 200*time.Millisecond); err == nil {
 			return errors.New("it still answers")
 		}
-		if rules := run(t, m.host, "nft", "list", "ruleset"); strings.Contains(rules, "8080") {
+		if rules := run(t, m.host, "nft", "list", "ruleset"); kerneltest.ContainsWord(rules, "8080") {
 			return fmt.Errorf("rules are left:\n%s", rules)
 		}
 		return nil

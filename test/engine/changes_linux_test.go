@@ -42,11 +42,12 @@ func (m *member) changes(manager *site, count int) {
 	m.t.Helper()
 	sides := m.sides(manager)
 	var group sync.WaitGroup
-	for _, s := range sides {
+	for i, s := range sides {
+		random := rand.New(rand.NewPCG(kerneltest.Seed(m.t), uint64(i)))
 		group.Go(func() {
 			there := make(map[string]bool)
 			for range count {
-				name := fmt.Sprint(s.prefix, rand.N(perSide))
+				name := fmt.Sprint(s.prefix, random.IntN(perSide))
 				if there[name] = !there[name]; there[name] {
 					s.start(name)
 				} else {

@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
@@ -17,9 +16,7 @@ import (
 // every client's VIP and DNS answers lead to the backends that there are, and a repair finds nothing.
 func TestServiceHistories(t *testing.T) {
 	hosts, network := newHosts(t, 5)
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(kerneltest.Seed(t), 0))
 	service, err := hosts[0].CreateEndpoint(t.Context(), engine.Endpoint{Name: "web", NetworkID: network, Balanced: true})
 	if err != nil {
 		t.Fatal(err)

@@ -137,9 +137,7 @@ func BenchmarkGoalReachable(b *testing.B) {
 // all hosts lead frames where the containers are.
 func TestMoves(t *testing.T) {
 	hosts, network := newHosts(t, number("HOSTS", kerneltest.Count(4, 8)))
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(kerneltest.Seed(t), 0))
 	const burst = 50
 	for done := 0; done < number("MOVES", kerneltest.Count(2, 4)*burst); done += burst {
 		off := hosts[random.IntN(len(hosts))]

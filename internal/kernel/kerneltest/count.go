@@ -3,6 +3,7 @@ package kerneltest
 import (
 	"os"
 	"testing"
+	"time"
 )
 
 // NeedsLong is the reason with which NeedLong skips a test.
@@ -22,4 +23,16 @@ func Count(short, long int) int {
 		return long
 	}
 	return short
+}
+
+// Seed returns the seed for a test's random input, and logs it. It is fixed in the short form, so that the result depends on the
+// code alone. The long form takes it from the clock.
+func Seed(t testing.TB) uint64 {
+	t.Helper()
+	seed := uint64(1)
+	if Count(0, 1) > 0 {
+		seed = uint64(time.Now().UnixNano())
+	}
+	t.Logf("seed %d", seed)
+	return seed
 }

@@ -1,0 +1,9 @@
+package kerneltest
+
+import "regexp"
+
+// ContainsWord reports whether text has the word on its own. Unlike strings.Contains, it does not find "db" or "8080" inside a
+// random ID.
+func ContainsWord(text, word string) bool {
+	return regexp.MustCompile(`\b` + regexp.QuoteMeta(word) + `\b`).MatchString(text)
+}
