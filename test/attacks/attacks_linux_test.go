@@ -45,7 +45,7 @@ func wantTable(t *testing.T, fullPath bool) {
 	for _, backend := range []string{config.FirewallNFTables, config.FirewallIPTables} {
 		s := newScene(t, backend, fullPath)
 		for _, v6 := range []bool{false, true} {
-			for i, arrived := range play(t, s, v6, table) {
+			for i, arrived := range play(t, s, v6, table, len(found[0])) {
 				found[i] = append(found[i], arrived)
 			}
 		}
@@ -69,8 +69,17 @@ func line(a attempt, cells []string) string {
 	return fmt.Sprintf("| %s | %s | %s |\n", a.attacker, a.what, strings.Join(cells, " | "))
 }
 
-// play tries everything by one family and returns what arrived.
-func play(t *testing.T, s *scene, v6 bool, table string) []string {
+// cell returns the documented result of an attempt; empty if the table has no such row.
+func cell(table string, a attempt, column int) string {
+	_, rest, _ := strings.Cut(table, fmt.Sprintf("| %s | %s | ", a.attacker, a.what))
+	if cells := strings.Split(rest, "|"); column < len(cells) {
+		return strings.TrimSpace(cells[column])
+	}
+	return ""
+}
+
+// play tries everything by one family and returns what arrived. The column is that of the results in the table.
+func play(t *testing.T, s *scene, v6 bool, table string, column int) []string {
 	var places []place
 	name := func(i int) string { return fmt.Sprintf("attempt %d, IPv6 %t.", i, v6) }
 	for i, a := range attempts() {
@@ -84,12 +93,12 @@ func play(t *testing.T, s *scene, v6 bool, table string) []string {
 			if places[i].Saw(name(i)) {
 				results[i] = arrives
 			}
-			asWritten = asWritten && (results[i] == arrives || !strings.Contains(table, line(a, []string{arrives, arrives, arrives, arrives})))
+			asWritten = asWritten && (results[i] == arrives || cell(table, a, column) != arrives)
 		}
 		return asWritten
 	}
-	// What is to arrive shows how long it takes; the rest gets a little longer.
-	eventually(5*time.Second, look)
+	// Wait for all packets that must arrive, and then a little for those that must not.
+	eventually(kerneltest.Limit, look)
 	time.Sleep(200 * time.Millisecond)
 	look()
 	return results

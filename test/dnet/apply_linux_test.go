@@ -194,24 +194,26 @@ func TestApplyConfirmed(t *testing.T) {
 			return err
 		}, m.daemon.log)
 	}
-	// wait leaves room for one more command on a busy machine.
-	const wait = 5 * time.Second
-	m.dnet("apply", "-f", m.declares(next), "--confirm", wait.String())
+	// No command has to beat a deadline: a later declaration shortens the hour, and keeps the state to roll back to.
+	m.dnet("apply", "-f", m.declares(next), "--confirm", "1h")
 	m.dnet("diff", "-f", m.declares(next))
+	m.dnet("apply", "-f", m.declares(next), "--confirm", "100ms")
 	is("the old state", blue)
 
 	m.dnet("apply", "-f", m.declares(next), "--confirm", "1s")
+	expired := time.Now().Add(time.Second)
 	m.stop(syscall.SIGKILL)
 	m.daemon = nil
-	time.Sleep(1200 * time.Millisecond)
+	time.Sleep(time.Until(expired))
 	m.start()
 	is("the old state after a crash", blue)
 
-	m.dnet("apply", "-f", m.declares(next), "--confirm", wait.String())
+	m.dnet("apply", "-f", m.declares(next), "--confirm", "1h")
 	m.dnet("apply", "-f", m.declares(next), "--confirmed")
-	time.Sleep(wait + time.Second/2)
-	is("what was confirmed", next)
 	m.refuse("nothing to confirm", "apply", "--owner", "shop", "--confirmed")
+	m.dnet("diff", "-f", m.declares(next))
+	m.dnet("apply", "-f", m.declares(blue), "--confirm", "100ms")
+	is("the rollback to what was confirmed", next)
 }
 
 // TestApplyOnHosts: one host declares a network of all hosts and a service with a published port, and others declare members.

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -127,11 +126,15 @@ func wantHeardOnce(t *testing.T, sender string, others ...string) {
 		{netstate.MAC{0x01, 0x00, 0x5e, 0, 0, 0xfb}, "224.0.0.251:5353"},
 	} {
 		text := "who is there, asks " + own.String() + " " + to.address
-		mouth.Send(kerneltest.Frame(to.mac, mouth.MAC, kerneltest.Datagram(own, netip.MustParseAddrPort(to.address), text)))
-		for end := time.Now().Add(kerneltest.Limit); time.Now().Before(end) && slices.ContainsFunc(ears, func(ear *kerneltest.Tap) bool { return !ear.Saw(text) }); {
-			time.Sleep(time.Millisecond)
+		// The second datagram takes the same ways, and so arrives after any duplicate of the first.
+		for _, payload := range []string{text, "that is all from " + own.String() + " " + to.address} {
+			mouth.Send(kerneltest.Frame(to.mac, mouth.MAC, kerneltest.Datagram(own, netip.MustParseAddrPort(to.address), payload)))
+			for range kerneltest.Poll(kerneltest.Limit) {
+				if !slices.ContainsFunc(ears, func(ear *kerneltest.Tap) bool { return !ear.Saw(payload) }) {
+					break
+				}
+			}
 		}
-		time.Sleep(100 * time.Millisecond) // a second one would come about now
 		for i, ear := range ears {
 			count := 0
 			ear.Find(func(frame []byte) bool {

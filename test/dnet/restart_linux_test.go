@@ -75,13 +75,22 @@ func TestTrafficGoesOn(t *testing.T) {
 		_, err := kerneltest.Ask(lan.Neighbor, "tcp", kerneltest.HostIPv4+":8080", time.Second)
 		return err
 	})
+	awaitProbes := func() {
+		const each = 12 // in each of the nine phases
+		wantPings, wantAsks := pings.Load()+each, asks.Load()+each
+		for range kerneltest.Poll(kerneltest.Limit) {
+			if pings.Load() >= wantPings && asks.Load() >= wantAsks {
+				return
+			}
+		}
+	}
 	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL, syscall.SIGTERM, syscall.SIGKILL} {
-		time.Sleep(300 * time.Millisecond)
+		awaitProbes()
 		m.stop(signal)
-		time.Sleep(300 * time.Millisecond)
+		awaitProbes()
 		m.start()
 	}
-	time.Sleep(300 * time.Millisecond)
+	awaitProbes()
 	close(stop)
 	group.Wait()
 	t.Logf("%d pings and %d connections, %d lost", pings.Load(), asks.Load(), lost.Load())

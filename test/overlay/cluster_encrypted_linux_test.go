@@ -86,7 +86,7 @@ func TestEncryptedCluster(t *testing.T) {
 		for i, c := range n.controllers {
 			fixture.OK(t, c.SetKeys(allKeys(keys...)))
 			awaitKeys(t, n.Each[i].Host, keys)
-			time.Sleep(500 * time.Millisecond) // hosts hear of it one after the other
+			pings.AwaitMore() // hosts hear of it one after the other
 		}
 	}
 	pings.WantAll("over two changes of the keys")

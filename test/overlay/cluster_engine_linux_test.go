@@ -116,10 +116,10 @@ func TestEncryptedBesideDocker(t *testing.T) {
 	pings := kerneltest.StartPings(t, d.container, fixture.Address(ep), secret)
 	for _, keys := range [][]byte{{2, 3, 4}, {3, 4, 5}} {
 		d.setKeys(keys...)
-		time.Sleep(300 * time.Millisecond)
+		pings.AwaitMore()
 		fixture.OK(t, c.SetKeys(append(clusterKeys(1, 2, 3), networkKeys(keys...)...)))
 		awaitKeys(t, n.Each[0].Host, keys)
-		time.Sleep(300 * time.Millisecond)
+		pings.AwaitMore()
 	}
 	pings.WantAll("over two changes of the keys")
 	if frame := wire.Datagram(clusterPort); frame != nil {

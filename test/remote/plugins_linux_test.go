@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -156,7 +155,7 @@ func TestPluginFailures(t *testing.T) {
 		"join names the host's": {"Join", says(`{"InterfaceName":{"SrcName":"wan0","DstPrefix":"eth"}}`), join, cnm.Forbidden, []string{"Join", "Leave"}, nil},
 		"join breaks":           {"Join", func(m *fixture.Maker, method string) { m.Break(method) }, join, cnm.Unavailable, []string{"Join", "Leave"}, nil},
 		"join dies": {"Join", func(m *fixture.Maker, method string) {
-			m.Handle(method, func(http.ResponseWriter, plugintest.Call) { go m.Stop(); <-time.After(50 * time.Millisecond) })
+			m.Handle(method, func(http.ResponseWriter, plugintest.Call) { m.Stop() })
 		}, join, cnm.Unavailable, []string{"Join"}, []string{"Leave"}},
 	} {
 		t.Run(name, func(t *testing.T) {

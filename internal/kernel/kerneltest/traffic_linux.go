@@ -222,6 +222,18 @@ func listenAnswers() (*net.IPConn, error) {
 	return conn, nil
 }
 
+// AwaitMore waits until ten more pings are answered, so that the current state has carried traffic.
+func (p *Pings) AwaitMore() {
+	p.t.Helper()
+	want := p.answered.Load() + 10
+	for range Poll(Limit) {
+		if p.answered.Load() >= want {
+			return
+		}
+	}
+	p.t.Error("pings are no longer answered")
+}
+
 // WantAll ends the pings, and fails if one of them was not answered.
 func (p *Pings) WantAll(which string) {
 	p.t.Helper()
