@@ -239,10 +239,10 @@ func TestKeySocketComesAndGoes(t *testing.T) {
 	idle, err := net.Dial("unix", socket)
 	fixture.OK(t, err)
 	defer idle.Close() //nolint:errcheck // nothing to lose
-	start := time.Now()
 	c.Stop()
-	if took := time.Since(start); took > 2*time.Second {
-		t.Errorf("a client that says nothing held the end up for %v", took)
+	fixture.OK(t, idle.SetReadDeadline(time.Now().Add(kerneltest.Limit)))
+	if _, err := io.ReadAll(idle); errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Error("a silent client is still connected")
 	}
 	if _, err := os.Lstat(socket); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the socket is left: %v", err)

@@ -90,7 +90,7 @@ func TestPublishedPortFollows(t *testing.T) {
 	ask := func() {
 		t.Helper()
 		for _, address := range []string{"198.51.100.2:8080", c.Addresses()[0].String() + ":80"} {
-			if _, err := kerneltest.Ask(l.far, "tcp", address, 5*time.Second); err != nil {
+			if _, err := kerneltest.Ask(l.far, "tcp", address, kerneltest.Limit); err != nil {
 				t.Errorf("%s: %v", address, err)
 			}
 		}

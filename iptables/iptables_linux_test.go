@@ -6,7 +6,6 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -179,7 +178,7 @@ func TestDeleteConntrackEntries(t *testing.T) {
 		if err := iptables.RawCombinedOutput("-A", "INPUT", "-m", "conntrack", "--ctstate", "ESTABLISHED", "-j", "ACCEPT"); err != nil {
 			return err
 		}
-		if _, err := kerneltest.Ask(lan.Neighbor, "udp", kerneltest.HostIPv4+":80", 5*time.Second); err != nil {
+		if _, err := kerneltest.Ask(lan.Neighbor, "udp", kerneltest.HostIPv4+":80", kerneltest.Limit); err != nil {
 			return err
 		}
 		handle, err := netlink.NewHandle(unix.NETLINK_NETFILTER)

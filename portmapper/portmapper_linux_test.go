@@ -79,9 +79,9 @@ func TestPublish(t *testing.T) {
 		}
 		return nil
 	})
-	ask := func(port net.Addr) string {
+	ask := func(port net.Addr, limit time.Duration) string {
 		_, number, _ := net.SplitHostPort(port.String())
-		answer, err := kerneltest.Ask(lan.Neighbor, port.Network(), net.JoinHostPort(kerneltest.HostIPv4, number), 2*time.Second)
+		answer, err := kerneltest.Ask(lan.Neighbor, port.Network(), net.JoinHostPort(kerneltest.HostIPv4, number), limit)
 		if err != nil {
 			return "error"
 		}
@@ -91,7 +91,7 @@ func TestPublish(t *testing.T) {
 		if want := fmt.Sprintf("0.0.0.0:%d", 20000+i%2); port.String() != want {
 			t.Errorf("port %s, want %s", port, want)
 		}
-		if got := ask(port); got != "web "+kerneltest.NeighborIPv4 {
+		if got := ask(port, kerneltest.Limit); got != "web "+kerneltest.NeighborIPv4 {
 			t.Errorf("%s %s: %s", port.Network(), port, got)
 		}
 	}
@@ -101,7 +101,7 @@ func TestPublish(t *testing.T) {
 		mapper.ReMapAll()
 		return err
 	})
-	if got := ask(ports[0]); got != "web "+kerneltest.NeighborIPv4 {
+	if got := ask(ports[0], kerneltest.Limit); got != "web "+kerneltest.NeighborIPv4 {
 		t.Errorf("after ReMapAll: %s", got)
 	}
 	in(t, lan.Host, func() (err error) {
@@ -117,7 +117,7 @@ func TestPublish(t *testing.T) {
 		}
 		return errors.Join(err, rulesErr)
 	})
-	if got := ask(ports[0]); got != "error" {
+	if got := ask(ports[0], time.Second); got != "error" {
 		t.Errorf("the port is published no more, but %s answers", got)
 	}
 }
@@ -137,7 +137,11 @@ func TestRelay(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got, _ := kerneltest.Ask("", port.Network(), port.String(), time.Second); got != want {
+			limit := time.Second
+			if relay {
+				limit = kerneltest.Limit
+			}
+			if got, _ := kerneltest.Ask("", port.Network(), port.String(), limit); got != want {
 				t.Errorf("%s port %s, relay %t: got %q, want %q", port.Network(), port, relay, got, want)
 			}
 			if err := mapper.Unmap(port); err != nil {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/faketime"
 	"github.com/docker/libnetwork/internal/plugin"
 )
 
@@ -42,7 +43,9 @@ func (e *engine) Call(method string, args, ret any) error {
 	return json.Unmarshal([]byte(`{"Scope":"local"}`), ret)
 }
 
-func TestPluginsThatTheProgramFinds(t *testing.T) {
+func TestPluginsThatTheProgramFinds(t *testing.T) { faketime.Test(t, pluginsThatTheProgramFinds) }
+
+func pluginsThatTheProgramFinds(t *testing.T) {
 	e := &engine{wait: make(chan struct{})}
 	r := plugin.New(plugin.Options{Find: e.find, CallTimeout: 50 * time.Millisecond})
 	if _, err := r.Get(t.Context(), "other", "NetworkDriver"); !errors.Is(err, cnm.NotFound) || !strings.Contains(err.Error(), "not installed") {

@@ -379,9 +379,13 @@ func TestServe(t *testing.T) {
 	}
 	check := func(answers bool) {
 		t.Helper()
+		limit := 500 * time.Millisecond
+		if answers {
+			limit = kerneltest.Limit
+		}
 		for _, network := range []string{"tcp", "udp"} {
 			for _, address := range []string{"127.0.0.1:80", "[::1]:80"} {
-				answer, err := kerneltest.Ask(f.path, network, address, 500*time.Millisecond)
+				answer, err := kerneltest.Ask(f.path, network, address, limit)
 				if answers && answer != "target 127.0.0.1" || !answers && err == nil {
 					t.Errorf("%s to %s: %q, error %v", network, address, answer, err)
 				}

@@ -16,6 +16,11 @@ import (
 	"github.com/docker/libnetwork/internal/resolver"
 )
 
+// patient returns options with which nothing times out during a test.
+func patient() resolver.ForwarderOptions {
+	return resolver.ForwarderOptions{Timeout: time.Hour, Attempts: 2, Wait: time.Hour}
+}
+
 // hasty are options for servers that never answer.
 func hasty() resolver.ForwarderOptions {
 	return resolver.ForwarderOptions{Timeout: 150 * time.Millisecond, Attempts: 2, Deadline: 2 * time.Second}
@@ -137,7 +142,11 @@ func TestUpstreams(t *testing.T) {
 				fakes = append(fakes, f)
 				list = append(list, up)
 			}
-			s := serve(t, resolver.Options{View: fixed(nil), Forwarder: forwarder(t, hasty()), Upstreams: through(list...)})
+			options := patient()
+			if strings.Contains(test.name, "silent") || test.name == "only wrong IDs" || test.name == "too short" { // these need a timeout
+				options = hasty()
+			}
+			s := serve(t, resolver.Options{View: fixed(nil), Forwarder: forwarder(t, options), Upstreams: through(list...)})
 			got := s.exchange(t, "udp", question("example.com", dns.TypeA).SetEdns0(1232, false))
 			if summary(got) != test.want {
 				t.Errorf("got %s, want %s", summary(got), test.want)
@@ -201,7 +210,7 @@ func TestTruncated(t *testing.T) {
 		for _, f := range test.list {
 			list = append(list, f.upstream())
 		}
-		f := forwarder(t, hasty())
+		f := forwarder(t, patient())
 		s := serve(t, resolver.Options{View: fixed(nil), Forwarder: f, Upstreams: through(list...)})
 		for range 2 {
 			got := s.ask(t, "example.com", dns.TypeTXT)
@@ -229,27 +238,33 @@ func TestTruncated(t *testing.T) {
 
 // TestHealth asks until a server that is silent is passed over, and later finds it back.
 func TestHealth(t *testing.T) {
-	var mute atomic.Bool
-	mute.Store(true)
-	first := outside(t, func(w dns.ResponseWriter, m *dns.Msg) {
-		if !mute.Load() {
-			good(t)(w, m)
+	const address = "192.0.2.1"
+	var back atomic.Bool
+	second := &scripted{behave: says(t, address, 0)}
+	first := &scripted{behave: func(network string, m *dns.Msg) (*dns.Msg, time.Duration) {
+		if !back.Load() {
+			return mute(network, m)
 		}
-	})
-	second := outside(t, good(t))
-	o := hasty()
-	o.CacheSize, o.Timeout = -1, 50*time.Millisecond
-	s := serve(t, resolver.Options{View: fixed(nil), Forwarder: forwarder(t, o), Upstreams: through(first.upstream(), second.upstream())})
-	for range 20 {
-		s.ask(t, "example.com", dns.TypeA)
+		return second.behave(network, m)
+	}}
+	upstreams := func() []resolver.Upstream {
+		return []resolver.Upstream{first.upstream("first"), second.upstream("second")}
 	}
-	if a, b := first.udp.Load(), second.udp.Load(); a > 3 || b != 20 {
-		t.Errorf("the silent server was asked %d times, the other one %d: want at most 3, and 20", a, b)
-	}
-	mute.Store(false)
-	eventually(t, "the first server is asked again", func() bool {
-		s.ask(t, "example.com", dns.TypeA)
-		return first.udp.Load() > 10
+	askThrough(t, []*scripted{first, second}, upstreams, func(a *asking) {
+		for range 20 {
+			a.exchange(a.t, plainQuery("example.com"))
+		}
+		if silent, other := first.udp.Load(), second.udp.Load(); silent > 3 || other != 20 {
+			a.t.Errorf("the silent server was asked %d times, the other one %d: want at most 3, and 20", silent, other)
+		}
+		back.Store(true)
+		for range 100 {
+			time.Sleep(time.Second)
+			a.wants(plainQuery("example.com"), address, 0)
+		}
+		if got := first.udp.Load(); got <= 10 {
+			a.t.Errorf("the first server is back, and was asked only %d times", got)
+		}
 	})
 }
 

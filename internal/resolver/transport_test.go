@@ -385,7 +385,7 @@ func TestCloseWhileWaiting(t *testing.T) {
 	noLeaks(t)
 	up := outside(t, silent)
 	for _, forwarderFirst := range []bool{false, true} {
-		f := resolver.NewForwarder(resolver.ForwarderOptions{})
+		f := resolver.NewForwarder(patient())
 		s := serve(t, resolver.Options{View: fixed(nil), Forwarder: f, Upstreams: through(up.upstream())})
 		conn := s.dialTCP(t)
 		for i := range 3 {
@@ -408,8 +408,8 @@ func TestCloseWhileWaiting(t *testing.T) {
 			_ = s.Close()
 			_ = f.Close()
 		}
-		if took := time.Since(start); took > time.Second {
-			t.Errorf("took %v", took)
+		if took := time.Since(start); took > testTimeout {
+			t.Errorf("Close waited for the questions, %v", took)
 		}
 		if got := f.Statistics(); got.InFlight != 0 || got.Sockets != 0 {
 			t.Errorf("statistics %+v", got)

@@ -55,21 +55,21 @@ func Serve(ctx context.Context, listener *net.UnixListener, set func(context.Con
 		}
 		group.Go(func() {
 			defer func() { <-room }()
-			answer(ctx, conn, set)
+			answer(ctx, conn, set, messageTime)
 		})
 	}
 }
 
-// answer serves one client. It makes no difference whether the answer arrives.
-func answer(ctx context.Context, conn *net.UnixConn, set func(context.Context, Request) error) {
+// answer serves one client, which has the limit for each message. It makes no difference whether the answer arrives.
+func answer(ctx context.Context, conn *net.UnixConn, set func(context.Context, Request) error, limit time.Duration) {
 	defer conn.Close() //nolint:errcheck // all has been written or is of no use
-	if err := conn.SetReadDeadline(time.Now().Add(messageTime)); err != nil {
+	if err := conn.SetReadDeadline(time.Now().Add(limit)); err != nil {
 		return
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
 	err := carryOut(ctx, conn, set)
-	if conn.SetWriteDeadline(time.Now().Add(messageTime)) == nil {
+	if conn.SetWriteDeadline(time.Now().Add(limit)) == nil {
 		_ = Answer(conn, err)
 	}
 }

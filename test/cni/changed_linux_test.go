@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
@@ -227,7 +226,7 @@ func TestDaemonFromNowOn(t *testing.T) {
 	}
 	m.must(m.call("ADD", young, published(8080)))
 	kerneltest.Serve(t, young.netns, "young", 80)
-	if said, err := kerneltest.Ask(m.host, "tcp", "127.0.0.1:8080", 5*time.Second); err != nil || !strings.HasPrefix(said, "young") {
+	if said, err := kerneltest.Ask(m.host, "tcp", "127.0.0.1:8080", kerneltest.Limit); err != nil || !strings.HasPrefix(said, "young") {
 		t.Errorf("the port says %q: %v", said, err)
 	}
 }

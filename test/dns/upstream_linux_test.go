@@ -109,7 +109,7 @@ func TestForwarding(t *testing.T) {
 }
 
 // Servers that do not answer, or late, do not keep the others from it. If none answers,
-// the client gets an error in time.
+// the client gets an error. The resolver's own tests check the exact times, on a virtual clock.
 func TestNameServersThatFail(t *testing.T) {
 	l := fixture.NewLAN(t)
 	startDNSMasq(t, l.Neighbor)
@@ -132,16 +132,18 @@ func TestNameServersThatFail(t *testing.T) {
 	n := fixture.Must[libnetwork.Network](t)(c.NewNetwork("bridge", "front", ""))
 	internal := fixture.Must[libnetwork.Network](t)(c.NewNetwork("bridge", "inside", "", libnetwork.NetworkOptionInternalNetwork()))
 	const silent = "192.0.2.77"
+	forwarded := func() int64 { return c.(libnetwork.Inspector).Statistics().Forwarder.Asked }
 	for i, test := range []struct {
-		network     libnetwork.Network
-		servers     []string
-		name, want  string
-		least, most time.Duration
+		network    libnetwork.Network
+		servers    []string
+		name, want string
+		least      time.Duration
+		forwarded  int64
 	}{
-		{n, []string{silent, kerneltest.NeighborIPv4}, "outside.example", "203.0.113.5", time.Second, 4 * time.Second},
-		{n, []string{kerneltest.RemoteIPv4}, "slow.example", "203.0.113.6", 900 * time.Millisecond, 5 * time.Second},
-		{n, []string{silent}, "outside.example", "SERVFAIL", time.Second, 5 * time.Second},
-		{internal, []string{kerneltest.NeighborIPv4}, "outside.example", "SERVFAIL", 0, time.Second},
+		{n, []string{silent, kerneltest.NeighborIPv4}, "outside.example", "203.0.113.5", time.Second, 1},
+		{n, []string{kerneltest.RemoteIPv4}, "slow.example", "203.0.113.6", 900 * time.Millisecond, 1},
+		{n, []string{silent}, "outside.example", "SERVFAIL", time.Second, 1},
+		{internal, []string{kerneltest.NeighborIPv4}, "outside.example", "SERVFAIL", 0, 0},
 	} {
 		name := fmt.Sprint("client", i)
 		var options []libnetwork.SandboxOption
@@ -150,14 +152,22 @@ func TestNameServersThatFail(t *testing.T) {
 		}
 		sb := fixture.Must[libnetwork.Sandbox](t)(c.NewSandbox(name, options...))
 		fixture.OK(t, fixture.Must[libnetwork.Endpoint](t)(test.network.CreateEndpoint(name)).Join(sb))
-		begin := time.Now()
-		answer, err := fixture.Query(sb.Key(), "udp", test.name, dns.TypeA)
+		begin, before := time.Now(), forwarded()
+		var answer *dns.Msg
+		err := kerneltest.Do(sb.Key(), func() (err error) {
+			client := dns.Client{Timeout: kerneltest.Limit}
+			answer, _, err = client.Exchange(new(dns.Msg).SetQuestion(dns.Fqdn(test.name), dns.TypeA), fixture.Embedded)
+			return err
+		})
 		got := dns.RcodeToString[answerCode(answer)]
 		if err == nil && len(answer.Answer) > 0 {
 			got = answer.Answer[0].(*dns.A).A.String()
 		}
-		if took := time.Since(begin); got != test.want || took < test.least || took > test.most {
+		if took := time.Since(begin); got != test.want || took < test.least {
 			t.Errorf("%s with %s: %q after %v, error %v; want %q", test.name, test.servers, got, took, err, test.want)
+		}
+		if got := forwarded() - before; got != test.forwarded {
+			t.Errorf("%s with %s: %d questions forwarded, want %d", test.name, test.servers, got, test.forwarded)
 		}
 	}
 	fixture.Empty(t, c)

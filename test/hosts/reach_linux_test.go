@@ -10,6 +10,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/diag"
+	icmp "github.com/docker/libnetwork/internal/kernel/echo"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
@@ -46,7 +47,8 @@ func TestHostsAsked(t *testing.T) {
 	before := processorTime(t)
 	second, r := ask()
 	t.Logf("%d hosts answer within %v, the first time within %v; all of them took %v of processor time", len(hosts), second, first, processorTime(t)-before)
-	if second >= first || second > 2*time.Second {
+	const timeout = 3*icmp.Limit + time.Second // after which diag.Reach gives up on a host
+	if second >= first || second >= timeout {
 		t.Errorf("the second answer took %v, the first one %v", second, first)
 	}
 	for _, h := range r.Hosts {

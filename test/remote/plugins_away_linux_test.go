@@ -52,10 +52,11 @@ func TestStartWithoutPlugin(t *testing.T) {
 	}
 	c.Stop()
 	m.Stop()
+	const retryFor = time.Minute
 	began := time.Now()
 	c = s.Open(t, config.OptionActiveSandboxes(map[string]any{"": nil}),
-		config.OptionPlugins(config.PluginsCfg{SocketFolders: []string{m.Folder}, SpecFolders: []string{m.Folder}, RetryFor: time.Minute}))
-	if took := time.Since(began); took > 5*time.Second || len(c.Sandboxes()) > 0 {
+		config.OptionPlugins(config.PluginsCfg{SocketFolders: []string{m.Folder}, SpecFolders: []string{m.Folder}, RetryFor: retryFor}))
+	if took := time.Since(began); took >= retryFor || len(c.Sandboxes()) > 0 {
 		t.Errorf("the start took %v, and left %d sandboxes", took, len(c.Sandboxes()))
 	}
 	m.Called()

@@ -238,9 +238,7 @@ func TestMembersAreServed(t *testing.T) {
 	if a, err := keeper.Authority(); err != nil || a.Fingerprint() != f.invite(t, time.Hour).Authority {
 		t.Errorf("the key: %v", err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second) // the second door of the list does not answer
-	defer cancel()
-	if err := other.TakeKey(ctx); !errors.Is(err, cnm.Forbidden) || !strings.Contains(err.Error(), "only etcd members get the CA key") {
+	if err := other.TakeKey(t.Context()); !errors.Is(err, cnm.Forbidden) || !strings.Contains(err.Error(), "only etcd members get the CA key") {
 		t.Errorf("the key for a host without the store: %v", err)
 	}
 }

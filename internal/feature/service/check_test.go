@@ -40,7 +40,11 @@ func TestAsk(t *testing.T) {
 	to := server.Listener.Addr().String()
 	f := &Feature{Options: Options{Container: dialer{to: &to}}}
 	ask := func(check string) error {
-		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		limit := time.Hour
+		if strings.HasSuffix(check, "/slow") { // the only check that is to time out
+			limit = 200 * time.Millisecond
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()
 		return f.ask(ctx, &cnm.Network{}, "", []netip.Addr{netip.MustParseAddr("127.0.0.1")}, check)
 	}

@@ -28,8 +28,8 @@ func TestPublishedPortBesideTheRealOne(t *testing.T) {
 	check(t, err)
 	t.Cleanup(func() { check(t, host.Close()) })
 	const published = 9090
-	ask := func() error {
-		answer, err := kerneltest.Ask(s.lan.Neighbor, "tcp", fmt.Sprintf("%s:%d", kerneltest.HostIPv4, published), time.Second)
+	ask := func(limit time.Duration) error {
+		answer, err := kerneltest.Ask(s.lan.Neighbor, "tcp", fmt.Sprintf("%s:%d", kerneltest.HostIPv4, published), limit)
 		if err == nil && !strings.HasPrefix(answer, "container ") {
 			err = fmt.Errorf("answer %q", answer)
 		}
@@ -45,7 +45,7 @@ func TestPublishedPortBesideTheRealOne(t *testing.T) {
 		part.Intents = append(part.Intents, intent)
 	}
 	check(t, host.Apply(ctx, netstate.Diff(nil, []netstate.Part{part})))
-	check(t, ask())
+	check(t, ask(kerneltest.Limit))
 	var calls atomic.Int64
 	check(t, host.Firewall().Watch(ctx, func() { calls.Add(1) }))
 	for _, how := range []string{"--reload", "--complete-reload"} {
@@ -57,10 +57,10 @@ func TestPublishedPortBesideTheRealOne(t *testing.T) {
 			}
 			return nil
 		})
-		check(t, ask())
+		check(t, ask(kerneltest.Limit))
 	}
 	check(t, host.Apply(ctx, netstate.Diff([]netstate.Part{part}, nil)))
-	if err := ask(); err == nil {
+	if err := ask(time.Second); err == nil {
 		t.Error("the port is reached after it was withdrawn")
 	}
 	if links := s.must(t, "--zone=libnetwork", "--list-interfaces"); links != "" {

@@ -304,10 +304,10 @@ func TestNoBus(t *testing.T) {
 	noLeaks(t)
 	for _, address := range []string{"unix:path=/nowhere/bus", "unix:path=/dev/null/bus"} {
 		begin := time.Now()
-		client, err := firewalld.Open(context.Background(), firewalld.Options{Address: address})
+		client, err := firewalld.Open(context.Background(), firewalld.Options{Address: address, Timeout: within})
 		check(t, err)
-		if took := time.Since(begin); took > limit {
-			t.Errorf("%s: took %s", address, took)
+		if took := time.Since(begin); took >= within {
+			t.Errorf("%s: waited for the timeout, %s", address, took)
 		}
 		check(t, errors.Join(client.Add(context.Background(), "a"), client.Remove(context.Background(), "a")))
 		if client.Running() {
