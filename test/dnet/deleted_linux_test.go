@@ -67,11 +67,15 @@ func wireGuardPeers(namespace, link string) object {
 func (m *machine) wantRepaired(o object) {
 	m.t.Helper()
 	m.await(o.named+" at first", o.there, m.daemon.log)
-	removed := false
+	removed, logged := false, len(m.daemon.log.String())
 	m.awaitFor(4*kerneltest.Limit, fmt.Sprintf("a dry run that names %q", o.named), func() error {
 		err := o.remove()
 		removed = removed || err == nil
-		if out, _ := m.try("repair", "--dry-run"); !removed || !strings.Contains(out, o.named) {
+		out, _ := m.try("repair", "--dry-run")
+		if strings.HasPrefix(o.named, "create link ") { // the watcher is usually faster, and logs the same difference
+			out += m.daemon.log.String()[logged:]
+		}
+		if !removed || !strings.Contains(out, o.named) {
 			return errors.Join(err, errors.New(out))
 		}
 		return nil
@@ -82,8 +86,8 @@ func (m *machine) wantRepaired(o object) {
 	}, m.daemon.log)
 }
 
-// Each kind of object that a cluster has in the kernel is named by a dry run when it is deleted, and comes back. Package drift has
-// the host's firewall, which a daemon restores before a dry run can see it.
+// Each kind of object that a cluster has in the kernel is named by a dry run or the watcher when it is deleted, and comes back.
+// Package drift has the host's firewall, which a daemon restores before a dry run can see it.
 func TestDeletedObjectsComeBack(t *testing.T) {
 	beside(t, 2)
 	p := newPair(t)
@@ -110,7 +114,7 @@ func TestDeletedObjectsComeBack(t *testing.T) {
 		byShell(one.host, "create link veth", "nsenter --net="+client+" ip link delete eth0", "nsenter --net="+client+" ip link show eth0"),
 		wireGuardPeers(one.host, wg),
 	}
-	// The queue restores these links without a pause, so that a dry run may need many tries: they are left to the long form.
+	// These links are left to the long form.
 	links := []object{link(tunnel), link(bridge), link("vx-ingress-enc"), link(wg)}
 	for _, o := range append(objects, links[:kerneltest.Count(0, len(links))]...) {
 		one.wantRepaired(o)
