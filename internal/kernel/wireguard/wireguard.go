@@ -254,8 +254,7 @@ func difference(there *wgtypes.Device, want netstate.Encryption, sent map[netsta
 	for _, p := range want.Peers {
 		have, is := known[p.Key]
 		delete(known, p.Key)
-		if p.Down && have.LastHandshakeTime.After(time.Now()) {
-			// The clock was set back. If the peer's was too, its handshakes look like replays until its last one is forgotten.
+		if needsReset(there.PublicKey, p, &have) {
 			change.Peers = append(change.Peers, wgtypes.PeerConfig{PublicKey: have.PublicKey, Remove: true})
 			have, is = wgtypes.Peer{}, false
 		}
@@ -277,6 +276,16 @@ func difference(there *wgtypes.Device, want netstate.Encryption, sent map[netsta
 		change.Peers = append(change.Peers, wgtypes.PeerConfig{PublicKey: wgtypes.Key(key), Remove: true})
 	}
 	return change, differs || len(change.Peers) > 0
+}
+
+// needsReset reports whether a peer that is down has to be removed and added again before a handshake can succeed.
+func needsReset(own wgtypes.Key, p netstate.WireGuardPeer, have *wgtypes.Peer) bool {
+	// If the peer's clock was set back like ours, its handshakes look like replays until its last one is forgotten.
+	clockSetBack := have.LastHandshakeTime.After(time.Now())
+	// Two initiations that cross both fail, and both ends may try again after the same 5 s: with traffic in both directions they
+	// cross every time. A reset lets the end with the greater key try alone. Steer restarts the peers that it steers.
+	crossed := !met(have) && have.ReceiveBytes > 0 && !p.Steered && slices.Compare(own[:], p.Key[:]) > 0
+	return p.Down && (clockSetBack || crossed)
 }
 
 func allowedIPs(p netstate.WireGuardPeer) (out []net.IPNet) {
