@@ -40,12 +40,12 @@ func TestJoinedNetwork(t *testing.T) {
 	own.IPv4Data[0].Pool = "172.18.0.0/16"
 	s.refuse(protocol.CreateNetwork, own, "--ipam-driver null")
 	var none protocol.Empty
-	const age = time.Second
-	time.Sleep(time.Until(n.Created.Add(age + 10*time.Millisecond)))
-	s.call(protocol.CreateNetwork, request(1, "app"), &none)
-	var pruned manage.PruneReply
 	// The list may be older than the engine's network, whatever the age of the one that it stands for.
-	if s.call(manage.Prune, manage.PruneRequest{Age: int(age.Seconds())}, &pruned); len(pruned.Removed) > 0 {
+	listed := n.Created.Add(2 * time.Millisecond) // records have milliseconds
+	time.Sleep(time.Until(listed.Add(2 * time.Millisecond)))
+	s.call(protocol.CreateNetwork, request(1, "app"), &none)
+	pruned, err := s.server.pruneAt(t.Context(), &manage.PruneRequest{Age: 1}, listed.Add(time.Second))
+	if ok(t, err); len(pruned.Removed) > 0 {
 		t.Errorf("removed are %q", pruned.Removed)
 	}
 	s.call(protocol.CreateNetwork, request(1, "app"), &none) // an engine that got no answer asks again

@@ -75,11 +75,16 @@ func listedEndpoint(ep *cnm.Endpoint, key string) manage.ListedEndpoint {
 const defaultAge = time.Minute
 
 func (s *Server) prune(ctx context.Context, r *manage.PruneRequest) (*manage.PruneReply, error) {
+	return s.pruneAt(ctx, r, time.Now())
+}
+
+// pruneAt is prune with ages counted up to now.
+func (s *Server) pruneAt(ctx context.Context, r *manage.PruneRequest, now time.Time) (*manage.PruneReply, error) {
 	const op = "prune"
 	p := &pruning{s: s, dryRun: r.DryRun, networks: make(map[string]manage.KeptNetwork), reply: &manage.PruneReply{Removed: []string{}}}
-	p.before = time.Now().Add(-defaultAge)
+	p.before = now.Add(-defaultAge)
 	if r.Age > 0 {
-		p.before = time.Now().Add(-time.Duration(r.Age) * time.Second)
+		p.before = now.Add(-time.Duration(r.Age) * time.Second)
 	}
 	p.prefixes, p.addresses = make(map[netip.Prefix]bool), make(map[netip.Addr]bool)
 	for _, kept := range r.Networks {
