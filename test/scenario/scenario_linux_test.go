@@ -21,8 +21,9 @@ var (
 	inspect    = flag.String("inspect", "", "a shell command to run on each host after a failure")
 )
 
-// fixedSeeds cover every kind of step and host: see TestFixedSeedsCoverEverything. The short form runs only the first.
-var fixedSeeds = []uint64{19, 108, 165}
+// fixedSeeds cover every kind of step and host: see TestFixedSeedsCoverEverything. The short form runs only the first,
+// which has two hosts and fails if the gateway network has names.
+var fixedSeeds = []uint64{108, 19, 165}
 
 func TestMain(m *testing.M) { kerneltest.Main(m) }
 
