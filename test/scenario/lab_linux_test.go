@@ -57,6 +57,8 @@ type lab struct {
 	journal []string
 	flows   map[model.Probe]*flow
 	tickets []*ticket
+	// started has the time at which each container had joined all its networks.
+	started map[string]time.Time
 	leaked  error
 }
 

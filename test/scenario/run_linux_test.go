@@ -178,14 +178,14 @@ func (l *lab) watch(index int, step model.Step, after *model.World, expected map
 	var group sync.WaitGroup
 	var first, last time.Time
 	for _, p := range l.sample(index, watchedEachStep, candidates, l.expected) {
-		r, interval, t := l.route(p), 25*time.Millisecond, l.ticket(l.guard(p))
+		r, interval, guard := l.route(p), 25*time.Millisecond, l.guard(p)
 		if flushes {
-			interval, t = 5*time.Millisecond, l.ticket(func(string) { last = time.Now(); first = cmp.Or(first, last) })
+			interval, guard = 5*time.Millisecond, func(string) { last = time.Now(); first = cmp.Or(first, last) }
 		}
 		group.Go(func() {
 			for ctx.Err() == nil {
 				next := time.After(interval)
-				_ = l.send(r, t, ticketSize, interval)
+				_ = l.send(r, l.ticket(l.onceConnected(guard)), ticketSize, interval)
 				<-next
 			}
 		})
@@ -197,6 +197,17 @@ func (l *lab) watch(index int, step model.Step, after *model.World, expected map
 		defer l.mu.Unlock()
 		if !first.IsZero() {
 			l.totals.exposed(last.Sub(first))
+		}
+	}
+}
+
+// onceConnected returns a guard for a message that is sent now. A container joins its networks one by one, so its port may rightly be
+// open until it has joined the one with the policy. A packet of that time can wait for neighbour discovery until the server runs.
+func (l *lab) onceConnected(guard func(receiver string)) func(receiver string) {
+	sent := time.Now()
+	return func(receiver string) {
+		if len(l.world.EndpointsOf(receiver)) < 2 || sent.After(l.started[receiver]) {
+			guard(receiver)
 		}
 	}
 }

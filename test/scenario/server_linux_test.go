@@ -56,6 +56,12 @@ func (l *lab) serve(at model.Source, name, namespace string) error {
 // serveContainer starts a container's server, and notes where its files are. The paths are those on its host.
 func (l *lab) serveContainer(c model.Container, namespace, hosts, resolvConf string) error {
 	at, h := model.Source{Container: c.Name, Host: c.Host}, l.host(c.Host)
+	l.mu.Lock()
+	if l.started == nil {
+		l.started = make(map[string]time.Time)
+	}
+	l.started[c.Name] = time.Now()
+	l.mu.Unlock()
 	if err := l.serve(at, c.Name, h.path(namespace)); err != nil {
 		return err
 	}
