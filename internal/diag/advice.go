@@ -52,6 +52,12 @@ func (s *scene) samples(c survey.Chain, pattern string) (out []survey.Packet) {
 			links = append(links, link)
 		}
 	}
+	if acceptedBesideDocker(c) { // future links get their accepts when they are created
+		links = slices.DeleteFunc(links, func(link string) bool {
+			_, filtered := s.of(netstate.Inbound, link, c.Family == "ip6")
+			return !filtered
+		})
+	}
 	for _, link := range links {
 		for _, ipv6 := range []bool{c.Family == "ip6", c.Family != "ip"} {
 			for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP} {

@@ -98,7 +98,7 @@ func (x *examination) checkForwarding() []complaint {
 // ignoredAdvertisements reports uplinks that cannot learn a default route because the host forwards.
 func (x *examination) ignoredAdvertisements() (out []complaint) {
 	isDefault := func(r survey.Route) bool { return r.Destination.Bits() == 0 && r.Destination.Addr().Is6() }
-	if x.machine.Sysctls[keyForward6] != "1" || slices.ContainsFunc(x.machine.Host.Routes, isDefault) {
+	if x.machine.Sysctls[keyForward6] == "0" || slices.ContainsFunc(x.machine.Host.Routes, isDefault) {
 		return nil
 	}
 	for _, link := range x.advertisedLinks() {

@@ -179,7 +179,7 @@ func (x *examination) checkIngress() (out []complaint) {
 		out = append(out, warn("sysctl -w net.netfilter.nf_conntrack_tcp_loose=1",
 			"conntrack does not pick up established TCP connections: connections to published services break when an address moves to this host"))
 	}
-	return out
+	return append(out, x.checkDockerMark()...)
 }
 
 func (x *examination) checkPorts() []complaint {

@@ -143,7 +143,7 @@ func receiveForwarded(ctx context.Context, o Options, p packet) arrival {
 	} else if service, ok := o.Engine.Inside().PublishedAt(p.Protocol, p.Port, p.Address.Is6()); ok && p.Ingress != "" && len(service.Own) > 0 {
 		way, _ := machine.Host.Way(service.Own[0].Addr())
 		passes = w.forwards() && w.foreign("forward", p.Ingress, way.Link)
-		if entry := w.toOwnBackend(service); passes && entry != nil && !w.permitted(entry, sender{address: p.Source}) {
+		if entry := w.toOwnBackend(service); passes && (!w.passesDocker() || entry != nil && !w.permitted(entry, sender{address: p.Source})) {
 			return arrival{Steps: w.steps, Refused: true, Next: w.next}
 		}
 	}

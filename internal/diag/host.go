@@ -97,7 +97,7 @@ func (w *walk) route() {
 		return
 	}
 	ep := w.holder(w.destination)
-	if ep == nil && w.mesh != nil && w.container != nil && w.in == way.Link && w.container.Runtime.Uplink.Gateway != "" {
+	if ep == nil && w.mesh != nil && w.needsHairpin(way.Link) {
 		w.drop(placeHost, fmt.Sprintf("the backend is on the sender's own bridge %q, on which Docker provides no hairpin NAT", w.in), "",
 			"use the service's name instead of its published port")
 		return
@@ -118,6 +118,9 @@ func (w *walk) route() {
 		return
 	}
 	if w.in != "" && (!w.forwards() || !w.forward(way.Link) || !w.foreign("forward", w.in, way.Link)) {
+		return
+	}
+	if w.in != "" && w.mesh != nil && !w.passesDocker() {
 		return
 	}
 	w.leave(way.Link)
@@ -148,6 +151,9 @@ func (w *walk) forward(out string) bool {
 		return false
 	}
 	inbound, filtered := w.of(netstate.Inbound, out, ipv6)
+	if !filtered && w.transit(out) {
+		return false
+	}
 	if !filtered {
 		what := "the destination is outside the managed networks, so the packet is forwarded"
 		if w.bridges[out] != nil {
@@ -172,6 +178,17 @@ func (w *walk) forward(out string) bool {
 		w.drop(placeHost, w.refusal(inbound.Policy), inbound.String(), cmp.Or(w.publishedAs(), w.letIn(inbound.Policy), whoHas))
 		return false
 	}
+	return true
+}
+
+// transit reports whether the packet is dropped because the host forwards for containers only.
+func (w *walk) transit(out string) bool {
+	key := map[bool]string{false: keyForward4, true: keyForward6}[w.destination.Is6()]
+	if w.machine.Sysctls[key] != netstate.ForwardingForContainers || w.translated || w.container != nil || w.bridges[w.in] != nil || w.bridges[out] != nil {
+		return false
+	}
+	w.drop(placeHost, fmt.Sprintf("it forwards only for containers and for connections that another program translates: %s is %s", key, netstate.ForwardingForContainers),
+		"", "forward all traffic: "+w.forwardCommand(key))
 	return true
 }
 

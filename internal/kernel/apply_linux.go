@@ -279,21 +279,16 @@ func (h *host) writeSysctl(ctx context.Context, s *space, setting netstate.Sysct
 		}
 		return write()
 	}
+	if setting.Key == netstate.Forwarding4 || setting.Key == netstate.Forwarding6 {
+		return h.firewall.enableForwarding(ctx, s, setting)
+	}
 	before, err := s.sysctls.Read(setting.Key)
 	if err != nil || before == setting.Value {
 		return err
 	}
-	if setting.Key == netstate.Forwarding6 {
-		if err := h.keepAdvertisedRoutes(ctx, s); err != nil {
-			return err
-		}
-	}
 	// In a user namespace all links are for containers, so there is nothing to warn of.
 	if err := s.sysctls.Write(setting.Key, setting.Value); err != nil || process.InUserNamespace() {
 		return err
-	}
-	if setting.Key == netstate.Forwarding4 || setting.Key == netstate.Forwarding6 {
-		setting.Warning += h.forwardingAdvice(ctx)
 	}
 	h.log.Warn(setting.Warning, "sysctl", setting.Key, "before", before, "now", setting.Value)
 	return nil

@@ -37,6 +37,8 @@ type firewall struct {
 	connections connections
 	wanted      wanted
 	ingress     ingress
+	transit     transit
+	docker      dockerRules
 
 	mu      sync.Mutex // guards what follows
 	backend string     // empty until it is chosen
@@ -171,7 +173,7 @@ func (f *firewall) apply(ctx context.Context, changes netstate.Changes) error {
 	if slices.ContainsFunc(changes, addsNamedBridge) {
 		f.warn(ctx, filter)
 	}
-	return zone.follow(ctx, changes)
+	return errors.Join(f.followShared(ctx, changes), zone.follow(ctx, changes))
 }
 
 // channeled reports whether a change makes a network that needs IPsec.
@@ -186,11 +188,7 @@ func channeled(c netstate.Change) bool {
 func (f *firewall) zoneFor(ctx context.Context, filter filter, changes netstate.Changes) (*zone, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	concerned := slices.ContainsFunc(changes, func(c netstate.Change) bool {
-		i, ok := c.Object.(netstate.Intent)
-		return ok && i.Kind == netstate.Inbound
-	})
-	if !f.options.Brief || f.zone != nil || !concerned {
+	if !f.options.Brief || f.zone != nil || !slices.ContainsFunc(changes, changesInbound) {
 		return f.zone, nil
 	}
 	if _, err := filter.Observe(ctx); err != nil {
@@ -291,7 +289,7 @@ func (f *firewall) Watch(ctx context.Context, notify func()) error {
 		return cnm.Wrap("watch firewall", err)
 	}
 	f.zone.watch(ctx, &f.h.watchers, notify)
-	return cnm.Wrap("watch firewall", f.watchIngress(ctx, notify))
+	return cnm.Wrap("watch firewall", errors.Join(f.watchIngress(ctx, notify), f.watchShared(ctx, notify)))
 }
 
 func (f *firewall) close() {

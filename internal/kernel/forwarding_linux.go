@@ -57,7 +57,7 @@ func (h *host) forwardingAdvice(ctx context.Context) string {
 	if filter, err := h.firewall.use(ctx); err == nil {
 		parts, _ = filter.Observe(ctx) // without them the advice has the built-in names
 	}
-	return "; to let it forward for containers only (dnet doctor reports bridges that the rule misses): " + forwardedLinks(parts).ForwardOnly()
+	return "; to let it forward for containers only in any case (dnet doctor reports bridges that the rule misses): " + forwardedLinks(parts).ForwardOnly()
 }
 
 // addsNamedBridge reports whether a change adds a bridge that the built-in names do not match.

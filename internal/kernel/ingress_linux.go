@@ -43,6 +43,9 @@ func (f *firewall) setIngress(table netstate.Ingress, anew bool) error {
 		f.ingress.table.Forget()
 	}
 	_, err := f.applyIngress(false)
+	if before == nil || want == nil {
+		f.syncDockerOrWarn(f.h.ctx)
+	}
 	if f.connections.followIngress(before, want); anew && before != nil {
 		f.connections.followIngress(nil, want) // flows that began without the rules
 	}

@@ -194,6 +194,9 @@ func (h *host) observeSpace(ctx context.Context, s *space, peers *peerFinder) ([
 	}
 	for _, key := range keys {
 		if value, err := s.sysctls.Read(key); err == nil {
+			if s.name == "" && value == netstate.ForwardingForContainers {
+				value = "1" // it is what networks ask for
+			}
 			part := p.part("")
 			part.Sysctls = append(part.Sysctls, netstate.Sysctl{Key: key, Value: value})
 		}

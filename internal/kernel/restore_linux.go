@@ -147,10 +147,12 @@ func (f *firewall) Restore(ctx context.Context) (int, error) {
 		return 0, cnm.Wrap(op, err)
 	}
 	f.connections.follow(changes)
+	transitErr := f.syncTransit(ctx, false)
 	made, err := f.restoreIngress(ctx)
 	if g, is := filter.(guarded); is {
 		err = cmp.Or(g.keepLead(ctx), err)
 	}
+	err = cmp.Or(transitErr, f.syncDocker(ctx), err)
 	if len(changes) > 0 {
 		err = cmp.Or(f.zone.follow(ctx, changes), err)
 	}

@@ -6,6 +6,13 @@ import "net/netip"
 // takes a connection: a constant number, so that all hosts choose the same.
 const IngressSlots = 256
 
+// ServiceMark is the bit of the packet mark that forwarded packets carry, in both directions, if this host has translated their
+// connection to a backend of a published service. Docker's firewall accepts them by it. ServiceMarkText is its value/mask form.
+const (
+	ServiceMark     = 0x8000000
+	ServiceMarkText = "0x8000000/0x8000000"
+)
+
 // Ingress says what a host does with packets to ports that all hosts of a cluster publish for services. Whoever gets one
 // hands it over to a host with a member, as it is: that one translates it, and answers go back by the host that was asked.
 // Without ports it stands for no table.

@@ -317,6 +317,10 @@ const (
 	Forwarding6 = "net/ipv6/conf/all/forwarding"
 )
 
+// ForwardingForContainers is the value of those sysctls while only container networks need forwarding. The kernel treats it
+// like 1. Other programs do not, so Docker still sets its DROP policy, and a later 1 shows that someone else needs forwarding.
+const ForwardingForContainers = "2"
+
 // ServiceSlots returns the numbers of slots that a service may have, from the smallest on. A sender's port chooses the slot,
 // and with it the member. A rule of the packet filter can do that for a fixed number only, so that there are few. One slot is for
 // services of which a client has one member only.

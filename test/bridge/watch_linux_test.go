@@ -118,7 +118,10 @@ func flushByOthers(t *testing.T, backend string) {
 	out.say(t, "before")
 
 	names := strings.NewReplacer("TABLE", "inet libnetwork-"+c.ID()[:12], "PREFIX", "LN-"+c.ID()[:12]+".")
-	rules := func() string { return fixture.WithoutCounters(fixture.Run(t, l.Host, "nft", "list", "ruleset")) }
+	rules := func() string { // nft lists tables in the order of their creation
+		tables := strings.SplitAfter(fixture.WithoutCounters(fixture.Run(t, l.Host, "nft", "list", "ruleset")), "\n}\n")
+		return strings.Join(slices.Sorted(slices.Values(tables)), "")
+	}
 	if backend != config.FirewallNFTables {
 		rules = func() string { return byChain(fixture.WithoutCounters(fixture.Run(t, l.Host, backend+"-save"))) }
 	}

@@ -1,7 +1,6 @@
 package attach
 
 import (
-	"math"
 	"net/netip"
 	"slices"
 
@@ -106,7 +105,7 @@ func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error)
 	case cnm.HostNamespace:
 		return out, nil
 	case cnm.Handover:
-		return append(waiting(out, sb.Namespace.Path), throughUplink(sb)...), nil
+		return waiting(out, sb.Namespace.Path), nil
 	}
 	own := netstate.Part{
 		Owner: sb.Owner(), Namespace: sb.Namespace.Path,
@@ -168,18 +167,6 @@ func waiting(parts []netstate.Part, namespace string) []netstate.Part {
 		}
 		part.Links = links
 		out[i] = part
-	}
-	return out
-}
-
-// throughUplink lets the ports of services reach a container on its runtime's bridge, where the runtime's own rules drop them.
-func throughUplink(sb *cnm.Sandbox) (out []netstate.Part) {
-	for _, address := range sb.Runtime.Uplink.Addresses() {
-		part := netstate.Part{Owner: sb.Owner()}
-		for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP} {
-			part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Open, Protocol: protocol, Target: address, Port: 1, PortEnd: math.MaxUint16})
-		}
-		out = append(out, part)
 	}
 	return out
 }

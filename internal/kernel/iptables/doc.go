@@ -10,7 +10,7 @@
 //
 // Operators put their own rules into the chain DOCKER-USER of the table filter: if there
 // is one, what is forwarded goes there before it comes to us. It is theirs: it is never
-// made, changed or flushed here. There, packets for published ports have their
+// made or flushed here, and only [DockerRules] appends a rule to it. There, packets for published ports have their
 // destination translated already; the match conntrack --ctorigdstport sees the port that
 // they came for.
 package iptables

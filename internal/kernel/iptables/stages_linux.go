@@ -13,6 +13,9 @@ const (
 	matchInvalid    = "-m conntrack --ctstate INVALID"
 )
 
+// matchService matches packets of connections that the ingress table has translated to a backend.
+func matchService() string { return "-m mark --mark " + netstate.ServiceMarkText }
+
 func policies() []netstate.Policy {
 	return []netstate.Policy{netstate.Published, netstate.Opened, netstate.Everything, netstate.Nothing}
 }
@@ -42,7 +45,7 @@ func (o Options) filtering(f family) []rule {
 		to(tableFilter, chainForward, "", chainInbound),
 		to(tableFilter, chainForward, "", chainOutbound),
 		// Only what goes to another program's bridge gets here.
-		to(tableFilter, chainForward, matchTranslated, chainOpen),
+		does(tableFilter, chainForward, matchService(), "ACCEPT"),
 		does(tableFilter, chainConfined, "", "DROP"),
 		// A segment outside of the window is not translated, so that the host gets it, knows
 		// no such connection, and would end that of the container.

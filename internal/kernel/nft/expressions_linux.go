@@ -24,6 +24,7 @@ const (
 	stateEstablished = 1 << 1
 	stateRelated     = 1 << 2
 	stateNew         = 1 << 3
+	statusSNAT       = 1 << 4
 	statusDNAT       = 1 << 5
 )
 
@@ -165,3 +166,10 @@ func leave() match  { return match{&expr.Verdict{Kind: expr.VerdictReturn}} }
 func goTo(chain string) match { return match{&expr.Verdict{Kind: expr.VerdictGoto, Chain: chain}} }
 func jump(chain string) match { return match{&expr.Verdict{Kind: expr.VerdictJump, Chain: chain}} }
 func masquerade() match       { return match{&expr.Masq{}} }
+
+// setMark writes the masked bits of the packet mark, and keeps the others.
+func setMark(value, mask uint32) match {
+	return append(meta(expr.MetaKeyMARK, register1),
+		&expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 4, Mask: native(^mask), Xor: native(value)},
+		&expr.Meta{Key: expr.MetaKeyMARK, Register: register1, SourceRegister: true})
+}

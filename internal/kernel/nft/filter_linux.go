@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/google/nftables"
@@ -289,8 +290,16 @@ func (f *Filter) Obstacles(context.Context) ([]string, error) {
 	families := map[nftables.TableFamily]string{
 		nftables.TableFamilyIPv4: "ip", nftables.TableFamilyIPv6: "ip6", nftables.TableFamilyINet: "inet",
 	}
+	has := func(table *nftables.Table, name string) bool {
+		return slices.ContainsFunc(chains, func(c *nftables.Chain) bool {
+			return c.Table.Family == table.Family && c.Table.Name == table.Name && strings.HasPrefix(c.Name, name)
+		})
+	}
 	var out []string
 	for _, c := range chains {
+		if c.Name == "FORWARD" && has(c.Table, "DOCKER-USER") && !has(c.Table, "ufw") {
+			continue // the policy is Docker's, and the firewall adds accepts before it
+		}
 		family, ours := families[c.Table.Family], c.Table.Name == f.options.Table
 		forwards := c.Hooknum != nil && *c.Hooknum == *nftables.ChainHookForward
 		if family != "" && !ours && forwards && c.Policy != nil && *c.Policy == nftables.ChainPolicyDrop {

@@ -181,9 +181,12 @@ func (l ingressLayout) restoring(mtu int) []chain {
 	headerIP := map[string]int{ipv4: 20, ipv6: 40}[l.suffix]
 	from := static("what another host hands over", l.over(expr.MetaKeyIIFNAME), goTo(chainTrue))
 	return []chain{
-		base("forward", nftables.ChainHookForward, nftables.ChainPriorityRaw, nftables.ChainTypeFilter, from),
+		base("forward", nftables.ChainHookForward, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
+			static("mark connections to backends here, for Docker's firewall", bits(expr.CtKeyMARK, l.mark.mask), translated(), setMark(netstate.ServiceMark, netstate.ServiceMark)),
+			from),
 		base("input", nftables.ChainHookInput, nftables.ChainPriorityRaw, nftables.ChainTypeFilter, from),
 		base("leave", nftables.ChainHookPostrouting, beside(nftables.ChainPriorityNATSource, 1), nftables.ChainTypeFilter,
+			static("clear the mark for Docker's firewall", mark(netstate.ServiceMark, netstate.ServiceMark), bits(expr.CtKeyMARK, l.mark.mask), setMark(0, netstate.ServiceMark)),
 			static("what no other host gets", l.notOver(expr.MetaKeyOIFNAME), accept()),
 			static("segments that fit into the tunnel", transport(), equals(byte(netstate.TCP)), synFlag(), match{
 				immediate(binary.BigEndian.AppendUint16(nil, uint16(mtu-headerIP-headerTCP))),

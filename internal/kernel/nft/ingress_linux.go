@@ -59,6 +59,12 @@ func (i *Ingress) Apply(want *netstate.Ingress, check bool) (made bool, closeSoc
 	return made, closeSocket, err
 }
 
+// HasIngress reports whether the calling thread's namespace has the ingress table of that name.
+func HasIngress(table string) (bool, error) {
+	there, err := hasChain(families()[0].protocol, table, chainBack)
+	return there, errno.Wrap("nftables: look for ports of services", ignoreAbsent(err))
+}
+
 // Forget has the next Apply create the table anew.
 func (i *Ingress) Forget() { i.made = [2]madeIngress{} }
 

@@ -72,7 +72,8 @@ func (t *taking) chains(context.Context) error {
 			continue
 		}
 		t.hint(c.Name)
-		if c.Hooknum == nil && c.Name != userChain {
+		_, ofDocker := dockerBridge(c)
+		if c.Hooknum == nil && c.Name != userChain && !ofDocker {
 			continue
 		}
 		rules, err := nftrules.List(socket, byte(c.Table.Family), c.Table.Name, c.Name)
@@ -82,9 +83,7 @@ func (t *taking) chains(context.Context) error {
 		if err != nil {
 			return errno.Wrap(fmt.Sprintf("nftables: read chain %q", c.Name), err)
 		}
-		if c.Name == userChain {
-			t.report.UserRules += countRules(rules)
-		}
+		t.noteDocker(c, rules)
 		if c.Hooknum == nil || int(*c.Hooknum) >= len(hooks()) {
 			continue
 		}
@@ -132,11 +131,11 @@ func ends(r nftrules.Rule) string {
 	return ""
 }
 
-// countRules leaves out those that only return, as the last one of DOCKER-USER does.
+// countRules leaves out ours, and those that only return, as the last one of DOCKER-USER does.
 func countRules(rules []nftrules.Rule) int {
 	n := 0
 	for _, r := range rules {
-		if ends(r) != "return" {
+		if ends(r) != "return" && !ownRule(r) {
 			n++
 		}
 	}
@@ -212,7 +211,7 @@ func (t *taking) parseSave(family, text string) {
 				}
 				chains = append(chains, c)
 			}
-		case strings.HasPrefix(line, "-A "+userChain+" ") && line != "-A "+userChain+" -j RETURN":
+		case strings.HasPrefix(line, "-A "+userChain+" ") && line != "-A "+userChain+" -j RETURN" && !strings.Contains(line, `"`+ownComment):
 			t.report.UserRules++
 		case strings.HasPrefix(line, "-A ") && strings.HasSuffix(line, dropAll):
 			chain := strings.TrimSuffix(strings.TrimPrefix(line, "-A "), dropAll)

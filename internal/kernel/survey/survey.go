@@ -54,8 +54,10 @@ type Report struct {
 	Chains []Chain
 	// Hints name programs whose chains were found, such as "ufw" and "docker".
 	Hints []string
-	// UserRules counts the rules of the chain DOCKER-USER, but for those that do nothing.
+	// UserRules counts the rules of the chain DOCKER-USER, but for ours and those that do nothing.
 	UserRules int
+	// MarkRefused are the bridges on which Docker's nftables back end drops packets with netstate.ServiceMark.
+	MarkRefused []Bridge
 	// Firewalld says that a program has its name on the bus.
 	Firewalld bool
 	// Connections are the entries of the table of connections, and MaxConnections the most
@@ -73,6 +75,12 @@ type Report struct {
 	Folders []Folder
 	// Errors say what could not be read, and why.
 	Errors []error
+}
+
+// Bridge is a bridge in one address family.
+type Bridge struct {
+	Name string
+	IPv6 bool
 }
 
 // NeighborTable has the counters of a neighbour table.

@@ -1,0 +1,161 @@
+package nft
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/errno"
+)
+
+// TransitTable is the name of the tables of [Transit], in families ip and ip6.
+const TransitTable = "libnetwork-transit"
+
+const (
+	setTransitLinks = "links"  // links of container networks; each element's comment names its instance
+	setTransitOpen  = "routed" // links for which the operator had enabled forwarding
+	chainTransit    = "forward"
+)
+
+// transitMark is the bit of the packet mark that flags transit traffic between the forward and postrouting hooks.
+const transitMark = 0x4000000
+
+// Transit is the table that drops transit traffic: forwarded packets that neither come from nor go to a container network.
+// All instances on a host share it, because a packet must pass every table. Its methods act on the calling thread's namespace.
+type Transit struct {
+	IPv6     bool
+	Instance string
+}
+
+// layout flags packets when they are forwarded, and drops them only after source NAT. A connection that another program
+// translates is one that it wants forwarded, so that program works even if no daemon runs to remove the table.
+func (t Transit) layout() layout {
+	table := &nftables.Table{Name: TransitTable, Family: nftables.TableFamilyIPv4}
+	if t.IPv6 {
+		table.Family = nftables.TableFamilyIPv6
+	}
+	in, out := meta(expr.MetaKeyIIFNAME, register1), meta(expr.MetaKeyOIFNAME, register1)
+	routed := append(meta(expr.MetaKeyIIF, register1), &expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: native(0)})
+	const last = 200 // after the filter and NAT chains of other programs
+	return layout{
+		table:  table,
+		shapes: []setShape{{name: setTransitLinks, key: types(nftables.TypeIFName)}, {name: setTransitOpen, key: types(nftables.TypeIFName)}},
+		chains: []chain{
+			base(chainTransit, nftables.ChainHookForward, beside(nftables.ChainPriorityFilter, last), nftables.ChainTypeFilter,
+				static("flag traffic that involves no container network",
+					in, notInSet(setTransitLinks), out, notInSet(setTransitLinks), in, notInSet(setTransitOpen), setMark(transitMark, transitMark))),
+			base("postrouting", nftables.ChainHookPostrouting, beside(nftables.ChainPriorityNATSource, last), nftables.ChainTypeFilter,
+				static("not flagged", mark(0, transitMark), accept()),
+				static("clear the flag", setMark(0, transitMark)),
+				static("translated by another program", bits(expr.CtKeySTATUS, statusSNAT|statusDNAT), accept()),
+				// Frames that br_netfilter passes to this hook have no input link.
+				static("forwarding is enabled for containers only; set the sysctl to 1 to forward everything", routed, drop())),
+		},
+	}
+}
+
+func (t Transit) present() (bool, error) {
+	return hasChain(byte(t.layout().table.Family), TransitTable, chainTransit)
+}
+
+// Apply makes links the instance's links in the table, and returns how many links all instances have. A missing or damaged
+// table is created if there are links; routed then returns the links whose incoming packets are all forwarded.
+func (t Transit) Apply(links []string, routed func() ([]string, error)) (total int, err error) {
+	const op = "nftables: limit forwarding to containers"
+	opened, err := dial(Options{})
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errno.Wrap(op, errors.Join(err, opened.conn.CloseLasting())) }()
+	l := t.layout()
+	sets := make(map[string]*nftables.Set)
+	for id, shape := range l.shapes {
+		sets[shape.name] = shape.set(l.table, uint32(id+1))
+	}
+	before, err := t.links(opened.conn, sets[setTransitLinks])
+	if err != nil {
+		return 0, err
+	}
+	after := make(elements)
+	for key, e := range before {
+		if e.Comment != t.Instance {
+			after[key] = e
+		}
+	}
+	for _, link := range links {
+		after.add(nftables.SetElement{Comment: t.Instance}, [][]byte{linkName(link)})
+	}
+	whole, err := l.whole(opened.conn, opened.raw)
+	if err != nil || !whole && len(after) == 0 {
+		return 0, err
+	}
+	if !whole {
+		before = nil
+		if err := t.create(opened.conn, sets, routed); err != nil {
+			return 0, err
+		}
+	}
+	if err := replace(opened.conn, sets[setTransitLinks], before, after); err != nil {
+		return 0, err
+	}
+	return len(after), opened.conn.Flush()
+}
+
+// create queues the table, without its links.
+func (t Transit) create(conn *nftables.Conn, sets map[string]*nftables.Set, routed func() ([]string, error)) error {
+	links, err := routed()
+	if err != nil {
+		return err
+	}
+	open := make(elements)
+	for _, link := range links {
+		open.put(nil, linkName(link))
+	}
+	t.layout().make(conn, sets)
+	return replace(conn, sets[setTransitOpen], nil, open)
+}
+
+// links reads the links of all instances.
+func (t Transit) links(conn *nftables.Conn, set *nftables.Set) (elements, error) {
+	if there, err := t.present(); !there {
+		return nil, err
+	}
+	sets, err := conn.GetSets(set.Table)
+	if err != nil || !slices.ContainsFunc(sets, func(s *nftables.Set) bool { return s.Name == set.Name }) {
+		return nil, err
+	}
+	list, err := conn.GetSetElements(set)
+	out := make(elements)
+	for _, e := range list {
+		out.add(nftables.SetElement{Comment: strings.TrimRight(e.Comment, "\x00")}, [][]byte{e.Key})
+	}
+	return out, err
+}
+
+// Delete removes the table, if there is one.
+func (t Transit) Delete() error {
+	const op = "nftables: stop limiting forwarding"
+	if there, err := t.present(); !there {
+		return errno.Wrap(op, ignoreAbsent(err))
+	}
+	opened, err := dial(Options{})
+	if err != nil {
+		return err
+	}
+	table := t.layout().table
+	opened.conn.AddTable(table) // another instance may have deleted it meanwhile
+	opened.conn.DelTable(table)
+	return errno.Wrap(op, errors.Join(opened.conn.Flush(), opened.conn.CloseLasting()))
+}
+
+// ignoreAbsent returns nil for the errors of a kernel without nftables, which holds no table.
+func ignoreAbsent(err error) error {
+	if errors.Is(err, unix.EPROTONOSUPPORT) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EAFNOSUPPORT) {
+		return nil
+	}
+	return err
+}

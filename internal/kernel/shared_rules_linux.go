@@ -1,0 +1,137 @@
+package kernel
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/iptables"
+	"github.com/docker/libnetwork/internal/kernel/nft"
+	"github.com/docker/libnetwork/internal/kernel/nftevents"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Shared rules are those outside this instance's own tables and chains: the transit tables, and the accepts in Docker's chains.
+// They follow from the intents in force and from what other programs have done, so no record describes them.
+
+// dockerRules are the accepts in Docker's iptables chains.
+type dockerRules struct {
+	mu    sync.Mutex // guards rules
+	rules iptables.DockerRules
+}
+
+// inbound returns the Inbound intents in force: one for each family of each link that we forward for.
+func (f *firewall) inbound(ctx context.Context) (out []netstate.Intent, err error) {
+	f.wanted.mu.Lock()
+	known := f.wanted.read && !f.options.Brief
+	for o := range f.wanted.intents {
+		if known && o.intent.Kind == netstate.Inbound {
+			out = append(out, o.intent)
+		}
+	}
+	f.wanted.mu.Unlock()
+	if known {
+		return out, nil
+	}
+	parts, err := f.observe(ctx)
+	for _, p := range parts {
+		out = append(out, slices.DeleteFunc(p.Intents, func(i netstate.Intent) bool { return i.Kind != netstate.Inbound })...)
+	}
+	return out, err
+}
+
+func changesInbound(c netstate.Change) bool {
+	i, ok := c.Object.(netstate.Intent)
+	return ok && i.Kind == netstate.Inbound
+}
+
+// followShared updates the shared rules after changes of the filter.
+func (f *firewall) followShared(ctx context.Context, changes netstate.Changes) error {
+	if slices.ContainsFunc(changes, changesInbound) {
+		f.syncDockerOrWarn(ctx)
+		return f.syncTransit(ctx, slices.ContainsFunc(changes, func(c netstate.Change) bool { return changesInbound(c) && c.Verb == netstate.Remove }))
+	}
+	if f.options.Brief { // no daemon watches the sysctls
+		return f.liftTransit()
+	}
+	return nil
+}
+
+// syncDocker updates the accepts in Docker's chains. On a host without these chains it starts no process.
+func (f *firewall) syncDocker(ctx context.Context) error {
+	if f.options.Backend == NoFirewall {
+		return nil
+	}
+	f.docker.mu.Lock()
+	defer f.docker.mu.Unlock()
+	f.docker.rules.Options = f.iptables("")
+	return f.docker.rules.Sync(ctx, func() (want iptables.DockerAccepts, err error) {
+		// The kernel is asked, because a new process publishes nothing until it has heard from the other hosts.
+		if err := f.inside(func() (err error) {
+			want.Services, err = nft.HasIngress(f.ingressTable())
+			return err
+		}); err != nil {
+			return want, err
+		}
+		if backend, err := f.Backend(ctx); err != nil || backend != NFTables {
+			return want, err
+		}
+		want.Inbound, err = f.inbound(ctx)
+		return want, err
+	})
+}
+
+// syncDockerOrWarn is for operations, which succeed without the accepts: Docker's rules then drop more, never less.
+func (f *firewall) syncDockerOrWarn(ctx context.Context) {
+	if err := f.syncDocker(ctx); err != nil {
+		f.h.log.Warn("cannot add accepts to Docker's firewall chains, which may drop container traffic", "error", err)
+	}
+}
+
+// pollShared is how often changes that send no event are looked for: IPv6 forwarding going from 2 to 1, and iptables-legacy.
+const pollShared = 500 * time.Millisecond
+
+// watchShared calls notify after changes that may outdate the shared rules.
+func (f *firewall) watchShared(ctx context.Context, notify func()) error {
+	concerns := func(m nftevents.Message) bool {
+		deletes := m.Kind == unix.NFT_MSG_DELTABLE || m.Kind == unix.NFT_MSG_DELRULE || m.Kind == unix.NFT_MSG_DELSETELEM
+		return deletes && m.Text(nftevents.AttributeTable) == nft.TransitTable || iptables.ConcernsDocker(m)
+	}
+	f.h.watchers.Add(1)
+	if err := f.inside(func() error { return nftevents.Watch(ctx, 0, concerns, notify, f.h.watchers.Done) }); err != nil {
+		f.h.watchers.Done()
+		return err
+	}
+	backend, err := f.Backend(ctx)
+	if err != nil && !errors.Is(err, cnm.Unsupported) {
+		return err
+	}
+	sizes := func() (out iptables.LegacySizes) {
+		if backend != IPTablesLegacy { // that back end polls the tables itself
+			_ = f.inside(func() error { out = iptables.ReadLegacySizes(); return nil }) // fails only when the host is closed
+		}
+		return out
+	}
+	seen := sizes()
+	f.h.watchers.Go(func() {
+		ticker := time.NewTicker(pollShared)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-ticker.C:
+			}
+			if now := sizes(); f.forwardingTakenOver() || now != seen {
+				seen = now
+				notify()
+			}
+		}
+	})
+	return nil
+}

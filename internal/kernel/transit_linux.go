@@ -1,0 +1,209 @@
+package kernel
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/nft"
+	"github.com/docker/libnetwork/internal/kernel/process"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// transit keeps the host from routing for others while only container networks need forwarding. The sysctl's value,
+// netstate.ForwardingForContainers, is the only record of that state: see docs/internals/decisions/0039-forwarding.md.
+type transit struct {
+	mu sync.Mutex // held while the sysctls or the tables change
+	// limited says, for IPv4 and IPv6, that the sysctl had that value when it was last read.
+	limited [2]atomic.Bool
+}
+
+func forwardingKeys() [2]string { return [2]string{netstate.Forwarding4, netstate.Forwarding6} }
+
+func (f *firewall) transitTable(key string) nft.Transit {
+	return nft.Transit{IPv6: key == netstate.Forwarding6, Instance: f.instance}
+}
+
+// enableForwarding turns on forwarding for a family, and logs a warning if it was off.
+func (f *firewall) enableForwarding(ctx context.Context, s *space, setting netstate.Sysctl) error {
+	f.transit.mu.Lock()
+	defer f.transit.mu.Unlock()
+	before, err := s.sysctls.Read(setting.Key)
+	if err != nil || before == "1" {
+		return err
+	}
+	value, err := f.forwardingValue(ctx, setting.Key)
+	if err != nil || before == value {
+		return err
+	}
+	if setting.Key == netstate.Forwarding6 {
+		if err := f.h.keepAdvertisedRoutes(ctx, s); err != nil {
+			return err
+		}
+	}
+	if value == "1" {
+		err = s.sysctls.Write(setting.Key, value)
+	} else if setting.Warning, err = f.enableLimited(ctx, s, setting); err != nil {
+		return err
+	}
+	// In a user namespace all links are for containers, so there is nothing to warn of.
+	if err != nil || process.InUserNamespace() {
+		return err
+	}
+	f.h.log.Warn(setting.Warning+f.h.forwardingAdvice(ctx), "sysctl", setting.Key, "before", before, "now", value)
+	return f.syncTransitFamily(ctx, s, setting.Key, false)
+}
+
+// forwardingValue returns the value that enables forwarding. It is 1 where the operator has turned our filtering off.
+func (f *firewall) forwardingValue(ctx context.Context, key string) (string, error) {
+	if process.InUserNamespace() {
+		return "1", nil
+	}
+	inbound, err := f.inbound(ctx)
+	if slices.ContainsFunc(inbound, func(i netstate.Intent) bool { return i.Is6() == (key == netstate.Forwarding6) }) {
+		return netstate.ForwardingForContainers, err
+	}
+	return "1", err
+}
+
+// enableLimited creates the transit table and then enables forwarding. It returns the warning to log.
+func (f *firewall) enableLimited(ctx context.Context, s *space, setting netstate.Sysctl) (warning string, err error) {
+	warning = setting.Warning
+	if _, err = f.applyTransit(ctx, s, setting.Key); err == nil {
+		warning += ", but drops transit traffic until you or another program set the sysctl to 1"
+	} else if !errors.Is(err, cnm.Unsupported) {
+		return "", err
+	}
+	return warning, f.switchForwarding(ctx, s, setting.Key, netstate.ForwardingForContainers)
+}
+
+// applyTransit writes this instance's links into a family's table, and returns how many links all instances have.
+func (f *firewall) applyTransit(ctx context.Context, s *space, key string) (total int, err error) {
+	inbound, err := f.inbound(ctx)
+	if err != nil {
+		return 0, err
+	}
+	var links []string
+	for _, i := range inbound {
+		links = append(links, i.Link)
+	}
+	err = s.namespace.Do(func() (err error) {
+		total, err = f.transitTable(key).Apply(links, func() ([]string, error) { return routedLinks(ctx, s, key) })
+		return err
+	})
+	return total, err
+}
+
+// linkForwardingKey returns the sysctl that enables forwarding for one link alone. IPv6 has had one since Linux 6.17.
+func linkForwardingKey(key, link string) string {
+	if key == netstate.Forwarding6 {
+		return "net/ipv6/conf/" + link + "/force_forwarding"
+	}
+	return "net/ipv4/conf/" + link + "/forwarding"
+}
+
+// routedLinks returns the links for which the operator has enabled forwarding one by one.
+func routedLinks(ctx context.Context, s *space, key string) (out []string, err error) {
+	links, err := s.conn.Links(ctx)
+	for _, link := range links {
+		if value, _ := s.sysctls.Read(linkForwardingKey(key, link.Name)); value == "1" { // the link may be gone, or lack the key
+			out = append(out, link.Name)
+		}
+	}
+	return out, err
+}
+
+// switchForwarding writes a family's sysctl, and restores the operator's settings that the kernel resets with it.
+func (f *firewall) switchForwarding(ctx context.Context, s *space, key, value string) error {
+	routed, err := routedLinks(ctx, s, key)
+	if err != nil {
+		return err
+	}
+	redirects, err := s.sysctls.Read(acceptRedirects)
+	if err != nil {
+		return err
+	}
+	if err := s.sysctls.Write(key, value); err != nil {
+		return err
+	}
+	var errs []error
+	if key == netstate.Forwarding4 && value == "0" {
+		errs = append(errs, s.sysctls.Write(acceptRedirects, redirects))
+	}
+	for _, link := range routed {
+		if err := s.sysctls.Write(linkForwardingKey(key, link), "1"); !errors.Is(err, cnm.NotFound) {
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// syncTransit makes the tables match the sysctls and the networks. With release, it turns forwarding off again if no
+// instance has a network left and no other program has asked for it.
+func (f *firewall) syncTransit(ctx context.Context, release bool) error {
+	return f.eachForwarding(func(s *space, key string) error { return f.syncTransitFamily(ctx, s, key, release) })
+}
+
+// liftTransit is the cheap half of syncTransit: it only removes the tables of families that another program has enabled.
+func (f *firewall) liftTransit() error {
+	return f.eachForwarding(func(s *space, key string) error {
+		if f.limits(s, key) {
+			return nil
+		}
+		return s.namespace.Do(f.transitTable(key).Delete)
+	})
+}
+
+func (f *firewall) eachForwarding(do func(s *space, key string) error) error {
+	s, err := f.h.space("")
+	if err != nil {
+		return err
+	}
+	defer s.release()
+	f.transit.mu.Lock()
+	defer f.transit.mu.Unlock()
+	return errors.Join(do(s, netstate.Forwarding4), do(s, netstate.Forwarding6))
+}
+
+// limits reports whether forwarding is enabled for containers only.
+func (f *firewall) limits(s *space, key string) bool {
+	value, _ := s.sysctls.Read(key) // a kernel without IPv6 lacks the key
+	keys := forwardingKeys()
+	f.transit.limited[slices.Index(keys[:], key)].Store(value == netstate.ForwardingForContainers)
+	return value == netstate.ForwardingForContainers
+}
+
+func (f *firewall) syncTransitFamily(ctx context.Context, s *space, key string, release bool) error {
+	if f.limits(s, key) {
+		total, err := f.applyTransit(ctx, s, key)
+		if errors.Is(err, cnm.Unsupported) {
+			return nil // the warning has said that all links forward
+		}
+		if err != nil || total > 0 || !release {
+			return err
+		}
+		if err := f.switchForwarding(ctx, s, key, "0"); err != nil {
+			return err
+		}
+	}
+	return s.namespace.Do(f.transitTable(key).Delete)
+}
+
+// forwardingTakenOver reports whether another program has written a sysctl that enabled forwarding for containers only.
+func (f *firewall) forwardingTakenOver() (taken bool) {
+	if !f.transit.limited[0].Load() && !f.transit.limited[1].Load() {
+		return false
+	}
+	s, err := f.h.space("")
+	if err != nil {
+		return false // the host is being closed
+	}
+	defer s.release()
+	for i, key := range forwardingKeys() {
+		taken = f.transit.limited[i].Load() && !f.limits(s, key) || taken
+	}
+	return taken
+}
