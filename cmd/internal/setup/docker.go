@@ -23,7 +23,7 @@ type Options struct {
 	DNS netip.Addr
 }
 
-// Docker has the daemon serve the plugin and DNS, and Docker's containers use that DNS server.
+// Docker has the daemon serve the plugin and DNS, Docker's containers use that DNS server, and Docker accept published services.
 func Docker(o Options) (*Plan, error) {
 	p := &Plan{Activate: [][]string{{"systemctl", "try-restart", "dnet.service"}, {"systemctl", "try-restart", "docker.service"}}}
 	dns := ""
@@ -54,7 +54,7 @@ func Docker(o Options) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return p, p.edit(filepath.Join(o.Root, "/etc/docker/daemon.json"), func(text string) (string, error) { return p.daemonJSON(text, dns, o.Undo) })
+	return p, p.edit(filepath.Join(o.Root, "/etc/docker/daemon.json"), func(text string) (string, error) { return p.daemonJSON(text, dns, o) })
 }
 
 func bridgeAddress() netip.Addr {
@@ -71,27 +71,15 @@ func bridgeAddress() netip.Addr {
 	return netip.Addr{}
 }
 
-func (p *Plan) daemonJSON(text, dns string, undo bool) (string, error) {
+func (p *Plan) daemonJSON(text, dns string, o Options) (string, error) {
 	var settings map[string]json.RawMessage
 	if err := json.Unmarshal([]byte(cmp.Or(strings.TrimSpace(text), "{}")), &settings); err != nil || settings == nil {
 		return "", errors.Join(errors.New("is not a JSON object"), err)
 	}
-	var servers []string
-	if raw := settings["dns"]; raw != nil {
-		if err := json.Unmarshal(raw, &servers); err != nil {
-			return "", fmt.Errorf("dns: %w", err)
-		}
-	}
-	switch {
-	case undo && slices.Equal(servers, []string{dns}):
-		delete(settings, "dns")
-	case !undo && len(servers) == 0:
-		settings["dns"] = fmt.Appendf(nil, "[%q]", dns)
-	case !undo && servers[0] != dns:
-		p.note("Docker has its own DNS servers, which are kept: give containers on dnet networks --dns %s", dns)
-		return text, nil
-	default:
-		return text, nil
+	dnsChanged, dnsErr := p.setDNS(settings, dns, o.Undo)
+	markChanged, markErr := p.setMark(settings, o)
+	if err := errors.Join(dnsErr, markErr); err != nil || !dnsChanged && !markChanged {
+		return text, err
 	}
 	if len(settings) == 0 {
 		return "", nil
@@ -102,4 +90,24 @@ func (p *Plan) daemonJSON(text, dns string, undo bool) (string, error) {
 	encoder.SetIndent("", "  ")
 	err := encoder.Encode(settings)
 	return out.String(), err
+}
+
+func (p *Plan) setDNS(settings map[string]json.RawMessage, dns string, undo bool) (changed bool, err error) {
+	var servers []string
+	if raw := settings["dns"]; raw != nil {
+		if err := json.Unmarshal(raw, &servers); err != nil {
+			return false, fmt.Errorf("dns: %w", err)
+		}
+	}
+	switch {
+	case undo && slices.Equal(servers, []string{dns}):
+		delete(settings, "dns")
+		return true, nil
+	case !undo && len(servers) == 0:
+		settings["dns"] = fmt.Appendf(nil, "[%q]", dns)
+		return true, nil
+	case !undo && servers[0] != dns:
+		p.note("Docker has its own DNS servers, which are kept: give containers on dnet networks --dns %s", dns)
+	}
+	return false, nil
 }
