@@ -19,8 +19,8 @@ func TestLinkLists(t *testing.T) {
 	for _, want := range []struct{ file, line string }{
 		{"10-dnet.conf", "match-device=" + strings.Join(manager, ",")},
 		{"10-dnet.network", "Name=" + strings.Join(networkd, " ")},
-		{"../docs/guides/firewall.md", forwarded.ForwardOnly()},
-		{"../docs/guides/firewall.md", "for link in " + strings.ReplaceAll(strings.Join(forwarded, " "), "*", "+") + "; do"},
+		{"../docs/guides/host-firewalls.md", forwarded.ForwardOnly()},
+		{"../docs/guides/host-firewalls.md", "for link in " + strings.ReplaceAll(strings.Join(forwarded, " "), "*", "+") + "; do"},
 	} {
 		if text, err := os.ReadFile(want.file); err != nil || !strings.Contains(string(text), "\n"+want.line+"\n") {
 			t.Errorf("%s lacks this line (%v):\n%s", want.file, err, want.line)

@@ -59,7 +59,7 @@ func TestFirewallAdvice(t *testing.T) {
 		run(t, m.host, "sh", "-ec", find(`fix: (iptables.*)`, out))
 		wantOpen("doctor's fix")
 	}
-	guide, err := os.ReadFile("../../docs/guides/firewall.md")
+	guide, err := os.ReadFile("../../docs/guides/host-firewalls.md")
 	if err != nil {
 		t.Fatal(err)
 	}

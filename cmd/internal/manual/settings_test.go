@@ -18,7 +18,9 @@ var (
 	// assignment matches inline code such as `disablefastpath = true`.
 	assignment = regexp.MustCompile(`^([a-z0-9]+) = `)
 	tableName  = regexp.MustCompile(`(?m)\A\[(daemon|dnet|cluster|scopes\.[a-z.]+)\]$`)
-	firstCell  = regexp.MustCompile("(?m)^\\| (`[^|]*)\\|")
+	// goOption matches an option that only Go programs can set.
+	goOption  = regexp.MustCompile(`^(Enable[A-Z]\w+|DefaultBindingIP|config\.Option\w+)`)
+	firstCell = regexp.MustCompile("(?m)^\\| (`[^|]*)\\|")
 )
 
 // keys returns the keys that the daemon reads in a table of its configuration file.
@@ -98,5 +100,19 @@ func TestExampleFileParses(t *testing.T) {
 	text := regexp.MustCompile(`(?m)^# ([a-z0-9]+ = )`).ReplaceAllString(readFile(t, "packaging/libnetwork.toml"), "$1")
 	if err := parse(t, text); err != nil {
 		t.Error(err)
+	}
+}
+
+// Operators cannot follow advice that names an option of the Go API.
+func TestGuidesNameNoGoOptions(t *testing.T) {
+	for name, page := range readPages(t) {
+		if strings.HasPrefix(name, "docs/library/") || strings.HasPrefix(name, "docs/reference/") {
+			continue
+		}
+		for _, code := range spans(page) {
+			if goOption.MatchString(code) {
+				t.Errorf("%s: %s is a Go option; name the daemon's setting", name, code)
+			}
+		}
 	}
 }
