@@ -76,8 +76,9 @@ func TestDefaultBindingIP(t *testing.T) {
 	}
 }
 
+// The value 2 enables forwarding for containers only.
 func TestDisableIPForwarding(t *testing.T) {
-	for table, want := range map[string]string{"": "1 1", "disableipforwarding = true": "0 0"} {
+	for table, want := range map[string]string{"": "2 2", "disableipforwarding = true": "0 0"} {
 		h := openConfigured(t, table)
 		if got := shell(t, h.Host, "sysctl -n net.ipv4.ip_forward net.ipv6.conf.all.forwarding"); got != want {
 			t.Errorf("with %q, forwarding is %s, want %s", table, got, want)
