@@ -238,7 +238,7 @@ func (f *firewall) Clean(ctx context.Context) error {
 			errs = append(errs, f.cleanIPTables(ctx, backend))
 		}
 	}
-	return cnm.Wrap("clean firewall", errors.Join(errs...))
+	return cnm.Wrap("clean firewall", errors.Join(append(errs, f.cleanTransit(ctx))...))
 }
 
 // cleanIPTables removes our rules. No process is started if there are none.

@@ -147,6 +147,21 @@ func (f *firewall) syncTransit(ctx context.Context, release bool) error {
 	return f.eachForwarding(func(s *space, key string) error { return f.syncTransitFamily(ctx, s, key, release) })
 }
 
+// cleanTransit finishes the work of a process that was killed while it deleted the last network. Without a table nothing is
+// known of other instances' networks, so forwarding then stays on.
+func (f *firewall) cleanTransit(ctx context.Context) error {
+	return f.eachForwarding(func(s *space, key string) error {
+		var present bool
+		if err := s.namespace.Do(func() (err error) {
+			present, err = f.transitTable(key).Present()
+			return err
+		}); err != nil {
+			return err
+		}
+		return f.syncTransitFamily(ctx, s, key, present)
+	})
+}
+
 // liftTransit is the cheap half of syncTransit: it only removes the tables of families that another program has enabled.
 func (f *firewall) liftTransit() error {
 	return f.eachForwarding(func(s *space, key string) error {

@@ -190,3 +190,18 @@ func TestDockerPolicySparesNetworks(t *testing.T) {
 		})
 	}
 }
+
+// A process that is killed while it deletes the last network leaves the sysctls and the tables behind.
+func TestRestartFinishesDisablingForwarding(t *testing.T) {
+	r := newRouter(t)
+	c := r.Open(t)
+	r.network(c, "web")
+	tables := r.sh("nft list table ip libnetwork-transit; nft list table ip6 libnetwork-transit")
+	fixture.Empty(t, c)
+	c.Stop()
+	r.sh("nft -f - <<'END'\n" + tables + "\nEND\nsysctl -qw net.ipv4.ip_forward=2 net.ipv6.conf.all.forwarding=2")
+	r.Open(t)
+	if got := r.sh("nft list tables; sysctl -n net.ipv4.ip_forward net.ipv6.conf.all.forwarding"); got != "0\n0" {
+		t.Errorf("after the restart, the tables and sysctls are %q", got)
+	}
+}

@@ -58,8 +58,10 @@ func (t Transit) layout() layout {
 	}
 }
 
-func (t Transit) present() (bool, error) {
-	return hasChain(byte(t.layout().table.Family), TransitTable, chainTransit)
+// Present reports whether the table exists.
+func (t Transit) Present() (bool, error) {
+	there, err := hasChain(byte(t.layout().table.Family), TransitTable, chainTransit)
+	return there, ignoreAbsent(err)
 }
 
 // Apply makes links the instance's links in the table, and returns how many links all instances have. A missing or damaged
@@ -121,7 +123,7 @@ func (t Transit) create(conn *nftables.Conn, sets map[string]*nftables.Set, rout
 
 // links reads the links of all instances.
 func (t Transit) links(conn *nftables.Conn, set *nftables.Set) (elements, error) {
-	if there, err := t.present(); !there {
+	if there, err := t.Present(); !there {
 		return nil, err
 	}
 	sets, err := conn.GetSets(set.Table)
@@ -139,8 +141,8 @@ func (t Transit) links(conn *nftables.Conn, set *nftables.Set) (elements, error)
 // Delete removes the table, if there is one.
 func (t Transit) Delete() error {
 	const op = "nftables: stop limiting forwarding"
-	if there, err := t.present(); !there {
-		return errno.Wrap(op, ignoreAbsent(err))
+	if there, err := t.Present(); !there {
+		return errno.Wrap(op, err)
 	}
 	opened, err := dial(Options{})
 	if err != nil {
