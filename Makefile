@@ -82,10 +82,10 @@ check: ## build, vet, and run the tests that need neither root nor other program
 	$(GO) vet ./...
 	@[ "$$(id -u)" -ne 0 ] || user="unshare --user --map-user=65534 --map-group=65534"; set -x; $(GO) test -exec "$$user" ./...
 
-test: ## install what the tests need, then run all checks and tests (as root: with the kernel)
-	@./scripts/test
+test: ## install what the tests need, then run their short form (as root; TIERS=unit,kernel,system,smoke)
+	@./scripts/test $$(echo '$(TIERS)' | tr , ' ')
 
-long: ## run the long forms, which take hours (as root; ONLY=cross,goals,scenario,full,stress,fuzz,engine,engine-suite,systemd,bare)
+long: ## run the long forms, which take hours (as root; ONLY=cross,goals,scenario,full,guest,stress,fuzz,engine,engine-suite,systemd,bare)
 	@./scripts/long $(ONLY)
 
 engine: ## the same as make long ONLY=engine

@@ -11,7 +11,7 @@ const (
 	// GuestMark is on the kernel command line of the virtual machines that test/guest starts.
 	GuestMark = "libnetwork.guest"
 	// NeedsGuest is the reason with which NeedGuest skips a test.
-	NeedsGuest = "changes the whole kernel: make test runs it in virtual machines"
+	NeedsGuest = "changes the whole kernel: make long runs it in virtual machines"
 )
 
 // NeedGuest skips a test outside a virtual machine of test/guest, which then runs it on each of its kernels.

@@ -1,4 +1,4 @@
-package main
+package vm
 
 import (
 	"context"
@@ -19,9 +19,10 @@ type guestKernel struct {
 
 // The Debian packages of the guests' kernels.
 const (
-	recentKernel = "linux-image-6.12-amd64"
-	// stableKernel is 6.1 on Debian 12. It also stands in for a package that apt does not know.
-	stableKernel = "linux-image-amd64"
+	// RecentKernel runs the tests that need a feature which this machine lacks.
+	RecentKernel = "linux-image-6.12-amd64"
+	// StableKernel is 6.1 on Debian 12. It also stands in for a package that apt does not know.
+	StableKernel = "linux-image-amd64"
 )
 
 // complete is the file in a kernel's folder that says that all of it is there; it holds the
@@ -63,7 +64,7 @@ func getKernel(ctx context.Context, pkg string) (*guestKernel, error) {
 // image is the name of a kernel's package, which a package without a version depends on.
 func image(ctx context.Context, pkg string) (string, error) {
 	var errs []error
-	for _, name := range []string{pkg, stableKernel} {
+	for _, name := range []string{pkg, StableKernel} {
 		out, err := exec.CommandContext(ctx, "apt-cache", "depends", name).CombinedOutput()
 		if found := regexp.MustCompile(`Depends: (linux-image-\S+)`).FindSubmatch(out); err == nil && found != nil {
 			return string(found[1]), nil

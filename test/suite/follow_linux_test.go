@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -11,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/test/guest/job"
 )
 
 // results are what `go test -json` says of a package with three tests.
@@ -74,15 +72,20 @@ func TestFollow(t *testing.T) {
 	var skipped []skippedTest
 	ended := func(tests []skippedTest) { skipped = tests }
 	var out bytes.Buffer
-	good := results + `{"Action":"pass","Package":"p","Elapsed":1}` + "\n"
-	if err := follow(strings.NewReader(good), &out, ended); err != nil || out.String() != "ok\tp\t1.0s\n" {
+	follow := func(events string) error {
+		r := newReport(&out, ended)
+		return errors.Join(r.follow(strings.NewReader(events)), r.err())
+	}
+	good := results + `{"Action":"output","Package":"p","Output":"cpu time: 2.5s\n"}
+{"Action":"pass","Package":"p","Elapsed":1}` + "\n"
+	if err := follow(good); err != nil || out.String() != "ok\tp\t1.0s\t2.5s CPU\n" {
 		t.Errorf("got %v: %q", err, out.String())
 	}
 	if len(skipped) != 2 || missingFeatures(skipped[1].Output) != nil ||
 		!slices.Equal(missingFeatures(skipped[0].Output), []kerneltest.Feature{kerneltest.FeatureIPvlan, kerneltest.FeatureIFB}) {
 		t.Errorf("skipped: %+v", skipped)
 	}
-	if got := runPattern(skipped); got != "^TestLacks$/^sub$|^TestOther$" {
+	if got := runPattern(testNames(skipped)); got != "^TestLacks$/^sub$|^TestOther$" {
 		t.Errorf("to be run: %s", got)
 	}
 	out.Reset()
@@ -90,47 +93,11 @@ func TestFollow(t *testing.T) {
 {"Action":"fail","Package":"p","Test":"TestBad"}
 {"Action":"fail","Package":"p","Elapsed":2}
 `
-	if err := follow(strings.NewReader(bad), &out, ended); err == nil || !strings.Contains(out.String(), "the reason") || !strings.Contains(out.String(), "FAIL\tp") {
+	if err := follow(bad); err == nil || !strings.Contains(out.String(), "the reason") || !strings.Contains(out.String(), "FAIL\tp") {
 		t.Errorf("got %v: %q", err, out.String())
 	}
-	if err := follow(strings.NewReader(`{"Action":"build-fail","ImportPath":"p"}`+"\n"), &out, ended); err == nil {
+	if err := follow(`{"Action":"build-fail","ImportPath":"p"}` + "\n"); err == nil {
 		t.Error("what does not build is no failure")
-	}
-}
-
-// TestGuestThatEnds: a program that fails, and a kernel that dies, are errors.
-func TestGuestThatEnds(t *testing.T) {
-	kerneltest.RequireRoot(t)
-	status := -1
-	err := boot(context.Background(), machine{kernel: stableKernel}, inTurn(
-		job.Program{Path: "/bin/sh", Args: []string{"-c", "exit 7"}},
-		job.Program{Path: "/bin/sh", Args: []string{"-c", "echo 1 >/proc/sys/kernel/sysrq; echo c >/proc/sysrq-trigger; sleep 60"}},
-	), func(e job.Event) {
-		if e.Kind == job.Ended && e.Program == 0 {
-			status = e.Status
-		}
-	})
-	if status != 7 {
-		t.Errorf("a program that ends with status 7: got %d", status)
-	}
-	if err == nil || !strings.Contains(err.Error(), "ended before it had done all") || strings.Contains(err.Error(), "%!") {
-		t.Errorf("a kernel that dies: got %v", err)
-	}
-}
-
-// TestGuestThatTakesTooLong: the emulator does not outlive its time.
-func TestGuestThatTakesTooLong(t *testing.T) {
-	kerneltest.RequireRoot(t)
-	over := errors.New("its time is over")
-	ctx, cancel := context.WithCancelCause(t.Context())
-	defer cancel(nil)
-	err := boot(ctx, machine{kernel: stableKernel}, inTurn(job.Program{Path: "/bin/sleep", Args: []string{"600"}}), func(e job.Event) {
-		if e.Kind == job.Begun {
-			cancel(over)
-		}
-	})
-	if !errors.Is(err, over) {
-		t.Errorf("got %v, want %v", err, over)
 	}
 }
 

@@ -1,4 +1,4 @@
-package main
+package vm
 
 import (
 	"bytes"
@@ -28,29 +28,29 @@ func wanted() []string {
 	}
 }
 
-// machine selects a guest.
-type machine struct {
-	// kernel is a Debian package.
-	kernel string
-	// icount advances the clock of a busy guest by 1 ns for each instruction. Its programs then see a CPU that is fast
+// Machine selects a guest.
+type Machine struct {
+	// Kernel is a Debian package.
+	Kernel string
+	// Icount advances the clock of a busy guest by 1 ns for each instruction. Its programs then see a CPU that is fast
 	// enough for their timeouts, however slow the emulator is.
-	icount bool
+	Icount bool
 }
 
 // limit is how long a guest may take to start, and for each program.
-func (m machine) limit() time.Duration {
-	if m.icount {
+func (m Machine) limit() time.Duration {
+	if m.Icount {
 		return 2 * time.Hour
 	}
 	return 40 * time.Minute
 }
 
-// boot runs the programs that next returns in a guest, until one has no path, and reports what happens. A
+// Boot runs the programs that next returns in a guest, until one has no path, and reports what happens. A
 // guest that ends before it has done all is an error, with what its console said last.
-func boot(ctx context.Context, m machine, next func() job.Program, report func(job.Event)) error {
+func Boot(ctx context.Context, m Machine, next func() job.Program, report func(job.Event)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	kernel, err := getKernel(ctx, m.kernel)
+	kernel, err := getKernel(ctx, m.Kernel)
 	if err != nil {
 		return err
 	}
@@ -131,8 +131,8 @@ func startWithPriority(cmd *exec.Cmd) error {
 	return nil
 }
 
-// inTurn returns the programs one by one, for boot.
-func inTurn(programs ...job.Program) func() job.Program {
+// InTurn returns the programs one by one, for Boot.
+func InTurn(programs ...job.Program) func() job.Program {
 	return func() (p job.Program) {
 		if len(programs) > 0 {
 			p, programs = programs[0], programs[1:]
@@ -151,7 +151,7 @@ func openFifo(path string) (*os.File, error) {
 
 // arguments are those of the emulator. With several threads it is not safe to patch code
 // while it runs, as kernels do. On a newer processor the guest would copy memory with instructions that are slow to emulate.
-func (m machine) arguments(k *guestKernel, initrd, console, events string) []string {
+func (m Machine) arguments(k *guestKernel, initrd, console, events string) []string {
 	all := []string{
 		"-M", "q35", "-accel", "tcg,thread=single,tb-size=512", "-cpu", "qemu64,+rdrand", "-smp", "1", "-m", "2048",
 		"-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
@@ -163,7 +163,7 @@ func (m machine) arguments(k *guestKernel, initrd, console, events string) []str
 		"-fsdev", "local,id=root,path=/,security_model=none,readonly=on,multidevs=remap",
 		"-device", "virtio-9p-pci,fsdev=root,mount_tag=" + job.Root,
 	}
-	if m.icount { // Idle time is not skipped (sleep=off): timeouts would expire while the guest waits for this machine's files.
+	if m.Icount { // Idle time is not skipped (sleep=off): timeouts would expire while the guest waits for this machine's files.
 		all = append(all, "-icount", "shift=0")
 	}
 	return all

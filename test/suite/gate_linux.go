@@ -65,5 +65,5 @@ func excused(t skippedTest) (reason string, err error) {
 			return p.reason, nil
 		}
 	}
-	return "", fmt.Errorf("%s %s: skipped without an excuse in test/guest/gate_linux.go:\n%s", t.Package, t.Test, t.Output)
+	return "", fmt.Errorf("%s %s: skipped without an excuse in test/suite/gate_linux.go:\n%s", t.Package, t.Test, t.Output)
 }

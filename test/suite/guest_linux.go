@@ -7,11 +7,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/docker/libnetwork/test/binaries"
 	"github.com/docker/libnetwork/test/guest/job"
+	"github.com/docker/libnetwork/test/guest/vm"
 )
 
 // enginePackage runs Docker Engines, which take minutes in a guest.
@@ -22,7 +22,7 @@ const mostPackages = 4096
 
 // queue runs tests in one guest, beside the tests on this machine. The guest starts with the first of them.
 type queue struct {
-	machine
+	vm.Machine
 	packages chan []skippedTest
 	result   chan error
 }
@@ -70,7 +70,7 @@ func (q *queue) run(ctx context.Context) error {
 		}
 		return job.Program{}
 	}
-	err = boot(ctx, q.machine, next, func(e job.Event) {
+	err = vm.Boot(ctx, q.Machine, next, func(e job.Event) {
 		switch e.Kind {
 		case job.Begun:
 			begun = e.Seconds
@@ -82,7 +82,7 @@ func (q *queue) run(ctx context.Context) error {
 				result, errs = output.String()+"FAIL", append(errs, wrong)
 			}
 			output.Reset()
-			fmt.Printf("%s\t%s\t%.1fs\tin the guest (%s): %s\n", result, tests[0].Package, e.Seconds-begun, q.kernel, strings.Join(topLevel(tests), " "))
+			fmt.Printf("%s\t%s\t%.1fs\tin the guest (%s): %s\n", result, tests[0].Package, e.Seconds-begun, q.Kernel, strings.Join(topLevel(tests), " "))
 		}
 	})
 	fmt.Print(output.String()) // of tests that the end of the guest cut off
@@ -100,7 +100,7 @@ func buildTests(ctx context.Context, parent string, tests []skippedTest) (p job.
 	if err != nil {
 		return p, err
 	}
-	p.Path, p.Args = filepath.Join(folder, "test"), []string{"-test.v", "-test.run", runPattern(tests)}
+	p.Path, p.Args = filepath.Join(folder, "test"), []string{"-test.v", "-test.run", runPattern(testNames(tests))}
 	cmd := exec.CommandContext(ctx, "go", "test", "-C", p.Folder, "-c", "-vet=off", "-ldflags=-s -w", "-o", p.Path)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -115,11 +115,9 @@ func buildTests(ctx context.Context, parent string, tests []skippedTest) (p job.
 	return p, binaries.Options{RealIntervals: true}.Build(folder, starts[pkg]...)
 }
 
-// runPattern selects the tests for -test.run, without the siblings of subtests: those have run on this machine.
-func runPattern(tests []skippedTest) string {
-	var each []string
+func testNames(tests []skippedTest) (names []string) {
 	for _, t := range tests {
-		each = append(each, "^"+strings.ReplaceAll(regexp.QuoteMeta(t.Test), "/", "$/^")+"$")
+		names = append(names, t.Test)
 	}
-	return strings.Join(each, "|")
+	return names
 }

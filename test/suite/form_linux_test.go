@@ -1,0 +1,146 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// scratchTree writes files into a new directory, and reads its tests.
+func scratchTree(t *testing.T, files map[string]string) (string, testTree) {
+	t.Helper()
+	root := t.TempDir()
+	for name, text := range files {
+		path := filepath.Join(root, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	tree, err := readTree(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return root, tree
+}
+
+func testFile(constraint string, tests ...string) string {
+	text := constraint + "\n\npackage p\n\nimport \"testing\"\n"
+	for _, name := range tests {
+		text += "\nfunc " + name + "(t *testing.T) {}\n"
+	}
+	return text
+}
+
+// TestMain lets the test binary stand in for this program as the wrapper of `go test -exec`.
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == "exec" {
+		main()
+	}
+	os.Exit(m.Run())
+}
+
+func TestPlanCoversTheTree(t *testing.T) {
+	tree, err := readTree("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := checkPlan(tree); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestTestInNoFormIsAnError(t *testing.T) {
+	_, tree := scratchTree(t, map[string]string{
+		"a/a_test.go":        testFile("", "TestRuns", "TestNotSelected"),
+		"a/tagged_test.go":   testFile("//go:build special", "TestTagged"),
+		"a/race_test.go":     testFile("//go:build race", "TestRace"),
+		"a/norace_test.go":   testFile("//go:build !race", "TestNoRace"),
+		"nested/go.mod":      "module nested\n",
+		"nested/b/b_test.go": testFile("", "TestNested"),
+	})
+	if got := tree["nested/b"].module; got != "nested" {
+		t.Errorf("the module of nested/b is %q", got)
+	}
+	err := checkCovered(tree, form{tiers: []tier{{race: true, packages: []selection{{dir: "a", skip: []string{"TestNotSelected"}}}}}})
+	if err == nil {
+		t.Fatal("no error")
+	}
+	var got []string
+	for line := range strings.Lines(err.Error()) {
+		name, _, _ := strings.Cut(line, ":")
+		got = append(got, name)
+	}
+	if want := []string{"a TestNoRace", "a TestNotSelected", "a TestTagged", "nested/b TestNested"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	for _, s := range []selection{{dir: "moved"}, {dir: "a", only: []string{"TestRenamed"}}, {dir: "a", skip: []string{"TestRenamed/sub"}}} {
+		if s.check(tree) == nil {
+			t.Errorf("%+v names what does not exist, and passes", s)
+		}
+	}
+}
+
+// TestTierRunsItsSelection runs the go command on a small module. Two packages have tests of the same names.
+func TestTierRunsItsSelection(t *testing.T) {
+	root, tree := scratchTree(t, map[string]string{
+		"go.mod":      "module github.com/docker/libnetwork\n",
+		"a/a_test.go": testFile("", "TestOne", "TestTwo"),
+		"b/b_test.go": testFile("", "TestOne", "TestTwo"),
+		"c/c_test.go": testFile("", "TestNeverRuns") + "\nfunc TestMain(m *testing.M) {}\n",
+	})
+	t.Chdir(root)
+	var out bytes.Buffer
+	r := newReport(&out, func([]skippedTest) {})
+	all := tier{name: "all", jobs: 1, budget: time.Nanosecond, packages: []selection{
+		{dir: "a", only: []string{"TestOne"}}, {dir: "b", skip: []string{"TestOne"}}, {dir: "c"},
+	}}
+	total, err := all.run(t.Context(), tree, r)
+	if err != nil {
+		t.Fatalf("%v\n%s", err, &out)
+	}
+	if len(r.results) != 2 || r.results[testID{"a", "TestOne"}] != "pass" || r.results[testID{"b", "TestTwo"}] != "pass" {
+		t.Errorf("results: %v", r.results)
+	}
+	if err := r.missing(all.expected(tree)); err == nil || err.Error() != "1 tests did not run: c TestNeverRuns" {
+		t.Errorf("a package that runs none of its tests: got %v", err)
+	}
+	if r.cpu["a"] <= 0 || total < r.cpu["a"] || strings.Count(out.String(), "s CPU\n") != 3 {
+		t.Errorf("CPU times %v of %v:\n%s", r.cpu, total, &out)
+	}
+	if got := all.cost(time.Second, total, r.cpu); !strings.Contains(got, "WARNING: tier all is over its budget") {
+		t.Errorf("over the budget: %s", got)
+	}
+	all.budget = time.Hour
+	if got := all.cost(time.Second, total, r.cpu); strings.Contains(got, "WARNING") {
+		t.Errorf("within the budget: %s", got)
+	}
+}
+
+func TestWhichRunUsesTheGuest(t *testing.T) {
+	const lacks = `x_test.go:7: needs kernel feature "ipvlan" (CONFIG_IPVLAN, module ipvlan)`
+	quick, slow := skippedTest{"test/macvlan", "TestIPvlan", lacks}, skippedTest{"test/crash", "TestKilledOnIPvlan/sub", lacks}
+	for _, test := range []struct {
+		use     guestUse
+		skipped skippedTest
+		leftTo  string
+	}{
+		{noGuest, quick, "ONLY=full"}, {noGuest, slow, "ONLY=guest"},
+		{quickGuests, quick, ""}, {quickGuests, slow, "ONLY=guest"},
+		{allGuests, quick, ""}, {allGuests, slow, ""},
+	} {
+		reason, err := test.use.leavesOut(test.skipped)
+		if err != nil || (reason == "") != (test.leftTo == "") || !strings.Contains(reason, test.leftTo) {
+			t.Errorf("%d, %s: got %q, %v; want %q", test.use, test.skipped.Test, reason, err, test.leftTo)
+		}
+	}
+	if _, err := noGuest.leavesOut(skippedTest{"test/crash", "TestKilledOnIPvlan", "not today"}); err == nil {
+		t.Error("a skip without an excuse passes")
+	}
+}

@@ -1,0 +1,56 @@
+// Command suite runs the project's tests in tiers, reports their CPU time, and fails if a test did not run.
+// The scripts behind `make test` and `make long` start it at the top of the tree.
+//
+//	suite short [TIER...]          the tests of make test
+//	suite full [TIER...]           every test, with the race detector and the guest
+//	suite guest                    the tests that take minutes in the guest
+//	go test -json | suite check    show results, and run skipped tests in the guest
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+)
+
+func main() {
+	if len(os.Args) > 1 && os.Args[1] == "exec" {
+		os.Exit(execTest(os.Args[2:]))
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := command(ctx, os.Args[1:])
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "suite:", err)
+		os.Exit(1)
+	}
+}
+
+func command(ctx context.Context, arguments []string) error {
+	if len(arguments) == 0 {
+		return errors.New("want short, full, guest or check")
+	}
+	if arguments[0] == "check" {
+		skips := newSkips(ctx, allGuests)
+		r := newReport(os.Stdout, skips.add)
+		return errors.Join(r.follow(os.Stdin), r.err(), skips.finish(os.Stdout))
+	}
+	tree, err := readTree(".")
+	if err != nil {
+		return err
+	}
+	if err := checkPlan(tree); err != nil {
+		return err
+	}
+	f, err := formNamed(arguments[0], tree)
+	if err != nil {
+		return err
+	}
+	if err := f.keepTiers(arguments[1:]); err != nil {
+		return err
+	}
+	return f.run(ctx, tree, os.Stdout)
+}

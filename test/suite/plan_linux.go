@@ -1,0 +1,118 @@
+package main
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+// systemTests are the tests with real daemons and runtimes that `make test` runs, slowest package first.
+// The other tests of these packages run in the full form.
+func systemTests() []selection {
+	return []selection{
+		{dir: "test/scenario"},
+		{dir: "test/dnet", only: []string{"TestReadme", "TestReadmeCluster", "TestGettingStarted", "TestClusterInTwoCommands", "TestWorker"}},
+		{dir: "test/engine", only: []string{"TestDockerOnClusterNetworks"}},
+		{dir: "test/cni", only: []string{"TestPodman5", "TestDaemon", "TestPackets", "TestNetavark"}},
+		{dir: "test/hook", only: []string{"TestContainerGetsItsNetworks"}},
+		{dir: "test/compat"},
+	}
+}
+
+// smokeTests run in `make test` against a daemon with the race detector.
+func smokeTests() []selection {
+	return []selection{{dir: "test/dnet", only: []string{"TestTrafficGoesOn", "TestService", "TestNetworkOfTwoHosts"}}}
+}
+
+// kernelTests are the packages of the kernel tier that do not run as a whole, or that start first because they are slow.
+// The tier also has every other package with a TestMain.
+func kernelTests() []selection {
+	return []selection{
+		{dir: "internal/discovery", skip: []string{"TestZooKeeper", "TestConsul"}},
+	}
+}
+
+// sourceTests read the tree or run the go command. Go's test cache cannot see what they depend on,
+// and the race detector makes them ten times slower.
+func sourceTests() []selection {
+	return whole("internal/programs", "internal/importrules", "internal/oldapi", "cmd/dnet-cni", "cmd/readme_test", "test/suite")
+}
+
+// fullOnly are the packages that `make test` leaves out.
+func fullOnly() []string {
+	return []string{"internal/datastore/consul", "internal/datastore/zookeeper", "packaging", "test/bench", "test/guest/vm", "test/systemd"}
+}
+
+// inOtherParts are the packages that the full form leaves to another part of `make long`.
+func inOtherParts() []string {
+	return []string{"test/gossip"} // the part "engine"
+}
+
+// slowInGuest are the tests that take minutes each in the guest.
+func slowInGuest() []selection {
+	return []selection{
+		{dir: "test/dnet", only: []string{"TestSiteMatrixByKernel"}},
+		{dir: "test/crash", only: []string{
+			"TestParentFailuresOnLinux", "TestIPvlanFailures", "TestVLANFailures", "TestKilledOnMacvlan", "TestKilledOnIPvlan", "TestKilledOnVLAN",
+		}},
+		{dir: enginePackage, only: []string{"TestSwarmMesh", "TestWorkerAsMember"}},
+	}
+}
+
+func isSlowInGuest(t skippedTest) bool {
+	return slices.ContainsFunc(slowInGuest(), func(s selection) bool { return s.dir == t.Package && s.includes(topLevelName(t.Test)) })
+}
+
+// listedInPlan returns all that this file names.
+func listedInPlan() []selection {
+	return slices.Concat(systemTests(), smokeTests(), kernelTests(), sourceTests(), slowInGuest(), whole(fullOnly()...), whole(inOtherParts()...))
+}
+
+// shortForm is `make test`. A package that this file does not name runs as a whole: in the kernel tier if it has
+// a TestMain, otherwise in the unit tier.
+func shortForm(tree testTree) form {
+	var unit, kernel []selection
+	for _, s := range unlisted(tree, slices.Concat(systemTests(), kernelTests(), sourceTests(), whole(fullOnly()...))) {
+		if tree[s.dir].hasMain {
+			kernel = append(kernel, s)
+		} else {
+			unit = append(unit, s)
+		}
+	}
+	return form{guest: noGuest, tiers: []tier{
+		{name: "unit", race: true, cached: true, jobs: 3, budget: 150 * time.Second, packages: unit},
+		{name: "kernel", jobs: 4, budget: 250 * time.Second, packages: slices.Concat(kernelTests(), sourceTests(), kernel)},
+		{name: "system", jobs: 3, budget: 150 * time.Second, packages: systemTests()},
+		{name: "smoke", raceDaemon: true, jobs: 1, budget: 30 * time.Second, packages: smokeTests()},
+	}}
+}
+
+// fullForm is `make long ONLY=full`.
+func fullForm(tree testTree) form {
+	// The slowest packages start first, then those that have tests for the guest, which runs beside the rest.
+	first := whole("test/dnet", "test/overlay", "engine", "test/macvlan", "test/bridge", "test/cni", "test/engine", "test/scenario", "test/crash")
+	return form{guest: quickGuests, tiers: []tier{
+		{name: "source", jobs: 2, packages: sourceTests()},
+		{name: "race", race: true, jobs: 4, budget: time.Hour, packages: append(first, unlisted(tree, append(sourceTests(), first...))...)},
+	}}
+}
+
+// guestForm is `make long ONLY=guest`.
+func guestForm() form {
+	return form{guest: allGuests, tiers: []tier{{name: "guest", jobs: 1, packages: slowInGuest()}}}
+}
+
+// whole selects all tests of the packages.
+func whole(dirs ...string) (out []selection) {
+	for _, dir := range dirs {
+		out = append(out, selection{dir: dir})
+	}
+	return out
+}
+
+// unlisted selects the packages of the tree that are neither listed nor left to another part of `make long`.
+func unlisted(tree testTree, listed []selection) []selection {
+	return whole(slices.DeleteFunc(slices.Sorted(maps.Keys(tree)), func(dir string) bool {
+		return slices.Contains(inOtherParts(), dir) || slices.ContainsFunc(listed, func(s selection) bool { return s.dir == dir })
+	})...)
+}

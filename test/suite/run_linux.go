@@ -1,0 +1,142 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/test/binaries"
+)
+
+// run runs the tiers, also after one has failed.
+func (f form) run(ctx context.Context, tree testTree, out io.Writer) error {
+	skips := newSkips(ctx, f.guest)
+	r := newReport(out, skips.add)
+	var (
+		errs  []error
+		costs []string
+	)
+	for _, t := range f.tiers {
+		r.printf("-- %s\n", t.name)
+		clear(r.cpu)
+		start := time.Now()
+		total, err := t.run(ctx, tree, r)
+		if ctx.Err() != nil {
+			return errors.Join(ctx.Err(), skips.finish(io.Discard))
+		}
+		errs = append(errs, err, r.missing(t.expected(tree)))
+		costs = append(costs, t.cost(time.Since(start), total, r.cpu))
+	}
+	errs = append(errs, r.err(), skips.finish(out))
+	if rest := len(fullForm(tree).expected(tree)) - len(f.expected(tree)); rest > 0 {
+		r.printf("LEFT OUT: %d more tests (make long ONLY=full)\n", rest)
+	}
+	r.printf("%s%s\n", strings.Join(costs, ""), r.summary())
+	return errors.Join(errs...)
+}
+
+// missing returns an error for the tests that have no result.
+func (r *report) missing(expected []testID) error {
+	var names []string
+	for _, id := range expected {
+		if r.results[id] == "" {
+			names = append(names, id.Package+" "+id.Test)
+		}
+	}
+	if len(names) > 0 {
+		return fmt.Errorf("%d tests did not run: %s", len(names), strings.Join(names, ", "))
+	}
+	return nil
+}
+
+// cost describes the time that a tier took, with a warning if its tests exceeded the budget.
+// The warning does not fail the run, because CPU time depends on the machine.
+func (t tier) cost(elapsed, total time.Duration, byPackage map[string]time.Duration) string {
+	var tests time.Duration
+	for _, spent := range byPackage {
+		tests += spent
+	}
+	text := fmt.Sprintf("%6.0f s  %s: %.0f CPU s in tests, %.0f in compiling and linking\n", elapsed.Seconds(), t.name, tests.Seconds(), max(0, total-tests).Seconds())
+	if t.budget == 0 || tests <= t.budget {
+		return text
+	}
+	dirs := slices.SortedFunc(maps.Keys(byPackage), func(a, b string) int { return int(byPackage[b] - byPackage[a]) })
+	return text + fmt.Sprintf("WARNING: tier %s is over its budget of %.0f CPU s (test/suite/plan_linux.go); most expensive: %s\n",
+		t.name, t.budget.Seconds(), strings.Join(dirs[:min(3, len(dirs))], ", "))
+}
+
+// run runs `go test` once for each module, and returns the CPU time of all its processes.
+func (t tier) run(ctx context.Context, tree testTree, r *report) (total time.Duration, err error) {
+	byModule := make(map[string][]selection)
+	for _, s := range t.packages {
+		byModule[tree[s.dir].module] = append(byModule[tree[s.dir].module], s)
+	}
+	var errs []error
+	for _, module := range slices.Sorted(maps.Keys(byModule)) {
+		cmd, err := t.command(ctx, module, byModule[module])
+		if err != nil {
+			return 0, err
+		}
+		events, err := cmd.StdoutPipe()
+		if err != nil {
+			return 0, err
+		}
+		if err := cmd.Start(); err != nil {
+			return 0, err
+		}
+		if err := errors.Join(r.follow(events), events.Close(), cmd.Wait()); err != nil {
+			errs = append(errs, fmt.Errorf("tier %s: go test: %w", t.name, err))
+		}
+		total += cpuTime(cmd.ProcessState)
+	}
+	return total, errors.Join(errs...)
+}
+
+// command returns the `go test` for packages of one module. It starts each test binary through execTest.
+func (t tier) command(ctx context.Context, module string, packages []selection) (*exec.Cmd, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	root, err := os.Getwd()
+	if err != nil {
+		return nil, err
+	}
+	wrapper := []string{"'" + self + "'", "exec"}
+	var dirs []string
+	for _, s := range packages {
+		for _, flag := range s.flags() {
+			wrapper = append(wrapper, s.dir+":"+flag)
+		}
+		dirs = append(dirs, filepath.Join(root, s.dir))
+	}
+	// `make lint` includes vet.
+	arguments := []string{
+		"test", "-C", module, "-json", "-vet=off", "-timeout=1h", "-p", strconv.Itoa(t.jobs * max(1, runtime.NumCPU()/2)),
+		"-exec", strings.Join(append(wrapper, "--"), " "),
+	}
+	env := append(os.Environ(), rootVariable+"="+root, "CGO_ENABLED=0")
+	if t.race {
+		arguments, env = append(arguments, "-race"), append(env, "CGO_ENABLED=1")
+	}
+	if t.raceDaemon {
+		env = append(env, binaries.Variable+"="+os.Getenv("LIBNETWORK_RACE_PROGRAMS"))
+	}
+	if !t.cached {
+		arguments = append(arguments, "-count=1")
+	}
+	cmd := exec.CommandContext(ctx, "go", append(arguments, dirs...)...)
+	cmd.Env, cmd.Stderr = env, os.Stderr
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	return cmd, nil
+}

@@ -1,0 +1,93 @@
+package main
+
+import (
+	"go/build"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// testPackage is a directory with test files.
+type testPackage struct {
+	// module is the directory of its go.mod.
+	module string
+	// hasMain says that it has a TestMain, as every package that uses the kernel does.
+	hasMain bool
+	// tests are the tests and fuzz targets of a build without the race detector, and raceTests those of a build with it.
+	tests, raceTests []string
+	// unbuilt are the tests that build constraints exclude from both.
+	unbuilt []string
+}
+
+// testTree holds the test packages of all modules, by directory.
+type testTree map[string]*testPackage
+
+// readTree finds the tests in the source, so that it also sees those that no `go test` of the suite builds.
+func readTree(root string) (testTree, error) {
+	tree := make(testTree)
+	declaration := regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w*)\(\w+ \*testing\.[TFM]\)`)
+	err := fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && name != "." && (name == "bin" || entry.Name() == "testdata" || strings.HasPrefix(entry.Name(), ".")):
+			return fs.SkipDir
+		case !strings.HasSuffix(name, "_test.go"):
+			return nil
+		}
+		text, err := os.ReadFile(filepath.Join(root, name))
+		if err != nil {
+			return err
+		}
+		var names []string
+		for _, match := range declaration.FindAllSubmatch(text, -1) {
+			names = append(names, string(match[1]))
+		}
+		dir := path.Dir(name)
+		if tree[dir] == nil {
+			tree[dir] = &testPackage{module: moduleOf(root, dir)}
+		}
+		return tree[dir].add(filepath.Join(root, name), names)
+	})
+	return tree, err
+}
+
+// add records the test functions of one file.
+func (p *testPackage) add(file string, names []string) error {
+	if i := slices.Index(names, "TestMain"); i >= 0 {
+		p.hasMain, names = true, slices.Delete(names, i, i+1)
+	}
+	withRace := build.Default
+	withRace.BuildTags = []string{"race"}
+	plain, err := build.Default.MatchFile(filepath.Split(file))
+	if err != nil {
+		return err
+	}
+	race, err := withRace.MatchFile(filepath.Split(file))
+	if err != nil {
+		return err
+	}
+	if plain {
+		p.tests = append(p.tests, names...)
+	}
+	if race {
+		p.raceTests = append(p.raceTests, names...)
+	}
+	if !plain && !race {
+		p.unbuilt = append(p.unbuilt, names...)
+	}
+	return nil
+}
+
+func moduleOf(root, dir string) string {
+	for ; dir != "."; dir = path.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(root, dir, "go.mod")); err == nil {
+			break
+		}
+	}
+	return dir
+}
