@@ -28,6 +28,13 @@ func smokeTests() []selection {
 // The tier also has every other package with a TestMain.
 func kernelTests() []selection {
 	return []selection{
+		{dir: "test/bridge"},
+		{dir: "test/overlay"},
+		{dir: "test/crash"},
+		{dir: "test/dns"},
+		{dir: "internal/kernel/firewalld", skip: []string{"TestTrafficThroughTheRealOne", "TestDormantUntilItStarts", "TestOperator"}},
+		{dir: "internal/oldapi", skip: []string{"TestProgramBuildsWithOneMoreLine"}},
+		{dir: "cmd/readme_test", skip: []string{"TestNewModule"}},
 		{dir: "internal/discovery", skip: []string{"TestZooKeeper", "TestConsul"}},
 	}
 }
@@ -35,7 +42,7 @@ func kernelTests() []selection {
 // sourceTests read the tree or run the go command. Go's test cache cannot see what they depend on,
 // and the race detector makes them ten times slower.
 func sourceTests() []selection {
-	return whole("internal/programs", "internal/importrules", "internal/oldapi", "cmd/dnet-cni", "cmd/readme_test", "test/suite")
+	return whole("internal/programs", "internal/importrules", "cmd/dnet-cni", "test/docs", "test/suite")
 }
 
 // fullOnly are the packages that `make test` leaves out.
@@ -53,7 +60,7 @@ func slowInGuest() []selection {
 	return []selection{
 		{dir: "test/dnet", only: []string{"TestSiteMatrixByKernel"}},
 		{dir: "test/crash", only: []string{
-			"TestParentFailuresOnLinux", "TestIPvlanFailures", "TestVLANFailures", "TestKilledOnMacvlan", "TestKilledOnIPvlan", "TestKilledOnVLAN",
+			"TestIPvlanFailures", "TestVLANFailures", "TestKilledOnIPvlan", "TestKilledOnVLAN",
 		}},
 		{dir: enginePackage, only: []string{"TestSwarmMesh", "TestWorkerAsMember"}},
 	}
@@ -89,11 +96,12 @@ func shortForm(tree testTree) form {
 
 // fullForm is `make long ONLY=full`.
 func fullForm(tree testTree) form {
+	source := append(sourceTests(), whole("internal/oldapi", "cmd/readme_test", "packaging")...)
 	// The slowest packages start first, then those that have tests for the guest, which runs beside the rest.
 	first := whole("test/dnet", "test/overlay", "engine", "test/macvlan", "test/bridge", "test/cni", "test/engine", "test/scenario", "test/crash")
 	return form{guest: quickGuests, tiers: []tier{
-		{name: "source", jobs: 2, packages: sourceTests()},
-		{name: "race", race: true, jobs: 4, budget: time.Hour, packages: append(first, unlisted(tree, append(sourceTests(), first...))...)},
+		{name: "source", jobs: 2, packages: source},
+		{name: "race", race: true, jobs: 4, budget: time.Hour, packages: append(first, unlisted(tree, append(source, first...))...)},
 	}}
 }
 

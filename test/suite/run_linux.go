@@ -38,7 +38,7 @@ func (f form) run(ctx context.Context, tree testTree, out io.Writer) error {
 		costs = append(costs, t.cost(time.Since(start), total, r.cpu))
 	}
 	errs = append(errs, r.err(), skips.finish(out))
-	if rest := len(fullForm(tree).expected(tree)) - len(f.expected(tree)); rest > 0 {
+	if rest := len(fullForm(tree).expected(tree)) - len(f.expected(tree)); rest > 0 && f.guest == noGuest {
 		r.printf("LEFT OUT: %d more tests (make long ONLY=full)\n", rest)
 	}
 	r.printf("%s%s\n", strings.Join(costs, ""), r.summary())
