@@ -188,6 +188,9 @@ func wantRecordingsToEnd(t *testing.T, m *machine) {
 	m.awaitTracing(false)
 
 	f, other := m.followFlows(), m.dnet("sandbox", "key", "other")
+	// A follower survives the loss of the daemon only after its first report.
+	m.reaches("web", m.address("shop", "other"), true)
+	f.prints("web -> other:80  allowed\n")
 	m.stop(syscall.SIGKILL)
 	if m.tracing() {
 		t.Error("the recording outlives its daemon")
