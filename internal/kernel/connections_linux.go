@@ -213,14 +213,19 @@ func (c *connections) local(ctx context.Context) (func(netip.Addr) bool, error) 
 	return func(a netip.Addr) bool { return a.IsLoopback() || own[a] }, err
 }
 
-// waitForForgetting waits, if connections may lead to one of the addresses that the changes add,
-// until they are forgotten.
+// waitForForgetting waits for pending conntrack deletions if the changes add an address that they concern, or publish a port at
+// one. Stale entries would lead to the address's new owner, and a late deletion would cut the port's new connections.
 func (c *connections) waitForForgetting(ctx context.Context, changes netstate.Changes) error {
 	c.mu.Lock()
 	idle := c.idle
 	meets := idle != nil && slices.ContainsFunc(changes, func(change netstate.Change) bool {
-		a, ok := change.Object.(netstate.Addr)
-		return ok && change.Verb == netstate.Add && c.leading[a.Prefix.Addr()]
+		switch object := change.Object.(type) {
+		case netstate.Addr:
+			return change.Verb == netstate.Add && c.leading[object.Prefix.Addr()]
+		case netstate.Intent:
+			return change.Verb == netstate.Add && object.Kind == netstate.Publish && c.leading[object.Target]
+		}
+		return false
 	})
 	c.mu.Unlock()
 	if !meets {
