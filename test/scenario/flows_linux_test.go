@@ -35,7 +35,7 @@ func TestFlowsOfRuntimes(t *testing.T) {
 			}
 		}
 	}
-	dnet(l.host(1), "flows record")
+	started := dnet(l.host(1), "flows record 2>&1")
 	fetch("build", "files.example.org", true)
 	fetch("bare", "198.51.100.1", true)
 	t.Log(dnet(l.host(1), "policy suggest --for app=build | tee /var/lib/build.yaml"))
@@ -63,5 +63,5 @@ func TestFlowsOfRuntimes(t *testing.T) {
 			}
 		}
 	}
-	t.Log(listed)
+	t.Logf("flows record: %s\nby label:\n%s\nall:\n%s", started, listed, dnet(l.host(1), "flows"))
 }

@@ -85,7 +85,7 @@ func (d *directory) update(v *cnm.View, sandboxIDs []string) {
 			d.add(v, sb, resolved)
 		}
 		if is := d.residents[id]; was != nil && is != nil && was.pending() {
-			d.f.table.describe(was.Container, is.Container)
+			d.f.table.describe(was.Container, is.Container, d.f.egress)
 		}
 	}
 }

@@ -90,8 +90,9 @@ func (t *table) add(owner string, f Flow, now time.Time) *entry {
 	return e
 }
 
-// describe gives the first flows of a container the name and labels that its runtime has reported since.
-func (t *table) describe(was, is *Container) {
+// describe gives the first flows of a container the name and labels that its runtime has reported since. Policies returns
+// the egress policies that those labels select, for the flows that were dropped or audited without them.
+func (t *table) describe(was, is *Container, policies func(*Container, Verdict) []string) {
 	own := t.byOwner[was.ID]
 	if own == nil {
 		return
@@ -102,6 +103,9 @@ func (t *table) describe(was, is *Container) {
 			if end.Container == was {
 				end.Container = is
 			}
+		}
+		if e.From.Container == is && e.Verdict != Allowed && len(e.Policies) == 0 {
+			e.Policies = policies(is, e.Verdict)
 		}
 		t.sequence++ // filters that have passed over it see it again
 		e.Sequence = t.sequence

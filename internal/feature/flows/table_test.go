@@ -70,7 +70,12 @@ func TestLateLabels(t *testing.T) {
 	was := &Container{ID: "c1"}
 	is := &Container{ID: "c1", Name: "builder", memberships: []membership{{network: "ci", labels: map[string]string{"app": "build"}}}}
 	cursor := flows.add("c1", Flow{From: End{Container: was}, Verdict: Allowed}, now).Sequence
-	flows.describe(was, is)
+	audited := flows.add("c1", Flow{From: End{Container: was}, Verdict: Audited}, now)
+	flows.describe(was, is, func(c *Container, verdict Verdict) []string { return []string{fmt.Sprint(c.Name, " ", verdict)} })
+	if want := fmt.Sprint("builder ", Audited); len(audited.Policies) != 1 || audited.Policies[0] != want {
+		t.Errorf("after the labels have come, the audited flow has the policies %q", audited.Policies)
+	}
+	flows.remove(audited)
 	filter := Filter{Selection: Selection{Labels: map[string]string{"app": "build"}}}
 	if got := flows.after(cursor, now, filter.wants); len(got) != 1 || got[0].From.Container.Name != "builder" || got[0].Count != 1 {
 		t.Errorf("after the labels have come, the selector finds %+v", got)
