@@ -11,9 +11,14 @@ import (
 func systemTests() []selection {
 	return []selection{
 		{dir: "test/scenario"},
-		{dir: "test/dnet", only: []string{"TestReadme", "TestReadmeCluster", "TestGettingStarted", "TestClusterInTwoCommands", "TestWorker"}},
-		{dir: "test/engine", only: []string{"TestDockerOnClusterNetworks"}},
-		{dir: "test/cni", only: []string{"TestPodman5", "TestDaemon", "TestPackets", "TestNetavark"}},
+		{dir: "test/dnet", only: []string{
+			"TestReadme", "TestReadmeCluster", "TestGettingStarted", "TestClusterInTwoCommands", "TestWorker", "TestPublishedService", "TestPolicyCluster",
+			"TestHostStartsWithoutQuorum", "TestEgressCommands", "TestApply",
+		}},
+		{dir: "test/engine", only: []string{"TestPublishedServiceBesideDocker", "TestDockerClosesForwardingAfterBoot", "TestDockerOnClusterNetworks"}},
+		{dir: "test/cni", only: []string{
+			"TestPodman5", "TestDaemon", "TestPackets", "TestNetavark", "TestPortsOnOverlay", "TestPortsReservedByNerdctl", "TestPortsReservedByPodman",
+		}},
 		{dir: "test/hook", only: []string{"TestContainerGetsItsNetworks"}},
 		{dir: "test/compat"},
 	}
