@@ -37,7 +37,7 @@ exec setpriv --reuid 1000 --regid 1000 --clear-groups env -i PATH=/srv/bin:/usr/
 func TestRootless(t *testing.T) {
 	beside(t, 1)
 	if _, err := exec.LookPath("pasta"); err != nil {
-		t.Fatalf("%v; make test installs what the tests need", err)
+		t.Fatalf("%v; scripts/install-deps long installs it", err)
 	}
 	l := kerneltest.NewLan(t)
 	l.Route(t, "", "0.0.0.0/0", kerneltest.NeighborIPv4, kerneltest.LanLink)
