@@ -67,6 +67,7 @@ func slowInGuest() []selection {
 		{dir: "test/crash", only: []string{
 			"TestIPvlanFailures", "TestVLANFailures", "TestKilledOnIPvlan", "TestKilledOnVLAN",
 		}},
+		{dir: "cmd/dnetd/internal/backend", only: []string{"TestGrowNeighborTables"}},
 		{dir: enginePackage, only: []string{"TestSwarmMesh", "TestWorkerAsMember"}},
 	}
 }
@@ -102,11 +103,12 @@ func shortForm(tree testTree) form {
 // fullForm is `make long ONLY=full`.
 func fullForm(tree testTree) form {
 	source := append(sourceTests(), whole("internal/oldapi", "cmd/readme_test", "packaging")...)
-	// The slowest packages start first, then those that have tests for the guest, which runs beside the rest.
-	first := whole("test/dnet", "test/overlay", "engine", "test/macvlan", "test/bridge", "test/cni", "test/engine", "test/scenario", "test/crash")
+	// The packages with real daemons start first. They mostly wait for hosts, so they get jobs of their own. Then come those
+	// that have tests for the guest, which runs beside the rest.
+	first := whole("test/dnet", "test/cni", "test/scenario", "test/engine", "test/overlay", "engine", "test/macvlan", "test/bridge", "test/crash")
 	return form{guest: quickGuests, tiers: []tier{
 		{name: "source", jobs: 2, packages: source},
-		{name: "race", race: true, jobs: 4, budget: time.Hour, packages: append(first, unlisted(tree, append(source, first...))...)},
+		{name: "race", race: true, jobs: 6, budget: time.Hour, packages: append(first, unlisted(tree, append(source, first...))...)},
 	}}
 }
 
