@@ -75,7 +75,7 @@ dockerd --exec-opt native.cgroupdriver=cgroupfs --cgroup-parent /libnetwork-runt
 until docker version >/dev/null 2>&1; do sleep 0.2; done
 docker load -q -i $LAB/image.tar
 `, "web", "docker exec web", `docker rm --force web
-docker network rm shop
+docker network rm app
 find /sys/fs/cgroup/*/libnetwork-runtimes /sys/fs/cgroup/libnetwork-runtimes -depth -type d -exec rmdir {} + 2>/dev/null || true`},
 	{"nerdctl", []string{"containerd", "ctr", "runc", "nerdctl"}, `
 containerd --log-level warn &
@@ -89,8 +89,10 @@ ctr images import $LAB/image.tar
 func TestRuntimes(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	page := recipes(t)
-	for title, commands := range page { // other tests run them on "app", which sorts before the gateway network
-		page[title] = regexp.MustCompile(`\bapp\b`).ReplaceAllString(commands, "shop")
+	// Other tests run the commands on "app", which sorts before the gateway network.
+	onShop := func(commands string) string { return regexp.MustCompile(`\bapp\b`).ReplaceAllString(commands, "shop") }
+	for title, commands := range page {
+		page[title] = onShop(commands)
 	}
 	segment := kerneltest.NewNamespace(t)
 	run(t, segment, "ip", "link", "add", "segment", "type", "bridge")
@@ -155,7 +157,7 @@ func TestRuntimes(t *testing.T) {
 		}
 	}
 	for _, h := range hosts {
-		h.do(h.remove)
+		h.do(onShop(h.remove))
 	}
 	hosts[0].do("dnet service rm hello.shop && dnet network rm shop") // refused while a runtime has left something of a container
 }

@@ -68,7 +68,7 @@ func slowInGuest() []selection {
 			"TestIPvlanFailures", "TestVLANFailures", "TestKilledOnIPvlan", "TestKilledOnVLAN",
 		}},
 		{dir: "cmd/dnetd/internal/backend", only: []string{"TestGrowNeighborTables"}},
-		{dir: enginePackage, only: []string{"TestSwarmMesh", "TestWorkerAsMember"}},
+		{dir: enginePackage, only: []string{"TestWorkerAsMember"}},
 	}
 }
 
