@@ -35,7 +35,10 @@ func kernelTests() []selection {
 	return []selection{
 		{dir: "test/bridge"},
 		{dir: "test/overlay"},
+		{dir: "engine"},
+		{dir: "dhcp"},
 		{dir: "test/crash"},
+		{dir: "test/hosts"},
 		{dir: "test/dns"},
 		{dir: "internal/kernel/firewalld", skip: []string{"TestTrafficThroughTheRealOne", "TestDormantUntilItStarts", "TestOperator"}},
 		{dir: "internal/oldapi", skip: []string{"TestProgramBuildsWithOneMoreLine"}},
@@ -81,6 +84,8 @@ func listedInPlan() []selection {
 	return slices.Concat(systemTests(), smokeTests(), kernelTests(), sourceTests(), slowInGuest(), whole(fullOnly()...), whole(inOtherParts()...))
 }
 
+// The budgets are about 30 % above what the tiers take on two cores.
+
 // shortForm is `make test`. A package that this file does not name runs as a whole: in the kernel tier if it has
 // a TestMain, otherwise in the unit tier.
 func shortForm(tree testTree) form {
@@ -93,10 +98,10 @@ func shortForm(tree testTree) form {
 		}
 	}
 	return form{guest: noGuest, tiers: []tier{
-		{name: "unit", race: true, cached: true, jobs: 3, budget: 150 * time.Second, packages: unit},
-		{name: "kernel", jobs: 4, budget: 250 * time.Second, packages: slices.Concat(kernelTests(), sourceTests(), kernel)},
-		{name: "system", jobs: 3, budget: 150 * time.Second, packages: systemTests()},
-		{name: "smoke", raceDaemon: true, jobs: 1, budget: 30 * time.Second, packages: smokeTests()},
+		{name: "unit", race: true, cached: true, jobs: 3, budget: 75 * time.Second, packages: unit},
+		{name: "kernel", jobs: 5, budget: 260 * time.Second, packages: slices.Concat(kernelTests(), sourceTests(), kernel)},
+		{name: "system", jobs: 3, budget: 100 * time.Second, packages: systemTests()},
+		{name: "smoke", raceDaemon: true, jobs: 1, budget: 15 * time.Second, packages: smokeTests()},
 	}}
 }
 
@@ -108,7 +113,7 @@ func fullForm(tree testTree) form {
 	first := whole("test/dnet", "test/cni", "test/scenario", "test/engine", "test/overlay", "engine", "test/macvlan", "test/bridge", "test/crash")
 	return form{guest: quickGuests, tiers: []tier{
 		{name: "source", jobs: 2, packages: source},
-		{name: "race", race: true, jobs: 6, budget: time.Hour, packages: append(first, unlisted(tree, append(source, first...))...)},
+		{name: "race", race: true, jobs: 6, budget: 2400 * time.Second, packages: append(first, unlisted(tree, append(source, first...))...)},
 	}}
 }
 
