@@ -216,11 +216,17 @@ func (f *fastPaths) attach(ctx context.Context, conn *rtnl.Conn, link rtnl.Link,
 
 // removeFastPath deletes the entries of a link, which may be gone, and its qdisc unless the link is about to go.
 func (a *application) removeFastPath(c netstate.Change, have netstate.FastPath, link, bridge rtnl.Link) error {
-	entries, err := a.h.fastPaths.remove(a.ctx, a.space.conn, have, link.Index, bridge.Index)
-	if err != nil || link.Index == 0 || a.deletes(have.Link) && (have.Bridge != "" || !a.isForeign(link)) {
+	gone := link.Index == 0 || a.deletes(have.Link) && (have.Bridge != "" || !a.isForeign(link))
+	f := &a.h.fastPaths
+	f.mu.Lock()
+	entries, err := f.remove(a.ctx, a.space.conn, have, link.Index, bridge.Index)
+	if err == nil && !gone {
+		a.h.firewall.connections.switched(entries)
+	}
+	f.mu.Unlock()
+	if err != nil || gone {
 		return err
 	}
-	a.h.firewall.connections.switched(entries)
 	if a.blocks == nil {
 		if a.blocks, err = a.space.conn.Blocks(a.ctx); err != nil {
 			return err
@@ -252,9 +258,8 @@ func (a *application) deletes(name string) bool {
 }
 
 // remove deletes and returns the entries of a link. Without the index of the link or its bridge, zero, some may be left to prune.
+// The caller holds mu.
 func (f *fastPaths) remove(ctx context.Context, conn *rtnl.Conn, have netstate.FastPath, link, bridge int) ([]fastpath.Entry, error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
 	if err := f.find(ctx, conn); err != nil || f.table == nil {
 		return nil, err
 	}

@@ -106,9 +106,17 @@ func (p *picture) fastPath(link rtnl.Link, entries []fastpath.Entry) netstate.Fa
 }
 
 // switched notes that links with open connections have entered or left the fast path. With br_netfilter, conntrack has seen only
-// a part of those connections, and would take the rest for invalid or never see them end.
+// a part of those connections, and would take the rest for invalid or never see them end. The caller holds fastPaths.mu,
+// so that forgetNeighbours finds a link that has just left either in the table or here.
 func (c *connections) switched(entries []fastpath.Entry) {
 	c.order(nil, func() { c.changedPath = append(c.changedPath, entries...) }, len(entries))
+}
+
+// pendingSwitches returns the entries that were noted after the worker took its current batch.
+func (c *connections) pendingSwitches() []fastpath.Entry {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.changedPath)
 }
 
 // forgetNeighbours deletes the conntrack entries between the members of the bridges that the switched entries are of.
@@ -122,6 +130,8 @@ func (f *fastPaths) forgetNeighbours(ctx context.Context, tracker *conntrack.Con
 	if f.mu.Lock(); f.table != nil {
 		members, err = f.table.All()
 	}
+	// A link of the next batch counts as a member. By then, this batch's links are neither members nor switched.
+	pending := f.h.firewall.connections.pendingSwitches()
 	if f.mu.Unlock(); err != nil {
 		return err
 	}
@@ -130,7 +140,7 @@ func (f *fastPaths) forgetNeighbours(ctx context.Context, tracker *conntrack.Con
 	for _, e := range switched {
 		bridges[e.Link], bridges[e.Bridge] = true, true
 	}
-	for _, e := range slices.Concat(append(slices.Collect(maps.Values(members)), switched)...) {
+	for _, e := range slices.Concat(append(slices.Collect(maps.Values(members)), switched, pending)...) {
 		if e.Receiver && e.Address.IsValid() && bridges[e.Bridge] {
 			groups[e.Address] = e.Bridge
 		}
