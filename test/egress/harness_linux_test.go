@@ -39,12 +39,14 @@ type site struct {
 	// asked has the names that the DNS server was asked for, and serial counts the addresses that it has made up.
 	asked  sync.Map
 	serial atomic.Uint32
+	// listeners are by namespace.
+	listeners map[string]*net.TCPListener
 }
 
 func newSite(t testing.TB, backend string) *site {
 	t.Helper()
 	kerneltest.RequireRoot(t)
-	s := &site{TB: t, Lan: kerneltest.NewLan(t)}
+	s := &site{TB: t, Lan: kerneltest.NewLan(t), listeners: make(map[string]*net.TCPListener)}
 	for _, prefix := range []string{many4, many6, private4 + "/32"} {
 		near, far := kerneltest.NeighborIPv4, kerneltest.RemoteIPv4
 		if strings.Contains(prefix, ":") {

@@ -32,12 +32,23 @@ const (
 	serverFirst = "server first"
 )
 
+// listener returns a namespace's listener on port 7. It is dual-stack, so its IPv4 peers have mapped addresses.
+// It stays open, because a process that a parallel test is starting can hold a closed socket's port for a moment.
+func (s *site) listener(namespace string) *net.TCPListener {
+	s.Helper()
+	if s.listeners[namespace] == nil {
+		var listener *net.TCPListener
+		fixture.OK(s, kerneltest.Do(namespace, func() (err error) { listener, err = net.ListenTCP("tcp", &net.TCPAddr{Port: 7}); return err }))
+		s.Cleanup(func() { _ = listener.Close() })
+		s.listeners[namespace] = listener
+	}
+	return s.listeners[namespace]
+}
+
 // connect opens a connection to port 7 of each address for each order, and uses it once.
 func (s *site) connect(name, client, server string, to []netip.Addr, orders ...string) (out []stream) {
 	s.Helper()
-	var listener *net.TCPListener // dual-stack, so its IPv4 peers have mapped addresses
-	fixture.OK(s, kerneltest.Do(server, func() (err error) { listener, err = net.ListenTCP("tcp", &net.TCPAddr{Port: 7}); return err }))
-	defer func() { fixture.OK(s, listener.Close()) }()
+	listener := s.listener(server)
 	fixture.OK(s, listener.SetDeadline(time.Now().Add(kerneltest.Limit)))
 	for _, address := range to {
 		for _, order := range orders {
@@ -121,7 +132,7 @@ func (s *site) vips(name string, client *engine.Container) []netip.Addr {
 func (s *site) wantNothingCounted() {
 	s.Helper()
 	if found := regexp.MustCompile(`set counted-egress-[^}]*counter packets[^}]*`).FindString(fixture.Run(s, s.Host, "nft", "list", "ruleset")); found != "" {
-		s.Errorf("packets of open connections were counted:\n%s", found)
+		s.Errorf("packets of open connections were counted:\n%s\n%s", found, fixture.Run(s, s.Host, "conntrack", "-L", "-p", "tcp"))
 	}
 }
 
