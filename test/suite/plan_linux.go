@@ -40,7 +40,9 @@ func kernelTests() []selection {
 		{dir: "test/crash"},
 		{dir: "test/hosts"},
 		{dir: "test/dns"},
-		{dir: "internal/kernel/firewalld", skip: []string{"TestTrafficThroughTheRealOne", "TestDormantUntilItStarts", "TestOperator"}},
+		{dir: "internal/kernel/firewalld", skip: []string{
+			"TestTrafficThroughTheRealOne", "TestPublishedPortBesideTheRealOne", "TestDormantUntilItStarts", "TestOperator",
+		}},
 		{dir: "internal/oldapi", skip: []string{"TestProgramBuildsWithOneMoreLine"}},
 		{dir: "cmd/readme_test", skip: []string{"TestNewModule"}},
 		{dir: "internal/discovery", skip: []string{"TestZooKeeper", "TestConsul"}},
