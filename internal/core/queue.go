@@ -46,7 +46,7 @@ type Queue struct {
 	retries  map[Scope]*retry
 	// running is the context of Start; nil before and after it.
 	running context.Context
-	// idle is closed when the last lane ends; nil while nobody waits for that.
+	// idle is closed when the last lane ends; nil unless WaitIdle is waiting.
 	idle chan struct{}
 }
 

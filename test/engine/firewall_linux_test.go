@@ -137,7 +137,7 @@ func TestDockerClosesForwardingAfterBoot(t *testing.T) {
 	check := func(when string) {
 		t.Helper()
 		if _, err := kerneltest.Ask(s.field("client", "{{.Key}}"), "tcp", "203.0.113.2:80", kerneltest.Limit); err != nil {
-			t.Errorf("%s, the container has no way out: %v", when, err)
+			t.Errorf("%s, the container has no outbound connectivity: %v", when, err)
 		}
 		s.wantNoWeb(s.Neighbor, "203.0.113.2:80")
 	}
