@@ -51,9 +51,13 @@ var contracts = []string{"internal/drivers", "internal/ipams", "internal/datasto
 // suites are imported by tests alone, with the programs below test/.
 var suites = []string{"internal/faketime", "internal/datastore/storetest", "datastore/storetest", "testutils", "internal/kernel/kerneltest", "internal/plugin/plugintest", "plugin/plugintest", "test/storeserver", "test/binaries", "test/fixture", "test/fixture/testhost"}
 
+// everywhere are the packages that count as part of the standard library: any package may import them.
+var everywhere = []string{"internal/shellcmd"}
+
 // rules are checked for each file of the packages in of that are not in except. An
 // import must match one of only, if there are any, and none of never.
 var rules = []rule{
+	{of: everywhere, only: []string{"std"}, why: "every package may import it, so it imports the standard library only"},
 	{
 		of: []string{"internal/netstate/..."}, only: []string{"std"},
 		why: "netstate is vocabulary: it imports the standard library only",
