@@ -15,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/memory"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/setkey"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // This file is about controllers whose records are lost, for instance because a damaged file was moved
@@ -70,7 +71,7 @@ func (e lost) closeLostPorts(ctx context.Context) {
 			e.log.Error("restore: published ports of a controller whose records are lost stay open", "lost", id, "error", err)
 		}
 		e.log.Warn("the records of another controller were in this data dir and are lost; its containers are still connected, "+
-			"but their published ports are closed; to remove its leftovers: dnet repair --controller "+id, "lost", id)
+			"but their published ports are closed; to remove its leftovers: "+shellcmd.New("dnet repair").Flag("--controller", id).String(), "lost", id)
 	}
 }
 

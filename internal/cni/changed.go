@@ -12,6 +12,7 @@ import (
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // A configuration changes, and the network that was made for the older one stays: under the
@@ -89,8 +90,8 @@ func replace(ctx context.Context, k keeper, is httpapi.Network, differs string) 
 	case err != nil || stays == nil:
 		return err
 	case made(*stays) == nil:
-		return invalid("network %q: was created outside this plugin with a different configuration (%s); match it, or delete the network first: dnet network rm %s",
-			is.Name, differs, is.Name)
+		return invalid("network %q: was created outside this plugin with a different configuration (%s); match it, or delete the network first: %s",
+			is.Name, differs, shellcmd.Line("dnet network rm", is.Name))
 	}
 	return invalid("network %q: was created with a different configuration (%s) and has %d containers; restore that configuration, or remove them first",
 		is.Name, differs, max(len(stays.Endpoints), 1))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // NetavarkCall is what podman, or netavark for it, gives to the plugin that it starts.
@@ -258,5 +259,5 @@ func (a *attachment) forPodman(want *httpapi.NetworkConnect, sb *httpapi.Sandbox
 
 // errNotThere is for a network that podman's shall be, and that is not there.
 func errNotThere(name string) error {
-	return cnm.E("", cnm.NotFound, errors.New("network \""+name+"\": does not exist in the daemon; create it first: dnet network create "+name))
+	return cnm.E("", cnm.NotFound, errors.New("network \""+name+"\": does not exist in the daemon; create it first: "+shellcmd.Line("dnet network create", name)))
 }

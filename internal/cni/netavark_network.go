@@ -8,6 +8,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/reach"
+	"github.com/docker/libnetwork/internal/shellcmd"
 	"github.com/docker/libnetwork/internal/subnets"
 )
 
@@ -210,8 +211,8 @@ func (b *backend) agreed(ctx context.Context) (httpapi.Network, error) {
 		}
 		isOld := is.Labels[labelPodman] == want.podman && is.Scope == string(cnm.Local) && len(is.Endpoints) == 0
 		if !again || !isOld {
-			return is, invalid("network %q: already exists in the daemon with different settings (%s); match them, choose another name, or delete it first: dnet network rm %s",
-				is.Name, differs, is.Name)
+			return is, invalid("network %q: already exists in the daemon with different settings (%s); match them, choose another name, or delete it first: %s",
+				is.Name, differs, shellcmd.Line("dnet network rm", is.Name))
 		}
 		if err := ignoreGone(b.deleteNetwork(ctx, id)); err != nil {
 			return is, err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // network returns the id of the network, made if it is missing: then it is fresh. Nothing is attached
@@ -25,7 +26,7 @@ func (b *backend) network(ctx context.Context) (id string, fresh bool, release f
 		return is.ID, false, func() {}, nil
 	} else if is == nil && want.Driver == driverOverlay {
 		return "", false, nil, cnm.E("", cnm.NotFound, fmt.Errorf(
-			"network %q: not found on this host; create it on any host of the cluster: dnet network create --driver overlay %s", want.Name, want.Name))
+			"network %q: not found on this host; create it on any host of the cluster: %s", want.Name, shellcmd.Line("dnet network create --driver overlay", want.Name)))
 	}
 	if want.existing {
 		return "", false, nil, errNotThere(want.Name)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // otherLink stands for a link that no rule names.
@@ -123,5 +124,5 @@ func (s *scene) advertisedLinks() []survey.Link {
 
 // acceptRA uses slashes because a link name may contain dots.
 func acceptRA(link string) string {
-	return netstate.ShellWord("net/ipv6/conf/" + link + "/accept_ra=2")
+	return shellcmd.Word("net/ipv6/conf/" + link + "/accept_ra=2")
 }

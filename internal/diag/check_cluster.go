@@ -13,6 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/liveness"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // clusterHealth is what this host knows of its cluster. All but lagging is known without quorum.
@@ -75,7 +76,7 @@ func (x *examination) checkPeers() (out []complaint) {
 	for _, p := range x.cluster.peers {
 		name := plain(p.Name)
 		if p.Down() {
-			out = append(out, warn(fmt.Sprintf("if it is up, check the firewalls between the hosts with: dnet cluster top; if it is lost: dnet cluster rm %s", name),
+			out = append(out, warn("if it is up, check the firewalls between the hosts with: dnet cluster top; if it is lost: "+shellcmd.Line("dnet cluster rm", p.Name),
 				"host %q answers no probes through %s: its backends get no new connections", name, downTunnels(p)))
 		}
 		for _, network := range p.Fenced {

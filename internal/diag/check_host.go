@@ -8,6 +8,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 func (x *examination) checkConnections() []complaint {
@@ -95,7 +96,7 @@ func (x *examination) checkDataDir() []complaint {
 		out = append(out, warn("use a data directory on persistent storage", "the state is stored in memory (%s is on %s): networks are lost on reboot", f.Path, f.Kind))
 	}
 	if f.Mode&writableByOthers != 0 {
-		out = append(out, wrong("chmod 0700 "+f.Path, "directory %q is writable by other users (mode %#o): they could control what the daemon does as root", f.Path, f.Mode))
+		out = append(out, wrong(shellcmd.Line("chmod 0700", f.Path), "directory %q is writable by other users (mode %#o): they could control what the daemon does as root", f.Path, f.Mode))
 	}
 	return out
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 func (x *examination) checkRecords() []complaint {
@@ -90,7 +91,7 @@ func (x *examination) checkOtherControllers() []complaint {
 	}
 	var out []complaint
 	for _, name := range names {
-		out = append(out, inform("if that controller's state is lost, remove its leftovers: dnet repair --controller "+name,
+		out = append(out, inform("if that controller's state is lost, remove its leftovers: "+shellcmd.New("dnet repair").Flag("--controller", name).String(),
 			"%d links belong to another controller, %s", count[name], name))
 	}
 	return out
@@ -167,7 +168,7 @@ func (x *examination) checkDefaultNetwork() []complaint {
 	if x.defaultNetwork == "" || slices.ContainsFunc(x.records.Networks, is) {
 		return nil
 	}
-	return []complaint{warn("restart the daemon, which creates it or logs why it cannot; or: dnet network create "+x.defaultNetwork,
+	return []complaint{warn("restart the daemon, which creates it or logs why it cannot; or: "+shellcmd.Line("dnet network create", x.defaultNetwork),
 		"the default network %q does not exist: containers are connected only to networks that are specified explicitly", x.defaultNetwork)}
 }
 

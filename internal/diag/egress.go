@@ -63,11 +63,7 @@ func (w *walk) refuse(v cnm.EgressVerdict, what, destination string) bool {
 		return true
 	}
 	p := v.Policies[0]
-	command := "dnet policy create " + quoted(freeName(p.Network)+"."+p.Network.Name) + " --egress"
-	if len(p.To) > 0 {
-		command += " --for " + quoted(cnm.FormatSelector(p.To))
-	}
-	next := "to allow it: " + command + " --allow " + quoted(destination+":"+w.portText())
+	next := "to allow it: " + newPolicy(p.Network).Switch("--egress").Flag("--for", cnm.FormatSelector(p.To)).Flag("--allow", destination+":"+w.portText()).String()
 	if _, err := cnm.ParseDestination(destination + ":" + w.portText()); err != nil { // such as a single label
 		next = whoHas
 	}

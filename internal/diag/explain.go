@@ -10,6 +10,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/shellcmd"
 	"github.com/docker/libnetwork/internal/spelling"
 )
 
@@ -202,7 +203,7 @@ func (w *walk) target(to string) (known bool, err error) {
 			}
 		}
 	}
-	w.drop(w.place(), fmt.Sprintf("container %q has no usable address", sb.ContainerID), "", "connect it to a network: dnet network connect NETWORK "+sb.ContainerID)
+	w.drop(w.place(), fmt.Sprintf("container %q has no usable address", sb.ContainerID), "", "connect it to a network: "+connectCommand("NETWORK", sb.ContainerID))
 	return false, nil
 }
 
@@ -287,7 +288,7 @@ func (w *walk) ask(name string) (known bool, err error) {
 		}
 		w.unknown = true
 		w.step(where, fmt.Sprintf("no container on its networks is named %q, and this command does not query upstream name servers", name), "", "")
-		w.next = fmt.Sprintf("retry with an address of that name; to look it up: dnet exec %s -- getent ahosts %s", w.container.Called(), name)
+		w.next = "retry with an address of that name; to look it up: " + shellcmd.New("dnet exec", w.container.Called()).Program("getent", "ahosts", name).String()
 		return false, nil
 	}
 	var texts []string
@@ -300,7 +301,7 @@ func (w *walk) ask(name string) (known bool, err error) {
 	}
 	if !w.destination.IsValid() {
 		w.drop(where, fmt.Sprintf("%q resolves, but to no address that the source can use", name), "",
-			"connect both to a network on which they share an IP family: dnet network connect NETWORK "+w.container.Called())
+			"connect both to a network on which they share an IP family: "+connectCommand("NETWORK", w.container.Called()))
 		return false, nil
 	}
 	w.step(where, fmt.Sprintf("its DNS server answers %q with %s, from network %s", name, strings.Join(texts, ", "), strings.Join(answer.Networks, ", ")), "", "")

@@ -114,7 +114,7 @@ func (w *walk) followMesh(ctx context.Context, o Options) {
 			w.step(fmt.Sprintf("host %q", called(hosts, id)), "its daemon did not report whether its firewall and policies allow the packet", "", "")
 		} else if there.Refused {
 			w.tell(called(hosts, id), there.Steps[:min(len(there.Steps), mostSteps)], drop)
-			w.arrived, w.next = false, plain(there.Next)
+			w.arrived, w.next = false, relayedAdvice(there.Next)
 		}
 	}
 }
@@ -147,5 +147,5 @@ func receiveForwarded(ctx context.Context, o Options, p packet) arrival {
 			return arrival{Steps: w.steps, Refused: true, Next: w.next}
 		}
 	}
-	return arrival{Steps: w.steps, Refused: !passes, Next: "run on that host, and apply the fix that it prints: dnet doctor"}
+	return arrival{Steps: w.steps, Refused: !passes, Next: doctorThere}
 }

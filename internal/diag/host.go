@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // binding returns what is published at the host's port that the packet is for, whether or
@@ -53,13 +54,13 @@ func (w *walk) deliver() {
 	at := netip.AddrPortFrom(w.destination, w.port)
 	if b, ep := w.binding(false); b != nil {
 		w.drop(placeHost, fmt.Sprintf("%s is published for endpoint %q, but is not reachable on this path: nothing answers", at, ep.Name), "",
-			"list the addresses on which it is published: dnet port "+w.sandboxes[ep.SandboxID].Called())
+			"list the addresses on which it is published: "+shellcmd.Line("dnet port", w.sandboxes[ep.SandboxID].Called()))
 		return
 	}
 	if !slices.ContainsFunc(w.machine.Sockets, w.takes) {
 		w.unheard = true
 		w.drop(placeHost, fmt.Sprintf("%s is a host address, but the port is not published and no process listens on it", at), "",
-			"list the host's listening sockets: "+w.listeners()+"; or publish a container port on it: dnet run --publish "+strconv.Itoa(int(w.port))+":PORT")
+			fmt.Sprintf("list the host's listening sockets: ss %s; or publish a container port on it: dnet run --publish %d:PORT", w.listenerFlags(), w.port))
 		return
 	}
 	if !w.foreign("input", w.in, "") {
@@ -104,7 +105,7 @@ func (w *walk) route() {
 	}
 	if n, inside := w.inSubnet(w.destination); ep == nil && inside && n.TunnelID != 0 {
 		w.drop(placeHost, fmt.Sprintf("%s is an address of network %q, which only its own containers can reach", w.destination, n.Name), "",
-			asContainer(n.Name)+"; or enable host access: dnet network update --host-access "+netstate.ShellWord(n.Name))
+			asContainer(n.Name)+"; or enable host access: "+shellcmd.Line("dnet network update --host-access", n.Name))
 		return
 	}
 	if ep != nil && w.parented(ep).Name != "" {
@@ -211,11 +212,11 @@ func (w *walk) publishedAs() string {
 		if w.container != nil {
 			from = w.container.Called()
 		}
-		ask := fmt.Sprintf("dnet why %s %s", from, net.JoinHostPort(to, strconv.Itoa(int(b.HostPort+w.port-b.Port))))
+		to = net.JoinHostPort(to, strconv.Itoa(int(b.HostPort+w.port-b.Port)))
 		if w.protocol != netstate.TCP {
-			ask += "/" + w.protocol.String()
+			to += "/" + w.protocol.String()
 		}
-		return "the port is published; use the host's address: " + ask
+		return "the port is published; use the host's address: " + shellcmd.Line("dnet why", from, to)
 	}
 	return ""
 }
@@ -231,7 +232,7 @@ func (w *walk) letIn(policy netstate.Policy) string {
 	case n == nil || to == nil:
 		return ""
 	case w.container != nil:
-		return fmt.Sprintf("connect both to one network: dnet network connect %s %s", n.Name, w.container.Called())
+		return "connect both to one network: " + connectCommand(n.Name, w.container.Called())
 	case policy == netstate.Nothing:
 		return "only containers on the same internal network can reach it"
 	}
@@ -239,15 +240,16 @@ func (w *walk) letIn(policy netstate.Policy) string {
 	if w.protocol != netstate.TCP {
 		port += "/" + w.protocol.String()
 	}
-	return fmt.Sprintf("publish the port when connecting the container: dnet run --publish %s, or dnet network connect --publish %s", port, port)
+	return fmt.Sprintf("publish the port when connecting the container: %s, or %s",
+		shellcmd.New("dnet run").Flag("--publish", port), shellcmd.New("dnet network connect").Flag("--publish", port))
 }
 
-// listeners is the command that shows which programs listen.
-func (w *walk) listeners() string {
+// listenerFlags returns the flags with which ss shows the programs that listen.
+func (w *walk) listenerFlags() string {
 	if w.protocol == netstate.UDP {
-		return "ss -lnup"
+		return "-lnup"
 	}
-	return "ss -lntp"
+	return "-lntp"
 }
 
 // opened returns the intent that opens the port of the container.
@@ -317,7 +319,7 @@ func (w *walk) listening(ctx context.Context) {
 		w.unheard = true
 		w.step(fmt.Sprintf("container %q", w.reached.Called()),
 			fmt.Sprintf("no process in it listens on %s", netip.AddrPortFrom(w.destination, w.port)), "", "")
-		w.next = fmt.Sprintf("list its listening sockets: dnet exec %s -- %s", w.reached.Called(), w.listeners())
+		w.next = "list its listening sockets: " + shellcmd.New("dnet exec", w.reached.Called()).Program("ss", w.listenerFlags()).String()
 	}
 }
 

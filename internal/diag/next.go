@@ -1,5 +1,11 @@
 package diag
 
+import (
+	"regexp"
+
+	"github.com/docker/libnetwork/internal/shellcmd"
+)
+
 // What to do, or to ask next, when a packet does not arrive.
 const (
 	whoHas   = "list the containers' addresses and ports: dnet ps"
@@ -15,7 +21,7 @@ func (w *walk) drop(where, what, rule, next string) {
 
 // asContainer says who reaches what only containers of a network reach.
 func asContainer(network string) string {
-	return "use a container on the network as the source (dnet ps --filter network=" + network + " lists them)"
+	return "use a container on the network as the source (" + shellcmd.New("dnet ps").Flag("--filter", "network="+network).String() + " lists them)"
 }
 
 // wayOutside says how the sender gets a way out that it does not have.
@@ -24,9 +30,31 @@ func (w *walk) wayOutside() string {
 	if w.container != nil {
 		name = w.container.Called()
 	}
-	return "connect it to a network with a route to the destination: dnet network connect NETWORK " + name
+	return "connect it to a network with a route to the destination: " + connectCommand("NETWORK", name)
 }
 
 func (w *walk) routeOfHost() string {
 	return "check the host's routes: ip route get " + w.destination.String()
+}
+
+func connectCommand(network, container string) string {
+	return shellcmd.Line("dnet network connect", network, container)
+}
+
+func addBackend(network, service string) string {
+	return "add a backend: " + shellcmd.New("dnet run").Flag("--network", network).Flag("--service", service).Program("PROGRAM").String()
+}
+
+// doctorThere is the advice for a fault on another host.
+const doctorThere = "run on that host, and apply the fix that it prints: dnet doctor"
+
+// relayedAdvice returns another host's advice if it is one of the dnet commands that hosts suggest, with every word quoted.
+// Anything else could be shell code of that host's choice.
+func relayedAdvice(next string) string {
+	const word = `([\pL\pN_.,:/@+=-]|'[^'\\]*'|\\['\\])+`
+	harmless := regexp.MustCompile(`^([a-z ,]+: )?dnet (policy create|why|doctor|setup docker)( ` + word + `)*( # [\w /-]+)?$`)
+	if next != "" && (plain(next) != next || !harmless.MatchString(next)) {
+		return doctorThere
+	}
+	return next
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // opening is what a host firewall must accept: the traffic of links, or else that to ports of the host.
@@ -31,9 +32,9 @@ func (o opening) portText(separator string) string {
 // interfaceWord is the link as iptables and ufw take it.
 func (o opening) interfaceWord() string {
 	if prefix, wildcard := strings.CutSuffix(o.link, "*"); wildcard {
-		return netstate.ShellWord(prefix + "+")
+		return shellcmd.Word(prefix + "+")
 	}
-	return netstate.ShellWord(o.link)
+	return shellcmd.Word(o.link)
 }
 
 func (o opening) ufw(hook string) string {
@@ -95,7 +96,7 @@ func (s *scene) openCommand(c survey.Chain, first int, openings []opening) strin
 				commands = append(commands, where+rule)
 			}
 		}
-		return "nft " + netstate.ShellWord(strings.Join(commands, "; "))
+		return "nft " + shellcmd.Word(strings.Join(commands, "; "))
 	}
 	return strings.Join(commands, "; ")
 }
@@ -113,5 +114,5 @@ func firewalldCommand(link string, openings []opening) string {
 		command += fmt.Sprintf(" --add-port=%s/%s", o.portText("-"), o.protocol)
 	}
 	return fmt.Sprintf("zone=$(firewall-cmd --get-zone-of-interface=%s 2>/dev/null) || zone=$(firewall-cmd --get-default-zone); %s; %[2]s --permanent",
-		netstate.ShellWord(link), command)
+		shellcmd.Word(link), command)
 }

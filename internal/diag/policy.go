@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // sender is who a container's policies judge.
@@ -105,7 +106,7 @@ func (w *walk) allowedBy(selecting []uint32, ep *cnm.Endpoint, from sender) bool
 	}
 	w.step(where, what, strings.Join(names, ", "), drop)
 	if w.next = w.permission(selecting[0], from); !from.address.IsValid() {
-		w.next = "retry with the source address: dnet why ADDRESS " + w.destination.String()
+		w.next = "retry with the source address: " + shellcmd.Line("dnet why ADDRESS", w.destination.String())
 	}
 	return false
 }
@@ -161,17 +162,13 @@ func (w *walk) permission(number uint32, from sender) string {
 	if p == nil {
 		return ""
 	}
-	command := "dnet policy create " + freeName(n) + "." + n.Name
-	if len(p.To) > 0 {
-		command += " --to " + quoted(cnm.FormatSelector(p.To))
-	}
 	who := from.address.String()
 	if from.neighbour {
 		if labels := w.labelsAt(n, from.address); len(labels) > 0 {
-			who = quoted(cnm.FormatSelector(labels))
+			who = cnm.FormatSelector(labels)
 		}
 	}
-	return "to allow it: " + command + " --from " + who + " --port " + w.portText()
+	return "to allow it: " + newPolicy(n).Flag("--to", cnm.FormatSelector(p.To)).Flag("--from", who).Flag("--port", w.portText()).String()
 }
 
 // labelsAt returns what users have said of the container that has an address in a network.
@@ -200,22 +197,11 @@ func (w *walk) labelsAt(n *cnm.Network, address netip.Addr) map[string]string {
 	return out
 }
 
-// freeName returns a name that no policy of the network has.
-func freeName(n *cnm.Network) string {
+// newPolicy returns the command that creates a policy, under a name that the network does not have yet.
+func newPolicy(n *cnm.Network) shellcmd.Command {
 	for i := 1; ; i++ {
 		if name := "allow" + strconv.Itoa(i); n.Policy(name) == nil {
-			return name
+			return shellcmd.New("dnet policy create", name+"."+n.Name)
 		}
 	}
-}
-
-// quoted returns a word for a shell.
-func quoted(word string) string {
-	plain := func(r rune) bool {
-		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || slices.Contains([]rune("-_.=,:/@+"), r)
-	}
-	if strings.ContainsFunc(word, func(r rune) bool { return !plain(r) }) {
-		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	return word
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/echo"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 const (
@@ -120,7 +121,7 @@ func (f *faults) add(from, to, fix, format string, values ...any) {
 
 func (f *faults) checkDaemon(h httpapi.ReachHost) {
 	name := f.names[h.ID]
-	remove := "start it; if the host is permanently lost: dnet cluster rm " + engine.ShortID(h.ID)
+	remove := "start it; if the host is permanently lost: " + shellcmd.Line("dnet cluster rm", engine.ShortID(h.ID))
 	switch {
 	case h.Seen.IsZero():
 		f.add(h.ID, "", remove, "%s: it has containers, but its daemon has never reported", name)

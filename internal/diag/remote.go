@@ -172,7 +172,7 @@ func (w *walk) conclude(name string, there *arrival) {
 	if there.Gone {
 		verdict, w.arrived, w.next = drop, false, askAgain
 	} else if there.Refused {
-		verdict, w.arrived, w.next = drop, false, plain(there.Next)
+		verdict, w.arrived, w.next = drop, false, relayedAdvice(there.Next)
 	}
 	w.tell(name, there.Steps, verdict)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // toService reports whether the packet goes on, which may be for the address of a service: a container in the service's
@@ -27,7 +28,7 @@ func (w *walk) toMember(e engine.Inside, networkID, service string) bool {
 	inside := w.container != nil && slices.ContainsFunc(w.members[w.container.ID], func(ep *cnm.Endpoint) bool { return ep.NetworkID == networkID })
 	if w.from != placeContainer || !inside {
 		w.drop(place, fmt.Sprintf("only containers on network %q can reach it", w.networkName(networkID)), "",
-			asContainer(w.networkName(networkID))+"; or publish the service's port: dnet run --service "+service+" --publish-service PORT")
+			asContainer(w.networkName(networkID))+"; or publish the service's port: "+shellcmd.New("dnet run").Flag("--service", service).Flag("--publish-service", "PORT").String())
 		return false
 	}
 	var names, withheld []string
@@ -45,11 +46,11 @@ func (w *walk) toMember(e engine.Inside, networkID, service string) bool {
 		names = append(names, fmt.Sprintf("%q", member.Names[0]))
 	}
 	if names == nil && withheld != nil {
-		w.drop(place, "none of its backends accepts new connections: "+strings.Join(withheld, "; "), "", "list its backends: dnet service inspect "+service)
+		w.drop(place, "none of its backends accepts new connections: "+strings.Join(withheld, "; "), "", "list its backends: "+shellcmd.Line("dnet service inspect", service))
 		return false
 	}
 	if names == nil {
-		w.drop(place, "it has no backends", "", "add a backend: dnet run --network "+w.networkName(networkID)+" --service "+service+" -- PROGRAM")
+		w.drop(place, "it has no backends", "", addBackend(w.networkName(networkID), service))
 		return false
 	}
 	w.step(place, fmt.Sprintf("each connection goes to one of its backends, %s; the path to the first follows", strings.Join(names, ", ")), "", translate)
@@ -65,11 +66,10 @@ func (w *walk) toPublishedService(a engine.PublishedService) {
 	what := fmt.Sprintf("port %d is published on all hosts for service %q of network %q", w.port, a.Service, a.Network.Name)
 	switch {
 	case a.Network.Ingress:
-		w.unknown, w.next = true, "check on a manager that its tasks are running: docker service ps "+a.Service
+		w.unknown, w.next = true, "check on a manager that its tasks are running: "+shellcmd.Line("docker service ps", a.Service)
 		w.step(placeHost, what+": this host's load balancer sends each connection to one of the swarm's tasks, which this command does not check", "", translate)
 	case total == 0:
-		w.drop(placeHost, what+", which has no ready backend", "",
-			"add a backend: dnet run --network "+a.Network.Name+" --service "+a.Service+" -- PROGRAM")
+		w.drop(placeHost, what+", which has no ready backend", "", addBackend(a.Network.Name, a.Service))
 	case len(a.Own) == 0:
 		w.next = "run the same command on one of those hosts to check whether a process listens"
 		w.arrive(placeHost, fmt.Sprintf("%s: this host forwards it to one of %d backends on other hosts, which see %s", what, total, w.seen()))

@@ -18,6 +18,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/process"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // Labels of the sandboxes that attach makes.
@@ -277,7 +278,7 @@ func detach(ctx context.Context, daemon *client.Client, state specs.State) error
 	}
 	for _, sb := range all {
 		if !attached(sb) {
-			return cnm.E("", cnm.Forbidden, fmt.Errorf("its sandbox was not created by attach; delete it with: dnet container rm %q", state.ID))
+			return cnm.E("", cnm.Forbidden, fmt.Errorf("its sandbox was not created by attach; delete it with: %s", shellcmd.Line("dnet container rm", state.ID)))
 		}
 		if bundle, known := sb.Labels[labelBundle].(string); known && !sameBundle(bundle, state.Bundle) {
 			continue

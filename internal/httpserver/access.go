@@ -10,6 +10,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // accessRoutes are those of host access and WireGuard peers.
@@ -87,7 +88,7 @@ func (s *Server) checkContainer(sandboxID string) error {
 	case sb.Access.Kind == cnm.AccessHost:
 		return cnm.E(quote("sandbox", sb.ContainerID), cnm.Forbidden, errors.New("provides host access; use: dnet network update --host-access=true|false NETWORK"))
 	}
-	return cnm.E(quote("sandbox", sb.ContainerID), cnm.Forbidden, errors.New("belongs to a WireGuard peer; use: dnet peer rm "+sb.ContainerID))
+	return cnm.E(quote("sandbox", sb.ContainerID), cnm.Forbidden, errors.New("belongs to a WireGuard peer; use: "+shellcmd.Line("dnet peer rm", sb.ContainerID)))
 }
 
 // container finds a sandbox whose networks users may change.

@@ -16,6 +16,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // This file is about endpoints that other hosts have in networks of all hosts. Each host is the master of its own: what is
@@ -280,7 +281,7 @@ func (s *Server) askHost(ctx context.Context, x service, asked serviceRequest) (
 	}
 	if text == nil {
 		return nil, cnm.E(op, cnm.Unavailable, fmt.Errorf(
-			"it is on the host %q, whose daemon does not answer; start that daemon, or, if the host will not come back: dnet cluster rm %s", host, host))
+			"it is on the host %q, whose daemon does not answer; start that daemon, or, if the host will not come back: %s", host, shellcmd.Line("dnet cluster rm", host)))
 	}
 	var reply hostReply
 	if err := json.Unmarshal(text, &reply); err != nil || reply.Service == nil {
@@ -304,8 +305,8 @@ func errorOfHost(host string, failure httpapi.Error) error {
 func (s *Server) takeOver(ctx context.Context, x service, sb *engine.Sandbox, in *httpapi.EndpointJoin, aliases map[string]string) error {
 	if x.there.Container != "" {
 		host := s.hostName(x.there.Node)
-		return cnm.E(fmt.Sprintf("service %q", x.name), cnm.Forbidden, fmt.Errorf("is in the container %q of the host %q; detach it first: dnet service detach %s %s.%s",
-			printable(x.there.Container), host, printable(x.there.Container), x.name, s.networkName(x.networkID)))
+		return cnm.E(fmt.Sprintf("service %q", x.name), cnm.Forbidden, fmt.Errorf("is in the container %q of the host %q; detach it first: %s",
+			printable(x.there.Container), host, shellcmd.Line("dnet service detach", printable(x.there.Container), x.name+"."+s.networkName(x.networkID))))
 	}
 	if x.there.Service {
 		return invalid("service %q: is load-balanced: connect the container with --service %s", x.name, x.name)

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // Names and name prefixes of the links that the library creates on a host.
@@ -103,15 +105,6 @@ func (p LinkPatterns) NFTRules(keys ...string) (rules []string) {
 
 // ForwardOnly returns a shell command that limits forwarding to the links.
 func (p LinkPatterns) ForwardOnly() string {
-	return "nft " + ShellWord("table inet operator { chain forward { type filter hook forward priority 0; policy drop; "+
+	return shellcmd.Line("nft", "table inet operator { chain forward { type filter hook forward priority 0; policy drop; "+
 		strings.Join(p.NFTRules("iifname", "oifname"), "; ")+"; }; }")
-}
-
-// ShellWord quotes text for a POSIX shell, if necessary.
-func ShellWord(text string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+./="
-	if text != "" && strings.Trim(text, plain) == "" {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

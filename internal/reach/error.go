@@ -11,6 +11,7 @@ import (
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // failure is an error of the way to the daemon.
@@ -106,5 +107,5 @@ func (p Place) permission() string {
 	if group == "" {
 		return "run it as root: sudo dnet ..."
 	}
-	return fmt.Sprintf("run it as root, or as a member of the group %s: sudo usermod --append --groups %s $USER, then log in again", group, group)
+	return fmt.Sprintf("run it as root, or as a member of the group %s: sudo usermod --append --groups %s $USER, then log in again", group, shellcmd.Word(group))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/declaration"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 func (a *app) confirmDeclaration(ctx context.Context, c *client.Client, f declarationFlags) error {
@@ -175,7 +176,7 @@ func (a *app) declare(ctx context.Context, c *client.Client, declared httpapi.Ap
 		a.notef("everything is up to date\n")
 	case !report.ConfirmUntil.IsZero():
 		a.notef("the change will be rolled back at %s; to keep it: %s\n",
-			report.ConfirmUntil.Local().Format(time.TimeOnly), a.commandLine("apply", "--confirmed", "--owner", declared.Owner))
+			report.ConfirmUntil.Local().Format(time.TimeOnly), a.commandLine(shellcmd.New("dnet apply --confirmed").Flag("--owner", declared.Owner)))
 	case dryRun:
 		a.notef("nothing was changed; to apply: %s\n", command)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/docker/libnetwork/cmd/internal/declaration"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // declarationFlags name a declaration.
@@ -55,30 +56,15 @@ func (a *app) applyLine(f declarationFlags) string {
 	line := ""
 	for _, name := range []string{"COMPOSE_FILE", "COMPOSE_PATH_SEPARATOR", "COMPOSE_PROJECT_NAME", "COMPOSE_PROFILES", "COMPOSE_ENV_FILES", "COMPOSE_DISABLE_ENV_FILE"} {
 		if value := a.Getenv(name); value != "" {
-			line += name + "=" + shellWord(value) + " "
+			line += name + "=" + shellcmd.Word(value) + " "
 		}
 	}
-	return line + a.commandLine(slices.Concat([]string{"apply"}, flagWords("-f", f.files...), flagWords("--owner", f.owner),
-		flagWords("-p", f.compose.ProjectName), flagWords("--profile", f.compose.Profiles...), flagWords("--env-file", f.compose.EnvFiles...))...)
+	return line + a.commandLine(shellcmd.New("dnet apply").Flag("-f", f.files...).Flag("--owner", f.owner).
+		Flag("-p", f.compose.ProjectName).Flag("--profile", f.compose.Profiles...).Flag("--env-file", f.compose.EnvFiles...))
 }
 
-// commandLine returns a shell command for the daemon that this command uses.
-func (a *app) commandLine(words ...string) string {
-	line := "dnet"
+// commandLine returns the command with the flags that select the daemon which this command uses.
+func (a *app) commandLine(c shellcmd.Command) string {
 	host := cmp.Or(a.host, a.Getenv("DNET_HOST")) // the variable may have been set for this one command
-	for _, word := range slices.Concat(words, flagWords("-H", host), flagWords("--tlscacert", a.tlsCA), flagWords("--tlscert", a.tlsCert),
-		flagWords("--tlskey", a.tlsKey), flagWords("--token-file", a.tokenFile)) {
-		line += " " + shellWord(word)
-	}
-	return line
-}
-
-// flagWords repeats a flag for each value that is not empty.
-func flagWords(flag string, values ...string) (out []string) {
-	for _, value := range values {
-		if value != "" {
-			out = append(out, flag, value)
-		}
-	}
-	return out
+	return c.Flag("-H", host).Flag("--tlscacert", a.tlsCA).Flag("--tlscert", a.tlsCert).Flag("--tlskey", a.tlsKey).Flag("--token-file", a.tokenFile).String()
 }

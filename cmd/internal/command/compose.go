@@ -11,6 +11,7 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/declaration"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // wantContainers says which containers of a project are not there: a compose file does not make them here.
@@ -28,7 +29,7 @@ func wantContainers(ctx context.Context, c *client.Client, project declaration.D
 	}
 	names := slices.Sorted(maps.Keys(missing))
 	return advise(cnm.E("", cnm.NotFound, fmt.Errorf("project %q: containers not found: %s", project.Owner, strings.Join(names, ", "))),
-		"start each with: dnet run -d --network none --name "+shellWord(names[0])+" PROGRAM")
+		"start each with: "+shellcmd.New("dnet run -d --network none").Flag("--name", names[0]).String()+" PROGRAM")
 }
 
 // avoidInternal moves ports off external networks that are internal, which a Compose file cannot know. The container then

@@ -70,17 +70,3 @@ func (e escaping) Write(text []byte) (int, error) {
 	_, err := io.WriteString(e.to, escapeExcept(string(text), "\t\n"))
 	return len(text), err
 }
-
-// shellWord quotes a word for the shell.
-func shellWord(word string) string {
-	special := func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_.,:/@+", r)
-	}
-	switch {
-	case strings.ContainsFunc(word, isControl):
-		return "$'" + escape(strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace(word)) + "'"
-	case word == "" || strings.ContainsFunc(word, special):
-		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	return word
-}

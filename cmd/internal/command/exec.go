@@ -18,6 +18,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/enter"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // Exit codes of shells for a program that cannot be started.
@@ -140,7 +141,7 @@ func (a *app) catchSignals() (passed <-chan os.Signal, stop func()) {
 func (a *app) inside(sandbox httpapi.Sandbox, p process, args []string, signals <-chan os.Signal) error {
 	if !sandbox.Ready {
 		err := fmt.Errorf("sandbox of container %q: has no network namespace yet", sandbox.ContainerID)
-		return advise(cnm.E("", cnm.Forbidden, err), "set one with: dnet sandbox key "+sandbox.ContainerID+" /proc/PID/ns/net")
+		return advise(cnm.E("", cnm.Forbidden, err), "set one with: "+shellcmd.Line("dnet sandbox key", sandbox.ContainerID, "/proc/PID/ns/net"))
 	}
 	command := enter.Command{
 		Place: enter.Place{Namespace: sandbox.Key, Hostname: sandbox.Hostname, Files: map[string]string{}},

@@ -17,6 +17,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/plugin/manage"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // Plugin is what runs behind `dnet plugin serve`.
@@ -46,7 +47,7 @@ func (f *pluginFlags) ask(ctx context.Context, method string, request, reply any
 	if err != nil {
 		return err
 	}
-	return advise(manage.Ask(ctx, socket, method, request, reply), "start it: dnet plugin serve, or dnet daemon --plugin "+f.name)
+	return advise(manage.Ask(ctx, socket, method, request, reply), "start it: dnet plugin serve, or "+shellcmd.New("dnet daemon").Flag("--plugin", f.name).String())
 }
 
 func (a *app) pluginCommand() *cobra.Command {

@@ -13,6 +13,7 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/suggest"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 func (a *app) policySuggestCommand() *cobra.Command {
@@ -70,7 +71,7 @@ func (a *app) suggest(ctx context.Context, c *client.Client, in suggest.Input, f
 	}
 	out := suggest.Policies(in)
 	if selector := cnm.FormatSelector(in.For); len(out.Networks) == 0 {
-		advice := "run the workload after: dnet flows record --for " + shellWord(selector)
+		advice := "run the workload after: " + shellcmd.New("dnet flows record").Flag("--for", selector).String()
 		if len(in.Flows) > 0 && !in.Dropped {
 			advice += ", or add --dropped"
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 func (a *app) portCommand() *cobra.Command {
@@ -54,7 +55,7 @@ func (a *app) portCommand() *cobra.Command {
 			}
 			if wanted != "" && !shown {
 				err := fmt.Errorf("port %s of container %q is not published", wanted, args[0])
-				return advise(cnm.E("", cnm.NotFound, err), "to list its ports, run: dnet port "+args[0])
+				return advise(cnm.E("", cnm.NotFound, err), "to list its ports, run: "+shellcmd.Line("dnet port", args[0]))
 			}
 			return nil
 		}),

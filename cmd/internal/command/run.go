@@ -15,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // cleanWait is how long removing the sandbox may take at the end. The daemon removes what
@@ -227,7 +228,7 @@ func (a *app) run(ctx context.Context, c *client.Client, create httpapi.SandboxC
 	for network, body := range connect {
 		_, err := c.Connect(ctx, network, body)
 		if network == byDefault && errors.Is(err, cnm.NotFound) {
-			return advise(err, "it is the default network: create it with dnet network create "+network+", or choose another with --network")
+			return advise(err, "it is the default network: create it with "+shellcmd.Line("dnet network create", network)+", or choose another with --network")
 		}
 		if err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // bridgeNetwork is what container engines call their default network.
@@ -21,7 +22,7 @@ const bridgeNetwork = "bridge"
 func (f *runFlags) none() (bool, error) {
 	for _, network := range f.networks {
 		if name, container, found := strings.Cut(network, ":"); found && strings.EqualFold(name, httpapi.ContainerNetwork) {
-			return false, advise(invalid("network", network, "use exec to run a command in the network of another container"), "dnet exec "+container+" -- PROGRAM")
+			return false, advise(invalid("network", network, "use exec to run a command in the network of another container"), shellcmd.New("dnet exec", container).Program("PROGRAM").String())
 		}
 	}
 	switch {

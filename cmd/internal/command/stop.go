@@ -17,6 +17,7 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // stopWait is how long a program may take to end, in seconds, as elsewhere.
@@ -103,7 +104,7 @@ func (a *app) removeCommand() *cobra.Command {
 			case sandbox.OwnerPID == 0:
 				err = c.DeleteSandbox(ctx, sandbox.ID, false)
 			case !force:
-				return cnm.E(fmt.Sprintf("remove container %q", name), cnm.Forbidden, errors.New("it is running; stop it with dnet stop "+name+", or use --force"))
+				return cnm.E(fmt.Sprintf("remove container %q", name), cnm.Forbidden, errors.New("it is running; stop it with "+shellcmd.Line("dnet stop", name)+", or use --force"))
 			default:
 				if err = mustBeLocal(c); err == nil {
 					err = stop(ctx, c, name, 0)
@@ -150,7 +151,7 @@ func runnerOf(ctx context.Context, c *client.Client, name string) (id string, ru
 		return cnm.E(fmt.Sprintf("stop container %q", s.ContainerID), cnm.Forbidden, errors.New(why))
 	}
 	if s.OwnerPID == 0 {
-		return "", nil, refuse("it was not started by dnet run; remove it with: dnet container rm " + s.ContainerID)
+		return "", nil, refuse("it was not started by dnet run; remove it with: " + shellcmd.Line("dnet container rm", s.ContainerID))
 	}
 	process, err := os.FindProcess(s.OwnerPID)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // Problem is something that an operator should see first.
@@ -128,7 +129,7 @@ func serviceProblem(s Service) (p Problem, has bool) {
 			reasons = append(reasons, fmt.Sprintf("%s (%s)", m.Name, cmp.Or(m.Reason, m.State)))
 		}
 	}
-	p = Problem{httpapi.LevelError, "Service " + name + " has no ready backend", some(reasons), "dnet service inspect " + name}
+	p = Problem{httpapi.LevelError, "Service " + name + " has no ready backend", some(reasons), shellcmd.Line("dnet service inspect", name)}
 	if !none {
 		p.Level, p.Title = httpapi.LevelWarning, fmt.Sprintf("Service %s has %d of %d backends ready", name, s.ready(), len(s.Members))
 	}

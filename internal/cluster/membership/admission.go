@@ -17,6 +17,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // How long the store may take to answer the door, and a host that is called back.
@@ -153,7 +154,7 @@ func enter(ctx context.Context, store cnm.Store, certificate *x509.Certificate, 
 // collision refuses hosts of one identity, which would take each other's names and addresses away, and hosts of one address,
 // which would get each other's packets.
 func collision(own, other *Admission) error {
-	free := "dnet cluster rm " + other.ID[:min(12, len(other.ID))]
+	free := shellcmd.Line("dnet cluster rm", other.ID[:min(12, len(other.ID))])
 	switch {
 	case own.ID == other.ID && own.Address != other.Address:
 		return cnm.E("", cnm.Exists, fmt.Errorf("host %q at %s has the same identity as this one, as cloned machines do: stop the daemon here, and start it with an empty data dir; "+

@@ -20,6 +20,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership/members"
 	"github.com/docker/libnetwork/internal/cluster/paths"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
 // How long the store of a new cluster may take until it answers, how long a host that leaves waits for it, and one that joins
@@ -418,7 +419,7 @@ func (p *part) retire(ctx context.Context, host *membership.Host, force bool) (l
 // forget frees what this host has in the store, and returns what to do if that cannot be.
 func (p *part) forget(ctx context.Context, host *membership.Host) (warning string) {
 	if p.held.Load() != nil {
-		return "this host may be a clone, so nothing was removed from the cluster; if it is the original, run on another host: dnet cluster rm " + engine.ShortID(host.ID)
+		return "this host may be a clone, so nothing was removed from the cluster; if it is the original, run on another host: " + shellcmd.Line("dnet cluster rm", engine.ShortID(host.ID))
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeFree)
 	defer cancel()
@@ -434,7 +435,8 @@ func (p *part) forget(ctx context.Context, host *membership.Host) (warning strin
 		return ""
 	}
 	p.daemon.log.Warn("cannot remove this host's records from the cluster store", "error", err)
-	return fmt.Sprintf("the cluster store does not answer, and keeps this host's names and addresses; to free them, run on another host: dnet cluster rm %s", engine.ShortID(host.ID))
+	return "the cluster store does not answer, and keeps this host's names and addresses; to free them, run on another host: " +
+		shellcmd.Line("dnet cluster rm", engine.ShortID(host.ID))
 }
 
 // others are the stores on other hosts: this host's member may have been removed.

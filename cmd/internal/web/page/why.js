@@ -168,7 +168,7 @@ export class Why {
 	 */
 	next(text, host) {
 		const out = element("div", { class: "next" }, element("p", null, element("b", null, host ? `Next, on ${host.name}: ` : "Next: "), text));
-		const found = text.match(/dnet why (\S+) (\S+):(\d+)(?:\/(\w+))?$/);
+		const found = text.match(/dnet why (?:-- )?'?([^\s']+)'? '?([^\s']+):(\d+)(?:\/(\w+))?'?$/);
 		if (found) {
 			const button = element("button", { type: "button" }, "Explain that");
 			button.addEventListener("click", () => {

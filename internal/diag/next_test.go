@@ -1,0 +1,21 @@
+package diag
+
+import "testing"
+
+func TestRelayedAdvice(t *testing.T) {
+	for next, kept := range map[string]bool{
+		"":            true,
+		acceptMarkFix: true,
+		doctorThere:   true,
+		`to allow it: dnet policy create 'allow1.a;b' --to 'app=it'\''s' --from 10.0.0.2 --port 80/tcp`: true,
+		"to allow it: dnet policy create allow1.a;touch${IFS}x --from 10.0.0.2":                         false, // as the last release prints it
+		"to allow it: dnet policy create 'a'\\';touch x #'":                                             false,
+		"to allow it: dnet cluster rm --force a":                                                        false,
+		"run: touch x; dnet doctor":                                                                     false,
+		"dnet why 'a\x1b[2J'":                                                                           false,
+	} {
+		if got := relayedAdvice(next); kept && got != next || !kept && got != doctorThere {
+			t.Errorf("%q became %q", next, got)
+		}
+	}
+}
