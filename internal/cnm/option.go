@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -42,6 +43,22 @@ func (n *Network) SetOption(key, value string) error {
 	}
 	*flag = on
 	return nil
+}
+
+// OptEncrypted is the overlay driver's option for encryption. An empty value means true.
+const OptEncrypted = "encrypted"
+
+// EncryptByDefault turns encryption on in the draft of an overlay network that does not set it. The daemon's interfaces call it;
+// for Go callers encryption is off by default, as in Docker.
+func EncryptByDefault(draft *Network) {
+	for name := range draft.Options {
+		if strings.EqualFold(name, OptEncrypted) {
+			return
+		}
+	}
+	if draft.Driver == "overlay" {
+		set(&draft.Options, OptEncrypted, "true")
+	}
 }
 
 // SetOption gives a draft an option: one of the driver's, or the MAC address.

@@ -377,8 +377,7 @@ func (s *Server) draftOfNetwork(in *httpapi.NetworkCreate) (draft engine.Network
 	if draft, err = networkDraft(in); err != nil {
 		return draft, cnm.Wrap("create "+quote("network", in.Name), err)
 	}
-	if draft.Driver = cmp.Or(draft.Driver, s.engine.Config.DefaultDriver); draft.Driver == "overlay" {
-		encryptByDefault(&draft)
-	}
+	draft.Driver = cmp.Or(draft.Driver, s.engine.Config.DefaultDriver)
+	cnm.EncryptByDefault(&draft)
 	return draft, nil
 }

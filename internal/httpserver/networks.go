@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
@@ -44,21 +43,6 @@ func (s *Server) createNetwork(r *request) (any, error) {
 		return nil, err
 	}
 	return n.ID, nil
-}
-
-// optEncrypted is the overlay driver's option. Go callers get what Docker's have, where it is off.
-const optEncrypted = "encrypted"
-
-func encryptByDefault(draft *engine.Network) {
-	for name := range draft.Options {
-		if strings.EqualFold(name, optEncrypted) {
-			return
-		}
-	}
-	if draft.Options == nil {
-		draft.Options = make(map[string]string)
-	}
-	draft.Options[optEncrypted] = "true"
 }
 
 // deleteNetwork needs force for networks that others rely on: the default network, and those of

@@ -13,7 +13,7 @@ func systemTests() []selection {
 		{dir: "test/scenario"},
 		{dir: "test/dnet", only: []string{
 			"TestReadme", "TestReadmeCluster", "TestGettingStarted", "TestClusterInTwoCommands", "TestWorker", "TestPublishedService", "TestPolicyCluster",
-			"TestHostStartsWithoutQuorum", "TestEgressCommands", "TestApply",
+			"TestHostStartsWithoutQuorum", "TestEgressCommands", "TestApply", "TestPluginCreatesOverlay",
 		}},
 		{dir: "test/engine", only: []string{"TestPublishedServiceBesideDocker", "TestDockerClosesForwardingAfterBoot", "TestDockerOnClusterNetworks"}},
 		{dir: "test/cni", only: []string{

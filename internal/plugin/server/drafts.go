@@ -24,7 +24,7 @@ const (
 	driverBridge  = "bridge"
 	driverMacvlan = "macvlan"
 	driverIPvlan  = "ipvlan"
-	driverOverlay = "overlay" // only to take part in one that is there
+	driverOverlay = "overlay" // only with optNetwork
 )
 
 // Options of drivers that are looked at here.
@@ -52,6 +52,9 @@ func parseNetworkOptions(given map[string]any) (engine.Network, error) {
 				return n, err
 			}
 		}
+	}
+	if n.Driver == driverOverlay {
+		return n, invalid("option %q: an overlay network needs the name that all hosts know it by; add the option %s=NAME and --ipam-driver null", optDriver, optNetwork)
 	}
 	if all := []string{driverBridge, driverMacvlan, driverIPvlan}; !slices.Contains(all, n.Driver) {
 		return n, invalid("option %q: value %q: want %s", optDriver, n.Driver, strings.Join(all, ", "))

@@ -3,8 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"fmt"
-	"net/netip"
 	"slices"
 	"time"
 
@@ -19,10 +17,10 @@ import (
 // many hosts and has one id on all of them: each engine gives it an id of its own.
 
 const (
-	// optNetwork is the option by which a network of the engine stands for one that is there already.
+	// optNetwork is the option by which a network of the engine stands for one of the daemon.
 	optNetwork = "network"
-	// optInternal is the engine's --internal.
-	optInternal = "com.docker.network.internal"
+	// optSubnet lists the subnets of that network, separated by commas. Docker's null IPAM driver refuses --subnet.
+	optSubnet = "subnet"
 	// optAlias, of an endpoint, is a further name of its container: an engine tells a plugin of none.
 	optAlias = "alias"
 	// LabelNetwork has, of an endpoint on such a network, the id that the engine has given the network.
@@ -37,58 +35,37 @@ func (s *Server) joined(ctx context.Context) (map[string]lease.Network, error) {
 	return s.Leases.Networks(ctx)
 }
 
-// joinedNetwork returns the name of the network that the engine wants to take part in; it is empty if it wants one
-// of its own.
-func joinedNetwork(r *protocol.CreateNetworkRequest) (string, error) {
-	options, err := label.Texts(r.Options)
-	name, given := options[optNetwork]
-	if err != nil || !given {
-		return "", err
-	}
-	if name == "" {
-		return "", invalid("option %q: is empty; name a network of dnet network ls", optNetwork)
-	}
-	for key := range options {
-		if !slices.Contains([]string{optNetwork, optInternal, protocol.LabelEnableIPv4, protocol.LabelEnableIPv6}, key) {
-			return "", invalid("option %q: network %q already exists with its own options; omit it", key, name)
-		}
-	}
-	for _, data := range slices.Concat(r.IPv4Data, r.IPv6Data) {
-		if pool, err := netip.ParsePrefix(data.Pool); data.Pool != "" && (err != nil || pool.Bits() != 0) {
-			return "", invalid("subnet %s: the addresses are those of network %q; add --ipam-driver null, and name no subnet", data.Pool, name)
-		}
-	}
-	return name, nil
+// joinsNetwork reports whether the options name a network of the daemon, instead of describing a local one.
+func joinsNetwork(given map[string]any) bool {
+	options, _ := label.Texts(given) // the caller reads them again, and reports the error
+	_, named := options[optNetwork]
+	return named
 }
 
-// joinNetwork has an id of the engine stand for a network.
-func (s *Server) joinNetwork(ctx context.Context, r *protocol.CreateNetworkRequest, name string) error {
-	engineID := r.NetworkID
-	options, _ := label.Texts(r.Options) // joinedNetwork has read them
+// joinNetwork makes an ID of the engine stand for a network of the daemon.
+func (s *Server) joinNetwork(ctx context.Context, r *protocol.CreateNetworkRequest) error {
+	want, err := parseWanted(r)
+	if err != nil {
+		return err
+	}
 	if s.Leases == nil {
 		return cnm.E("", cnm.Unsupported, errors.New("this plugin manages no addresses, and so cannot remember which network it is"))
 	}
-	v := s.controller.View()
-	n := v.NetworkByName(name)
-	if n == nil {
-		n = v.Network(name)
+	n, err := s.findOrCreate(ctx, want)
+	if err != nil {
+		return err
 	}
-	switch {
-	case n == nil:
-		return cnm.E("", cnm.NotFound, fmt.Errorf("network %q: not found; create it with dnet network create", name))
-	case !slices.Contains([]string{driverBridge, driverOverlay}, n.Driver):
-		return cnm.E("", cnm.Unsupported, fmt.Errorf("network %q: uses driver %q; engines can join only %s and %s networks", name, n.Driver, driverBridge, driverOverlay))
-	case !n.Internal && options[optInternal] != "" && options[optInternal] != "false":
-		return invalid("network %q is not internal; omit --internal, or create it with dnet network create --internal", name)
+	if err := want.check(n); err != nil {
+		return err
 	}
 	joined, err := s.joined(ctx)
 	if err != nil {
 		return err
 	}
-	if before, ok := joined[engineID]; ok && before.ID != n.ID {
+	if before, ok := joined[r.NetworkID]; ok && before.ID != n.ID {
 		return cnm.E("", cnm.Exists, errors.New("a network with that id already exists and stands for another network; remove it first"))
 	}
-	return s.Leases.SetNetwork(ctx, engineID, n.ID)
+	return s.Leases.SetNetwork(ctx, r.NetworkID, n.ID)
 }
 
 // leaveNetwork takes away what the engine has in the network, which stays.

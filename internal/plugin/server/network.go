@@ -18,6 +18,9 @@ func (s *Server) capabilities(context.Context, *protocol.Empty) (*protocol.Netwo
 
 // checkGateways: networks on a parent have the gateway that the user names, or none.
 func (s *Server) checkGateways(_ context.Context, r *protocol.GatewayCheckRequest) (*protocol.GatewayCheckReply, error) {
+	if joinsNetwork(r.Options) {
+		return &protocol.GatewayCheckReply{}, nil
+	}
 	n, err := parseNetworkOptions(r.Options)
 	if err != nil {
 		return nil, cnm.Wrap("check gateways", err)
@@ -77,11 +80,8 @@ func (s *Server) createNetwork(ctx context.Context, r *protocol.CreateNetworkReq
 	if r.NetworkID == "" {
 		return nil, cnm.Wrap(op, invalid("the id is empty"))
 	}
-	if name, err := joinedNetwork(r); err != nil || name != "" {
-		if err == nil {
-			err = s.joinNetwork(ctx, r, name)
-		}
-		return &protocol.Empty{}, cnm.Wrap(op, err)
+	if joinsNetwork(r.Options) {
+		return &protocol.Empty{}, cnm.Wrap(op, s.joinNetwork(ctx, r))
 	}
 	sum, err := digest(r)
 	if err != nil {
