@@ -78,6 +78,8 @@ type PoolRequest struct {
 	Avoid []netip.Prefix
 	// Holder names the requester, for error messages: `network "web"`.
 	Holder string
+	// Creating says that the holder does not exist yet, so a pool that another host has taken under its name is not its own.
+	Creating bool
 	// Segment is where the network's endpoints will be.
 	Segment Segment
 	Options map[string]string

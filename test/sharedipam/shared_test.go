@@ -97,6 +97,19 @@ func TestPoolsDoNotOverlapAcrossHosts(t *testing.T) {
 	wantKind(t, one.ReleasePool(context.Background(), a.ID), cnm.NotFound, a.ID)
 }
 
+// A host that creates a network gets no pool that another host holds under the same name. It does get the one that its own failed attempt left.
+func TestPoolOfRivalNetwork(t *testing.T) {
+	store := memory.New()
+	winner, loser := newIPAM(t, store, "winner"), newIPAM(t, store, "loser")
+	pool := requestPool(t, winner, "10.77.0.0/24", `network "shop"`)
+	request := cnm.PoolRequest{AddressSpace: "GlobalDefault", Pool: pool.Prefix, Holder: `network "shop"`, Creating: true}
+	_, err := loser.RequestPool(t.Context(), request)
+	wantKind(t, err, cnm.Exists, `network "shop"`)
+	if again, err := winner.RequestPool(t.Context(), request); err != nil || again.ID != pool.ID {
+		t.Errorf("the same host gets %v, %v", again, err)
+	}
+}
+
 func TestAddressesAcrossHosts(t *testing.T) {
 	ctx := context.Background()
 	store := memory.New()

@@ -127,7 +127,7 @@ func (a *allocator) subnet(ctx context.Context, conf cnm.PoolConfig, ipv6 bool) 
 	n := a.network
 	request := cnm.PoolRequest{
 		AddressSpace: n.IPAM.AddressSpace, Pool: conf.Pool, SubPool: conf.SubPool, IPv6: ipv6,
-		Holder: holder(n), Options: n.IPAM.Options, Segment: a.plan.Segment,
+		Holder: holder(n), Creating: true, Options: n.IPAM.Options, Segment: a.plan.Segment,
 	}
 	pool, err := a.pool(ctx, request)
 	if err != nil {

@@ -116,6 +116,8 @@ type poolRecord struct {
 	Prefix   netip.Prefix `json:"prefix"`
 	SubPool  netip.Prefix `json:"subPool,omitzero"`
 	Holder   string       `json:"holder,omitempty"`
+	// Node is the host that requested the pool first; empty if an earlier release did.
+	Node string `json:"node,omitempty"`
 }
 
 // addressRecord is an address in the store; the key says which.
@@ -170,6 +172,10 @@ func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, er
 			return err
 		}
 		for _, held := range records {
+			// Two hosts may create networks of one name. The one that fails would release the other's pool.
+			if r.Creating && held.Node != m.node {
+				continue
+			}
 			if r.Holder != "" && held.Holder == r.Holder && held.Prefix == r.Pool && held.SubPool == r.SubPool {
 				allocated = cnm.Pool{ID: held.ID, Prefix: held.Prefix}
 				return nil
@@ -187,7 +193,7 @@ func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, er
 			return err
 		}
 		return put(tx, poolKeys+allocated.ID, poolRecord{
-			Schema: schemaVersion, Instance: instance, ID: allocated.ID, Prefix: allocated.Prefix, SubPool: r.SubPool, Holder: r.Holder,
+			Schema: schemaVersion, Instance: instance, ID: allocated.ID, Prefix: allocated.Prefix, SubPool: r.SubPool, Holder: r.Holder, Node: m.node,
 		})
 	})
 	if err != nil {
