@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 )
@@ -23,6 +22,8 @@ const (
 	RecentKernel = "linux-image-6.12-amd64"
 	// StableKernel is 6.1 on Debian 12. It also stands in for a package that apt does not know.
 	StableKernel = "linux-image-amd64"
+	// OldKernel is Debian 11's 5.10, the oldest with the fast path. As in apt, the release follows the slash.
+	OldKernel = "linux-image-amd64/bullseye"
 )
 
 // complete is the file in a kernel's folder that says that all of it is there; it holds the
@@ -47,7 +48,7 @@ func getKernel(ctx context.Context, pkg string) (*guestKernel, error) {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return nil, fmt.Errorf("wait for another download: %w", err)
 	}
-	k := &guestKernel{folder: filepath.Join(folder, pkg)}
+	k := &guestKernel{folder: filepath.Join(folder, strings.ReplaceAll(pkg, "/", "-"))}
 	if release, err := os.ReadFile(filepath.Join(k.folder, complete)); err == nil {
 		k.release = strings.TrimSpace(string(release))
 		return k, nil
@@ -61,37 +62,14 @@ func getKernel(ctx context.Context, pkg string) (*guestKernel, error) {
 	return k, os.WriteFile(filepath.Join(k.folder, complete), []byte(k.release+"\n"), 0o644)
 }
 
-// image is the name of a kernel's package, which a package without a version depends on.
-func image(ctx context.Context, pkg string) (string, error) {
-	var errs []error
-	for _, name := range []string{pkg, StableKernel} {
-		out, err := exec.CommandContext(ctx, "apt-cache", "depends", name).CombinedOutput()
-		if found := regexp.MustCompile(`Depends: (linux-image-\S+)`).FindSubmatch(out); err == nil && found != nil {
-			return string(found[1]), nil
-		}
-		errs = append(errs, fmt.Errorf("%s: %w: %s", name, err, out))
-	}
-	return "", errors.Join(errs...)
-}
-
 func (k *guestKernel) download(ctx context.Context, pkg, folder string) error {
-	name, err := image(ctx, pkg)
-	if err != nil {
-		// The lists of packages may never have been fetched.
-		if err := run(ctx, folder, "apt-get", "-qq", "update"); err != nil {
-			return err
-		}
-		if name, err = image(ctx, pkg); err != nil {
-			return err
-		}
-	}
-	fmt.Println("downloading", name, "(once; it is not installed)")
 	work, err := os.MkdirTemp(folder, "download")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(work) //nolint:errcheck // a temporary folder
-	if err := run(ctx, work, "apt-get", "-o", "APT::Sandbox::User=root", "-qq", "download", name); err != nil {
+	name, err := fetchImage(ctx, pkg, work)
+	if err != nil {
 		return err
 	}
 	packages, err := filepath.Glob(filepath.Join(work, "*.deb"))
