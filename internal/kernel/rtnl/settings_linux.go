@@ -21,6 +21,9 @@ const (
 	inet6AddrGenMode = 8 // IFLA_INET6_ADDR_GEN_MODE
 )
 
+// addrGenModePlace is DEVCONF_ADDR_GEN_MODE. Kernels from before April 2025 omit IFLA_INET6_ADDR_GEN_MODE from a dump without statistics.
+const addrGenModePlace = 47
+
 // linkSettings are those that are read, with their places: IPV4_DEVCONF_ in include/uapi/linux/ip.h less
 // one, and DEVCONF_ in include/uapi/linux/ipv6.h.
 var linkSettings = map[uint16][]struct {
@@ -48,6 +51,7 @@ func (l *Link) parseFamilies(spec []byte) {
 				l.parseSettings("ipv4", family.kind, a.value)
 			case family.kind == unix.AF_INET6 && a.kind == inet6Conf:
 				l.parseSettings("ipv6", family.kind, a.value)
+				l.NoIPv6 = number(a.value[min(4*addrGenModePlace, len(a.value)):]) == generateNone
 			case family.kind == unix.AF_INET6 && a.kind == inet6AddrGenMode && len(a.value) > 0:
 				l.NoIPv6 = a.value[0] == generateNone
 			}
