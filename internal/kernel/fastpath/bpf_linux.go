@@ -57,10 +57,27 @@ func (a *attributes) call(command uintptr) (int, error) {
 	}
 }
 
+// withLockedMemory creates a map or a program. Before Linux 5.11 these count against RLIMIT_MEMLOCK, and the kernel refuses with
+// EPERM. The limit is lifted for the call only, since child processes would inherit it.
+func withLockedMemory(create func() (int, error)) (int, error) {
+	fd, err := create()
+	var before unix.Rlimit
+	unlimited := unix.Rlimit{Cur: unix.RLIM_INFINITY, Max: unix.RLIM_INFINITY}
+	if !errors.Is(err, unix.EPERM) || unix.Prlimit(0, unix.RLIMIT_MEMLOCK, &unlimited, &before) != nil {
+		return fd, err
+	}
+	if before != unlimited { // or else another call has lifted it, and restores it
+		defer unix.Setrlimit(unix.RLIMIT_MEMLOCK, &before) //nolint:errcheck // lowering a limit needs no privilege
+	}
+	return create()
+}
+
 func begin(values ...uint32) *attributes { return new(attributes).numbers(values...) }
 
 func createMap(name string, kind, keySize, valueSize, entries, flags uint32) (int, error) {
-	fd, err := begin(kind, keySize, valueSize, entries, flags, 0, 0).name(name).call(unix.BPF_MAP_CREATE)
+	fd, err := withLockedMemory(func() (int, error) {
+		return begin(kind, keySize, valueSize, entries, flags, 0, 0).name(name).call(unix.BPF_MAP_CREATE)
+	})
 	if err != nil {
 		return -1, fmt.Errorf("create eBPF map %s: %w", name, err)
 	}
@@ -90,8 +107,10 @@ func load(name string, program asm.Instructions) (int, error) {
 		return -1, fmt.Errorf("assemble eBPF program %s: %w", name, err)
 	}
 	try := func(level uint32, log []byte) (int, error) {
-		return begin(unix.BPF_PROG_TYPE_SCHED_CLS, uint32(len(code)/asm.InstructionSize)).pointer(code).pointer([]byte("Apache-2.0\x00")).
-			numbers(level, uint32(len(log))).pointer(log).numbers(0, 0).name(name).call(unix.BPF_PROG_LOAD)
+		return withLockedMemory(func() (int, error) {
+			return begin(unix.BPF_PROG_TYPE_SCHED_CLS, uint32(len(code)/asm.InstructionSize)).pointer(code).pointer([]byte("Apache-2.0\x00")).
+				numbers(level, uint32(len(log))).pointer(log).numbers(0, 0).name(name).call(unix.BPF_PROG_LOAD)
+		})
 	}
 	fd, err := try(0, nil)
 	if errors.Is(err, unix.EACCES) || errors.Is(err, unix.EINVAL) {
