@@ -285,12 +285,13 @@ func TestFastPathUnderEgressPolicy(t *testing.T) {
 	l.wantPath("after an egress policy", true, all...)
 }
 
-// The verifiers of older kernels accept the programs, which deliver by the port there.
+// The verifiers of older kernels accept the programs, which deliver by the port there. Their links show no false drift.
 func TestFastPathOnOlderKernels(t *testing.T) {
-	kerneltest.NeedGuest(t)
+	kerneltest.NeedEveryKernel(t)
 	l := newFastLab(t)
 	tcp, udp := l.connect(7000)
 	l.wantPath("in the guest", true, append(tcp, udp...)...)
+	must[*engine.Network](t)(l.EnsureNetwork(t.Context(), "without-ipv6"))
 	if found := l.differences(true); found != "[]" {
 		t.Errorf("a repair finds %s", found)
 	}

@@ -30,11 +30,11 @@ func needsIcount(t skippedTest) bool {
 
 // skips handles skipped tests. Each must pass in a guest, belong to another part of `make long`, or have an excuse.
 type skips struct {
-	ctx                      context.Context
-	use                      guestUse
-	recent, stable, counting queue
-	leftOut                  map[string][]string // by reason
-	errs                     []error
+	ctx                           context.Context
+	use                           guestUse
+	recent, stable, old, counting queue
+	leftOut                       map[string][]string // by reason
+	errs                          []error
 }
 
 func newSkips(ctx context.Context, use guestUse) *skips {
@@ -42,6 +42,7 @@ func newSkips(ctx context.Context, use guestUse) *skips {
 		ctx: ctx, use: use, leftOut: make(map[string][]string),
 		recent:   queue{Machine: vm.Machine{Kernel: vm.RecentKernel}},
 		stable:   queue{Machine: vm.Machine{Kernel: vm.StableKernel}},
+		old:      queue{Machine: vm.Machine{Kernel: vm.OldKernel}},
 		counting: queue{Machine: vm.Machine{Kernel: vm.RecentKernel, Icount: true}},
 	}
 }
@@ -51,7 +52,7 @@ func (s *skips) add(skipped []skippedTest) {
 	if os.Geteuid() != 0 { // scripts/test says what that leaves out
 		return
 	}
-	var onRecent, onStable, onCounting []skippedTest
+	var onRecent, onStable, onOld, onCounting []skippedTest
 	for _, t := range skipped {
 		reason, err := s.use.leavesOut(t)
 		switch {
@@ -61,6 +62,8 @@ func (s *skips) add(skipped []skippedTest) {
 			s.leftOut[reason] = append(s.leftOut[reason], t.Package+" "+t.Test)
 		case needsIcount(t):
 			onCounting = append(onCounting, t)
+		case strings.Contains(t.Output, kerneltest.NeedsEveryKernel):
+			onRecent, onStable, onOld = append(onRecent, t), append(onStable, t), append(onOld, t)
 		case strings.Contains(t.Output, kerneltest.NeedsGuest):
 			onRecent, onStable = append(onRecent, t), append(onStable, t)
 		default:
@@ -69,6 +72,7 @@ func (s *skips) add(skipped []skippedTest) {
 	}
 	s.recent.add(s.ctx, onRecent)
 	s.stable.add(s.ctx, onStable)
+	s.old.add(s.ctx, onOld)
 	s.counting.add(s.ctx, onCounting)
 }
 
@@ -87,7 +91,7 @@ func (use guestUse) leavesOut(t skippedTest) (reason string, err error) {
 
 // finish waits for the guests, and prints the tests that were left out.
 func (s *skips) finish(out io.Writer) error {
-	err := errors.Join(append(s.errs, s.recent.wait(), s.stable.wait(), s.counting.wait())...)
+	err := errors.Join(append(s.errs, s.recent.wait(), s.stable.wait(), s.old.wait(), s.counting.wait())...)
 	for _, reason := range slices.Sorted(maps.Keys(s.leftOut)) {
 		_, _ = fmt.Fprintf(out, "LEFT OUT: %s:\n\t%s\n", reason, strings.Join(s.leftOut[reason], "\n\t"))
 	}

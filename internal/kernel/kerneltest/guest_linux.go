@@ -12,15 +12,26 @@ const (
 	GuestMark = "libnetwork.guest"
 	// NeedsGuest is the reason with which NeedGuest skips a test.
 	NeedsGuest = "changes the whole kernel: make long runs it in virtual machines"
+	// NeedsEveryKernel is the reason with which NeedEveryKernel skips a test.
+	NeedsEveryKernel = NeedsGuest + ", also on Linux 5.10"
 )
 
-// NeedGuest skips a test outside a virtual machine of test/guest, which then runs it on each of its kernels.
+// NeedGuest skips a test outside a virtual machine of test/guest, which then runs it on Linux 6.12 and 6.1.
 // It is for tests that change what no namespace isolates, such as the loaded modules.
 func NeedGuest(t testing.TB) {
 	t.Helper()
 	RequireRoot(t)
 	if !inGuest() {
 		t.Skip(NeedsGuest)
+	}
+}
+
+// NeedEveryKernel is NeedGuest for a test that must also pass on Linux 5.10.
+func NeedEveryKernel(t testing.TB) {
+	t.Helper()
+	RequireRoot(t)
+	if !inGuest() {
+		t.Skip(NeedsEveryKernel)
 	}
 }
 
