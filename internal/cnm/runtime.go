@@ -2,6 +2,7 @@ package cnm
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"slices"
 
@@ -55,8 +56,20 @@ const (
 	LabelsUnavailable = "unavailable"
 )
 
-// LabelFullPath keeps an endpoint off the fast path, and so its port free of our qdisc, unless its value is empty.
+// LabelFullPath keeps an endpoint or a container off the fast path, and so its ports free of our qdisc, unless its value is empty
+// or "false". Users may set it, although it has the daemon's prefix.
 const LabelFullPath = "dnet.fullpath"
+
+// WantsFullPath reports whether an endpoint or its sandbox, which may be nil, has LabelFullPath. The endpoint's value comes first.
+func WantsFullPath(ep *Endpoint, sb *Sandbox) bool {
+	value := ep.Labels[LabelFullPath]
+	if value == "" && sb != nil {
+		if value = sb.Runtime.Labels[LabelFullPath]; sb.Labels[LabelFullPath] != nil {
+			value = fmt.Sprint(sb.Labels[LabelFullPath])
+		}
+	}
+	return value != "" && value != "false"
+}
 
 // Labels of endpoints that the CNI and netavark plugins create.
 const (

@@ -18,7 +18,7 @@ func (c *Core) fastPaths(v *cnm.View, parts []netstate.Part) []netstate.Part {
 		switch ep := v.Endpoint(OwnerID("endpoint", owner)); {
 		case ep == nil:
 			return clearances[owner]
-		case ep.Labels[cnm.LabelFullPath] != "" || v.Sandbox(ep.SandboxID) == nil:
+		case v.Sandbox(ep.SandboxID) == nil || cnm.WantsFullPath(ep, v.Sandbox(ep.SandboxID)):
 			return netstate.ClearNothing
 		default:
 			return max(clearances[owner], clearances[v.Sandbox(ep.SandboxID).Owner()])

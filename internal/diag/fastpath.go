@@ -64,8 +64,11 @@ func (w *walk) fullPath(c overBridge, fast map[string]netstate.FastPath) error {
 }
 
 func (w *walk) endpointMember(who string, fast map[string]netstate.FastPath, ep *cnm.Endpoint, address netip.Addr) error {
-	if ep.Labels[cnm.LabelFullPath] != "" {
+	if cnm.WantsFullPath(ep, nil) {
 		return fmt.Errorf("%s has the label %s, which CNI sets unless the plugin has the capability bandwidth", who, cnm.LabelFullPath)
+	}
+	if cnm.WantsFullPath(ep, w.sandboxes[ep.SandboxID]) {
+		return fmt.Errorf("%s has the label %s", who, cnm.LabelFullPath)
 	}
 	return w.member(who, fast, w.portOf(ep).Name, address, ep.Owner())
 }
@@ -88,6 +91,9 @@ func (w *walk) member(who string, fast map[string]netstate.FastPath, link string
 			if i := slices.IndexFunc(p.Intents, func(i netstate.Intent) bool { return i.Clearance() == netstate.ClearNothing }); i >= 0 {
 				return fmt.Errorf("%s has the rule %q", who, p.Intents[i])
 			}
+		}
+		if !there && len(netstate.FastPaths(w.records.Parts(owner), func(string) netstate.Clearance { return netstate.ClearAll })) > 0 {
+			return fmt.Errorf("the fast path of %q was removed; run dnet repair", link)
 		}
 	}
 	return fmt.Errorf("%s has none for this address; it needs source checks, and NAT or an internal network", who)

@@ -20,6 +20,7 @@ func TestExplainNamesThePath(t *testing.T) {
 		m.attach(t, n, name)
 	}
 	m.join(t, engine.Sandbox{ContainerID: "labelled"}, engine.Endpoint{Name: "labelled", NetworkID: n.ID, Labels: map[string]string{cnm.LabelFullPath: "true"}})
+	m.join(t, engine.Sandbox{ContainerID: "marked", Labels: map[string]any{cnm.LabelFullPath: "true"}}, engine.Endpoint{Name: "marked", NetworkID: n.ID})
 	check(t, m.engine.CreatePolicy(t.Context(), n, must[engine.Policy](t)(engine.NewPolicy("in", "name=guarded", []string{"name=a"}))))
 	check(t, m.engine.CreatePolicy(t.Context(), n, must[engine.Policy](t)(engine.NewEgressPolicy("out", "name=confined", "name=a"))))
 	want := func(to, protocol, text string) {
@@ -35,6 +36,7 @@ func TestExplainNamesThePath(t *testing.T) {
 	want("guarded", "udp", "firewall: a policy selects the receiver")
 	want("confined", "tcp", `firewall: the receiver has the rule "egress`)
 	want("labelled", "tcp", "firewall: the receiver has the label dnet.fullpath")
+	want("marked", "tcp", "firewall: the receiver has the label dnet.fullpath")
 	m.engine.Close()
 	m.open(t, engine.Config{DisableFastPath: true})
 	want("b", "tcp", "firewall: the setting disablefastpath is on")

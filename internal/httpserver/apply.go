@@ -73,7 +73,7 @@ func (s *Server) declare(ctx context.Context, in *httpapi.Apply, mode applyMode)
 	for _, id := range slices.Sorted(maps.Keys(in.Containers)) {
 		c := engine.DeclaredContainer{Labels: in.Containers[id].Labels, Where: in.Places["containers/"+id]}
 		c.Ports, err = portsOfText(in.Containers[id].Ports)
-		if err = cmp.Or(err, ownLabels(c.Labels)); err != nil {
+		if err = cmp.Or(err, ownLabels(c.Labels, cnm.LabelFullPath)); err != nil {
 			return report, cnm.At(c.Where, quote("container", id), err)
 		}
 		d.Containers[id] = c
@@ -103,9 +103,9 @@ func (s *Server) declare(ctx context.Context, in *httpapi.Apply, mode applyMode)
 }
 
 // ownLabels refuses labels that say who the owner is: that is not the declaration's to choose.
-func ownLabels(labels map[string]string) error {
+func ownLabels(labels map[string]string, allowed ...string) error {
 	for key := range labels {
-		if strings.HasPrefix(key, "dnet.") {
+		if strings.HasPrefix(key, "dnet.") && !slices.Contains(allowed, key) {
 			return invalid("label %q: the prefix \"dnet.\" is reserved for the daemon", key)
 		}
 	}
@@ -176,7 +176,7 @@ func declaredService(key string, in httpapi.DeclaredService) (out engine.Declare
 }
 
 func declaredAttachment(id, network string, in httpapi.DeclaredAttachment) (out engine.DeclaredEndpoint, err error) {
-	if err := ownLabels(in.Labels); err != nil {
+	if err := ownLabels(in.Labels, cnm.LabelFullPath); err != nil {
 		return out, err
 	}
 	out.Container, out.Network, out.Priority = id, network, in.Priority
@@ -283,7 +283,7 @@ func addContainerSettings(to map[string]httpapi.DeclaredContainer, v *engine.Vie
 					labels[key] = text
 				}
 			}
-			c.Labels, c.Ports = usersLabels(labels), textOfPorts(sb.PortBindings)
+			c.Labels, c.Ports = usersLabels(labels, cnm.LabelFullPath), textOfPorts(sb.PortBindings)
 		}
 		if len(c.Labels)+len(c.Ports) > 0 {
 			to[sb.ContainerID] = c
@@ -322,9 +322,9 @@ func declarationOfNetwork(n *engine.Network, owner string) httpapi.DeclaredNetwo
 }
 
 // usersLabels leaves out the daemon's own.
-func usersLabels(labels map[string]string) map[string]string {
+func usersLabels(labels map[string]string, allowed ...string) map[string]string {
 	out := maps.Clone(labels)
-	maps.DeleteFunc(out, func(key, _ string) bool { return strings.HasPrefix(key, "dnet.") })
+	maps.DeleteFunc(out, func(key, _ string) bool { return strings.HasPrefix(key, "dnet.") && !slices.Contains(allowed, key) })
 	return out
 }
 
@@ -348,7 +348,7 @@ func declarationOfService(ep *engine.Endpoint, network string) httpapi.DeclaredS
 func declarationOfAttachment(ep *engine.Endpoint) httpapi.DeclaredAttachment {
 	out := httpapi.DeclaredAttachment{
 		Aliases: ep.MyAliases, IPv4Address: ep.IPv4.Addr(), IPv6Address: ep.IPv6.Addr(), Service: ep.Service, Ports: textOfPorts(ep.PortBindings),
-		Priority: ep.Priority, DriverOpts: ep.Options, Labels: usersLabels(ep.Labels), ServicePorts: textOfPorts(ep.IngressPorts),
+		Priority: ep.Priority, DriverOpts: ep.Options, Labels: usersLabels(ep.Labels, cnm.LabelFullPath), ServicePorts: textOfPorts(ep.IngressPorts),
 	}
 	for _, alias := range slices.Sorted(maps.Keys(ep.Aliases)) {
 		out.Links = append(out.Links, ep.Aliases[alias]+":"+alias)

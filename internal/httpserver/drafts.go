@@ -153,7 +153,7 @@ func sandboxDraft(in *httpapi.SandboxCreate) (draft engine.Sandbox, err error) {
 		}
 	}
 	for key := range in.Labels {
-		if strings.HasPrefix(key, "dnet.") {
+		if strings.HasPrefix(key, "dnet.") && key != cnm.LabelFullPath {
 			return draft, invalid("label %q: the prefix \"dnet.\" is reserved for the daemon", key)
 		}
 	}

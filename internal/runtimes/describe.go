@@ -133,7 +133,7 @@ func joined(ep *cnm.Endpoint) bool { return ep.Labels[server.LabelNetwork] != ""
 func selectable(all map[string]string) (out map[string]string, _ error) {
 	size := 0
 	for key, value := range all {
-		own := strings.HasPrefix(key, "dnet.") && key != labelService
+		own := strings.HasPrefix(key, "dnet.") && key != labelService && key != cnm.LabelFullPath
 		if own || key == cnm.LabelName || cnm.CheckSelector(map[string]string{key: value}) != nil {
 			continue
 		}

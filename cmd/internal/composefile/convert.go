@@ -111,7 +111,7 @@ func (c *converter) service(out *httpapi.Apply, service types.ServiceConfig) {
 		return
 	}
 	for _, key := range slices.Sorted(maps.Keys(container.Labels)) {
-		if strings.HasPrefix(key, "dnet.") {
+		if strings.HasPrefix(key, "dnet.") && key != cnm.LabelFullPath {
 			c.note("service %q: label %q is skipped: the prefix is reserved", service.Name, key)
 			delete(container.Labels, key)
 		}
