@@ -3,6 +3,7 @@ package kernel
 import (
 	"bytes"
 	"context"
+	"maps"
 	"strings"
 
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
@@ -45,6 +46,8 @@ type linkTracker struct {
 	links map[int]rtnl.Link // by index
 	// lost collects the owners of changed links.
 	lost map[string]bool
+	// unhooked collects the links that may have lost the fast path's qdisc or programs, by index.
+	unhooked map[int]rtnl.Link
 }
 
 // scan reads all links: at the start, and after events were dropped.
@@ -71,7 +74,28 @@ func (t *linkTracker) scan(ctx context.Context) error {
 	return nil
 }
 
+// followHooks notes the deletion of a qdisc or a filter of the fast path.
+func (t *linkTracker) followHooks(e rtnl.LinkEvent) {
+	if ours := t.h.fastPaths.blocks(rtnl.Link{}); e.Block == ours.Ingress || e.Block == ours.Egress {
+		maps.Copy(t.unhooked, t.links)
+	} else if link, tracked := t.links[e.Index]; tracked {
+		t.unhooked[e.Index] = link
+	}
+}
+
+// yield takes the unhooked links off the fast path, or leaves that to a repair.
+func (t *linkTracker) yield(ctx context.Context) {
+	if len(t.unhooked) > 0 && t.h.fastPaths.yield(ctx, t.unhooked) != nil {
+		t.lost[""] = true
+	}
+	clear(t.unhooked)
+}
+
 func (t *linkTracker) follow(e rtnl.LinkEvent) {
+	if e.Unhooked || e.Block != 0 {
+		t.followHooks(e)
+		return
+	}
 	was, tracked := t.links[e.Index]
 	is := was
 	if e.Link != nil {
@@ -81,8 +105,9 @@ func (t *linkTracker) follow(e rtnl.LinkEvent) {
 		is.SetPort(e.Port)
 	}
 	// A port's new qdisc needs its fast path to end in the queue.
-	requeued := e.Queue && (was.Queue == bucketKind || was.Kind == string(netstate.Veth) && was.Master != 0)
-	if tracked && (e.Deleted || e.ReversePath || requeued || !sameAttributes(was, is)) {
+	isPort := was.Kind == string(netstate.Veth) && was.Master != 0
+	requeued := e.Queue && (was.Queue == bucketKind || isPort)
+	if tracked && (e.Deleted || e.ReversePath || requeued || e.Unpinned && isPort || !sameAttributes(was, is)) {
 		owner, _ := t.h.owner(was)
 		t.lost[owner] = true
 	}

@@ -68,8 +68,12 @@ func (f *fastPaths) prepare(ctx context.Context, conn *rtnl.Conn) error {
 }
 
 func (f *fastPaths) giveUp(err error) {
+	rights := "root"
+	if !atLeast(Release(), 5, 11) {
+		rights = "Linux 5.10, root, CAP_SYS_RESOURCE or an unlimited RLIMIT_MEMLOCK"
+	}
 	f.unable = cnm.E("fast path", cnm.Unsupported,
-		fmt.Errorf("it needs root, CONFIG_BPF_SYSCALL, CONFIG_NET_CLS_BPF and CONFIG_NET_SCH_INGRESS: %w", err))
+		fmt.Errorf("it needs %s, CONFIG_BPF_SYSCALL, CONFIG_NET_CLS_BPF and CONFIG_NET_SCH_INGRESS: %w", rights, err))
 	f.h.log.Debug("all packets take the full path", "reason", f.unable)
 }
 
@@ -126,6 +130,9 @@ func (a *application) applyFastPath(c netstate.Change, want netstate.FastPath) e
 	}
 	want.Direct = want.Direct && !hasQueue(link) && f.countsDirect()
 	entries := fastpath.Entries(want, link.Index, bridge.Index)
+	if !want.MAC.IsZero() { // see netstate.FastPath.Aging; if this fails, a repair tries again
+		a.add(step{change: c, request: rtnl.PinMAC(link.Index, want.MAC), tolerate: func(error) bool { return true }}, false)
+	}
 	if c.Verb == netstate.Update {
 		if _, member := f.table.Find(entries[0]); !member {
 			return nil

@@ -22,6 +22,10 @@ func (f *fastPaths) observe(ctx context.Context, conn *rtnl.Conn, p *picture) er
 	if err != nil {
 		return err
 	}
+	aging, err := agingPorts(ctx, conn, entries)
+	if err != nil {
+		return err
+	}
 	for _, index := range slices.Sorted(maps.Keys(p.links)) {
 		link, own := p.links[index], entries[index]
 		blocks, has := qdiscs[index]
@@ -29,6 +33,7 @@ func (f *fastPaths) observe(ctx context.Context, conn *rtnl.Conn, p *picture) er
 		found := netstate.FastPath{Link: link.Name, Blocked: true}
 		if attached || len(own) > 0 {
 			found = p.fastPath(link, own)
+			found.Aging = aging[index]
 			found.Damaged = found.Damaged || !attached || !running.learner || isPort && !running.forwarder
 		} else if !has || !isPort && link.Kind != string(netstate.Bridge) {
 			continue
@@ -37,6 +42,25 @@ func (f *fastPaths) observe(ctx context.Context, conn *rtnl.Conn, p *picture) er
 		part.FastPaths = append(part.FastPaths, found)
 	}
 	return nil
+}
+
+// agingPorts returns the members whose MAC address has no static FDB entry.
+func agingPorts(ctx context.Context, conn *rtnl.Conn, entries map[int][]fastpath.Entry) (map[int]bool, error) {
+	var ports []int
+	var requests []rtnl.Request
+	pinned := make([]bool, len(entries))
+	for port, own := range entries {
+		if e := own[0]; e.Address.IsValid() && !e.MAC.IsZero() {
+			requests = append(requests, rtnl.GetPinned(port, e.MAC, &pinned[len(ports)]))
+			ports = append(ports, port)
+		}
+	}
+	_, err := conn.ExecuteAll(ctx, requests...) // a refusal means that there is no entry
+	aging := make(map[int]bool, len(ports))
+	for i, port := range ports {
+		aging[port] = !pinned[i]
+	}
+	return aging, err
 }
 
 // programs says which of the table's programs are in their blocks.
@@ -49,12 +73,7 @@ func (f *fastPaths) read(ctx context.Context, conn *rtnl.Conn, known map[int]rtn
 	if err := f.find(ctx, conn); err != nil || f.table == nil {
 		return nil, programs{}, err
 	}
-	blocks := f.blocks(rtnl.Link{})
-	learner, err := conn.Program(ctx, blocks.Egress, fastpath.Version)
-	if err != nil {
-		return nil, programs{}, err
-	}
-	forwarder, err := conn.Program(ctx, blocks.Ingress, fastpath.Version)
+	running, err := f.running(ctx, conn)
 	if err != nil {
 		return nil, programs{}, err
 	}
@@ -62,7 +81,55 @@ func (f *fastPaths) read(ctx context.Context, conn *rtnl.Conn, known map[int]rtn
 	if err != nil {
 		return nil, programs{}, err
 	}
-	return entries, programs{learner == f.table.Learner().ID, f.table.Uses(forwarder)}, f.prune(ctx, conn, entries, known)
+	return entries, running, f.prune(ctx, conn, entries, known)
+}
+
+// running asks the kernel for the programs. The caller holds mu, and there is a table.
+func (f *fastPaths) running(ctx context.Context, conn *rtnl.Conn) (programs, error) {
+	blocks := f.blocks(rtnl.Link{})
+	learner, err := conn.Program(ctx, blocks.Egress, fastpath.Version)
+	if err != nil {
+		return programs{}, err
+	}
+	forwarder, err := conn.Program(ctx, blocks.Ingress, fastpath.Version)
+	return programs{learner == f.table.Learner().ID, f.table.Uses(forwarder)}, err
+}
+
+// yield takes those of the links off the fast path whose qdisc or program another program has deleted. Otherwise one direction of
+// their connections would bypass conntrack, which would find the other invalid. Only a repair puts the qdisc back: whoever
+// deleted it is probably about to add their own.
+func (f *fastPaths) yield(ctx context.Context, links map[int]rtnl.Link) error {
+	s, err := f.h.space("")
+	if err != nil {
+		return err
+	}
+	defer s.release()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.table == nil {
+		return nil
+	}
+	entries, err := f.table.All()
+	if maps.DeleteFunc(entries, func(index int, _ []fastpath.Entry) bool { return links[index].Index == 0 }); err != nil || len(entries) == 0 {
+		return err // we delete a link's entries before its qdisc
+	}
+	qdiscs, err := s.conn.Blocks(ctx)
+	if err != nil {
+		return err
+	}
+	running, err := f.running(ctx, s.conn)
+	if err != nil {
+		return err
+	}
+	var left []fastpath.Entry
+	for index, own := range entries {
+		if want := f.blocks(links[index]); qdiscs[index] != want || !running.learner || want.Ingress != 0 && !running.forwarder {
+			f.h.log.Info("another program has removed a link's qdisc or tc filter; it takes the full path", "link", links[index].Name)
+			left = append(left, own...)
+		}
+	}
+	defer f.h.firewall.connections.switched(left)
+	return f.table.Delete(left...)
 }
 
 func (f *fastPaths) prune(ctx context.Context, conn *rtnl.Conn, entries map[int][]fastpath.Entry, known map[int]rtnl.Link) error {

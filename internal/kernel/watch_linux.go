@@ -40,7 +40,7 @@ func (h *host) Watch(ctx context.Context, notify func([]string)) error {
 	if err != nil {
 		return cnm.Wrap("watch", err)
 	}
-	links := &linkTracker{h: h, links: make(map[int]rtnl.Link), lost: make(map[string]bool)}
+	links := &linkTracker{h: h, links: make(map[int]rtnl.Link), lost: make(map[string]bool), unhooked: make(map[int]rtnl.Link)}
 	if err := links.scan(ctx); err != nil {
 		return errors.Join(cnm.Wrap("watch", err), socket.Close())
 	}
@@ -93,9 +93,10 @@ func watchSocket(protocol int, groups uint32) (*os.File, error) {
 func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, notify func([]string)) {
 	buffer := make([]byte, datagramSize)
 	lost, overrun, rules := links.lost, false, false
+	pending := func() bool { return len(lost)+len(links.unhooked) > 0 || rules }
 	for {
 		n, err := socket.Read(buffer)
-		gathering := len(lost) > 0 || rules
+		gathering := pending()
 		switch {
 		case errors.Is(err, unix.ENOBUFS):
 			lost[""], overrun, rules = true, true, true // some messages were
@@ -104,6 +105,7 @@ func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, n
 				return
 			}
 			overrun = overrun && links.scan(ctx) != nil
+			links.yield(ctx)
 			if rules {
 				h.keepPrecedence(ctx)
 			}
@@ -124,7 +126,7 @@ func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, n
 			links.follow(event)
 		}
 		rules = rules || rtnl.ChangesRules(buffer[:max(n, 0)])
-		if !gathering && (len(lost) > 0 || rules) && socket.SetReadDeadline(time.Now().Add(watchPause)) != nil {
+		if !gathering && pending() && socket.SetReadDeadline(time.Now().Add(watchPause)) != nil {
 			return
 		}
 	}

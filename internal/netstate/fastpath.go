@@ -33,6 +33,9 @@ type FastPath struct {
 	Damaged bool `json:"damaged,omitempty"`
 	// Blocked, only in observed parts, says that another program's qdisc has its place. The link takes the full path.
 	Blocked bool `json:"blocked,omitempty"`
+	// Aging, only in observed parts, says that the bridge has no static FDB entry for MAC. Frames on the fast path do not refresh a
+	// learned entry, and once that expires the bridge floods the container's other frames to all ports.
+	Aging bool `json:"aging,omitempty"`
 }
 
 func (FastPath) object() {}
@@ -182,7 +185,7 @@ func (p Part) portFastPaths(l Link, c Clearance) []FastPath {
 	return []FastPath{own}
 }
 
-// keepsFastPath reports whether the link has the wanted FastPath, but for TCPOnly and Direct.
+// keepsFastPath reports whether the link has the wanted FastPath, but for TCPOnly, Direct and Aging.
 func (d *differ) keepsFastPath(link string) bool {
 	from, there := d.from.fastPaths.get(link)
 	to, wanted := d.to.fastPaths.get(link)
@@ -210,7 +213,7 @@ func (d *differ) addFastPaths(namespace string) {
 		row := d.to.fastPaths.rows[link]
 		change := row.change(Add)
 		if have := d.from.fastPaths.rows[link].object; d.keepsFastPath(link) {
-			if have.Blocked || have.TCPOnly == row.object.TCPOnly && (row.object.Direct || !have.Direct) {
+			if have.Blocked || !have.Aging && have.TCPOnly == row.object.TCPOnly && (row.object.Direct || !have.Direct) {
 				continue
 			}
 			change.Verb = Update

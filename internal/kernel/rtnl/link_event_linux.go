@@ -16,6 +16,12 @@ type LinkEvent struct {
 	Port []byte
 	// Queue says that the root qdisc has changed, and ReversePath that rp_filter has.
 	Queue, ReversePath bool
+	// Unhooked says that the link's clsact or ingress qdisc was deleted.
+	Unhooked bool
+	// Unpinned says that the bridge has deleted a static FDB entry of this port.
+	Unpinned bool
+	// Block is a shared tc block that has lost a filter. Index is zero then.
+	Block uint32
 }
 
 // From include/uapi/linux/netconf.h and pkt_sched.h.
@@ -49,8 +55,19 @@ func parseLinkEvent(kind uint16, body []byte) (LinkEvent, bool) {
 	case unix.RTM_NEWQDISC, unix.RTM_DELQDISC:
 		if len(body) >= nl.SizeofTcMsg {
 			header := nl.DeserializeTcMsg(body)
+			if header.Parent == handleIngress {
+				return LinkEvent{Index: int(header.Ifindex), Unhooked: true}, kind == unix.RTM_DELQDISC
+			}
 			return LinkEvent{Index: int(header.Ifindex), Queue: true}, header.Parent == rootQueue
 		}
+	case unix.RTM_DELTFILTER:
+		if len(body) >= nl.SizeofTcMsg {
+			header := nl.DeserializeTcMsg(body)
+			return LinkEvent{Block: header.Parent}, header.Ifindex == anyLinkOfBlock
+		}
+	case unix.RTM_DELNEIGH:
+		port, static := staticEntry(body)
+		return LinkEvent{Index: port, Unpinned: true}, static
 	case unix.RTM_NEWNETCONF:
 		data := body[min(netconfHeader, len(body)):]
 		return LinkEvent{Index: int(number(findAttribute(data, netconfIndex))), ReversePath: true}, findAttribute(data, netconfRPFilter) != nil
