@@ -88,6 +88,9 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	if err != nil {
 		return err
 	}
+	if err := checkFilteredLinks(parts); err != nil {
+		return err
+	}
 	for _, name := range hostLinks(p.Is, parts) {
 		if !f.claims.Take(u, ofLink(name)) {
 			return cnm.E("", cnm.Exists, fmt.Errorf("link %q: in use by another dnet network; choose another name", name))

@@ -61,7 +61,7 @@ func (f *Filter) sendGrants(grants []netstate.Grant) error {
 			continue
 		}
 		e := nftables.SetElement{Key: key, Timeout: max(g.Life, 10*time.Millisecond)} // less than a tick would be for ever
-		if len(g.Name) <= loadableComment {
+		if loadable(g.Name) {
 			e.Comment = g.Name
 		}
 		kept[set] = append(kept[set], e)

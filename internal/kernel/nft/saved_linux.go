@@ -31,6 +31,11 @@ const (
 	shortened = "~"
 )
 
+// loadable reports whether the nft program loads a comment that it has listed. It has no escape for a double quote.
+func loadable(comment string) bool {
+	return len(comment) <= loadableComment && !strings.Contains(comment, `"`)
+}
+
 // comment is what an element says of itself.
 func (e entry) comment() string {
 	text := ": " + e.intent.String()

@@ -45,6 +45,7 @@ func everyFeature(t *testing.T, options nft.Options) *scratch {
 	for _, address := range []netip.Addr{netip.MustParseAddr("192.0.2.2"), netip.MustParseAddr(longAddress)} {
 		b.ok(b.filter.Grant([]netstate.Grant{
 			{Link: "veth7", Address: address, Name: strings.Repeat("long.", 40) + "org", Life: time.Hour}, {Link: "veth7", Address: address, Protocol: netstate.ICMP, Life: time.Hour},
+			{Link: "veth7", Address: address, Protocol: netstate.UDP, Port: 443, Name: `a\"b.example.org`, Life: time.Hour},
 			{Link: "veth7", Address: address, Protocol: netstate.TCP, Port: 443, Name: "example.org", Life: time.Hour},
 		}))
 	}
