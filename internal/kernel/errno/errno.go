@@ -39,6 +39,7 @@ func Kind(err error) cnm.Kind {
 		{syscall.ENFILE, cnm.Exhausted},
 		{syscall.ENOMEM, cnm.Exhausted},
 		{syscall.ENOBUFS, cnm.Exhausted},
+		{syscall.EMSGSIZE, cnm.Exhausted},
 	} {
 		if errors.Is(err, c.errno) {
 			return c.kind

@@ -41,6 +41,8 @@ type Filter struct {
 	// filled is how many of them each optional table has. There may be a remnant of one without any, which another version has made.
 	filled  map[*nftables.Table]int
 	remnant bool
+	// broken has the names of the tables that the next batch must create, as the main one after a change of the back end.
+	broken map[string]bool
 	// changed, if it is not nil, takes note of the intents that come or go.
 	changed map[entry]bool
 	traces  traces
@@ -82,7 +84,8 @@ func Open(options Options) (*Filter, error) {
 func (f *Filter) Close() error { return f.conn.CloseLasting() }
 
 // Apply makes all the changes at once, or none: each is the addition or removal of an
-// intent. With the first the tables are made, and with the last they go.
+// intent. With the first the tables are made, and with the last they go. Only changes that
+// exceed the socket's buffer take several transactions; see [Filter.commitInSteps].
 func (f *Filter) Apply(ctx context.Context, changes netstate.Changes) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -103,7 +106,7 @@ func (f *Filter) apply(ctx context.Context, changes netstate.Changes) error {
 		case adds && errors.Is(err, unix.ENOENT):
 			// To make a table of these changes alone would leave out everything before.
 			return cnm.E("nftables", cnm.NotFound, fmt.Errorf("table %q: is not as it was made; repair it", f.options.Table))
-		case err == nil || !mayPass(err):
+		case err == nil || !mayPass(err) && !errors.Is(err, unix.EMSGSIZE):
 			return errno.Wrap("nftables", err)
 		}
 	}
@@ -167,6 +170,19 @@ func (f *Filter) attempt(changes netstate.Changes) error {
 			gone = append(gone, e)
 		}
 	}
+	return f.commit(gone, come)
+}
+
+// commit sends the changes in one batch if that fits.
+func (f *Filter) commit(gone, come []entry) error {
+	if err := f.commitBatch(gone, come); !errors.Is(err, unix.EMSGSIZE) {
+		return err
+	}
+	return f.commitInSteps(gone, come)
+}
+
+// commitBatch sends one batch, and notes its effect.
+func (f *Filter) commitBatch(gone, come []entry) error {
 	if len(gone)+len(come) == 0 {
 		return nil
 	}
@@ -179,7 +195,7 @@ func (f *Filter) attempt(changes netstate.Changes) error {
 	for _, e := range come {
 		f.present[e] = true
 	}
-	f.filled, f.remnant = f.filledAfter(gone, come), false
+	f.filled, f.remnant, f.broken = f.filledAfter(gone, come), false, nil
 	if f.changed != nil {
 		for _, e := range slices.Concat(gone, come) {
 			f.changed[e] = true
@@ -214,6 +230,11 @@ func (f *Filter) send(empty bool, gone, come []entry) error {
 	left := f.filledAfter(gone, come)
 	for _, l := range f.layouts {
 		there, wanted := len(f.present) > 0, !empty
+		if l.only == nil && f.broken[l.table.Name] {
+			if there = empty; there {
+				f.conn.AddTable(l.table) // so that it can be deleted
+			}
+		}
 		if l.only != nil {
 			there, wanted = f.filled[l.table] > 0, left[l.table] > 0
 			if f.remnant && !wanted {

@@ -14,7 +14,7 @@ import (
 )
 
 // Observe returns the intents that are in force, one part for each owner. If a table lacks
-// chains or rules, it returns nothing, so that all are re-created.
+// chains or rules, its intents are left out, so that it is re-created. The other tables stay in force.
 func (f *Filter) Observe(ctx context.Context) ([]netstate.Part, error) {
 	if parts, ok := f.observeBeside(); ok {
 		return parts, nil
@@ -35,7 +35,7 @@ func (f *Filter) observeBeside() ([]netstate.Part, bool) {
 	if !f.noteChanges() {
 		return nil, false
 	}
-	var there map[entry]bool
+	var there contents
 	reader, err := dial(f.options)
 	if err == nil {
 		there, err = f.readAll(reader)
@@ -45,16 +45,16 @@ func (f *Filter) observeBeside() ([]netstate.Part, bool) {
 	defer f.mu.Unlock()
 	changed := f.changed
 	f.changed = nil
-	if err != nil || f.present == nil {
+	if err != nil || f.present == nil || slices.ContainsFunc(f.layouts, func(l layout) bool { return l.only == nil && there.broken[l.table.Name] }) {
 		return nil, false
 	}
-	for e := range there {
+	for e := range there.present {
 		if !f.present[e] && !changed[e] {
 			return nil, false
 		}
 	}
 	for e := range f.present {
-		if !there[e] && !changed[e] {
+		if !there.present[e] && !changed[e] {
 			return nil, false
 		}
 	}
@@ -78,22 +78,30 @@ func (f *Filter) noteChanges() bool {
 }
 
 // load reads the tables.
-func (f *Filter) load() (err error) {
+func (f *Filter) load() error {
 	// If this fails the tables read as empty, and a repair fills them.
 	f.upgraded.Do(func() { _ = f.upgrade() })
-	f.present, err = f.readAll(f.socket)
+	there, err := f.readAll(f.socket)
+	f.present, f.broken = there.present, there.broken
 	f.filled, f.remnant = nil, true
 	f.filled = f.filledAfter(nil, slices.Collect(maps.Keys(f.present)))
 	return err
 }
 
+// contents is what the kernel's tables hold.
+type contents struct {
+	present map[entry]bool
+	// broken has the names of tables that are missing or lack some of their static part. Tables of one name share their intents.
+	broken map[string]bool
+}
+
 // readAll reads the tables anew if they change meanwhile.
-func (f *Filter) readAll(s socket) (map[entry]bool, error) {
+func (f *Filter) readAll(s socket) (contents, error) {
 	var err error
 	for range attempts {
-		present := make(map[entry]bool)
-		if err = f.read(s, present); err == nil {
-			return present, nil
+		there := contents{make(map[entry]bool), make(map[string]bool)}
+		if err = f.read(s, there); err == nil {
+			return there, nil
 		}
 		if errors.Is(err, unix.ENOENT) {
 			// A table vanished while it was read; the next pass finds none.
@@ -103,15 +111,14 @@ func (f *Filter) readAll(s socket) (map[entry]bool, error) {
 			break
 		}
 	}
-	return nil, errno.Wrap("nftables: read table", err)
+	return contents{}, errno.Wrap("nftables: read table", err)
 }
 
-func (f *Filter) read(s socket, present map[entry]bool) error {
-	// All our tables must be there with their static parts.
-	broken := make(map[string]bool) // optional tables, by name
+func (f *Filter) read(s socket, into contents) error {
+	present, broken := into.present, into.broken
 	for _, l := range f.layouts {
 		whole, err := l.whole(s.conn, s.raw)
-		if err != nil || !whole && l.only == nil {
+		if err != nil {
 			return err
 		}
 		broken[l.table.Name] = broken[l.table.Name] || !whole

@@ -1,7 +1,10 @@
 package nft
 
 import (
+	"cmp"
+	"encoding/binary"
 	"errors"
+	"fmt"
 	"iter"
 	"slices"
 
@@ -30,7 +33,7 @@ func dial(options Options) (s socket, err error) {
 		s.conn, err = nftables.New(nftables.AsLasting(),
 			nftables.WithTestDial(func([]netlink.Message) ([]netlink.Message, error) { return nil, errors.ErrUnsupported }),
 			nftables.WithSockOptions(func(conn *netlink.Conn) error {
-				*conn = *netlink.NewConn(passthrough{s.raw}, s.portID)
+				*conn = *netlink.NewConn(&passthrough{to: s.raw}, s.portID)
 				return nil
 			}))
 	}
@@ -55,14 +58,25 @@ func (s *socket) prepare() error {
 }
 
 // passthrough is a netlink.Socket that changes nothing but what the library cannot express: see [verbatim], [setOriginalZone] and [ownTraceTable].
-type passthrough struct{ to *netlink.Conn }
+//
+// It also asks for no acknowledgements within a batch. The library wants one for each message, and those of a few hundred rules
+// overflow the receive buffer in a user namespace, after the kernel has committed them.
+type passthrough struct {
+	to *netlink.Conn
+	// acks is how many acknowledgements the library still expects for a batch that has succeeded.
+	acks int
+}
 
-func (p passthrough) Close() error { return cause(p.to.Close()) }
+func (p *passthrough) Close() error { return cause(p.to.Close()) }
 
-func (p passthrough) Send(m netlink.Message) error { return p.SendMessages([]netlink.Message{m}) }
+func (p *passthrough) Send(m netlink.Message) error { return p.SendMessages([]netlink.Message{m}) }
 
-func (p passthrough) SendMessages(messages []netlink.Message) error {
+func (p *passthrough) SendMessages(messages []netlink.Message) error {
+	isBatch := len(messages) > 2 && messages[0].Header.Type == unix.NFNL_MSG_BATCH_BEGIN
 	for i := range messages {
+		if isBatch {
+			messages[i].Header.Flags &^= netlink.Acknowledge | netlink.Echo
+		}
 		switch messages[i].Header.Type {
 		case unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWRULE:
 			rewriteZone(&messages[i])
@@ -75,7 +89,49 @@ func (p passthrough) SendMessages(messages []netlink.Message) error {
 		}
 	}
 	_, err := p.to.SendMessages(messages)
-	return cause(err)
+	if errors.Is(err, unix.EMSGSIZE) {
+		return fmt.Errorf("%w (in a user namespace the sysctl net.core.wmem_max limits a transaction; raise it on the host, such as to %d)", cause(err), socketBuffer)
+	}
+	if err != nil || !isBatch {
+		return cause(err)
+	}
+	if err = p.refusals(); err == nil {
+		p.acks = len(messages) - 2 // without the batch's begin and end
+	}
+	return err
+}
+
+// refusals returns the errors of the batch that was just sent. The kernel has queued them all before the send returns.
+func (p *passthrough) refusals() error {
+	raw, err := p.to.SyscallConn()
+	if err != nil {
+		return err
+	}
+	var errs []error
+	var lost error
+	err = raw.Control(func(fd uintptr) {
+		var head [unix.SizeofNlMsghdr + 4]byte // up to the number in struct nlmsgerr; the rest repeats the request
+		for {
+			_, _, err := unix.Recvfrom(int(fd), head[:], unix.MSG_DONTWAIT)
+			switch {
+			case errors.Is(err, unix.EINTR):
+				continue
+			case errors.Is(err, unix.ENOBUFS):
+				lost = err
+				continue
+			case errors.Is(err, unix.EAGAIN):
+				return
+			case err != nil:
+				errs = append(errs, err)
+				return
+			}
+			number := unix.Errno(-int32(binary.NativeEndian.Uint32(head[unix.SizeofNlMsghdr:])))
+			if binary.NativeEndian.Uint16(head[4:]) == unix.NLMSG_ERROR && number != 0 && !slices.Contains(errs, error(number)) {
+				errs = append(errs, number)
+			}
+		}
+	})
+	return cmp.Or(errors.Join(append(errs, err)...), lost) // an overflow matters only if it has hidden all errors
 }
 
 func rewriteSet(m *netlink.Message) error {
@@ -95,7 +151,11 @@ func rewriteSet(m *netlink.Message) error {
 	return err
 }
 
-func (p passthrough) Receive() ([]netlink.Message, error) {
+func (p *passthrough) Receive() ([]netlink.Message, error) {
+	if p.acks > 0 {
+		p.acks--
+		return []netlink.Message{{Header: netlink.Header{Type: netlink.Error}, Data: make([]byte, unix.SizeofNlMsgerr)}}, nil
+	}
 	messages, err := p.to.Receive()
 	for i := range messages {
 		messages[i].Header.Flags &^= netlink.Multi // the reply is complete, and the caller must not wait for its end
@@ -103,7 +163,7 @@ func (p passthrough) Receive() ([]netlink.Message, error) {
 	return messages, cause(err)
 }
 
-func (p passthrough) ReceiveIter() iter.Seq2[netlink.Message, error] {
+func (p *passthrough) ReceiveIter() iter.Seq2[netlink.Message, error] {
 	return func(yield func(netlink.Message, error) bool) {
 		messages, err := p.Receive()
 		if err != nil {

@@ -36,8 +36,8 @@ func (f *Filter) upgrade() error {
 	if len(found) == 0 {
 		return nil
 	}
-	f.present, f.filled, f.remnant = nil, nil, true
-	return f.send(false, nil, slices.Collect(maps.Keys(found)))
+	f.present, f.filled, f.remnant = make(map[entry]bool), nil, true
+	return f.commit(nil, slices.Collect(maps.Keys(found)))
 }
 
 // existing returns those of our tables that the kernel has, and whether one of them has another layout or was reloaded.

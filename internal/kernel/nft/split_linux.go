@@ -1,0 +1,78 @@
+package nft
+
+import (
+	"errors"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// onlyAllows reports whether an intent can only let more packets through. These are also the kinds that come in thousands.
+// A kind that is not listed stays in the atomic step of commitInSteps.
+func onlyAllows(e entry) bool {
+	switch e.intent.Kind {
+	case netstate.Reach, netstate.Permit, netstate.PermitPorts, netstate.AllowClients, netstate.Sender, netstate.Admit, netstate.Publish, netstate.Open:
+		return true
+	}
+	return false
+}
+
+// commitInSteps applies changes that exceed one datagram, which net.core.wmem_max limits in a user namespace. It removes the
+// allowances, changes all else in one transaction, and adds the new allowances. So no packet passes that both the old and the new
+// state would drop. To keep allowed traffic flowing, a policy that is not in force yet is filled first, and one that goes is emptied last.
+//
+// After an error some steps have been made. Applying the reverse changes undoes them.
+func (f *Filter) commitInSteps(gone, come []entry) error {
+	revoked, restGone := partition(gone, onlyAllows)
+	granted, restCome := partition(come, onlyAllows)
+	before, after := make(map[uint32]bool), make(map[uint32]bool) // numbers of policies that a port refers to
+	going := make(map[entry]bool, len(restGone))
+	for _, e := range restGone {
+		going[e] = true
+	}
+	for e := range f.present {
+		if e.intent.Link != "" {
+			before[e.intent.PolicyNumber] = true
+			after[e.intent.PolicyNumber] = after[e.intent.PolicyNumber] || !going[e]
+		}
+	}
+	for _, e := range come { // new ranges may overlap old ones
+		after[e.intent.PolicyNumber] = true
+	}
+	last, revoked := partition(revoked, func(e entry) bool { return e.intent.PolicyNumber != 0 && !after[e.intent.PolicyNumber] })
+	// The first batch replaces a remnant, which may still enforce something. That must be the atomic one.
+	ahead, granted := partition(granted, func(e entry) bool { return e.intent.PolicyNumber != 0 && !before[e.intent.PolicyNumber] && !f.remnant })
+
+	remove := func(some []entry) error { return f.commitBatch(some, nil) }
+	add := func(some []entry) error { return f.commitBatch(nil, some) }
+	if err := inHalves(revoked, remove); err != nil {
+		return err
+	}
+	if err := inHalves(ahead, add); err != nil {
+		return err
+	}
+	if err := f.commitBatch(restGone, restCome); err != nil {
+		return err
+	}
+	if err := inHalves(granted, add); err != nil {
+		return err
+	}
+	return inHalves(last, remove)
+}
+
+// inHalves commits the entries at once, or else each half of them in the same way.
+func inHalves(entries []entry, commit func([]entry) error) error {
+	if err := commit(entries); !errors.Is(err, unix.EMSGSIZE) || len(entries) == 1 {
+		return err
+	}
+	if err := inHalves(entries[:len(entries)/2], commit); err != nil {
+		return err
+	}
+	return inHalves(entries[len(entries)/2:], commit)
+}
+
+func partition(entries []entry, test func(entry) bool) (yes, no []entry) {
+	return slices.DeleteFunc(slices.Clone(entries), func(e entry) bool { return !test(e) }), slices.DeleteFunc(slices.Clone(entries), test)
+}
