@@ -53,42 +53,45 @@ func tryName(p *policies, number int, name string) (accepted []string) {
 	return accepted
 }
 
-// Each name is refused, or the saved rules load on another host and read the same there.
-func TestAcceptedNamesSurviveASavedRuleset(t *testing.T) {
+func TestAcceptedNamesSurviveNFT(t *testing.T) {
+	wantNamesSurvive(t, "nftables", "nft -s list ruleset", "nft -f")
+}
+
+func TestAcceptedNamesSurviveIPTables(t *testing.T) {
+	kerneltest.NeedLong(t)
+	wantNamesSurvive(t, "iptables-nft", "iptables-nft-save", "iptables-nft-restore")
+}
+
+// wantNamesSurvive wants each name to be refused, or the saved rules to load on another host and read the same there.
+func wantNamesSurvive(t *testing.T, backend, saver, loader string) {
 	kerneltest.RequireRoot(t)
-	for backend, c := range map[string]struct{ save, load string }{
-		"nftables": {"nft -s list ruleset", "nft -f"}, "iptables-nft": {"iptables-nft-save", "iptables-nft-restore"},
-	} {
-		t.Run(backend, func(t *testing.T) {
-			l := &fastLab{config: engine.Config{DataDir: t.TempDir(), ExecRoot: t.TempDir(), HostNamespace: kerneltest.NewNamespace(t), Firewall: backend}}
-			l.policies = newPolicies(t, must[*engine.Engine](t)(engine.Open(t.Context(), l.config)))
-			t.Cleanup(func() {
-				defer l.Close()
-				for _, sb := range l.View().Sandboxes() {
-					ok(t, l.Inside().DeleteSandbox(context.Background(), sb))
-				}
-			})
-			var accepted []string
-			for number, name := range oddNames() {
-				accepted = append(accepted, tryName(l.policies, number, name)...)
-			}
-			if kinds := slices.Compact(slices.Sorted(slices.Values(accepted))); len(kinds) != 5 {
-				t.Errorf("only these kinds accepted a name: %q", kinds)
-			}
-			save := func(namespace string) (text string, words []string) {
-				text = l.run(namespace, strings.Fields(c.save)...)
-				// Remarks, counters and the order of a set's elements vary.
-				words = strings.Fields(regexp.MustCompile(`(?m)^#.*|\[\d+:\d+\]|,$`).ReplaceAllString(text, ""))
-				slices.Sort(words)
-				return text, words
-			}
-			saved, want := save(l.config.HostNamespace)
-			file, booted := filepath.Join(t.TempDir(), "rules"), kerneltest.NewNamespace(t)
-			ok(t, os.WriteFile(file, []byte(saved), 0o600))
-			l.run(booted, append(strings.Fields(c.load), file)...)
-			if _, got := save(booted); !slices.Equal(got, want) || !strings.Contains(saved, "fifteen-letters") {
-				t.Errorf("the words of the rules differ, or lack a name (-saved +loaded):\n%s", cmp.Diff(want, got))
-			}
-		})
+	l := &fastLab{config: engine.Config{DataDir: t.TempDir(), ExecRoot: t.TempDir(), HostNamespace: kerneltest.NewNamespace(t), Firewall: backend}}
+	l.policies = newPolicies(t, must[*engine.Engine](t)(engine.Open(t.Context(), l.config)))
+	t.Cleanup(func() {
+		defer l.Close()
+		for _, sb := range l.View().Sandboxes() {
+			ok(t, l.Inside().DeleteSandbox(context.Background(), sb))
+		}
+	})
+	var accepted []string
+	for number, name := range oddNames() {
+		accepted = append(accepted, tryName(l.policies, number, name)...)
+	}
+	if kinds := slices.Compact(slices.Sorted(slices.Values(accepted))); len(kinds) != 5 {
+		t.Errorf("only these kinds accepted a name: %q", kinds)
+	}
+	save := func(namespace string) (text string, words []string) {
+		text = l.run(namespace, strings.Fields(saver)...)
+		// Remarks, counters and the order of a set's elements vary.
+		words = strings.Fields(regexp.MustCompile(`(?m)^#.*|\[\d+:\d+\]|,$`).ReplaceAllString(text, ""))
+		slices.Sort(words)
+		return text, words
+	}
+	saved, want := save(l.config.HostNamespace)
+	file, booted := filepath.Join(t.TempDir(), "rules"), kerneltest.NewNamespace(t)
+	ok(t, os.WriteFile(file, []byte(saved), 0o600))
+	l.run(booted, append(strings.Fields(loader), file)...)
+	if _, got := save(booted); !slices.Equal(got, want) || !strings.Contains(saved, "fifteen-letters") {
+		t.Errorf("the words of the rules differ, or lack a name (-saved +loaded):\n%s", cmp.Diff(want, got))
 	}
 }
