@@ -102,6 +102,9 @@ func (e Inside) WaitIdle(ctx context.Context) error { return e.core.Queue.WaitId
 // Self returns what this host tells the others of a cluster of itself.
 func (e Inside) Self() cluster.Host { return e.node.Underlay.Self() }
 
+// CarriesMulticast reports whether n is an overlay network that copies multicast to all its hosts.
+func (e Inside) CarriesMulticast(n *Network) bool { return e.attach.CarriesMulticast(n) }
+
 // PathMTUs returns those that were measured to other hosts, by host id.
 func (e Inside) PathMTUs() map[string]int { return e.node.Underlay.PathMTUs() }
 

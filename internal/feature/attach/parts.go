@@ -122,7 +122,7 @@ func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error)
 			})
 		}
 	}
-	own.Routes = append(own.Routes, leasedRoutes(v, ranked)...)
+	own.Routes = slices.Concat(own.Routes, leasedRoutes(v, ranked), f.multicastRoutes(v, ranked))
 	return append(out, own), nil
 }
 

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Route is a unicast route of the main table as the kernel reports it.
+// Route is a unicast route of the main table, or our IPv6 multicast route, as the kernel reports it.
 type Route struct {
 	Link        int // index
 	Destination netip.Prefix
@@ -28,12 +28,21 @@ func RemoveRoute(route Route) Request {
 	return Request{message: routeRequest(unix.RTM_DELROUTE, 0, route)}
 }
 
+// tableOf returns the table for our route to a destination. The kernel's own IPv6 multicast routes are in the local table, which is
+// consulted before the main one.
+func tableOf(destination netip.Prefix) uint8 {
+	if destination.Addr().Is6() && destination.Addr().IsMulticast() {
+		return unix.RT_TABLE_LOCAL
+	}
+	return unix.RT_TABLE_MAIN
+}
+
 func routeRequest(kind, flags int, route Route) *nl.NetlinkRequest {
 	r := nl.NewNetlinkRequest(kind, flags)
 	header := nl.NewRtMsg()
 	header.Family = uint8(family(route.Destination.Addr()))
 	header.Dst_len = uint8(route.Destination.Bits())
-	header.Table = unix.RT_TABLE_MAIN
+	header.Table = tableOf(route.Destination)
 	header.Protocol = Protocol
 	header.Type = unix.RTN_UNICAST
 	if route.Unreachable {
@@ -64,7 +73,11 @@ func allRoutes(protocol uint8) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_GETROUTE, 0)
 	// Kernels that check requests strictly return these only; others return all, and
 	// parseRoute chooses again.
-	r.AddData(&nl.RtMsg{RtMsg: unix.RtMsg{Family: unix.AF_UNSPEC, Table: unix.RT_TABLE_MAIN, Protocol: protocol}})
+	table := uint8(unix.RT_TABLE_MAIN)
+	if protocol == Protocol {
+		table = unix.RT_TABLE_UNSPEC // see tableOf
+	}
+	r.AddData(&nl.RtMsg{RtMsg: unix.RtMsg{Family: unix.AF_UNSPEC, Table: table, Protocol: protocol}})
 	return Request{message: r}
 }
 
@@ -106,6 +119,7 @@ func parseRoute(body []byte) (Route, bool) {
 		r.Metric = 0
 	}
 	r.Destination = netip.PrefixFrom(destination, int(header.Dst_len))
-	return r, table == unix.RT_TABLE_MAIN && r.Destination.IsValid() &&
+	listed := table == unix.RT_TABLE_MAIN || r.Protocol == Protocol && table == uint32(tableOf(r.Destination))
+	return r, listed && r.Destination.IsValid() &&
 		(header.Family == unix.AF_INET || header.Family == unix.AF_INET6)
 }

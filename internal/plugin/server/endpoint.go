@@ -190,6 +190,7 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 			ep = joined
 		}
 		out = joinReply(n, ep, s.controller.Parts(ep.Owner()))
+		out.StaticRoutes = append(out.StaticRoutes, s.multicastRoutes(ep, r.SandboxKey)...)
 		return nil
 	})
 	return out, err

@@ -34,6 +34,8 @@ type site struct {
 	controller engine.Inside
 	store      cnm.Store
 	server     *Server
+	// shared is the store of overlay networks; nil for none.
+	shared cnm.Store
 }
 
 func newSite(t testing.TB) *site {
@@ -61,7 +63,7 @@ func (s *site) picture() string {
 
 func (s *site) start() {
 	s.t.Helper()
-	controller, err := engine.Open(context.Background(), engine.Config{HostNamespace: s.Host, DataDir: s.folder, ExecRoot: filepath.Join(s.folder, "run")})
+	controller, err := engine.Open(context.Background(), engine.Config{HostNamespace: s.Host, Shared: s.shared, DataDir: s.folder, ExecRoot: filepath.Join(s.folder, "run")})
 	ok(s.t, err)
 	s.controller = controller.Inside()
 	s.store, err = bolt.Open(filepath.Join(s.folder, "leases.db"), bolt.Options{})

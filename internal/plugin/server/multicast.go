@@ -1,0 +1,32 @@
+package server
+
+import (
+	"slices"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/plugin/protocol"
+)
+
+// multicastRoutes returns the static routes that send a container's IPv4 multicast to the endpoint's overlay network. Only the
+// container's first such network gets them, because Docker fails on a route that exists. Docker cannot add the IPv6 route, which
+// belongs in the local table.
+func (s *Server) multicastRoutes(ep *engine.Endpoint, sandboxKey string) (out []protocol.StaticRoute) {
+	v := s.controller.View()
+	carries := func(ep *engine.Endpoint) bool {
+		n := v.Network(ep.NetworkID)
+		return n != nil && ep.IPv4.IsValid() && s.controller.Inside().CarriesMulticast(n)
+	}
+	if !carries(ep) {
+		return nil
+	}
+	for _, sb := range v.Sandboxes() {
+		if sb.Labels[LabelKey] == sandboxKey && slices.ContainsFunc(v.Members(sb.ID), func(other *engine.Endpoint) bool { return other.ID != ep.ID && carries(other) }) {
+			return nil
+		}
+	}
+	for _, route := range netstate.MulticastRoutes4(ep.Interface) {
+		out = append(out, protocol.StaticRoute{Destination: route.Destination.String(), RouteType: protocol.RouteConnected})
+	}
+	return out
+}
