@@ -31,7 +31,7 @@ func (c container) within(op, namespace string, do func() error) error {
 // balance writes the VIPs of the calling thread's namespace: what differs from before, if the namespace still has that.
 func (c container) balance(ctx context.Context, want netstate.Balancers, before netstate.Table) error {
 	write := func(was, is map[netip.Addr][]netip.Addr) error {
-		fresh, closeSocket, err := nft.Balance{Table: balanceTable, Targets: is, Was: was, Forwarded: want.Forwarded}.Apply()
+		fresh, closeSocket, err := nft.Balance{Table: balanceTable, Targets: is, Was: was}.Apply()
 		c.closeLater(closeSocket)
 		if err != nil {
 			return err
@@ -44,6 +44,20 @@ func (c container) balance(ctx context.Context, want netstate.Balancers, before 
 		}
 	}
 	return write(nil, want.Except(netstate.Balancers{}))
+}
+
+// acceptOutOfWindow makes a namespace's conntrack translate TCP segments that are outside the window. Otherwise such a segment
+// arrives with the backend's address, and the reset that answers it ends the connection. It is best effort: the setting is missing
+// until conntrack is loaded, and /proc/sys may be read-only.
+func (c container) acceptOutOfWindow(namespace string) {
+	s, err := c.h.space(namespace)
+	if err == nil {
+		defer s.release()
+		err = s.sysctls.Write("net/netfilter/nf_conntrack_tcp_be_liberal", "1")
+	}
+	if err != nil && !errors.Is(err, cnm.NotFound) {
+		c.h.log.Warn("a TCP segment outside the window may reset a connection to a VIP", "namespace", namespace, "error", err)
+	}
 }
 
 // Forget implements Container.

@@ -60,7 +60,11 @@ func (h *host) writeTable(ctx context.Context, c netstate.Change) error {
 		}
 		return links.Set(ctx, table)
 	case netstate.Balancers:
-		return inside.within("", c.Namespace, func() error { return inside.balance(ctx, table, c.Was) })
+		err := inside.within("", c.Namespace, func() error { return inside.balance(ctx, table, c.Was) })
+		if was, _ := c.Was.(netstate.Balancers); err == nil && len(was.Groups) == 0 && len(table.Groups) > 0 {
+			inside.acceptOutOfWindow(c.Namespace)
+		}
+		return err
 	case netstate.Redirect:
 		backend, err := inside.redirecting(ctx)
 		if err != nil {
@@ -68,6 +72,7 @@ func (h *host) writeTable(ctx context.Context, c netstate.Change) error {
 		}
 		return inside.within("", c.Namespace, func() error { return inside.redirect(ctx, backend, table) })
 	case netstate.Gateway:
+		defer inside.acceptOutOfWindow(c.Namespace)
 		return write(func() (func() error, error) { return nft.Gateway(table) })
 	case netstate.Mesh:
 		return write(func() (func() error, error) { return nft.Mesh(meshTable, table) })

@@ -30,6 +30,7 @@ func TestCompareTables(t *testing.T) {
 	}{
 		{balancers, "flush ruleset", false},
 		{balancers, "flush table inet libnetwork-services", false},
+		{balancers, "flush chain inet libnetwork-services forwarded; delete chain inet libnetwork-services forwarded", false},
 		{balancers, "flush map inet libnetwork-services slots4-a", true},
 		{balancers, "add element inet libnetwork-services slots4-a { 10.0.0.8 : 10.0.0.2 }", true},
 		{netstate.Redirect{Address: netip.MustParseAddrPort("127.0.0.11:53"), UDP: 61001, TCP: 61001}, "flush table ip libnetwork-resolver", false},

@@ -15,12 +15,10 @@ type Table interface {
 	table()
 }
 
-// Balancers send the connections that a namespace opens to VIPs on to backends.
+// Balancers send the connections to VIPs that a namespace opens or forwards on to backends.
 type Balancers struct {
 	// Groups never change, so that a change of one service among thousands is found by comparing pointers.
 	Groups []*BalancerGroup
-	// Forwarded also balances what the namespace forwards. It must not change for a namespace.
-	Forwarded bool
 }
 
 // BalancerGroup has some services.

@@ -145,6 +145,6 @@ func (f *Feature) describe(ctx context.Context, sb *cnm.Sandbox, own []*cnm.Endp
 		}
 		out.Groups = append(out.Groups, copied)
 	}
-	c.sticky, out.Forwarded = sticky, sb.Access.Kind != ""
+	c.sticky = sticky
 	return out, nil
 }

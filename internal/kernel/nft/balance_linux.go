@@ -14,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Balance leads what begins in a namespace, and is for the address of a service, to one of several others. A
-// connection stays where it went first, by the kernel's tracking of connections.
+// Balance translates the connections to VIPs that a namespace opens or forwards to those of backends. Conntrack keeps a
+// connection with its first backend.
 type Balance struct {
 	// Table is the table's name, in family inet.
 	Table string
@@ -26,12 +26,13 @@ type Balance struct {
 	// between the two is written, and all other services stay. If it is nil, the namespace is read, and has those in Targets
 	// afterwards and no others.
 	Was map[netip.Addr][]netip.Addr
-	// Forwarded also balances what the namespace forwards.
-	Forwarded bool
 }
 
 // chainBalance is the chain's name. A table without a chain of this name, as an earlier version may have left it, is made anew.
 const chainBalance = "services"
+
+// chainBalanceForwarded is the chain for forwarded packets. Tables of earlier versions lack it, or its first rule.
+const chainBalanceForwarded = "forwarded"
 
 // slotted is the map of a family for services with a number of slots.
 type slotted struct {
@@ -91,9 +92,12 @@ func otherwise(err error) error {
 func (b Balance) replace(conn *nftables.Conn) (fresh []netip.Addr, err error) {
 	table := &nftables.Table{Name: b.Table, Family: tableFamily}
 	all := slottedMaps(table)
-	there, err := b.Present()
+	there, forwards, err := b.chains()
 	if err != nil {
 		return nil, err
+	}
+	if there && !forwards { // the maps stay, so open connections do too
+		addBalanceChain(conn, table, all, chainBalanceForwarded)
 	}
 	if !there {
 		if len(b.Targets) == 0 {
@@ -167,25 +171,49 @@ func (b Balance) make(conn *nftables.Conn, table *nftables.Table, maps []slotted
 	conn.AddTable(table)
 	conn.DelTable(table)
 	conn.AddTable(table)
-	at := func(name string, hook *nftables.ChainHook) *nftables.Chain {
-		return conn.AddChain(&nftables.Chain{Name: name, Table: table, Type: nftables.ChainTypeNAT, Hooknum: hook, Priority: nftables.ChainPriorityNATDest})
-	}
-	chains := []*nftables.Chain{at(chainBalance, nftables.ChainHookOutput)}
-	if b.Forwarded {
-		chains = append(chains, at("forwarded", nftables.ChainHookPrerouting))
-	}
 	for _, m := range maps {
 		if err := conn.AddSet(m.set, nil); err != nil {
 			return err
 		}
-		rule := static("to one of those behind the address of a service", m.is(), m.target(), match{
-			&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(m.protocol), RegAddrMin: register1},
-		})
-		for _, chain := range chains {
-			conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: rule.expressions, UserData: rule.userData()})
-		}
 	}
+	addBalanceChain(conn, table, maps, chainBalance)
+	addBalanceChain(conn, table, maps, chainBalanceForwarded)
 	return conn.Flush()
+}
+
+// addBalanceChain queues one of the two chains, or replaces its rules.
+func addBalanceChain(conn *nftables.Conn, table *nftables.Table, maps []slotted, name string) {
+	hook, rules := nftables.ChainHookOutput, []rule(nil)
+	if name == chainBalanceForwarded {
+		// A neighbour's policies were checked against the VIP, so it must not reach a backend through this namespace.
+		hook, rules = nftables.ChainHookPrerouting, []rule{static("neighbours on the VIP's network do their own balancing", routedBack(), accept())}
+	}
+	for _, m := range maps {
+		rules = append(rules, static("to a backend of the VIP", m.is(), m.target(), match{
+			&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(m.protocol), RegAddrMin: register1},
+		}))
+	}
+	chain := conn.AddChain(&nftables.Chain{Name: name, Table: table, Type: nftables.ChainTypeNAT, Hooknum: hook, Priority: nftables.ChainPriorityNATDest})
+	conn.FlushChain(chain)
+	for _, r := range rules {
+		conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: r.expressions, UserData: r.userData()})
+	}
+}
+
+// routedBack matches packets whose destination is routed by the link that they arrived on.
+func routedBack() match {
+	return all(match{&expr.Fib{Register: register1, FlagDADDR: true, FlagIIF: true, ResultOIF: true}}, differs(native(0)...))
+}
+
+// chains reports which of the table's two chains have their rules.
+func (b Balance) chains() (own, forwarded bool, err error) {
+	want := len(families()) * len(netstate.ServiceSlots())
+	count, err := countRules(unix.NFPROTO_INET, b.Table, chainBalance)
+	if own = count == want; own && err == nil {
+		count, err = countRules(unix.NFPROTO_INET, b.Table, chainBalanceForwarded)
+		forwarded = count == want+1
+	}
+	return own, forwarded, errno.Wrap("nftables: look for services", err)
 }
 
 // target loads the address that the map has for the packet's destination and its slot. The sender's address, the

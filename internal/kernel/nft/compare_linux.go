@@ -54,14 +54,14 @@ func holds(conn *nftables.Conn, set *nftables.Set, want elements) (bool, error) 
 
 // Present reports whether the table is there with its rules.
 func (b Balance) Present() (bool, error) {
-	count, err := countRules(unix.NFPROTO_INET, b.Table, chainBalance)
-	return count == len(families())*len(netstate.ServiceSlots()), errno.Wrap("nftables: look for services", err)
+	own, forwarded, err := b.chains()
+	return own && forwarded, err
 }
 
 // Holds reports whether the table has the Targets and no others.
 func (b Balance) Holds() (same bool, err error) {
-	if there, err := b.Present(); !there {
-		return len(b.Targets) == 0, err
+	if own, forwarded, err := b.chains(); !own || !forwarded {
+		return !own && len(b.Targets) == 0, err
 	}
 	opened, err := dial(Options{})
 	if err != nil {
