@@ -1,5 +1,10 @@
 package cnm
 
+import (
+	"net/netip"
+	"slices"
+)
+
 // Access marks a sandbox that is no container: it forwards the connections of one client into its networks, with SNAT. To
 // policies, services and DNS the client is then a container like any other. The zero Access is a container.
 type Access struct {
@@ -40,4 +45,17 @@ func (v *View) InUse(networkID string) bool {
 		}
 	}
 	return false
+}
+
+// HostAddresses returns the host's own addresses in the network.
+func (n *Network) HostAddresses() (out []netip.Addr) {
+	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
+		if subnet.Host.IsValid() {
+			out = append(out, subnet.Host.Addr())
+		}
+		if n.Driver == "bridge" && subnet.Gateway.IsValid() {
+			out = append(out, subnet.Gateway.Addr())
+		}
+	}
+	return out
 }

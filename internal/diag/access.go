@@ -33,7 +33,14 @@ func (w *walk) inNetworksOf(sb *cnm.Sandbox, address netip.Addr) bool {
 
 // withinAccess reports whether the packet goes on. An access sandbox forwards only to its networks.
 func (w *walk) withinAccess() bool {
-	if w.from != placeContainer || w.container.Access.Kind == "" || w.inNetworksOf(w.container, w.destination) {
+	if w.from != placeContainer || w.container.Access.Kind == "" {
+		return true
+	}
+	if slices.ContainsFunc(w.records.Networks, func(n *cnm.Network) bool { return slices.Contains(n.HostAddresses(), w.destination) }) {
+		w.drop(w.place(), fmt.Sprintf("it forwards to containers and VIPs, and %s is the host's own address", w.destination), "", "")
+		return false
+	}
+	if w.inNetworksOf(w.container, w.destination) {
 		return true
 	}
 	w.drop(w.place(), fmt.Sprintf("it forwards only to its own networks, and %s is in none of them", w.destination), "", "see the networks of each peer: dnet peer ls")

@@ -10,6 +10,8 @@ type Gateway struct {
 	Address netip.Addr
 	// Subnets are those that the client may reach.
 	Subnets []netip.Prefix
+	// Except are addresses in those subnets that it may not reach.
+	Except []netip.Addr
 	// DNSOverUDP and DNSOverTCP are the loopback sockets that get the client's queries to port 53 of Address; zero if there are none.
 	DNSOverUDP, DNSOverTCP netip.AddrPort
 }

@@ -190,6 +190,10 @@ func (f *Feature) join(ctx context.Context, sb *cnm.Sandbox, n *cnm.Network, dra
 func (f *Feature) setFirewall(ctx context.Context, sb *cnm.Sandbox, networks []*cnm.Network) error {
 	four, _ := gatewayOf(sb.Access)
 	want := netstate.Gateway{Link: clientLink(sb), Address: four.Addr(), Subnets: subnetsOf(networks...)}
+	for _, n := range networks {
+		// These lead to the host's programs and to the published ports of other networks, and no policy applies to them.
+		want.Except = append(want.Except, n.HostAddresses()...)
+	}
 	want.DNSOverUDP, want.DNSOverTCP = f.Resolver(sb.ID)
 	kept := core.InSandbox(sb, want)
 	kept.Restore = func(ctx context.Context) error { // with the link to the client, and that link's peer

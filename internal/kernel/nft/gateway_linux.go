@@ -51,6 +51,9 @@ func gatewayLayout(want netstate.Gateway) layout {
 	}
 	forward := base(chainGateway, nftables.ChainHookForward, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
 		static("open connections", answers(), accept()))
+	for _, address := range want.Except {
+		forward.rules = append(forward.rules, static("the host's own address in a network", toSubnet(netip.PrefixFrom(address, address.BitLen())), drop()))
+	}
 	for _, subnet := range want.Subnets {
 		forward.rules = append(forward.rules, static("the client's connections into a network", fromClient, bits(expr.CtKeySTATE, stateNew), toSubnet(subnet), accept()))
 	}
