@@ -2,6 +2,7 @@ package httpserver
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/docker/libnetwork/engine"
@@ -218,4 +219,13 @@ func (s *Server) defaultNetwork(name string) (string, error) {
 		return "", invalid("no network is named, and the daemon has no default network")
 	}
 	return s.DefaultNetwork, nil
+}
+
+// withHostname returns an endpoint's aliases and its container's host name, which servers such as Kafka advertise to their clients.
+func withHostname(ep *engine.Endpoint, hostname string) []string {
+	same := func(name string) bool { return strings.EqualFold(name, hostname) }
+	if slices.ContainsFunc([]string{"", "localhost", ep.Name, ep.Service}, same) || slices.ContainsFunc(ep.MyAliases, same) {
+		return ep.MyAliases
+	}
+	return append(slices.Clip(ep.MyAliases), hostname)
 }

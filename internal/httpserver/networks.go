@@ -131,6 +131,7 @@ func (s *Server) connect(r *request) (_ any, err error) {
 		return nil, err
 	}
 	draft.Name = cmp.Or(draft.Name, sb.ContainerID)
+	draft.MyAliases = withHostname(&draft, sb.Hostname)
 	// What is not recorded yet is so with the join, in one commit.
 	isNew := in.Sandbox != nil && s.engine.View().Sandbox(sb.ID) == nil
 	if s.Describe != nil {

@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -76,6 +77,9 @@ func (a *app) networkCreateCommand() *cobra.Command {
 		id, err := c.CreateNetwork(ctx, body)
 		if err != nil {
 			return err
+		}
+		if strings.EqualFold(args[0], httpapi.NoNetwork) {
+			a.warn([]string{fmt.Sprintf("dnet run --network %s means no network at all; attach containers to this one with dnet network connect", args[0])})
 		}
 		a.printf("%s\n", id)
 		return nil

@@ -2,7 +2,7 @@ package model
 
 import "slices"
 
-// Hostname returns the container's host name, which only its own hosts file has.
+// Hostname returns the container's host name, which it resolves by its own hosts file.
 func (c Container) Hostname() string { return c.Name + "-host" }
 
 // Alias returns the endpoint's additional name on its network. Databases have none, so that both cases occur.
