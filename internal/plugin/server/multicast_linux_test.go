@@ -1,6 +1,7 @@
 package server
 
 import (
+	"net/netip"
 	"slices"
 	"testing"
 
@@ -13,7 +14,7 @@ import (
 // Docker gets the multicast route once for each container: it fails on a route that exists.
 func TestMulticastRoute(t *testing.T) {
 	s, container := newSite(t), kerneltest.NewNamespace(t)
-	s.shared = memory.New()
+	s.shared, s.address = memory.New(), netip.MustParseAddr(kerneltest.HostIPv4)
 	s.restart()
 	var none protocol.Empty
 	for i, test := range []struct {

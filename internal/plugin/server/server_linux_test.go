@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -34,8 +35,9 @@ type site struct {
 	controller engine.Inside
 	store      cnm.Store
 	server     *Server
-	// shared is the store of overlay networks; nil for none.
-	shared cnm.Store
+	// shared and address are for overlay networks, and zero without them.
+	shared  cnm.Store
+	address netip.Addr
 }
 
 func newSite(t testing.TB) *site {
@@ -63,7 +65,9 @@ func (s *site) picture() string {
 
 func (s *site) start() {
 	s.t.Helper()
-	controller, err := engine.Open(context.Background(), engine.Config{HostNamespace: s.Host, Shared: s.shared, DataDir: s.folder, ExecRoot: filepath.Join(s.folder, "run")})
+	controller, err := engine.Open(context.Background(), engine.Config{
+		HostNamespace: s.Host, DataDir: s.folder, ExecRoot: filepath.Join(s.folder, "run"), Shared: s.shared, Address: s.address,
+	})
 	ok(s.t, err)
 	s.controller = controller.Inside()
 	s.store, err = bolt.Open(filepath.Join(s.folder, "leases.db"), bolt.Options{})
