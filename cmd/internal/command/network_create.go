@@ -3,7 +3,6 @@ package command
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -79,7 +78,7 @@ func (a *app) networkCreateCommand() *cobra.Command {
 			return err
 		}
 		if strings.EqualFold(args[0], httpapi.NoNetwork) {
-			a.warn([]string{fmt.Sprintf("dnet run --network %s means no network at all; attach containers to this one with dnet network connect", args[0])})
+			a.warn([]string{"dnet run --network none means no network at all; attach containers to this one with dnet network connect"})
 		}
 		a.printf("%s\n", id)
 		return nil
