@@ -5,6 +5,7 @@ package programs
 
 import (
 	"bytes"
+	"errors"
 	"io/fs"
 	"maps"
 	"os"
@@ -91,11 +92,13 @@ func (s started) scripts() {
 	s.script("Makefile", fromMake(s.t, append(verbs, "--dry-run")...))
 	interpreter := regexp.MustCompile(`^#! *(\S+)(?: (.*))?`)
 	blocks, scenarios := regexp.MustCompile("(?s)```sh\n(.*?)```"), regexp.MustCompile(`(?m)^!? *exec (.*)$`)
-	steps, err := os.ReadFile(root + "/scripts/steps")
-	if err != nil {
+	steps, stepsErr := os.ReadFile(root + "/scripts/steps")
+	unpack, unpackErr := os.ReadFile(root + "/scripts/unpack")
+	if err := errors.Join(stepsErr, unpackErr); err != nil {
 		s.t.Fatal(err)
 	}
-	err = filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
+	sourced := strings.NewReplacer(". ./scripts/steps", string(steps), `. "$scripts/unpack"`, string(unpack))
+	err := filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -113,7 +116,7 @@ func (s started) scripts() {
 		case first != nil:
 			s.command(name, strings.Fields(string(first[1])+" "+string(first[2])))
 			if isShell(string(first[1])) || bytes.HasSuffix(first[2], []byte("bash")) {
-				s.script(name, strings.Replace(string(text), ". ./scripts/steps", string(steps), 1))
+				s.script(name, sourced.Replace(string(text)))
 			}
 		case filepath.Ext(name) == ".md":
 			for _, block := range blocks.FindAllSubmatch(text, -1) {

@@ -222,6 +222,7 @@ events_logger="file"
 [containers]
 default_ulimits=["nofile=1024:1024","nproc=4096:4096"]
 log_driver="k8s-file"
+pids_limit=0
 [network]
 network_config_dir="$LAB/net.d"
 FILE

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
@@ -69,7 +68,7 @@ await sh -c '! ip -o link | grep -q ": vx-" && ! nft list tables | grep -q libne
 // TestPodman5OnOtherHost is the example of docs/runtimes/podman.md for several hosts: a container of podman asks one that dnet runs on another
 // host, by its name. It is in a network of its host, too, publishes a port, and is asked by the first host in its turn.
 func TestPodman5OnOtherHost(t *testing.T) {
-	folder := kerneltest.Conda(t, "podman")
+	folder := podmanDir(t)
 	testOtherHost(t, client(t, "busybox", "curl"), secondHost+podman5Ready+`
 $P network create --driver dnet app
 $P network create --driver dnet two

@@ -3,8 +3,6 @@ package cni
 import (
 	"strings"
 	"testing"
-
-	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
 // importNetworks makes networks with podman, and has the daemon make the same.
@@ -40,7 +38,7 @@ func TestImport(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			variables := []string{"DNET=" + program(t, buildDaemon)}
 			if name == "netavark" {
-				variables = append(variables, "PODMAN="+kerneltest.Conda(t, "podman"))
+				variables = append(variables, "PODMAN="+podmanDir(t))
 			}
 			if out := client(t, "busybox", "podman").script(ownRun+script+hostDaemon+importNetworks, variables...); !strings.HasSuffix(out, "\ndone\n") {
 				t.Error(out)

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,12 +30,12 @@ func matrixRuntimes(podman5 string) []matrixRuntime {
 		return participants[slices.IndexFunc(participants, func(p participant) bool { return p.title == title })].prepare
 	}
 	const conflist = `echo '{"cniVersion": "0.4.0", "name": "app", "plugins": [{"type": "dnet-cni", "driver": "overlay",
-		"socket": "/run/libnetwork/dnet.sock", "aliases": ["hello"], "capabilities": {"aliases": true}}]}' >/etc/cni/net.d/app.conflist
+		"socket": "/run/libnetwork/dnet.sock", "aliases": ["hello"], "capabilities": {"aliases": true, "portMappings": true}}]}' >/etc/cni/net.d/app.conflist
 	`
 	const podman = `start() { name=$1; shift; podman run -d --name $name $network "$@" busybox sh -c "$serve"; }
 		inside() { podman exec "$@"; }
 	`
-	const netavark = `
+	const netavark = podmanCgroups + `
 		mkdir $LAB/drivers; cp $LAB/bin/dnet-netavark $LAB/drivers/dnet
 		export PATH=$PODMAN/bin:$PATH CONTAINERS_HELPER_BINARY_DIR=$PODMAN/lib/podman PODMAN_IGNORE_CGROUPSV1_WARNING=1
 	`
@@ -49,8 +50,9 @@ func matrixRuntimes(podman5 string) []matrixRuntime {
 			mkdir -p /run/podman; podman system service --time 0 unix:///run/podman/podman.sock &
 			soon test -S /run/podman/podman.sock
 			podman network create --driver dnet app`, "podman rm --force --time 0 web api"},
-		{"podman, CNI", prepare("podman"), conflist + podman + `network="--network app --dns 127.0.0.11"`, "podman rm --force --time 0 web api"},
+		{"podman, CNI", prepare("podman"), strings.Replace(conflist, `"aliases": [`, `"holdPorts": false, "aliases": [`, 1) + podman + `network="--network app --dns 127.0.0.11"`, "podman rm --force --time 0 web api"},
 		{"containerd", prepare("containerd"), conflist + `echo nameserver 127.0.0.11 >/etc/cni/resolv.conf
+			publish="" # ctr has no such flag
 			inside() { ctr task exec --exec-id try "$@"; }
 			start() {
 				name=$1; shift
@@ -58,6 +60,8 @@ func matrixRuntimes(podman5 string) []matrixRuntime {
 				jobs="${jobs:-} $!"
 				soon inside $name sh -c 'test -e index.html'
 			}`, "for name in web api; do ctr task kill --signal KILL $name; done; wait $jobs || true"},
+		{"nerdctl", prepare("nerdctl"), conflist + `inside() { nerdctl exec "$@"; }
+			start() { name=$1; shift; nerdctl run -d --name $name --network app --dns 127.0.0.11 "$@" busybox sh -c "$serve"; }`, "nerdctl rm --force web api"},
 	}
 }
 
@@ -69,6 +73,7 @@ says() { text=$1; shift; dnet "$@" 2>&1 | grep -q "$text"; }
 probe() { dnet exec probe -- curl --fail --silent --max-time 3 "http://$1/"; }
 published() { curl --fail --silent --max-time 3 "http://$ADDRESS:$1/"; }
 closes() { soon probe web && dnet policy create shut.app --to "$1" --from none && soon no probe web; status=$?; dnet policy rm shut.app; return $status; }
+publish="-p 8082:80 -p 8082:80/udp"
 serve='echo hello >index.html; httpd -f'
 dnet daemon --plugin dnet --dns 172.17.0.1 &
 soon dnet version
@@ -80,7 +85,7 @@ dnet run -d --network app --service probes --name probe -- sh -c 'cd /srv; echo 
 
 const matrixContainers = `
 start web --label role=front
-start api --label dnet.service=shop --label dnet.service.publish=8081:80 --label dnet.service.check=http:80/ok
+start api $publish --label dnet.service=shop --label dnet.service.publish=8081:80 --label dnet.service.check=http:80/ok
 `
 
 // matrixChecks are the rows. They run in this order.
@@ -90,6 +95,7 @@ var matrixChecks = []struct{ title, script string }{
 	{"Its name in `dnet ps`", "soon says '^web ' ps"},
 	{"Client of a service", "soon inside web wget -q -O - http://probes/"},
 	{"Backend of a checked, published service", "soon published 8080"},
+	{"Published port by `-p`", `[ -n "$publish" ] && soon published 8082`},
 	{"Policy by `name=`", "closes name=web"},
 	{"Policy by its labels", "closes role=front"},
 	{"Service and health check by labels", "soon says 'status 404' service inspect shop.app && no probe shop && inside api sh -c 'echo >ok' && soon probe shop"},
@@ -97,60 +103,67 @@ var matrixChecks = []struct{ title, script string }{
 	{"Its labels work, or `doctor` says which do not", "probe shop || says 'runtimes: .*labels' doctor"},
 }
 
-// TestMatrix runs the same checks with each runtime, and compares the results with the table in the docs.
+// TestMatrix runs the same checks with each runtime, and compares the results with its column of the table in the docs.
 func TestMatrix(t *testing.T) {
 	kerneltest.NeedLong(t)
 	kerneltest.RequireRoot(t)
-	runtimes := matrixRuntimes(kerneltest.Conda(t, "podman"))
-	testhost.Reserve(t, len(runtimes))
-	results := make([][]string, len(runtimes))
-	var group sync.WaitGroup
-	for i, r := range runtimes {
-		h := &shell{participant: participant{title: r.title}}
-		h.open(t)
-		run(t, h.namespace, "ip", "link", "add", "eth0", "type", "veth", "peer", "name", "lan")
-		run(t, h.namespace, "ip", "link", "set", "lan", "up")
-		group.Go(func() {
-			for _, script := range []string{"ADDRESS=192.0.2.1\n" + hostReady + r.prepare, matrixHost, r.connect + matrixContainers} {
-				h.do(script)
+	testhost.UseDocker(t)
+	var page sync.Mutex
+	for _, r := range matrixRuntimes(podmanDir(t)) {
+		t.Run(r.title, func(t *testing.T) {
+			if _, err := exec.LookPath("nerdctl"); err != nil && r.title == "nerdctl" {
+				t.Skip(err)
 			}
-			for _, c := range matrixChecks {
-				said := h.do(fmt.Sprintf("if { %s; } >/dev/null; then echo result: yes; else echo result: no; fi", c.script))
-				results[i] = append(results[i], strings.TrimPrefix(regexp.MustCompile(`result: \w+`).FindString(said), "result: "))
-			}
-			h.do(r.remove)
+			t.Parallel()
+			results := r.check(t)
+			page.Lock()
+			defer page.Unlock()
+			wantColumn(t, r.title, results)
 		})
 	}
-	group.Wait()
-
-	table := "| Check |"
-	for _, r := range runtimes {
-		table += " " + r.title + " |"
-	}
-	table += "\n|---|" + strings.Repeat("---|", len(runtimes)) + "\n"
-	for row, c := range matrixChecks {
-		table += "| " + c.title + " |"
-		for _, column := range results {
-			table += " " + column[row] + " |"
-		}
-		table += "\n"
-	}
-	wantMatrix(t, table)
 }
 
-func wantMatrix(t *testing.T, table string) {
+// check returns "yes" or "no" for each of matrixChecks.
+func (r matrixRuntime) check(t *testing.T) (results []string) {
+	h := &shell{participant: participant{title: r.title}}
+	h.open(t)
+	run(t, h.namespace, "ip", "link", "add", "eth0", "type", "veth", "peer", "name", "lan")
+	run(t, h.namespace, "ip", "link", "set", "lan", "up")
+	for _, script := range []string{"ADDRESS=192.0.2.1\n" + hostReady + r.prepare, matrixHost, r.connect + matrixContainers} {
+		if h.do(script); t.Failed() {
+			t.FailNow()
+		}
+	}
+	for _, c := range matrixChecks {
+		said := h.do(fmt.Sprintf("if { %s; } >/dev/null; then echo result: yes; else echo result: no; fi", c.script))
+		results = append(results, strings.TrimPrefix(regexp.MustCompile(`result: \w+`).FindString(said), "result: "))
+	}
+	h.do(r.remove)
+	return results
+}
+
+// wantColumn compares the results with a column of the table in the docs. With -update it writes them there.
+func wantColumn(t *testing.T, title string, results []string) {
 	t.Helper()
 	const path = "../../docs/runtimes/README.md"
 	page, err := os.ReadFile(path)
-	written := regexp.MustCompile(`(?m)^\| Check \|.*\n(\|.*\n)+`).Find(page)
-	switch {
-	case written == nil:
-		t.Fatalf("%s has no matrix: %v", path, err)
+	written := string(regexp.MustCompile(`(?m)^\| Check \|.*\n(\|.*\n)+`).Find(page))
+	rows := slices.Collect(strings.Lines(written))
+	if len(rows) != 2+len(matrixChecks) || !strings.Contains(rows[0], "| "+title+" |") {
+		t.Fatalf("%s needs a table with the column %q and a row for each check: %v", path, title, err)
+	}
+	column := slices.Index(strings.Split(rows[0], "|"), " "+title+" ")
+	for i, c := range matrixChecks {
+		cells := strings.Split(rows[2+i], "|")
+		cells[1], cells[column] = " "+c.title+" ", " "+results[i]+" "
+		rows[2+i] = strings.Join(cells, "|")
+	}
+	switch table := strings.Join(rows, ""); {
 	case *update && !t.Failed():
-		if err := os.WriteFile(path, []byte(strings.Replace(string(page), string(written), table, 1)), 0o644); err != nil {
+		if err := os.WriteFile(path, []byte(strings.Replace(string(page), written, table, 1)), 0o644); err != nil {
 			t.Fatal(err)
 		}
-	case string(written) != table:
+	case written != table:
 		t.Errorf("the results differ from %s (-update writes them):\n%s", path, table)
 	}
 }

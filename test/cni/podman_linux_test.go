@@ -1,14 +1,32 @@
 package cni
 
 import (
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 
-// podman5Ready makes $P a podman 5 whose driver dnet is our plugin.
-const podman5Ready = podmanBegin + `
+// podmanDir returns the directory of a podman with netavark: $LIBNETWORK_PODMAN, or else that of scripts/install-conda.
+func podmanDir(t *testing.T) string {
+	t.Helper()
+	if directory := os.Getenv("LIBNETWORK_PODMAN"); directory != "" {
+		return directory
+	}
+	return kerneltest.Conda(t, "podman")
+}
+
+// podmanCgroups gives podman 6 the cgroup v2 that it needs. On a machine with version 1, that has no controllers.
+const podmanCgroups = `
+case $($PODMAN/bin/podman --version) in
+*" 5."*) ;;
+*) [ -e /sys/fs/cgroup/cgroup.controllers ] || mount -t cgroup2 cgroup2 /sys/fs/cgroup ;;
+esac
+`
+
+// podman5Ready makes $P a podman 5 or later whose driver dnet is our plugin.
+const podman5Ready = podmanBegin + podmanCgroups + `
 mkdir $LAB/drivers
 cp $LAB/bin/dnet-netavark $LAB/drivers/dnet
 cat >>$LAB/containers.conf <<FILE
@@ -93,7 +111,7 @@ echo done
 
 // TestPodman5: containers of podman 5 in networks of the daemon.
 func TestPodman5(t *testing.T) {
-	folder := kerneltest.Conda(t, "podman")
+	folder := podmanDir(t)
 	m := client(t, "busybox", "curl")
 	out := m.script(podman5Containers, "PODMAN="+folder, "DNET="+program(t, buildDaemon))
 	if !strings.HasSuffix(out, "\ndone\n") {
@@ -125,7 +143,7 @@ echo done
 
 // The daemon reads labels, health and names from podman's API, also if that comes after the container.
 func TestPodman5Labels(t *testing.T) {
-	folder := kerneltest.Conda(t, "podman")
+	folder := podmanDir(t)
 	out := client(t, "busybox", "curl").script(podman5Labels, "PODMAN="+folder, "DNET="+program(t, buildDaemon))
 	if !strings.HasSuffix(out, "\ndone\n") {
 		t.Error(out)

@@ -60,6 +60,7 @@ network_backend="cni"
 [containers]
 default_ulimits=["nofile=1024:1024","nproc=4096:4096"]
 log_driver="k8s-file"
+pids_limit=0
 FILE
 export CONTAINERS_CONF=$LAB/containers.conf
 podman load -q -i $LAB/image.tar
@@ -104,7 +105,7 @@ func TestRuntimes(t *testing.T) {
 		t.Run(p.title, func(t *testing.T) {
 			for _, name := range p.needs {
 				if _, err := exec.LookPath(name); err != nil {
-					t.Skipf("%v; make test installs what the tests need, and scripts/build-peers builds nerdctl", err)
+					t.Skipf("%v; make test installs what the tests need, and scripts/install-runtime builds nerdctl", err)
 				}
 			}
 			hosts = append(hosts, &shell{participant: p})

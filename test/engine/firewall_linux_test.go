@@ -22,13 +22,13 @@ type firewallSite struct {
 
 const servicePort = kerneltest.HostIPv4 + ":8080"
 
-// newFirewallSite uses the Docker in the directory $LIBNETWORK_DOCKER, or else that of scripts/install-docker, or else the installed one.
+// newFirewallSite uses the Docker in the directory $LIBNETWORK_DOCKER, or else that of scripts/install-runtime, or else the installed one.
 func newFirewallSite(t *testing.T) *firewallSite {
 	t.Helper()
 	kerneltest.RequireRoot(t)
 	path, directory := program(t), os.Getenv("LIBNETWORK_DOCKER")
 	if directory == "" {
-		out, err := exec.Command("sh", "../../scripts/install-docker", "--cached").CombinedOutput()
+		out, err := exec.Command("sh", "../../scripts/install-runtime", "--cached", "docker").CombinedOutput()
 		if directory = strings.TrimSpace(string(out)); err != nil {
 			t.Logf("using the installed Docker: %s", out)
 			directory = "/usr/bin"

@@ -89,8 +89,8 @@ func newHost(t testing.TB) *site {
 	ok(t, mountProc())
 	s := siteOn(t, kerneltest.NewLan(t))
 	s.docker, s.daemon, s.cgroup = "docker", "dockerd", fmt.Sprintf("libnetwork-%d", time.Now().UnixNano())
-	// That of the package which the engine is of, if there is more than one.
-	if _, err := os.Stat("/usr/bin/docker"); err == nil {
+	// The installed engine needs the client of its own package.
+	if _, err := os.Stat("/usr/bin/docker"); !testhost.UseDocker(t) && err == nil {
 		s.docker = "/usr/bin/docker"
 	}
 	s.begin()
