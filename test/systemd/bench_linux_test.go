@@ -14,11 +14,12 @@ const slowest = 1.10
 func BenchmarkGoalStart(b *testing.B) {
 	c := newCluster(b, "LIBNETWORK_PREVIOUS_DEB", "docker", "docker")
 	c.hosts[1].download(b, "LIBNETWORK_DEB")
+	c.follow(b, "Install")
+	c.follow(b, "Connect the runtimes")
 	for _, h := range c.hosts {
-		h.installAsBefore(b)
 		h.run(b, `
-			libnetwork-dnet cluster init
-			libnetwork-dnet network create --driver overlay shop
+			dnet cluster init
+			dnet network create --driver overlay shop
 			docker network create -d dnet --ipam-driver null -o network=shop shop
 			docker run -d --network shop nginx`)
 	}

@@ -127,6 +127,12 @@ func (c *cluster) awaitRecovery(t *testing.T) {
 	c.awaitApplication(t)
 	c.checkPolicy(t)
 	c.awaitHealthy(t)
+	// dnet has started first, and Docker must still have closed the host.
+	for _, h := range c.hosts {
+		if h.runtime == "docker" {
+			h.run(t, "iptables -S FORWARD | grep -x -e '-P FORWARD DROP'")
+		}
+	}
 }
 
 // traces lists, for each host, what the package could leave behind.

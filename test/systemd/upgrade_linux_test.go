@@ -14,23 +14,23 @@ import (
 	"time"
 )
 
-// TestUpgrade runs the guide's application on the previous release, which has no dnet setup and ignores labels.
+// TestUpgrade runs the guide's application on the previous release, and upgrades it.
 func TestUpgrade(t *testing.T) {
 	c := newCluster(t, "LIBNETWORK_PREVIOUS_DEB", "docker", "docker", "podman")
 	before := c.traces(t)
-	for _, h := range c.hosts {
-		h.installAsBefore(t)
+	for _, heading := range []string{"Install", "Connect the runtimes", "Create the cluster"} {
+		c.follow(t, heading)
 	}
-	for _, b := range section(t, "Create the cluster") {
-		b.text = `dnet() { libnetwork-dnet "$@"; }` + "\n" + b.text
+	// There, a Compose file cannot create its network.
+	c.hosts[0].run(t, "dnet network create --driver overlay shop")
+	for _, b := range section(t, "Start the application") {
+		b.text = strings.Replace(b.text, ", driver: overlay}", "}", 1)
 		for _, h := range c.hosts {
 			c.typeOn(t, h, b)
 		}
 	}
-	c.follow(t, "Start the application")
 	stage(t, "connections", c.upgrade)
-	stage(t, "labels", func(t *testing.T) {
-		c.hosts[2].run(t, "dnet setup podman --restart")
+	stage(t, "policy", func(t *testing.T) {
 		c.awaitApplication(t)
 		c.restrict(t)
 		c.awaitHealthy(t)
@@ -39,19 +39,9 @@ func TestUpgrade(t *testing.T) {
 	stage(t, "purge", func(t *testing.T) { c.purge(t, before) })
 }
 
-// installAsBefore installs the package by the steps and names of the previous release.
-func (h *host) installAsBefore(t testing.TB) {
-	if h.runtime == "docker" {
-		h.write(t, "/etc/default/libnetwork.toml", []byte("[dnet]\nplugin = \"dnet\"\ndns = \"172.17.0.1\"\n"))
-		h.write(t, "/etc/docker/daemon.json", []byte(`{"dns": ["172.17.0.1"]}`))
-		h.run(t, "systemctl restart docker")
-	}
-	h.run(t, "apt install -y ./libnetwork-dnet_*.deb; systemctl enable --now libnetwork-dnet.socket libnetwork-dnet.service")
-}
-
 func (c *cluster) upgrade(t *testing.T) {
-	// The previous release publishes no services of Docker containers.
-	c.hosts[2].run(t, `libnetwork-dnet run -d --network shop --name cache1 --service cache --publish-service 6380:6379 -- redis-server --protected-mode no`)
+	// The previous release publishes no services of containers of Docker 28 or later.
+	c.hosts[2].run(t, `dnet run -d --network shop --name cache1 --service cache --publish-service 6380:6379 -- redis-server --protected-mode no`)
 	var all []*connection
 	for _, h := range c.hosts {
 		all = append(all, h.connect(t, "redis"), h.connect(t, "cache"), h.connectFromOutside(t, "6380"))
