@@ -82,7 +82,7 @@ func (e opening) setFeatures() {
 	e.setOutbound()
 	e.publish = publish.New(e.ports, e.providers.Driver, publish.Policies{View: e.View, Proxied: policies.Proxied}, e.config.Transient, e.log)
 	e.naming = naming.New(naming.Options{
-		Host: e.host, View: e.View, Keep: e.core.Hold, Withheld: func(ep *cnm.Endpoint, name string) string { return e.service.Withheld(ep, name) }, HasParent: e.attach.HasParent, Files: e.paths.files,
+		Host: e.host, View: e.View, Keep: e.core.Hold, Write: e.core.Keep, Withheld: func(ep *cnm.Endpoint, name string) string { return e.service.Withheld(ep, name) }, HasParent: e.attach.HasParent, Files: e.paths.files,
 		Ended:  func(ep *cnm.Endpoint) bool { return e.service.Ended(ep) },
 		Silent: e.config.Transient, Gate: e.outbound.Gate, GateAt: e.outbound.GateAt, Outside: e.config.DNS, Sockets: e.config.Sockets, Log: e.log,
 	})

@@ -34,12 +34,13 @@ func runtimeComplaints(e *engine.Engine) (out []complaint) {
 		if sb.Namespace.Kind != cnm.Handover {
 			continue
 		}
+		ahead := e.Inside().Naming.Resolve(sb.ID, "").Serving // of Docker's DNS server
 		for _, ep := range members {
 			n := v.Network(ep.NetworkID)
 			if n == nil {
 				continue
 			}
-			if n.Internal && n.TunnelID != 0 && sb.Runtime.Namespace != "" && len(sb.Runtime.Uplink.Addresses()) == 0 {
+			if !ahead && n.Internal && n.TunnelID != 0 && sb.Runtime.Namespace != "" && len(sb.Runtime.Uplink.Addresses()) == 0 {
 				out = append(out, warn("connect it to a network that is not internal, too, or use addresses",
 					"container %q: has no route from internal network %q to the daemon's DNS server, so it resolves only this host's Docker containers", name, n.Name))
 			}
@@ -48,7 +49,7 @@ func runtimeComplaints(e *engine.Engine) (out []complaint) {
 					"container %q: policies of network %q do not cover clients that docker-proxy relays to its published ports", name, n.Name))
 			}
 			for _, alias := range ep.MyAliases {
-				if services[[2]string{n.ID, alias}] {
+				if !ahead && services[[2]string{n.ID, alias}] {
 					out = append(out, warn("rename the container or its alias, and give it the label dnet.service="+alias,
 						"container %q: Docker resolves %q itself, so Docker clients on this host bypass service %q and reach only local containers, healthy or not", name, alias, alias+"."+n.Name))
 				}

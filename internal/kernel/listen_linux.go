@@ -204,6 +204,10 @@ func (c container) closeLater(closeSocket func() error) {
 
 // Dial implements Container.
 func (c container) Dial(ctx context.Context, namespace, network, address string) (net.Conn, error) {
+	return c.dial(ctx, namespace, network, address, 0)
+}
+
+func (c container) dial(ctx context.Context, namespace, network, address string, priority socketPriority) (net.Conn, error) {
 	to, err := netip.ParseAddrPort(address)
 	if err != nil {
 		return nil, cnm.E("dial", cnm.Invalid, fmt.Errorf("%q: %w", address, err))
@@ -213,5 +217,5 @@ func (c container) Dial(ctx context.Context, namespace, network, address string)
 		return nil, cnm.Wrap("dial", err)
 	}
 	defer s.release()
-	return dial(ctx, s.namespace, network, to, 0)
+	return dial(ctx, s.namespace, network, to, priority)
 }

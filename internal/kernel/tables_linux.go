@@ -66,6 +66,9 @@ func (h *host) writeTable(ctx context.Context, c netstate.Change) error {
 		}
 		return err
 	case netstate.Redirect:
+		if table.Mode != 0 {
+			return write(intercept(table).Apply)
+		}
 		backend, err := inside.redirecting(ctx)
 		if err != nil {
 			return err
@@ -124,6 +127,9 @@ func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same b
 			return read(balance.Present)
 		}
 	case netstate.Redirect:
+		if table.Mode != 0 {
+			return read(intercept(table).Present)
+		}
 		// Reading iptables takes a process, so its rules count as there.
 		if backend, err := inside.redirecting(ctx); backend != NFTables {
 			return true, err

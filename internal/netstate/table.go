@@ -58,7 +58,22 @@ type Redirect struct {
 	// Address is where the queries are sent, on the IPv4 loopback.
 	Address  netip.AddrPort
 	UDP, TCP uint16
+	// Mode is zero unless a container engine has its own DNS server at Address.
+	Mode RedirectMode
 }
+
+// RedirectMode says how a Redirect shares its address with a container engine's DNS server.
+type RedirectMode int
+
+// Modes of a Redirect.
+const (
+	// RedirectAhead takes the queries while our sockets are open, and otherwise leaves them to the engine.
+	RedirectAhead RedirectMode = iota + 1
+	// RedirectExclusive makes the engine's server unreachable.
+	RedirectExclusive
+	// RedirectOff leaves all queries to the engine, at the latest when our sockets are closed.
+	RedirectOff
+)
 
 // RedirectTo returns the redirect to the addresses of two sockets.
 func RedirectTo(address netip.AddrPort, udp, tcp fmt.Stringer) Redirect {

@@ -105,7 +105,7 @@ func (f *Forwarder) ask(key []byte, q *query, upstreams []Upstream, of *load) *f
 	name := string(key)
 	f.group.Go(func() {
 		fl.answer = trip.run()
-		if name != "" {
+		if name != "" && (len(upstreams) == 0 || !upstreams[0].Uncached) {
 			f.cache.put(name, fl.answer)
 		}
 		f.mu.Lock()

@@ -49,6 +49,8 @@ type Upstream struct {
 	// Fallback is the same server, asked from another place: at once if it cannot be reached
 	// from here, and there as well if it is silent. Nil stands for no such place.
 	Fallback *Upstream
+	// Uncached keeps the answers out of the cache, if this is the first upstream.
+	Uncached bool
 	// Stream makes the server be asked by TCP only.
 	Stream bool
 	// Timeout is how long clients wait for an answer (resolv.conf(5), timeout); 0 stands for 5

@@ -141,8 +141,9 @@ func (f *Feature) sandbox(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		if p.Was.Namespace.Entered() {
 			c.Then(func(ctx context.Context) error { return f.leaveNamespace(ctx, p.Was.Namespace) })
 		}
-		if host, ok := namespaces.(forgetter); ok && p.Was.Runtime.Namespace != "" {
-			c.Later(func(context.Context) { host.Forget(p.Was.Runtime.Namespace) })
+		path, _ := p.Was.Labels[cnm.LabelEngineNamespace].(string)
+		if host, ok := namespaces.(forgetter); ok && cmp.Or(p.Was.Runtime.Namespace, path) != "" {
+			c.Later(func(context.Context) { host.Forget(cmp.Or(p.Was.Runtime.Namespace, path)) })
 		}
 		return nil
 	case p.Was != nil && p.Was.Namespace.Kind == p.Is.Namespace.Kind:

@@ -269,6 +269,8 @@ type alias struct {
 type surroundings struct {
 	networks []*networkNames
 	aliases  []alias
+	// outside says that the client cannot reach VIPs, and gets the addresses of backends instead.
+	outside bool
 	// names are those of the networks that view is made of.
 	names []*resolver.Names
 	view  *resolver.View
@@ -280,13 +282,13 @@ func (b *box) look() *resolver.View {
 	if s == nil {
 		return nil
 	}
-	outdated := func(n *networkNames) bool { return !slices.Contains(s.names, b.f.current(n, b.outside)) }
+	outdated := func(n *networkNames) bool { return !slices.Contains(s.names, b.f.current(n, s.outside)) }
 	if s.view != nil && !slices.ContainsFunc(s.networks, outdated) {
 		return s.view
 	}
-	fresh := &surroundings{networks: s.networks, aliases: s.aliases}
+	fresh := &surroundings{networks: s.networks, aliases: s.aliases, outside: s.outside}
 	for _, n := range s.networks {
-		fresh.names = append(fresh.names, b.f.current(n, b.outside))
+		fresh.names = append(fresh.names, b.f.current(n, s.outside))
 	}
 	fresh.view = resolver.NewView(nil, fresh.names...)
 	if len(s.aliases) > 0 {
@@ -307,7 +309,8 @@ func (b *box) look() *resolver.View {
 
 // see makes the sandbox see the networks that its endpoints are in.
 func (b *box) see(v *cnm.View) {
-	s := new(surroundings)
+	sb := v.Sandbox(b.id)
+	s := &surroundings{outside: engineNamespace(sb) != "" && sb.NamespacePath() == ""} // VIPs follow Docker's report of the start
 	// Tasks of unrelated services meet in an ingress network, and reach only published ports there.
 	named := slices.DeleteFunc(core.Listed(v, b.id), func(ep *cnm.Endpoint) bool {
 		n := v.Network(ep.NetworkID)
@@ -347,7 +350,11 @@ func (f *Feature) Resolve(sandboxID, name string) Resolution {
 		return Resolution{}
 	}
 	out := Resolution{Serving: b.server.Load() != nil}
-	for _, upstream := range b.nameServers() {
+	upstreams := b.nameServers()
+	if b.ahead.Load() != nil && !b.exclusive.Load() {
+		upstreams = []resolver.Upstream{{Address: netip.AddrPortFrom(resolverAddress(), dnsPort)}}
+	}
+	for _, upstream := range upstreams {
 		out.Servers = append(out.Servers, upstream.Address)
 	}
 	view := b.look()

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -28,6 +29,8 @@ type Options struct {
 	View func() *cnm.View
 	// Keep is Hold of the core, which then repairs the redirects to the DNS servers.
 	Keep func(core.Scope, core.Kept)
+	// Write is Keep of the core, for the redirects in Docker's containers.
+	Write func(context.Context, core.Scope, func(*cnm.View) (core.Kept, error)) error
 	// Withheld returns why an endpoint is not to be found by one of its names now; empty if it is.
 	Withheld func(ep *cnm.Endpoint, name string) string
 	// Ended reports whether connections to a disabled endpoint are to be forgotten.
@@ -59,6 +62,10 @@ type Feature struct {
 	hostDomains atomic.Pointer[[]string]
 	// commits counts those that have changed this host's records.
 	commits atomic.Uint64
+	// keptPackets and keptStreams are an earlier process's sockets at the address Outside. Resume sets them.
+	keptPackets  net.PacketConn
+	keptStreams  net.Listener
+	outsideError atomic.Pointer[error]
 
 	mu       sync.Mutex // guards the maps
 	networks map[string]*networkNames
@@ -158,10 +165,11 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	}
 	after, listening := v.With(c), make(map[string]<-chan struct{})
 	for _, id := range c.SandboxIDs() {
-		if sb := after.Sandbox(id); sb != nil && !f.Silent && wantsServer(after, sb) {
+		if sb := after.Sandbox(id); sb != nil && f.wantsServer(ctx, after, sb) {
 			listening[id] = f.box(id).listen(ctx, u, c, sb)
 		}
 	}
+	f.reserveRedirects(u, v, after, c)
 	for _, p := range c.Sandboxes {
 		if p.Is == nil || p.Is == p.Was || c.Repair {
 			continue
@@ -197,8 +205,13 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 }
 
 // wantsServer reports whether a sandbox is to have a DNS server.
-func wantsServer(v *cnm.View, sb *cnm.Sandbox) bool {
-	return sb.Namespace.Entered() && slices.ContainsFunc(v.Members(sb.ID), func(ep *cnm.Endpoint) bool {
+func (f *Feature) wantsServer(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) bool {
+	return !f.Silent && (sb.Namespace.Entered() && asksForServer(v, sb) || f.runsAhead(ctx, v, sb))
+}
+
+// asksForServer reports whether an endpoint of the sandbox asks for the embedded DNS server.
+func asksForServer(v *cnm.View, sb *cnm.Sandbox) bool {
+	return slices.ContainsFunc(v.Members(sb.ID), func(ep *cnm.Endpoint) bool {
 		return !ep.DisableResolution && (ep.IPv4.IsValid() || ep.IPv6.IsValid())
 	})
 }
@@ -246,6 +259,7 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		b.due.Store(true)
 		c.Later(b.writeDue)
 	}
+	f.followRedirects(v, c)
 	if slices.ContainsFunc(c.Networks, hasHostAccess) {
 		f.readHostDomains()
 	}

@@ -2,6 +2,7 @@ package naming
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/netip"
 	"slices"
@@ -25,7 +26,10 @@ const bindAgain = time.Second
 // servers are asked for everything else.
 func (f *Feature) ServeOutside(ctx context.Context) {
 	address := f.Outside
-	packets, streams := f.listenOutside(ctx, netip.AddrPortFrom(address, dnsPort))
+	packets, streams := f.keptPackets, f.keptStreams
+	if packets == nil {
+		packets, streams = f.listenOutside(ctx, netip.AddrPortFrom(address, dnsPort))
+	}
 	if packets == nil {
 		return
 	}
@@ -49,6 +53,42 @@ func (f *Feature) ServeOutside(ctx context.Context) {
 	_ = server.Close() // the error is always nil
 }
 
+// outsideID stands for a sandbox's ID in the socket store.
+const outsideID = "host"
+
+// takeOutside takes the sockets that an earlier process has kept for ServeOutside, unless the address has changed.
+func (f *Feature) takeOutside() {
+	if f.Sockets == nil || f.Silent || !f.Outside.IsValid() {
+		return
+	}
+	packets, streams := f.Sockets.Take(outsideID)
+	if packets == nil {
+		return
+	}
+	if packets.LocalAddr().String() == netip.AddrPortFrom(f.Outside.Unmap(), dnsPort).String() {
+		f.keptPackets, f.keptStreams = packets, streams
+	} else if err := errors.Join(packets.Close(), streams.Close(), f.Sockets.Remove(outsideID)); err != nil {
+		f.Log.Warn("release the previous address of the DNS server", "error", err)
+	}
+}
+
+func (f *Feature) keepOutside(packets net.PacketConn, streams net.Listener) {
+	if f.Sockets == nil {
+		return
+	}
+	if err := f.Sockets.Keep(outsideID, packets, streams); err != nil {
+		f.Log.Warn("DNS on the host's address will fail while this program restarts", "error", err)
+	}
+}
+
+// OutsideError returns why ServeOutside cannot listen; nil if it does.
+func (f *Feature) OutsideError() error {
+	if err := f.outsideError.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
 // listenOutside returns no sockets if ctx is done before the address can be listened at.
 func (f *Feature) listenOutside(ctx context.Context, at netip.AddrPort) (packets net.PacketConn, streams net.Listener) {
 	var config net.ListenConfig
@@ -63,7 +103,9 @@ func (f *Feature) listenOutside(ctx context.Context, at netip.AddrPort) (packets
 			}
 			return err
 		})
+		f.outsideError.Store(&err)
 		if err == nil {
+			f.keepOutside(packets, streams)
 			return packets, streams
 		}
 		if ctx.Err() == nil && err.Error() != said {
@@ -117,7 +159,7 @@ func (e *everything) moment() *moment {
 	m := e.now.Load()
 	if commits := e.f.commits.Load(); m == nil || m.commits != commits {
 		v := e.f.View()
-		m = &moment{commits: commits, box: box{f: e.f, outside: true}, clients: make(map[netip.Addr]string)}
+		m = &moment{commits: commits, box: box{f: e.f}, clients: make(map[netip.Addr]string)}
 		for _, sb := range v.Sandboxes() {
 			if sb.Runtime.Namespace == "" {
 				continue
@@ -132,7 +174,7 @@ func (e *everything) moment() *moment {
 				m.clients[address] = sb.ID
 			}
 		}
-		s := &surroundings{}
+		s := &surroundings{outside: true}
 		for _, n := range slices.SortedFunc(slices.Values(v.Networks()), func(a, b *cnm.Network) int { return strings.Compare(a.Name, b.Name) }) {
 			s.networks = append(s.networks, e.f.network(n.ID))
 		}

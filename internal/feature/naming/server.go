@@ -30,8 +30,9 @@ func resolverAddress() netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 0, 11
 type box struct {
 	f  *Feature
 	id string
-	// outside says that who asks is in no container of ours.
-	outside bool
+	// ahead is a record of the sandbox, if our server runs ahead of Docker's. exclusive says that Docker's is unreachable.
+	ahead     atomic.Pointer[cnm.Sandbox]
+	exclusive atomic.Bool
 	// gone is set when the sandbox is deleted.
 	gone atomic.Bool
 	// server is the DNS server, or nil; operations that hold the sandbox's lock change it.
@@ -58,6 +59,9 @@ func (b *box) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, sb *cnm.
 	}
 	ctx = context.WithoutCancel(ctx)
 	done := make(chan struct{})
+	if engineNamespace(sb) != "" {
+		b.ahead.Store(sb)
+	}
 	b.provisional.Store(true)
 	c.Done(func() { b.provisional.Store(false) })
 	go func() { // the change waits for it, or what takes the change back
@@ -80,8 +84,13 @@ func (b *box) serves() bool {
 
 // open makes the sockets of the sandbox's DNS server. Without them, which the log says, the container has its
 // networks all the same, and the name servers that are in its resolv.conf without us.
-func (b *box) open(ctx context.Context, sb *cnm.Sandbox) (net.PacketConn, net.Listener) {
-	packets, streams, err := b.f.Host.Container().Listen(ctx, sb.Namespace.Path, netip.AddrPortFrom(resolverAddress(), dnsPort))
+func (b *box) open(ctx context.Context, sb *cnm.Sandbox) (packets net.PacketConn, streams net.Listener) {
+	var err error
+	if path := engineNamespace(sb); path != "" {
+		packets, streams, err = b.f.Host.Container().ListenAhead(ctx, path, resolverAddress())
+	} else {
+		packets, streams, err = b.f.Host.Container().Listen(ctx, sb.Namespace.Path, netip.AddrPortFrom(resolverAddress(), dnsPort))
+	}
 	if err != nil {
 		b.f.Log.Error("start the embedded DNS server", "container", sb.ContainerID, "error", err)
 		return nil, nil
@@ -101,11 +110,16 @@ func (b *box) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.Listene
 	}
 	redirect := netstate.RedirectTo(netip.AddrPortFrom(resolverAddress(), dnsPort), packets.LocalAddr(), streams.Addr())
 	b.redirect.Store(&redirect)
-	b.f.Keep(core.Scope{Kind: kindRedirect, ID: sb.ID}, core.InSandbox(sb, redirect))
-	b.server.Store(resolver.Serve(datagram.New(packets), streams, resolver.Options{
+	options := resolver.Options{
 		View: b.look, Upstreams: upstreams, Forwarder: b.f.forwarder, Log: b.f.Log.With("container", sb.ContainerID),
 		Gate: b.gate, TrustedUpstreams: b.trustedServers, SplitDomains: b.splitDomains, SplitUpstreams: b.f.hostUpstreams,
-	}))
+	}
+	if path := engineNamespace(sb); path != "" {
+		b.behind(path, &options)
+	} else {
+		b.f.Keep(core.Scope{Kind: kindRedirect, ID: sb.ID}, core.InSandbox(sb, redirect))
+	}
+	b.server.Store(resolver.Serve(datagram.New(packets), streams, options))
 }
 
 func (b *box) gate(netip.Addr) resolver.Gate {
@@ -138,11 +152,19 @@ func (f *Feature) ServerAddresses(sandboxID string) (udp, tcp netip.AddrPort) {
 // in containers wait for answers. One that cannot be started is started when its sandbox is repaired.
 func (f *Feature) Resume(ctx context.Context) {
 	f.readHostDomains()
+	f.takeOutside()
 	v := f.View()
 	sandboxes := v.Sandboxes()
 	parallel.Each(len(sandboxes), func(i int) {
 		sb := sandboxes[i]
-		if f.Silent || !wantsServer(v, sb) {
+		if !f.wantsServer(ctx, v, sb) {
+			return
+		}
+		if engineNamespace(sb) != "" {
+			b := f.box(sb.ID)
+			b.ahead.Store(sb)
+			b.resume(ctx, v, sb)
+			_ = b.steer(ctx, f.View) // it logs its errors
 			return
 		}
 		// After a boot there is no namespace, and repair makes it again.
@@ -173,8 +195,8 @@ func (b *box) takeSockets(ctx context.Context, sb *cnm.Sandbox) (net.PacketConn,
 		return nil, nil
 	}
 	packets, streams := b.f.Sockets.Take(sb.ID)
-	if packets == nil {
-		return nil, nil
+	if packets == nil || engineNamespace(sb) != "" { // Docker never reuses the path of a namespace
+		return packets, streams
 	}
 	err := b.f.Host.Container().Resume(ctx, sb.Namespace.Path, netip.AddrPortFrom(resolverAddress(), dnsPort), packets, streams)
 	if err == nil {

@@ -181,6 +181,14 @@ func (c fakeContainer) Resume(ctx context.Context, namespace string, address net
 	return c.f.Apply(ctx, netstate.Changes{{Verb: netstate.Add, Namespace: namespace, Object: netstate.RedirectTo(address, packets.LocalAddr(), streams.Addr())}})
 }
 
+func (c fakeContainer) ListenAhead(ctx context.Context, namespace string, address netip.Addr) (net.PacketConn, net.Listener, error) {
+	return c.Listen(ctx, namespace, netip.AddrPortFrom(address, 0))
+}
+
+func (c fakeContainer) DialBehind(ctx context.Context, namespace, network, address string) (net.Conn, error) {
+	return c.Dial(ctx, namespace, network, address)
+}
+
 func (fakeContainer) Balanced(context.Context, string) (map[netip.Addr]netip.Addr, error) {
 	return nil, nil
 }

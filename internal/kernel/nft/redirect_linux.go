@@ -39,9 +39,9 @@ func (r Redirect) Apply() (closeSocket func() error, err error) {
 	if there, err := hasRules(unix.NFPROTO_IPV4, r.Table, chain); there || err != nil {
 		return nil, errno.Wrap("nftables: look for a redirect", err)
 	}
-	closeSocket, err = r.make(chain, nftables.ChainTypeFilter, nftables.ChainPriorityRaw, r.rules())
+	closeSocket, err = r.make(baseChain{chain, nftables.ChainTypeFilter, nftables.ChainHookOutput, nftables.ChainPriorityRaw, r.rules()})
 	if errors.Is(err, unix.EPERM) {
-		closeSocket, err = r.make(chain, nftables.ChainTypeNAT, nftables.ChainPriorityNATDest, r.translation())
+		closeSocket, err = r.make(baseChain{chain, nftables.ChainTypeNAT, nftables.ChainHookOutput, nftables.ChainPriorityNATDest, r.translation()})
 	}
 	return closeSocket, errno.Wrap("nftables: redirect "+r.Address.String(), err)
 }
@@ -68,7 +68,8 @@ func hasChain(family byte, table, chain string) (bool, error) {
 	return err == nil, err
 }
 
-func (r Redirect) make(name string, kind nftables.ChainType, priority *nftables.ChainPriority, rules []rule) (closeSocket func() error, err error) {
+// make replaces the table with one that has these chains.
+func (r Redirect) make(chains ...baseChain) (closeSocket func() error, err error) {
 	conn, err := nftables.New(nftables.AsLasting())
 	if err != nil {
 		return nil, err
@@ -81,9 +82,11 @@ func (r Redirect) make(name string, kind nftables.ChainType, priority *nftables.
 			conn.DelTable(table)
 		}
 		conn.CreateTable(table)
-		chain := conn.AddChain(&nftables.Chain{Name: name, Table: table, Type: kind, Hooknum: nftables.ChainHookOutput, Priority: priority})
-		for _, rule := range rules {
-			conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: rule.expressions, UserData: rule.userData()})
+		for _, c := range chains {
+			chain := conn.AddChain(&nftables.Chain{Name: c.name, Table: table, Type: c.kind, Hooknum: c.hook, Priority: c.priority})
+			for _, rule := range c.rules {
+				conn.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: rule.expressions, UserData: rule.userData()})
+			}
 		}
 		if err = conn.Flush(); !errors.Is(err, unix.EEXIST) {
 			break

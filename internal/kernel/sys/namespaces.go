@@ -58,6 +58,10 @@ type Container interface {
 	// the same again. Invalid says that they cannot: they are of another namespace, or of
 	// another packet filter.
 	Resume(ctx context.Context, namespace string, address netip.AddrPort, packets net.PacketConn, streams net.Listener) error
+	// ListenAhead opens the sockets for a netstate.Redirect with a Mode, which the caller applies.
+	ListenAhead(ctx context.Context, namespace string, address netip.Addr) (net.PacketConn, net.Listener, error)
+	// DialBehind is Dial past a redirect of the mode RedirectAhead.
+	DialBehind(ctx context.Context, namespace, network, address string) (net.Conn, error)
 	// Balanced returns the services of the namespace that lead to one address only, with that. Without services there are none.
 	Balanced(ctx context.Context, namespace string) (map[netip.Addr]netip.Addr, error)
 	// Forget deletes the namespace's conntrack entries for addresses that are gone, and those of UDP for unreachable ones, whose TCP

@@ -101,7 +101,11 @@ func (s *Server) sweepFor(ctx context.Context, c caller) {
 	}
 	v := s.controller.View()
 	for _, rec := range v.Endpoints() {
-		if rec.Labels[LabelPlugin] != s.Name || !rec.Created.Before(c.started) || connected(rec, s.controller.Parts(rec.Owner()), links) {
+		if rec.Labels[LabelPlugin] != s.Name || !rec.Created.Before(c.started) {
+			continue
+		}
+		// The sockets of our DNS server keep a dead container's namespace, and so its link.
+		if rec.DisableResolution && connected(rec, s.controller.Parts(rec.Owner()), links) {
 			continue
 		}
 		if sb := v.Sandbox(rec.SandboxID); sb != nil {

@@ -160,7 +160,10 @@ func setEndpointOption(draft *engine.Endpoint, driver, key string, value any) er
 		// They are published later, by a request of its own.
 		_, err := portBindings(value)
 		return err
-	case protocol.LabelDNS, protocol.LabelInterfaceName, protocol.LabelSysctls, protocol.LabelEndpointName:
+	case protocol.LabelDNS:
+		// The container's --dns, for the queries that an egress policy keeps from the engine's DNS server.
+		return redecode(value, &draft.DNS)
+	case protocol.LabelInterfaceName, protocol.LabelSysctls, protocol.LabelEndpointName:
 		// All this is the engine's part, in a namespace that is its own.
 		return nil
 	case protocol.LabelEgress, protocol.LabelEgressBurst:

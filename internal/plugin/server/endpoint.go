@@ -11,6 +11,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/netns"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
@@ -183,7 +184,11 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 		if err != nil {
 			return err
 		}
-		if err := s.controller.Join(ctx, engine.Attachment{Endpoint: ep, Sandbox: sb, Edit: s.awaitLabels}); err != nil {
+		edit := func(ep *engine.Endpoint) {
+			s.awaitLabels(ep)
+			ep.DisableResolution = !resolvesInside(ep, r.SandboxKey)
+		}
+		if err := s.controller.Join(ctx, engine.Attachment{Endpoint: ep, Sandbox: sb, Edit: edit}); err != nil {
 			return errors.Join(err, s.deleteIfEmpty(context.WithoutCancel(ctx), sb))
 		}
 		if joined := s.controller.View().Endpoint(ep.ID); joined != nil {
@@ -194,6 +199,16 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 		return nil
 	})
 	return out, err
+}
+
+// resolvesInside reports whether an endpoint's container gets our DNS server in its namespace. That needs the namespace at the time of
+// the join, which Docker has since version 28. On the engine's own networks, the engine knows all names.
+func resolvesInside(ep *engine.Endpoint, namespace string) bool {
+	if ep.Labels[LabelNetwork] == "" || namespace == "" {
+		return false
+	}
+	alive, err := netns.Alive(namespace)
+	return alive && err == nil
 }
 
 // awaitLabels marks an endpoint until the engine has reported its container's labels.

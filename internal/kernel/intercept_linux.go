@@ -1,0 +1,54 @@
+package kernel
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"os"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/errno"
+	"github.com/docker/libnetwork/internal/kernel/nft"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// ListenAhead implements Container.
+func (c container) ListenAhead(ctx context.Context, namespace string, address netip.Addr) (packets net.PacketConn, streams net.Listener, err error) {
+	op := "listen on " + address.String()
+	s, err := c.h.space(namespace)
+	if err != nil {
+		return nil, nil, cnm.Wrap(op, err)
+	}
+	defer s.release()
+	if err := s.namespace.Do(func() (err error) { packets, streams, err = s.listenBehind(ctx, address); return err }); err != nil {
+		return nil, nil, cnm.Wrap(op, errno.Wrap("", err))
+	}
+	if err := errors.Join(setTransparent(packets.(*net.UDPConn)), setTransparent(streams.(*net.TCPListener))); err != nil {
+		return nil, nil, cnm.Wrap(op, errors.Join(errno.Wrap("", err), packets.Close(), streams.Close()))
+	}
+	return packets, streams, nil
+}
+
+// setTransparent lets tproxy hand packets to a socket.
+func setTransparent(socket syscall.Conn) error {
+	raw, err := socket.SyscallConn()
+	if err != nil {
+		return err
+	}
+	controlErr := raw.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_IP, unix.IP_TRANSPARENT, 1) })
+	return errors.Join(controlErr, os.NewSyscallError("set IP_TRANSPARENT", err))
+}
+
+// DialBehind implements Container.
+func (c container) DialBehind(ctx context.Context, namespace, network, address string) (net.Conn, error) {
+	return c.dial(ctx, namespace, network, address, nft.CheckedPriority)
+}
+
+// intercept is nftables with every firewall back end, as the rules for VIPs are.
+func intercept(r netstate.Redirect) nft.Intercept {
+	return nft.Intercept{Mode: r.Mode, Redirect: nft.Redirect{Table: redirectTable, Address: r.Address.Addr(), Port: r.Address.Port(), UDP: r.UDP, TCP: r.TCP}}
+}

@@ -1,0 +1,128 @@
+package nft
+
+import (
+	"errors"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/errno"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Intercept is a Redirect in a namespace where a container engine's DNS server has the same address, by a DNAT rule of its own.
+type Intercept struct {
+	Redirect
+	Mode netstate.RedirectMode
+}
+
+// baseChain is a chain of an Intercept or Redirect.
+type baseChain struct {
+	name     string
+	kind     nftables.ChainType
+	hook     *nftables.ChainHook
+	priority *nftables.ChainPriority
+	rules    []rule
+}
+
+// layouts returns the chains of the table, and then those for a kernel that has no tproxy or refuses payload writes.
+func (i Intercept) layouts() [][]baseChain {
+	filter, output, ports := nftables.ChainTypeFilter, nftables.ChainHookOutput, i.chain()
+	translate := baseChain{"translate-" + ports, nftables.ChainTypeNAT, output, beside(nftables.ChainPriorityNATDest, -10), i.translation()}
+	if i.Mode == netstate.RedirectExclusive {
+		guard := baseChain{"guard-" + ports, filter, nftables.ChainHookInput, nftables.ChainPriorityFilter, i.guard()}
+		return [][]baseChain{{{ports, filter, output, nftables.ChainPriorityRaw, i.rules()}, guard}, {translate, guard}}
+	}
+	translate.name, translate.rules = "ahead-"+translate.name, append([]rule{ownQueries()}, translate.rules...)
+	return [][]baseChain{{
+		{"ahead-" + ports, filter, nftables.ChainHookPrerouting, nftables.ChainPriorityMangle, i.steering()},
+		{"replies-" + ports, filter, output, nftables.ChainPriorityRaw, i.replies()},
+	}, {translate}}
+}
+
+// ownQueries can be forged, which gains nothing: a container without the guard may ask the engine's server anyway.
+func ownQueries() rule {
+	return static("queries that dnet passes to the engine's DNS server", meta(expr.MetaKeyPRIORITY, register1), equals(native(CheckedPriority)...), accept())
+}
+
+// steering hands queries to our sockets after the engine's DNAT. tproxy does nothing without a socket, so the engine's server answers
+// while ours is stopped.
+func (i Intercept) steering() []rule {
+	v4 := families()[0]
+	out := []rule{static("not for the DNS server", v4.address(v4.destination, register1), differs(i.Address.AsSlice()...), accept()), ownQueries()}
+	for _, s := range i.servers() {
+		out = append(out, static("to dnet's DNS server, if it is listening", isProtocol(byte(s.protocol)),
+			match{&expr.Ct{Key: expr.CtKeyDIRECTION, Register: register1}}, equals(0),
+			match{&expr.Ct{Key: expr.CtKeyPROTODST, Register: register1}}, equals(port(i.Port)...),
+			match{
+				immediate(i.Address.AsSlice()), &expr.Immediate{Register: register2, Data: port(s.port)},
+				&expr.TProxy{Family: unix.NFPROTO_IPV4, RegAddr: register1, RegPort: register2},
+			}))
+	}
+	return out
+}
+
+// replies is for UDP only. An accepted TCP socket has the port that the engine's DNAT chose, so conntrack translates its replies.
+func (i Intercept) replies() []rule {
+	v4 := families()[0]
+	return []rule{static("replies come from the port that was asked",
+		v4.address(v4.source, register1), equals(i.Address.AsSlice()...), isProtocol(unix.IPPROTO_UDP),
+		match{transportPort(offsetSourcePort)}, equals(port(i.UDP)...),
+		match{&expr.Notrack{}, immediate(port(i.Port)), writePort(offsetSourcePort, offsetChecksumUDP)})}
+}
+
+// guard makes the engine's server unreachable. It exempts nobody: with CAP_NET_RAW a container can forge any address, mark or priority.
+func (i Intercept) guard() []rule {
+	v4 := families()[0]
+	out := []rule{static("not for the DNS server", v4.address(v4.destination, register1), differs(i.Address.AsSlice()...), accept())}
+	for _, s := range i.servers() {
+		out = append(out, static("dnet's DNS server", isProtocol(byte(s.protocol)), destinationPort(register1), equals(port(s.port)...), accept()))
+	}
+	return append(out, static("the engine's DNS server would bypass egress policies", drop()))
+}
+
+// Apply writes the table in the namespace of the calling thread, unless it is there. closeSocket is as for Redirect.Apply.
+func (i Intercept) Apply() (closeSocket func() error, err error) {
+	if there, err := i.Present(); there || err != nil {
+		return nil, err
+	}
+	if i.Mode == netstate.RedirectOff {
+		closeSocket, err = i.make()
+		return closeSocket, errno.Wrap("nftables: remove the redirect of "+i.Address.String(), err)
+	}
+	for _, chains := range i.layouts() {
+		if closeSocket, err = i.make(chains...); !errors.Is(err, unix.EPERM) && !errors.Is(err, unix.ENOENT) {
+			break
+		}
+	}
+	return closeSocket, errno.Wrap("nftables: redirect "+i.Address.String(), err)
+}
+
+// Present reports whether the namespace of the calling thread needs no Apply.
+func (i Intercept) Present() (there bool, err error) {
+	layouts := i.layouts()
+	if i.Mode == netstate.RedirectOff {
+		// The tproxy rules can stay, since they end with the sockets. Deleting them would delay each container's stop.
+		if there, err = i.has(layouts[0]); there || err != nil {
+			return there, err
+		}
+		count, err := countRules(unix.NFPROTO_IPV4, i.Table, "")
+		return count == 0, errno.Wrap("nftables: look for a redirect", err)
+	}
+	for _, chains := range layouts {
+		if there, err = i.has(chains); there || err != nil {
+			break
+		}
+	}
+	return there, err
+}
+
+func (i Intercept) has(chains []baseChain) (bool, error) {
+	for _, c := range chains {
+		if count, err := countRules(unix.NFPROTO_IPV4, i.Table, c.name); count != len(c.rules) || err != nil {
+			return false, errno.Wrap("nftables: look for a redirect", err)
+		}
+	}
+	return true, nil
+}
