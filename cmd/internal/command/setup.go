@@ -45,11 +45,12 @@ func (a *app) setupCommand() *cobra.Command {
 func (a *app) setupDockerCommand() *cobra.Command {
 	var f setupFlags
 	var dns string
-	cmd := &cobra.Command{Use: "docker", Short: "Enable the Docker plugin, and cluster DNS for Docker's containers", Args: exactly()}
+	cmd := &cobra.Command{Use: "docker", Short: "Enable the Docker plugin, and before Docker 28 the DNS server for its containers", Args: exactly()}
 	f.bind(cmd)
-	f.bindRestart(cmd, "restart the daemon, and Docker with its containers")
-	cmd.Flags().StringVar(&dns, "dns", "", "host `address` for the DNS server (default: that of docker0)")
-	cmd.MarkFlagsMutuallyExclusive("dns", "undo")
+	f.bindRestart(cmd, "restart the daemon and, if its settings need that, Docker with its containers")
+	cmd.Flags().StringVar(&dns, "dns", "", "host `address` at which all containers use the daemon's DNS server (default: that of docker0 before Docker 28)")
+	cmd.Flags().BoolVar(&f.NoDNS, "no-dns", false, "only remove that DNS server from Docker's settings")
+	cmd.MarkFlagsMutuallyExclusive("dns", "no-dns", "undo")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		if dns != "" {
 			if f.DNS, err = netip.ParseAddr(dns); err != nil || !f.DNS.IsPrivate() {
@@ -57,7 +58,11 @@ func (a *app) setupDockerCommand() *cobra.Command {
 			}
 		}
 		f.Config = cmp.Or(a.configFile, a.Getenv(settings.ConfigVariable), settings.DefaultConfigFile)
-		plan, err := setup.Docker(f.Options)
+		f.DockerSocket = "/var/run/docker.sock"
+		if path, is := strings.CutPrefix(a.Getenv("DOCKER_HOST"), "unix://"); is {
+			f.DockerSocket = path
+		}
+		plan, err := setup.Docker(cmd.Context(), f.Options)
 		return cnm.Wrap("set up Docker", a.carryOut(cmd.Context(), f, plan, err))
 	}
 	return cmd

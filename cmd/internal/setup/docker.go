@@ -2,7 +2,7 @@ package setup
 
 import (
 	"cmp"
-	"encoding/json"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -19,42 +19,122 @@ type Options struct {
 	Undo bool
 	// Config is the path of the daemon's configuration, below Root.
 	Config string
-	// DNS is where Docker's containers reach the daemon's DNS server; zero chooses the address of docker0.
+	// DNS is where all of Docker's containers are to reach the daemon's DNS server. Zero chooses none for Docker 28 or later, and
+	// otherwise the address of docker0.
 	DNS netip.Addr
+	// NoDNS only takes that server out of Docker's settings.
+	NoDNS bool
+	// DockerSocket is the path of Docker's API socket.
+	DockerSocket string
 }
 
-// Docker has the daemon serve the plugin and DNS, Docker's containers use that DNS server, and Docker accept published services.
-func Docker(o Options) (*Plan, error) {
-	p := &Plan{Activate: [][]string{{"systemctl", "try-restart", "dnet.service"}, {"systemctl", "try-restart", "docker.service"}}}
-	dns := ""
-	err := p.edit(filepath.Join(o.Root, o.Config), func(text string) (string, error) {
-		table, err := readTable(text)
-		if err != nil {
-			return "", err
-		}
-		if dns = table.value("dns"); o.Undo {
-			return table.withoutOurs(), nil
-		}
-		switch {
-		case dns != "" && o.DNS.IsValid() && dns != o.DNS.String():
-			return "", fmt.Errorf("dns is already %q; change it there, or omit --dns", dns)
-		case dns == "":
-			address := cmp.Or(o.DNS, bridgeAddress())
-			if !address.IsValid() {
-				return "", errors.New("dns: docker0 has no private IPv4 address; start Docker first, or give a private address of this host with --dns")
-			}
-			dns = address.String()
-		}
-		if name := table.value("plugin"); name != "" && name != "dnet" {
-			p.note("the plugin is called %q: use that as the driver", name)
-		}
-		err = errors.Join(table.add("plugin", "dnet"), table.add("dns", dns))
-		return strings.Join(table.lines, "\n"), err
-	})
-	if err != nil {
+// live reports whether the files are those of the running system.
+func (o Options) live() bool { return filepath.Clean(cmp.Or(o.Root, "/")) == filepath.Clean("/") }
+
+// usersDNS is a line of the daemon's configuration. It records that undo must keep "dns" in daemon.json.
+const usersDNS = "# Docker was set to use this DNS address before " + marker
+
+// dockerSetup makes the plan of Docker.
+type dockerSetup struct {
+	*Plan
+	Options
+	dockerd dockerd
+	// settings are those of daemon.json, and servers its "dns".
+	settings daemonJSON
+	servers  []string
+	// address is that of the daemon's DNS server; empty if it has none. theirs says that Docker's use of it is not setup's doing.
+	address string
+	theirs  bool
+}
+
+// Docker has the daemon serve the plugin, and Docker accept published services. Before Docker 28, or on request, it also makes the
+// daemon the DNS server of all containers.
+func Docker(ctx context.Context, o Options) (*Plan, error) {
+	return planDocker(o, findDockerd(ctx, o))
+}
+
+func planDocker(o Options, d dockerd) (*Plan, error) {
+	s, path := &dockerSetup{Plan: &Plan{}, Options: o, dockerd: d}, filepath.Join(o.Root, d.configFile())
+	// Each file's changes depend on the other's content, so daemon.json is read first and edited last.
+	if err := s.edit(path, func(text string) (string, error) { return text, s.read(text) }); err != nil {
 		return nil, err
 	}
-	return p, p.edit(filepath.Join(o.Root, "/etc/docker/daemon.json"), func(text string) (string, error) { return p.daemonJSON(text, dns, o) })
+	if err := s.edit(filepath.Join(o.Root, o.Config), s.editConfig); err != nil {
+		return nil, err
+	}
+	own := len(s.Changes)
+	if err := s.edit(path, s.editSettings); err != nil {
+		return nil, err
+	}
+	if !o.NoDNS {
+		s.Activate = append(s.Activate, []string{"systemctl", "try-restart", "dnet.service"})
+	}
+	// An earlier run may have changed daemon.json without a restart.
+	if len(s.Changes) > own || o.NoDNS || s.wantsDNS() && !o.Undo && s.usesDaemon() || s.settings[markOption] != nil && s.usesNFTables() {
+		s.Activate = append(s.Activate, []string{"systemctl", "try-restart", "docker.service"})
+	}
+	return s.Plan, nil
+}
+
+func (s *dockerSetup) read(text string) (err error) {
+	if s.settings, err = parseDaemonJSON(text); err != nil {
+		return err
+	}
+	s.servers, err = setting[[]string](s.settings, "dns")
+	return err
+}
+
+func (s *dockerSetup) wantsDNS() bool { return s.DNS.IsValid() || !s.dockerd.current }
+
+// usesDaemon reports whether daemon.json names the daemon as the only DNS server.
+func (s *dockerSetup) usesDaemon() bool { return slices.Equal(s.servers, []string{s.address}) }
+
+func (s *dockerSetup) editConfig(text string) (string, error) {
+	table, err := readTable(text)
+	if err != nil {
+		return "", err
+	}
+	s.address, s.theirs = table.value("dns"), slices.Contains(table.lines, usersDNS)
+	switch {
+	case s.Undo:
+		return table.withoutOurs(), nil
+	case s.NoDNS:
+		return text, nil
+	case s.address != "" && s.DNS.IsValid() && s.address != s.DNS.String():
+		return "", fmt.Errorf("dns is already %q; change it there, or omit --dns", s.address)
+	}
+	if name := table.value("plugin"); name != "" && name != "dnet" {
+		s.note("the plugin is called %q: use that as the driver", name)
+	}
+	if err := table.add("plugin", "dnet"); err != nil {
+		return "", err
+	}
+	if s.address == "" && s.wantsDNS() {
+		if err := s.addDNS(table); err != nil {
+			return "", err
+		}
+	}
+	_, err = readTable(table.String())
+	return table.String(), err
+}
+
+func (s *dockerSetup) addDNS(table *table) error {
+	address := cmp.Or(s.DNS, bridgeAddress())
+	if !address.IsValid() {
+		return errors.New("dns: docker0 has no private IPv4 address; start Docker first, or give a private address of this host with --dns")
+	}
+	if s.live() && portTaken(address) && !daemonServes(s.Options, address) {
+		return fmt.Errorf("dns: another program uses port 53 of %s, such as a resolver or a container that publishes it; "+
+			"bind that to other addresses, give another address with --dns, or use Docker 28 or later, which needs none", address)
+	}
+	s.address = address.String()
+	if err := table.add("dns", s.address); err != nil {
+		return err
+	}
+	if s.theirs = s.usesDaemon(); s.theirs {
+		table.insert(usersDNS)
+	}
+	return nil
 }
 
 func bridgeAddress() netip.Addr {
@@ -71,43 +151,46 @@ func bridgeAddress() netip.Addr {
 	return netip.Addr{}
 }
 
-func (p *Plan) daemonJSON(text, dns string, o Options) (string, error) {
-	var settings map[string]json.RawMessage
-	if err := json.Unmarshal([]byte(cmp.Or(strings.TrimSpace(text), "{}")), &settings); err != nil || settings == nil {
-		return "", errors.Join(errors.New("is not a JSON object"), err)
-	}
-	dnsChanged, dnsErr := p.setDNS(settings, dns, o.Undo)
-	markChanged, markErr := p.setMark(settings, o)
-	if err := errors.Join(dnsErr, markErr); err != nil || !dnsChanged && !markChanged {
-		return text, err
-	}
-	if len(settings) == 0 {
-		return "", nil
-	}
-	var out strings.Builder
-	encoder := json.NewEncoder(&out)
-	encoder.SetEscapeHTML(false)
-	encoder.SetIndent("", "  ")
-	err := encoder.Encode(settings)
-	return out.String(), err
-}
-
-func (p *Plan) setDNS(settings map[string]json.RawMessage, dns string, undo bool) (changed bool, err error) {
-	var servers []string
-	if raw := settings["dns"]; raw != nil {
-		if err := json.Unmarshal(raw, &servers); err != nil {
-			return false, fmt.Errorf("dns: %w", err)
+func (s *dockerSetup) editSettings(text string) (string, error) {
+	changed := s.setDNS()
+	if !s.NoDNS {
+		markChanged, err := s.setMark()
+		if changed = changed || markChanged; err != nil {
+			return text, err
 		}
 	}
-	switch {
-	case undo && slices.Equal(servers, []string{dns}):
-		delete(settings, "dns")
-		return true, nil
-	case !undo && len(servers) == 0:
-		settings["dns"] = fmt.Appendf(nil, "[%q]", dns)
-		return true, nil
-	case !undo && servers[0] != dns:
-		p.note("Docker has its own DNS servers, which are kept: give containers on dnet networks --dns %s", dns)
+	if !changed {
+		return text, nil
 	}
-	return false, nil
+	return s.settings.text()
+}
+
+func (s *dockerSetup) setDNS() (changed bool) {
+	ours := s.usesDaemon() && !s.theirs
+	switch flag := flagValue(s.dockerd.arguments, "dns"); {
+	case s.Undo || s.NoDNS:
+		if ours {
+			delete(s.settings, "dns")
+			s.note("Docker's containers ask the daemon at %s until Docker restarts", s.address)
+		}
+		return ours
+	case !s.wantsDNS():
+		if ours {
+			s.note("this Docker does not need the daemon as the DNS server of all containers, which lose DNS while it is stopped; " +
+				"to remove that setting, run: dnet setup docker --no-dns --restart")
+		}
+		return false
+	case len(s.servers) == 0 && flag == "": // Docker refuses an option that is both a flag and in the file
+		s.settings["dns"], changed = fmt.Appendf(nil, "[%q]", s.address), true
+	case flag != s.address && (len(s.servers) == 0 || s.servers[0] != s.address):
+		s.note("Docker has its own DNS servers, which are kept: give containers on dnet networks --dns %s", s.address)
+		return false
+	}
+	if len(s.dockerd.detached) > 0 {
+		s.note("containers on the macvlan or ipvlan networks %s cannot reach %s, and need their own --dns", strings.Join(s.dockerd.detached, ", "), s.address)
+	}
+	if changed {
+		s.note("all of Docker's containers will ask %s; if this host has a firewall, open port 53 for them with: dnet doctor --fix", s.address)
+	}
+	return changed
 }

@@ -1,13 +1,7 @@
 package setup
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"strings"
 
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -16,48 +10,28 @@ import (
 // nftables rules. Earlier versions refuse to start with it.
 const markOption = "bridge-accept-fwmark"
 
-// setMark makes Docker accept the mark of published services.
-func (p *Plan) setMark(settings map[string]json.RawMessage, o Options) (changed bool, err error) {
-	var mark string
-	if raw := settings[markOption]; raw != nil {
-		if err := json.Unmarshal(raw, &mark); err != nil {
-			return false, fmt.Errorf("%s: %w", markOption, err)
-		}
+// setMark makes Docker's nftables back end accept the mark of published services.
+func (s *dockerSetup) setMark() (changed bool, err error) {
+	mark, err := setting[string](s.settings, markOption)
+	if err != nil {
+		return false, err
 	}
 	switch ours := mark == netstate.ServiceMarkText; {
-	case o.Undo && ours:
-		delete(settings, markOption)
+	case s.Undo && ours:
+		delete(s.settings, markOption)
 		return true, nil
-	case o.Undo || ours:
-	case mark != "" || dockerRunsWith(o.Root, "--"+markOption): // Docker refuses an option that is both a flag and in the file
-		p.note("Docker has its own %s, which is kept: with its nftables firewall backend, add a rule that gives that mark to packets marked %s",
-			markOption, netstate.ServiceMarkText)
-	case settings["firewall-backend"] != nil || dockerKnowsMark(o.Root):
-		settings[markOption] = fmt.Appendf(nil, "%q", netstate.ServiceMarkText)
+	case s.Undo || ours || !s.usesNFTables():
+	case mark != "" || flagValue(s.dockerd.arguments, markOption) != "": // Docker refuses an option that is both a flag and in the file
+		s.note("Docker has its own %s, which is kept: add a rule that gives that mark to packets marked %s", markOption, netstate.ServiceMarkText)
+	default:
+		s.settings[markOption] = fmt.Appendf(nil, "%q", netstate.ServiceMarkText)
 		return true, nil
 	}
 	return false, nil
 }
 
-// dockerRunsWith reports whether the running dockerd was given a flag.
-func dockerRunsWith(root, flag string) bool {
-	pid, err := os.ReadFile(filepath.Join(root, "/run/docker.pid"))
-	if err != nil {
-		return false
-	}
-	arguments, _ := os.ReadFile(filepath.Join(root, "/proc", strings.TrimSpace(string(pid)), "cmdline")) // it may have ended
-	return bytes.Contains(arguments, []byte(flag))
-}
-
-// dockerKnowsMark reports whether the installed dockerd has the option. That of another root directory is not known.
-func dockerKnowsMark(root string) bool {
-	if filepath.Join(root, "/") != "/" {
-		return false
-	}
-	for _, program := range []string{"dockerd", "/usr/sbin/dockerd"} {
-		if help, err := exec.Command(program, "--help").Output(); err == nil {
-			return bytes.Contains(help, []byte("--"+markOption))
-		}
-	}
-	return false
+// usesNFTables reports whether Docker has that firewall back end, or will after its next start.
+func (s *dockerSetup) usesNFTables() bool {
+	const option = "firewall-backend"
+	return s.dockerd.nftables || string(s.settings[option]) == `"nftables"` || flagValue(s.dockerd.arguments, option) == "nftables"
 }

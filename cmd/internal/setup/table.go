@@ -11,6 +11,8 @@ import (
 type table struct {
 	// lines are the whole file's.
 	lines []string
+	// mark is the byte order mark before them, if there is one.
+	mark string
 	// header is the index of "[dnet]", or -1.
 	header int
 }
@@ -23,9 +25,15 @@ func split(line string) (key, value string) {
 }
 
 func readTable(text string) (*table, error) {
-	t := &table{lines: strings.Split(text, "\n"), header: -1}
+	if strings.Contains(text, "\x00") {
+		return nil, errors.New("is not UTF-8 text")
+	}
+	rest := strings.TrimPrefix(text, byteOrderMark)
+	t := &table{lines: strings.Split(rest, "\n"), mark: text[:len(text)-len(rest)], header: -1}
 	for i, line := range t.lines {
 		switch key, _ := split(line); {
+		case key == "[dnet]" && t.header >= 0:
+			return nil, errors.New("has the table dnet twice; merge them")
 		case key == "[dnet]":
 			t.header = i
 		case key == "dnet" || strings.HasPrefix(key, "dnet."):
@@ -75,9 +83,15 @@ func (t *table) add(key, value string) error {
 		t.header = len(t.lines) - 1
 		t.lines = slices.Insert(t.lines, t.header, "[dnet] "+marker)
 	}
-	t.lines = slices.Insert(t.lines, t.header+1, fmt.Sprintf("%s = %q %s", key, value, marker))
+	t.insert(fmt.Sprintf("%s = %q %s", key, value, marker))
 	return nil
 }
+
+// insert adds a line below the header, which must exist.
+func (t *table) insert(line string) { t.lines = slices.Insert(t.lines, t.header+1, line) }
+
+// String returns the whole file.
+func (t *table) String() string { return t.mark + strings.Join(t.lines, "\n") }
 
 // withoutOurs returns the file without the marked lines. The header stays if the user has added keys below it.
 func (t *table) withoutOurs() string {
@@ -91,5 +105,5 @@ func (t *table) withoutOurs() string {
 			out = append(out, line)
 		}
 	}
-	return strings.Join(out, "\n")
+	return t.mark + strings.Join(out, "\n")
 }

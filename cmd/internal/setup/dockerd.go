@@ -1,0 +1,155 @@
+package setup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// dockerd is what is known of a host's Docker. The zero value is an old one with default settings.
+type dockerd struct {
+	// arguments are those of the running process.
+	arguments []string
+	// directory is its working directory.
+	directory string
+	// current says that it is version 28 or later, which makes a container's namespace before it calls plugins.
+	current bool
+	// nftables says that it reports that firewall back end.
+	nftables bool
+	// detached are its macvlan and ipvlan networks, whose containers cannot reach the host.
+	detached []string
+}
+
+// findDockerd looks at the running Docker, or else the installed one. Below another root directory only the process is known.
+func findDockerd(ctx context.Context, o Options) (d dockerd) {
+	pid, _ := os.ReadFile(filepath.Join(o.Root, "/run/docker.pid")) // it may not be running
+	process := filepath.Join(o.Root, "/proc", strings.TrimSpace(string(pid)))
+	if all := processes(o, "dockerd"); len(all) > 0 && !slices.Contains(all, process) {
+		process = all[0]
+	}
+	if process != filepath.Join(o.Root, "/proc") {
+		d.arguments = argumentsOf(process)
+		d.directory, _ = os.Readlink(process + "/cwd") // it matters only for a relative path
+	}
+	if !o.live() || o.Undo || o.NoDNS {
+		return d
+	}
+	if err := d.ask(ctx, o.DockerSocket); err != nil {
+		d.current = installedIsCurrent()
+	}
+	return d
+}
+
+// processes returns the /proc directories of a program's processes in our network namespace.
+func processes(o Options, program string) (out []string) {
+	if !o.live() {
+		return nil
+	}
+	own, _ := os.Readlink("/proc/self/ns/net")     // without /proc nothing is found
+	names, _ := filepath.Glob("/proc/[0-9]*/comm") // the pattern is valid
+	for _, name := range names {
+		if text, err := os.ReadFile(name); err != nil || string(text) != program+"\n" {
+			continue
+		}
+		if namespace, err := os.Readlink(filepath.Dir(name) + "/ns/net"); err == nil && namespace == own {
+			out = append(out, filepath.Dir(name))
+		}
+	}
+	return out
+}
+
+func argumentsOf(process string) []string {
+	text, _ := os.ReadFile(process + "/cmdline") // it may have ended
+	return strings.Split(string(text), "\x00")
+}
+
+// flagValue returns the last value of a long flag, which is empty if the flag is absent.
+func flagValue(arguments []string, name string) (value string) {
+	for i, argument := range arguments {
+		if rest, is := strings.CutPrefix(argument, "--"+name+"="); is {
+			value = rest
+		} else if argument == "--"+name && i+1 < len(arguments) {
+			value = arguments[i+1]
+		}
+	}
+	return value
+}
+
+// configFile returns the path of daemon.json.
+func (d dockerd) configFile() string {
+	path := cmp.Or(flagValue(d.arguments, "config-file"), "/etc/docker/daemon.json")
+	if strings.HasPrefix(path, "/") {
+		return path
+	}
+	return filepath.Join("/", d.directory, path)
+}
+
+// ask reads Docker's API.
+func (d *dockerd) ask(ctx context.Context, socket string) error {
+	// Docker 28 has API version 1.48. Builds from source report no other version.
+	const firstCurrent, patience = 48, 10 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	version, err := get[struct{ APIVersion string }](ctx, socket, "/version")
+	if err != nil {
+		return err
+	}
+	var major, minor int
+	if _, err := fmt.Sscanf(version.APIVersion, "%d.%d", &major, &minor); err != nil {
+		return err
+	}
+	d.current = major > 1 || minor >= firstCurrent
+	info, err := get[struct{ FirewallBackend struct{ Driver string } }](ctx, socket, "/info")
+	if err != nil {
+		return err
+	}
+	d.nftables = strings.HasPrefix(info.FirewallBackend.Driver, "nftables")
+	networks, err := get[[]struct{ Name, Driver string }](ctx, socket, "/networks")
+	for _, n := range networks {
+		if n.Driver == "macvlan" || n.Driver == "ipvlan" {
+			d.detached = append(d.detached, n.Name)
+		}
+	}
+	slices.Sort(d.detached)
+	return err
+}
+
+func get[T any](ctx context.Context, socket, path string) (out T, _ error) {
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", socket)
+	}}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://docker"+path, nil)
+	if err != nil {
+		return out, err
+	}
+	reply, err := transport.RoundTrip(request)
+	if err != nil {
+		return out, err
+	}
+	defer reply.Body.Close() //nolint:errcheck // read only
+	if reply.StatusCode != http.StatusOK {
+		return out, fmt.Errorf("GET %s: %s", path, reply.Status)
+	}
+	err = json.NewDecoder(reply.Body).Decode(&out)
+	return out, err
+}
+
+// installedIsCurrent looks for a flag that came with Docker 28.
+func installedIsCurrent() bool {
+	for _, program := range []string{"dockerd", "/usr/sbin/dockerd"} {
+		if help, err := exec.Command(program, "--help").Output(); err == nil {
+			return bytes.Contains(help, []byte("--ip-forward-no-drop"))
+		}
+	}
+	return false
+}

@@ -1,0 +1,55 @@
+package setup
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// portTaken reports whether the daemon could not bind port 53 of an address because a socket has it.
+func portTaken(address netip.Addr) bool {
+	at := netip.AddrPortFrom(address, 53).String()
+	packets, udpErr := net.ListenPacket("udp", at)
+	if udpErr == nil {
+		_ = packets.Close() // nothing was sent
+	}
+	streams, tcpErr := net.Listen("tcp", at)
+	if tcpErr == nil {
+		_ = streams.Close()
+	}
+	return errors.Is(errors.Join(udpErr, tcpErr), syscall.EADDRINUSE)
+}
+
+// daemonServes reports whether a running daemon has the address: by a flag, or from a configuration that undo has changed since.
+func daemonServes(o Options, address netip.Addr) bool {
+	sockets, _ := os.ReadFile("/proc/net/udp") // without it the port counts as another program's
+	return slices.ContainsFunc(processes(o, "dnetd"), func(process string) bool {
+		return flagValue(argumentsOf(process), "dns") == address.String() || holdsPort53(process, string(sockets), address)
+	})
+}
+
+// holdsPort53 looks for a process's socket in the content of /proc/net/udp.
+func holdsPort53(process, sockets string, address netip.Addr) bool {
+	if !address.Is4() {
+		return false
+	}
+	const inodeField = 9
+	local := fmt.Sprintf("%08X:0035", binary.NativeEndian.Uint32(address.AsSlice()))
+	descriptors, _ := filepath.Glob(process + "/fd/*") // the pattern is valid
+	for line := range strings.Lines(sockets) {
+		if fields := strings.Fields(line); len(fields) > inodeField && fields[1] == local {
+			return slices.ContainsFunc(descriptors, func(fd string) bool {
+				target, err := os.Readlink(fd)
+				return err == nil && target == "socket:["+fields[inodeField]+"]"
+			})
+		}
+	}
+	return false
+}
