@@ -81,6 +81,9 @@ func (s *Server) getPolicy(r *request) (any, error) {
 	}
 	view := s.policyView(n, p)
 	view.Warnings = append(view.Warnings, s.lagging(r.Context(), n)...)
+	if p.Egress != nil {
+		view.Warnings = append(view.Warnings, s.engine.Inside().Egress.DNSProblems(r.Context(), n.ID, p.Name)...)
+	}
 	return view, nil
 }
 
