@@ -102,13 +102,15 @@ func steerAll(ctx context.Context, boxes []*box, view func() *cnm.View) error {
 func (b *box) steer(ctx context.Context, view func() *cnm.View) error {
 	sb, mode := b.ahead.Load(), netstate.RedirectOff
 	err := b.f.Write(ctx, core.Scope{Kind: kindRedirect, ID: b.id}, func(*cnm.View) (core.Kept, error) {
-		mode = redirectMode(view(), b.id)
+		v := view()
+		mode = redirectMode(v, b.id)
 		if b.server.Load() == nil {
-			if mode == netstate.RedirectExclusive && b.f.runsAhead(ctx, view(), sb) {
+			if mode == netstate.RedirectExclusive && b.f.runsAhead(ctx, v, sb) {
 				return core.Kept{}, errors.New("the DNS server is not running")
 			}
 			return core.Kept{}, nil
 		}
+		b.see(v)
 		redirect := *b.redirect.Load()
 		redirect.Mode = mode
 		b.exclusive.Store(mode == netstate.RedirectExclusive)
