@@ -31,7 +31,9 @@ await dnet inspect www
 await none ours '^/usr/libexec/dnet/.*(deleted)'
 await sh -c 'ip -brief link | grep ^wg-'
 
+grep -q 10.99.0.1 /etc/docker/daemon.json
 package --remove libnetwork-dnet
+absent /etc/docker/daemon.json
 [ "$(cksum /usr/bin/dnet 2>&1)" = "$other" ]
 [ -d /var/lib/libnetwork/cluster ]
 
