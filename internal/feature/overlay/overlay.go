@@ -167,7 +167,7 @@ func (f *Feature) protect(ctx context.Context, due map[string]bool) map[string]e
 		protects = true
 		forwarding := v.Forwarding(n.ID)
 		if due[n.ID] {
-			errs[n.ID], forwarding = nil, cmp.Or(next(v, n.ID, time.Now()), forwarding)
+			errs[n.ID], forwarding = nil, cmp.Or(f.next(v, n, time.Now()), forwarding)
 		}
 		if forwarding == nil {
 			continue
@@ -200,8 +200,9 @@ func (f *Feature) connect(ctx context.Context, id string) error {
 		return err
 	}
 	for host := range cmp.Or(f.Core.View().Forwarding(id), &cnm.Forwarding{}).Hosts {
-		if !reached[host] {
-			return errUnknown // its record comes
+		// A host that has deleted its record must not hold back what this one acknowledges to all others.
+		if !reached[host] && !isStranger(f.Core.View().Cluster(), host) {
+			return errUnknown
 		}
 	}
 	return nil
@@ -232,7 +233,7 @@ func (f *Feature) refresh(ctx context.Context, id string) (err error) {
 	}
 	pair, now := cnm.Pair[cnm.Forwarding]{}, time.Now()
 	edit := func(v *cnm.View, c *cnm.Change) bool {
-		pair = cnm.Pair[cnm.Forwarding]{Was: v.Forwarding(id), Is: next(v, id, now)}
+		pair = cnm.Pair[cnm.Forwarding]{Was: v.Forwarding(id), Is: f.next(v, n, now)}
 		if pair.Was != nil && pair.Is != nil {
 			pair.Is.Altered = altered(pair.Was.Endpoints, pair.Is.Endpoints)
 		}

@@ -14,7 +14,7 @@ import (
 )
 
 // relayTime is how long frames are accepted from a host that has no endpoints any more. What is sent to a container that has moved
-// from there comes by it, until all senders know.
+// from there comes by it, until all senders know. A host that has left the cluster gets no such time.
 const relayTime = 30 * time.Second
 
 // Parts implements cnm.Feature.
@@ -103,7 +103,8 @@ func (f *Feature) entries(n *cnm.Network, forwarding *cnm.Forwarding, endpoints 
 	if err = cmp.Or(err, planErr); err != nil {
 		return part, err
 	}
-	tunnel, bridge := tunnelOf(links)
+	link := tunnelOf(links)
+	tunnel, bridge := link.Name, link.Master
 	for _, p := range endpoints {
 		part.Forwards = append(part.Forwards, netstate.Forward{Link: tunnel, MAC: p.MAC, Host: p.Host})
 		for _, address := range p.Addresses {
@@ -128,28 +129,40 @@ func (f *Feature) entries(n *cnm.Network, forwarding *cnm.Forwarding, endpoints 
 	return part, nil
 }
 
-// tunnelOf returns the names of a network's tunnel, and of the bridge that it is a port of.
-func tunnelOf(parts []netstate.Part) (tunnel, bridge string) {
+// tunnelOf returns a network's VXLAN link; the zero Link if it has none.
+func tunnelOf(parts []netstate.Part) netstate.Link {
 	for _, part := range parts {
 		for _, link := range part.Links {
 			if link.Kind == netstate.VXLAN {
-				return link.Name, link.Master
+				return link
 			}
 		}
 	}
-	return "", ""
+	return netstate.Link{}
 }
 
-// reachable returns the containers of other hosts with their tunnel addresses, but for those of hosts that are cut off. The caller must
-// not change the containers' map.
-func reachable(there *cnm.Elsewhere) (out map[string]*cnm.Remote, hosts map[netip.Addr]bool) {
+// carries returns a test of whether a network's tunnel can send to an address. The kernel refuses an entry of the other IP family,
+// and an address outside WireGuard would carry an encrypted network's frames in the clear.
+func (f *Feature) carries(n *cnm.Network) func(netip.Addr) bool {
+	plan, _ := f.plan(n) // entries returns these errors
+	links, _ := f.Driver(n.Driver).Network(n)
+	tunnel, encrypted := tunnelOf(links), netstate.EncryptedHosts()
+	local := tunnel.Tunnel.Local
+	return func(host netip.Addr) bool {
+		return host.IsValid() && (!local.IsValid() || host.Is4() == local.Is4() && host != local && encrypted.Contains(host) == plan.Encrypted)
+	}
+}
+
+// reachable returns the containers of other hosts with their tunnel addresses, but for those of hosts that are cut off or that the
+// tunnel cannot send to. The caller must not change the containers' map.
+func reachable(there *cnm.Elsewhere, carries func(netip.Addr) bool) (out map[string]*cnm.Remote, hosts map[netip.Addr]bool) {
 	if there == nil {
 		return nil, nil
 	}
 	out, hosts = there.Endpoints, make(map[netip.Addr]bool)
 	shared := true // records never change
 	for id, p := range there.Endpoints {
-		if p.Host.IsValid() && !p.MAC.IsZero() && !there.Fenced[p.Node] {
+		if carries(p.Host) && !p.MAC.IsZero() && !there.Fenced[p.Node] {
 			if !hosts[p.Host] {
 				hosts[p.Host] = true
 			}
@@ -164,9 +177,9 @@ func reachable(there *cnm.Elsewhere) (out map[string]*cnm.Remote, hosts map[neti
 }
 
 // next returns the record that follows from what other hosts have in a network; nil as long as that is not known.
-func next(v *cnm.View, networkID string, now time.Time) *cnm.Forwarding {
-	out := &cnm.Forwarding{NetworkID: networkID, Admitted: make(map[netip.Addr]time.Time)}
-	out.Endpoints, out.Hosts = reachable(v.Elsewhere(networkID))
+func (f *Feature) next(v *cnm.View, n *cnm.Network, now time.Time) *cnm.Forwarding {
+	out := &cnm.Forwarding{NetworkID: n.ID, Admitted: make(map[netip.Addr]time.Time)}
+	out.Endpoints, out.Hosts = reachable(v.Elsewhere(n.ID), f.carries(n))
 	hosts := v.Cluster()
 	// To admit only one key of a host that has two would drop its frames.
 	if out.Endpoints == nil || len(out.Endpoints) > 0 && hosts != nil && hosts.Nodes == nil {
@@ -183,12 +196,20 @@ func next(v *cnm.View, networkID string, now time.Time) *cnm.Forwarding {
 			}
 		}
 	}
-	for host, left := range cmp.Or(v.Forwarding(networkID), &cnm.Forwarding{}).Admitted {
-		if _, there := out.Admitted[host]; !there && (left.IsZero() || now.Sub(left) < relayTime) {
+	for host, left := range cmp.Or(v.Forwarding(n.ID), &cnm.Forwarding{}).Admitted {
+		if _, there := out.Admitted[host]; !there && (left.IsZero() || now.Sub(left) < relayTime) && (n.Dynamic || !isStranger(hosts, host)) {
 			out.Admitted[host] = cmp.Or(left, now)
 		}
 	}
 	return out
+}
+
+// isStranger reports whether no host of the cluster has a tunnel address, as after its host was removed. It is false while the hosts
+// are not in sync.
+func isStranger(hosts *cnm.Cluster, address netip.Addr) bool {
+	return hosts != nil && hosts.Live && !slices.ContainsFunc(hosts.Nodes, func(node cnm.Node) bool {
+		return node.Address == address || slices.Contains(node.Sources(), address)
+	})
 }
 
 // same reports whether a commit would change nothing.

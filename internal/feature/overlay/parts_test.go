@@ -27,7 +27,7 @@ func TestAlteredEndpointsSuffice(t *testing.T) {
 	changes := func(was, is map[string]*cnm.Remote, some func(map[string]*cnm.Remote) map[string]*cnm.Remote) (out []string) {
 		var parts [2][]netstate.Part
 		for i, all := range []map[string]*cnm.Remote{was, is} {
-			_, hosts := reachable(&cnm.Elsewhere{Endpoints: all})
+			_, hosts := reachable(&cnm.Elsewhere{Endpoints: all}, netip.Addr.IsValid)
 			part, err := f.entries(n, &cnm.Forwarding{Endpoints: all, Hosts: hosts}, some(all))
 			if err != nil {
 				t.Fatal(err)
