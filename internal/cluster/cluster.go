@@ -76,6 +76,8 @@ type Host struct {
 	// Endpoints counts those on networks of all hosts, and Networks has the ids of these, sorted.
 	Endpoints int      `json:"-"`
 	Networks  []string `json:"-"`
+	// Restricted says that the host is a worker, or has no admission to the built-in etcd. It is no etcd member, whatever its Address is.
+	Restricted bool `json:"-"`
 }
 
 // Current reports whether the host has all features of this release.

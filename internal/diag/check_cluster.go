@@ -26,6 +26,7 @@ type clusterHealth struct {
 	peers   []agent.Peer
 	legacy  []string
 	paths   pathHealth
+	ignored []store.Ignored
 	// lagging has the hosts that do not enforce the current policies, by network.
 	lagging  [][2]string
 	failures []core.Failure
@@ -35,7 +36,7 @@ func healthOf(e engine.Inside) clusterHealth {
 	h := clusterHealth{member: e.Agent != nil, failures: e.Failures()}
 	if h.member {
 		h.outage, h.live, h.trouble, h.peers, h.legacy = e.Shared.Outage(), e.Shared.Live(), e.Shared.Trouble(), e.Agent.Peers(), e.Shared.Legacy()
-		h.paths = pathsOf(e)
+		h.paths, h.ignored = pathsOf(e), e.Shared.Ignored()
 	}
 	return h
 }

@@ -98,6 +98,7 @@ func checks() []examine {
 		{"other-hosts", "containers on other hosts answer pings, including full-size ones", (*examination).checkTunnels},
 		{"quorum", "the cluster store, if any, is reachable", (*examination).checkQuorum},
 		{"peers", "no other host is down or behind", (*examination).checkPeers},
+		{"shared-records", "the records of other hosts are readable and valid", (*examination).checkSharedRecords},
 		{"background-work", "all updates from other hosts and health checks are applied", (*examination).checkQueue},
 		{"encryption", "container traffic between hosts is encrypted", (*examination).checkEncryption},
 		{"policy-selectors", "every selector of a policy matches a container", (*examination).checkSelectors},

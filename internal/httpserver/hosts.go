@@ -172,7 +172,11 @@ func (s *Server) removeHost(r *request) (any, error) {
 	}
 	remove := func(ctx context.Context) error { return s.engine.Cluster().RemoveHost(ctx, h, force) }
 	if s.Membership != nil && s.engine.Cluster().MayRemove(h, force) == nil {
-		return nil, s.Membership.Expel(r.Context(), h.Address, remove)
+		member := h.Address
+		if h.Restricted { // it may have published the address of an etcd member
+			member = netip.Addr{}
+		}
+		return nil, s.Membership.Expel(r.Context(), member, remove)
 	}
 	return nil, remove(r.Context())
 }

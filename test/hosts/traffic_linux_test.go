@@ -168,6 +168,7 @@ func (a *bare) cycle(ctx context.Context, id string) error {
 func newAgents(b *testing.B, count int) (all []*bare, stop func()) {
 	server, tunnel := storeserver.Etcd(b, nil), cluster.Handover{Idle: true}
 	n := &cnm.Network{Schema: cluster.RecordVersion, ID: hostID(count), Name: "app", Driver: "overlay", Scope: cnm.Global, TunnelID: 5000}
+	n.Subnets4 = []cnm.Subnet{{Pool: cnm.Pool{Prefix: netip.MustParsePrefix("10.9.0.0/16")}}}
 	records := map[string]any{"global/network/" + n.ID: n}
 	for i := range count {
 		first := placeOf(n, i, fmt.Sprint("first", i))

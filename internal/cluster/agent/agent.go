@@ -97,7 +97,7 @@ func New(options Options) (_ *Agent, err error) {
 	}
 	local := store.Local{
 		Tunneled: a.tunneled, Down: a.monitor.Down, Quiet: a.allUp, Yield: a.yield, Forget: a.core.ForgetService, Adopt: a.adopt, Resync: a.resync,
-		Noted: a.changed, Publishing: a.claims.Publishing,
+		Noted: a.changed, Publishing: a.claims.Publishing, Network: func(id string) *cnm.Network { return a.core.View().Network(id) },
 	}
 	if _, onServers := options.Disk.(cnm.Watcher); !onServers { // such records may be away with the shared ones
 		local.Disk = options.Disk
@@ -211,21 +211,26 @@ func (a *Agent) MayLeave() error {
 	return nil
 }
 
-// RemoveHost shuts a host out, and frees its names and addresses. Its services become this host's first.
+// RemoveHost shuts a host out first, and then frees its names and addresses. Its services become this host's. With force, a service
+// whose record is bad is deleted.
 func (a *Agent) RemoveHost(ctx context.Context, h cluster.Host, force bool) error {
-	if err := a.Table.MayRemove(h, force); err != nil {
+	if err := a.Table.Revoke(ctx, h, force); err != nil {
 		return err
 	}
 	networks, _ := a.common()
 	for _, n := range networks {
 		for id, p := range a.Table.Places(n.ID) {
-			if !p.Service || p.Node != h.ID {
-				continue
+			if own := a.core.View().Endpoint(id); !p.Service || p.Node != h.ID || own != nil && (!own.Balanced || own.NetworkID != n.ID) {
+				continue // it is no service of that host, or has the ID of another endpoint
 			}
-			if err := a.takeService(ctx, n, id, true); err != nil && !errors.Is(err, cnm.NotFound) {
+			switch err := a.takeService(ctx, n, id, true); {
+			case err == nil, errors.Is(err, cnm.NotFound):
+			case force && (errors.Is(err, cnm.Invalid) || errors.Is(err, cnm.Unsupported) || errors.Is(err, cnm.Internal)):
+				a.options.Log.Warn("cannot take over a service of a removed host", "service", p.Name, "network", n.Name, "error", err)
+			default:
 				return cnm.Wrap(fmt.Sprintf("take over its service %q", p.Name), err)
 			}
 		}
 	}
-	return a.Table.RemoveHost(ctx, h, force, a.pools.ReleaseNode)
+	return a.Table.ForgetHost(ctx, h.ID, a.pools.ReleaseNode)
 }

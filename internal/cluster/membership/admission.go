@@ -16,6 +16,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/shellcmd"
 )
@@ -32,16 +33,15 @@ var ErrRemoved = errors.New(`this host was removed from the cluster; to join it 
 	`and then the line that "dnet cluster token" prints on another host`)
 
 // Admission is the record of a host in the store, with its role.
-type Admission struct {
-	cluster.Admission
-	// Worker is also in the host's certificate, but a CA of an older release drops it there on renewal.
-	Worker bool `json:"worker,omitempty"`
-}
+type Admission = record.Admission
 
-// decodeAdmission refuses a record of a later version: it may restrict a host in ways that this release would not enforce.
-func decodeAdmission(value []byte) (a Admission, err error) {
-	err = json.Unmarshal(value, &a)
-	return a, errors.Join(cnm.CheckVersion(a.Schema, cluster.Reads), err)
+// listedAdmission decodes the record of another host. A worker can write its own, so only an administrator's version is an error.
+func listedAdmission(entry cnm.KeyValue) (Admission, error) {
+	a, err := record.DecodeAdmission(entry.Value)
+	if err != nil && !a.Worker {
+		return a, cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", entry.Key, err))
+	}
+	return a, nil
 }
 
 // admissionOf is the record of a certificate's owner.
@@ -51,13 +51,13 @@ func admissionOf(certificate *x509.Certificate, name string) (*Admission, error)
 		return nil, err
 	}
 	sum := sha256.Sum256(certificate.RawSubjectPublicKeyInfo)
-	return &Admission{cluster.Admission{Schema: cluster.RecordVersion, ID: owner.ID, Name: name, Address: owner.Address, KeySum: sum[:]}, owner.Worker}, nil
+	return &Admission{Admission: cluster.Admission{Schema: cluster.RecordVersion, ID: owner.ID, Name: name, Address: owner.Address, KeySum: sum[:]}, Worker: owner.Worker}, nil
 }
 
 // Identify returns the owner of a certificate, if its record in the store is of the same key. The value is empty if there is none.
 func Identify(certificate *x509.Certificate, value []byte) (owner authority.Host, admitted bool) {
 	own, err := admissionOf(certificate, "")
-	there, decodeErr := decodeAdmission(value)
+	there, decodeErr := record.DecodeAdmission(value)
 	if err != nil || decodeErr != nil || there.ID != own.ID || !slices.Equal(there.KeySum, own.KeySum) {
 		return owner, false
 	}
@@ -70,9 +70,9 @@ func Admissions(ctx context.Context, store cnm.Store) (map[string]Admission, err
 	err := store.View(ctx, func(tx cnm.Tx) error {
 		all, err := tx.List(cluster.Admissions)
 		for _, entry := range all {
-			one, err := decodeAdmission(entry.Value)
+			one, err := listedAdmission(entry)
 			if err != nil {
-				return cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", entry.Key, err))
+				return err
 			}
 			out[one.ID] = one
 		}
@@ -126,9 +126,9 @@ func enter(ctx context.Context, store cnm.Store, certificate *x509.Certificate, 
 			return err
 		}
 		for _, entry := range all {
-			other, err := decodeAdmission(entry.Value)
+			other, err := listedAdmission(entry)
 			if err != nil {
-				return cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", entry.Key, err))
+				return err
 			}
 			replaced, err := meet(own, &other)
 			if replaced {
@@ -172,7 +172,7 @@ func (d *Door) admitted(ctx context.Context, certificate *x509.Certificate) (own
 	if owner, err = authority.Owner(certificate); err != nil {
 		return owner, at, cnm.E("", cnm.Forbidden, err)
 	}
-	record := Admission{Admission: cluster.Admission{Address: owner.Address}}
+	stored := Admission{Admission: cluster.Admission{Address: owner.Address}}
 	err = d.withStore(ctx, func(ctx context.Context, store cnm.Store) error {
 		return store.View(ctx, func(tx cnm.Tx) error {
 			value, err := tx.Get(cluster.Admissions + owner.ID)
@@ -184,10 +184,10 @@ func (d *Door) admitted(ctx context.Context, certificate *x509.Certificate) (own
 				return cnm.E("", cnm.Forbidden, ErrRemoved)
 			}
 			owner = known
-			return json.Unmarshal(value, &record)
+			return json.Unmarshal(value, &stored)
 		})
 	})
-	return owner, record.Address, err
+	return owner, stored.Address, err
 }
 
 func (d *Door) withStore(ctx context.Context, do func(context.Context, cnm.Store) error) error {

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/undo"
 )
@@ -23,10 +23,6 @@ func idOf(key string) string { return key[strings.LastIndexByte(key, '/')+1:] }
 func networkOf(key string) string {
 	id, _, _ := strings.Cut(strings.TrimPrefix(key, keyPlace), "/")
 	return id
-}
-
-func endNameKey(networkID, name string) string {
-	return keyEndName + networkID + "/" + url.PathEscape(name)
 }
 
 // hold keeps Compare away from a key until the returned function is called.
@@ -58,7 +54,7 @@ func getPlace(tx cnm.Tx, key string) (*storedPlace, error) {
 	if value == nil {
 		return nil, err
 	}
-	p, err := decode[cluster.Place](value)
+	p, err := record.Decode[cluster.Place](value)
 	if err != nil {
 		return nil, cnm.Wrap(fmt.Sprintf("record %q", key), err)
 	}
@@ -78,9 +74,9 @@ func (s *storedPlace) edit(tx cnm.Tx, change func(*cluster.Place)) error {
 
 // nameOwner returns the id of the endpoint that has claimed a name; empty if none has.
 func nameOwner(tx cnm.Tx, networkID, name string) (id string, err error) {
-	value, err := get(tx, endNameKey(networkID, name))
+	value, err := get(tx, record.NameKey(networkID, name))
 	if value != nil && json.Unmarshal(value, &id) != nil {
-		return "", cnm.E("", cnm.Internal, fmt.Errorf("record %q: is damaged", endNameKey(networkID, name)))
+		return "", cnm.E("", cnm.Internal, fmt.Errorf("record %q: is damaged", record.NameKey(networkID, name)))
 	}
 	return id, err
 }
@@ -119,7 +115,7 @@ func (t *Table) claimName(tx cnm.Tx, networkID, name, id string) error {
 	if err != nil {
 		return err
 	}
-	return put(tx, endNameKey(networkID, name), id)
+	return put(tx, record.NameKey(networkID, name), id)
 }
 
 // yield changes a place as its host does when it learns that it has lost the name.
@@ -203,7 +199,7 @@ func (t *Table) Rename(ctx context.Context, u *undo.Stack, networkID, id, from, 
 			if p == nil {
 				return err
 			}
-			return errors.Join(dropName(tx, key, &p.Place), p.edit(tx, func(p *cluster.Place) { p.Name = to }))
+			return errors.Join(dropName(tx, key, &p.Place), p.edit(tx, func(p *cluster.Place) { rename(p, to) }))
 		})
 	}
 	if err := move(ctx, from, to); err != nil {
@@ -211,6 +207,13 @@ func (t *Table) Rename(ctx context.Context, u *undo.Stack, networkID, id, from, 
 	}
 	u.Push("roll back the name on all hosts", func(ctx context.Context) error { return move(ctx, to, from) })
 	return release, nil
+}
+
+// rename changes the name of a place. A service answers to it at once, since other hosts check that.
+func rename(p *cluster.Place, name string) {
+	if p.Name = name; p.Service && len(p.Names) > 0 {
+		p.Names = append([]string{name}, p.Names[1:]...)
+	}
 }
 
 // ReleaseEndpoints takes endpoints that were deleted from other hosts, if the store answers; else
@@ -271,14 +274,14 @@ func removePlace(tx cnm.Tx, key string, had *cluster.Place) (removed bool, err e
 	if err != nil {
 		return false, err
 	}
-	var now cluster.Place
-	if value == nil || json.Unmarshal(value, &now) != nil {
-		now = *had // the record is deleted or corrupt
+	now := record.Outline(key, value)
+	if now.Node == "" {
+		now = had // the record is deleted or corrupt
 	}
 	if now.Node != had.Node {
 		return false, nil
 	}
-	if err := dropName(tx, key, &now); err != nil || value == nil {
+	if err := dropName(tx, key, now); err != nil || value == nil {
 		return false, err
 	}
 	return true, tx.Delete(key)
@@ -286,10 +289,10 @@ func removePlace(tx cnm.Tx, key string, had *cluster.Place) (removed bool, err e
 
 // dropName gives an endpoint's name back, unless another endpoint has it meanwhile.
 func dropName(tx cnm.Tx, key string, p *cluster.Place) error {
-	value, err := get(tx, endNameKey(p.NetworkID, p.Name))
+	value, err := get(tx, record.NameKey(p.NetworkID, p.Name))
 	var owner string
 	if value == nil || json.Unmarshal(value, &owner) != nil || placeKey(p.NetworkID, owner) != key {
 		return err // what cannot be read is not ours
 	}
-	return tx.Delete(endNameKey(p.NetworkID, p.Name))
+	return tx.Delete(record.NameKey(p.NetworkID, p.Name))
 }

@@ -14,13 +14,14 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/intervals"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
 const (
-	keyHost = "global/host/" // and the id of the host's engine
+	keyHost = record.Hosts
 	// quietAfter is how long a host is taken for alive that does not report any more: it does so each
 	// compareEach.
 	quietAfter = 3 * compareEach
@@ -154,6 +155,8 @@ func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreCh
 		maps.Copy(t.dirty, dirty)
 	}
 	t.mu.Unlock()
+	t.noteEvidence(changes)
+	t.hostsRead.pass()
 	if changed {
 		if t.Save(ctx) != nil {
 			notify(t.unsaved) // which logs it
@@ -187,19 +190,21 @@ func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string
 		last, known := before[change.Key]
 		delete(t.others, change.Key)
 		if delete(t.heard, change.Key); change.Deleted {
+			delete(t.refused, change.Key)
 			dirty[change.Key], changed = nil, changed || known
 			continue
 		}
 		if !first {
 			t.heard[change.Key] = now
 		}
-		h, err := decode[cluster.Host](change.Value)
-		if err != nil {
-			if known {
-				last.Seen = now
-				t.others[change.Key] = last
-			}
-			t.log.Error("the record of another host cannot be read", "key", change.Key, "error", err)
+		h, bad := t.vetHost(change)
+		if bad {
+			dirty[change.Key], changed = nil, changed || known
+		} else if h == nil && known {
+			last.Seen = now
+			t.others[change.Key] = last
+		}
+		if h == nil {
 			continue
 		}
 		read, dirty[change.Key] = append(read, *h), change.Value
@@ -216,37 +221,67 @@ func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string
 	return read, changed
 }
 
-// Hosts returns the hosts that share the store, sorted by name, with the number of their endpoints. Those that
-// have endpoints and never reported are there too. Their clocks may be wrong: when one has reported is told by this
-// host's, as far as this one has listened.
+// vetHost returns a host record that passes its check. Bad is false for one that cannot be decoded, which leaves the previous version
+// in effect. The caller holds mu.
+func (t *Table) vetHost(change cnm.StoreChange) (_ *cluster.Host, bad bool) {
+	id := strings.TrimPrefix(change.Key, keyHost)
+	h, err := record.Decode[cluster.Host](change.Value)
+	if err == nil && id != t.Node {
+		err = record.CheckHost(change.Key, h, t.admissions[id].Worker)
+	}
+	if err != nil {
+		t.refuse(change.Key, &refusal{node: id, err: err})
+		return nil, h != nil
+	}
+	delete(t.refused, change.Key)
+	return h, false
+}
+
+// Hosts returns the hosts that share the store, sorted by name, with the number of their endpoints. Those that have only an admission,
+// endpoints or a bad record are there too, so that they can be removed. Their clocks may be wrong: when one has reported is told by
+// this host's, as far as this one has listened.
 func (t *Table) Hosts(ctx context.Context) ([]cluster.Host, error) {
-	var hosts, places []cnm.KeyValue
+	var hosts, places, admitted []cnm.KeyValue
 	err := t.store.View(ctx, func(tx cnm.Tx) (err error) {
 		if hosts, err = tx.List(keyHost); err == nil {
 			places, err = tx.List(keyPlace)
+		}
+		if err == nil {
+			admitted, err = tx.List(cluster.Admissions)
 		}
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	var out []cluster.Host
+	admissions, byID := make(map[string]record.Admission), make(map[string]cluster.Host)
+	for _, entry := range admitted {
+		id := strings.TrimPrefix(entry.Key, cluster.Admissions)
+		admissions[id], _ = record.DecodeAdmission(entry.Value) // the name and the role are read from any version
+		byID[id] = cluster.Host{Schema: cluster.RecordVersion, ID: id, Name: admissions[id].Name}
+	}
 	for _, entry := range hosts {
+		id := strings.TrimPrefix(entry.Key, keyHost)
 		var h cluster.Host
-		if err := json.Unmarshal(entry.Value, &h); err != nil {
-			return nil, cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", entry.Key, err))
+		if json.Unmarshal(entry.Value, &h) != nil || record.CheckHost(entry.Key, &h, admissions[id].Worker) != nil {
+			h = cluster.Host{Schema: cluster.RecordVersion, ID: id, Name: cmp.Or(byID[id].Name, h.Name)}
+			if !restricted(admissions, id) {
+				h.Address = admissions[id].Address // it may be an etcd member
+			}
 		}
-		out = append(out, h)
+		byID[id] = h
 	}
 	var all []*cluster.Place
 	for _, entry := range places {
-		p := new(cluster.Place)
-		if err := json.Unmarshal(entry.Value, p); err != nil {
-			return nil, cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", entry.Key, err))
+		if p := record.Outline(entry.Key, entry.Value); p.Node != "" {
+			all = append(all, p)
 		}
-		all = append(all, p)
 	}
-	return t.complete(out, all), nil
+	out := t.complete(slices.Collect(maps.Values(byID)), all)
+	for i := range out {
+		out[i].Restricted = restricted(admissions, out[i].ID)
+	}
+	return out, nil
 }
 
 // LastHosts is Hosts by the last view, for when the store does not answer; nil if there is none.
@@ -310,25 +345,24 @@ func (t *Table) MayRemove(h cluster.Host, force bool) error {
 	return nil
 }
 
-// RemoveHost shuts a host out, frees its names, and takes its endpoints from the others, if MayRemove allows that. Free frees
-// what else the host has claimed. The host stays in the list until all is freed, so that a call that has failed can be
-// repeated.
-func (t *Table) RemoveHost(ctx context.Context, h cluster.Host, force bool, free func(ctx context.Context, id string) error) error {
+// Revoke shuts a host out of the store and of the encrypted tunnels, if MayRemove allows that. It reads nothing that the host has
+// written. The host stays in the list until ForgetHost has freed all that it had, so that a removal that has failed can be repeated.
+func (t *Table) Revoke(ctx context.Context, h cluster.Host, force bool) error {
 	if err := t.MayRemove(h, force); err != nil {
 		return err
 	}
 	// Without its keys, nobody encrypts for the host any more, or reads what it sends.
-	h.Schema, h.Keys = cluster.RecordVersion, nil
-	err := t.store.Update(ctx, func(tx cnm.Tx) error {
+	h.Schema, h.Keys, h.Questions = cluster.RecordVersion, nil, nil
+	if h.Restricted { // it would seem to be of an earlier release if it had no record
+		h.Reads, h.Receipts = max(h.Reads, cluster.Reads), true
+	}
+	return t.store.Update(ctx, func(tx cnm.Tx) error {
 		return errors.Join(tx.Delete(cluster.Admissions+h.ID), put(tx, keyHost+h.ID, &h))
 	})
-	if err != nil {
-		return err
-	}
-	return t.ForgetHost(ctx, h.ID, free)
 }
 
-// ForgetHost does the same for a host that leaves, and needs the store until the end.
+// ForgetHost frees the names of a host that leaves or was revoked, and takes its endpoints from the others. Free frees what else the
+// host has claimed.
 func (t *Table) ForgetHost(ctx context.Context, id string, free func(ctx context.Context, id string) error) error {
 	places, err := t.list(ctx, keyPlace)
 	if err != nil {
@@ -336,8 +370,7 @@ func (t *Table) ForgetHost(ctx context.Context, id string, free func(ctx context
 	}
 	gone := make(map[string]*cluster.Place)
 	for _, entry := range places {
-		p := new(cluster.Place)
-		if err := json.Unmarshal(entry.Value, p); err == nil && p.Node == id {
+		if p := record.Outline(entry.Key, entry.Value); p.Node == id {
 			gone[entry.Key] = p
 		}
 	}

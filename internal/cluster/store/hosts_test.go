@@ -33,7 +33,7 @@ func TestRemoveHostCanBeRepeated(t *testing.T) {
 			}
 			return want
 		}
-		err := table.RemoveHost(t.Context(), cluster.Host{ID: "gone"}, false, free)
+		err := errors.Join(table.Revoke(t.Context(), cluster.Host{ID: "gone"}, false), table.ForgetHost(t.Context(), "gone", free))
 		hosts, listErr := table.Hosts(t.Context())
 		if !errors.Is(err, want) || listErr != nil || (len(hosts) == 0) != (want == nil) {
 			t.Errorf("error %v, want %v; the hosts are %v, %v", err, want, hosts, listErr)
@@ -88,7 +88,7 @@ func TestClocksOfHostsApart(t *testing.T) {
 				t.Fatal(err)
 			}
 			i := slices.IndexFunc(hosts, func(h cluster.Host) bool { return h.ID == id })
-			return table.RemoveHost(t.Context(), hosts[i], false, func(context.Context, string) error { return nil })
+			return table.Revoke(t.Context(), hosts[i], false)
 		}
 		report("silent", time.Hour)
 		ctx, cancel := context.WithCancel(t.Context())

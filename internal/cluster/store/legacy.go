@@ -24,7 +24,7 @@ func (t *Table) Legacy() (names []string) {
 		}
 	}
 	for node := range t.ofFirstVersion {
-		if _, reports := t.others[keyHost+node]; !reports && node != t.Node {
+		if _, reports := t.others[keyHost+node]; !reports && node != t.Node && !t.admissions[node].Worker {
 			names = append(names, cluster.ShortNode(node))
 		}
 	}

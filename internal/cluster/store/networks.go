@@ -2,7 +2,6 @@ package store
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -88,10 +88,7 @@ func (t *Table) onlyOwn(tx cnm.Tx, n *cnm.Network) (map[string]*cluster.Place, e
 	}
 	own, hosts := make(map[string]*cluster.Place), make(map[string]int)
 	for _, entry := range entries {
-		p := new(cluster.Place)
-		if err := json.Unmarshal(entry.Value, p); err != nil {
-			return nil, cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", entry.Key, err))
-		}
+		p := record.Outline(entry.Key, entry.Value)
 		if p.Node == t.Node && !p.HandedOver || p.HostAccess {
 			own[entry.Key] = p
 		} else {
@@ -119,7 +116,7 @@ func (t *Table) ChangePolicies(ctx context.Context, from int, to *cnm.Network) e
 		if err != nil {
 			return err
 		}
-		stored, err := decode[cnm.Network](value)
+		stored, err := record.Decode[cnm.Network](value)
 		if err != nil {
 			return cnm.Wrap(fmt.Sprintf("record %q", keyNetwork+to.ID), err)
 		}
@@ -152,7 +149,7 @@ func (t *Table) ReadNetwork(ctx context.Context, id string) (n *cnm.Network, err
 }
 
 func decodeNetwork(id string, value []byte) (*cnm.Network, error) {
-	n, err := decode[cnm.Network](value)
+	n, err := record.Decode[cnm.Network](value)
 	if err == nil && n.ID != id {
 		err = cnm.E("", cnm.Internal, fmt.Errorf("it has the id %q", n.ID))
 	}
@@ -174,6 +171,8 @@ func (t *Table) Networks() map[string]*cnm.Network {
 func (t *Table) FollowNetworks(ctx context.Context, changed func()) {
 	t.watch(ctx, keyNetwork, func(_ bool, changes []cnm.StoreChange) {
 		t.noteNetworks(changes)
+		t.reconsider(changes)
+		t.networksRead.pass()
 		changed()
 		t.Look()
 	})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -208,5 +209,5 @@ func (t *Table) write(tx cnm.Tx, key string, p *cluster.Place, found *findings) 
 	} else if err != nil {
 		return err
 	}
-	return errors.Join(put(tx, endNameKey(p.NetworkID, p.Name), id), put(tx, key, p))
+	return errors.Join(put(tx, record.NameKey(p.NetworkID, p.Name), id), put(tx, key, p))
 }

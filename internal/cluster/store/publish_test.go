@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
 	"github.com/docker/libnetwork/internal/faketime"
@@ -102,7 +103,7 @@ func TestOneChangeAmongMany(t *testing.T) {
 		for i := range many {
 			here.set(fmt.Sprint(i), fmt.Sprint("c", i))
 		}
-		write(t, shared, endNameKey("app", "renamed"), `"7"`) // a lost claim would have all compared
+		write(t, shared, record.NameKey("app", "renamed"), `"7"`) // a lost claim would have all compared
 		here.locked(func() { here.derived, here.notified = 0, 0 })
 		for _, name := range []string{"renamed", ""} {
 			if here.set("7", name); there.nameAt("7") != name {

@@ -48,6 +48,9 @@ func (t *Table) HandOver(ctx context.Context, networkID, id, to string, removed 
 				return err
 			}
 		}
+		if err := t.checkHandOver(tx, p); err != nil {
+			return err
+		}
 		if to == t.Node {
 			err = tx.Delete(takenKey(to, id))
 		}

@@ -14,15 +14,15 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // Keys of the store. The manager of shared addresses has its own beside them.
 const (
-	keyNetwork = "global/network/"
-	keyName    = "global/name/"     // and the network's name, escaped
-	keyPlace   = "global/endpoint/" // and the ids of the network and the endpoint
-	keyEndName = "global/endname/"  // and the id of the network and the endpoint's name, escaped
+	keyNetwork = record.Networks
+	keyName    = "global/name/" // and the network's name, escaped
+	keyPlace   = record.Endpoints
 	// keyReleased, with the ids of a network and a host, counts the commits that deleted that host's endpoints there.
 	keyReleased = "global/endpoint-released/"
 	// keyEndpoints covers keyPlace and keyReleased, so that one watch has both in order.
@@ -38,6 +38,8 @@ const together = 20
 type Local struct {
 	// Disk keeps the last view; nil keeps none.
 	Disk cnm.Store
+	// Network returns this host's copy of a network; nil if it has none. It must not call the table.
+	Network func(id string) *cnm.Network
 	// Tunneled reports whether other hosts have forwarding entries for the endpoints of a network.
 	Tunneled func(networkID string) bool
 	// Down reports whether a host answers no probes, and Quiet whether all do.
@@ -77,6 +79,7 @@ type Table struct {
 
 	mu sync.Mutex // guards what follows
 	view
+	vetting
 	// claimed counts operations that have claimed a key and have no record yet.
 	claimed map[string]int
 	// stale has the keys of this host's endpoints that may differ from the store.
@@ -109,7 +112,7 @@ func New(store cnm.Store, options cluster.Options, log *slog.Logger) *Table {
 	signal := func() chan struct{} { return make(chan struct{}, 1) }
 	t := &Table{
 		Options: options, log: log, wake: signal(), recheck: signal(), unsaved: signal(), publishing: signal(), questions: newQuestions(),
-		view: newView(), claimed: make(map[string]int), stale: make(map[string]bool), applied: make(map[string]known), silent: make(known),
+		view: newView(), vetting: newVetting(), claimed: make(map[string]int), stale: make(map[string]bool), applied: make(map[string]known), silent: make(known),
 		receipts: make(map[string]receipt),
 	}
 	t.store = watched{watchable(store), t}
@@ -145,8 +148,8 @@ func (t *Table) resync() {
 }
 
 // put writes a record as JSON.
-func put(tx cnm.Tx, key string, record any) error {
-	value, err := json.Marshal(record)
+func put(tx cnm.Tx, key string, content any) error {
+	value, err := json.Marshal(content)
 	if err != nil {
 		return cnm.E("", cnm.Internal, fmt.Errorf("record %q: %w", key, err))
 	}

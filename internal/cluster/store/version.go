@@ -4,30 +4,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 )
-
-// decode reads a shared record. One of a newer version is Unsupported: its readers keep what they had, and do not take it for deleted.
-func decode[R cnm.Network | cluster.Place | cluster.Host](value []byte) (*R, error) {
-	var head struct {
-		Schema int `json:"schema"`
-	}
-	if err := json.Unmarshal(value, &head); err != nil {
-		return nil, cnm.E("", cnm.Internal, err)
-	}
-	if head.Schema < 1 || head.Schema > cluster.Reads {
-		return nil, cnm.E("", cnm.Unsupported, fmt.Errorf("its version is %d, and this host reads 1 to %d; upgrade this host", head.Schema, cluster.Reads))
-	}
-	record := new(R)
-	if err := json.Unmarshal(value, record); err != nil {
-		return nil, cnm.E("", cnm.Internal, err)
-	}
-	return record, nil
-}
 
 // fields is a JSON object.
 type fields map[string]json.RawMessage

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
 )
@@ -36,7 +37,7 @@ func TestUnreadableRecordsAreNotDeleted(t *testing.T) {
 
 func TestPolicyChangeKeepsUnknownFields(t *testing.T) {
 	const stored = `{"schema":3,"id":"a","future":1,"ipam":{"future":2},"policies":[{"name":"gone"},{"name":"kept","future":3}]}`
-	was, err := decode[cnm.Network]([]byte(stored))
+	was, err := record.Decode[cnm.Network]([]byte(stored))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -33,6 +33,8 @@ type view struct {
 	sides map[side]map[string]*cluster.Place
 	// holders are the same by address. Two have one address while it moves.
 	holders map[located][]*cluster.Place
+	// keys has their keys in the store.
+	keys map[*cluster.Place]string
 	// containers counts those with a MAC address, by the ids of their networks and hosts.
 	containers map[string]map[string]int
 	// backends and ofFirstVersion count the places that are such, by the ids of their hosts.
@@ -60,6 +62,7 @@ func newView() view {
 		holders: make(map[located][]*cluster.Place), released: make(map[string]int64), savedReleased: make(map[string]int64),
 		dirty: make(map[string][]byte), onDisk: make(map[string]bool), containers: make(map[string]map[string]int),
 		backends: make(map[string]int), ofFirstVersion: make(map[string]int), sides: make(map[side]map[string]*cluster.Place),
+		keys: make(map[*cluster.Place]string),
 	}
 }
 
@@ -160,77 +163,102 @@ func (t *Table) remember(prefix string, first bool, changes []cnm.StoreChange) [
 	return changes
 }
 
+// update collects what a batch of changes does to the endpoints in the view.
+type update struct {
+	// dirty gets the entries for the disk, and touched the networks in which features are concerned.
+	dirty   map[string][]byte
+	touched map[string]bool
+	changed bool
+}
+
+func newUpdate(dirty map[string][]byte) *update {
+	return &update{dirty: dirty, touched: make(map[string]bool)}
+}
+
 // note updates the endpoints of all hosts.
 func (t *Table) note(first bool, changes []cnm.StoreChange) {
 	t.mu.Lock()
 	changes = t.remember(keyEndpoints, first, changes)
 	t.placesLive = true
-	touched := t.notePlaces(changes, t.dirty)
+	u := t.notePlaces(changes, t.dirty)
 	t.mu.Unlock()
-	for id := range touched {
+	t.announce(u)
+	if first {
+		t.HostsChanged() // networks without endpoints are known now, too
+		t.resync()
+		notify(t.wake)
+	}
+}
+
+// announce tells the rest of this host of an update.
+func (t *Table) announce(u *update) {
+	for id := range u.touched {
 		t.Changed(id)
 	}
 	if t.local.Noted != nil {
 		t.local.Noted()
 	}
-	if first {
-		t.HostsChanged() // networks without endpoints are known now, too
-		t.resync()
-	}
 	notify(t.unsaved)
 	notify(t.wake)
 }
 
-// notePlaces applies changes, adds those that it could read to dirty, and returns the networks in which features are concerned.
-// The caller holds mu.
-func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) (touched map[string]bool) {
-	touched = make(map[string]bool)
+// notePlaces applies changes, and adds those that take effect to dirty. The caller holds mu.
+func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) *update {
+	u := newUpdate(dirty)
 	if t.places == nil {
 		t.places = make(map[string]map[string]*cluster.Place)
 	}
 	for _, change := range changes {
-		rest, counts := strings.CutPrefix(change.Key, keyReleased)
-		networkID, id, _ := strings.Cut(strings.TrimPrefix(rest, keyPlace), "/")
-		was := t.places[networkID][id]
-		switch {
-		case counts && change.Deleted:
-			delete(t.released, rest)
+		switch rest, counts := strings.CutPrefix(change.Key, keyReleased); {
 		case counts:
-			t.released[rest] = decodeCount(change.Value)
-		case !strings.HasPrefix(change.Key, keyPlace):
-			continue // of a later release
+			if t.released[rest] = decodeCount(change.Value); change.Deleted {
+				delete(t.released, rest)
+			}
+			dirty[change.Key] = change.Value
+			if networkID, node, _ := strings.Cut(rest, "/"); node != t.Node {
+				u.touched[networkID] = true
+			}
+		case !strings.HasPrefix(change.Key, keyPlace): // of a later release
 		case change.Deleted:
-			t.setPlace(networkID, id, nil)
+			delete(t.refused, change.Key)
+			t.dependOn(change.Key, nil)
+			t.admit(change.Key, nil, nil, u)
 		default:
-			p, err := decode[cluster.Place](change.Value)
-			if err != nil {
-				if was != nil && was.Node == t.Node {
-					t.setPlace(networkID, id, nil) // so that Compare writes it again
-					t.stale[change.Key] = true
-				}
-				t.log.Error("an endpoint of another host cannot be read", "key", change.Key, "error", err)
-				continue
-			}
-			dropExecCheck(p)
-			t.setPlace(networkID, id, p)
-		}
-		dirty[change.Key] = change.Value
-		if counts {
-			if id != t.Node {
-				touched[networkID] = true
-			}
-			continue
-		}
-		for _, p := range []*cluster.Place{was, t.places[networkID][id]} {
-			if p != nil && p.Node == t.Node {
-				t.stale[change.Key] = true
-			}
-			if p != nil && t.concernsFeatures(p) {
-				touched[networkID] = true
-			}
+			t.offer(change.Key, change.Value, u)
 		}
 	}
-	return touched
+	return u
+}
+
+func splitPlaceKey(key string) (networkID, id string) {
+	networkID, id, _ = strings.Cut(strings.TrimPrefix(key, keyPlace), "/")
+	return networkID, id
+}
+
+// placeAt returns the endpoint that is in effect for a key; nil if there is none. The caller holds mu.
+func (t *Table) placeAt(key string) *cluster.Place {
+	networkID, id := splitPlaceKey(key)
+	return t.places[networkID][id]
+}
+
+// admit puts an endpoint into the view, or with nil removes it. Value is its record. The caller holds mu.
+func (t *Table) admit(key string, is *cluster.Place, value []byte, u *update) {
+	networkID, id := splitPlaceKey(key)
+	was := t.places[networkID][id]
+	if delete(t.keys, was); is != nil {
+		dropExecCheck(is)
+		t.keys[is] = key
+	}
+	t.setPlace(networkID, id, is)
+	u.dirty[key], u.changed = value, true
+	for _, p := range []*cluster.Place{was, is} {
+		if p != nil && p.Node == t.Node {
+			t.stale[key] = true
+		}
+		if p != nil && t.concernsFeatures(p) {
+			u.touched[networkID] = true
+		}
+	}
 }
 
 // concernsFeatures is false for a mere claim of a name, and for this host's containers that are no backends: features have these

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/intervals"
 )
@@ -41,12 +42,17 @@ func (t *Table) Report() {
 	t.Look()
 }
 
-// Run implements cluster.Table.
+// Run implements cluster.Table. In a cluster with workers, it reads no endpoints before FollowNetworks has read the networks.
 func (t *Table) Run(ctx context.Context) {
 	var group sync.WaitGroup
 	defer group.Wait()
-	group.Go(func() { t.watch(ctx, keyEndpoints, t.note) })
+	group.Go(func() { t.watch(ctx, cluster.Admissions, t.noteAdmissions) })
+	group.Go(func() { t.followClaims(ctx) })
+	group.Go(func() { t.followEndpoints(ctx) })
 	group.Go(func() {
+		if !t.admissionsRead.await(ctx) {
+			return
+		}
 		t.watch(ctx, keyHost, func(first bool, changes []cnm.StoreChange) {
 			for _, h := range t.noteHosts(ctx, first, changes) {
 				t.answer(ctx, first, h, group.Go)

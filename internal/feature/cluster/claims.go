@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/outbox"
@@ -73,6 +74,10 @@ func (f *Feature) changePolicies(u *undo.Stack, c *cnm.Change, p cnm.Pair[cnm.Ne
 	})
 }
 
+func gainsAlias(p cnm.Pair[cnm.Endpoint]) bool {
+	return slices.ContainsFunc(p.Is.MyAliases, func(alias string) bool { return !slices.Contains(p.Was.MyAliases, alias) })
+}
+
 func (f *Feature) reserveEndpoints(ctx context.Context, u *undo.Stack, after *cnm.View, c *cnm.Change) error {
 	var gone []*cnm.Endpoint
 	edited := false
@@ -93,7 +98,7 @@ func (f *Feature) reserveEndpoints(ctx context.Context, u *undo.Stack, after *cn
 			release, err = f.claims.Rename(ctx, u, n.ID, p.Is.ID, p.Was.Name, p.Is.Name)
 		case p.Is.Balanced && p.Is != p.Was:
 			edited, err = true, f.claims.KeepsService(ctx, p.Is.ID)
-			if err == nil && p.Was.Implied && !p.Is.Implied {
+			if err == nil && (p.Was.Implied && !p.Is.Implied || gainsAlias(p)) {
 				err = f.claims.MayDeclare(ctx)
 			}
 		}

@@ -304,7 +304,7 @@ func (f *Feature) noteServices(u *update, v *cnm.View, networkID string) {
 		for id := range u.services[name] {
 			one := u.named[id]
 			if is = true; one.Host == "" || !strings.HasPrefix(one.HealthCheck, cnm.CheckByProgram) { // no other host says what runs here
-				check = one.HealthCheck
+				check = max(check, one.HealthCheck) // an implied service that is named like an alias must not turn the check off
 			}
 		}
 		k := key{networkID, name}

@@ -83,17 +83,15 @@ func (m *IPAM) load(ctx context.Context, poolID string) (*pool, error) {
 	}
 	for _, e := range entries {
 		address, err := netip.ParseAddr(strings.TrimPrefix(e.Key, addressKeys+record.Instance+"/"))
+		if err == nil {
+			_, err = replica.RequestAddress(ctx, cnm.AddressRequest{PoolID: poolID, Address: address})
+		}
 		if err != nil {
-			return nil, cnm.E("", cnm.Internal, fmt.Errorf("key %q: is not an address", e.Key))
+			m.log.Debug("ignoring a claim of no address in its pool", "key", e.Key, "error", err)
+			continue
 		}
-		claimed, err := decodeAddress(e.Key, e.Value)
-		if err != nil {
-			return nil, err
-		}
-		if _, err := replica.RequestAddress(ctx, cnm.AddressRequest{PoolID: poolID, Address: address}); err != nil {
-			return nil, cnm.E("", cnm.Internal, fmt.Errorf("key %q: is invalid: %w", e.Key, err))
-		}
-		if m.replays && claimed.Node == m.node && !claimed.Gateway {
+		// The address of a claim that cannot be read stays taken.
+		if claimed, err := decodeAddress(e.Key, e.Value); err == nil && m.replays && claimed.Node == m.node && !claimed.Gateway {
 			p.earlier[address] = true
 		}
 	}
@@ -313,7 +311,7 @@ func (m *IPAM) claim(ctx context.Context, p *pool, address netip.Addr, r cnm.Add
 		}
 		held, err := decodeAddress(key, value)
 		allocated = err == nil && (earlier && held.Node == m.node || r.Gateway && held.Gateway && r.Address.IsValid())
-		return err
+		return nil
 	})
 	if err != nil && earlier { // it may be asked for again
 		p.mu.Lock()

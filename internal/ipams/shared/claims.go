@@ -51,6 +51,20 @@ func (m *IPAM) Claims(ctx context.Context, poolID string) (out []Claim, err erro
 	return out, cnm.Wrap(fmt.Sprintf("read pool %q", poolID), err)
 }
 
+// Claimant returns the host that has claimed an address for an endpoint; empty if none has. Get returns the value of a key, or nil.
+func Claimant(get func(key string) []byte, poolID string, address netip.Addr) string {
+	pool, err := decodePool(poolID, get(poolKeys+poolID))
+	if err != nil {
+		return ""
+	}
+	key := addressKeys + pool.Instance + "/" + address.String()
+	claimed, err := decodeAddress(key, get(key))
+	if err != nil || claimed.Gateway {
+		return ""
+	}
+	return claimed.Node
+}
+
 // Swap changes the claim of an address in one commit, and returns what it was. Change edits it, or returns false to leave it.
 func (m *IPAM) Swap(ctx context.Context, poolID string, address netip.Addr, change func(*Claim) bool) (was Claim, changed bool, err error) {
 	var is Claim

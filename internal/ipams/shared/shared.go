@@ -38,8 +38,10 @@ const (
 
 // Where entries are in the store.
 const (
-	poolKeys    = "ipam/pools/"     // and the pool's id
-	addressKeys = "ipam/addresses/" // and the pool's instance, a slash, and the address
+	// Keys starts the keys of all entries.
+	Keys        = "ipam/"
+	poolKeys    = Keys + "pools/"     // and the pool's id
+	addressKeys = Keys + "addresses/" // and the pool's instance, a slash, and the address
 )
 
 // longestNode bounds the name of a node, in bytes.
@@ -142,12 +144,14 @@ func decode(key string, value []byte, record any, schema *int) error {
 
 func decodePool(key string, value []byte) (poolRecord, error) {
 	var r poolRecord
-	return r, decode(key, value, &r, &r.Schema)
+	err := decode(key, value, &r, &r.Schema)
+	return r, err
 }
 
 func decodeAddress(key string, value []byte) (addressRecord, error) {
 	var r addressRecord
-	return r, decode(key, value, &r, &r.Schema)
+	err := decode(key, value, &r, &r.Schema)
+	return r, err
 }
 
 func put(tx cnm.Tx, key string, record any) error {
@@ -305,9 +309,8 @@ func deleteIf(tx cnm.Tx, key string, match func(string, addressRecord) bool) err
 		if err != nil {
 			return err
 		}
-		record, err := decodeAddress(key, value)
-		if err != nil || !match(key, record) {
-			return err
+		if record, _ := decodeAddress(key, value); !match(key, record) { // the host is read from any version
+			return nil
 		}
 	}
 	return tx.Delete(key)

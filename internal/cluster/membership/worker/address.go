@@ -64,24 +64,3 @@ func usable(subnet netip.Prefix, address netip.Addr) bool {
 	}
 	return subnet.Bits() >= address.BitLen()-1 || address != subnet.Addr() && (address.Is6() || subnet.Contains(address.Next()))
 }
-
-// holds reports whether the worker has claimed an address. One outside all shared pools, such as a DHCP lease, has no claim.
-func (c *commit) holds(address netip.Addr) bool {
-	pooled := false
-	for _, p := range listed[pool](c, pools) {
-		if !p.Prefix.Contains(address) {
-			continue
-		}
-		pooled = true
-		key := addresses + p.Instance + "/" + address.String()
-		if held, _ := stored[claim](c, key); held.Node == c.ID && !held.Gateway {
-			return true
-		}
-		for _, w := range c.writes { // which are checked by themselves
-			if w.Key == key && !w.Delete {
-				return true
-			}
-		}
-	}
-	return !pooled
-}

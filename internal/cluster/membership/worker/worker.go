@@ -12,16 +12,16 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/remotestore"
 )
 
 // Prefixes of the keys that packages cluster/store and ipams/shared write.
 const (
-	hosts     = "global/host/"              // HOST
-	endpoints = "global/endpoint/"          // NETWORK/ENDPOINT
-	names     = "global/endname/"           // NETWORK/NAME
+	hosts     = record.Hosts
+	endpoints = record.Endpoints
+	names     = record.Names
 	known     = "global/known/"             // NETWORK/HOST
 	released  = "global/endpoint-released/" // NETWORK/HOST
 	receipts  = "global/receipt/"           // NETWORK/PUBLISHER/HOST
@@ -42,6 +42,7 @@ type Worker struct {
 // state returned is unchanged.
 func (w Worker) May(state remotestore.Reader, writes []remotestore.Write) error {
 	c := &commit{Worker: w, state: state, writes: writes}
+	c.after.Read = c.readAfter
 	for _, write := range writes {
 		err := c.check(write)
 		if c.failure != nil {
@@ -59,6 +60,8 @@ type commit struct {
 	Worker
 	state  remotestore.Reader
 	writes []remotestore.Write
+	// after is the state with the writes applied. Each of these is checked by itself.
+	after record.Snapshot
 	// failure is the first error of the state, which voids the verdict.
 	failure error
 }
@@ -80,14 +83,37 @@ func (c *commit) check(w remotestore.Write) error {
 	return errShared
 }
 
+// readAfter returns the value that a key has after the commit; nil if there is none. A key that is written twice may end with either
+// value, as the writes can be in different branches, and counts as missing.
+func (c *commit) readAfter(key string) []byte {
+	var written [][]byte
+	for _, w := range c.writes {
+		if w.Key == key && w.Delete {
+			return nil
+		} else if w.Key == key {
+			written = append(written, w.Value)
+		}
+	}
+	if len(written) > 1 {
+		return nil
+	} else if len(written) == 1 {
+		return written[0]
+	}
+	value, found, err := c.state.Get(key)
+	if c.failure = errors.Join(c.failure, err); !found {
+		return nil
+	}
+	return value
+}
+
 // stored decodes a record, and reports whether there is one. What cannot be decoded is left zero, and so is not the worker's.
-func stored[R any](c *commit, key string) (record R, found bool) {
+func stored[R any](c *commit, key string) (out R, found bool) {
 	value, found, err := c.state.Get(key)
 	c.failure = errors.Join(c.failure, err)
-	if found && json.Unmarshal(value, &record) != nil {
+	if found && json.Unmarshal(value, &out) != nil {
 		return *new(R), true
 	}
-	return record, found
+	return out, found
 }
 
 // listed decodes the records below a prefix, by the rest of their keys.
@@ -96,9 +122,9 @@ func listed[R any](c *commit, prefix string) map[string]R {
 	c.failure = errors.Join(c.failure, err)
 	out := make(map[string]R, len(entries))
 	for _, entry := range entries {
-		var record R
-		if json.Unmarshal(entry.Value, &record) == nil {
-			out[strings.TrimPrefix(entry.Key, prefix)] = record
+		var one R
+		if json.Unmarshal(entry.Value, &one) == nil {
+			out[strings.TrimPrefix(entry.Key, prefix)] = one
 		}
 	}
 	return out
@@ -111,29 +137,40 @@ func (c *commit) host(id string, w remotestore.Write) error {
 	if w.Delete {
 		return nil
 	}
-	var is cluster.Host
-	if err := json.Unmarshal(w.Value, &is); err != nil {
+	is, err := record.Decode[cluster.Host](w.Value)
+	if err == nil {
+		err = record.CheckHost(w.Key, is, true)
+	}
+	if err != nil {
 		return err
-	}
-	if is.ID != c.ID {
-		return errForeign
-	}
-	if is.Reach != nil && is.Reach.Relay {
-		return errors.New("a worker does not relay")
 	}
 	if slices.ContainsFunc(is.Questions, commands) {
 		return errors.New("it asks another host for a change; " + errShared.Error())
 	}
-	if was, _ := stored[cluster.Host](c, w.Key); was.Address == is.Address && slices.Equal(was.Keys, is.Keys) {
+	if was, _ := stored[cluster.Host](c, w.Key); was.Address == is.Address && slices.Equal(was.Keys, is.Keys) && was.Rotation == is.Rotation {
 		return nil
 	}
+	return c.amongHosts(is)
+}
+
+// rotationLead is how far a worker's count of key rotations may be ahead of all others, as after a restore. All hosts adopt the
+// highest count for good, so one at the end of the range would prevent any later rotation.
+const rotationLead = 1 << 16
+
+// amongHosts compares the worker's record with those of the other hosts.
+func (c *commit) amongHosts(is *cluster.Host) error {
+	rotation := 0
 	for id, other := range listed[cluster.Host](c, hosts) {
+		rotation = max(rotation, other.Rotation)
 		sameKey := func(p cluster.Peer) bool {
 			return slices.ContainsFunc(is.Keys, func(own cluster.Peer) bool { return own.Key == p.Key })
 		}
 		if id != c.ID && (is.Address.IsValid() && is.Address == other.Address || slices.ContainsFunc(other.Keys, sameKey)) {
 			return fmt.Errorf("host %q has that address or WireGuard key", other.Name)
 		}
+	}
+	if is.Rotation-rotationLead > rotation || is.Rotation < 0 {
+		return errors.New("its count of key rotations is far from that of the other hosts")
 	}
 	return nil
 }
@@ -156,18 +193,18 @@ func (c *commit) admission(id string, w remotestore.Write) error {
 	if w.Delete {
 		return nil
 	}
-	var is membership.Admission
-	if err := json.Unmarshal(w.Value, &is); err != nil {
+	is, err := record.DecodeAdmission(w.Value)
+	if err != nil {
 		return err
 	}
-	was, found := stored[membership.Admission](c, w.Key)
+	was, found := stored[record.Admission](c, w.Key)
 	if !found || is.ID != c.ID || !is.Worker || is.Address != c.Address || !bytes.Equal(is.KeySum, was.KeySum) {
 		return errors.New("only its address and name may change")
 	}
 	return nil
 }
 
-func (c *commit) endpoint(rest string, w remotestore.Write) error {
+func (c *commit) endpoint(_ string, w remotestore.Write) error {
 	was, found := stored[cluster.Place](c, w.Key)
 	if found && was.Node != c.ID {
 		return errForeign
@@ -175,26 +212,21 @@ func (c *commit) endpoint(rest string, w remotestore.Write) error {
 	if w.Delete {
 		return nil
 	}
-	var is cluster.Place
-	if err := json.Unmarshal(w.Value, &is); err != nil {
+	is, err := record.Decode[cluster.Place](w.Value)
+	if err != nil {
 		return err
 	}
-	if network, id, _ := strings.Cut(rest, "/"); is.Node != c.ID || is.NetworkID != network || strings.Contains(id, "/") {
+	if is.Node != c.ID {
 		return errForeign
 	}
-	// An administrator that leaves may have handed a service to this host.
-	if is.Service && !is.Implied && (!was.Service || was.Implied) {
-		return errors.New("it is a service; " + errShared.Error())
-	}
-	if strings.HasPrefix(is.HealthCheck, cnm.CheckByProgram) {
-		return errors.New("exec health checks are not allowed on cluster networks")
-	}
-	for _, address := range is.Addresses {
-		if !slices.Contains(was.Addresses, address) && !c.holds(address.Unmap().WithZone("")) {
-			return fmt.Errorf("it has not claimed the address %s", address)
+	// An administrator that leaves may have handed a service to this host. Nothing claims its aliases, so it gets no new ones.
+	if is.Service && !is.Implied {
+		aliases := is.Names[min(1, len(is.Names)):]
+		if !was.Service || was.Implied || slices.ContainsFunc(aliases, func(alias string) bool { return !slices.Contains(was.Names, alias) }) {
+			return errors.New("it is a service; " + errShared.Error())
 		}
 	}
-	return nil
+	return record.CheckEndpoint(&c.after, w.Key, is, &was)
 }
 
 // name lets a worker claim a free name for an endpoint of its own, and release one.

@@ -1,0 +1,164 @@
+package record
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/ipams/builtin"
+	"github.com/docker/libnetwork/internal/ipams/shared"
+)
+
+// State is the rest of the cluster store, against which an endpoint is checked.
+type State interface {
+	// Network and Get return nil if there is no such record.
+	Network(id string) *cnm.Network
+	Get(key string) []byte
+	// Worker reports whether a host is held to the rights of a worker.
+	Worker(node string) bool
+	// Contested reports whether an endpoint of a host other than node has an address.
+	Contested(networkID string, address netip.Addr, node string) bool
+}
+
+// UnconfirmedError says that another record, such as a claim, does not confirm an endpoint. A host reads the two by separate watches,
+// so it can see this for a moment with honest records.
+type UnconfirmedError struct{ reason string }
+
+// Error implements error.
+func (e *UnconfirmedError) Error() string { return e.reason }
+
+func unconfirmed(format string, args ...any) error {
+	return &UnconfirmedError{fmt.Sprintf(format, args...)}
+}
+
+// CheckEndpoint returns why the endpoint record at a key must not take effect; nil if it may. Was is the version that passed before,
+// or nil. What it had stays valid without its claims, as after a restore, until another endpoint has it too.
+//
+// An administrator can write any claim, so only a worker's records are compared with the claims.
+func CheckEndpoint(state State, key string, p, was *cluster.Place) error {
+	networkID, id, _ := strings.Cut(strings.TrimPrefix(key, Endpoints), "/")
+	if p.NetworkID != networkID || cnm.CheckID(networkID) != nil || cnm.CheckID(id) != nil {
+		return errors.New("its key is not that of an endpoint in its network")
+	}
+	n := state.Network(networkID)
+	if err := cmp.Or(checkForwarding(p), checkSubnets(n, p)); err != nil || !state.Worker(p.Node) {
+		return err
+	}
+	if err := checkOptions(p); err != nil {
+		return err
+	}
+	if n == nil {
+		return unconfirmed("its network does not exist")
+	}
+	if was == nil || was.Node != p.Node {
+		was = new(cluster.Place)
+	}
+	for _, address := range p.Addresses {
+		if slices.Contains(was.Addresses, address) && !state.Contested(networkID, address, p.Node) {
+			continue
+		}
+		if err := checkClaim(state, n, p.Node, address); err != nil {
+			return err
+		}
+	}
+	if p.Host.IsValid() && p.Host != was.Host && !n.Dynamic && !hasTunnelAddress(state, p.Node, p.Host) {
+		return unconfirmed("%s is not a tunnel address of its host", p.Host)
+	}
+	return checkName(state, id, p, was)
+}
+
+// checkForwarding refuses what the kernel would refuse in a forwarding or neighbour entry.
+func checkForwarding(p *cluster.Place) error {
+	const group = 1 // bit of the first byte (IEEE 802 section 8.2)
+	if p.MAC[0]&group != 0 {
+		return fmt.Errorf("its MAC address %s is not a unicast address", p.MAC)
+	}
+	if p.Host.IsValid() && !isUnicast(p.Host) {
+		return fmt.Errorf("its tunnel address %s is not a unicast address", p.Host)
+	}
+	for _, address := range p.Addresses {
+		if !isUnicast(address) {
+			return fmt.Errorf("its address %q is not a unicast address", address)
+		}
+	}
+	return nil
+}
+
+// checkSubnets refuses addresses outside the network, if that is known. Where IPAM allocates none of a family, a network plugin may
+// choose one, which gets no forwarding entry and no place in a policy.
+func checkSubnets(n *cnm.Network, p *cluster.Place) error {
+	if n == nil {
+		return nil
+	}
+	for _, address := range p.Addresses {
+		subnets := n.Subnets6
+		if address.Is4() {
+			subnets = n.Subnets4
+		}
+		allocates := slices.ContainsFunc(subnets, func(s cnm.Subnet) bool { return s.Pool.Prefix.Bits() > 0 })
+		if (allocates || n.TunnelID != 0) && cnm.PoolOf(n, address).Prefix.Bits() <= 0 {
+			return fmt.Errorf("its address %s is in no subnet of the network", address)
+		}
+	}
+	return nil
+}
+
+// checkOptions refuses what a worker's daemon never publishes. A service that is not implied was handed to it by an administrator.
+func checkOptions(p *cluster.Place) error {
+	switch {
+	case strings.HasPrefix(p.HealthCheck, cnm.CheckByProgram):
+		return errors.New("exec health checks are not allowed on cluster networks")
+	case !p.Service:
+	case len(p.Names) == 0 || p.Names[0] != p.Name:
+		return errors.New("it is a service that answers to another name than its own")
+	case !p.MAC.IsZero() || len(p.Withheld) > 0:
+		return errors.New("it is both a service and a container")
+	case p.Implied && (len(p.Names) > 1 || len(p.IngressPorts) > 0 || !p.ServiceOptions.Equal(cnm.ServiceOptions{})):
+		return errors.New("an implied service has one name and no options")
+	}
+	draft := cnm.Endpoint{Name: p.Name, Balanced: p.Service, Service: p.MemberOf, ServiceOptions: p.ServiceOptions, IngressPorts: p.IngressPorts}
+	if err := draft.Check(); err != nil {
+		return err
+	}
+	if !slices.Equal(draft.IngressPorts, p.IngressPorts) {
+		return errors.New("its published ports are not single ports")
+	}
+	return nil
+}
+
+// checkClaim refuses an address that a host has not claimed. DHCP servers and IPAM plugins keep no claims in the store.
+func checkClaim(state State, n *cnm.Network, node string, address netip.Addr) error {
+	if slices.ContainsFunc(slices.Concat(n.Subnets4, n.Subnets6), func(s cnm.Subnet) bool { return s.Gateway.Addr() == address }) {
+		return fmt.Errorf("its address %s is the network's gateway", address)
+	}
+	pool := cnm.PoolOf(n, address)
+	if n.IPAM.Driver == cnm.DefaultIPAM && !n.Dynamic && strings.HasPrefix(pool.ID, builtin.GlobalSpace+"/") && shared.Claimant(state.Get, pool.ID, address) != node {
+		return unconfirmed("its host has not claimed the address %s", address)
+	}
+	return nil
+}
+
+func hasTunnelAddress(state State, node string, address netip.Addr) bool {
+	h, err := Decode[cluster.Host](state.Get(Hosts + node))
+	return err == nil && (h.Address == address || slices.ContainsFunc(h.Keys, func(p cluster.Peer) bool { return p.Key.Address() == address }))
+}
+
+// checkName refuses a name that the endpoint has not claimed. A container that has lost its name is listed under one that needs no claim.
+func checkName(state State, id string, p, was *cluster.Place) error {
+	kept := was.Node != "" && was.Name == p.Name
+	if !p.Service && (kept || strings.HasSuffix(p.Name, cluster.YieldedName("", id))) {
+		return nil
+	}
+	var owner string
+	value := state.Get(NameKey(p.NetworkID, p.Name))
+	if json.Unmarshal(value, &owner) == nil && owner == id || value == nil && kept && was.Service {
+		return nil
+	}
+	return unconfirmed("it has not claimed the name %q", p.Name)
+}

@@ -1,0 +1,43 @@
+package record
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cluster"
+)
+
+const (
+	// mostKeys bounds the WireGuard peers that one host adds to all others. A host has two keys during a rotation.
+	mostKeys = 4
+	// rolesVersion is what the first release with workers reads.
+	rolesVersion = 4
+)
+
+// CheckHost returns why the host record at a key must not take effect; nil if it may.
+func CheckHost(key string, h *cluster.Host, worker bool) error {
+	switch {
+	case h.ID != strings.TrimPrefix(key, Hosts):
+		return fmt.Errorf("it has the ID %q of another host", h.ID)
+	case h.Address.IsValid() && !isUnicast(h.Address):
+		return fmt.Errorf("its address %s is not a unicast address", h.Address)
+	case len(h.Keys) > mostKeys:
+		return fmt.Errorf("it has %d WireGuard keys", len(h.Keys))
+	}
+	for _, p := range h.Keys {
+		if p.Endpoint.IsValid() && (!isUnicast(p.Endpoint.Addr()) || p.Endpoint.Port() == 0) {
+			return fmt.Errorf("its WireGuard endpoint %s is not a unicast address with a port", p.Endpoint)
+		}
+	}
+	switch {
+	case !worker:
+	case h.Address.IsLoopback():
+		return fmt.Errorf("its address %s is a loopback address", h.Address)
+	case h.Reach != nil && h.Reach.Relay:
+		return errors.New("a worker does not relay")
+	case h.Reads < rolesVersion: // other hosts would turn features off for it
+		return errors.New("it claims a release that has no workers")
+	}
+	return nil
+}

@@ -1,0 +1,78 @@
+// Package record decodes and checks the records that hosts write to the cluster store. An etcd member calls it before it commits a
+// worker's write, and every host calls it again on what it reads, because the member may run an earlier release.
+// Unknown fields are ignored.
+package record
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Key prefixes of the records that are checked, or that a check reads.
+const (
+	Networks  = "global/network/"  // NETWORK
+	Hosts     = "global/host/"     // HOST
+	Endpoints = "global/endpoint/" // NETWORK/ENDPOINT
+	Names     = "global/endname/"  // NETWORK/NAME, escaped
+)
+
+// NameKey returns the key of the claim of an endpoint's name. Its value is the endpoint's ID.
+func NameKey(networkID, name string) string { return Names + networkID + "/" + url.PathEscape(name) }
+
+// Decode reads a versioned record. The error is Unsupported for a version that this release does not read.
+func Decode[R cnm.Network | cluster.Place | cluster.Host](value []byte) (*R, error) {
+	var head struct {
+		Schema int `json:"schema"`
+	}
+	if err := json.Unmarshal(value, &head); err != nil {
+		return nil, cnm.E("", cnm.Internal, err)
+	}
+	if head.Schema < 1 || head.Schema > cluster.Reads {
+		return nil, cnm.E("", cnm.Unsupported, fmt.Errorf("its version is %d, and this host reads 1 to %d; upgrade this host", head.Schema, cluster.Reads))
+	}
+	record := new(R)
+	if err := json.Unmarshal(value, record); err != nil {
+		return nil, cnm.E("", cnm.Internal, err)
+	}
+	return record, nil
+}
+
+// Outline returns the host, network and name of an endpoint record, whatever its version and its other fields are. It is enough to
+// count or delete the record. Fields that cannot be read are empty.
+func Outline(key string, value []byte) *cluster.Place {
+	var head struct {
+		Node       string `json:"node"`
+		Name       string `json:"name"`
+		HostAccess bool   `json:"hostAccess"`
+		HandedOver bool   `json:"handedOver"`
+	}
+	_ = json.Unmarshal(value, &head) // a field of another type does not keep the others from being read
+	networkID, _, _ := strings.Cut(strings.TrimPrefix(key, Endpoints), "/")
+	return &cluster.Place{Node: head.Node, NetworkID: networkID, Name: head.Name, HostAccess: head.HostAccess, HandedOver: head.HandedOver}
+}
+
+// Admission is the record that lets a host use the built-in etcd, with its role.
+type Admission struct {
+	cluster.Admission
+	// Worker is also in the host's certificate, but a CA of an older release drops it there on renewal.
+	Worker bool `json:"worker,omitempty"`
+}
+
+// DecodeAdmission refuses a record of a later version, which may restrict a host in ways that this release would not enforce.
+// With an error, it still returns the fields that it could read.
+func DecodeAdmission(value []byte) (a Admission, err error) {
+	err = json.Unmarshal(value, &a)
+	return a, errors.Join(cnm.CheckVersion(a.Schema, cluster.Reads), err)
+}
+
+// isUnicast reports whether the kernel takes an address as that of one interface.
+func isUnicast(a netip.Addr) bool {
+	return a.Zone() == "" && !a.Is4In6() && (a.IsGlobalUnicast() || a.IsLinkLocalUnicast() || a.IsLoopback())
+}

@@ -1,0 +1,344 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/record"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/ipams/shared"
+)
+
+// vetting keeps other hosts' records out of the view until they pass the checks of package record.
+type vetting struct {
+	// admissions are those of the built-in etcd, by host ID. An external store has none, and so no workers.
+	admissions map[string]record.Admission
+	// administrators are the hosts whose latest admission was an administrator's, even if it has been revoked since.
+	administrators map[string]bool
+	// evidence has the host records by key and, once the cluster has a worker, the pools and the claims of addresses and names.
+	evidence map[string][]byte
+	// refused has the latest version of each record that has not passed, by key.
+	refused map[string]*refusal
+	// reads has the keys that the verdict on an endpoint depends on, and readers is the reverse. A change of a key has only its
+	// readers checked again.
+	reads   map[string][]string
+	readers map[string]map[string]bool
+	// admissionsRead, hostsRead, networksRead and claimsRead are passed when the store has answered for these. claimsNeeded is
+	// passed when a check needs the claims.
+	admissionsRead, hostsRead, networksRead, claimsRead, claimsNeeded milestone
+}
+
+// milestone is an event that happens once.
+type milestone struct {
+	done chan struct{}
+	pass func()
+}
+
+func newMilestone() milestone {
+	done := make(chan struct{})
+	return milestone{done, sync.OnceFunc(func() { close(done) })}
+}
+
+// await reports whether the event has happened before ctx is done.
+func (m milestone) await(ctx context.Context) bool {
+	select {
+	case <-m.done:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func newVetting() vetting {
+	return vetting{
+		admissions: make(map[string]record.Admission), administrators: make(map[string]bool), evidence: make(map[string][]byte),
+		refused: make(map[string]*refusal), reads: make(map[string][]string), readers: make(map[string]map[string]bool),
+		admissionsRead: newMilestone(), hostsRead: newMilestone(), networksRead: newMilestone(), claimsRead: newMilestone(), claimsNeeded: newMilestone(),
+	}
+}
+
+// refusal is a record that has not passed.
+type refusal struct {
+	node, name string
+	err        error
+	// place and value are those of an endpoint that could be decoded, and may pass later.
+	place *cluster.Place
+	value []byte
+}
+
+// Ignored is a record of another host that has no effect on this one.
+type Ignored struct {
+	// Node is the ID of the host that it is of. NetworkID and Name are those of an endpoint, and empty for a host record.
+	Key, Node, NetworkID, Name string
+	Err                        error
+}
+
+// Ignored returns the records that cannot be read or have failed their check, sorted by key.
+func (t *Table) Ignored() (out []Ignored) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for key, r := range t.refused {
+		one := Ignored{Key: key, Node: r.node, Name: r.name, Err: r.err}
+		if strings.HasPrefix(key, keyPlace) {
+			one.NetworkID = networkOf(key)
+		}
+		out = append(out, one)
+	}
+	slices.SortFunc(out, func(a, b Ignored) int { return strings.Compare(a.Key, b.Key) })
+	return out
+}
+
+// refuse notes a record that has not passed, and logs a new reason. The caller holds mu.
+func (t *Table) refuse(key string, r *refusal) {
+	if was := t.refused[key]; !isUnconfirmed(r.err) && (was == nil || was.err.Error() != r.err.Error()) {
+		t.log.Warn("ignoring a record of another host", "key", key, "host", r.node, "error", r.err)
+	}
+	t.refused[key] = r
+}
+
+func isUnconfirmed(err error) bool {
+	var unconfirmed *record.UnconfirmedError
+	return errors.As(err, &unconfirmed)
+}
+
+// restricted reports whether a host is anything but an admitted administrator. A worker can delete its admission, and leave its
+// other records behind.
+func restricted(admissions map[string]record.Admission, node string) bool {
+	a, admitted := admissions[node]
+	return a.Worker || !admitted && len(admissions) > 0
+}
+
+// inquiry implements record.State over the table, and notes the keys that a check reads. Its user holds mu.
+type inquiry struct {
+	t    *Table
+	keys []string
+	// claims says that the check has read a claim. If the record passes, only such a key can change the verdict.
+	claims bool
+}
+
+// Network implements record.State. This host's copy stands in while the store has not answered, or has a record of a later version.
+func (q *inquiry) Network(id string) *cnm.Network {
+	q.keys = append(q.keys, keyNetwork+id)
+	if n := q.t.networks[id]; n != nil || q.t.local.Network == nil {
+		return n
+	}
+	return q.t.local.Network(id)
+}
+
+// Get implements record.State.
+func (q *inquiry) Get(key string) []byte {
+	q.t.claimsNeeded.pass()
+	q.keys, q.claims = append(q.keys, key), true
+	return q.t.evidence[key]
+}
+
+// Worker implements record.State.
+func (q *inquiry) Worker(node string) bool {
+	q.keys = append(q.keys, cluster.Admissions+node)
+	return restricted(q.t.admissions, node)
+}
+
+// Contested implements record.State.
+func (q *inquiry) Contested(networkID string, address netip.Addr, node string) bool {
+	return slices.ContainsFunc(q.t.holders[located{networkID, address}], func(p *cluster.Place) bool { return p.Node != node })
+}
+
+// offer takes a new version of an endpoint's record. One that cannot be decoded leaves the previous one in effect. The caller holds mu.
+func (t *Table) offer(key string, value []byte, u *update) {
+	p, err := record.Decode[cluster.Place](value)
+	was := t.placeAt(key)
+	switch {
+	case err != nil && was != nil && was.Node == t.Node:
+		t.admit(key, nil, nil, u) // so that Compare writes it again
+	case err != nil:
+		outline := record.Outline(key, value)
+		t.refuse(key, &refusal{node: outline.Node, name: outline.Name, err: err})
+	default:
+		t.judge(key, &refusal{node: p.Node, name: p.Name, place: p, value: value}, u)
+	}
+}
+
+// judge checks the version of an endpoint's record that waits, if there is one, and otherwise the version that is in effect. That one
+// stays while the waiting one only lacks a claim. The caller holds mu.
+func (t *Table) judge(key string, waiting *refusal, u *update) {
+	q, was := &inquiry{t: t}, t.placeAt(key)
+	check := func(p *cluster.Place) error {
+		if p.Node == t.Node {
+			return nil // Compare corrects it
+		}
+		return record.CheckEndpoint(q, key, p, was)
+	}
+	keep := was != nil
+	if waiting != nil && waiting.place != nil {
+		err := check(waiting.place)
+		if err == nil {
+			delete(t.refused, key)
+			t.admit(key, waiting.place, waiting.value, u)
+			t.judgeHolders(waiting.place, u)
+			return
+		}
+		t.refuse(key, &refusal{waiting.node, waiting.name, err, waiting.place, waiting.value})
+		keep = keep && isUnconfirmed(err)
+	}
+	if keep {
+		err := check(was)
+		if keep = err == nil; !keep && waiting == nil {
+			value, _ := json.Marshal(was) // it was decoded from JSON
+			t.refuse(key, &refusal{was.Node, was.Name, err, was, value})
+		}
+	}
+	if was != nil && !keep {
+		t.admit(key, nil, nil, u)
+	}
+	if t.refused[key] == nil && !q.claims {
+		q.keys = nil
+	}
+	t.dependOn(key, q.keys)
+}
+
+// judgeHolders checks an endpoint that has just taken effect, and the workers' endpoints that have one of its addresses, against each
+// other. The claim decides, as it does for the name of a service. The caller holds mu.
+func (t *Table) judgeHolders(p *cluster.Place, u *update) {
+	keys := []string{t.keys[p]}
+	for _, address := range p.Addresses {
+		for _, other := range t.holders[located{p.NetworkID, address}] {
+			if other.Node != p.Node {
+				keys = append(keys, t.keys[other])
+			}
+		}
+	}
+	if t.dependOn(keys[0], nil); len(keys) == 1 && !p.Service {
+		return
+	}
+	for _, key := range keys {
+		t.judge(key, t.refused[key], u)
+	}
+}
+
+// dependOn replaces the keys whose change has an endpoint checked again.
+func (v *vetting) dependOn(key string, reads []string) {
+	for _, read := range v.reads[key] {
+		if delete(v.readers[read], key); len(v.readers[read]) == 0 {
+			delete(v.readers, read)
+		}
+	}
+	if delete(v.reads, key); len(reads) > 0 {
+		v.reads[key] = reads
+	}
+	for _, read := range reads {
+		if v.readers[read] == nil {
+			v.readers[read] = make(map[string]bool)
+		}
+		v.readers[read][key] = true
+	}
+}
+
+// reconsider checks the endpoints again whose verdicts depend on some changes, which the table has taken.
+func (t *Table) reconsider(changes []cnm.StoreChange) {
+	t.mu.Lock()
+	var keys []string
+	for _, change := range changes {
+		for key := range t.readers[change.Key] {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	u := newUpdate(t.dirty)
+	for _, key := range slices.Compact(keys) {
+		t.judge(key, t.refused[key], u)
+	}
+	t.mu.Unlock()
+	if u.changed {
+		t.announce(u)
+	}
+}
+
+// noteAdmissions updates the roles of the hosts.
+func (t *Table) noteAdmissions(_ bool, changes []cnm.StoreChange) {
+	t.mu.Lock()
+	for _, change := range changes {
+		id := strings.TrimPrefix(change.Key, cluster.Admissions)
+		if delete(t.admissions, id); change.Deleted {
+			continue
+		}
+		t.admissions[id], _ = record.DecodeAdmission(change.Value) // the role is read from any version
+		if t.administrators[id] = !t.admissions[id].Worker; t.admissions[id].Worker && id != t.Node {
+			t.claimsNeeded.pass()
+		}
+	}
+	t.mu.Unlock()
+	t.reconsider(changes)
+	t.admissionsRead.pass()
+}
+
+// noteEvidence updates records that endpoints are checked against.
+func (t *Table) noteEvidence(changes []cnm.StoreChange) {
+	t.mu.Lock()
+	for _, change := range changes {
+		if delete(t.evidence, change.Key); !change.Deleted {
+			t.evidence[change.Key] = change.Value
+		}
+	}
+	t.mu.Unlock()
+	t.reconsider(changes)
+}
+
+// followClaims watches the claims of addresses and names from when they are needed, so a cluster without workers has no traffic for them.
+func (t *Table) followClaims(ctx context.Context) {
+	if !t.claimsNeeded.await(ctx) {
+		return
+	}
+	var group, unread sync.WaitGroup
+	defer group.Wait()
+	for _, prefix := range []string{shared.Keys, record.Names} {
+		unread.Add(1)
+		group.Go(func() {
+			read := sync.OnceFunc(unread.Done)
+			defer read()
+			t.watch(ctx, prefix, func(_ bool, changes []cnm.StoreChange) { t.noteEvidence(changes); read() })
+		})
+	}
+	unread.Wait()
+	t.claimsRead.pass()
+}
+
+// followEndpoints watches the endpoints, once all that they are checked against is in sync. Until then the last view stays in effect.
+func (t *Table) followEndpoints(ctx context.Context) {
+	if !t.admissionsRead.await(ctx) {
+		return
+	}
+	select {
+	case <-t.claimsNeeded.done:
+		if !t.claimsRead.await(ctx) || !t.hostsRead.await(ctx) || !t.networksRead.await(ctx) {
+			return
+		}
+	default:
+	}
+	t.watch(ctx, keyEndpoints, t.note)
+}
+
+// checkHandOver refuses to give a worker's bad service to another host, whose records are trusted. The table may be behind the store.
+func (t *Table) checkHandOver(tx cnm.Tx, p *storedPlace) (err error) {
+	t.mu.Lock()
+	worker := p.Node != t.Node && !t.administrators[p.Node] && restricted(t.admissions, p.Node)
+	t.mu.Unlock()
+	if !worker {
+		return nil
+	}
+	verdict := record.CheckEndpoint(&record.Snapshot{Read: func(key string) []byte {
+		value, getErr := get(tx, key)
+		err = cmp.Or(err, getErr)
+		return value
+	}}, p.key, &p.Place, nil)
+	if err == nil && verdict != nil {
+		err = cnm.E("", cnm.Invalid, verdict)
+	}
+	return err
+}

@@ -1,0 +1,43 @@
+package diag
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/shellcmd"
+)
+
+// ignoredPerHost bounds the findings about one host, which can write any number of bad records.
+const ignoredPerHost = 5
+
+// checkSharedRecords reports the records of other hosts that this one ignores.
+func (x *examination) checkSharedRecords() (out []complaint) {
+	counts := make(map[string]int)
+	for _, r := range x.cluster.ignored {
+		host := cluster.ShortNode(r.Node)
+		fix := "if it lasts, that host is faulty or compromised; remove it with: " + shellcmd.Line("dnet cluster rm --force", host)
+		if errors.Is(r.Err, cnm.Unsupported) {
+			fix = "if that host runs a later release, upgrade this one; otherwise remove it with: " + shellcmd.Line("dnet cluster rm --force", host)
+		}
+		if i := slices.IndexFunc(x.cluster.peers, func(p agent.Peer) bool { return p.ID == r.Node }); i >= 0 {
+			host = x.cluster.peers[i].Name
+		}
+		subject := "the record"
+		if r.NetworkID != "" {
+			network := cmp.Or(x.networks[r.NetworkID], &cnm.Network{Name: r.NetworkID})
+			subject = fmt.Sprintf("endpoint %q in network %q", plain(r.Name), plain(network.Name))
+		}
+		switch counts[r.Node]++; {
+		case counts[r.Node] <= ignoredPerHost:
+			out = append(out, warn(fix, "%s of host %q is ignored: %s", subject, plain(host), plain(r.Err.Error())))
+		case counts[r.Node] == ignoredPerHost+1:
+			out = append(out, warn(fix, "more records of host %q are ignored", plain(host)))
+		}
+	}
+	return out
+}
