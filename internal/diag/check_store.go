@@ -3,8 +3,10 @@ package diag
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cluster/membership"
 )
 
@@ -23,6 +25,8 @@ const (
 	scrapeTime = 2 * time.Second
 	// renewalOverdue is what is left of a certificate whose renewal has failed for a month.
 	renewalOverdue = 90 * 24 * time.Hour
+	// earliestYear is before any release with clusters. A clock that shows an earlier one is wrong.
+	earliestYear = 2025
 	// fullPercent of the quota is not reached as long as compaction frees space.
 	fullPercent = 80
 )
@@ -49,8 +53,11 @@ func (x *examination) checkStore() (out []complaint) {
 	up := 0
 	for _, m := range h.Members {
 		if m.Err != nil {
-			out = append(out, warn(`start that host; if it is lost, "dnet cluster rm" it, or without quorum run "dnet cluster recover" on a surviving member`,
-				"the cluster's etcd member at %s is unavailable: %v", m.Address, m.Err))
+			fix := `start that host; if it is lost, "dnet cluster rm" it, or without quorum run "dnet cluster recover" on a surviving member`
+			if misdated(h, time.Now()) != nil || strings.Contains(m.Err.Error(), "expired") { // gRPC passes a TLS error on as text
+				fix = "check the clocks of this host and of that one: a certificate is out of date"
+			}
+			out = append(out, warn(fix, "the cluster's etcd member at %s is unavailable: %v", m.Address, m.Err))
 		} else {
 			up++
 		}
@@ -83,7 +90,29 @@ func (x *examination) checkStore() (out []complaint) {
 	return out
 }
 
-// checkIdentity reports a clone, and when the host's certificate expires.
+// misdated returns an error finding if a certificate is not valid by this host's clock, or the clock is certainly wrong; nil otherwise.
+func misdated(h *membership.Health, now time.Time) *complaint {
+	const setClock = "set the clock, as with NTP"
+	day := func(t time.Time) string { return t.UTC().Format(time.DateOnly) }
+	clock := "this host's clock shows " + day(now)
+	switch {
+	case now.Year() < earliestYear:
+		return new(wrong(setClock, "%s, so the cluster certificates that it issues or checks get wrong dates", clock))
+	case !h.CAExpires.IsZero() && (now.Before(h.CAStarts) || now.After(h.CAExpires)):
+		return new(wrong(setClock+`; if it is right, the cluster was created under a wrong clock: run "dnet cluster leave --force" on all hosts, and create it again`,
+			"the cluster CA is valid from %s to %s, and %s", day(h.CAStarts), day(h.CAExpires), clock))
+	case now.Before(h.Starts):
+		return new(wrong(setClock+"; "+renewalPath, "the cluster certificate is not valid before %s, and %s", day(h.Starts), clock))
+	case !h.Expires.IsZero() && now.After(h.Expires):
+		return new(wrong(setClock+"; "+renewalPath, "the cluster certificate expired on %s, and %s", day(h.Expires), clock))
+	}
+	return nil
+}
+
+// renewalPath is the advice for a certificate that has not been renewed.
+const renewalPath = "if it is right, the certificate renews itself once an etcd member of this release, with a right clock, is reachable at TCP port 2386"
+
+// checkIdentity reports a clone, a wrong clock, and when the host's certificate expires.
 func (x *examination) checkIdentity() (out []complaint) {
 	h := x.etcd
 	if h == nil {
@@ -92,12 +121,14 @@ func (x *examination) checkIdentity() (out []complaint) {
 	if h.Held != nil {
 		out = append(out, wrong("", "%v", h.Held))
 	}
-	const rejoin = `run "dnet cluster leave --force", and join again`
+	if finding := misdated(h, time.Now()); finding != nil {
+		return append(out, *finding)
+	}
 	switch left, day := time.Until(h.Expires), h.Expires.Format(time.DateOnly); {
 	case h.Expires.IsZero():
-		return append(out, wrong(rejoin, "the cluster certificate cannot be read"))
-	case left <= 0:
-		return append(out, wrong("check the clock; otherwise "+rejoin, "the cluster certificate expired on %s", day))
+		return append(out, wrong(`run "dnet cluster leave --force", and join again`, "the cluster certificate cannot be read"))
+	case left > authority.HostLife+authority.ClockSkew:
+		return append(out, inform("check this host's clock", "the cluster certificate is valid until %s, for more than a year: this host's clock is behind, or its issuer's was ahead", day))
 	case left < renewalOverdue:
 		return append(out, warn("check that TCP port 2386 of the etcd members is reachable", "the cluster certificate expires on %s, and its renewal is overdue", day))
 	default:

@@ -22,12 +22,15 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// How long certificates are valid. They begin in the past, since the clocks of hosts differ.
-const (
-	authorityLife = 30 * 365 * 24 * time.Hour
-	hostLife      = 365 * 24 * time.Hour
-	clockDrift    = 24 * time.Hour
-)
+// HostLife is how long a host's certificate lasts after it was issued. Certificates begin in 1970, and the CA's never ends, so that
+// no clock can be too far behind for them or leave them not yet valid.
+const HostLife = 365 * 24 * time.Hour
+
+// ClockSkew is how far the clocks of two hosts may differ before one counts as wrong.
+const ClockSkew = 24 * time.Hour
+
+// noEnd is the end of a certificate without one (RFC 5280 section 4.1.2.5).
+func noEnd() time.Time { return time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC) }
 
 // Authority signs the certificates of one cluster's hosts.
 type Authority struct {
@@ -59,7 +62,7 @@ func New() (*Authority, error) {
 		Subject: pkix.Name{CommonName: "dnet cluster"}, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
 	}
-	certificate, err := sign(template, template, public, key, authorityLife)
+	certificate, err := sign(template, template, public, key, noEnd())
 	if err != nil {
 		return nil, err
 	}
@@ -99,10 +102,16 @@ func FingerprintOf(c *x509.Certificate) (out Fingerprint) {
 }
 
 // ServerTLS is for a server that clients know by the authority's fingerprint. A client need not have a certificate;
-// one that it has must be of this authority.
+// one that it has must be of this authority. Its dates are left to the server, so that a host can renew one that a wrong clock has dated.
 func (a *Authority) ServerTLS() *tls.Config {
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: a.pool(),
+		MinVersion: tls.VersionTLS13, ClientAuth: tls.RequestClientCert, ClientCAs: a.pool(),
+		VerifyConnection: func(state tls.ConnectionState) error {
+			if len(state.PeerCertificates) == 0 {
+				return nil
+			}
+			return state.PeerCertificates[0].CheckSignatureFrom(a.certificate)
+		},
 		Certificates: []tls.Certificate{{Certificate: [][]byte{a.certificate.Raw}, PrivateKey: a.key, Leaf: a.certificate}},
 	}
 }
@@ -160,9 +169,14 @@ func RequestAgain(key []byte) (request []byte, err error) {
 }
 
 // Due reports whether it is time for another certificate: a third of its life is left for hosts that are off, and for
-// authorities that are.
+// authorities that are. Earlier releases dated the start, which a clock that was ahead has put into the future.
 func Due(certificate *x509.Certificate, at time.Time) bool {
-	return certificate.NotAfter.Sub(at) < hostLife/3
+	return certificate.NotAfter.Sub(at) < HostLife/3 || at.Before(certificate.NotBefore)
+}
+
+// Current reports whether a time is within the validity period of a certificate.
+func Current(certificate *x509.Certificate, at time.Time) bool {
+	return !at.Before(certificate.NotBefore) && !at.After(certificate.NotAfter)
 }
 
 // Owner returns whom a certificate is of.
@@ -202,7 +216,7 @@ func (a *Authority) Issue(request []byte, h Host) (certificate []byte, err error
 	if h.Worker {
 		template.Subject.OrganizationalUnit, template.ExtKeyUsage = []string{workerUnit}, []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
 	}
-	signed, err := sign(template, a.certificate, public, a.key, hostLife)
+	signed, err := sign(template, a.certificate, public, a.key, time.Now().Add(HostLife))
 	if err != nil {
 		return nil, err
 	}
@@ -210,10 +224,10 @@ func (a *Authority) Issue(request []byte, h Host) (certificate []byte, err error
 }
 
 // sign completes a template: its number and its time.
-func sign(template, parent *x509.Certificate, public crypto.PublicKey, key ed25519.PrivateKey, life time.Duration) (*x509.Certificate, error) {
+func sign(template, parent *x509.Certificate, public crypto.PublicKey, key ed25519.PrivateKey, end time.Time) (*x509.Certificate, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err == nil {
-		template.SerialNumber, template.NotBefore, template.NotAfter = serial, time.Now().Add(-clockDrift), time.Now().Add(life)
+		template.SerialNumber, template.NotBefore, template.NotAfter = serial, time.Unix(0, 0), end
 		var der []byte
 		if der, err = x509.CreateCertificate(rand.Reader, template, parent, public, key); err == nil {
 			var out *x509.Certificate

@@ -202,7 +202,7 @@ func (d *Door) dialMember(r *http.Request) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	if at, err := netip.ParseAddrPort(r.Host); len(r.TLS.VerifiedChains) == 0 || err != nil || !slices.Contains(host.Stores, at) {
+	if at, err := netip.ParseAddrPort(r.Host); !certified(r) || err != nil || !slices.Contains(host.Stores, at) {
 		return nil, cnm.E("", cnm.Forbidden, errors.New("only hosts of the cluster may connect, and only to its etcd members"))
 	}
 	access, err := d.folder.Access(host)

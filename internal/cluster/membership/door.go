@@ -203,9 +203,15 @@ func reply(w http.ResponseWriter, answer any) {
 	_ = json.NewEncoder(w).Encode(answer) // the host may have gone
 }
 
-// serveMember answers a host that has a certificate of the cluster, which the connection has verified.
+// certified reports whether a request comes with a certificate of the cluster, whose signature the connection has verified. One that
+// is out of date is good only for its renewal, which the host's admission decides.
+func certified(r *http.Request) bool {
+	return len(r.TLS.PeerCertificates) > 0 && (r.URL.Path == renewPath && r.Method == http.MethodPost || authority.Current(r.TLS.PeerCertificates[0], time.Now()))
+}
+
+// serveMember answers a host that has a certificate of the cluster.
 func (d *Door) serveMember(w http.ResponseWriter, r *http.Request) {
-	if len(r.TLS.VerifiedChains) == 0 {
+	if !certified(r) {
 		refuse(w, cnm.E("", cnm.Forbidden, errors.New("only hosts of the cluster get an answer")))
 		return
 	}

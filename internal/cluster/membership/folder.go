@@ -238,13 +238,18 @@ func (f Folder) Authority() (*authority.Authority, error) {
 	return authority.Load(certificate, key)
 }
 
-// trusted returns the fingerprint of the cluster's authority.
-func (f Folder) trusted() (authority.Fingerprint, error) {
+// AuthorityCertificate returns the certificate of the cluster's CA.
+func (f Folder) AuthorityCertificate() (*x509.Certificate, error) {
 	text, err := os.ReadFile(f.AuthorityFile())
 	if err != nil {
-		return authority.Fingerprint{}, cnm.E("", cnm.Forbidden, err)
+		return nil, cnm.E("", cnm.Forbidden, err)
 	}
-	certificate, err := authority.ParseCertificate(text)
+	return authority.ParseCertificate(text)
+}
+
+// trusted returns the fingerprint of the cluster's authority.
+func (f Folder) trusted() (authority.Fingerprint, error) {
+	certificate, err := f.AuthorityCertificate()
 	if err != nil {
 		return authority.Fingerprint{}, err
 	}

@@ -9,8 +9,9 @@ import (
 type Health struct {
 	// Held is why this host takes no part in the cluster: it may be a clone. Nil if it does take part.
 	Held error
-	// Expires is when this host's certificate does.
-	Expires time.Time
+	// Starts and Expires bound the validity of this host's certificate, and CAStarts and CAExpires that of the CA's. They are zero if
+	// the certificate cannot be read.
+	Starts, Expires, CAStarts, CAExpires time.Time
 	// Members are the voting ones; none while the host is held.
 	Members []MemberHealth
 }

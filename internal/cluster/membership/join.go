@@ -103,7 +103,14 @@ func Join(ctx context.Context, a Asking) (*Admitted, error) {
 	} else if !IsLocal(a.Address) {
 		out.Host.Local = own.Addr().Unmap()
 	}
+	if issued, err := authority.ParseCertificate(w.Certificate); err == nil && time.Until(issued.NotAfter) > authority.HostLife+authority.ClockSkew {
+		return out, cnm.Wrap(op, errClocksApart()) // it would renew its certificate too late
+	}
 	return out, cnm.Wrap(op, out.reachStore(ctx))
+}
+
+func errClocksApart() error {
+	return cnm.E("", cnm.Invalid, fmt.Errorf("the clocks of the hosts are days apart: this one's says %s; correct them, and try again", time.Now().Format(time.DateTime)))
 }
 
 // place completes the address of a door.
@@ -134,7 +141,7 @@ func reach(ctx context.Context, at string, configuration *tls.Config) (*tls.Conn
 	case errors.Is(err, authority.ErrStranger):
 		return nil, cnm.E("", cnm.Forbidden, errors.New("the token is for another cluster; take the host and the token from the same join line"))
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return nil, cnm.E("", cnm.Invalid, fmt.Errorf("the clocks of the hosts are days apart: this one's says %s; correct them, and try again", time.Now().Format(time.DateTime)))
+		return nil, errClocksApart()
 	case errors.As(err, &garbled):
 		return nil, cnm.E("", cnm.Invalid, fmt.Errorf("the server at port %s does not accept join requests; the default port is %d", port, DoorPort))
 	case errors.Is(err, syscall.ECONNREFUSED):

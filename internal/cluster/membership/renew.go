@@ -46,12 +46,24 @@ func (f Folder) Renew(ctx context.Context, moved bool) error {
 		}
 	}
 	if err == nil {
-		_, err = authority.ParseCertificate(certificate)
+		err = f.checkRenewed(certificate)
 	}
 	if err != nil {
 		return cnm.Wrap(op, err)
 	}
 	return cnm.Wrap(op, f.write(certificateFile, certificate))
+}
+
+// checkRenewed refuses to replace a valid certificate with one that is not, as from a host whose clock is far behind.
+func (f Folder) checkRenewed(certificate []byte) error {
+	is, err := authority.ParseCertificate(certificate)
+	if err != nil {
+		return err
+	}
+	if was, err := f.Certificate(); err == nil && authority.Current(was, time.Now()) && !authority.Current(is, time.Now()) {
+		return cnm.E("", cnm.Invalid, errors.New("the new one is not valid now; check the clocks of this host and of the etcd members"))
+	}
+	return nil
 }
 
 // TakeKey gets the authority's key, so that this host can let others in. Only hosts that keep the store get it.

@@ -157,7 +157,10 @@ func (p *part) health(ctx context.Context) *membership.Health {
 	}
 	out := new(membership.Health)
 	if certificate, err := p.folder.Certificate(); err == nil {
-		out.Expires = certificate.NotAfter
+		out.Starts, out.Expires = certificate.NotBefore, certificate.NotAfter
+	}
+	if certificate, err := p.folder.AuthorityCertificate(); err == nil {
+		out.CAStarts, out.CAExpires = certificate.NotBefore, certificate.NotAfter
 	}
 	if why := p.held.Load(); why != nil {
 		out.Held = *why

@@ -67,8 +67,8 @@ func (u *upkeep) run(ctx context.Context) {
 }
 
 func (u *upkeep) look(ctx context.Context) error {
-	if time.Since(u.looked) > dueTime {
-		u.looked = time.Now()
+	if time.Since(u.looked).Abs() > dueTime {
+		u.looked = time.Now().Round(0) // by the wall clock, so that setting the clock has the certificate looked at
 		if err := u.renew(ctx); err != nil {
 			return err
 		}
@@ -146,6 +146,9 @@ func (u *upkeep) renew(ctx context.Context) error {
 		return err
 	}
 	if err := u.folder.Renew(ctx, false); err != nil {
+		if own, readErr := u.folder.Certificate(); readErr == nil && !authority.Current(own, time.Now()) && !errors.Is(err, cnm.Forbidden) {
+			u.looked = time.Time{} // nothing works without it, so the next look tries again
+		}
 		return err
 	}
 	u.daemon.log.Info("renewed this host's cluster certificate")
