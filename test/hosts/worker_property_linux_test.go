@@ -1,0 +1,174 @@
+package hosts_test
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/record"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// TestWhateverAWorkerWrites: a worker rewrites its records at random, past an etcd member that checks only whose they are. After
+// each write the other hosts apply a change, have opened no address and hold no exec check. In the end they remove the worker.
+// SEED repeats a run.
+func TestWhateverAWorkerWrites(t *testing.T) {
+	s := newSite(t)
+	seed := uint64(number("SEED", int(kerneltest.Seed(t)>>33|1)))
+	t.Logf("SEED=%d", seed)
+	random := rand.New(rand.NewPCG(seed, 0))
+	s.allowCache()
+	victim := s.attach(s.other, engine.Endpoint{Name: "db"})
+	own := s.attach(s.worker, engine.Endpoint{Name: "cache", Service: "own", Labels: map[string]string{"app": "cache"}})
+	service, id := s.serviceOf("own"), s.worker.ID()
+	s.worker.Close()
+
+	endpoint := endpointForgeries(victim.IPv4.Addr(), s.network.Subnets4[0].Pool.Prefix)
+	forgeries := map[string][]string{
+		s.keyOf(own.ID): endpoint, s.keyOf(service): endpoint, record.Hosts + id: hostForgeries(s.other.config.Address),
+		cluster.Admissions + id: {`{"schema":99}`, `{"name":7}`}, "global/endpoint-released/" + s.network.ID + "/" + id: {`{"count":"x"}`, `{"count":-1}`},
+		"global/known/" + s.network.ID + "/" + id: {`{"version":9}`, `{"policies/":[]}`},
+	}
+	honest := make(map[string]fields)
+	for key := range forgeries {
+		honest[key] = s.edited(key, "{}")
+	}
+	keys := slices.Concat(slices.Repeat([]string{s.keyOf(own.ID), s.keyOf(own.ID), s.keyOf(service)}, 3), slices.Sorted(maps.Keys(forgeries)))
+	for step := range kerneltest.Count(40, 200) {
+		key := keys[random.IntN(len(keys))]
+		change := forgeries[key][random.IntN(len(forgeries[key]))]
+		if random.IntN(4) > 0 { // otherwise the forgeries add up
+			s.must(s.put(s.store, key, honest[key]))
+		}
+		t.Logf("%s: %s", key, change)
+		s.must(s.put(s.store, key, s.edited(key, change)))
+		s.wantUnharmed(fmt.Sprint("probe", step), own.IPv4.Addr())
+	}
+	for _, key := range []string{record.Hosts + id, cluster.Admissions + id} {
+		if random.IntN(2) == 0 {
+			s.must(s.store.Update(t.Context(), func(tx cnm.Tx) error { return tx.Delete(key) }))
+		}
+	}
+	s.wantUnharmed("last", own.IPv4.Addr())
+	s.wantRemoved(id)
+	s.wantUnharmed("after", netip.Addr{})
+}
+
+func endpointForgeries(victim netip.Addr, subnet netip.Prefix) (out []string) {
+	for _, address := range []string{"198.51.100.2", "192.0.2.1", "::ffff:" + victim.String(), victim.String(), subnet.Addr().String(), "2001:db8::1", "224.0.0.1", ""} {
+		out = append(out, fmt.Sprintf(`{"addresses":[%q]}`, address))
+	}
+	return append(out,
+		`{"mac":"ff:ff:ff:ff:ff:ff"}`, `{"mac":"01:00:5e:00:00:01"}`, `{"host":"0.0.0.0"}`, `{"host":"2001:db8::3"}`, `{"host":"192.0.2.1"}`,
+		`{"schema":99}`, `{"schema":1}`, `{"names":7}`, `{"names":[]}`, `{"networkID":"other"}`, `{"handedOver":true}`, `{"future":[1]}`,
+		`{"name":"db","names":["db"]}`, `{"names":["own","db"],"healthCheck":"tcp:1"}`, `{"healthCheck":"exec:/bin/true"}`,
+		`{"service":true,"healthCheck":"exec:/bin/true","implied":false}`, `{"ingressPorts":[{"protocol":1}],"memberOf":"own"}`)
+}
+
+func hostForgeries(other netip.Addr) []string {
+	return []string{
+		`{"schema":99}`, `{"id":"other"}`, `{"seen":7}`, `{"reads":0}`, `{"mtu":-1}`, `{"address":"0.0.0.0"}`, `{"address":"2001:db8::3"}`,
+		`{"address":"ff02::1"}`, fmt.Sprintf(`{"address":%q}`, other), `{"keys":[{"endpoint":"0.0.0.0:0"}]}`, `{"reach":{"nat":true,"relay":true}}`,
+	}
+}
+
+// wantUnharmed starts and stops a container of the second administrator, which the first one must follow. Its watch has delivered the
+// worker's endpoints by then. The worker has claimed one address.
+func (s *site) wantUnharmed(name string, claimed netip.Addr) {
+	s.t.Helper()
+	ep := s.attach(s.other, engine.Endpoint{Name: name})
+	for _, address := range s.admin.opened() {
+		if address != claimed {
+			s.t.Fatalf("the policy has opened %s", address)
+		}
+	}
+	s.must(s.other.DeleteSandbox(s.t.Context(), s.other.View().Sandbox(ep.SandboxID)))
+	await(s.t, "the end of "+name, func() bool { return !s.admin.sendsTo(ep.MAC).IsValid() })
+	for _, ep := range s.admin.View().WithServices().EndpointsOf(s.network.ID) {
+		if strings.HasPrefix(ep.HealthCheck, cnm.CheckByProgram) || ep.Balanced && slices.Contains(append(ep.MyAliases, ep.Name), "db") {
+			s.t.Fatalf("the administrator has the service %+v", ep)
+		}
+	}
+	_, err := membership.Admissions(s.t.Context(), s.store) // as a join does
+	if s.must(err); len(s.admin.Shared.Legacy()) > 0 {
+		s.t.Fatal("the worker passes for an earlier release")
+	}
+}
+
+// wantRemoved removes a host by force, after which it has no admission, no endpoint and no way into the network.
+func (s *site) wantRemoved(id string) {
+	s.t.Helper()
+	find := func() (engine.ClusterHost, bool) {
+		hosts, err := s.admin.Cluster().Hosts(s.t.Context())
+		s.must(err)
+		i := slices.IndexFunc(hosts, func(h engine.ClusterHost) bool { return h.ID == id })
+		return hosts[max(i, 0)], i >= 0
+	}
+	h, listed := find()
+	if !listed || !h.Restricted {
+		s.t.Fatalf("listed %t, as %+v", listed, h)
+	}
+	s.must(s.admin.Cluster().RemoveHost(s.t.Context(), h, true))
+	if h, listed := find(); listed {
+		s.t.Errorf("still listed: %+v", h)
+	}
+	await(s.t, "the removal", func() bool {
+		return len(s.admin.Shared.Ignored()) == 0 && !slices.ContainsFunc(s.admin.observed().Intents, func(i netstate.Intent) bool {
+			return i.Kind == netstate.Admit && i.Source == s.worker.config.Address
+		})
+	})
+}
+
+// A worker that has only its admission left can still be removed.
+func TestWorkerWithoutRecordIsRemoved(t *testing.T) {
+	s := newSite(t)
+	id := s.worker.ID()
+	s.worker.Close()
+	s.must(s.gate.Update(t.Context(), func(tx cnm.Tx) error { return tx.Delete(record.Hosts + id) }))
+	s.wantRemoved(id)
+}
+
+// A removed host is not admitted for the 30 s that one gets whose last container has gone.
+func TestRemovedHostIsCutOffAtOnce(t *testing.T) {
+	s := newSite(t)
+	s.attach(s.worker, engine.Endpoint{Name: "sender", Service: "own"})
+	service, id, start := s.serviceOf("own"), s.worker.ID(), time.Now()
+	s.worker.Close()
+	if s.wantRemoved(id); time.Since(start) >= 30*time.Second {
+		t.Error("the host was admitted until its time had passed")
+	}
+	if err := s.store.View(t.Context(), func(tx cnm.Tx) error { _, err := tx.Get(cluster.Admissions + id); return err }); !errors.Is(err, cnm.NotFound) {
+		t.Errorf("its admission: %v", err)
+	}
+	await(t, "the end of its service", func() bool {
+		return s.admin.View().Endpoint(service) == nil && s.other.Places(s.network.ID)[service] == nil
+	})
+}
+
+// A network keeps its policies when its record becomes unreadable.
+func TestUnreadablePolicyOpensNothing(t *testing.T) {
+	s := newSite(t)
+	s.allowCache()
+	await(t, "the policy", func() bool { return s.other.View().Network(s.network.ID).HasEgress() })
+	for i, change := range []string{`{"policies":[{"egress":{"allow":[7]}}]}`, `{"schema":99,"policies":[]}`} {
+		key := record.Networks + s.network.ID
+		s.must(s.put(s.store, key, s.edited(key, change)))
+		later, err := s.admin.CreateNetwork(t.Context(), engine.Network{Name: fmt.Sprint("later", i), Driver: "overlay", EnableIPv4: true, Internal: true})
+		s.must(err)
+		await(t, "a later network", func() bool { return s.other.View().Network(later.ID) != nil && len(s.other.Failures()) > 0 })
+		if !s.other.View().Network(s.network.ID).HasEgress() {
+			t.Fatalf("after %s the policy is gone", change)
+		}
+	}
+}
