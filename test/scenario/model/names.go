@@ -93,6 +93,9 @@ func (w *World) resolve(p Probe) Expectation {
 // resolveBare is for a name without a network. The first of the client's networks that has it answers.
 func (w *World) resolveBare(p Probe) Expectation {
 	networks := w.networksOf(p.From.Container, p.IPv6)
+	if p.Name == p.From.Container && w.Container(p.Name).Runtime == Podman && w.Has(p.From.Host, Stopped) && len(networks) > 0 {
+		return Expectation{May: []string{p.Name}, Networks: networks} // podman writes the container's name into its hosts file
+	}
 	missedChange := slices.ContainsFunc(networks, func(name string) bool { _, changed := w.changed[name]; return changed && w.Network(name).Overlay })
 	if missedChange && w.Container(p.Name).Host != p.From.Host {
 		return Expectation{Outdated: true}
