@@ -21,7 +21,6 @@ import (
 	"github.com/docker/libnetwork/internal/feature/attach"
 	"github.com/docker/libnetwork/internal/feature/cluster"
 	"github.com/docker/libnetwork/internal/feature/egress"
-	"github.com/docker/libnetwork/internal/feature/encrypt"
 	"github.com/docker/libnetwork/internal/feature/event"
 	"github.com/docker/libnetwork/internal/feature/flows"
 	"github.com/docker/libnetwork/internal/feature/identity"
@@ -36,7 +35,6 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/builtin"
 	"github.com/docker/libnetwork/internal/ipams/null"
 	"github.com/docker/libnetwork/internal/kernel/rootless"
-	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/portmap"
 	"github.com/docker/libnetwork/internal/registry"
 )
@@ -50,12 +48,7 @@ func (e opening) setDrivers(settings bridge.Config) {
 		"ipvlan":  ipvlan.New(),
 		"macvlan": macvlan.New(),
 		"null":    nodriver.New(),
-		"overlay": overlaydriver.New(func() overlaydriver.Config {
-			config := e.node.Overlay()
-			config.NoForwarding = settings.NoForwarding
-			config.Cluster, config.Channels = e.node.ManagedAddress(), e.channels.All()
-			return config
-		}),
+		"overlay": &overlaydriver.Driver{NoForwarding: settings.NoForwarding},
 	}
 }
 
@@ -73,11 +66,10 @@ func (e opening) setFeatures() {
 	e.calls = plugin.New(plugin.Options{
 		Driver: e.providers.PluginDriver, View: e.View, Lock: e.core.WithEndpoint, Held: e.heldParts, Outbox: e.outbox, Log: e.log,
 	})
-	e.attach = attach.New(e.host, e.claims, e.providers.Driver, e.log)
+	e.attach = attach.New(e.host, e.claims, e.providers, e.log)
 	e.ports = portmap.New(e.host.Ports(), e.log)
 	policies := policy.New(policy.Options{
-		Network: func(n *cnm.Network) ([]netstate.Part, error) { return e.providers.Driver(n.Driver).Network(n) },
-		Sandbox: e.attach.Sandbox, IsGateway: egress.IsGateway, Log: e.log,
+		Drivers: e.providers, Sandbox: e.attach.Sandbox, IsGateway: egress.IsGateway, Log: e.log,
 	})
 	e.setOutbound()
 	e.publish = publish.New(e.ports, e.providers.Driver, publish.Policies{View: e.View, Proxied: policies.Proxied}, e.config.Transient, e.log)
@@ -95,7 +87,6 @@ func (e opening) setFeatures() {
 		e.addresses,
 		e.access,
 		e.overlay,
-		&e.wireGuard,
 		e.hosts,
 		e.calls,
 		e.attach,
@@ -125,15 +116,11 @@ const defaultServiceMask = 0xff000000
 
 // setClusterFeatures makes the features that depend on other hosts.
 func (e opening) setClusterFeatures() {
-	encrypted := func(n *cnm.Network) bool { return e.Plan(n).Encrypted }
-	e.hosts = cluster.New(cluster.Options{Node: e.id, Host: e.node.TunnelAddress, Named: e.naming.Named, View: e.View, Reached: e.publish.Reached, Encrypted: encrypted})
+	e.hosts = cluster.New(cluster.Options{Node: e.id, Drivers: e.providers, Named: e.naming.Named, View: e.View, Reached: e.publish.Reached})
 	e.overlay = overlay.New(overlay.Options{
-		Core: e.core, Driver: e.providers.Driver, Applying: e.node.Applying, Connect: e.wireGuard.Connect, Protect: e.channels.Protect,
+		Core: e.core, Host: e.host, Drivers: e.providers, Events: e.events, Applying: e.node.Applying, RotateAfter: e.config.RotateKeys, Log: e.log,
 	})
-	options := encrypt.Options{Core: e.core, Host: e.host, Plan: e.Plan, HoldParents: e.attach.HoldParents, Overlay: e.overlay, Events: e.events, Log: e.log}
-	e.wireGuard = encrypt.WireGuard{Options: options, RotateAfter: e.config.RotateKeys, Changed: e.node.SelfChanged}
-	e.channels = encrypt.Channels{Options: options, Address: e.node.ManagedAddress}
-	e.managed = managed.Cluster{Node: e.node, View: e.View, Networks: e.Inside(), Plugins: e.providers.Registry, SetChannelKeys: e.channels.SetKeys}
+	e.managed = managed.Cluster{Node: e.node, View: e.View, Networks: e.Inside(), Plugins: e.providers.Registry, SetChannelKeys: e.overlay.SetIPsecKeys}
 	e.service = service.New(service.Options{
 		Core: e.core, Known: e.naming.Known, Named: e.naming.Named, Container: e.host.Container(), Settled: e.node.Settled, Log: e.log,
 		Create: func(ctx context.Context, draft cnm.Endpoint) error {
@@ -153,7 +140,7 @@ func (e opening) setClusterFeatures() {
 		},
 	})
 	e.ingress = ingress.New(ingress.Options{
-		Core: e.core, Known: e.naming.Known, Reached: e.publish.Reached, Swarm: e.swarm.Published, Encrypted: encrypted, Tunnels: e.node,
+		Core: e.core, Known: e.naming.Known, Reached: e.publish.Reached, Swarm: e.swarm.Published, Drivers: e.providers,
 		Ports: e.ports, Sockets: e.host.Ports(), Address: e.node.Underlay.Outside, Rootless: rootless.Active(),
 		Mask: cmp.Or(e.config.ServiceMask, defaultServiceMask), Log: e.log,
 	})
@@ -185,12 +172,14 @@ func (e opening) setIPAMs(ctx context.Context) error {
 	if open := registry.DHCP(); open != nil && !e.config.Transient { // leases are to be renewed
 		e.providers.IPAMs[cnm.DHCP] = open(e.host.Ports())
 	}
-	features := node.Features{Own: e.hosts.Own, OwnPlace: e.hosts.OwnPlace, Applied: e.overlay.Applied, HoldParents: e.attach.HoldParents, WireGuard: &e.wireGuard}
+	features := node.Features{Own: e.hosts.Own, OwnPlace: e.hosts.OwnPlace, Applied: e.overlay.Applied}
 	tables, err := e.node.Open(ctx, features, func() (cnm.IPAM, error) { return builtin.New(settings) })
 	e.agent, e.shared, e.member = e.node.Agent, e.node.Table, e.node.Member
 	if e.hosts.Use(e.shared, e.outbox, tables...); err != nil || e.agent == nil {
 		return err
 	}
+	e.ingress.LoadTunnels(ctx, e.store)
+	e.overlay.LoadKeys(ctx, e.store)
 	_, space, err := local.AddressSpaces(ctx)
 	e.providers.IPAMs[address.Default] = &addresses.Scoped{IPAM: local, Shared: e.agent.IPAM, Space: space}
 	return err

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/feature/encrypt"
+	"github.com/docker/libnetwork/internal/feature/overlay"
 	"github.com/docker/libnetwork/internal/ipams/builtin"
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
@@ -119,7 +119,7 @@ func (e Cluster) Leave(ctx context.Context) error {
 		}
 	}
 	// The next cluster gets to know this host by another key.
-	return encrypt.Forget(ctx, e.store)
+	return overlay.ForgetKeys(ctx, e.store)
 }
 
 // ForgetHost frees in a store what the engine of that id has claimed there. The engine must be closed, or without the
@@ -137,11 +137,13 @@ func ForgetHost(ctx context.Context, in Store, id string) error {
 func (e Cluster) SetKeys(keys []cluster.Key) error { return e.node.SetKeys(keys) }
 
 // SetChannelKeys gives all keys by which the hosts of the cluster encrypt networks. Hosts may get new ones at different times.
-func (e Cluster) SetChannelKeys(keys []cluster.Key) error { return e.channels.SetKeys(keys) }
+func (e Cluster) SetChannelKeys(keys []cluster.Key) error { return e.overlay.SetIPsecKeys(keys) }
 
 // RotateKeys has all hosts of the cluster replace their keys for encrypted networks. It returns when that has begun. A
 // host has done so when its Rotation is the number that is returned, or a higher one, and it has a single key.
-func (e Cluster) RotateKeys(context.Context) (number int, err error) { return e.wireGuard.Rotate() }
+func (e Cluster) RotateKeys(context.Context) (number int, err error) {
+	return e.overlay.Rotate(e.shared)
+}
 
 // Peers returns the hosts of the cluster that have a network; none without a cluster.
 func (e Cluster) Peers(networkID string) []cnm.Peer {

@@ -34,7 +34,6 @@ import (
 	"github.com/docker/libnetwork/internal/feature/address"
 	"github.com/docker/libnetwork/internal/feature/attach"
 	hosts "github.com/docker/libnetwork/internal/feature/cluster"
-	"github.com/docker/libnetwork/internal/feature/encrypt"
 	"github.com/docker/libnetwork/internal/feature/event"
 	"github.com/docker/libnetwork/internal/feature/flows"
 	"github.com/docker/libnetwork/internal/feature/identity"
@@ -114,15 +113,13 @@ type Engine struct {
 	providers *providers.Set
 	node      *node.Node
 	// These are the node's: agent and its table shared are nil without a store in common, member without gossip.
-	agent     *agent.Agent
-	shared    *store.Table
-	member    cluster.Member
-	hosts     *hosts.Feature
-	managed   managed.Cluster
-	wireGuard encrypt.WireGuard
-	channels  encrypt.Channels
-	ingress   *ingress.Feature
-	swarm     *swarm.Feature
+	agent   *agent.Agent
+	shared  *store.Table
+	member  cluster.Member
+	hosts   *hosts.Feature
+	managed managed.Cluster
+	ingress *ingress.Feature
+	swarm   *swarm.Feature
 
 	// What the features have to tell besides.
 	claims    *identity.Claims

@@ -3,7 +3,7 @@ package engine
 import (
 	"slices"
 
-	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/feature/ingress"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -18,7 +18,7 @@ func (e Inside) IngressTrouble() error { return e.core.Queue.Err(ingress.Kind, "
 
 // HandsOver reports whether this host hands connections to published services over to other hosts.
 func (e Inside) HandsOver() bool {
-	return slices.ContainsFunc(e.node.Handovers(), func(h cluster.Handover) bool { return !h.Idle })
+	return slices.ContainsFunc(e.View().Self().IngressTunnels, func(h cnm.IngressTunnel) bool { return !h.Idle })
 }
 
 // PublishedService is what this host does with connections to a port of its own that is published for a service.

@@ -119,7 +119,7 @@ func (e Inside) Places(networkID string) map[string]*cluster.Place { return e.no
 // Received returns how many bytes have come from other hosts in encrypted networks, by the hosts' keys; nil without such
 // networks.
 func (e Inside) Received(ctx context.Context) map[cluster.PublicKey]int64 {
-	return e.wireGuard.Counts(ctx)
+	return e.overlay.Received(ctx)
 }
 
 // Discard sends an empty datagram to the port for what is to be dropped (RFC 863) of each address, from the host's namespace.

@@ -123,10 +123,4 @@ func describePool(pool PoolConfig) string {
 }
 
 // Plan returns what a network is to its driver, such as whether it is encrypted.
-func (e *Engine) Plan(n *Network) cnm.Plan {
-	plan, err := e.providers.Driver(n.Driver).Plan(n)
-	if err != nil {
-		return cnm.Plan{} // what the driver cannot read is on no host
-	}
-	return plan
-}
+func (e *Engine) Plan(n *Network) cnm.Plan { return e.providers.PlanOf(n) }

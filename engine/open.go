@@ -101,9 +101,10 @@ func (e opening) assemble(ctx context.Context) error {
 	e.core = core.New(e.host, e.store, e.log)
 	e.core.RecordFirst, e.core.NoFastPath = e.config.Transient, e.config.DisableFastPath
 	e.core.Repaired = e.noteRepair
+	e.core.LoadSelf(func(self *cnm.Self) { self.ID = e.id })
 	e.node = node.New(node.Options{
 		ID: e.id, Running: e.background.ctx, Core: e.core, Host: e.host, Disk: e.store, Shared: e.config.Shared, Address: e.config.Address, Toward: e.config.Toward, Site: e.config.Site,
-		GossipMTU: e.config.GossipMTU, ServiceMask: e.config.ServiceMask, Transient: e.config.Transient, Plan: e.Plan, Log: e.log,
+		GossipMTU: e.config.GossipMTU, ServiceMask: e.config.ServiceMask, Transient: e.config.Transient, Drivers: e.providers, Log: e.log,
 	})
 	e.outbox = outbox.New(e.core, e.deliver, e.log)
 	e.setFeatures()
@@ -144,12 +145,14 @@ func (e opening) start(ctx context.Context) {
 	if err := e.host.Firewall().Clean(ctx); err != nil && !errors.Is(err, cnm.Unsupported) {
 		e.log.Error("restore: cannot remove the rules of another firewall backend", "error", err)
 	}
-	names := naming.HostNames()
-	e.takeKeys()
+	if e.config.Machine == nil { // a test's machine has neither runtime hooks nor this one's resolv.conf
+		names := naming.HostNames()
+		e.takeKeys()
+		e.background.run(func(ctx context.Context) { e.naming.FollowHost(ctx, names) })
+	}
 	if e.config.Store == nil {
 		lost(e).closeLostPorts(ctx)
 	}
-	e.background.run(func(ctx context.Context) { e.naming.FollowHost(ctx, names) })
 	if e.config.DNS.IsValid() {
 		e.background.run(e.naming.ServeOutside)
 	}
@@ -168,6 +171,9 @@ func (e opening) start(ctx context.Context) {
 		e.overlay.Start()
 	}
 	e.node.Start(e.background.run)
+	if e.shared != nil {
+		e.background.run(func(ctx context.Context) { e.overlay.RunRotation(ctx, e.shared) })
+	}
 	wait := e.core.Queue.Start(e.background.ctx)
 	e.background.run(func(context.Context) { wait() })
 	e.ingress.Await(ctx)

@@ -134,6 +134,8 @@ type Options struct {
 	MTU int
 	// Self returns what this host says of itself: Address, MTU, Keys, Rotation and Waits of a Host.
 	Self func() Host
+	// Joining is called with this host's data path address before it takes part in a swarm. Only gossip calls it.
+	Joining func(context.Context, netip.Addr)
 	// Own returns this host's places on networks of all hosts.
 	Own func() Places
 	// OwnPlace returns one of these; nil if there is no such endpoint.

@@ -73,9 +73,6 @@ type OwnKey struct {
 	Made time.Time `json:"made"`
 }
 
-// Link returns the name of the key's link.
-func (k *OwnKey) Link() string { return k.Key.Public().Link() }
-
 // Keys are those of this host. It changes them in three steps, and none loses a packet: it can read what is encrypted
 // with the new key; when all others can, too, it sends by the new one; and when no other host uses the old one any
 // more, that goes.

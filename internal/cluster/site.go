@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -79,8 +80,8 @@ type Mesh struct {
 	// Self returns this host as it is published, and Others the other hosts; nil before they are known.
 	Self   func() Host
 	Others func() []Host
-	// Keys returns this host's WireGuard keys, and Steer is that of kernel.Host.
-	Keys  func() []OwnKey
+	// View has this host's WireGuard links, and Steer is that of kernel.Host.
+	View  *cnm.View
 	Steer func(ctx context.Context, link string, decide func(PublicKey, netstate.Session) netstate.Course) error
 	// Changed is called when Advertise has something new. It does not block.
 	Changed func()

@@ -27,6 +27,9 @@ type Change struct {
 	Networks  []Pair[Network]
 	Endpoints []Pair[Endpoint]
 	Sandboxes []Pair[Sandbox]
+	// Self is committed like these, unless it is zero. Its fields are stored as Entries, in the formats of their owners.
+	Self    Pair[Self]
+	Entries []Pair[KeyValue]
 	// Forwarding is committed like these, and not stored.
 	Forwarding []Pair[Forwarding]
 	// Cluster, if it is not nil, and Elsewhere are facts, which are learned and never rolled back.
@@ -160,6 +163,9 @@ func (c *Change) Owners() []string {
 	}
 	for _, p := range c.Sandboxes {
 		out = append(out, p.one().Owner())
+	}
+	if c.Self.Is != nil {
+		out = append(out, SelfOwner)
 	}
 	return out
 }

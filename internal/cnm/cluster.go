@@ -130,7 +130,7 @@ func (v *View) Forwarding(networkID string) *Forwarding {
 
 // WithServices returns a view in which the services that other hosts keep are endpoints like this host's. Those of a swarm are not.
 func (v *View) WithServices() *View {
-	all := &Change{}
+	all := &Change{Self: Pair[Self]{Is: v.Self()}}
 	for _, n := range v.Networks() {
 		all.Networks = append(all.Networks, Pair[Network]{Is: n})
 		for id, r := range v.Remotes(n.ID) {

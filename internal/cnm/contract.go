@@ -19,12 +19,12 @@ type Driver interface {
 	// needs.
 	Plan(*Network) (Plan, error)
 	// Network returns what the network itself needs.
-	Network(*Network) ([]netstate.Part, error)
+	Network(*Self, *Network) ([]netstate.Part, error)
 	// Endpoint checks a new endpoint, and completes its MAC.
-	Endpoint(*Network, *Endpoint) error
+	Endpoint(*Self, *Network, *Endpoint) error
 	// Attach returns what the endpoint needs, on the host and in the sandbox, and completes
 	// Interface, Gateway4 and Gateway6.
-	Attach(*Network, *Endpoint, *Sandbox) ([]netstate.Part, error)
+	Attach(*Self, *Network, *Endpoint, *Sandbox) ([]netstate.Part, error)
 	// PortBindings returns the bindings that a requested one expands to: one for each address of
 	// the host, all with the same port; none if the driver publishes nothing.
 	PortBindings(*Network, *Endpoint, PortBinding) ([]PortBinding, error)

@@ -20,6 +20,7 @@ type Records struct {
 	in          map[string]map[string]*Endpoint
 	byContainer []*Sandbox
 
+	self       *Self
 	cluster    *Cluster
 	elsewhere  map[string]*Elsewhere
 	forwarding map[string]*Forwarding
@@ -30,7 +31,7 @@ func NewRecords() *Records {
 	return &Records{
 		networks: make(map[string]*Network), endpoints: make(map[string]*Endpoint), sandboxes: make(map[string]*Sandbox),
 		of: make(map[string][]*Endpoint), in: make(map[string]map[string]*Endpoint),
-		elsewhere: make(map[string]*Elsewhere), forwarding: make(map[string]*Forwarding),
+		self: &Self{}, elsewhere: make(map[string]*Elsewhere), forwarding: make(map[string]*Forwarding),
 	}
 }
 
@@ -39,6 +40,7 @@ func (r *Records) Put(c *Change) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.putLearned(c)
+	r.self = cmp.Or(c.Self.Is, r.self)
 	for _, p := range c.Networks {
 		put(r.networks, p, func(n *Network) string { return n.ID })
 	}
@@ -117,11 +119,12 @@ func (r *Records) View() *View { return &View{records: r} }
 type View struct {
 	records *Records
 	changes []*Change // a later one hides an earlier one
+	self    *Self     // nil unless it is pinned
 }
 
 // With returns the view as the change will make it.
 func (v *View) With(c *Change) *View {
-	return &View{v.records, append(slices.Clone(v.changes), c)}
+	return &View{v.records, append(slices.Clone(v.changes), c), v.self}
 }
 
 // laidOver returns a record as the changes leave it; the last change counts.

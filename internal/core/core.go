@@ -53,6 +53,8 @@ func New(host kernel.Host, store cnm.Store, log *slog.Logger) *Core {
 	c.Repaired = func(...string) {}
 	c.kept.of = make(map[string]map[string]holding)
 	c.Queue.Handle(kindRestore, c.restore)
+	c.Queue.HandleTogether(kindUnderlay, c.repairOwners)
+	c.Queue.HandleTogether(kindResize, c.resizeAll)
 	return c
 }
 
@@ -131,6 +133,7 @@ func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
 		return err
 	}
 	change.DropUnchanged()
+	before = before.PinSelf() // both sides of the difference must see the same one
 	after := before.With(change)
 	wanted, err := c.featureParts(after, change)
 	if err != nil {
@@ -161,6 +164,7 @@ func (c *Core) Commit(ctx context.Context, change *cnm.Change) (err error) {
 	c.records.Put(change)
 	change.DoDone()
 	c.follow(context.WithoutCancel(ctx), change)
+	c.queueStale(change, before.Self())
 	return nil
 }
 

@@ -130,8 +130,8 @@ func (c *Core) compare(ctx context.Context, id string, deep bool, found func(Sco
 	for _, kind := range c.kept.kinds(id) {
 		s := Scope{kind, id}
 		locks := []Lock{ofScope(s)}
-		if id == "" { // a reconfiguration replaces links first, and their peers afterwards
-			locks = append(locks, ofHost())
+		if id == "" { // a commit of Self replaces links first, and their peers afterwards
+			locks = append(locks, ofSelf())
 		}
 		release, busy := c.locks.acquire(ctx, deep, locks)
 		if busy != nil {

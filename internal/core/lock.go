@@ -19,14 +19,14 @@ type Lock struct {
 	Subject string
 }
 
-// kind orders locks: the host, then networks, then sandboxes, then endpoints, then scopes, each by id.
+// kind orders locks: networks, then sandboxes, then endpoints, then Self, then scopes, each by id.
 type kind int
 
 const (
-	hostLock kind = iota
-	networkLock
+	networkLock kind = iota
 	sandboxLock
 	endpointLock
+	selfLock
 	scopeLock
 )
 

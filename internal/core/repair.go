@@ -32,9 +32,6 @@ type Repair struct {
 
 	// Differences is what was found.
 	Differences []Difference
-
-	// awaitHost makes overlay networks wait for a reconfiguration. It is false for the repairs that are steps of one.
-	awaitHost bool
 }
 
 // Difference is what the machine held otherwise than the records say.
@@ -79,7 +76,6 @@ func (c *Core) Repair(ctx context.Context, r *Repair) error {
 	if err := c.Running(); err != nil {
 		return err
 	}
-	r.awaitHost = true
 	v := c.View()
 	networks, sandboxes := v.Networks(), v.Sandboxes()
 	var errs []error
@@ -131,7 +127,7 @@ func (c *Core) RepairSome(ctx context.Context, r *Repair, networks []*cnm.Networ
 // RepairWith repairs a network, and commits with that what edit adds to the change. If edit returns false, nothing is done.
 func (c *Core) RepairWith(ctx context.Context, networkID string, edit func(*cnm.View, *cnm.Change) bool) error {
 	defer c.underWay.follow()()
-	return c.repairOne(ctx, &Repair{}, &observation{}, lockNetwork(networkID), func(v *cnm.View) *cnm.Change {
+	return c.repairOne(ctx, &Repair{}, &observation{}, lockForRepair(networkID), func(v *cnm.View) *cnm.Change {
 		n := v.Network(networkID)
 		change := &cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Was: n, Is: n}}}
 		if n == nil || !edit(v, change) {
@@ -148,7 +144,7 @@ func (c *Core) repairAll(ctx context.Context, r *Repair, s *observation, network
 	var mu sync.Mutex // guards done, and the calls of Progress
 	done := 0
 	one := func(i int, subject string, locks func(*cnm.View) []Lock, edit func(*cnm.View) *cnm.Change) {
-		own := &Repair{DryRun: r.DryRun, Try: r.Try, awaitHost: r.awaitHost}
+		own := &Repair{DryRun: r.DryRun, Try: r.Try}
 		errs[i] = cnm.Wrap(subject, c.repairOne(ctx, own, s, locks, edit))
 		differences[i] = own.Differences
 		mu.Lock()
@@ -158,7 +154,7 @@ func (c *Core) repairAll(ctx context.Context, r *Repair, s *observation, network
 		}
 	}
 	for i, n := range networks {
-		one(i, OfNetwork(n).Subject, r.networkLocks(n), func(v *cnm.View) *cnm.Change {
+		one(i, OfNetwork(n).Subject, lockForRepair(n.ID), func(v *cnm.View) *cnm.Change {
 			if n := v.Network(n.ID); n != nil {
 				return &cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Was: n, Is: n}}}
 			}
@@ -290,7 +286,7 @@ func (c *Core) repairOne(ctx context.Context, r *Repair, s *observation, locks f
 		if change == nil {
 			return nil, nil
 		}
-		if !s.shows(change) || c.underWay.touched(r.dependencies(change)) {
+		if !s.shows(change) || c.underWay.touched(dependencies(change)) {
 			var own []*cnm.Sandbox
 			for _, p := range change.Sandboxes {
 				own = append(own, p.Is)
@@ -317,6 +313,14 @@ func (c *Core) repairOne(ctx context.Context, r *Repair, s *observation, locks f
 	return err
 }
 
+// dependencies returns the owners whose operations make an observation of the change's parts stale.
+func dependencies(change *cnm.Change) []string {
+	if len(change.Networks) > 0 && change.Networks[0].Is.TunnelID != 0 {
+		return append(change.Owners(), cnm.SelfOwner, netstate.ChannelOwner)
+	}
+	return change.Owners()
+}
+
 func subjectOf(change *cnm.Change) string {
 	for _, p := range change.Sandboxes {
 		return OfSandbox(p.Is).Subject
@@ -329,6 +333,9 @@ func subjectOf(change *cnm.Change) string {
 
 // shows reports whether the records were the same when the machine was observed.
 func (s *observation) shows(change *cnm.Change) bool {
+	if s.found == nil {
+		return false
+	}
 	for _, p := range change.Networks {
 		if s.known[p.Was.Owner()] != any(p.Was) {
 			return false
@@ -378,7 +385,7 @@ func (c *Core) deleteDead(ctx context.Context, r *Repair) error {
 func (c *Core) sweep(ctx context.Context, observed []netstate.Part, since func() map[string]bool, r *Repair) error {
 	known, whole := c.wantedOwners()
 	changed := since()
-	whole = whole && !changed[hostOwner] // a reconfiguration replaces shared links
+	whole = whole && !changed[cnm.SelfOwner] // a change of Self replaces shared links
 	maps.Copy(known, changed)
 	if slices.ContainsFunc(observed, func(p netstate.Part) bool { return strings.HasPrefix(p.Owner, netstate.Unmarked) }) {
 		c.claimUnmarked(known)

@@ -56,6 +56,16 @@ func write[R any](b *batch, pairs []cnm.Pair[R], back bool, key func(*R) string,
 }
 
 func (b *batch) change(c *cnm.Change, back bool) {
+	for _, p := range c.Entries {
+		switch {
+		case !back:
+			b.puts = append(b.puts, *p.Is)
+		case p.Was != nil:
+			b.puts = append(b.puts, *p.Was)
+		default:
+			b.deletes = append(b.deletes, p.Is.Key)
+		}
+	}
 	write(b, c.Networks, back, func(n *cnm.Network) string { return keyNetwork + n.ID }, func(n cnm.Network) *cnm.Network { n.Schema = n.StoredVersion(); return &n })
 	write(b, c.Endpoints, back, func(e *cnm.Endpoint) string { return keyEndpoint + e.ID }, func(e cnm.Endpoint) *cnm.Endpoint { e.Schema = cnm.SchemaVersion; return &e })
 	write(b, c.Sandboxes, back, func(s *cnm.Sandbox) string { return keySandbox + s.ID }, func(s cnm.Sandbox) *cnm.Sandbox { s.Schema = cnm.SchemaVersion; return &s })

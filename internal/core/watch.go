@@ -135,11 +135,6 @@ func (c *Core) RestoreOwner(ctx context.Context, owner string) (restored bool, e
 	if len(networks)+len(sandboxes) == 0 {
 		return false, nil
 	}
-	release, err := c.locks.acquire(ctx, false, []Lock{ofHost()})
-	if err != nil {
-		return false, err
-	}
-	defer release()
 	r := &Repair{Try: true}
 	err = c.RepairSome(ctx, r, networks, sandboxes)
 	if len(r.Differences) == 0 {

@@ -82,7 +82,7 @@ type meshPacket struct {
 // followMesh checks the host firewalls and policies on the way to the backends of other hosts.
 func (w *walk) followMesh(ctx context.Context, o Options) {
 	m := w.mesh
-	m.Ingress = cluster.Handover{Encrypted: o.Engine.Plan(m.service.Network).Encrypted}.Link()
+	m.Ingress = cnm.IngressTunnel{Encrypted: o.Engine.Plan(m.service.Network).Encrypted}.Link()
 	var ids []string
 	for id, ready := range m.service.Ready {
 		if id != "" && ready > 0 {

@@ -15,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/discovery"
 	"github.com/docker/libnetwork/internal/drivers/remote"
 	remoteipam "github.com/docker/libnetwork/internal/ipams/remote"
+	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/plugin"
 	"github.com/docker/libnetwork/internal/spelling"
 )
@@ -57,6 +58,20 @@ func (p *Set) Driver(networkType string) cnm.Driver {
 		return driver
 	}
 	return remote.Recorded{}
+}
+
+// PlanOf returns the plan of an existing network. It calls no plugin, and is zero if the driver cannot read the options.
+func (p *Set) PlanOf(n *cnm.Network) cnm.Plan {
+	plan, err := p.Driver(n.Driver).Plan(n)
+	if err != nil {
+		return cnm.Plan{}
+	}
+	return plan
+}
+
+// NetworkParts returns what a network itself needs on this host, by its driver.
+func (p *Set) NetworkParts(v *cnm.View, n *cnm.Network) ([]netstate.Part, error) {
+	return p.Driver(n.Driver).Network(v.Self(), n)
 }
 
 // PluginDriver returns the plugin that serves a network type; nil if this build does.

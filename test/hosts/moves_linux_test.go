@@ -17,7 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/docker/libnetwork/engine"
-	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/parallel"
@@ -210,7 +210,7 @@ func (h *host) forwards() (out []string) {
 	}
 	for _, p := range parts {
 		for _, f := range p.Forwards {
-			if !strings.HasPrefix(f.Link, cluster.Handover{}.Link()) { // those are for hosts
+			if !strings.HasPrefix(f.Link, cnm.IngressTunnel{}.Link()) { // those are for hosts
 				out = append(out, fmt.Sprint(f.MAC, " ", f.Host))
 			}
 		}

@@ -26,6 +26,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/providers"
 	"github.com/docker/libnetwork/internal/undo"
 	"github.com/docker/libnetwork/test/storeserver"
 )
@@ -106,7 +107,7 @@ func (a *bare) own() cluster.Places {
 }
 
 // start runs the agent of a host until ctx is done.
-func (a *bare) start(ctx context.Context, group *sync.WaitGroup, store string, host int, tunnel cluster.Handover) error {
+func (a *bare) start(ctx context.Context, group *sync.WaitGroup, store string, host int, tunnel cnm.IngressTunnel) error {
 	shared, err := etcd.Open(store, etcd.Options{Timeout: time.Minute, Dial: func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 		return counted{conn, &a.bytes}, err
@@ -116,13 +117,14 @@ func (a *bare) start(ctx context.Context, group *sync.WaitGroup, store string, h
 	}
 	machine, disk, log := answered{kerneltest.NewFake()}, memory.New(), slog.New(slog.DiscardHandler)
 	c := core.New(machine, disk, log)
+	c.LoadSelf(func(self *cnm.Self) { self.IngressTunnels = []cnm.IngressTunnel{tunnel} })
 	c.Queue.Handle("apply", func(context.Context, string) error { a.Table.Applying(a.network.ID)(0); return nil })
 	a.Agent, err = agent.New(agent.Options{
 		Options: cluster.Options{
 			Node: hostID(host), Self: func() cluster.Host { return cluster.Host{} }, Own: a.own, OwnPlace: a.place,
 			Changed: func(string) { c.Queue.Add("apply", "") }, HostsChanged: func() {},
 		},
-		Core: c, Host: machine, Shared: shared, Disk: disk, Log: log, Tunnels: func() []cluster.Handover { return []cluster.Handover{tunnel} },
+		Core: c, Host: machine, Shared: shared, Disk: disk, Log: log, Drivers: &providers.Set{},
 		Replica: func() (cnm.IPAM, error) { return builtin.New(builtin.Config{}) },
 	})
 	if err != nil {
@@ -166,7 +168,7 @@ func (a *bare) cycle(ctx context.Context, id string) error {
 
 // newAgents returns hosts that have a container each in one network, and a function that stops them.
 func newAgents(b *testing.B, count int) (all []*bare, stop func()) {
-	server, tunnel := storeserver.Etcd(b, nil), cluster.Handover{Idle: true}
+	server, tunnel := storeserver.Etcd(b, nil), cnm.IngressTunnel{Idle: true}
 	n := &cnm.Network{Schema: cluster.RecordVersion, ID: hostID(count), Name: "app", Driver: "overlay", Scope: cnm.Global, TunnelID: 5000}
 	n.Subnets4 = []cnm.Subnet{{Pool: cnm.Pool{Prefix: netip.MustParsePrefix("10.9.0.0/16")}}}
 	records := map[string]any{"global/network/" + n.ID: n}
@@ -175,7 +177,7 @@ func newAgents(b *testing.B, count int) (all []*bare, stop func()) {
 		all = append(all, &bare{network: n, places: map[string]cluster.Place{hostID(i): first}})
 		records["global/endpoint/"+n.ID+"/"+hostID(i)] = first
 		records["global/host/"+hostID(i)] = cluster.Host{Schema: cluster.RecordVersion, ID: hostID(i), Reads: cluster.Reads, Receipts: true}
-		tunnel.Hosts = append(tunnel.Hosts, cluster.HandoverHost{ID: hostID(i)})
+		tunnel.Hosts = append(tunnel.Hosts, cnm.IngressPeer{ID: hostID(i)})
 	}
 	shared, err := etcd.Open(server.Address, etcd.Options{})
 	if err != nil {

@@ -38,7 +38,7 @@ func knows(t *testing.T, driver cnm.Driver, option string, ofEndpoint bool) bool
 	if err := ep.SetOption(option, "02:00:00:00:00:01"); err != nil {
 		t.Fatal(err)
 	}
-	err := driver.Endpoint(n, ep)
+	err := driver.Endpoint(&cnm.Self{}, n, ep)
 	return err == nil || option != macOption && !strings.Contains(err.Error(), `"`+option+`": unknown`)
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/ipams/shared"
 	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/providers"
 )
 
 // Options are what an Agent works with.
@@ -31,9 +32,7 @@ type Options struct {
 	Shared, Disk cnm.Store
 	// Replica returns an empty IPAM driver with the configured pools.
 	Replica func() (cnm.IPAM, error)
-	// Plan is that of a network's driver, and Tunnels returns those that probes take.
-	Plan    func(*cnm.Network) cnm.Plan
-	Tunnels func() []cluster.Handover
+	Drivers *providers.Set
 	// Applied waits until the kernel has a network's entries for other hosts.
 	Applied func(ctx context.Context, networkID string) error
 	// MostHosts is the size at which a cluster has no room for a new host; zero if that was checked when it joined.
@@ -79,7 +78,7 @@ func New(options Options) (_ *Agent, err error) {
 		return nil, err
 	}
 	a.monitor = liveness.New(liveness.Options{
-		Node: options.Node, Tunnels: options.Tunnels, Open: options.Host.Ports().Probes, Peers: a.peers, Heard: a.Table.Heard,
+		Node: options.Node, View: a.core.View(), Open: options.Host.Ports().Probes, Peers: a.peers, Heard: a.Table.Heard,
 		Changed: func(string) { options.HostsChanged() }, // which also repairs a tunnel that has lost the host's key
 		Synced:  func() bool { return a.Table.Live() && !a.Table.Away() }, Log: options.Log,
 	})

@@ -28,7 +28,7 @@ func (a *Agent) peers() map[string]bool {
 
 // overdue returns the hosts that cannot be probed and whose heartbeats are overdue.
 func (a *Agent) overdue() []cluster.Host {
-	tunnels := len(a.options.Tunnels()) > 0
+	tunnels := len(a.core.View().Self().IngressTunnels) > 0
 	return slices.DeleteFunc(a.Table.Overdue(), func(h cluster.Host) bool { return tunnels && h.Current() })
 }
 
@@ -41,7 +41,7 @@ func (a *Agent) Down(n *cnm.Network, node string) bool {
 	if n.TunnelID == 0 {
 		return a.monitor.Down(node)
 	}
-	return a.Fences(n.ID, node) || a.monitor.State(liveness.Path{Node: node, Encrypted: a.options.Plan(n).Encrypted}) == liveness.Down
+	return a.Fences(n.ID, node) || a.monitor.State(liveness.Path{Node: node, Encrypted: a.options.Drivers.PlanOf(n).Encrypted}) == liveness.Down
 }
 
 // DownEncrypted reports whether a host answers no probes by the encrypted tunnel.

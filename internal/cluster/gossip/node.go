@@ -210,14 +210,14 @@ func (n *Node) match(ctx context.Context) error {
 			return nil // the cluster's manager is to say it yet
 		}
 		var err error
-		if running, err = n.start(provider); err != nil {
+		if running, err = n.start(ctx, provider); err != nil {
 			return err
 		}
 	}
 	return errors.Join(n.join(ctx, provider, running), n.publish(ctx, running))
 }
 
-func (n *Node) start(provider cluster.Provider) (started *Agent, err error) {
+func (n *Node) start(ctx context.Context, provider cluster.Provider) (started *Agent, err error) {
 	n.mu.Lock()
 	keys := n.keys
 	n.mu.Unlock()
@@ -236,6 +236,7 @@ func (n *Node) start(provider cluster.Provider) (started *Agent, err error) {
 	if err != nil {
 		return nil, err
 	}
+	n.Joining(ctx, address)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.agent, n.joined = started, ""

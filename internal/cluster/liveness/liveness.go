@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/intervals"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -28,9 +29,9 @@ const (
 type Options struct {
 	// Node is the id of this host.
 	Node string
-	// Tunnels returns those to other hosts, and Open opens one for probes.
-	Tunnels func() []cluster.Handover
-	Open    func(ctx context.Context, link string) (kernel.ProbeSocket, error)
+	// View has the ingress tunnels, and Open opens one for probes.
+	View *cnm.View
+	Open func(ctx context.Context, link string) (kernel.ProbeSocket, error)
 	// Peers returns the hosts that answer probes, by id; true for those with backends.
 	Peers func() map[string]bool
 	// Synced reports whether this host reaches the store, and Heard is called when another host's probe says so of that host.
@@ -138,7 +139,7 @@ func (m *Monitor) close(encrypted bool) {
 func (m *Monitor) tick(ctx context.Context) {
 	m.ticks++
 	peers, tunnels := m.Peers(), make(map[bool]bool)
-	for _, tunnel := range m.Tunnels() {
+	for _, tunnel := range m.View.Self().IngressTunnels {
 		tunnels[tunnel.Encrypted] = true
 		m.probe(ctx, tunnel, m.want(tunnel, peers))
 	}
@@ -165,7 +166,7 @@ func (m *Monitor) tick(ctx context.Context) {
 }
 
 // want returns the paths of a tunnel that lead to peers, and keeps them for this tick.
-func (m *Monitor) want(tunnel cluster.Handover, peers map[string]bool) []*path {
+func (m *Monitor) want(tunnel cnm.IngressTunnel, peers map[string]bool) []*path {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	paths := make([]*path, 0, len(tunnel.Hosts))
@@ -187,7 +188,7 @@ func (m *Monitor) want(tunnel cluster.Handover, peers map[string]bool) []*path {
 }
 
 // probe reads what has come through a tunnel, and sends the probes that are due. While this host's end is missing, nothing is known.
-func (m *Monitor) probe(ctx context.Context, tunnel cluster.Handover, paths []*path) {
+func (m *Monitor) probe(ctx context.Context, tunnel cnm.IngressTunnel, paths []*path) {
 	socket := m.sockets[tunnel.Encrypted]
 	if socket == nil {
 		var err error

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/intervals"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -27,9 +27,10 @@ var far = Path{Node: "ffffffffffffffff"}
 
 func newWire(peers map[string]bool) *wire {
 	w := &wire{lose: func(int) bool { return false }}
+	self := &cnm.Self{IngressTunnels: []cnm.IngressTunnel{{Hosts: []cnm.IngressPeer{{ID: far.Node}}}}}
 	w.Monitor = New(Options{
 		Node: "0000000000000000", Peers: func() map[string]bool { return peers }, Synced: func() bool { return true }, Log: slog.New(slog.DiscardHandler),
-		Tunnels: func() []cluster.Handover { return []cluster.Handover{{Hosts: []cluster.HandoverHost{{ID: far.Node}}}} },
+		View:    cnm.NewRecords().View().With(&cnm.Change{Self: cnm.Pair[cnm.Self]{Is: self}}),
 		Changed: func(node string) { w.changes = append(w.changes, node) },
 		Open: func(context.Context, string) (kernel.ProbeSocket, error) {
 			if w.missing {

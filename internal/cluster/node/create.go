@@ -36,7 +36,7 @@ func (n *Node) awaitManaged(ctx context.Context, network *cnm.Network) error {
 		defer cancel()
 		n.Member.Wait(ctx)
 	}
-	if !n.ManagedAddress().IsValid() {
+	if n.Member == nil || !n.Member.Address().IsValid() {
 		return cnm.E("", cnm.Unavailable, fmt.Errorf("network %q was created by a cluster manager, and this host is not in a cluster: join one first", network.Name))
 	}
 	return nil

@@ -1,7 +1,9 @@
 package node
 
 import (
+	"context"
 	"errors"
+	"net/netip"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -16,6 +18,13 @@ func (n *Node) SetProvider(provider cluster.Provider) {
 		n.Member.SetProvider(n.options.Running, provider)
 	case provider != nil:
 		n.options.Log.Error("join a cluster: " + errNoGossip.Error())
+	}
+}
+
+// setSwarmAddress gives the swarm's networks this host's data path address.
+func (n *Node) setSwarmAddress(ctx context.Context, address netip.Addr) {
+	if err := n.core.SetUnderlay(ctx, func(self *cnm.Self) { self.SwarmAddress = address }); err != nil && ctx.Err() == nil {
+		n.options.Log.Error("overlay networks do not follow this host's data path address; retrying", "error", err)
 	}
 }
 

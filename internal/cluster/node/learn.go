@@ -79,8 +79,15 @@ func (*Node) Reserve(context.Context, *undo.Stack, *cnm.View, *cnm.Change) error
 // Parts implements cnm.Feature.
 func (*Node) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
 
-// Follow implements cnm.Feature: the record of other hosts comes and goes with its network.
+// Follow implements cnm.Feature. It publishes changes of Self, and the record of other hosts comes and goes with its network.
 func (n *Node) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
+	switch was, is := c.Self.Was, c.Self.Is; {
+	case is == nil || n.Table == nil:
+	case was.Underlay != is.Underlay || !slices.Equal(was.WireGuard, is.WireGuard) || was.Rotation != is.Rotation:
+		n.selfChanged()
+	case was.RotationWaits != is.RotationWaits || !slices.Equal(was.Subnets, is.Subnets):
+		n.Table.Report()
+	}
 	for _, p := range c.Networks {
 		if one := cmp.Or(p.Is, p.Was); (p.Was == nil || p.Is == nil) && one.Scope == cnm.Global {
 			n.learnNetwork(one.ID)

@@ -1,5 +1,5 @@
 // Package node is this host's part in a cluster. It opens the tables that hosts share, turns what they show into records of the core,
-// and has this host's address and tunnels.
+// and publishes this host's.
 package node
 
 import (
@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net/netip"
 	"sync"
-	"sync/atomic"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/agent"
@@ -15,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/underlay"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/drivers/overlay"
 	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/providers"
 	"github.com/docker/libnetwork/internal/registry"
 )
 
@@ -37,9 +36,8 @@ type Options struct {
 	GossipMTU   int
 	ServiceMask uint32
 	Transient   bool
-	// Plan is that of a network's driver.
-	Plan func(*cnm.Network) cnm.Plan
-	Log  *slog.Logger
+	Drivers     *providers.Set
+	Log         *slog.Logger
 }
 
 // Features are what a Node asks of the features.
@@ -49,23 +47,6 @@ type Features struct {
 	OwnPlace func(networkID, id string) *cluster.Place
 	// Applied waits until the kernel has a network's entries for other hosts.
 	Applied func(ctx context.Context, networkID string) error
-	// HoldParents keeps the links that networks share from coming and going, until release is called.
-	HoldParents func(context.Context) (release func(), err error)
-	WireGuard   WireGuard
-}
-
-// WireGuard has this host's keys for encrypted networks.
-type WireGuard interface {
-	// Open reads them, and Run rotates them until ctx is done.
-	Open(ctx context.Context, shared *store.Table, disk cnm.Store)
-	Run(context.Context)
-	// Keys returns nil if this host can have no encrypted networks.
-	Keys() []cluster.OwnKey
-	// Describe adds them to what this host publishes, and Encrypted returns their links.
-	Describe(*cluster.Host)
-	Encrypted() overlay.Encrypted
-	// Hold keeps these links from coming and going, until release is called.
-	Hold() (release func())
 }
 
 // Node implements cnm.Feature. New makes one, and Open connects it.
@@ -76,12 +57,9 @@ type Node struct {
 	Member   cluster.Member
 	Underlay underlay.Underlay
 
-	options  Options
-	core     *core.Core
-	features Features
-	tables   []cluster.Table
-	// tunnels are those by which hosts hand over packets for services.
-	tunnels atomic.Pointer[[]cluster.Handover]
+	options Options
+	core    *core.Core
+	tables  []cluster.Table
 
 	learning sync.Mutex // held from when a table is read until the core has learned that; guards what follows
 	// applied has the acknowledgement of what the core has learned of each network.
@@ -92,7 +70,7 @@ type Node struct {
 func New(options Options) *Node {
 	n := &Node{options: options, core: options.Core, applied: make(map[string]func(int))}
 	n.Underlay = underlay.Underlay{
-		Core: n.core, Host: options.Host, Address: options.Address, Toward: options.Toward, Site: options.Site, Changed: n.SelfChanged, Log: options.Log,
+		Core: n.core, Host: options.Host, Address: options.Address, Toward: options.Toward, Site: options.Site, Log: options.Log,
 	}
 	return n
 }
@@ -100,9 +78,9 @@ func New(options Options) *Node {
 // Open opens the tables, and returns them. Replica returns an empty IPAM driver with the configured pools.
 func (n *Node) Open(ctx context.Context, features Features, replica func() (cnm.IPAM, error)) (_ []cluster.Table, err error) {
 	o := n.options
-	n.features, n.Underlay.Describe = features, features.WireGuard.Describe
 	table := cluster.Options{
 		Node: o.ID, MTU: o.GossipMTU, Self: n.Underlay.Self, Own: features.Own, OwnPlace: features.OwnPlace, Changed: n.learnNetwork, HostsChanged: n.learnHosts,
+		Joining: n.setSwarmAddress,
 	}
 	if o.Shared != nil {
 		mostHosts := 0
@@ -111,15 +89,13 @@ func (n *Node) Open(ctx context.Context, features Features, replica func() (cnm.
 		}
 		n.Agent, err = agent.New(agent.Options{
 			Options: table, Core: n.core, Host: o.Host, Shared: o.Shared, Disk: o.Disk, Replica: replica,
-			Plan: o.Plan, Tunnels: n.Handovers, Applied: features.Applied, MostHosts: mostHosts, Transient: o.Transient, Log: o.Log,
+			Drivers: o.Drivers, Applied: features.Applied, MostHosts: mostHosts, Transient: o.Transient, Log: o.Log,
 		})
 		if err != nil {
 			return nil, err
 		}
 		n.Table = n.Agent.Table
 		n.Underlay.Open(ctx, n.Table, o.Disk)
-		n.openHandovers(ctx)
-		features.WireGuard.Open(ctx, n.Table, o.Disk)
 		n.tables = append(n.tables, n.Table)
 	}
 	if open := registry.Gossip(); open != nil && !o.Transient {
@@ -150,21 +126,15 @@ func (n *Node) Start(run func(func(context.Context))) {
 	run(n.Underlay.Follow)
 	run(n.Underlay.FollowSubnets)
 	run(n.Underlay.Measure)
-	if n.features.WireGuard.Keys() == nil {
-		return
-	}
-	run(n.features.WireGuard.Run)
-	if site := n.options.Site; site != nil {
+	if site, v := n.options.Site, n.core.View(); site != nil && v.Self().WireGuard != nil {
 		run(func(ctx context.Context) {
-			site.Run(ctx, cluster.Mesh{
-				Self: n.Underlay.Self, Others: n.Table.Others, Steer: n.options.Host.Steer, Keys: n.features.WireGuard.Keys, Changed: n.SelfChanged,
-			})
+			site.Run(ctx, cluster.Mesh{Self: n.Underlay.Self, Others: n.Table.Others, Steer: n.options.Host.Steer, View: v, Changed: n.selfChanged})
 		})
 	}
 }
 
-// SelfChanged publishes this host's new address or keys, on which its paths to the others depend.
-func (n *Node) SelfChanged() {
+// selfChanged publishes this host's new address or keys, on which its paths to the others depend.
+func (n *Node) selfChanged() {
 	n.Table.Report()
 	n.learnHosts()
 }

@@ -307,8 +307,8 @@ func (s *search) steer(ctx context.Context) {
 	if len(owners) == 0 {
 		return
 	}
-	for _, own := range s.mesh.Keys() {
-		err := s.mesh.Steer(ctx, own.Link(), func(key cluster.PublicKey, session netstate.Session) netstate.Course {
+	for _, own := range s.mesh.View.Self().WireGuard {
+		err := s.mesh.Steer(ctx, own.Name, func(key cluster.PublicKey, session netstate.Session) netstate.Course {
 			other, known := owners[key]
 			if !known {
 				return netstate.Course{}

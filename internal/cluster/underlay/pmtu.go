@@ -137,7 +137,7 @@ func (u *Underlay) Measure(ctx context.Context) {
 			return
 		case <-time.After(measurePause):
 		}
-		hosts, ceiling := u.shared.Others(), u.way.Load().Own
+		hosts, ceiling := u.shared.Others(), u.Core.View().Self().LinkMTU
 		if hosts == nil {
 			continue
 		}

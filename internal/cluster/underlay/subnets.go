@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 const (
@@ -14,18 +16,16 @@ const (
 	subnetsPause = 30 * time.Second
 )
 
-// readSubnets notes the private IPv4 subnets that this host has routes to, and reports whether they have changed.
-func (u *Underlay) readSubnets(ctx context.Context) (changed bool) {
+// readSubnets returns the private IPv4 subnets that this host has routes to.
+func (u *Underlay) readSubnets(ctx context.Context) ([]netip.Prefix, error) {
 	subnets, err := u.Host.Container().Prefixes(ctx, "")
 	if err != nil {
-		return false
+		return nil, err
 	}
 	subnets = slices.DeleteFunc(subnets, func(p netip.Prefix) bool { return !p.Addr().Is4() || !p.Addr().IsPrivate() })
 	slices.SortFunc(subnets, func(a, b netip.Prefix) int { return cmp.Or(a.Bits()-b.Bits(), a.Addr().Compare(b.Addr())) })
 	subnets = slices.Compact(subnets)
-	subnets = subnets[:min(len(subnets), mostSubnets)]
-	before := u.subnets.Swap(&subnets)
-	return before == nil || !slices.Equal(*before, subnets)
+	return subnets[:min(len(subnets), mostSubnets)], nil
 }
 
 // FollowSubnets publishes these subnets until ctx is done.
@@ -36,8 +36,8 @@ func (u *Underlay) FollowSubnets(ctx context.Context) {
 			return
 		case <-time.After(subnetsPause):
 		}
-		if u.readSubnets(ctx) {
-			u.shared.Report()
+		if subnets, err := u.readSubnets(ctx); err == nil && !slices.Equal(subnets, u.Core.View().Self().Subnets) {
+			_ = u.Core.SetSelf(ctx, func(self *cnm.Self) { self.Subnets = subnets }) // the next round commits them again
 		}
 	}
 }

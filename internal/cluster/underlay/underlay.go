@@ -5,13 +5,11 @@ package underlay
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"net"
 	"net/netip"
 	"slices"
-	"sync/atomic"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/store"
@@ -23,29 +21,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-const (
-	// keyUnderlay is where this host's records have the least MTU of all hosts.
-	keyUnderlay = "underlay"
-	// leastHostMTU is what each host on the way must be able to take (RFC 791 section 3.1). A record that says less is wrong.
-	leastHostMTU = 576
-)
+// leastHostMTU is the packet size that every host must accept (RFC 791 section 3.1). A record with a lower MTU is wrong.
+const leastHostMTU = 576
 
-// way is how a host reaches the others of a cluster.
-type way struct {
-	// Version is that of the record; the first, 0, omits it.
-	Version int `json:"version,omitempty"`
-	// Address is the zero Addr on a host that has none for the others.
-	Address netip.Addr `json:"-"`
-	// Own is the MTU of this host's way, and Least that of all hosts, in bytes.
-	Own   int `json:"-"`
-	Least int `json:"mtu"`
-	// Path is the least path MTU to another host, if one is below Own.
-	Path int `json:"path,omitempty"`
-	// Aligned says that all hosts round the MTU of encrypted networks down to WireGuard's padding. Earlier releases do not.
-	Aligned bool `json:"aligned,omitempty"`
-}
-
-// Underlay has the way as it is. Until Open, the host has none.
+// Underlay keeps the address, MTUs and subnets in Self up to date. Until Open, the host has none.
 type Underlay struct {
 	Core *core.Core
 	Host kernel.Host
@@ -53,40 +32,28 @@ type Underlay struct {
 	Address netip.Addr
 	Toward  func() netip.Addr
 	Site    cluster.Site
-	// Describe adds to what this host publishes.
-	Describe func(*cluster.Host)
-	// Changed is called when this host has a new address or MTU. It must not block.
-	Changed func()
 	Log     *slog.Logger
 
 	shared *store.Table
-	disk   cnm.Store
-	way    atomic.Pointer[way]
 	paths  paths
-	// subnets are those that this host has routes to.
-	subnets atomic.Pointer[[]netip.Prefix]
 	// link is the index of the one that linkMTU has found last.
 	link int
 	// wake has room for one.
 	wake chan struct{}
 }
 
-// Self returns what this host publishes of itself.
-func (u *Underlay) Self() cluster.Host {
-	now := u.way.Load()
-	if now == nil {
-		return cluster.Host{}
-	}
-	return u.selfBy(*now)
-}
+// Self returns this host's record for the other hosts.
+func (u *Underlay) Self() cluster.Host { return u.describe(*u.Core.View().Self()) }
 
-// selfBy is Self for a host that reaches the others in this way.
-func (u *Underlay) selfBy(now way) cluster.Host {
-	out := cluster.Host{Address: now.Address, MTU: min(now.Own, cmp.Or(now.Path, now.Own))}
-	if subnets := u.subnets.Load(); subnets != nil {
-		out.Subnets = *subnets
+func (u *Underlay) describe(self cnm.Self) cluster.Host {
+	out := cluster.Host{Address: self.Address, MTU: min(self.LinkMTU, cmp.Or(self.PathMTU, self.LinkMTU)), Subnets: self.Subnets}
+	if self.Address.IsValid() {
+		out.Rotation, out.Waits = self.Rotation, self.RotationWaits
+		for _, link := range self.WireGuard {
+			out.Keys = append(out.Keys, cluster.Peer{Key: link.PublicKey, Endpoint: netip.AddrPortFrom(self.Address, link.Port)})
+		}
 	}
-	if u.Describe(&out); u.Site != nil {
+	if u.shared != nil && u.Site != nil {
 		u.Site.Advertise(&out)
 	}
 	return out
@@ -218,68 +185,47 @@ func hasAddress(link net.Interface, address netip.Addr) bool {
 	})
 }
 
-// findWay returns how this host reaches the others now. What cannot be found out stays as it was.
-func (u *Underlay) findWay(ctx context.Context, was way) way {
+// find returns how this host reaches the others now. What cannot be found out stays as it was.
+func (u *Underlay) find(ctx context.Context, was cnm.Underlay) cnm.Underlay {
 	out := was
 	if u.Address.IsValid() {
 		out.Address = u.Address
 	}
 	if own, mtu := u.leave(ctx); own.IsValid() {
-		out.Own = cmp.Or(mtu, netstate.DefaultMTU)
+		out.LinkMTU = cmp.Or(mtu, netstate.DefaultMTU)
 		if !u.Address.IsValid() {
 			out.Address = own
 		}
 	}
-	out.Least, out.Path = min(out.Own, out.Least), u.paths.narrowest(was.Path)
+	out.MTU, out.PathMTU = min(out.LinkMTU, out.MTU), u.paths.narrowest(was.PathMTU)
 	if hosts := u.shared.Others(); hosts != nil {
-		out.Least = u.selfBy(out).MTU
-		out.Aligned = !slices.ContainsFunc(hosts, func(h cluster.Host) bool { return !h.Current() })
+		self := *u.Core.View().Self()
+		self.Underlay = out
+		out.MTU = u.describe(self).MTU
+		out.AlignedMTU = !slices.ContainsFunc(hosts, func(h cluster.Host) bool { return !h.Current() })
 		for _, h := range hosts {
 			if h.MTU >= leastHostMTU {
-				out.Least = min(out.Least, h.MTU)
+				out.MTU = min(out.MTU, h.MTU)
 			}
 		}
 		if out.Address.Is4() && slices.ContainsFunc(hosts, cluster.Host.UsesIPv6) {
-			out.Least -= cluster.IPv6Room // which the driver of those hosts takes off
+			out.MTU -= cluster.IPv6Room // which the driver of those hosts takes off
 		}
 	}
 	return out
 }
 
-// Open finds this host's way. Until the store has answered, the least MTU is the one that was recorded: containers
-// are not to send longer packets for a moment.
+// Open loads this host's address and MTUs into Self. Until the store has answered, the cluster's MTU is the stored one, so that
+// containers do not send longer packets for a moment.
 func (u *Underlay) Open(ctx context.Context, shared *store.Table, disk cnm.Store) {
-	u.shared, u.disk = shared, disk
-	found := u.findWay(ctx, way{Own: netstate.DefaultMTU})
-	err := u.disk.View(ctx, func(tx cnm.Tx) error {
-		value, err := tx.Get(keyUnderlay)
-		if err != nil {
-			return err
-		}
-		var stored way
-		err = json.Unmarshal(value, &stored)
-		if err := errors.Join(cnm.CheckVersion(stored.Version, 0), err); err != nil {
-			return err
-		}
-		found.Least, found.Path, found.Aligned = stored.Least, stored.Path, stored.Aligned
-		return nil
-	})
-	if err != nil && !errors.Is(err, cnm.NotFound) {
+	u.shared, u.wake = shared, make(chan struct{}, 1)
+	found := u.find(ctx, cnm.Underlay{LinkMTU: netstate.DefaultMTU})
+	if stored, err := loadMTU(ctx, disk); err == nil {
+		found.MTU, found.PathMTU, found.AlignedMTU = stored.MTU, stored.PathMTU, stored.Aligned
+	} else if !errors.Is(err, cnm.NotFound) {
 		u.Log.Warn("restore: the MTU of other hosts is not known until the store answers", "error", err)
 	}
-	if found.Least = min(found.Own, found.Least); found.Least == 0 {
-		found.Least = found.Own
-	}
-	u.readSubnets(ctx)
-	u.way.Store(&found)
-	u.wake = make(chan struct{}, 1)
-}
-
-// Way returns this host's address on a link, the least MTU of all hosts and whether these align it; false before Open.
-func (u *Underlay) Way() (address netip.Addr, mtu int, aligned, open bool) {
-	now := u.way.Load()
-	if now == nil {
-		return address, 0, false, false
-	}
-	return now.Address, now.Least, now.Aligned, true
+	found.MTU = cmp.Or(min(found.LinkMTU, found.MTU), found.LinkMTU)
+	subnets, _ := u.readSubnets(ctx) // FollowSubnets reads them again
+	u.Core.LoadSelf(func(self *cnm.Self) { self.Underlay, self.Subnets = found, subnets })
 }

@@ -37,7 +37,7 @@ func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 }
 
 // Network implements cnm.Driver.
-func (d *Driver) Network(network *cnm.Network) ([]netstate.Part, error) {
+func (d *Driver) Network(_ *cnm.Self, network *cnm.Network) ([]netstate.Part, error) {
 	o, err := parseNetwork(network)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func derivedMAC(networkID string) netstate.MAC {
 
 // Endpoint implements cnm.Driver. An endpoint without a MAC address gets a
 // random one.
-func (d *Driver) Endpoint(network *cnm.Network, ep *cnm.Endpoint) error {
+func (d *Driver) Endpoint(_ *cnm.Self, network *cnm.Network, ep *cnm.Endpoint) error {
 	for _, asked := range ep.PortBindings {
 		if _, err := d.PortBindings(network, ep, asked); err != nil {
 			return err
@@ -103,7 +103,7 @@ func (d *Driver) Endpoint(network *cnm.Network, ep *cnm.Endpoint) error {
 const hostLinkDigits = 11
 
 // Attach implements cnm.Driver.
-func (d *Driver) Attach(network *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) ([]netstate.Part, error) {
+func (d *Driver) Attach(_ *cnm.Self, network *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) ([]netstate.Part, error) {
 	if sandbox.Namespace.Kind == cnm.HostNamespace {
 		return nil, cnm.E("", cnm.Forbidden, errors.New("a bridge network is for sandboxes with a namespace of their own"))
 	}

@@ -99,9 +99,9 @@ func TestGolden(t *testing.T) {
 			}
 			var all []netstate.Part
 			for _, step := range []func() ([]netstate.Part, error){
-				func() ([]netstate.Part, error) { return driver.Network(test.network) },
-				func() ([]netstate.Part, error) { return nil, driver.Endpoint(test.network, ep) },
-				func() ([]netstate.Part, error) { return driver.Attach(test.network, ep, sandbox) },
+				func() ([]netstate.Part, error) { return driver.Network(nil, test.network) },
+				func() ([]netstate.Part, error) { return nil, driver.Endpoint(nil, test.network, ep) },
+				func() ([]netstate.Part, error) { return driver.Attach(nil, test.network, ep, sandbox) },
 			} {
 				parts, err := step()
 				if err != nil {
@@ -170,12 +170,12 @@ func TestNetworkOptions(t *testing.T) {
 		{"DefaultGatewayIPv4=10.0.0.1", cnm.Invalid},
 		{prefix + "bridge.nmae=x", cnm.Invalid},
 	} {
-		_, err := bridge.New(bridge.Config{}).Network(network(test.option))
+		_, err := bridge.New(bridge.Config{}).Network(nil, network(test.option))
 		if test.kind == "" && err != nil || test.kind != "" && !errors.Is(err, test.kind) {
 			t.Errorf("%s: error %v, want kind %q", test.option, err, test.kind)
 		}
 	}
-	if _, err := bridge.New(bridge.Config{}).Network(withIPv6(network(prefix + "driver.mtu=1279"))); !errors.Is(err, cnm.Invalid) {
+	if _, err := bridge.New(bridge.Config{}).Network(nil, withIPv6(network(prefix+"driver.mtu=1279"))); !errors.Is(err, cnm.Invalid) {
 		t.Errorf("error %v for an MTU that IPv6 cannot live with", err)
 	}
 }
@@ -217,7 +217,7 @@ func TestEndpoints(t *testing.T) {
 	} {
 		ep := endpoint(network())
 		test.edit(ep)
-		err := driver.Endpoint(network(), ep)
+		err := driver.Endpoint(nil, network(), ep)
 		if test.kind == "" && err != nil || test.kind != "" && !errors.Is(err, test.kind) {
 			t.Errorf("%s: error %v, want kind %q", test.name, err, test.kind)
 		}
@@ -225,7 +225,7 @@ func TestEndpoints(t *testing.T) {
 			t.Errorf("%s: MAC %s", test.name, ep.MAC)
 		}
 	}
-	if _, err := driver.Attach(network(), endpoint(network()), &cnm.Sandbox{Namespace: cnm.Namespace{Kind: cnm.HostNamespace}}); !errors.Is(err, cnm.Forbidden) {
+	if _, err := driver.Attach(nil, network(), endpoint(network()), &cnm.Sandbox{Namespace: cnm.Namespace{Kind: cnm.HostNamespace}}); !errors.Is(err, cnm.Forbidden) {
 		t.Errorf("joining the host: error %v", err)
 	}
 }
@@ -237,7 +237,7 @@ func TestBridgeAddressIsStable(t *testing.T) {
 	for _, id := range []string{"a", "b", "a"} {
 		n := network()
 		n.ID = id
-		parts, err := driver.Network(n)
+		parts, err := driver.Network(nil, n)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -21,13 +21,13 @@ func (*Driver) Plan(*cnm.Network) (cnm.Plan, error) {
 }
 
 // Network implements cnm.Driver.
-func (*Driver) Network(*cnm.Network) ([]netstate.Part, error) { return nil, nil }
+func (*Driver) Network(*cnm.Self, *cnm.Network) ([]netstate.Part, error) { return nil, nil }
 
 // Endpoint implements cnm.Driver.
-func (*Driver) Endpoint(*cnm.Network, *cnm.Endpoint) error { return nil }
+func (*Driver) Endpoint(*cnm.Self, *cnm.Network, *cnm.Endpoint) error { return nil }
 
 // Attach implements cnm.Driver. A sandbox with a namespace of its own is Forbidden.
-func (*Driver) Attach(_ *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) ([]netstate.Part, error) {
+func (*Driver) Attach(_ *cnm.Self, _ *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) ([]netstate.Part, error) {
 	if sandbox.Namespace.Kind != cnm.HostNamespace {
 		return nil, cnm.E("", cnm.Forbidden, errors.New(
 			"the container has its own network namespace and cannot also use the host's; run it with --network host, or create the sandbox with OptionUseDefaultSandbox"))

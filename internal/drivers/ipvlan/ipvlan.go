@@ -65,7 +65,7 @@ func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 }
 
 // Network implements cnm.Driver.
-func (*Driver) Network(n *cnm.Network) ([]netstate.Part, error) {
+func (*Driver) Network(_ *cnm.Self, n *cnm.Network) ([]netstate.Part, error) {
 	o, err := parse(n)
 	if err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func (*Driver) Network(n *cnm.Network) ([]netstate.Part, error) {
 
 // Endpoint implements cnm.Driver. The endpoint has the MAC address of the parent,
 // which is not known here.
-func (*Driver) Endpoint(n *cnm.Network, ep *cnm.Endpoint) error {
+func (*Driver) Endpoint(_ *cnm.Self, n *cnm.Network, ep *cnm.Endpoint) error {
 	o, err := parse(n)
 	if err != nil {
 		return err
@@ -87,7 +87,7 @@ func (*Driver) Endpoint(n *cnm.Network, ep *cnm.Endpoint) error {
 }
 
 // Attach implements cnm.Driver.
-func (*Driver) Attach(n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) ([]netstate.Part, error) {
+func (*Driver) Attach(_ *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) ([]netstate.Part, error) {
 	o, err := parse(n)
 	if err != nil {
 		return nil, err

@@ -75,14 +75,14 @@ func TestGolden(t *testing.T) {
 				t.Fatal(err)
 			}
 			test.network.Internal = test.network.Internal || plan.Internal
-			parts, err := driver.Network(test.network)
+			parts, err := driver.Network(nil, test.network)
 			if err == nil {
-				err = driver.Endpoint(test.network, test.endpoint)
+				err = driver.Endpoint(nil, test.network, test.endpoint)
 			}
 			if err != nil {
 				t.Fatal(err)
 			}
-			joined, err := driver.Attach(test.network, test.endpoint, &cnm.Sandbox{ID: "s", Namespace: cnm.Namespace{Path: "/run/ns"}})
+			joined, err := driver.Attach(nil, test.network, test.endpoint, &cnm.Sandbox{ID: "s", Namespace: cnm.Namespace{Path: "/run/ns"}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -103,7 +103,7 @@ func TestNetworkOptions(t *testing.T) {
 		"ipvlan_flag=bridge": "", "ipvlan_flag=private": "", "ipvlan_flag=vepa": "", "ipvlan_flag=passthru": cnm.Invalid,
 		"macvlan_mode=bridge": cnm.Invalid, prefix + "macvlan.host_shim=true": cnm.Invalid, prefix + "driver.mtu=1279": cnm.Invalid,
 	} {
-		_, err := ipvlan.New().Network(network(option))
+		_, err := ipvlan.New().Network(nil, network(option))
 		if kind == "" && err != nil || kind != "" && !errors.Is(err, kind) {
 			t.Errorf("%s: error %v, want kind %q", option, err, kind)
 		}
@@ -131,11 +131,11 @@ func TestEndpoints(t *testing.T) {
 	published := endpoint()
 	published.PortBindings = []cnm.PortBinding{{Protocol: 6, Port: 80}}
 	for name, ep := range map[string]*cnm.Endpoint{"MAC": withMAC, "published": published} {
-		if err := driver.Endpoint(network("parent=eth0"), ep); !errors.Is(err, cnm.Invalid) {
+		if err := driver.Endpoint(nil, network("parent=eth0"), ep); !errors.Is(err, cnm.Invalid) {
 			t.Errorf("%s: error %v", name, err)
 		}
 	}
-	if _, err := driver.Attach(network(), endpoint(), &cnm.Sandbox{Namespace: cnm.Namespace{Kind: cnm.HostNamespace}}); !errors.Is(err, cnm.Forbidden) {
+	if _, err := driver.Attach(nil, network(), endpoint(), &cnm.Sandbox{Namespace: cnm.Namespace{Kind: cnm.HostNamespace}}); !errors.Is(err, cnm.Forbidden) {
 		t.Errorf("joining the host: error %v", err)
 	}
 	if _, err := driver.PortBindings(network(), endpoint(), published.PortBindings[0]); !errors.Is(err, cnm.Invalid) || !strings.HasPrefix(err.Error(), "published port tcp/80: ") {

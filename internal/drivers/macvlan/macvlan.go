@@ -53,7 +53,7 @@ func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 }
 
 // Network implements cnm.Driver.
-func (*Driver) Network(n *cnm.Network) ([]netstate.Part, error) {
+func (*Driver) Network(_ *cnm.Self, n *cnm.Network) ([]netstate.Part, error) {
 	o, err := parse(n)
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func (o network) link() netstate.Link { return netstate.Link{Kind: netstate.Macv
 
 // Endpoint implements cnm.Driver. An endpoint without a MAC address gets a random
 // one, but in mode passthru, where it has the parent's.
-func (*Driver) Endpoint(n *cnm.Network, ep *cnm.Endpoint) error {
+func (*Driver) Endpoint(_ *cnm.Self, n *cnm.Network, ep *cnm.Endpoint) error {
 	o, err := parse(n)
 	if err != nil {
 		return err
@@ -84,7 +84,7 @@ func (*Driver) Endpoint(n *cnm.Network, ep *cnm.Endpoint) error {
 }
 
 // Attach implements cnm.Driver.
-func (*Driver) Attach(n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) ([]netstate.Part, error) {
+func (*Driver) Attach(_ *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) ([]netstate.Part, error) {
 	o, err := parse(n)
 	if err != nil {
 		return nil, err

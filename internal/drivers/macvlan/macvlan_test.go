@@ -78,14 +78,14 @@ func TestGolden(t *testing.T) {
 				t.Fatal(err)
 			}
 			test.network.Internal = test.network.Internal || plan.Internal
-			parts, err := driver.Network(test.network)
+			parts, err := driver.Network(nil, test.network)
 			if err == nil {
-				err = driver.Endpoint(test.network, test.endpoint)
+				err = driver.Endpoint(nil, test.network, test.endpoint)
 			}
 			if err != nil {
 				t.Fatal(err)
 			}
-			joined, err := driver.Attach(test.network, test.endpoint, &cnm.Sandbox{ID: "s", Namespace: cnm.Namespace{Path: "/run/ns"}})
+			joined, err := driver.Attach(nil, test.network, test.endpoint, &cnm.Sandbox{ID: "s", Namespace: cnm.Namespace{Path: "/run/ns"}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -111,13 +111,13 @@ func TestNetworkOptions(t *testing.T) {
 		prefix + "macvlan.host_shim=perhaps": cnm.Invalid, prefix + "macvlan.host_shim=false": "",
 		"ipvlan_mode=l2": cnm.Invalid, "parnet=eth0": cnm.Invalid, prefix + "bridge.name=br0": cnm.Invalid,
 	} {
-		_, err := macvlan.New().Network(network(option))
+		_, err := macvlan.New().Network(nil, network(option))
 		if kind == "" && err != nil || kind != "" && !errors.Is(err, kind) {
 			t.Errorf("%s: error %v, want kind %q", option, err, kind)
 		}
 	}
 	n := network("macvlan_mode=vepa", prefix+"macvlan.host_shim=true")
-	if _, err := macvlan.New().Network(n); !errors.Is(err, cnm.Invalid) || !strings.Contains(err.Error(), "use mode bridge") {
+	if _, err := macvlan.New().Network(nil, n); !errors.Is(err, cnm.Invalid) || !strings.Contains(err.Error(), "use mode bridge") {
 		t.Errorf("a shim in mode vepa: error %v", err)
 	}
 }
@@ -137,11 +137,11 @@ func TestEndpoints(t *testing.T) {
 	driver := macvlan.New()
 	none := endpoint()
 	none.MAC = netstate.MAC{}
-	if err := driver.Endpoint(network("parent=eth0"), none); err != nil || none.MAC[0] != 2 {
+	if err := driver.Endpoint(nil, network("parent=eth0"), none); err != nil || none.MAC[0] != 2 {
 		t.Errorf("MAC address %s, %v; want a random one", none.MAC, err)
 	}
 	none.MAC = netstate.MAC{}
-	if err := driver.Endpoint(network("parent=eth0", "macvlan_mode=passthru"), none); err != nil || !none.MAC.IsZero() {
+	if err := driver.Endpoint(nil, network("parent=eth0", "macvlan_mode=passthru"), none); err != nil || !none.MAC.IsZero() {
 		t.Errorf("MAC address %s, %v; want the parent's", none.MAC, err)
 	}
 	multicast := endpoint()
@@ -152,11 +152,11 @@ func TestEndpoints(t *testing.T) {
 		"multicast": multicast, "published": published, "bad name": endpoint(prefix + "endpoint.ifname=a b"),
 		"bad limit": endpoint(prefix + "endpoint.bandwidth.egress=fast"),
 	} {
-		if err := driver.Endpoint(network("parent=eth0"), ep); !errors.Is(err, cnm.Invalid) {
+		if err := driver.Endpoint(nil, network("parent=eth0"), ep); !errors.Is(err, cnm.Invalid) {
 			t.Errorf("%s: error %v", name, err)
 		}
 	}
-	if _, err := driver.Attach(network(), endpoint(), &cnm.Sandbox{Namespace: cnm.Namespace{Kind: cnm.HostNamespace}}); !errors.Is(err, cnm.Forbidden) {
+	if _, err := driver.Attach(nil, network(), endpoint(), &cnm.Sandbox{Namespace: cnm.Namespace{Kind: cnm.HostNamespace}}); !errors.Is(err, cnm.Forbidden) {
 		t.Errorf("joining the host: error %v", err)
 	}
 	if _, err := driver.PortBindings(network(), endpoint(), published.PortBindings[0]); !errors.Is(err, cnm.Invalid) || !strings.HasPrefix(err.Error(), "published port tcp/80: ") {

@@ -21,10 +21,10 @@ func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 }
 
 // Network implements cnm.Driver.
-func (*Driver) Network(*cnm.Network) ([]netstate.Part, error) { return nil, nil }
+func (*Driver) Network(*cnm.Self, *cnm.Network) ([]netstate.Part, error) { return nil, nil }
 
 // Endpoint implements cnm.Driver.
-func (*Driver) Endpoint(n *cnm.Network, _ *cnm.Endpoint) error {
+func (*Driver) Endpoint(_ *cnm.Self, n *cnm.Network, _ *cnm.Endpoint) error {
 	if n.ConfigOnly {
 		return cnm.E("", cnm.Forbidden, errors.New("the network is config-only; create a network that uses its configuration"))
 	}
@@ -32,7 +32,7 @@ func (*Driver) Endpoint(n *cnm.Network, _ *cnm.Endpoint) error {
 }
 
 // Attach implements cnm.Driver.
-func (*Driver) Attach(_ *cnm.Network, ep *cnm.Endpoint, _ *cnm.Sandbox) ([]netstate.Part, error) {
+func (*Driver) Attach(_ *cnm.Self, _ *cnm.Network, ep *cnm.Endpoint, _ *cnm.Sandbox) ([]netstate.Part, error) {
 	ep.Interface = ""
 	return nil, nil
 }

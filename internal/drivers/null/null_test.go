@@ -9,7 +9,7 @@ import (
 
 func TestJoinGivesNothing(t *testing.T) {
 	ep := &cnm.Endpoint{Interface: "eth0"}
-	parts, err := null.New().Attach(&cnm.Network{}, ep, &cnm.Sandbox{Namespace: cnm.Namespace{Path: "/run/ns"}})
+	parts, err := null.New().Attach(nil, &cnm.Network{}, ep, &cnm.Sandbox{Namespace: cnm.Namespace{Path: "/run/ns"}})
 	if err != nil || len(parts) != 0 || ep.Interface != "" {
 		t.Errorf("parts %v, interface %q, error %v", parts, ep.Interface, err)
 	}

@@ -43,49 +43,14 @@ const (
 	channelOverhead, channelBlock = 26, 4
 )
 
-// Config says how this host reaches others.
-type Config struct {
-	// Address is this host's; the zero Addr means that it has no part in such networks.
-	Address netip.Addr
-	// Cluster is this host's for the networks of a cluster's manager; the zero Addr while it has no part there.
-	Cluster netip.Addr
-	// Channels are those for encrypted networks of a cluster's manager; nil before they are known.
-	Channels []netstate.Channel
-	// MTU, in bytes, is that of the way to the other hosts; zero means netstate.DefaultMTU.
-	MTU int
-	// Aligned rounds the MTU of encrypted networks down to WireGuard's padding. All hosts must agree on it.
-	Aligned bool
-	// Encrypted is for networks that are encrypted.
-	Encrypted Encrypted
-	// Handovers are the tunnels by which this host takes part in publishing ports of services on all hosts, and Host is the id of
-	// its engine. NoForwarding leaves it to the operator that the host forwards packets.
-	Handovers    []cluster.Handover
-	Host         string
+// Driver implements cnm.Driver.
+type Driver struct {
+	// NoForwarding leaves it to the operator to enable IP forwarding on the host.
 	NoForwarding bool
 }
 
-// Encrypted says how this host reaches others through a link that encrypts.
-type Encrypted struct {
-	// Refused says why the host has no encrypted networks; nil if it can have some.
-	Refused error
-	// Links are those for all such networks. The host sends by the first one; another one is there while the host changes
-	// its key. The addresses of other hosts are in Hosts.
-	Links []EncryptingLink
-	Hosts netip.Prefix
-}
-
-// EncryptingLink is a link that encrypts.
-type EncryptingLink struct {
-	Name string
-	// Address is this host's there.
-	Address netip.Addr
-}
-
-// Driver implements cnm.Driver.
-type Driver struct{ config func() Config }
-
-// New returns a driver. It asks for the configuration each time: what other hosts know of this one changes.
-func New(config func() Config) *Driver { return &Driver{config} }
+// host computes MTUs and shared links from this host's record.
+type host struct{ *cnm.Self }
 
 // options are those of a network.
 type options struct {
@@ -97,7 +62,7 @@ type options struct {
 	multicast, direct    bool
 }
 
-func (c Config) parse(n *cnm.Network) (o options, _ error) {
+func (c host) parse(n *cnm.Network) (o options, _ error) {
 	decoder := label.NewDecoder(n.Options, []string{optMTU, "MTU"}, []string{optTunnelID}, []string{optEncrypted}, []string{optMulticast}, []string{optDirect})
 	o.encrypted = decoder.Has(optEncrypted) && (decoder.String(optEncrypted) == "" || decoder.Bool(optEncrypted, true))
 	if n.Dynamic {
@@ -123,7 +88,7 @@ func (c Config) parse(n *cnm.Network) (o options, _ error) {
 		}
 	}
 	o.multicast = decoder.Bool(optMulticast, false)
-	o.tunnelID = decoder.Int(optTunnelID, 1, cluster.LastNetworkTunnelID, 0)
+	o.tunnelID = decoder.Int(optTunnelID, 1, cnm.LastNetworkTunnelID, 0)
 	return o, decoder.Err()
 }
 
@@ -138,19 +103,19 @@ func clusterMTU(path int, channeled bool) int {
 	return mtu
 }
 
-func (c Config) pathMTU() int { return cmp.Or(c.MTU, netstate.DefaultMTU) }
+func (c host) pathMTU() int { return cmp.Or(c.MTU, netstate.DefaultMTU) }
 
 // encryptedMTU returns the size of packets that cross the path in one piece when encrypted. Containers always have room for IPv6: what gets too long by that is
 // sent in pieces, encrypted.
-func (c Config) encryptedMTU() int {
+func (c host) encryptedMTU() int {
 	mtu := c.pathMTU() - c.encryptionOverhead()
-	if c.Aligned {
+	if c.AlignedMTU {
 		mtu -= mtu % padding
 	}
 	return max(mtu, netstate.LeastIPv6MTU+overhead6)
 }
 
-func (c Config) encryptionOverhead() int {
+func (c host) encryptionOverhead() int {
 	if c.Address.Is6() {
 		return encrypted6
 	}
@@ -159,18 +124,18 @@ func (c Config) encryptionOverhead() int {
 
 // encryptingLinkMTU has room for the longest frame of an ingress tunnel: Linux does not fragment VXLAN over IPv6, but it does
 // fragment what WireGuard sends. WireGuard pads packets up to the link's MTU, though. Where that would make the longest packets
-// of containers exceed the path, the link gets no such room, unless all hosts are Aligned.
-func (c Config) encryptingLinkMTU() int {
+// of containers exceed the path, the link gets no such room, unless all hosts have AlignedMTU.
+func (c host) encryptingLinkMTU() int {
 	whole := c.encryptedMTU()
-	if !c.Aligned && whole%padding != 0 && c.pathMTU() >= whole+c.encryptionOverhead() {
+	if !c.AlignedMTU && whole%padding != 0 && c.pathMTU() >= whole+c.encryptionOverhead() {
 		return whole
 	}
-	return max(min(c.handoverLinkMTU()+overhead6, math.MaxUint16-encrypted6), whole)
+	return max(min(c.ingressLinkMTU()+overhead6, math.MaxUint16-encrypted6), whole)
 }
 
 // Plan implements cnm.Driver.
-func (d *Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
-	o, err := d.config().parse(n)
+func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
+	o, err := host{&cnm.Self{}}.parse(n) // the plan has no MTU
 	return cnm.Plan{
 		NoGateway4: true, NoGateway6: true, Tunnel: true, TunnelID: o.tunnelID, Encrypted: o.encrypted, Channeled: o.channeled,
 		Multicast: o.multicast, DirectReturn: o.direct,
@@ -188,8 +153,8 @@ func tunnelName(networkID string) string {
 }
 
 // Network implements cnm.Driver.
-func (d *Driver) Network(n *cnm.Network) ([]netstate.Part, error) {
-	c := d.config()
+func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error) {
+	c := host{self}
 	if !c.Address.IsValid() && !n.Dynamic {
 		return nil, cnm.E("", cnm.Unsupported,
 			errors.New("this host has no default route, so its advertised address is unknown: set address in the [cluster] table of the daemon's configuration"))
@@ -200,7 +165,7 @@ func (d *Driver) Network(n *cnm.Network) ([]netstate.Part, error) {
 	}
 	local, port := c.Address, uint16(UDPPort)
 	if n.Dynamic {
-		if local, port = c.Cluster, ClusterPort(); !local.IsValid() {
+		if local, port = c.SwarmAddress, ClusterPort(); !local.IsValid() {
 			local = netip.IPv4Unspecified() // until the host takes part again
 		}
 	}
@@ -211,8 +176,8 @@ func (d *Driver) Network(n *cnm.Network) ([]netstate.Part, error) {
 	}
 	if o.encrypted {
 		// The route says by which link frames leave, and so from which address.
-		if local = netip.IPv6Unspecified(); c.Encrypted.Refused != nil {
-			return nil, c.Encrypted.Refused
+		if local = netip.IPv6Unspecified(); c.NoWireGuard != nil {
+			return nil, c.NoWireGuard
 		}
 	}
 	sum := sha256.Sum256([]byte("bridge " + n.ID))
@@ -239,18 +204,18 @@ func (d *Driver) Network(n *cnm.Network) ([]netstate.Part, error) {
 		parts = append(parts, c.encryptedParts()...)
 	}
 	if o.channeled {
-		parts = append(parts, netstate.Part{Owner: netstate.ChannelOwner, Channels: c.Channels, KeepForwards: c.Channels == nil})
+		parts = append(parts, netstate.Part{Owner: netstate.ChannelOwner, Channels: c.SAs, KeepForwards: c.SAs == nil})
 	}
 	if n.Dynamic {
 		return parts, nil
 	}
-	return append(parts, c.handoverParts(o.encrypted)...), nil
+	return append(parts, d.ingressParts(c, o.encrypted)...), nil
 }
 
 // encryptedParts returns what all encrypted networks have in common: the links that encrypt. What is for the other side
 // leaves by the first one or not at all.
-func (c Config) encryptedParts() (parts []netstate.Part) {
-	for i, l := range c.Encrypted.Links {
+func (c host) encryptedParts() (parts []netstate.Part) {
+	for i, l := range c.WireGuard {
 		part := netstate.Part{
 			Owner:   cnm.ParentOwner(l.Name),
 			Links:   []netstate.Link{{Name: l.Name, Kind: netstate.WireGuard, MTU: c.encryptingLinkMTU(), NoIPv6: true}},
@@ -259,7 +224,7 @@ func (c Config) encryptedParts() (parts []netstate.Part) {
 			Intents: []netstate.Intent{{Kind: netstate.Encrypting, Link: l.Name}},
 		}
 		if i == 0 {
-			part.Routes = []netstate.Route{{Destination: c.Encrypted.Hosts, Link: l.Name, Only: true}}
+			part.Routes = []netstate.Route{{Destination: netstate.EncryptedHosts(), Link: l.Name, Only: true}}
 		}
 		parts = append(parts, part)
 	}
@@ -268,8 +233,8 @@ func (c Config) encryptedParts() (parts []netstate.Part) {
 
 // Endpoint implements cnm.Driver. An endpoint without a MAC address gets one that follows from its IP address:
 // containers on other hosts may remember it.
-func (d *Driver) Endpoint(n *cnm.Network, ep *cnm.Endpoint) error {
-	o, err := d.config().parse(n)
+func (*Driver) Endpoint(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint) error {
+	o, err := host{self}.parse(n)
 	if err != nil {
 		return err
 	}
@@ -284,11 +249,11 @@ func (d *Driver) Endpoint(n *cnm.Network, ep *cnm.Endpoint) error {
 const hostLinkDigits = 11
 
 // Attach implements cnm.Driver.
-func (d *Driver) Attach(n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) ([]netstate.Part, error) {
+func (*Driver) Attach(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) ([]netstate.Part, error) {
 	if sandbox.Namespace.Kind == cnm.HostNamespace {
 		return nil, cnm.E("", cnm.Forbidden, errors.New("an overlay network is for sandboxes with a namespace of their own"))
 	}
-	o, err := d.config().parse(n)
+	o, err := host{self}.parse(n)
 	if err != nil {
 		return nil, err
 	}

@@ -16,17 +16,18 @@ func network(options map[string]string) *cnm.Network {
 }
 
 // parts returns what a network and an endpoint need, a line each.
-func parts(t *testing.T, d *overlay.Driver, n *cnm.Network) string {
+func parts(t *testing.T, self cnm.Self, n *cnm.Network) string {
 	t.Helper()
+	d := &overlay.Driver{}
 	ep := &cnm.Endpoint{ID: "fedcba9876543210", NetworkID: n.ID, IPv4: netip.MustParsePrefix("10.0.0.2/24"), Interface: "eth0"}
-	if err := d.Endpoint(n, ep); err != nil {
+	if err := d.Endpoint(&self, n, ep); err != nil {
 		t.Fatal(err)
 	}
-	own, err := d.Network(n)
+	own, err := d.Network(&self, n)
 	if err != nil {
 		t.Fatal(err)
 	}
-	attached, err := d.Attach(n, ep, &cnm.Sandbox{Namespace: cnm.Namespace{Kind: cnm.Own, Path: "/ns"}})
+	attached, err := d.Attach(&self, n, ep, &cnm.Sandbox{Namespace: cnm.Namespace{Kind: cnm.Own, Path: "/ns"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,41 +37,43 @@ func parts(t *testing.T, d *overlay.Driver, n *cnm.Network) string {
 	return netstate.Diff(nil, append(own, attached...)).String()
 }
 
-func encrypted() overlay.Encrypted {
-	return overlay.Encrypted{Links: []overlay.EncryptingLink{{"wg-1", netip.MustParseAddr("fd00::1")}}, Hosts: netip.MustParsePrefix("fd00::/48")}
+func wireGuard() []cnm.WireGuardLink {
+	return []cnm.WireGuardLink{{Name: "wg-1", Address: netip.MustParseAddr("fd00::1")}}
 }
 
-func with(c overlay.Config) *overlay.Driver { return overlay.New(func() overlay.Config { return c }) }
+func at(address string, mtu int) cnm.Underlay {
+	return cnm.Underlay{Address: netip.MustParseAddr(address), MTU: mtu}
+}
 
 func TestParts(t *testing.T) {
 	for _, test := range []struct {
-		config  overlay.Config
+		config  cnm.Self
 		options map[string]string
 		want    []string
 	}{
 		{
-			overlay.Config{Address: netip.MustParseAddr("192.0.2.1")}, nil,
+			cnm.Self{Underlay: at("192.0.2.1", 0)}, nil,
 			[]string{
 				"link br-0123456789ab bridge mac", "link vx-0123456789ab vxlan id 5000 port 4788 local 192.0.2.1 master br-0123456789ab mtu 1450",
 				"link vethfedcba98765 veth peer eth0 in /ns master br-0123456789ab mtu 1450", "add tunneled 5000 port 4788",
 				"add sender vethfedcba98765 02:42:0a:00:00:02 10.0.0.2", "add addr 10.0.0.2/24 dev eth0",
 			},
 		},
-		{overlay.Config{Address: netip.MustParseAddr("2001:db8::1"), MTU: 9000}, nil, []string{"local 2001:db8::1", "mtu 8930", " hairpin", "add relay vx-0123456789ab"}},
-		{overlay.Config{Address: netip.MustParseAddr("192.0.2.1")}, map[string]string{"com.docker.network.driver.mtu": "1300"}, []string{"mtu 1300"}},
+		{cnm.Self{Underlay: at("2001:db8::1", 9000)}, nil, []string{"local 2001:db8::1", "mtu 8930", " hairpin", "add relay vx-0123456789ab"}},
+		{cnm.Self{Underlay: at("192.0.2.1", 0)}, map[string]string{"com.docker.network.driver.mtu": "1300"}, []string{"mtu 1300"}},
 		{
-			overlay.Config{Address: netip.MustParseAddr("192.0.2.1"), Encrypted: encrypted()}, map[string]string{"encrypted": ""},
+			cnm.Self{Underlay: at("192.0.2.1", 0), WireGuard: wireGuard()}, map[string]string{"encrypted": ""},
 			[]string{
 				"link wg-1 wireguard mtu 1570 noipv6", "vxlan id 5000 port 4788 local :: master br-0123456789ab mtu 1370",
-				"add tunneled 5000 port 4788 encrypted", "add encrypting wg-1", "add addr fd00::1/128 dev wg-1", "add route fd00::/48 dev wg-1 only",
+				"add tunneled 5000 port 4788 encrypted", "add encrypting wg-1", "add addr fd00::1/128 dev wg-1", "add route " + netstate.EncryptedHosts().String() + " dev wg-1 only",
 			},
 		},
-		{overlay.Config{Address: netip.MustParseAddr("2001:db8::1"), Encrypted: encrypted()}, map[string]string{"encrypted": "true"}, []string{"mtu 1420", "mtu 1350"}},
-		{overlay.Config{Address: netip.MustParseAddr("192.0.2.1"), MTU: 1492, Aligned: true, Encrypted: encrypted()}, map[string]string{"encrypted": ""}, []string{"wireguard mtu 1570", "mtu 1354"}},
-		{overlay.Config{Address: netip.MustParseAddr("192.0.2.1"), MTU: 1492, Encrypted: encrypted()}, map[string]string{"encrypted": ""}, []string{"wireguard mtu 1432", "mtu 1362"}},
-		{overlay.Config{Address: netip.MustParseAddr("192.0.2.1"), Encrypted: encrypted()}, map[string]string{"encrypted": "false"}, []string{"local 192.0.2.1", "mtu 1450"}},
+		{cnm.Self{Underlay: at("2001:db8::1", 0), WireGuard: wireGuard()}, map[string]string{"encrypted": "true"}, []string{"mtu 1420", "mtu 1350"}},
+		{cnm.Self{Underlay: cnm.Underlay{Address: netip.MustParseAddr("192.0.2.1"), MTU: 1492, AlignedMTU: true}, WireGuard: wireGuard()}, map[string]string{"encrypted": ""}, []string{"wireguard mtu 1570", "mtu 1354"}},
+		{cnm.Self{Underlay: at("192.0.2.1", 1492), WireGuard: wireGuard()}, map[string]string{"encrypted": ""}, []string{"wireguard mtu 1432", "mtu 1362"}},
+		{cnm.Self{Underlay: at("192.0.2.1", 0), WireGuard: wireGuard()}, map[string]string{"encrypted": "false"}, []string{"local 192.0.2.1", "mtu 1450"}},
 	} {
-		got := parts(t, with(test.config), network(test.options))
+		got := parts(t, test.config, network(test.options))
 		for _, want := range test.want {
 			if !strings.Contains(got, want) {
 				t.Errorf("%+v with options %v: there is no %q in\n%s", test.config, test.options, want, got)
@@ -80,7 +83,7 @@ func TestParts(t *testing.T) {
 }
 
 func TestPlan(t *testing.T) {
-	d := with(overlay.Config{})
+	d, self := &overlay.Driver{}, cnm.Self{}
 	const id = "com.docker.network.driver.overlay.vxlanid_list"
 	if plan, err := d.Plan(network(map[string]string{id: "4097"})); err != nil || !plan.Tunnel || plan.TunnelID != 4097 {
 		t.Errorf("plan %+v, %v", plan, err)
@@ -90,19 +93,19 @@ func TestPlan(t *testing.T) {
 			t.Errorf("options %v: %v, want invalid", options, err)
 		}
 	}
-	if _, err := d.Network(network(nil)); !errors.Is(err, cnm.Unsupported) {
+	if _, err := d.Network(&self, network(nil)); !errors.Is(err, cnm.Unsupported) {
 		t.Errorf("without an address of the host: %v, want unsupported", err)
 	}
 	refused := cnm.E("", cnm.Unsupported, errors.New("no keys"))
-	d = with(overlay.Config{Address: netip.MustParseAddr("192.0.2.1"), Encrypted: overlay.Encrypted{Refused: refused}})
-	if _, err := d.Network(network(map[string]string{"encrypted": ""})); !errors.Is(err, refused) {
+	self = cnm.Self{Underlay: at("192.0.2.1", 0), NoWireGuard: refused}
+	if _, err := d.Network(&self, network(map[string]string{"encrypted": ""})); !errors.Is(err, refused) {
 		t.Errorf("a host that cannot encrypt: %v, want %v", err, refused)
 	}
-	if _, err := d.Network(network(nil)); err != nil {
+	if _, err := d.Network(&self, network(nil)); err != nil {
 		t.Errorf("a host that cannot encrypt, and a network that is not encrypted: %v", err)
 	}
 	host := &cnm.Sandbox{Namespace: cnm.Namespace{Kind: cnm.HostNamespace}}
-	if _, err := d.Attach(network(nil), &cnm.Endpoint{ID: "1"}, host); !errors.Is(err, cnm.Forbidden) {
+	if _, err := d.Attach(&self, network(nil), &cnm.Endpoint{ID: "1"}, host); !errors.Is(err, cnm.Forbidden) {
 		t.Errorf("in the host's namespace: %v, want forbidden", err)
 	}
 }
@@ -110,7 +113,7 @@ func TestPlan(t *testing.T) {
 // TestOfClusterManager: a network that a cluster's manager has made is one with Docker Engines, whose packets are as long.
 func TestOfClusterManager(t *testing.T) {
 	const option = "com.docker.network.driver.mtu"
-	host := overlay.Config{Cluster: netip.MustParseAddr("192.0.2.1"), Channels: []netstate.Channel{{Local: netip.MustParseAddr("192.0.2.1"), Remote: netip.MustParseAddr("192.0.2.2")}}}
+	host := cnm.Self{SwarmAddress: netip.MustParseAddr("192.0.2.1"), SAs: []netstate.Channel{{Local: netip.MustParseAddr("192.0.2.1"), Remote: netip.MustParseAddr("192.0.2.2")}}}
 	for _, test := range []struct {
 		options map[string]string
 		want    []string
@@ -122,7 +125,7 @@ func TestOfClusterManager(t *testing.T) {
 	} {
 		n := network(test.options)
 		n.Dynamic = true
-		got := parts(t, with(host), n)
+		got := parts(t, host, n)
 		for _, want := range test.want {
 			if !strings.Contains(got, want) {
 				t.Errorf("options %v: there is no %q in\n%s", test.options, want, got)
@@ -131,7 +134,7 @@ func TestOfClusterManager(t *testing.T) {
 	}
 	n := network(map[string]string{"encrypted": ""})
 	n.Dynamic = true
-	if _, err := with(overlay.Config{Cluster: netip.MustParseAddr("2001:db8::1")}).Network(n); !errors.Is(err, cnm.Unsupported) {
+	if _, err := new(overlay.Driver).Network(&cnm.Self{SwarmAddress: netip.MustParseAddr("2001:db8::1")}, n); !errors.Is(err, cnm.Unsupported) {
 		t.Errorf("hosts that reach each other by IPv6: %v, want unsupported", err)
 	}
 }
@@ -139,7 +142,7 @@ func TestOfClusterManager(t *testing.T) {
 func TestNarrowPathKeepsIPv6(t *testing.T) {
 	n := network(nil)
 	n.EnableIPv6 = true
-	if got := parts(t, with(overlay.Config{Address: netip.MustParseAddr("192.0.2.1"), MTU: 1280}), n); !strings.Contains(got, "br-0123456789ab mtu 1280") {
+	if got := parts(t, cnm.Self{Underlay: at("192.0.2.1", 1280)}, n); !strings.Contains(got, "br-0123456789ab mtu 1280") {
 		t.Errorf("the links are\n%s", got)
 	}
 }

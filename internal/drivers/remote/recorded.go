@@ -13,19 +13,19 @@ type Recorded struct{}
 func (Recorded) Plan(*cnm.Network) (cnm.Plan, error) { return cnm.Plan{}, nil }
 
 // Network implements cnm.Driver: what a network needs on the host is the plugin's.
-func (Recorded) Network(n *cnm.Network) ([]netstate.Part, error) {
+func (Recorded) Network(_ *cnm.Self, n *cnm.Network) ([]netstate.Part, error) {
 	_, err := checkNetwork(n)
 	return nil, err
 }
 
 // Endpoint implements cnm.Driver.
-func (Recorded) Endpoint(_ *cnm.Network, ep *cnm.Endpoint) error {
+func (Recorded) Endpoint(_ *cnm.Self, _ *cnm.Network, ep *cnm.Endpoint) error {
 	_, err := ourOptions(ep)
 	return err
 }
 
 // Attach implements cnm.Driver.
-func (Recorded) Attach(_ *cnm.Network, ep *cnm.Endpoint, _ *cnm.Sandbox) ([]netstate.Part, error) {
+func (Recorded) Attach(_ *cnm.Self, _ *cnm.Network, ep *cnm.Endpoint, _ *cnm.Sandbox) ([]netstate.Part, error) {
 	return ep.Answer, nil
 }
 

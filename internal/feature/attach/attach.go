@@ -17,28 +17,29 @@ import (
 	"github.com/docker/libnetwork/internal/feature/identity"
 	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/providers"
 	"github.com/docker/libnetwork/internal/undo"
 )
 
 // Feature implements cnm.Feature.
 type Feature struct {
-	host   sys.Host
-	claims *identity.Claims
-	driver func(networkType string) cnm.Driver
-	log    *slog.Logger
+	host    sys.Host
+	claims  *identity.Claims
+	drivers *providers.Set
+	log     *slog.Logger
 	// parents has room for one: the operation that brings a network to a parent, or takes it
 	// from there.
 	parents chan struct{}
 }
 
 // New returns the feature.
-func New(host sys.Host, claims *identity.Claims, driver func(networkType string) cnm.Driver, log *slog.Logger) *Feature {
-	return &Feature{host: host, claims: claims, driver: driver, log: log, parents: make(chan struct{}, 1)}
+func New(host sys.Host, claims *identity.Claims, drivers *providers.Set, log *slog.Logger) *Feature {
+	return &Feature{host: host, claims: claims, drivers: drivers, log: log, parents: make(chan struct{}, 1)}
 }
 
 // Reserve implements cnm.Feature.
 func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
-	if err := f.holdParents(ctx, u, c); err != nil {
+	if err := f.holdParents(ctx, u, v, c); err != nil {
 		return err
 	}
 	for _, p := range c.Networks {
@@ -84,7 +85,7 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	if p.Was != nil {
 		return nil
 	}
-	parts, err := f.driver(p.Is.Driver).Network(p.Is)
+	parts, err := f.drivers.NetworkParts(v, p.Is)
 	if err != nil {
 		return err
 	}
@@ -125,7 +126,7 @@ func hostLinks(n *cnm.Network, parts []netstate.Part) []string {
 func (f *Feature) Load(v *cnm.View) {
 	var u undo.Stack // the claims stay
 	for _, n := range v.Networks() {
-		if parts, err := f.driver(n.Driver).Network(n); err == nil {
+		if parts, err := f.drivers.NetworkParts(v, n); err == nil {
 			for _, name := range hostLinks(n, parts) {
 				f.claims.Take(&u, ofLink(name))
 			}
@@ -190,9 +191,9 @@ func (f *Feature) endpoint(ctx context.Context, after *cnm.View, c *cnm.Change, 
 		return nil
 	}
 	n, sb := after.Network(p.Is.NetworkID), after.Sandbox(p.Is.SandboxID)
-	driver := f.driver(n.Driver)
+	driver := f.drivers.Driver(n.Driver)
 	if p.Was == nil && !c.Repair {
-		if err := driver.Endpoint(n, p.Is); err != nil {
+		if err := driver.Endpoint(after.Self(), n, p.Is); err != nil {
 			return err
 		}
 	}
@@ -201,7 +202,7 @@ func (f *Feature) endpoint(ctx context.Context, after *cnm.View, c *cnm.Change, 
 		return nil
 	case c.Repair:
 		completed := *p.Is
-		if _, err := driver.Attach(n, &completed, sb); err != nil {
+		if _, err := driver.Attach(after.Self(), n, &completed, sb); err != nil {
 			f.log.Error("repair: the endpoint stays as it is", "endpoint", p.Is.Name, "error", err)
 		} else if !reflect.DeepEqual(completed, *p.Is) {
 			*c.EditEndpoint(p.Is) = completed
@@ -213,7 +214,7 @@ func (f *Feature) endpoint(ctx context.Context, after *cnm.View, c *cnm.Change, 
 	if err := core.CheckNamespace(ctx, f.host.Namespaces(), sb); err != nil {
 		return err
 	}
-	if _, err := driver.Attach(n, p.Is, sb); err != nil {
+	if _, err := driver.Attach(after.Self(), n, p.Is, sb); err != nil {
 		return err
 	}
 	if err := checkInterface(after, p.Is); err != nil {
@@ -252,7 +253,7 @@ func (f *Feature) Identify(ctx context.Context, n *cnm.Namespace) (err error) {
 }
 
 // Follow implements cnm.Feature.
-func (f *Feature) Follow(ctx context.Context, _ *cnm.View, c *cnm.Change) {
+func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
 		if cnm.Leaves(p) {
 			f.forgetConnections(p.Was)
@@ -262,7 +263,7 @@ func (f *Feature) Follow(ctx context.Context, _ *cnm.View, c *cnm.Change) {
 		if p.Is != nil {
 			continue
 		}
-		if parts, err := f.driver(p.Was.Driver).Network(p.Was); err == nil {
+		if parts, err := f.drivers.NetworkParts(v, p.Was); err == nil {
 			for _, name := range hostLinks(p.Was, parts) {
 				f.claims.Drop(ofLink(name))
 			}

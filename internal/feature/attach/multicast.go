@@ -28,6 +28,5 @@ func (f *Feature) CarriesMulticast(n *cnm.Network) bool {
 	if n == nil || n.TunnelID == 0 {
 		return false
 	}
-	plan, err := f.driver(n.Driver).Plan(n)
-	return err == nil && plan.Multicast
+	return f.drivers.PlanOf(n).Multicast
 }

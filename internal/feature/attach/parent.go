@@ -18,38 +18,30 @@ import (
 // Networks may hang on the same link of the host, their parent. One part of such a network is
 // then the parent, which other networks have too: it goes with the last.
 
-// holdParents takes the lock of all parents if the change creates or deletes a network that has one, and keeps it until the
-// change is committed or rolled back. It is taken once, however many such networks there are.
-func (f *Feature) holdParents(ctx context.Context, u *undo.Stack, c *cnm.Change) error {
-	needed := slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool {
+// holdParents takes the lock of all parents if the change creates or deletes a network that has one, or changes Self, which
+// describes the shared links of overlay networks. It keeps the lock until the change is committed or rolled back.
+// It is taken once, however many such networks there are.
+func (f *Feature) holdParents(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
+	needed := c.Self.Is != nil || slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool {
 		if p.Was != nil && p.Is != nil {
 			return false
 		}
 		n := cmp.Or(p.Is, p.Was)
-		parts, err := f.driver(n.Driver).Network(n)
+		parts, err := f.drivers.NetworkParts(v, n)
 		return err == nil && hangs(n, parts)
 	})
 	if !needed {
 		return nil
 	}
-	release, err := f.HoldParents(ctx)
-	if err != nil {
-		return err
+	select {
+	case f.parents <- struct{}{}:
+	case <-ctx.Done():
+		return cnm.E("", cnm.Timeout, fmt.Errorf("another network is attaching to or detaching from a parent: %w", ctx.Err()))
 	}
+	release := sync.OnceFunc(func() { <-f.parents })
 	u.Push("unlock the parent links", func(context.Context) error { release(); return nil })
 	c.Later(func(context.Context) { release() })
 	return nil
-}
-
-// HoldParents keeps networks from coming to parents and leaving them until release is called. Locks of networks are taken
-// before.
-func (f *Feature) HoldParents(ctx context.Context) (release func(), err error) {
-	select {
-	case f.parents <- struct{}{}:
-		return sync.OnceFunc(func() { <-f.parents }), nil
-	case <-ctx.Done():
-		return func() {}, cnm.E("", cnm.Timeout, fmt.Errorf("another network is attaching to or detaching from a parent: %w", ctx.Err()))
-	}
 }
 
 // hangs reports whether a network has links of the host in common with others, or may have.
@@ -72,7 +64,7 @@ func loads(parts []netstate.Part) map[string]netstate.Load {
 
 // HasParent reports whether a network's endpoints hang on a link of the host.
 func (f *Feature) HasParent(n *cnm.Network) bool {
-	parts, err := f.driver(n.Driver).Network(n)
+	parts, err := f.drivers.Driver(n.Driver).Network(&cnm.Self{}, n) // a parent does not depend on Self
 	return err == nil && len(loads(parts)) > 0
 }
 
@@ -86,7 +78,7 @@ func (f *Feature) checkParents(v *cnm.View, n *cnm.Network, parts []netstate.Par
 		}
 	}
 	for _, other := range v.Networks() {
-		theirs, err := f.driver(other.Driver).Network(other)
+		theirs, err := f.drivers.NetworkParts(v, other)
 		if err != nil || other.ID == n.ID {
 			continue
 		}
@@ -193,7 +185,7 @@ func (f *Feature) WarnTaken(ctx context.Context, v *cnm.View) {
 		return
 	}
 	for _, n := range v.Networks() {
-		parts, err := f.driver(n.Driver).Network(n)
+		parts, err := f.drivers.NetworkParts(v, n)
 		bridge := bridgeOf(parts)
 		if err != nil || bridge == "" {
 			continue

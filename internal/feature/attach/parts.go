@@ -17,13 +17,16 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 			continue
 		}
 		// Parts that other networks use too stay.
-		if parts, err := f.driver(p.Was.Driver).Network(p.Was); err == nil {
+		if parts, err := f.drivers.NetworkParts(v, p.Was); err == nil {
 			out = append(out, f.ofOthers(v, c, shared(p.Was, parts))...)
 		}
 	}
+	if c.Self.Is != nil {
+		out = append(out, f.sharedTunnels(v)...)
+	}
 	for _, id := range c.NetworkIDs() {
 		if n := v.Network(id); n != nil {
-			parts, err := f.driver(n.Driver).Network(n)
+			parts, err := f.drivers.NetworkParts(v, n)
 			if err != nil {
 				return nil, err
 			}
@@ -40,6 +43,20 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 		}
 	}
 	return out, nil
+}
+
+// sharedTunnels returns the parts that overlay networks have in common: WireGuard links, ingress tunnels and IPsec SAs.
+func (f *Feature) sharedTunnels(v *cnm.View) (out []netstate.Part) {
+	seen := make(map[string]bool)
+	for _, n := range v.Tunneled() {
+		parts, _ := f.drivers.NetworkParts(v, n) // a network that this host cannot have shares nothing
+		for _, part := range parts {
+			if part.Owner != n.Owner() && !seen[part.Owner] {
+				seen[part.Owner], out = true, append(out, part)
+			}
+		}
+	}
+	return out
 }
 
 // shared returns the owners of those parts that are not the network's alone.
@@ -65,7 +82,7 @@ func (f *Feature) ofOthers(v *cnm.View, c *cnm.Change, shared map[string]bool) [
 		if slices.Contains(own, n.ID) {
 			continue
 		}
-		parts, err := f.driver(n.Driver).Network(n)
+		parts, err := f.drivers.NetworkParts(v, n)
 		if err != nil {
 			continue
 		}
@@ -91,7 +108,7 @@ func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error)
 		if n == nil {
 			continue
 		}
-		parts, err := f.driver(n.Driver).Attach(n, &draft, sb)
+		parts, err := f.drivers.Driver(n.Driver).Attach(v.Self(), n, &draft, sb)
 		if err != nil {
 			return nil, err
 		}

@@ -46,7 +46,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 
 // checkUnencrypted refuses unencrypted overlay networks, and containers in them, where their tunnels cannot work.
 func (f *Feature) checkUnencrypted(after *cnm.View, c *cnm.Change) (err error) {
-	unencrypted := func(n *cnm.Network) bool { return isGlobal(n) && n.TunnelID != 0 && !f.Encrypted(n) }
+	unencrypted := func(n *cnm.Network) bool { return isGlobal(n) && n.TunnelID != 0 && !f.Drivers.PlanOf(n).Encrypted }
 	for _, p := range c.Networks {
 		if err == nil && p.Was == nil && unencrypted(p.Is) {
 			err = f.claims.CheckUnencrypted("")

@@ -14,17 +14,15 @@ import (
 	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/outbox"
+	"github.com/docker/libnetwork/internal/providers"
 )
 
 // Options are what the feature works with.
 type Options struct {
 	// Node names this host, and View returns its records.
-	Node string
-	View func() *cnm.View
-	// Host returns the address at which this host takes a network's frames; the zero Addr if it takes none.
-	Host func(*cnm.Network) netip.Addr
-	// Encrypted reports whether a network is.
-	Encrypted func(*cnm.Network) bool
+	Node    string
+	View    func() *cnm.View
+	Drivers *providers.Set
 	// Named returns what an endpoint is called that is in a sandbox, or is a service.
 	Named func(*cnm.View, *cnm.Endpoint) (naming.Named, bool)
 	// Reached returns the addresses by which the host reaches a sandbox from outside; the zero Addr for a family without.
@@ -143,7 +141,7 @@ func (f *Feature) place(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) *cluster.
 		p.Names, p.Addresses, p.Service, p.ServiceOptions, p.Withheld, p.Ended = one.Names, one.Addresses, one.Service, one.ServiceOptions, one.Withheld, one.Ended
 		p.Implied, p.Task = ep.Implied, ep.Task
 		if n.TunnelID != 0 && !one.Service {
-			p.MAC, p.Host, p.Bits = ep.MAC, f.Host(n), ep.IPv4.Bits()
+			p.MAC, p.Host, p.Bits = ep.MAC, v.Self().VTEP(n, f.Drivers.PlanOf(n).Encrypted), ep.IPv4.Bits()
 			p.Labels, p.Networks = cnm.LabelsOf(ep, v.Sandbox(ep.SandboxID)), cnm.SharedNetworks(v, ep.SandboxID, n)
 		}
 		p.IngressPorts, p.MemberOf = ep.IngressPorts, ep.Service

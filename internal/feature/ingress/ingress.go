@@ -10,18 +10,17 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
-	"reflect"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/feature/policy"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/portmap"
+	"github.com/docker/libnetwork/internal/providers"
 	"github.com/docker/libnetwork/internal/undo"
 )
 
@@ -37,10 +36,8 @@ type Options struct {
 	Swarm func(networkID string) (sandboxID string, ports map[string][]cnm.TaskPort, known bool)
 	// Rootless says that nothing from outside would reach a published service.
 	Rootless bool
-	// Encrypted reports whether a network is.
-	Encrypted func(*cnm.Network) bool
-	Tunnels   Tunnels
-	Ports     *portmap.Mapper
+	Drivers  *providers.Set
+	Ports    *portmap.Mapper
 	// Sockets tells who has a port of the host.
 	Sockets portmap.Sockets
 	// Address returns the host's own that packets to the outside have; the zero Addr if there is none.
@@ -48,15 +45,6 @@ type Options struct {
 	// Mask has the bits of connections' marks that this may use.
 	Mask uint32
 	Log  *slog.Logger
-}
-
-// Tunnels are those by which hosts hand packets over.
-type Tunnels interface {
-	// Handovers returns those that there are, and SetHandovers makes them others.
-	Handovers() []cluster.Handover
-	SetHandovers(context.Context, []cluster.Handover) error
-	// HandoverMTU returns how long packets are that fit into them, in bytes.
-	HandoverMTU() int
 }
 
 // Feature implements cnm.Feature.
@@ -74,8 +62,6 @@ type Feature struct {
 	held map[portKey]*heldPort
 	// open says that this process has published ports, and not closed them.
 	open bool
-	// disconnected says that the last change of the tunnels has failed.
-	disconnected bool
 }
 
 // Kind is that of the feature's one scope in the core's queue.
@@ -239,12 +225,11 @@ func (f *Feature) refresh(ctx context.Context) error {
 		return nil // what an earlier process has published goes on until the services of other hosts are known
 	}
 	tunnels, err := f.tunnels(all, cmp.Or(f.Core.View().Cluster(), &cnm.Cluster{}).Nodes)
-	if err == nil && (f.disconnected || len(tunnels)+len(f.Tunnels.Handovers()) > 0 && !reflect.DeepEqual(tunnels, f.Tunnels.Handovers())) {
-		err = f.Tunnels.SetHandovers(ctx, tunnels)
-		f.disconnected = err != nil
+	if err == nil {
+		err = f.commitTunnels(ctx, tunnels)
 	}
 	if err != nil { // backends and policies must still follow their changes
-		tunnels = f.Tunnels.Handovers()
+		tunnels = f.currentTunnels()
 	}
 	ports, doubled := published(all)
 	taken := errors.Join(err, doubled, f.reserve(ctx, ports))

@@ -10,8 +10,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	overlaydriver "github.com/docker/libnetwork/internal/drivers/overlay"
 	"github.com/docker/libnetwork/internal/feature/policy"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -20,25 +20,25 @@ import (
 func needsTunnel(n *cnm.Network) bool { return n.TunnelID != 0 && !n.Dynamic }
 
 // tunnels returns those by which this host hands packets over, or gets some. One that no published service needs is there for probes.
-func (f *Feature) tunnels(all []service, others []cnm.Node) ([]cluster.Handover, error) {
-	var out []cluster.Handover
+func (f *Feature) tunnels(all []service, others []cnm.Node) ([]cnm.IngressTunnel, error) {
+	var out []cnm.IngressTunnel
 	numbers, networks := f.numbers(), f.Core.View().Networks()
 	for _, encrypted := range []bool{false, true} {
-		h := cluster.Handover{Encrypted: encrypted, Idle: true}
+		h := cnm.IngressTunnel{Encrypted: encrypted, Idle: true}
 		for _, s := range all {
-			if s.network.TunnelID != 0 && f.Encrypted(s.network) == encrypted {
+			if s.network.TunnelID != 0 && f.Drivers.PlanOf(s.network).Encrypted == encrypted {
 				h.Idle = false
 				h.IPv6 = h.IPv6 || slices.ContainsFunc(slices.Concat(s.members, s.withheld, s.down), func(m member) bool { return m.reached[six] })
 			}
 		}
-		if h.Idle && !slices.ContainsFunc(networks, func(n *cnm.Network) bool { return needsTunnel(n) && f.Encrypted(n) == encrypted }) {
+		if h.Idle && !slices.ContainsFunc(networks, func(n *cnm.Network) bool { return needsTunnel(n) && f.Drivers.PlanOf(n).Encrypted == encrypted }) {
 			continue
 		}
 		if others == nil {
-			return f.Tunnels.Handovers(), nil // they come
+			return f.currentTunnels(), nil // they come
 		}
 		for _, o := range others {
-			host, takes := handoverHost(o, encrypted)
+			host, takes := ingressPeer(o, encrypted)
 			if !takes {
 				continue
 			}
@@ -57,9 +57,9 @@ func (f *Feature) tunnels(all []service, others []cnm.Node) ([]cluster.Handover,
 	return out, nil
 }
 
-// handoverHost returns a host as the end of a tunnel, if it takes frames.
-func handoverHost(o cnm.Node, encrypted bool) (host cluster.HandoverHost, takes bool) {
-	host = cluster.HandoverHost{ID: o.ID, Address: o.Address, Sources: []netip.Addr{o.Address}}
+// ingressPeer returns a host as the end of a tunnel, if it takes frames.
+func ingressPeer(o cnm.Node, encrypted bool) (host cnm.IngressPeer, takes bool) {
+	host = cnm.IngressPeer{ID: o.ID, Address: o.Address, Sources: []netip.Addr{o.Address}}
 	if encrypted {
 		host.Address, host.Sources = netip.Addr{}, o.Sources()
 		if len(host.Sources) > 0 {
@@ -84,7 +84,7 @@ type numbers struct {
 
 func (f *Feature) numbers() *numbers {
 	n := &numbers{known: make(map[end]int), taken: make(map[int]bool), mask: f.Mask}
-	for _, h := range f.Tunnels.Handovers() {
+	for _, h := range f.currentTunnels() {
 		for _, host := range h.Hosts {
 			n.known[end{h.Encrypted, host.ID}], n.taken[host.Number] = host.Number, true
 		}
@@ -111,11 +111,11 @@ func (k portKey) compare(o portKey) int {
 }
 
 // plan says what the firewall does.
-func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cluster.Handover) netstate.Ingress {
+func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cnm.IngressTunnel) netstate.Ingress {
 	if len(wanted) == 0 {
 		return netstate.Ingress{}
 	}
-	out := netstate.Ingress{MTU: f.Tunnels.HandoverMTU(), Mask: f.Mask}
+	out := netstate.Ingress{MTU: overlaydriver.IngressMTU(v.Self()), Mask: f.Mask}
 	numbers := make(map[end]int)
 	for _, h := range tunnels {
 		if h.Idle {
@@ -130,7 +130,7 @@ func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cl
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(wanted), portKey.compare) {
 		p := wanted[key]
-		encrypted := f.Encrypted(p.network)
+		encrypted := f.Drivers.PlanOf(p.network).Encrypted
 		number := func(host string) int { return numbers[end{encrypted, host}] }
 		port := netstate.IngressPort{Protocol: netstate.Protocol(key.protocol), Port: key.port, Closed: p.closed, Addresses: p.addresses}
 		port.IPv4, port.IPv6 = slots(p.members, four, p.port, number), slots(p.members, six, p.port, number)

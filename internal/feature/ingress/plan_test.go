@@ -97,10 +97,10 @@ func TestPublished(t *testing.T) {
 
 func TestHandoverHost(t *testing.T) {
 	inClear := cnm.Node{ID: "a", Address: netip.MustParseAddr("192.0.2.1")}
-	if _, takes := handoverHost(inClear, true); takes {
+	if _, takes := ingressPeer(inClear, true); takes {
 		t.Error("a host without keys takes encrypted frames")
 	}
-	if host, takes := handoverHost(inClear, false); !takes || host.Address != inClear.Address {
+	if host, takes := ingressPeer(inClear, false); !takes || host.Address != inClear.Address {
 		t.Errorf("it takes frames at %s, %t", host.Address, takes)
 	}
 }

@@ -4,6 +4,8 @@
 //
 // Nothing follows from single messages of other hosts. Each time that their endpoints change, the entries are
 // computed anew, and the difference is applied.
+//
+// The feature also encrypts the tunnels: with WireGuard in a cluster with a store, and with IPsec in a Docker Swarm.
 package overlay
 
 import (
@@ -13,62 +15,68 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
-	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/feature/event"
+	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/providers"
 	"github.com/docker/libnetwork/internal/undo"
 )
 
 // Options are what the feature works with.
 type Options struct {
-	Core *core.Core
-	// Driver returns that of a network type.
-	Driver func(string) cnm.Driver
+	Core    *core.Core
+	Host    sys.Host
+	Drivers *providers.Set
+	Events  *event.Feature
 	// Applying returns a function to call when there are entries for all endpoints that the view has now, under the policies of a revision.
 	Applying func(networkID string) (applied func(policies int))
-	// Connect makes the other hosts of a network reachable, and returns which ones are; nil are all, as where nothing has
-	// to be done for that.
-	Connect func(context.Context, *cnm.Network) (map[netip.Addr]bool, error)
-	// Protect has all that this host sends to others in Channeled networks, and gets from there, encrypted. It is called before
-	// entries lead to these hosts.
-	Protect func(context.Context, []netip.Addr) error
+	// RotateAfter is the age at which the WireGuard key is replaced; zero keeps it until a rotation is requested.
+	RotateAfter time.Duration
+	Log         *slog.Logger
 }
 
 // Feature implements cnm.Feature.
 type Feature struct {
 	Options
 	// created has the ids of networks whose tunnel this process has created.
-	created sync.Map
-	// protected says that there was a Channeled network when Protect was called last.
-	protected bool
+	created  sync.Map
+	rotation rotation
+	// ipsecKeys are the last ones from the swarm's manager.
+	ipsecKeys atomic.Pointer[[]cluster.Key]
 }
 
 // New returns the feature. After Start it keeps the machine up to date with other hosts.
-func New(options Options) *Feature { return &Feature{Options: options} }
-
-func (f *Feature) plan(n *cnm.Network) (cnm.Plan, error) { return f.Driver(n.Driver).Plan(n) }
+func New(options Options) *Feature {
+	f := &Feature{Options: options}
+	f.rotation.Feature, f.rotation.wake = f, make(chan struct{}, 1)
+	return f
+}
 
 // Numbers below firstID are left to networks that are made by hand.
 const (
 	firstID = 1 << 12
-	lastID  = cluster.LastNetworkTunnelID
+	lastID  = cnm.LastNetworkTunnelID
 )
 
 // Reserve implements cnm.Feature: it gives a new network the number of its tunnel, which follows from its id.
-func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.Change) error {
+func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
+	f.configureNewLinks(u, v, c)
 	for _, p := range c.Networks {
 		if p.Was != nil || p.Is == nil || p.Is.TunnelID != 0 {
 			continue
 		}
-		plan, err := f.plan(p.Is)
-		if err != nil || !plan.Tunnel {
+		plan := f.Drivers.PlanOf(p.Is)
+		if !plan.Tunnel {
 			continue // the driver's error is returned where addresses are allocated
 		}
 		taken := func(id int) bool {
@@ -91,7 +99,11 @@ func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.
 }
 
 // Follow implements cnm.Feature.
-func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
+func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
+	if c.Cluster != nil {
+		f.rotation.notify()
+	}
+	f.followPeers(v, c)
 	for _, id := range c.Learned() {
 		f.Changed(id)
 	}
@@ -132,12 +144,8 @@ func (f *Feature) Applied(ctx context.Context, networkID string) error {
 }
 
 func (f *Feature) apply(ctx context.Context, ids []string) map[string]error {
-	due := make(map[string]bool)
-	for _, id := range ids {
-		due[id] = true
-	}
 	// A host that reaches this one takes it for ready: so all networks have their entries before that.
-	applied, errs := make(map[string]func()), f.protect(ctx, due)
+	applied, errs := make(map[string]func()), f.protect(ctx, ids)
 	for _, id := range ids {
 		n := f.Core.View().Network(id)
 		if n == nil || n.TunnelID == 0 {
@@ -156,73 +164,7 @@ func (f *Feature) apply(ctx context.Context, ids []string) map[string]error {
 	return errs
 }
 
-// protect calls Protect with the hosts of all Channeled networks, and returns its error by the networks that are due.
-func (f *Feature) protect(ctx context.Context, due map[string]bool) map[string]error {
-	errs, hosts := make(map[string]error), make(map[netip.Addr]bool)
-	v, protects := f.Core.View(), false
-	for _, n := range v.Networks() {
-		if plan, err := f.plan(n); err != nil || !plan.Channeled {
-			continue
-		}
-		protects = true
-		forwarding := v.Forwarding(n.ID)
-		if due[n.ID] {
-			errs[n.ID], forwarding = nil, cmp.Or(f.next(v, n, time.Now()), forwarding)
-		}
-		if forwarding == nil {
-			continue
-		}
-		for host := range forwarding.Admitted {
-			hosts[host] = true
-		}
-	}
-	if !protects && !f.protected {
-		return errs
-	}
-	f.protected = protects
-	err := f.Protect(ctx, slices.SortedFunc(maps.Keys(hosts), netip.Addr.Compare))
-	for id := range errs {
-		errs[id] = err
-	}
-	return errs
-}
-
 var errUnknown = fmt.Errorf("the endpoints of other hosts are not known yet: %w", core.ErrPending)
-
-// connect makes the hosts reachable that have endpoints in a network.
-func (f *Feature) connect(ctx context.Context, id string) error {
-	n := f.Core.View().Network(id)
-	if n == nil || n.TunnelID == 0 {
-		return nil
-	}
-	reached, err := f.Connect(ctx, n)
-	if err != nil || reached == nil {
-		return err
-	}
-	for host := range cmp.Or(f.Core.View().Forwarding(id), &cnm.Forwarding{}).Hosts {
-		// A host that has deleted its record must not hold back what this one acknowledges to all others.
-		if !reached[host] && !isStranger(f.Core.View().Cluster(), host) {
-			return errUnknown
-		}
-	}
-	return nil
-}
-
-// Admit brings the entries of all encrypted networks up to date, so that they take frames from all keys that other hosts have
-// now. It returns false as long as their endpoints are not known; Connect is called when they are.
-func (f *Feature) Admit(ctx context.Context) (known bool, err error) {
-	for _, n := range f.Core.View().Networks() {
-		if plan, err := f.plan(n); err != nil || !plan.Encrypted {
-			continue
-		}
-		if err := f.refresh(ctx, n.ID); errors.Is(err, errUnknown) {
-			return false, nil
-		} else if err != nil {
-			return false, err
-		}
-	}
-	return true, nil
-}
 
 // refresh commits the entries of a network that follow from what other hosts have now.
 func (f *Feature) refresh(ctx context.Context, id string) (err error) {

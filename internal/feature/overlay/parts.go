@@ -38,7 +38,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 			if p, only := changes[id]; only {
 				endpoints = pick(endpoints, p.Is.Altered)
 			}
-			part, err := f.entries(n, forwarding, endpoints)
+			part, err := f.entries(v, n, forwarding, endpoints)
 			if err != nil {
 				return nil, err
 			}
@@ -96,11 +96,10 @@ func pick(endpoints map[string]*cnm.Remote, ids []string) map[string]*cnm.Remote
 }
 
 // entries returns a network's for other hosts and for some of their endpoints, always in the same order.
-func (f *Feature) entries(n *cnm.Network, forwarding *cnm.Forwarding, endpoints map[string]*cnm.Remote) (netstate.Part, error) {
+func (f *Feature) entries(v *cnm.View, n *cnm.Network, forwarding *cnm.Forwarding, endpoints map[string]*cnm.Remote) (netstate.Part, error) {
 	part := netstate.Part{Owner: n.Owner()}
-	links, err := f.Driver(n.Driver).Network(n)
-	plan, planErr := f.plan(n)
-	if err = cmp.Or(err, planErr); err != nil {
+	links, err := f.Drivers.NetworkParts(v, n)
+	if err != nil {
 		return part, err
 	}
 	link := tunnelOf(links)
@@ -111,7 +110,7 @@ func (f *Feature) entries(n *cnm.Network, forwarding *cnm.Forwarding, endpoints 
 			part.Neighbors = append(part.Neighbors, netstate.Neighbor{Link: bridge, IP: address, MAC: p.MAC})
 		}
 	}
-	if plan.Multicast {
+	if f.Drivers.PlanOf(n).Multicast {
 		for host := range forwarding.Hosts {
 			part.Forwards = append(part.Forwards, netstate.Forward{Link: tunnel, Host: host})
 		}
@@ -143,9 +142,9 @@ func tunnelOf(parts []netstate.Part) netstate.Link {
 
 // carries returns a test of whether a network's tunnel can send to an address. The kernel refuses an entry of the other IP family,
 // and an address outside WireGuard would carry an encrypted network's frames in the clear.
-func (f *Feature) carries(n *cnm.Network) func(netip.Addr) bool {
-	plan, _ := f.plan(n) // entries returns these errors
-	links, _ := f.Driver(n.Driver).Network(n)
+func (f *Feature) carries(v *cnm.View, n *cnm.Network) func(netip.Addr) bool {
+	plan := f.Drivers.PlanOf(n)
+	links, _ := f.Drivers.NetworkParts(v, n) // entries returns this error
 	tunnel, encrypted := tunnelOf(links), netstate.EncryptedHosts()
 	local := tunnel.Tunnel.Local
 	return func(host netip.Addr) bool {
@@ -179,7 +178,7 @@ func reachable(there *cnm.Elsewhere, carries func(netip.Addr) bool) (out map[str
 // next returns the record that follows from what other hosts have in a network; nil as long as that is not known.
 func (f *Feature) next(v *cnm.View, n *cnm.Network, now time.Time) *cnm.Forwarding {
 	out := &cnm.Forwarding{NetworkID: n.ID, Admitted: make(map[netip.Addr]time.Time)}
-	out.Endpoints, out.Hosts = reachable(v.Elsewhere(n.ID), f.carries(n))
+	out.Endpoints, out.Hosts = reachable(v.Elsewhere(n.ID), f.carries(v, n))
 	hosts := v.Cluster()
 	// To admit only one key of a host that has two would drop its frames.
 	if out.Endpoints == nil || len(out.Endpoints) > 0 && hosts != nil && hosts.Nodes == nil {

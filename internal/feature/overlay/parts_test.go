@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/providers"
 )
 
 // flooding is a driver whose networks have a tunnel that carries multicast.
@@ -17,18 +18,18 @@ type flooding struct{ cnm.Driver }
 
 func (flooding) Plan(*cnm.Network) (cnm.Plan, error) { return cnm.Plan{Multicast: true}, nil }
 
-func (flooding) Network(*cnm.Network) ([]netstate.Part, error) {
+func (flooding) Network(*cnm.Self, *cnm.Network) ([]netstate.Part, error) {
 	return []netstate.Part{{Links: []netstate.Link{{Name: "vx", Kind: netstate.VXLAN, Master: "br"}}}}, nil
 }
 
 // The altered endpoints alone give the same changes as all, also while several have one address.
 func TestAlteredEndpointsSuffice(t *testing.T) {
-	f, n := New(Options{Driver: func(string) cnm.Driver { return flooding{} }}), &cnm.Network{ID: "app", TunnelID: 5000}
+	f, n := New(Options{Drivers: &providers.Set{Drivers: map[string]cnm.Driver{"": flooding{}}}}), &cnm.Network{ID: "app", TunnelID: 5000}
 	changes := func(was, is map[string]*cnm.Remote, some func(map[string]*cnm.Remote) map[string]*cnm.Remote) (out []string) {
 		var parts [2][]netstate.Part
 		for i, all := range []map[string]*cnm.Remote{was, is} {
 			_, hosts := reachable(&cnm.Elsewhere{Endpoints: all}, netip.Addr.IsValid)
-			part, err := f.entries(n, &cnm.Forwarding{Endpoints: all, Hosts: hosts}, some(all))
+			part, err := f.entries(cnm.NewRecords().View(), n, &cnm.Forwarding{Endpoints: all, Hosts: hosts}, some(all))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -15,13 +15,14 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/providers"
 	"github.com/docker/libnetwork/internal/undo"
 )
 
 // Options are what the feature works with.
 type Options struct {
-	// Network returns what a network needs by its driver, and Sandbox what a sandbox needs with its endpoints.
-	Network func(*cnm.Network) ([]netstate.Part, error)
+	Drivers *providers.Set
+	// Sandbox returns what a sandbox needs with its endpoints.
 	Sandbox func(*cnm.View, *cnm.Sandbox) ([]netstate.Part, error)
 	// IsGateway reports whether an endpoint is there to connect the sandbox's others with the outside.
 	IsGateway func(*cnm.View, *cnm.Endpoint) bool
@@ -77,7 +78,7 @@ func (f *Feature) check(v, after *cnm.View, c *cnm.Change) error {
 		if p.Is == nil || len(p.Is.Policies) == 0 || p.Was != nil && !edited(p) {
 			continue
 		}
-		if err := f.supports(p.Is); err != nil {
+		if err := f.supports(v, p.Is); err != nil {
 			return err
 		}
 		for _, ep := range after.EndpointsOf(p.Is.ID) {
@@ -110,14 +111,14 @@ func (f *Feature) check(v, after *cnm.View, c *cnm.Change) error {
 }
 
 // supports returns an error if a network cannot have policies.
-func (f *Feature) supports(n *cnm.Network) error {
+func (f *Feature) supports(v *cnm.View, n *cnm.Network) error {
 	refuse := func(kind cnm.Kind, text string) error {
 		return cnm.E("", kind, fmt.Errorf("network %q: %s", n.Name, text))
 	}
 	if n.Dynamic {
 		return refuse(cnm.Unsupported, "it was created by a cluster manager, which does not share container labels; use policies on networks of \"dnet cluster\"")
 	}
-	parts, err := f.Network(n)
+	parts, err := f.Drivers.NetworkParts(v, n)
 	if err != nil {
 		return err
 	}

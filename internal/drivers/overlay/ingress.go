@@ -3,28 +3,31 @@ package overlay
 import (
 	"net/netip"
 
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/linkoption"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// HandoverMTU is how long packets are that hosts hand over in one piece, in bytes, whichever tunnel they take.
-func (c Config) HandoverMTU() int {
-	if len(c.Encrypted.Links) > 0 {
+// IngressMTU returns the size of the longest packet that crosses either ingress tunnel without fragmentation, in bytes.
+func IngressMTU(self *cnm.Self) int {
+	switch c := (host{self}); {
+	case c.MTU == 0: // no cluster store, so no tunnels
+		return netstate.DefaultMTU
+	case len(c.WireGuard) > 0:
 		return c.encryptedMTU() - overhead6
+	default:
+		return c.pathMTU() - overhead6
 	}
-	return c.pathMTU() - overhead6
 }
 
-// handoverLinkMTU has room for what clients send, also where the path to another host is narrower than theirs.
-func (c Config) handoverLinkMTU() int { return max(c.pathMTU(), netstate.DefaultMTU) }
+// ingressLinkMTU has room for what clients send, even if the path to another host is narrower than theirs.
+func (c host) ingressLinkMTU() int { return max(c.pathMTU(), netstate.DefaultMTU) }
 
-// handoverParts returns the tunnel by which hosts hand over packets for services of such networks, if there is one.
-func (c Config) handoverParts(encrypted bool) []netstate.Part {
-	for _, h := range c.Handovers {
-		if h.Encrypted == encrypted {
-			return []netstate.Part{c.HandoverPart(h)}
+// ingressParts returns the ingress tunnel of the encrypted or of the unencrypted networks, if the host has it.
+func (d *Driver) ingressParts(c host, encrypted bool) []netstate.Part {
+	for _, tunnel := range c.IngressTunnels {
+		if tunnel.Encrypted == encrypted {
+			return []netstate.Part{d.ingressPart(c, tunnel)}
 		}
 	}
 	return nil
@@ -34,9 +37,9 @@ func (c Config) handoverParts(encrypted bool) []netstate.Part {
 // an error, and end the connections.
 const warnLiberal = "enabled liberal TCP connection tracking on the host, so that connections survive a move between hosts"
 
-// HandoverPart returns what a tunnel needs. It takes whole packets, which are sent in pieces if they are too long on the way: an error message
-// would name addresses that the sender does not know.
-func (c Config) HandoverPart(h cluster.Handover) netstate.Part {
+// ingressPart returns a tunnel's link and entries. The link accepts full-size packets, which are fragmented on a narrow path: an ICMP
+// error would name addresses that the sender does not know.
+func (d *Driver) ingressPart(c host, h cnm.IngressTunnel) netstate.Part {
 	link, local := h.Link(), c.Address
 	if h.Encrypted {
 		local = netip.IPv6Unspecified()
@@ -44,7 +47,7 @@ func (c Config) HandoverPart(h cluster.Handover) netstate.Part {
 	part := netstate.Part{
 		Owner: cnm.ParentOwner(link),
 		Links: []netstate.Link{{
-			Name: link, Kind: netstate.VXLAN, MAC: h.MAC(c.Host), MTU: c.handoverLinkMTU(), NoIPv6: !h.IPv6,
+			Name: link, Kind: netstate.VXLAN, MAC: h.MAC(c.ID), MTU: c.ingressLinkMTU(), NoIPv6: !h.IPv6,
 			Tunnel: netstate.Tunnel{ID: h.TunnelID(), Port: UDPPort, Local: local},
 		}},
 		Addrs:   []netstate.Addr{{Link: link, Prefix: netip.PrefixFrom(netstate.ProbeAddress(), netstate.ProbeAddress().BitLen())}},
@@ -61,11 +64,11 @@ func (c Config) HandoverPart(h cluster.Handover) netstate.Part {
 		part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Bound, Link: link})
 		return part
 	}
-	return c.routed(part, h)
+	return d.routed(part, h)
 }
 
 // routed adds to a tunnel's part what published services need.
-func (c Config) routed(part netstate.Part, h cluster.Handover) netstate.Part {
+func (d *Driver) routed(part netstate.Part, h cnm.IngressTunnel) netstate.Part {
 	link := h.Link()
 	four, six := h.Prefixes()
 	part.Routes = []netstate.Route{{Destination: four, Link: link}}
@@ -77,7 +80,7 @@ func (c Config) routed(part netstate.Part, h cluster.Handover) netstate.Part {
 	if h.IPv6 {
 		part.Routes = append(part.Routes, netstate.Route{Destination: six, Link: link})
 	}
-	if !c.NoForwarding {
+	if !d.NoForwarding {
 		part.Sysctls = append(part.Sysctls, linkoption.Forwarding(false))
 		if h.IPv6 {
 			part.Sysctls = append(part.Sysctls, linkoption.Forwarding(true))

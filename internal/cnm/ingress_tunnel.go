@@ -1,0 +1,79 @@
+package cnm
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"net/netip"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// LastNetworkTunnelID is the highest VNI of a network. The two above it belong to the ingress tunnels.
+const LastNetworkTunnelID = netstate.LastTunnelID - 2
+
+// IngressTunnel is the VXLAN link that carries connections to a published service from the host that accepted them to a host with
+// a backend, and liveness probes. There is one for encrypted networks and one for the others, so that a client's traffic is as
+// well protected as the backends' own.
+type IngressTunnel struct {
+	Encrypted bool `json:"encrypted,omitempty"`
+	// Idle is true if no published service uses the tunnel, so that it carries only probes.
+	Idle bool `json:"idle,omitempty"`
+	// IPv6 is true if some backend can be reached from outside over IPv6.
+	IPv6  bool          `json:"ipv6,omitempty"`
+	Hosts []IngressPeer `json:"hosts,omitempty"`
+}
+
+// IngressPeer is another host's end of an ingress tunnel.
+type IngressPeer struct {
+	// ID is the host's engine ID.
+	ID string `json:"id"`
+	// Number identifies the host in connection marks, from 1 on. It must not change while connections are open. It is zero in an
+	// idle tunnel.
+	Number int `json:"number"`
+	// Address is the host's VTEP, and Sources are the addresses that it may send from.
+	Address netip.Addr   `json:"address"`
+	Sources []netip.Addr `json:"sources"`
+}
+
+// Link returns the name of the tunnel's link, which is the same on all hosts.
+func (t IngressTunnel) Link() string {
+	if t.Encrypted {
+		return netstate.EncryptedIngressLink
+	}
+	return netstate.IngressLink
+}
+
+// TunnelID returns the tunnel's VNI.
+func (t IngressTunnel) TunnelID() int {
+	if t.Encrypted {
+		return netstate.LastTunnelID
+	}
+	return netstate.LastTunnelID - 1
+}
+
+// Prefixes returns the prefixes that are routed to the tunnel. These addresses never leave a host. The IPv4 prefix is reserved for
+// future use (RFC 1112 section 4), and the IPv6 prefix is a random ULA (RFC 4193).
+func (t IngressTunnel) Prefixes() (four, six netip.Prefix) {
+	if t.Encrypted {
+		return netip.MustParsePrefix("247.89.0.0/16"), netip.MustParsePrefix("fd48:abaf:7438:1::/64")
+	}
+	return netip.MustParsePrefix("247.88.0.0/16"), netip.MustParsePrefix("fd48:abaf:7438::/64")
+}
+
+// Addresses returns the addresses within Prefixes that are routed to a peer.
+func (t IngressTunnel) Addresses(peer IngressPeer) (four, six netip.Addr) {
+	prefix4, prefix6 := t.Prefixes()
+	bytes4, bytes6 := prefix4.Addr().As4(), prefix6.Addr().As16()
+	binary.BigEndian.PutUint16(bytes4[2:], uint16(peer.Number))
+	binary.BigEndian.PutUint16(bytes6[14:], uint16(peer.Number))
+	return netip.AddrFrom4(bytes4), netip.AddrFrom16(bytes6)
+}
+
+// MAC returns the MAC address of a host's end of the tunnel. It is derived from the engine ID, so hosts need not publish it.
+func (t IngressTunnel) MAC(id string) netstate.MAC {
+	const local, group = 2, 1 // bits of the first byte (IEEE 802 section 8.2)
+	sum := sha256.Sum256([]byte(t.Link() + " " + id))
+	mac := netstate.MAC(sum[:6])
+	mac[0] = mac[0]&^group | local
+	return mac
+}

@@ -1,0 +1,100 @@
+package cnm
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Self is the record of this host's end of the tunnels to other hosts. On a host outside any cluster, only ID is set.
+type Self struct {
+	// ID is the engine ID.
+	ID string
+	Underlay
+	// Subnets are the private IPv4 subnets that the host has routes to. Other hosts avoid them for new networks.
+	Subnets []netip.Prefix
+
+	// WireGuard has one link for each of the host's keys, the sending one first. There are two during a key rotation.
+	WireGuard []WireGuardLink
+	// NoWireGuard is the reason why the host cannot have encrypted networks; nil if it can.
+	NoWireGuard error
+	// Rotation is the number of the last key rotation that the host has started. RotationWaits says why it cannot go on.
+	Rotation      int
+	RotationWaits string
+
+	IngressTunnels []IngressTunnel
+
+	// SwarmAddress is the host's data path address in a Docker Swarm; zero until it has joined.
+	SwarmAddress netip.Addr
+	// SAs are the IPsec security associations of encrypted Swarm networks. While they are nil, the kernel's are left alone.
+	SAs []netstate.Channel
+}
+
+// Underlay describes the path from this host to the others that share its store. MTUs are in bytes.
+type Underlay struct {
+	// Address is zero on a host without a route to the others.
+	Address netip.Addr
+	// LinkMTU is the MTU of the link with Address. PathMTU is the lowest path MTU to another host; zero unless it is below LinkMTU.
+	LinkMTU, PathMTU int
+	// MTU is the lowest of all hosts. Zero means netstate.DefaultMTU.
+	MTU int
+	// AlignedMTU rounds the MTU of encrypted networks down to WireGuard's padding. All hosts must agree on it, and earlier releases
+	// do not round.
+	AlignedMTU bool
+}
+
+// WireGuardLink is the WireGuard link for one of this host's keys.
+type WireGuardLink struct {
+	// Name and Address are derived from PublicKey.
+	Name       string
+	Address    netip.Addr
+	PrivateKey netstate.Secret
+	PublicKey  netstate.PublicKey
+	// Port is the link's UDP port.
+	Port uint16
+}
+
+// SelfOwner is among the owners of every change of Self. No part has it.
+const SelfOwner = "host"
+
+// VTEP returns the address at which this host receives a network's VXLAN frames; the zero Addr if it receives none.
+func (s *Self) VTEP(n *Network, encrypted bool) netip.Addr {
+	switch {
+	case n.Dynamic:
+		return s.SwarmAddress
+	case !encrypted:
+		return s.Address
+	case len(s.WireGuard) > 0:
+		return s.WireGuard[0].Address
+	}
+	return netip.Addr{}
+}
+
+// SameLinks reports whether networks and containers have the same addresses and MTUs under both records.
+func (s *Self) SameLinks(o *Self) bool {
+	return s.Address == o.Address && s.MTU == o.MTU && s.AlignedMTU == o.AlignedMTU && s.SwarmAddress == o.SwarmAddress
+}
+
+// Self returns this host's record, which is never nil.
+func (v *View) Self() *Self {
+	for _, c := range slices.Backward(v.changes) {
+		if c.Self.Is != nil {
+			return c.Self.Is
+		}
+	}
+	if v.self != nil {
+		return v.self
+	}
+	v.records.mu.RLock()
+	defer v.records.mu.RUnlock()
+	return v.records.self
+}
+
+// PinSelf returns a view whose Self stays as it is now, whatever is committed meanwhile.
+func (v *View) PinSelf() *View { return &View{v.records, v.changes, v.Self()} }
+
+// Tunneled returns the overlay networks, sorted by name.
+func (v *View) Tunneled() []*Network {
+	return slices.DeleteFunc(v.Networks(), func(n *Network) bool { return n.TunnelID == 0 })
+}

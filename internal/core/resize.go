@@ -1,0 +1,142 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Kinds of scope for what follows a new address or MTU of this host. The first has owners as IDs, the second sandbox IDs.
+const (
+	kindUnderlay = "this host's address and MTU"
+	kindResize   = "the MTU of a container's interface"
+)
+
+// queueStale queues repairs after a commit that started from the record was, if this host's address or MTU differs by now. If the
+// commit changed them itself, that concerns the overlay networks outside it and all their containers. Otherwise it ran beside such
+// a change, and only its own containers may have been missed.
+func (c *Core) queueStale(change *cnm.Change, was *cnm.Self) {
+	v := c.View()
+	if v.Self().SameLinks(was) {
+		return
+	}
+	sandboxes := change.SandboxIDs()
+	if change.Self.Is != nil {
+		sandboxes = tunneledSandboxes(v)
+		for _, n := range v.Tunneled() {
+			if !slices.Contains(change.NetworkIDs(), n.ID) {
+				c.Queue.Add(kindUnderlay, n.Owner())
+			}
+		}
+	}
+	for _, id := range sandboxes {
+		if sb := v.Sandbox(id); sb != nil {
+			c.Queue.Add(kindUnderlay, sb.Owner())
+			c.queueResize(sb)
+		}
+	}
+}
+
+// tunneledSandboxes returns the IDs of the sandboxes that are in an overlay network.
+func tunneledSandboxes(v *cnm.View) (ids []string) {
+	for _, n := range v.Tunneled() {
+		for _, ep := range v.EndpointsOf(n.ID) {
+			if sb := v.Sandbox(ep.SandboxID); sb != nil && sb.NamespacePath() != "" {
+				ids = append(ids, sb.ID)
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(ids)))
+}
+
+// repairOwners repairs networks and sandboxes. It skips those that are busy, so that one container cannot stall the rest, and
+// then all are tried again.
+func (c *Core) repairOwners(ctx context.Context, owners []string) map[string]error {
+	v, errs := c.View(), make(map[string]error)
+	var networks []*cnm.Network
+	var sandboxes []*cnm.Sandbox
+	for _, owner := range owners {
+		if n := v.Network(OwnerID("network", owner)); n != nil {
+			networks = append(networks, n)
+		} else if sb := v.Sandbox(OwnerID("sandbox", owner)); sb != nil {
+			sandboxes = append(sandboxes, sb)
+		}
+	}
+	err := c.RepairSome(context.WithoutCancel(ctx), &Repair{Try: true}, networks, sandboxes)
+	if errors.Is(err, cnm.Conflict) {
+		err = ErrPending
+	}
+	for _, owner := range owners {
+		errs[owner] = err
+	}
+	return errs
+}
+
+// ResizeInterfaces queues an update of the MTU inside all Docker containers on overlay networks. It may have changed while the
+// daemon was stopped.
+func (c *Core) ResizeInterfaces() {
+	v := c.View()
+	for _, id := range tunneledSandboxes(v) {
+		c.queueResize(v.Sandbox(id))
+	}
+}
+
+func (c *Core) queueResize(sb *cnm.Sandbox) {
+	if sb != nil && !sb.Namespace.Entered() && sb.NamespacePath() != "" {
+		c.Queue.Add(kindResize, sb.ID)
+	}
+}
+
+func (c *Core) resizeAll(ctx context.Context, ids []string) map[string]error {
+	errs := make(map[string]error)
+	for _, id := range ids {
+		if sb := c.View().Sandbox(id); sb != nil {
+			if err := c.resize(ctx, sb); !IsNoNamespace(err) { // the container has just stopped
+				errs[id] = cnm.Wrap("container "+sb.Called(), err)
+			}
+		}
+	}
+	return errs
+}
+
+// resize sets the MTU of the overlay interfaces that Docker has moved into a container. No repair looks at those, and the bridge
+// drops longer frames without an ICMP error.
+func (c *Core) resize(ctx context.Context, sb *cnm.Sandbox) error {
+	v, namespace := c.View(), sb.NamespacePath()
+	whole := Whole(v, sb.ID)
+	if whole == nil {
+		return nil
+	}
+	wanted, err := c.Parts(v, whole)
+	if err != nil {
+		return err
+	}
+	found, err := c.host.Observe(ctx, namespace)
+	if err != nil {
+		return err
+	}
+	var changes netstate.Changes
+	for _, want := range linksOf(wanted) {
+		for _, link := range linksOf(found) {
+			tunneled := slices.ContainsFunc(v.Members(sb.ID), func(ep *cnm.Endpoint) bool {
+				n := v.Network(ep.NetworkID)
+				return ep.MAC == link.MAC && n != nil && n.TunnelID != 0
+			})
+			if want.Handover && link.MAC == want.MAC && link.MTU != want.MTU && tunneled {
+				resized := netstate.Link{Name: link.Name, Kind: netstate.Existing, MTU: want.MTU}
+				changes = append(changes, netstate.Change{Verb: netstate.Update, Owner: sb.Owner(), Namespace: namespace, Object: resized})
+			}
+		}
+	}
+	return c.host.Apply(ctx, changes)
+}
+
+func linksOf(parts []netstate.Part) (out []netstate.Link) {
+	for _, p := range parts {
+		out = append(out, p.Links...)
+	}
+	return out
+}

@@ -1,0 +1,126 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// ofSelf returns the lock of Self, which also guards the links that overlay networks share.
+func ofSelf() Lock { return Lock{kind: selfLock, Subject: "this host's tunnels"} }
+
+func lockSelfAndTunneled(v *cnm.View) []Lock {
+	locks := []Lock{ofSelf()}
+	for _, n := range v.Tunneled() {
+		locks = append(locks, OfNetwork(n))
+	}
+	return locks
+}
+
+// lockForRepair locks a network, and Self too if the network shares links with it.
+func lockForRepair(networkID string) func(*cnm.View) []Lock {
+	return func(v *cnm.View) []Lock {
+		locks := lockNetwork(networkID)(v)
+		if n := v.Network(networkID); n != nil && n.TunnelID != 0 {
+			locks = append(locks, ofSelf())
+		}
+		return locks
+	}
+}
+
+// selfChange returns the change that edit makes to Self.
+func selfChange(v *cnm.View, edit func(*cnm.Self)) *cnm.Change {
+	was := v.Self()
+	is := *was
+	edit(&is)
+	return &cnm.Change{Self: cnm.Pair[cnm.Self]{Was: was, Is: &is}}
+}
+
+// LoadSelf sets fields of Self while the engine opens. It changes neither the store nor the kernel.
+func (c *Core) LoadSelf(edit func(*cnm.Self)) { c.records.Put(selfChange(c.View(), edit)) }
+
+// SetSelf commits a change of this host's keys, ingress tunnels or SAs, and writes the entries to the store with it. Edit must
+// only assign fields of its copy. If the commit fails, Self stays as it was.
+func (c *Core) SetSelf(ctx context.Context, edit func(*cnm.Self), entries ...cnm.KeyValue) error {
+	_, err := c.Do(ctx, Operation{Locks: lock(ofSelf()), Edit: func(v *cnm.View) (_ *cnm.Change, err error) {
+		change := selfChange(v, edit)
+		if change.Entries, err = c.entryPairs(ctx, entries); err != nil || len(change.Entries) == 0 && reflect.DeepEqual(change.Self.Was, change.Self.Is) {
+			return nil, err
+		}
+		return change, nil
+	}})
+	return err
+}
+
+// RepairWithSelf is SetSelf from the observed state of the kernel. The commit also repairs every overlay network.
+func (c *Core) RepairWithSelf(ctx context.Context, edit func(*cnm.Self), entries ...cnm.KeyValue) error {
+	defer c.underWay.follow()()
+	var readErr error
+	err := c.repairOne(ctx, &Repair{}, &observation{}, lockSelfAndTunneled, func(v *cnm.View) *cnm.Change {
+		change := selfChange(v, edit)
+		if change.Entries, readErr = c.entryPairs(ctx, entries); readErr != nil {
+			return nil
+		}
+		for _, n := range v.Tunneled() {
+			change.Networks = append(change.Networks, cnm.Pair[cnm.Network]{Was: n, Is: n})
+		}
+		return change
+	})
+	return errors.Join(readErr, err)
+}
+
+// SetUnderlay commits a new address or MTU of this host. That is a fact, so Self changes even if the commit fails: the queue then
+// repairs each network separately, and the error only means that the entries may not be stored. Containers follow by the queue.
+func (c *Core) SetUnderlay(ctx context.Context, edit func(*cnm.Self), entries ...cnm.KeyValue) error {
+	commit := c.RepairWithSelf
+	if pair := selfChange(c.View(), edit).Self; pair.Is.SameLinks(pair.Was) {
+		commit = c.SetSelf
+	}
+	// A daemon that stopped halfway would leave two MTUs in one network.
+	err := commit(context.WithoutCancel(ctx), edit, entries...)
+	if err == nil {
+		return nil
+	}
+	_, learnErr := c.Do(ctx, Operation{Locks: lock(ofSelf()), Edit: func(v *cnm.View) (*cnm.Change, error) {
+		change := selfChange(v, edit)
+		c.Learn(change)
+		c.queueStale(change, change.Self.Was)
+		return nil, nil
+	}})
+	return errors.Join(err, learnErr)
+}
+
+// KeepWithSelf is Keep for tables on the links of Self, which no commit of Self can replace meanwhile. Such a commit calls Keep
+// instead.
+func (c *Core) KeepWithSelf(ctx context.Context, s Scope, describe func(*cnm.View) (Kept, error)) error {
+	release, err := c.locks.acquire(ctx, true, []Lock{ofSelf()})
+	if err != nil {
+		return err
+	}
+	defer release()
+	return c.Keep(ctx, s, describe)
+}
+
+// entryPairs pairs entries with the values that the store has now, and leaves out those that are equal.
+func (c *Core) entryPairs(ctx context.Context, entries []cnm.KeyValue) (pairs []cnm.Pair[cnm.KeyValue], err error) {
+	if len(entries) == 0 {
+		return nil, nil
+	}
+	err = c.store.View(ctx, func(tx cnm.Tx) error {
+		for _, entry := range entries {
+			switch value, err := tx.Get(entry.Key); {
+			case errors.Is(err, cnm.NotFound):
+				pairs = append(pairs, cnm.Pair[cnm.KeyValue]{Is: &entry})
+			case err != nil:
+				return err
+			case !slices.Equal(value, entry.Value):
+				pairs = append(pairs, cnm.Pair[cnm.KeyValue]{Was: &cnm.KeyValue{Key: entry.Key, Value: value}, Is: &entry})
+			}
+		}
+		return nil
+	})
+	return pairs, err
+}

@@ -1,0 +1,75 @@
+package overlay
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	overlaydriver "github.com/docker/libnetwork/internal/drivers/overlay"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// SetIPsecKeys sets all keys of a swarm's encrypted networks. Hosts may receive new keys at different times.
+func (f *Feature) SetIPsecKeys(keys []cluster.Key) error {
+	if _, err := cluster.SortKeys(keys); err != nil {
+		return err
+	}
+	f.ipsecKeys.Store(&keys)
+	for _, n := range f.withIPsec(f.Core.View()) {
+		f.Changed(n.ID)
+	}
+	return nil
+}
+
+// withIPsec returns the encrypted networks of a swarm.
+func (f *Feature) withIPsec(v *cnm.View) []*cnm.Network {
+	return slices.DeleteFunc(v.Tunneled(), func(n *cnm.Network) bool { return !f.Drivers.PlanOf(n).Channeled })
+}
+
+// protect commits the SAs for all hosts of encrypted swarm networks, before forwarding entries lead to them. It returns the error
+// for each of those networks that is due.
+func (f *Feature) protect(ctx context.Context, due []string) map[string]error {
+	v, errs, hosts := f.Core.View(), make(map[string]error), make(map[netip.Addr]time.Time)
+	networks := f.withIPsec(v)
+	for _, n := range networks {
+		forwarding := v.Forwarding(n.ID)
+		if slices.Contains(due, n.ID) {
+			errs[n.ID], forwarding = nil, cmp.Or(f.next(v, n, time.Now()), forwarding)
+		}
+		if forwarding != nil {
+			maps.Copy(hosts, forwarding.Admitted)
+		}
+	}
+	var err error
+	switch self := v.Self(); {
+	case len(networks) == 0 && len(self.SAs) > 0: // the kernel's went with the last network
+		err = f.Core.SetSelf(ctx, func(self *cnm.Self) { self.SAs = []netstate.Channel{} })
+	case len(networks) > 0 && self.SwarmAddress.IsValid(): // before the host has joined, its containers reach no others
+		err = f.commitSAs(ctx, self, slices.Collect(maps.Keys(hosts)))
+	}
+	for id := range errs {
+		errs[id] = err
+	}
+	return errs
+}
+
+func (f *Feature) commitSAs(ctx context.Context, self *cnm.Self, hosts []netip.Addr) error {
+	var keys []cluster.Key
+	if given := f.ipsecKeys.Load(); given != nil {
+		keys = *given
+	}
+	wanted, err := cluster.Channels(self.SwarmAddress, hosts, overlaydriver.ClusterPort(), keys)
+	if err != nil {
+		return err
+	}
+	commit := f.Core.SetSelf
+	if self.SAs == nil { // the kernel may have those of an earlier process
+		commit = f.Core.RepairWithSelf
+	}
+	return commit(ctx, func(self *cnm.Self) { self.SAs = append([]netstate.Channel{}, wanted...) })
+}

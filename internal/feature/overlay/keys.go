@@ -1,0 +1,108 @@
+package overlay
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// keyEncryption is the local store's key for this host's WireGuard keys.
+const keyEncryption = "encryption"
+
+// LoadKeys reads this host's WireGuard keys into Self, or the reason why it can have none. The first call creates a key.
+func (f *Feature) LoadKeys(ctx context.Context, disk cnm.Store) {
+	var err error
+	if f.rotation.kernel, err = f.Host.WireGuard(""); err != nil {
+		err = cnm.E("", cnm.Unsupported,
+			errors.New("this program has not linked encryption: import github.com/docker/libnetwork/encryption, or create the network with encrypted=false"))
+	} else if f.rotation.keys, err = loadKeys(ctx, disk); err != nil {
+		f.Log.Error("restore: encrypted networks are unavailable", "error", err)
+	}
+	f.Core.LoadSelf(func(self *cnm.Self) {
+		if self.NoWireGuard = err; err == nil {
+			self.WireGuard, self.Rotation = linksFor(f.rotation.keys), f.rotation.keys.Rotation
+		}
+	})
+}
+
+// ForgetKeys deletes a host's WireGuard keys from its local store.
+func ForgetKeys(ctx context.Context, disk cnm.Store) error {
+	return disk.Update(ctx, func(tx cnm.Tx) error { return tx.Delete(keyEncryption) })
+}
+
+func loadKeys(ctx context.Context, disk cnm.Store) (*cluster.Keys, error) {
+	keys := new(cluster.Keys)
+	err := disk.View(ctx, func(tx cnm.Tx) error {
+		value, err := tx.Get(keyEncryption)
+		if err != nil {
+			return err
+		}
+		err = json.Unmarshal(value, keys)
+		return errors.Join(cnm.CheckVersion(keys.Schema, cnm.SchemaVersion), err)
+	})
+	if errors.Is(err, cnm.NotFound) {
+		keys, err = createKeys(ctx, disk)
+	}
+	if err == nil && keys.Own.Port == 0 {
+		err = errors.New("it has no key")
+	}
+	if err != nil {
+		return nil, cnm.E(fmt.Sprintf("record %q: read this host's keys", keyEncryption), cnm.KindOf(err), err)
+	}
+	return keys, nil
+}
+
+func createKeys(ctx context.Context, disk cnm.Store) (*cluster.Keys, error) {
+	keys, err := cluster.NewKeys(time.Now())
+	if err != nil {
+		return nil, err
+	}
+	value, err := json.Marshal(keys)
+	if err != nil {
+		return nil, err
+	}
+	return keys, disk.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyEncryption, value) })
+}
+
+// commitKeys stores new keys, replaces the WireGuard links and publishes the result, as one change.
+func (f *Feature) commitKeys(ctx context.Context, keys *cluster.Keys) error {
+	value, err := json.Marshal(keys)
+	if err != nil {
+		return err
+	}
+	links := linksFor(keys)
+	return f.Core.SetSelf(ctx, func(self *cnm.Self) { self.WireGuard, self.Rotation, self.RotationWaits = links, keys.Rotation, "" },
+		cnm.KeyValue{Key: keyEncryption, Value: value})
+}
+
+func linksFor(keys *cluster.Keys) (out []cnm.WireGuardLink) {
+	for _, k := range keys.All() {
+		public := k.Key.Public()
+		out = append(out, cnm.WireGuardLink{Name: public.Link(), Address: public.Address(), PrivateKey: k.Key.Secret(), PublicKey: public, Port: k.Port})
+	}
+	return out
+}
+
+// Received returns how many bytes have arrived from other hosts, by their keys; nil on a host without WireGuard.
+func (f *Feature) Received(ctx context.Context) map[cluster.PublicKey]int64 {
+	links := f.Core.View().Self().WireGuard
+	if links == nil {
+		return nil
+	}
+	received := make(map[cluster.PublicKey]int64)
+	for _, link := range links {
+		by, err := f.rotation.kernel.Received(ctx, link.Name)
+		if err != nil {
+			f.Log.Debug("read the counters of traffic from other hosts", "error", err)
+		}
+		for key, bytes := range by {
+			received[key] += bytes
+		}
+	}
+	return received
+}

@@ -1,0 +1,265 @@
+package overlay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/store"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/feature/event"
+	"github.com/docker/libnetwork/internal/kernel/sys"
+)
+
+const (
+	// sessionTime is how long two hosts count as connected after a handshake. WireGuard repeats the handshake after two minutes,
+	// and drops a session after three (REJECT_AFTER_TIME).
+	sessionTime = 3*time.Minute + 5*time.Second
+	// handshakeTime is enough for a new link's first handshakes, even if one is lost.
+	handshakeTime = 11 * time.Second
+	// daemonTime is how long a daemon counts as running after its last heartbeat.
+	daemonTime = 100 * time.Second
+	// longestRotation is how long a rotation waits for a host whose containers run and whose daemon does not.
+	longestRotation = 24 * time.Hour
+	// drainTime is enough for packets that were sent before all hosts knew the new address.
+	drainTime = time.Second
+	// A step that waits for other hosts is checked every stepTime, and one that has failed is retried after retryTime.
+	stepTime  = 200 * time.Millisecond
+	retryTime = 2 * time.Second
+	// idleTime is the longest pause between two checks of the key's age.
+	idleTime = time.Hour
+)
+
+// rotation replaces this host's WireGuard key, in the three steps of cluster.Keys.
+type rotation struct {
+	*Feature
+	kernel sys.WireGuard
+	// requested is the number of the last rotation that was requested on this host.
+	requested atomic.Int64
+	// wake has a buffer of one. It signals that the next step may be due.
+	wake chan struct{}
+
+	// Only RunRotation uses the remaining fields.
+	table *store.Table
+	keys  *cluster.Keys
+	// warned is the last reason for waiting that was logged.
+	warned string
+}
+
+// RunRotation replaces the key when it is too old or a host has requested a rotation, until ctx is done.
+func (f *Feature) RunRotation(ctx context.Context, table *store.Table) {
+	r := &f.rotation
+	if r.table = table; r.keys == nil {
+		return
+	}
+	for {
+		wait := r.advance(ctx)
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.wake:
+		case <-time.After(wait):
+		}
+	}
+}
+
+// Rotate makes all hosts of the cluster replace their keys, and returns the number of that rotation.
+func (f *Feature) Rotate(table *store.Table) (number int, err error) {
+	const op = "rotate the keys of encrypted networks"
+	self := f.Core.View().Self()
+	switch {
+	case table == nil:
+		return 0, cnm.E(op, cnm.Unsupported, errors.New("this host has no cluster store"))
+	case self.NoWireGuard != nil:
+		return 0, cnm.Wrap(op, self.NoWireGuard)
+	case !table.Live() || self.Rotation == 0:
+		return 0, cnm.E(op, cnm.Unavailable, errors.New("the cluster store has not answered yet; try again in a moment"))
+	}
+	number = max(f.rotation.latest(table.Others()), self.Rotation) + 1
+	f.rotation.requested.Store(int64(number))
+	f.rotation.notify()
+	return number, nil
+}
+
+func (r *rotation) notify() {
+	select {
+	case r.wake <- struct{}{}:
+	default: // a check is pending already
+	}
+}
+
+// advance takes all steps that are due, and returns how long to wait for the next.
+func (r *rotation) advance(ctx context.Context) time.Duration {
+	for ctx.Err() == nil {
+		waits, err := r.due(ctx)
+		if errors.Is(err, errNotDue) {
+			if r.RotateAfter > 0 {
+				return min(idleTime, max(r.RotateAfter-r.keys.Age(), stepTime))
+			}
+			return idleTime
+		}
+		if err == nil && waits == "" {
+			if err = r.step(ctx); err == nil {
+				continue
+			}
+		}
+		if err != nil {
+			r.reportPending(ctx, err.Error())
+			// A link may be missing, or be as an earlier process has left it.
+			if all := r.encrypted(r.Core.View()); len(all) > 0 {
+				_ = r.Core.RepairSome(ctx, &core.Repair{}, all[:1], nil) // if it fails, so does the next step
+			}
+			return retryTime
+		}
+		r.reportPending(ctx, waits)
+		return stepTime
+	}
+	return 0
+}
+
+// reportPending publishes why the rotation is waiting, and logs a warning if the wait is long.
+func (r *rotation) reportPending(ctx context.Context, waits string) {
+	if r.Core.View().Self().RotationWaits != waits {
+		_ = r.Core.SetSelf(ctx, func(self *cnm.Self) { self.RotationWaits = waits }) // the next check publishes it again
+	} else if waits != r.warned && r.keys.Age() > handshakeTime {
+		r.Log.Warn("this host's new key for encrypted networks is pending; the old one stays in use", "for", waits)
+		r.warned = waits
+	}
+}
+
+var errNotDue = errors.New("the key is not due")
+
+// due returns what the next step waits for; empty if it can be taken.
+func (r *rotation) due(ctx context.Context) (waits string, err error) {
+	hosts, keys := r.table.Others(), r.keys
+	switch {
+	case !r.table.Live():
+		return "", errNotDue
+	case keys.Changing() && r.table.Away():
+		return "the store, which does not answer", nil // all other hosts look silent then
+	case keys.Changing() && len(r.encrypted(r.Core.View())) == 0:
+		return "", nil // nothing uses the keys
+	case keys.Next != nil:
+		return r.awaitHandshakes(ctx, hosts)
+	case keys.Last != nil:
+		return r.awaitDrain(ctx, hosts)
+	case keys.Rotation == 0 || r.latest(hosts) > keys.Rotation:
+		return "", nil
+	case r.RotateAfter > 0 && keys.Age() >= r.RotateAfter:
+		return "", nil
+	}
+	return "", errNotDue
+}
+
+// latest returns the number of the last rotation that any host has requested.
+func (r *rotation) latest(hosts []cluster.Host) int {
+	number := int(r.requested.Load())
+	for _, h := range hosts {
+		number = max(number, h.Rotation)
+	}
+	return number
+}
+
+// step starts a rotation, or takes its next step.
+func (r *rotation) step(ctx context.Context) error {
+	was, number := r.keys, max(r.keys.Rotation, r.latest(r.table.Others()))
+	if was.Rotation == 0 { // rotations from before this host joined do not concern its key
+		joined := *was
+		joined.Rotation = max(1, number)
+		return r.commit(ctx, &joined)
+	}
+	next, err := was.Step(time.Now())
+	if err != nil {
+		return err
+	}
+	if !was.Changing() { // a later request needs another key
+		next.Rotation = number
+	}
+	if err := r.commit(ctx, next); err != nil {
+		return err
+	}
+	if !next.Changing() {
+		r.Log.Info("this host has a new key for encrypted networks, and the old one is gone")
+		r.Events.Add(event.Event{Type: event.Controller, Action: event.Rotate, Detail: "a new key for encrypted networks"})
+	}
+	return nil
+}
+
+func (r *rotation) commit(ctx context.Context, keys *cluster.Keys) error {
+	err := r.commitKeys(ctx, keys)
+	if err == nil {
+		r.keys = keys
+	}
+	return err
+}
+
+// awaitHandshakes names the hosts that this one reaches with its old key and not yet with the new one.
+func (r *rotation) awaitHandshakes(ctx context.Context, hosts []cluster.Host) (string, error) {
+	links := r.Core.View().Self().WireGuard
+	old, err := r.kernel.Met(ctx, links[0].Name)
+	if err != nil {
+		return "", err
+	}
+	fresh, err := r.kernel.Met(ctx, links[1].Name)
+	if err != nil {
+		return "", err
+	}
+	var left []string
+	for _, h := range hosts {
+		reached := !slices.ContainsFunc(h.Keys, func(p cluster.Peer) bool { return fresh[p.Key].IsZero() })
+		if reached || !r.waitsFor(h, old) {
+			continue
+		}
+		left = append(left, fmt.Sprintf("host %q, which is unreachable on UDP port %d: check that its daemon runs, and that no firewall drops ports %d and %d",
+			h.Name, links[1].Port, cluster.OtherPort, cluster.EncryptedPort))
+	}
+	slices.Sort(left)
+	return strings.Join(left, "; "), nil
+}
+
+// waitsFor reports whether a host may be using the old key, given the last handshakes with that key.
+func (r *rotation) waitsFor(h cluster.Host, handshakes map[cluster.PublicKey]time.Time) bool {
+	age := r.keys.Age()
+	if time.Since(h.Seen) > daemonTime && age > longestRotation {
+		return false // its daemon learns the new key when it runs again
+	}
+	connected := func(p cluster.Peer) bool { return time.Since(handshakes[p.Key]) < sessionTime }
+	return age < handshakeTime || slices.ContainsFunc(h.Keys, connected)
+}
+
+// awaitDrain names the hosts that may still send to the old key. If there are none, it waits for the last packets.
+func (r *rotation) awaitDrain(ctx context.Context, hosts []cluster.Host) (string, error) {
+	last := r.Core.View().Self().WireGuard[1]
+	old, err := r.kernel.Met(ctx, last.Name)
+	if err != nil {
+		return "", err
+	}
+	behind, err := r.table.Behind(ctx, last.Address)
+	if err != nil {
+		return "", err
+	}
+	var left []string
+	if behind[r.table.Node] {
+		left = append(left, "the store, which has yet to notify the other hosts")
+	}
+	for _, h := range hosts {
+		if behind[h.ID] && r.waitsFor(h, old) {
+			left = append(left, fmt.Sprintf("host %q, which may still send to the old key: check that its daemon runs", h.Name))
+		}
+	}
+	if len(left) > 0 {
+		slices.Sort(left)
+		return strings.Join(left, "; "), nil
+	}
+	select {
+	case <-ctx.Done():
+	case <-time.After(drainTime):
+	}
+	return "", ctx.Err()
+}

@@ -1,0 +1,148 @@
+package overlay
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/undo"
+)
+
+// peersScope returns the scope of the keys and peers of this host's WireGuard links. The links themselves are parts of the driver.
+func peersScope() core.Scope { return core.Scope{Kind: "the WireGuard peers of other hosts"} }
+
+// encrypted returns the networks that WireGuard encrypts.
+func (f *Feature) encrypted(v *cnm.View) []*cnm.Network {
+	return slices.DeleteFunc(v.Tunneled(), func(n *cnm.Network) bool { return !f.Drivers.PlanOf(n).Encrypted })
+}
+
+// connect sets the WireGuard peers, if a network is encrypted. It returns errUnknown until all hosts with endpoints there are peers.
+func (f *Feature) connect(ctx context.Context, networkID string) error {
+	n := f.Core.View().Network(networkID)
+	if n == nil || n.TunnelID == 0 || !f.Drivers.PlanOf(n).Encrypted || f.Core.View().Cluster() == nil {
+		return nil
+	}
+	var peers []netstate.WireGuardPeer
+	err := f.Core.KeepWithSelf(ctx, peersScope(), func(v *cnm.View) (_ core.Kept, err error) {
+		if peers, err = f.peers(v); err != nil {
+			return core.Kept{}, err
+		}
+		return f.configure(v, peers), nil
+	})
+	forwarding := f.Core.View().Forwarding(networkID)
+	if err != nil || forwarding == nil {
+		return err
+	}
+	reached := make(map[netip.Addr]bool)
+	for _, p := range peers {
+		for _, source := range p.Sources {
+			reached[source] = true
+		}
+	}
+	for host := range forwarding.Hosts {
+		// A host that has deleted its record must not hold back what this one acknowledges to all others.
+		if !reached[host] && !isStranger(f.Core.View().Cluster(), host) {
+			return errUnknown
+		}
+	}
+	return nil
+}
+
+// peers returns the peers of this host's WireGuard links, or errUnknown while the kernel's must stay as they are. A key that two
+// hosts publish, as clones do, is one peer.
+func (f *Feature) peers(v *cnm.View) (out []netstate.WireGuardPeer, _ error) {
+	hosts := v.Cluster()
+	if hosts == nil || hosts.Nodes == nil || hosts.Moved {
+		return nil, errUnknown
+	}
+	rotating, seen := len(v.Self().WireGuard) > 1, make(map[netstate.PublicKey]bool)
+	for _, node := range hosts.Nodes {
+		// A host sends with its new key as soon as a link here answers it, so the firewall must accept that key first.
+		if len(node.Peers) > 1 && !f.admitsAllKeys(v, node) {
+			return nil, errUnknown
+		}
+		for _, p := range node.Peers {
+			if p.Greet = p.Greet || rotating; !seen[p.Key] {
+				seen[p.Key], out = true, append(out, p)
+			}
+		}
+	}
+	return out, nil
+}
+
+// admitsAllKeys reports whether each encrypted tunnel that accepts frames from one of a host's keys accepts them from all.
+func (f *Feature) admitsAllKeys(v *cnm.View, node cnm.Node) bool {
+	sources := node.Sources()
+	allOrNone := func(admits func(netip.Addr) bool) bool {
+		return !slices.ContainsFunc(sources, admits) || !slices.ContainsFunc(sources, func(a netip.Addr) bool { return !admits(a) })
+	}
+	for _, n := range f.encrypted(v) {
+		forwarding := v.Forwarding(n.ID)
+		if forwarding == nil || !allOrNone(func(a netip.Addr) bool { left, is := forwarding.Admitted[a]; return is && left.IsZero() }) {
+			return false
+		}
+	}
+	for _, tunnel := range v.Self().IngressTunnels {
+		for _, peer := range tunnel.Hosts {
+			if tunnel.Encrypted && peer.ID == node.ID && !allOrNone(func(a netip.Addr) bool { return slices.Contains(peer.Sources, a) }) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// configure returns the key, port and peers of each WireGuard link. The links exist only while there is an encrypted network.
+func (f *Feature) configure(v *cnm.View, peers []netstate.WireGuardPeer) core.Kept {
+	if len(f.encrypted(v)) == 0 {
+		return core.Kept{}
+	}
+	var tables []netstate.Table
+	for _, link := range v.Self().WireGuard {
+		tables = append(tables, netstate.Encryption{Link: link.Name, Key: link.PrivateKey, Port: link.Port, Peers: peers})
+	}
+	return core.OnHost(tables...)
+}
+
+// configureNewLinks makes a change of this host's keys configure the WireGuard links before it is published. If that fails, as
+// when the port is in use, the change is rolled back.
+func (f *Feature) configureNewLinks(u *undo.Stack, v *cnm.View, c *cnm.Change) {
+	if c.Self.Is == nil || slices.Equal(c.Self.Was.WireGuard, c.Self.Is.WireGuard) {
+		return
+	}
+	u.Push("restore the WireGuard peers", func(context.Context) error {
+		f.Core.Hold(peersScope(), core.Kept{})
+		f.queueEncrypted(v)
+		return nil
+	})
+	c.Then(func(ctx context.Context) error {
+		after := v.With(c)
+		peers, err := f.peers(after)
+		if errors.Is(err, errUnknown) { // Follow queues them
+			f.Core.Hold(peersScope(), core.Kept{})
+			return nil
+		}
+		return f.Core.Keep(ctx, peersScope(), func(*cnm.View) (core.Kept, error) { return f.configure(after, peers), nil })
+	})
+}
+
+// followPeers queues the peers after a change of Self, and forgets them with the last encrypted network.
+func (f *Feature) followPeers(v *cnm.View, c *cnm.Change) {
+	if c.Self.Is != nil {
+		f.queueEncrypted(v)
+	}
+	deleted := func(p cnm.Pair[cnm.Network]) bool { return p.Is == nil && p.Was.TunnelID != 0 }
+	if slices.ContainsFunc(c.Networks, deleted) && len(f.encrypted(v)) == 0 {
+		f.Core.Hold(peersScope(), core.Kept{}) // the next link must not get these peers
+	}
+}
+
+func (f *Feature) queueEncrypted(v *cnm.View) {
+	for _, n := range f.encrypted(v) {
+		f.Changed(n.ID)
+	}
+}
