@@ -142,6 +142,9 @@ func (f *Fake) apply(c netstate.Change) error {
 	case netstate.Intent:
 		return f.applyIntent(c, o)
 	case netstate.Table:
+		if e, is := o.(netstate.Encryption); is && s.links[e.Link] == nil {
+			return notFound("link %q: does not exist", e.Link)
+		}
 		s.applyTable(o)
 		return nil
 	case netstate.Channel:
@@ -327,6 +330,7 @@ func (s *fakeSpace) delete(name string) {
 	s.neighbors = slices.DeleteFunc(s.neighbors, func(n netstate.Neighbor) bool { return n.Link == name })
 	s.forwards = slices.DeleteFunc(s.forwards, func(n netstate.Forward) bool { return n.Link == name })
 	s.limits = slices.DeleteFunc(s.limits, func(l netstate.Limit) bool { return l.Link == name || l.Through == name })
+	s.tables = slices.DeleteFunc(s.tables, func(t netstate.Table) bool { e, is := t.(netstate.Encryption); return is && e.Link == name })
 	for _, port := range s.links {
 		if port.Master == name {
 			port.Master = ""

@@ -1,0 +1,155 @@
+package rig
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/datastore/memory"
+	"github.com/docker/libnetwork/internal/faketime"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Cluster is a store and the hosts that share it.
+type Cluster struct {
+	T     *testing.T
+	Store *Store
+
+	execRoot string
+	hosts    atomic.Pointer[[]*Host]
+	applied  atomic.Pointer[func(*Host, netstate.Changes)]
+	trace    trace
+	// namespaces counts the container namespaces of all hosts, which names them.
+	namespaces atomic.Int64
+}
+
+// Run calls test with a cluster of so many running hosts. If the test fails, it prints the trace: the hosts' logs, in
+// virtual time.
+func Run(t *testing.T, hosts int, test func(*Cluster)) {
+	t.Helper()
+	execRoot := t.TempDir()
+	faketime.Test(t, func(t *testing.T) {
+		c := &Cluster{T: t, Store: NewStore(), execRoot: execRoot, trace: trace{start: time.Now()}}
+		c.hosts.Store(new([]*Host))
+		defer func() {
+			if t.Failed() {
+				t.Logf("trace:\n%s", c.Trace())
+			}
+			c.applied.Store(nil)
+			for _, h := range c.Hosts() {
+				h.Kill()
+			}
+		}()
+		for range hosts {
+			c.AddHost()
+		}
+		test(c)
+	})
+}
+
+// AddHost boots a new host, with the next free address.
+func (c *Cluster) AddHost() *Host {
+	c.T.Helper()
+	number := len(c.Hosts()) + 1
+	h := &Host{cluster: c, number: number, disk: memory.New()}
+	h.SetAddress(netip.AddrFrom4([4]byte{192, 0, 2, byte(number)}))
+	all := append(slices.Clone(c.Hosts()), h)
+	c.hosts.Store(&all)
+	h.Start()
+	return h
+}
+
+// Hosts returns all hosts, running or not, in the order in which they were added.
+func (c *Cluster) Hosts() []*Host { return *c.hosts.Load() }
+
+// Advance lets virtual time pass, and then waits until every goroutine is blocked.
+func (c *Cluster) Advance(d time.Duration) {
+	<-time.After(d)
+	faketime.Wait()
+}
+
+// Eventually advances time until check returns nil. It fails the test with check's last error if that takes longer than limit.
+func (c *Cluster) Eventually(limit time.Duration, check func() error) {
+	c.T.Helper()
+	end := time.Now().Add(limit)
+	for pause := time.Duration(0); ; pause = min(2*pause+10*time.Millisecond, time.Second, time.Until(end)) {
+		c.Advance(pause)
+		err := check()
+		if err == nil {
+			return
+		}
+		if !time.Now().Before(end) {
+			c.T.Fatalf("after %s: %v", limit, err)
+		}
+	}
+}
+
+// OnApply calls observe after every change of any host's kernel, from the goroutine that made it. Nil ends that.
+func (c *Cluster) OnApply(observe func(*Host, netstate.Changes)) {
+	if observe == nil {
+		c.applied.Store(nil)
+		return
+	}
+	c.applied.Store(&observe)
+}
+
+// CreateNetwork creates an internal overlay network on the first host, and waits until all running hosts have it.
+func (c *Cluster) CreateNetwork(name string, encrypted bool) *engine.Network {
+	c.T.Helper()
+	n, err := c.Hosts()[0].CreateNetwork(c.T.Context(), Overlay(name, encrypted))
+	if err != nil {
+		c.T.Fatal(err)
+	}
+	c.Eventually(time.Second, func() error {
+		for _, h := range c.Hosts() {
+			if h.Running() && h.View().Network(n.ID) == nil {
+				return fmt.Errorf("%s lacks network %q", h, name)
+			}
+		}
+		return nil
+	})
+	return n
+}
+
+// Overlay returns the draft of an internal overlay network.
+func Overlay(name string, encrypted bool) engine.Network {
+	return engine.Network{Name: name, Driver: "overlay", EnableIPv4: true, Internal: true, Options: map[string]string{"encrypted": fmt.Sprint(encrypted)}}
+}
+
+// Trace returns the hosts' logs.
+func (c *Cluster) Trace() string {
+	c.trace.mu.Lock()
+	defer c.trace.mu.Unlock()
+	return c.trace.lines.String()
+}
+
+// trace collects lines, each with the time since start.
+type trace struct {
+	start time.Time
+	mu    sync.Mutex // guards lines
+	lines bytes.Buffer
+}
+
+func (t *trace) Write(line []byte) (int, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	fmt.Fprintf(&t.lines, "%9.3f ", time.Since(t.start).Seconds())
+	return t.lines.Write(line)
+}
+
+func (t *trace) logger(host string) *slog.Logger {
+	brief := func(_ []string, a slog.Attr) slog.Attr {
+		if a.Key == slog.TimeKey || a.Key == "controller" {
+			return slog.Attr{}
+		}
+		return a
+	}
+	return slog.New(slog.NewTextHandler(t, &slog.HandlerOptions{ReplaceAttr: brief})).With("on", host)
+}

@@ -1,0 +1,184 @@
+package rig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Host is one host of a cluster. Its disk outlives a power cut, and its kernel a restart of the daemon.
+type Host struct {
+	// Inside is the engine of the last Start.
+	inside
+	Uplink Uplink
+
+	cluster    *Cluster
+	number     int
+	address    atomic.Pointer[netip.Addr]
+	disk       cnm.Store
+	diskWrites atomic.Int64
+	// machine is nil while the power is off, and process while the daemon is stopped.
+	machine atomic.Pointer[machine]
+	process *process
+}
+
+type inside = engine.Inside
+
+// String returns the host's name in traces, such as "h1".
+func (h *Host) String() string { return fmt.Sprint("h", h.number) }
+
+// Address returns the host's underlay address.
+func (h *Host) Address() netip.Addr { return *h.address.Load() }
+
+// SetAddress changes the host's underlay address, as a new DHCP lease would.
+func (h *Host) SetAddress(address netip.Addr) { h.address.Store(&address) }
+
+// DiskWrites returns the number of transactions that the host has written to its disk.
+func (h *Host) DiskWrites() int64 { return h.diskWrites.Load() }
+
+// Kernel returns the host's kernel; nil while the power is off.
+func (h *Host) Kernel() *kerneltest.Fake {
+	if m := h.machine.Load(); m != nil {
+		return m.Fake
+	}
+	return nil
+}
+
+// Running reports whether the daemon runs.
+func (h *Host) Running() bool { return h.process != nil }
+
+// Start starts the daemon. If the power is off, it boots an empty kernel first.
+func (h *Host) Start() {
+	t := h.cluster.T
+	t.Helper()
+	h.machine.CompareAndSwap(nil, newMachine(h))
+	p := &process{machine: h.machine.Load()}
+	e, err := engine.Open(t.Context(), engine.Config{
+		Machine: p, ID: fmt.Sprintf("%04x%060x", h.number, h.number), Store: disk{h.disk, p}, Shared: h.cluster.Store.Client(&h.Uplink),
+		ExecRoot: h.cluster.execRoot, Log: h.cluster.trace.logger(h.String()),
+	})
+	if err != nil {
+		t.Fatalf("start %s: %v", h, err)
+	}
+	h.inside, h.process = e.Inside(), p
+}
+
+// Stop stops the daemon cleanly. Containers keep running.
+func (h *Host) Stop() {
+	if h.process != nil {
+		h.Close()
+		h.process = nil
+	}
+}
+
+// Kill stops the daemon as SIGKILL would: operations under way are neither completed nor rolled back.
+func (h *Host) Kill() {
+	if h.process != nil {
+		h.process.killed.Store(true)
+		_ = h.Config.Shared.Close() // the rig's client never fails to close
+		h.Stop()
+	}
+}
+
+// PowerOff kills the daemon, and discards the kernel with all containers.
+func (h *Host) PowerOff() {
+	h.Kill()
+	h.machine.Store(nil)
+}
+
+// Container is a container with one endpoint.
+type Container struct {
+	Host     *Host
+	Network  *engine.Network
+	Sandbox  *engine.Sandbox
+	Endpoint *engine.Endpoint
+}
+
+// String returns the container's name and host.
+func (c *Container) String() string { return fmt.Sprintf("%s on %s", c.Sandbox.ContainerID, c.Host) }
+
+// Attach starts a container in a namespace of its runtime, as with CNI. The draft's name is also the container's.
+func (h *Host) Attach(ctx context.Context, n *engine.Network, draft engine.Endpoint) (*Container, error) {
+	namespace := engine.Namespace{Kind: engine.Given, Path: fmt.Sprintf("/run/netns/%d", h.cluster.namespaces.Add(1))}
+	if err := h.Kernel().Namespaces().Create(ctx, namespace.Path); err != nil {
+		return nil, err
+	}
+	draft.NetworkID = n.ID
+	sb, ep, err := h.inside.Attach(ctx, engine.Sandbox{ContainerID: draft.Name, Namespace: namespace}, draft)
+	if err != nil {
+		return nil, errors.Join(err, h.Kernel().Namespaces().Delete(context.WithoutCancel(ctx), namespace.Path))
+	}
+	return &Container{Host: h, Network: n, Sandbox: sb, Endpoint: ep}, nil
+}
+
+// MustAttach is Attach, and fails the test on an error.
+func (h *Host) MustAttach(n *engine.Network, draft engine.Endpoint) *Container {
+	t := h.cluster.T
+	t.Helper()
+	c, err := h.Attach(t.Context(), n, draft)
+	if err != nil {
+		t.Fatalf("%s: %v", h, err)
+	}
+	return c
+}
+
+// Reaches returns nil if a frame from this host gets to a container of another host, and otherwise says where it is lost. It
+// ignores policies.
+func (h *Host) Reaches(to *Container) error {
+	m, address := h.machine.Load(), to.Endpoint.IPv4.Addr()
+	if m == nil {
+		return fmt.Errorf("%s is off", h)
+	}
+	own := m.state()
+	mac, known := own.neighbors[netstate.Neighbor{Link: own.byVNI[to.Network.TunnelID].Master, IP: address}]
+	if !known || mac != to.Endpoint.MAC {
+		return fmt.Errorf("%s has no neighbour entry for %s (%s)", h, to, address)
+	}
+	target, err := m.send(to.Network.TunnelID, mac)
+	if err == nil && target.host != to.Host {
+		err = fmt.Errorf("%s sends the frames of %s to %s", h, to, target.host)
+	}
+	return err
+}
+
+// Connected returns nil if all containers that share a network reach each other.
+func Connected(containers ...*Container) error {
+	for _, from := range containers {
+		for _, to := range containers {
+			if from.Host == to.Host || from.Network.ID != to.Network.ID {
+				continue
+			}
+			if err := from.Host.Reaches(to); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Drift returns an error if the kernel differs from the records, or if background work has failed.
+func (h *Host) Drift() error {
+	differences, err := h.Repair(h.cluster.T.Context(), engine.RepairOptions{DryRun: true})
+	if failures := h.Failures(); err == nil && len(differences)+len(failures) > 0 {
+		err = fmt.Errorf("differences: %v; failures: %v", differences, failures)
+	}
+	return cnm.Wrap(h.String(), errors.Join(err, h.IngressTrouble()))
+}
+
+// Backends returns the addresses that a VIP leads to in the container's namespace, sorted.
+func (c *Container) Backends(vip netip.Addr) (out []netip.Addr) {
+	for _, table := range c.Host.Kernel().Tables(c.Sandbox.Namespace.Path) {
+		if balancers, is := table.(netstate.Balancers); is {
+			out = balancers.Except(netstate.Balancers{})[vip]
+		}
+	}
+	return slices.Compact(slices.SortedFunc(slices.Values(out), netip.Addr.Compare))
+}

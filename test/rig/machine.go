@@ -1,0 +1,113 @@
+package rig
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/internal/kernel/sys"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// machine is a host's kernel from one boot to the next power cut.
+type machine struct {
+	*kerneltest.Fake
+	host *Host
+
+	mu sync.Mutex // guards what follows
+	// tunnels caches the kernel's state; nil after a change.
+	tunnels *tunnels
+	// probes are the open probe sockets, by link.
+	probes map[string]*probeSocket
+}
+
+func newMachine(h *Host) *machine {
+	return &machine{Fake: kerneltest.NewFake(), host: h, probes: make(map[string]*probeSocket)}
+}
+
+// process is one run of a host's daemon. Once it is killed, nothing that it does reaches the kernel or the disk.
+type process struct {
+	*machine
+	killed atomic.Bool
+}
+
+func (p *process) check() error {
+	if p.killed.Load() {
+		return cnm.E("", cnm.Unavailable, errors.New("the process was killed"))
+	}
+	return nil
+}
+
+// Apply implements kernel.Host.
+func (p *process) Apply(ctx context.Context, changes netstate.Changes) error {
+	if err := p.check(); err != nil {
+		return err
+	}
+	err := p.Fake.Apply(ctx, changes)
+	p.mu.Lock()
+	p.tunnels = nil
+	p.mu.Unlock()
+	if applied := p.host.cluster.applied.Load(); applied != nil {
+		(*applied)(p.host, changes)
+	}
+	return err
+}
+
+// Close implements kernel.Host. The kernel outlives the process.
+func (*process) Close() error { return nil }
+
+// WireGuard implements kernel.Host.
+func (p *process) WireGuard(string) (sys.WireGuard, error) { return wireGuard{p.machine}, nil }
+
+// Ports implements kernel.Host.
+func (p *process) Ports() kernel.Ports { return ports{p.Fake.Ports(), p.machine} }
+
+// Container implements kernel.Host.
+func (p *process) Container() kernel.Container { return container{p.Fake.Container()} }
+
+type ports struct {
+	kernel.Ports
+	machine *machine
+}
+
+// Dial implements kernel.Ports. The engine dials only to learn its source address.
+func (p ports) Dial(context.Context, string, string) (net.Conn, error) {
+	return newSilentSocket(p.machine.host.Address()), nil
+}
+
+// Probes implements kernel.Ports.
+func (p ports) Probes(_ context.Context, link string) (kernel.ProbeSocket, error) {
+	return p.machine.openProbes(link)
+}
+
+type container struct{ kernel.Container }
+
+// Listen implements kernel.Container, without the fake's real sockets.
+func (c container) Listen(ctx context.Context, namespace string, address netip.AddrPort) (net.PacketConn, net.Listener, error) {
+	packets, streams := newSilentSocket(address.Addr()), newSilentSocket(address.Addr())
+	return packets, streams, c.Resume(ctx, namespace, address, packets, streams)
+}
+
+// disk is a host's local store as one process sees it.
+type disk struct {
+	cnm.Store
+	process *process
+}
+
+// Update implements cnm.Store.
+func (d disk) Update(ctx context.Context, fn func(cnm.Tx) error) error {
+	if err := d.process.check(); err != nil {
+		return err
+	}
+	d.process.host.diskWrites.Add(1)
+	return d.Store.Update(ctx, fn)
+}
+
+// Close implements cnm.Store. The records outlive the process.
+func (disk) Close() error { return nil }

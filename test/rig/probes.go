@@ -1,0 +1,62 @@
+package rig
+
+import (
+	"fmt"
+
+	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// probeSocket implements kernel.ProbeSocket. Its machine's mu guards answered and synced.
+type probeSocket struct {
+	machine          *machine
+	link             string
+	answered, synced []netstate.MAC
+}
+
+func (m *machine) openProbes(link string) (kernel.ProbeSocket, error) {
+	if _, exists := m.state().links[link]; !exists {
+		return nil, fmt.Errorf("link %q: does not exist", link)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.probes[link] = &probeSocket{machine: m, link: link}
+	return m.probes[link], nil
+}
+
+// Send implements kernel.ProbeSocket. The other kernel answers without its daemon, if the tunnel works in both directions.
+func (s *probeSocket) Send(to netstate.MAC, synced bool) error {
+	link, exists := s.machine.state().links[s.link]
+	if !exists {
+		return fmt.Errorf("link %q: does not exist", s.link)
+	}
+	if target, _ := s.machine.send(link.Tunnel.ID, to); target != nil && target.state().links[s.link].MAC == to {
+		target.mu.Lock()
+		if theirs := target.probes[s.link]; theirs != nil && synced {
+			theirs.synced = append(theirs.synced, link.MAC)
+		}
+		target.mu.Unlock()
+		if back, _ := target.send(link.Tunnel.ID, link.MAC); back == s.machine {
+			back.mu.Lock()
+			s.answered = append(s.answered, to)
+			back.mu.Unlock()
+		}
+	}
+	return nil
+}
+
+// Receive implements kernel.ProbeSocket.
+func (s *probeSocket) Receive() (answered, synced []netstate.MAC) {
+	s.machine.mu.Lock()
+	defer s.machine.mu.Unlock()
+	answered, synced, s.answered, s.synced = s.answered, s.synced, nil, nil
+	return answered, synced
+}
+
+// Close implements kernel.ProbeSocket.
+func (s *probeSocket) Close() error {
+	s.machine.mu.Lock()
+	defer s.machine.mu.Unlock()
+	delete(s.machine.probes, s.link)
+	return nil
+}
