@@ -25,7 +25,7 @@ func TestWhatAWorkerCanStillDo(t *testing.T) {
 		"Read all": readsRecords, "Have other hosts explain": asksOthers, "Attach containers": attachesAnywhere, "Choose its containers' labels": choosesLabels,
 		"Choose their aliases": joinsService, "Choose their MAC": choosesMAC, "Publish ports": publishesPorts, "Use any address": usesUnclaimedAddress,
 		"Change or delete a service": changesHandedService, "Use up": usesUp, "Keep released": withholdsReceipts, "Lower the": lowersMTU,
-		"Start a key rotation": startsRotation, "Have other hosts send": redirectsTunnel,
+		"Start a key rotation": startsRotation, "Keep unencrypted": claimsNAT, "Have other hosts send": redirectsTunnel,
 	}
 	page, err := os.ReadFile("../../SECURITY.md")
 	if err != nil {
@@ -161,9 +161,18 @@ func startsRotation(s *site) {
 	s.report(`{"rotation":7}`, func(h cluster.Host) bool { return h.Rotation == 7 })
 }
 
+// claimsNAT also shows that containers still join the networks that exist.
+func claimsNAT(s *site) {
+	s.report(`{"reach":{"nat":true}}`, cluster.Host.BehindNAT)
+	if _, err := s.admin.CreateNetwork(s.t.Context(), engine.Network{Name: "plain", Driver: "overlay", EnableIPv4: true, Internal: true}); !errors.Is(err, cnm.Unsupported) {
+		s.t.Errorf("a new network: %v", err)
+	}
+	s.attach(s.admin, engine.Endpoint{Name: "undeterred"})
+}
+
 func redirectsTunnel(s *site) {
 	target := netip.MustParseAddr("203.0.113.9")
-	s.report(fmt.Sprintf(`{"address":%q,"reach":{"addresses":[%[1]q]}}`, target), func(h cluster.Host) bool { return h.Address == target && h.Reach != nil })
+	s.report(fmt.Sprintf(`{"address":%q,"reach":{"addresses":[%[1]q]}}`, target), func(h cluster.Host) bool { return h.Address == target && !h.BehindNAT() })
 	for id, p := range s.admin.Places(s.network.ID) {
 		if p.Name == "guest" {
 			s.must(s.put(s.gate, s.keyOf(id), s.edited(s.keyOf(id), fmt.Sprintf(`{"host":%q}`, target))))

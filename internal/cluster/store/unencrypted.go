@@ -21,12 +21,14 @@ func obstacle(own, other cluster.Host) string {
 }
 
 // CheckUnencrypted returns an error if this host cannot share an unencrypted overlay network with those that have containers in it, or
-// for an empty id with all hosts.
+// for an empty id with all hosts. A worker's containers do not count, or its record could keep all others out of the network.
 func (t *Table) CheckUnencrypted(networkID string) error {
 	own, concerned := t.Self(), make(map[string]bool)
-	for _, p := range t.Places(networkID) {
-		concerned[p.Node] = concerned[p.Node] || p.Host.IsValid()
+	t.mu.Lock()
+	for _, p := range t.sides[side{networkID, false}] {
+		concerned[p.Node] = concerned[p.Node] || p.Host.IsValid() && !restricted(t.admissions, p.Node)
 	}
+	t.mu.Unlock()
 	for _, h := range append(t.Others(), own) {
 		if reason := obstacle(own, h); reason != "" && (networkID == "" || concerned[h.ID] || own.BehindNAT()) {
 			return cnm.E("", cnm.Unsupported, fmt.Errorf("%s, which an unencrypted overlay network cannot cross; use an encrypted one", reason))
