@@ -52,7 +52,7 @@ func EgressOf(v *View, sb *Sandbox) (out Confinement) {
 	if sb == nil || sb.Access.Kind != "" {
 		return out
 	}
-	var audits []EgressPolicy
+	var audits, byImage []EgressPolicy
 	for _, ep := range v.Members(sb.ID) {
 		n := v.Network(ep.NetworkID)
 		if !n.HasEgress() {
@@ -62,16 +62,21 @@ func EgressOf(v *View, sb *Sandbox) (out Confinement) {
 		for i := range n.Policies {
 			switch p := &n.Policies[i]; {
 			case p.Egress == nil:
-			case !Selected(p.To, labels):
+			case !Selected(p.To, withImageLabels(labels)):
 				// A runtime reports labels together with the container's name, and aliases later.
 				_, byName := p.To[LabelName]
 				out.Pending = out.Pending || !p.Egress.Audit && labels[LabelRuntimeLabels] == LabelsPending && (byName || sb.Runtime.Name == "")
 			case p.Egress.Audit:
 				audits = append(audits, EgressPolicy{p, n})
+			case !Selected(p.To, labels):
+				byImage = append(byImage, EgressPolicy{p, n})
 			default:
 				out.Policies = append(out.Policies, EgressPolicy{p, n})
 			}
 		}
+	}
+	if !out.Selected() { // a distrusted label confines a container, but never adds to what it may reach
+		out.Policies = byImage
 	}
 	if !out.Selected() && len(audits) > 0 {
 		out.Policies, out.Audit = audits, true
@@ -110,7 +115,7 @@ func (n *Network) egressWarnings(p *Policy, containers []map[string]string) (out
 	unmatched := func(selector map[string]string) bool {
 		return len(selector) > 0 && !slices.ContainsFunc(containers, func(has map[string]string) bool { return Selected(selector, has) })
 	}
-	if unmatched(p.To) {
+	if len(p.To) > 0 && selectsNone(p.To, containers) {
 		warn("for %q selects no container yet", FormatSelector(p.To))
 	}
 	if unknown := unlabelled(p.To, containers); unknown > 0 {

@@ -318,7 +318,9 @@ func LabelsOf(ep *Endpoint, sb *Sandbox) map[string]string {
 		if name := sb.Runtime.Name; name != "" && !slices.Contains(ep.MyAliases, name) {
 			out[LabelName] = strings.TrimPrefix(out[LabelName]+"\n"+name, "\n")
 		}
-		maps.Copy(out, sb.Runtime.Labels)
+		for key, value := range sb.Runtime.Labels {
+			out[sb.Runtime.Image.key(key)] = value
+		}
 		for key, value := range sb.Labels {
 			if text, is := value.(string); is {
 				out[key] = text

@@ -17,7 +17,7 @@ func Selecting(n *Network, labels map[string]string) (out []*Policy) {
 	ingress := false
 	for i := range n.Policies {
 		p := &n.Policies[i]
-		if ingress = ingress || p.Egress == nil; p.Egress == nil && Selected(p.To, labels) {
+		if ingress = ingress || p.Egress == nil; p.Egress == nil && AppliesTo(n, p, labels) {
 			out = append(out, p)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -17,12 +18,16 @@ type Runtime struct {
 	Name string `json:"name,omitempty"`
 	// Labels are those of the container that a selector can match.
 	Labels map[string]string `json:"labels,omitempty"`
-	// Health is "starting" or "unhealthy" while the runtime's health check does not pass; otherwise empty.
+	// Image says which of the labels the container has from its image.
+	Image ImageLabels `json:"image,omitzero"`
+	// Health is "starting" or "unhealthy" while the runtime's health check does not pass, or "paused" or "stopped"; otherwise empty.
 	Health string `json:"health,omitempty"`
 	// Namespace is the path of the running container's network namespace, for a Handover sandbox.
 	Namespace string `json:"namespace,omitempty"`
 	// Uplink is the interface that the runtime gave a Handover sandbox for its default route.
 	Uplink Uplink `json:"uplink,omitzero"`
+	// Published are the ports that Docker publishes on its own bridges.
+	Published []PortBinding `json:"published,omitempty"`
 	// Problem says what could not be learned or applied, and what to do about it.
 	Problem string `json:"problem,omitempty"`
 }
@@ -82,6 +87,9 @@ const (
 // LabelEngineNamespace has, for a Handover sandbox, the path of the namespace in which the engine puts its interfaces.
 const LabelEngineNamespace = "dnet.plugin.key"
 
+// LabelIgnored describes, on a Docker container's endpoint, an option of Docker's network that has no effect.
+const LabelIgnored = "dnet.plugin.ignored"
+
 // PodmanSocket is where podman.socket listens.
 const PodmanSocket = "/run/podman/podman.sock"
 
@@ -101,6 +109,36 @@ func RuntimeName(sb *Sandbox, members []*Endpoint) string {
 		name = members[i].Labels[LabelPodmanName]
 	}
 	return name
+}
+
+// RemoteName returns the name that another host's container has in its runtime; empty if none is known. Hosts publish it among the
+// names of the label LabelName: Docker's and podman's come before the aliases, and containerd's after them.
+func RemoteName(p *Remote) string {
+	names := slices.DeleteFunc(strings.Split(p.Labels[LabelName], "\n"), func(name string) bool { return name == "" || name == p.Container || name == p.Name })
+	if last := len(names) - 1; last >= 0 && names[last] == p.MemberOf {
+		names = names[:last]
+	}
+	podman := p.Labels[LabelPodmanName]
+	switch {
+	case len(names) == 0, podman != "" && (podman == p.Name || slices.Contains(names, podman)):
+		return podman
+	case podman != "", p.Labels[LabelEngineNamespace] != "":
+		return names[0]
+	}
+	if last := names[len(names)-1]; ShortenID(p.Container) != p.Container || p.Container == "default-"+last {
+		return last
+	}
+	return ""
+}
+
+// ShortenID cuts the long hexadecimal ID at the end of a name, as in "docker-ID", to 12 digits. It returns other names unchanged.
+func ShortenID(name string) string {
+	const short, long = 12, 32
+	start := strings.LastIndexByte(name, '-') + 1
+	if id := name[start:]; len(id) < long || strings.Trim(id, "0123456789abcdef") != "" {
+		return name
+	}
+	return name[:start+short]
 }
 
 // ByUplink wraps a function that returns the addresses at which the host reaches a sandbox. An Uplink takes precedence, because

@@ -72,7 +72,7 @@ func (n *Network) PolicyWarnings(p *Policy, containers []map[string]string) (out
 		return len(selector) > 0 && !slices.ContainsFunc(containers, func(has map[string]string) bool { return Selected(selector, has) })
 	}
 	name := p.Name + "." + n.Name
-	if unmatched(p.To) {
+	if len(p.To) > 0 && selectsNone(p.To, containers) {
 		text := fmt.Sprintf("policy %q: to %q selects no container, so the policy protects nothing", name, FormatSelector(p.To))
 		if err := CheckSelector(p.To); err != nil {
 			text += ": " + err.Error()
