@@ -23,8 +23,7 @@ type Endpoint struct {
 	// SandboxID and Container are empty while the endpoint is in no sandbox.
 	SandboxID string `json:"sandbox_id,omitempty"`
 	Container string `json:"container_id,omitempty"`
-	// ContainerName is what Docker, podman or containerd calls the container. Other hosts publish that name among the aliases: for
-	// their endpoints it is the latest alias.
+	// ContainerName is what Docker, podman or containerd calls the container.
 	ContainerName string `json:"container_name,omitempty"`
 	// Policies are the names of the network's policies that select the container.
 	Policies []string `json:"policies,omitempty"`

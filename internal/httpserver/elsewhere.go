@@ -94,7 +94,7 @@ func (s *Server) placeView(x service) httpapi.Endpoint {
 	out := httpapi.Endpoint{
 		EndpointSummary: httpapi.EndpointSummary{Name: x.name, ID: x.id, Network: s.networkName(x.networkID)},
 		NetworkID:       x.networkID, Container: printable(x.there.Container), Host: s.hostName(x.there.Node), HealthCheck: printable(x.there.HealthCheck),
-		HostID: printable(x.there.Node), ContainerName: printable(latestAlias(x.there)),
+		HostID: printable(x.there.Node), ContainerName: printable(cnm.RemoteName(x.there)),
 	}
 	if !x.there.MAC.IsZero() {
 		out.MAC = x.there.MAC.String()
@@ -118,16 +118,6 @@ func (s *Server) placeView(x service) httpapi.Endpoint {
 		}
 	}
 	return out
-}
-
-// latestAlias returns the name that was added last to an endpoint of another host, as a runtime's name for its container is.
-func latestAlias(p *cluster.Place) string {
-	for _, name := range slices.Backward(strings.Split(p.Labels[cnm.LabelName], "\n")) {
-		if name != p.Name && name != p.MemberOf {
-			return name
-		}
-	}
-	return ""
 }
 
 // hostName returns the name of another host, or its id if it has not said it.

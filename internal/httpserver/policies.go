@@ -179,7 +179,7 @@ func (s *Server) policyView(n *engine.Network, p *engine.Policy) httpapi.Policy 
 	v := s.engine.View()
 	out.Warnings = n.PolicyWarnings(p, cluster.ContainerLabels(v, n.ID, s.engine.Elsewhere(n.ID)))
 	for _, ep := range v.EndpointsOf(n.ID) {
-		if sb := v.Sandbox(ep.SandboxID); sb != nil && cnm.Selected(p.To, cnm.LabelsOf(ep, sb)) && (p.Egress == nil || sb.Access.Kind == "") {
+		if sb := v.Sandbox(ep.SandboxID); sb != nil && cnm.AppliesTo(n, p, cnm.LabelsOf(ep, sb)) && (p.Egress == nil || sb.Access.Kind == "") {
 			out.Containers = append(out.Containers, cmp.Or(sb.Runtime.Name, ep.Name))
 		}
 	}
@@ -189,7 +189,7 @@ func (s *Server) policyView(n *engine.Network, p *engine.Policy) httpapi.Policy 
 // selecting returns the names of the policies that select a container with these labels.
 func selecting(n *engine.Network, labels map[string]string) (names []string) {
 	for i := range n.Policies {
-		if cnm.Selected(n.Policies[i].To, labels) {
+		if cnm.AppliesTo(n, &n.Policies[i], labels) {
 			names = append(names, n.Policies[i].Name)
 		}
 	}

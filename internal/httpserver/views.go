@@ -130,6 +130,7 @@ func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 		ports = e.PortBindings
 	}
 	out.Ports, out.IngressPorts = mappings(ports), mappings(e.IngressPorts)
+	out.Ports = append(out.Ports, runtimePorts(v, e)...)
 	out.Service, out.HealthCheck = e.Service, e.HealthCheck
 	if e.Balanced {
 		if status, is := s.engine.Service(s.engine.Context(), e.NetworkID, e.ID); is {
@@ -145,6 +146,15 @@ func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 		out.Membership = &membership
 	}
 	return out
+}
+
+// runtimePorts returns the ports that Docker publishes for a container, if the endpoint is its first. They belong to no endpoint of ours.
+func runtimePorts(v *cnm.View, e *engine.Endpoint) []httpapi.PortMapping {
+	sb := v.Sandbox(e.SandboxID)
+	if sb == nil || len(sb.Runtime.Published) == 0 || slices.IndexFunc(v.Members(sb.ID), func(ep *engine.Endpoint) bool { return ep.ID == e.ID }) != 0 {
+		return nil
+	}
+	return mappings(sb.Runtime.Published)
 }
 
 // sandboxView returns a sandbox; its endpoints are in the order of default routes.

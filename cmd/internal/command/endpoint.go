@@ -47,19 +47,26 @@ func endpointView() view[httpapi.Endpoint] {
 		id: func(e httpapi.Endpoint) string { return e.ID },
 		columns: []column[httpapi.Endpoint]{
 			{"ENDPOINT ID", func(e httpapi.Endpoint, whole bool) string { return cut(e.ID, whole) }},
-			{"NAME", func(e httpapi.Endpoint, _ bool) string { return e.Name }},
+			{"NAME", func(e httpapi.Endpoint, whole bool) string { return cutName(e.Name, whole) }},
 			{"NETWORK", func(e httpapi.Endpoint, _ bool) string { return e.Network }},
-			{"CONTAINER", func(e httpapi.Endpoint, whole bool) string { return cutName(e.Container, whole) }},
+			{"CONTAINER", containerColumn},
 			{"ADDRESSES", func(e httpapi.Endpoint, _ bool) string { return addressesOf(e) }},
 		},
 		filters: map[string]func(httpapi.Endpoint, string) bool{
-			"name":      func(e httpapi.Endpoint, v string) bool { return e.Name == v },
-			"id":        func(e httpapi.Endpoint, v string) bool { return isPrefix(e.ID, v) },
-			"network":   func(e httpapi.Endpoint, v string) bool { return e.Network == v || isPrefix(e.NetworkID, v) },
-			"container": func(e httpapi.Endpoint, v string) bool { return isPrefix(e.Container, v) },
-			"label":     func(e httpapi.Endpoint, v string) bool { return hasLabel(e.Labels, v) },
+			"name":    func(e httpapi.Endpoint, v string) bool { return e.Name == v },
+			"id":      func(e httpapi.Endpoint, v string) bool { return isPrefix(e.ID, v) },
+			"network": func(e httpapi.Endpoint, v string) bool { return e.Network == v || isPrefix(e.NetworkID, v) },
+			"container": func(e httpapi.Endpoint, v string) bool {
+				return isPrefix(e.Container, v) || v != "" && e.ContainerName == v
+			},
+			"label": func(e httpapi.Endpoint, v string) bool { return hasLabel(e.Labels, v) },
 		},
 	}
+}
+
+// containerColumn shows an endpoint's container by the name that it has in its runtime.
+func containerColumn(e httpapi.Endpoint, whole bool) string {
+	return cutName(cmp.Or(e.ContainerName, e.Container), whole)
 }
 
 // addressesOf returns an endpoint's addresses without the lengths of their subnets.

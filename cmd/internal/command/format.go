@@ -14,14 +14,12 @@ import (
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // shortID is how many characters of an id are shown.
 const shortID = 12
-
-// longID is the least length, in characters, of what is taken for an id where there may also be a
-// name that the user chose.
-const longID = 32
 
 // cut shortens an id unless all of it is wanted.
 func cut(id string, whole bool) string {
@@ -34,11 +32,10 @@ func cut(id string, whole bool) string {
 // cutName is cut for ids of containers, which may be names: only long hexadecimal ones are
 // shortened.
 func cutName(name string, whole bool) string {
-	chosen := func(r rune) bool { return !strings.ContainsRune("0123456789abcdef", r) }
-	if len(name) < longID || strings.ContainsFunc(name, chosen) {
+	if whole {
 		return name
 	}
-	return cut(name, whole)
+	return cnm.ShortenID(name)
 }
 
 // formatter prints values in the form that was asked for. It is the value of the flag --format,

@@ -207,9 +207,9 @@ func serviceView() view[httpapi.Endpoint] {
 	v := endpointView()
 	v.columns = []column[httpapi.Endpoint]{
 		{"SERVICE ID", func(e httpapi.Endpoint, whole bool) string { return cut(e.ID, whole) }},
-		{"NAME", func(e httpapi.Endpoint, _ bool) string { return e.Name }},
+		{"NAME", func(e httpapi.Endpoint, whole bool) string { return cutName(e.Name, whole) }},
 		{"NETWORK", func(e httpapi.Endpoint, _ bool) string { return e.Network }},
-		{"CONTAINER", func(e httpapi.Endpoint, whole bool) string { return cutName(e.Container, whole) }},
+		{"CONTAINER", containerColumn},
 		{"SANDBOX", func(e httpapi.Endpoint, whole bool) string { return cut(e.SandboxID, whole) }},
 		{"MEMBERS", func(e httpapi.Endpoint, _ bool) string { return strings.Join(e.Members, " ") }},
 		{"READY", balanceColumn(func(s *httpapi.ServiceStatus) int { return s.Ready })},

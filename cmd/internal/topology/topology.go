@@ -308,7 +308,7 @@ func together(ports []httpapi.PortMapping) []httpapi.PortMapping {
 
 // name returns what people call a container. Engines give containers ids, and their names to endpoints.
 func name(e httpapi.Endpoint) string {
-	for _, name := range append([]string{e.Container, e.ContainerName, e.Name}, e.MyAliases...) {
+	for _, name := range append([]string{e.ContainerName, e.Container, e.Name}, e.MyAliases...) {
 		if name != "" && !isID(name) {
 			return name
 		}

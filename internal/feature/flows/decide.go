@@ -63,7 +63,7 @@ func (f *Feature) egress(c *Container, verdict Verdict) (names []string) {
 			continue
 		}
 		for i := range n.Policies {
-			if p := &n.Policies[i]; p.Egress != nil && verdictOf(p) == verdict && cnm.Selected(p.To, m.labels) {
+			if p := &n.Policies[i]; p.Egress != nil && verdictOf(p) == verdict && cnm.AppliesTo(n, p, m.labels) {
 				names = append(names, p.Name+"."+n.Name)
 			}
 		}

@@ -71,17 +71,10 @@ type membership struct {
 // shortID is how many digits of an ID people see and type.
 const shortID = 12
 
-func shown(id string) string {
-	if len(id) >= 32 && strings.Trim(id, "0123456789abcdef") == "" {
-		return id[:shortID]
-	}
-	return id
-}
-
 // containerOf describes a sandbox. Its gateway networks are no memberships, unless it has no others.
 func containerOf(v *cnm.View, sb *cnm.Sandbox) *Container {
 	members := v.Members(sb.ID)
-	c := &Container{ID: sb.ContainerID, Name: cmp.Or(cnm.RuntimeName(sb, members), shown(sb.ContainerID))}
+	c := &Container{ID: sb.ContainerID, Name: cmp.Or(cnm.RuntimeName(sb, members), cnm.ShortenID(sb.ContainerID))}
 	var gateways []membership
 	for _, ep := range members {
 		n := v.Network(ep.NetworkID)
@@ -104,20 +97,12 @@ func containerOf(v *cnm.View, sb *cnm.Sandbox) *Container {
 // containerAt describes the container of another host's endpoint.
 func containerAt(n *cnm.Network, p *cnm.Remote) *Container {
 	c := &Container{Node: p.Node, ID: cmp.Or(p.Container, p.Name), shared: true, memberships: []membership{{n.ID, n.Name, p.Labels}}}
-	if c.Name = shown(c.ID); c.Name == c.ID {
-		return c
-	}
-	// A runtime's name for it is the last that was added.
-	for name := range strings.SplitSeq(p.Labels[cnm.LabelName], "\n") {
-		if name != "" && name != p.MemberOf {
-			c.Name = name
-		}
-	}
+	c.Name = cmp.Or(cnm.RemoteName(p), cnm.ShortenID(c.ID))
 	return c
 }
 
 func (c *Container) called(key string) bool {
-	return key == c.Name || key == c.ID || len(key) >= shortID && shown(c.ID) != c.ID && strings.HasPrefix(c.ID, key)
+	return key == c.Name || key == c.ID || len(key) >= shortID && cnm.ShortenID(c.ID) != c.ID && strings.HasPrefix(c.ID, key)
 }
 
 // NetworksWith returns the names of the networks in which the container has all these labels.
