@@ -92,18 +92,21 @@ func (f *Feature) foreign(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) (ou
 	if err != nil {
 		return nil // it has ended, or not begun
 	}
-	filtered := make(map[string]bool)
-	for _, other := range v.Sandboxes() { // a Docker container has one for each local network
-		if namespaceOf(other) == path && cnm.EgressOf(v, other).Selected() {
+	filtered := make(map[string]bool)     // by port; false for one of ours without policies
+	for _, other := range v.Sandboxes() { // earlier releases gave a Docker container one for each local network
+		if namespaceOf(other) == path {
 			ports, _, _ := f.ports(v, other) // without them the interface is reported
 			for _, p := range ports {
-				filtered[p.link] = true
+				filtered[p.link] = cnm.EgressOf(v, other).Selected()
 			}
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(exits)) {
-		if !filtered[exits[name]] {
+		switch is, ours := filtered[exits[name]]; {
+		case !ours:
 			out = append(out, fmt.Sprintf("its interface %q belongs to another program's network and cannot be filtered; disconnect it from that network", name))
+		case !is:
+			out = append(out, fmt.Sprintf("its interface %q was connected by an earlier release and is not filtered; restart the container", name))
 		}
 	}
 	return out

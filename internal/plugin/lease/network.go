@@ -16,17 +16,20 @@ type Network struct {
 	ID string
 	// Granted is when the engine began to.
 	Granted time.Time
+	// Ignored describes an option of the engine's network that has no effect; empty if there is none.
+	Ignored string
 }
 
 type networkRecord struct {
 	Schema  int       `json:"schema"`
 	ID      string    `json:"id"`
 	Granted time.Time `json:"granted"`
+	Ignored string    `json:"ignored,omitempty"`
 }
 
 // SetNetwork notes that an engine calls a network of the controller by an id of its own. An empty networkID ends
 // that.
-func (b *Book) SetNetwork(ctx context.Context, engineID, networkID string) error {
+func (b *Book) SetNetwork(ctx context.Context, engineID, networkID, ignored string) error {
 	release, err := b.acquire(ctx)
 	if err != nil {
 		return err
@@ -35,7 +38,7 @@ func (b *Book) SetNetwork(ctx context.Context, engineID, networkID string) error
 	granted := b.now()
 	err = b.store.Update(ctx, func(t cnm.Tx) error {
 		if networkID != "" {
-			return put(t, prefixNetwork+engineID, networkRecord{Schema: schema, ID: networkID, Granted: granted})
+			return put(t, prefixNetwork+engineID, networkRecord{Schema: schema, ID: networkID, Granted: granted, Ignored: ignored})
 		}
 		return t.Delete(prefixNetwork + engineID)
 	})
@@ -45,7 +48,7 @@ func (b *Book) SetNetwork(ctx context.Context, engineID, networkID string) error
 	if networkID == "" {
 		delete(b.networks, engineID)
 	} else {
-		b.networks[engineID] = Network{networkID, granted}
+		b.networks[engineID] = Network{networkID, granted, ignored}
 	}
 	return nil
 }
@@ -69,7 +72,7 @@ func loadNetworks(ctx context.Context, store cnm.Store) (map[string]Network, err
 			if err := decode(entry.Key, entry.Value, &rec, &rec.Schema); err != nil {
 				return err
 			}
-			out[strings.TrimPrefix(entry.Key, prefixNetwork)] = Network{rec.ID, rec.Granted}
+			out[strings.TrimPrefix(entry.Key, prefixNetwork)] = Network{rec.ID, rec.Granted, rec.Ignored}
 		}
 		return err
 	})

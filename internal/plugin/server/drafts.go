@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/label"
+	"github.com/docker/libnetwork/internal/linkoption"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
@@ -53,11 +54,9 @@ func parseNetworkOptions(given map[string]any) (engine.Network, error) {
 			}
 		}
 	}
-	if n.Driver == driverOverlay {
-		return n, invalid("option %q: an overlay network needs the name that all hosts know it by; add the option %s=NAME and --ipam-driver null", optDriver, optNetwork)
-	}
 	if all := []string{driverBridge, driverMacvlan, driverIPvlan}; !slices.Contains(all, n.Driver) {
-		return n, invalid("option %q: value %q: want %s", optDriver, n.Driver, strings.Join(all, ", "))
+		return n, invalid("option %q: value %q: want %s; an overlay network also needs the option %s=NAME and --ipam-driver null",
+			optDriver, n.Driver, strings.Join(all, ", "), optNetwork)
 	}
 	if shim := n.Options[optHostShim]; shim != "" && !strings.EqualFold(shim, "false") {
 		return n, invalid("option %q: is not for networks of an engine, which would give the host's address to a container", optHostShim)
@@ -120,7 +119,7 @@ func subnet(data protocol.IPAMData, ipv6, onLink bool) (none engine.PoolConfig, 
 // endpointDraft makes one of the network. Where the engine chooses no MAC address, it follows from the IP
 // address: a container that starts again gets the address that it had, and its neighbours remember the MAC address.
 func endpointDraft(n *engine.Network, given map[string]any, asked protocol.Interface) (engine.Endpoint, error) {
-	draft := engine.Endpoint{NetworkID: n.ID, Anonymous: true, DisableResolution: true, MACFromIP: true}
+	draft := engine.Endpoint{NetworkID: n.ID, Anonymous: true, DisableResolution: true, MACFromIP: true, Labels: make(map[string]string)}
 	address4, err := interfaceAddress(asked.Address, false)
 	if err != nil {
 		return draft, err
@@ -163,7 +162,7 @@ func setEndpointOption(draft *engine.Endpoint, driver, key string, value any) er
 	case protocol.LabelDNS:
 		// The container's --dns, for the queries that an egress policy keeps from the engine's DNS server.
 		return redecode(value, &draft.DNS)
-	case protocol.LabelInterfaceName, protocol.LabelSysctls, protocol.LabelEndpointName:
+	case protocol.LabelSysctls, protocol.LabelEndpointName:
 		// All this is the engine's part, in a namespace that is its own.
 		return nil
 	case protocol.LabelEgress, protocol.LabelEgressBurst:
@@ -172,6 +171,8 @@ func setEndpointOption(draft *engine.Endpoint, driver, key string, value any) er
 		if !pairs(driver) {
 			return errLimit()
 		}
+	case protocol.LabelInterfaceName:
+		return setInterfaceName(draft, value)
 	case optAlias:
 		text, err := label.Text(value)
 		draft.MyAliases = append(draft.MyAliases, text)
@@ -182,6 +183,18 @@ func setEndpointOption(draft *engine.Endpoint, driver, key string, value any) er
 		return err
 	}
 	return draft.SetOption(key, text)
+}
+
+func setInterfaceName(draft *engine.Endpoint, value any) error {
+	name, err := label.Text(value)
+	if err != nil || name == "" {
+		return err
+	}
+	if !linkoption.ValidName(name) {
+		return invalid("value %q: not a valid interface name", name)
+	}
+	draft.Labels[LabelInterface] = name
+	return nil
 }
 
 // pairs reports whether the driver's endpoints are pairs of links, of which one end stays on the host.

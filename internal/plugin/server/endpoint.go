@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -84,9 +86,16 @@ func (s *Server) makeEndpoint(ctx context.Context, r *protocol.CreateEndpointReq
 	if err != nil {
 		return nil, err
 	}
-	draft.Name, draft.Labels = r.EndpointID, map[string]string{LabelPlugin: s.Name, LabelRequest: sum}
+	draft.Name, draft.Labels[LabelPlugin], draft.Labels[LabelRequest] = r.EndpointID, s.Name, sum
 	if n.ID != r.NetworkID {
 		draft.Labels[LabelNetwork] = r.NetworkID
+	}
+	joined, err := s.joined(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if ignored := joined[r.NetworkID].Ignored; ignored != "" {
+		draft.Labels[cnm.LabelIgnored] = ignored
 	}
 	err = s.sweeping(ctx, func() (err error) {
 		ep, err = s.controller.CreateEndpoint(ctx, draft)
@@ -180,7 +189,7 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 		if err := s.leaveSandbox(context.WithoutCancel(ctx), ep); err != nil {
 			return err
 		}
-		sb, err := s.sandboxFor(ctx, ep, r)
+		sb, err := s.sandboxFor(ctx, r)
 		if err != nil {
 			return err
 		}
@@ -223,16 +232,22 @@ func (s *Server) awaitLabels(ep *engine.Endpoint) {
 	}
 }
 
-// sandboxFor returns the sandbox that an endpoint joins. A container's endpoints on joined networks share one, because they share
-// its load balancer and its gateway. Each other endpoint has its own.
-func (s *Server) sandboxFor(ctx context.Context, ep *engine.Endpoint, r *protocol.JoinRequest) (*engine.Sandbox, error) {
-	joined := func(ep *engine.Endpoint) bool { return ep.Labels[LabelNetwork] != "" }
-	if v := s.controller.View(); joined(ep) && r.SandboxKey != "" {
-		for _, sb := range v.Sandboxes() {
-			if sb.Labels[LabelPlugin] == s.Name && sb.Labels[LabelKey] == r.SandboxKey && slices.ContainsFunc(v.Members(sb.ID), joined) {
-				return sb, nil
-			}
+// sandboxFor returns the sandbox that an endpoint joins. A container's endpoints share one, because they share its egress policies,
+// its load balancer and its gateway.
+func (s *Server) sandboxFor(ctx context.Context, r *protocol.JoinRequest) (*engine.Sandbox, error) {
+	var found *engine.Sandbox
+	v := s.controller.View()
+	for _, sb := range v.Sandboxes() {
+		if r.SandboxKey == "" || sb.Labels[LabelPlugin] != s.Name || sb.Labels[LabelKey] != r.SandboxKey {
+			continue
 		}
+		// Earlier releases made a sandbox for each local network. The one with the daemon's networks has the policies.
+		if found == nil || slices.ContainsFunc(v.Members(sb.ID), func(ep *engine.Endpoint) bool { return ep.Labels[LabelNetwork] != "" }) {
+			found = sb
+		}
+	}
+	if found != nil {
+		return found, nil
 	}
 	return s.newSandbox(ctx, r)
 }
@@ -264,14 +279,20 @@ func (s *Server) newSandbox(ctx context.Context, r *protocol.JoinRequest) (*engi
 	return s.controller.CreateSandbox(ctx, draft)
 }
 
+// interfaceName returns what the engine is to call an endpoint's interface. An engine that does not know DstName appends the lowest
+// free number to DstPrefix, so it can still give a name such as db0.
+func interfaceName(n *engine.Network, rec *engine.Endpoint) *protocol.InterfaceName {
+	out := &protocol.InterfaceName{SrcName: rec.Interface, DstPrefix: cmp.Or(n.Options[protocol.LabelInterfacePrefix], "eth"), DstName: rec.Labels[LabelInterface]}
+	if prefix, is := strings.CutSuffix(out.DstName, "0"); is && prefix != "" {
+		out.DstPrefix = prefix
+	}
+	return out
+}
+
 // joinReply says what the engine has to do: to take the link, and to give it routes.
 func joinReply(n *engine.Network, rec *engine.Endpoint, parts []netstate.Part) *protocol.JoinReply {
-	prefix := n.Options[protocol.LabelInterfacePrefix]
-	if prefix == "" {
-		prefix = "eth"
-	}
 	out := &protocol.JoinReply{
-		InterfaceName: &protocol.InterfaceName{SrcName: rec.Interface, DstPrefix: prefix},
+		InterfaceName: interfaceName(n, rec),
 		StaticRoutes:  []protocol.StaticRoute{},
 		// Where there is no gateway the user wants none, but for an overlay network, which has none: the engine
 		// connects the container to the outside.
@@ -320,12 +341,36 @@ func (s *Server) leave(ctx context.Context, r *protocol.EndpointRequest) (*proto
 			// the endpoint; the link must go with that. A pair goes with its other end.
 			return nil
 		}
-		return s.leaveSandbox(context.WithoutCancel(ctx), ep)
+		ctx := context.WithoutCancel(ctx)
+		if err := s.expectGateway(ctx, ep); err != nil {
+			return err
+		}
+		return s.leaveSandbox(ctx, ep)
 	})
 	if err := ignoreNotFound(err); err != nil {
 		return nil, err
 	}
 	return &protocol.Empty{}, nil
+}
+
+// expectGateway marks a confined container's other endpoints as pending before the one with its default route leaves. Docker then
+// connects the container to its gateway bridge, and the mark holds that port until the daemon has found it.
+func (s *Server) expectGateway(ctx context.Context, leaving *engine.Endpoint) error {
+	sb, v := s.sandboxOf(leaving), s.controller.View()
+	if sb == nil || leaving.SeeksGateway || !slices.ContainsFunc(v.Members(sb.ID), func(ep *engine.Endpoint) bool { return ep.SeeksGateway }) {
+		return nil
+	}
+	if c := cnm.EgressOf(v, sb); !c.Selected() || c.Audit || !leaving.Gateway4.IsValid() && !leaving.Gateway6.IsValid() {
+		return nil
+	}
+	return s.controller.EditContainer(ctx, sb, func(sb *engine.Sandbox, members []*engine.Endpoint) {
+		sb.Runtime.Uplink = cnm.Uplink{}
+		for _, ep := range members {
+			if ep.SeeksGateway {
+				s.awaitLabels(ep)
+			}
+		}
+	})
 }
 
 // leaveSandbox takes the endpoint out of its sandbox, if it is in one, and deletes that if it is empty then.
@@ -355,12 +400,7 @@ func (s *Server) programConnectivity(ctx context.Context, r *protocol.Connectivi
 		}
 		return s.sweeping(ctx, func() error {
 			return s.controller.EditContainer(ctx, sb, func(sb *engine.Sandbox, members []*engine.Endpoint) {
-				sb.PortBindings = ports
-				for _, member := range members { // in a shared sandbox, the engine's choice of the default route counts
-					if member.Priority = 0; member.ID == ep.ID && member.Labels[LabelNetwork] != "" {
-						member.Priority = 1
-					}
-				}
+				setPorts(sb, members, ep, ports)
 			})
 		})
 	})
@@ -370,6 +410,29 @@ func (s *Server) programConnectivity(ctx context.Context, r *protocol.Connectivi
 	return &protocol.Empty{}, nil
 }
 
+// setPorts publishes a container's ports by the endpoint that the engine has chosen for the default route. It can choose two, one for
+// each address family, so an endpoint without IPv4 has the ports as its own.
+func setPorts(sb *engine.Sandbox, members []*engine.Endpoint, chosen *engine.Endpoint, ports []engine.PortBinding) {
+	if !chosen.IPv4.IsValid() {
+		setOwnPorts(members, chosen, ports)
+		return
+	}
+	sb.PortBindings = ports
+	for _, member := range members {
+		if member.Priority = 0; member.ID == chosen.ID {
+			member.Priority = 1
+		}
+	}
+}
+
+func setOwnPorts(members []*engine.Endpoint, chosen *engine.Endpoint, ports []engine.PortBinding) {
+	for _, member := range members {
+		if member.ID == chosen.ID {
+			member.PortBindings = ports
+		}
+	}
+}
+
 func (s *Server) revokeConnectivity(ctx context.Context, r *protocol.EndpointRequest) (*protocol.Empty, error) {
 	err := s.withEndpoint(ctx, "unpublish ports of", r.NetworkID, r.EndpointID, func(_ *engine.Network, ep *engine.Endpoint) error {
 		sb := s.sandboxOf(ep)
@@ -377,6 +440,7 @@ func (s *Server) revokeConnectivity(ctx context.Context, r *protocol.EndpointReq
 			return nil
 		}
 		return s.controller.EditContainer(ctx, sb, func(sb *engine.Sandbox, members []*engine.Endpoint) {
+			setOwnPorts(members, ep, nil)
 			if !slices.ContainsFunc(members, func(other *engine.Endpoint) bool { return other.ID != ep.ID && other.Priority > 0 }) {
 				sb.PortBindings = nil
 			}

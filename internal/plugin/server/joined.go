@@ -25,6 +25,8 @@ const (
 	optAlias = "alias"
 	// LabelNetwork has, of an endpoint on such a network, the id that the engine has given the network.
 	LabelNetwork = "dnet.plugin.network"
+	// LabelInterface has the name that the user wants for an endpoint's interface.
+	LabelInterface = "dnet.plugin.ifname"
 )
 
 // joined returns the networks that the engine takes part in, by the ids that it has given them.
@@ -65,7 +67,11 @@ func (s *Server) joinNetwork(ctx context.Context, r *protocol.CreateNetworkReque
 	if before, ok := joined[r.NetworkID]; ok && before.ID != n.ID {
 		return cnm.E("", cnm.Exists, errors.New("a network with that id already exists and stands for another network; remove it first"))
 	}
-	return s.Leases.SetNetwork(ctx, r.NetworkID, n.ID)
+	ignored := want.ignored(n)
+	if ignored != "" { // the protocol has no warnings
+		s.Log.Warn("an option of Docker's network has no effect", "network", n.Name, "option", ignored)
+	}
+	return s.Leases.SetNetwork(ctx, r.NetworkID, n.ID, ignored)
 }
 
 // leaveNetwork takes away what the engine has in the network, which stays.
@@ -77,7 +83,7 @@ func (s *Server) leaveNetwork(ctx context.Context, engineID string) error {
 			}
 		}
 	}
-	return s.Leases.SetNetwork(ctx, engineID, "")
+	return s.Leases.SetNetwork(ctx, engineID, "", "")
 }
 
 // served is a network as the engine knows it.

@@ -103,6 +103,17 @@ func (w *wanted) check(n *engine.Network) error {
 	return nil
 }
 
+// ignored describes an address family that the request wants otherwise than the network has it. Such requests have always succeeded.
+func (w *wanted) ignored(n *engine.Network) string {
+	switch {
+	case w.EnableIPv6 && !n.EnableIPv6:
+		return "--ipv6 has no effect, because the network has no IPv6 subnet"
+	case !w.EnableIPv4 && n.EnableIPv4:
+		return "--ipv4=false has no effect, because the network has an IPv4 subnet"
+	}
+	return ""
+}
+
 func optionValue(key, text string) string {
 	if key == cnm.OptEncrypted && text == "" {
 		return "true"
