@@ -69,6 +69,8 @@ type Dnet struct {
 	// ServiceMask has the bits of connections' marks that published ports of services may use, such as "0xff000000", which is
 	// also what empty means.
 	ServiceMask string
+	// DistrustImageLabels keeps the labels that a container has from its image from granting it anything.
+	DistrustImageLabels bool
 	// DefaultBindingIP is the host address for containers' published ports when neither the
 	// port nor its network names one. Empty means all addresses.
 	DefaultBindingIP string

@@ -3,10 +3,12 @@ package runtimes
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"regexp"
 	"strconv"
@@ -26,19 +28,39 @@ type container struct {
 	Name  string
 	Image string
 	State struct {
-		Running bool
-		Health  struct{ Status string }
+		Running, Paused bool
+		Health          struct{ Status string }
 	}
 	Config          struct{ Labels map[string]string }
 	NetworkSettings struct {
+		// SandboxKey is the path of the namespace; each start has a new one.
+		SandboxKey string
 		// Ports are by the container's port, such as "80/tcp".
-		Ports    map[string][]struct{ HostPort string }
-		Networks map[string]struct {
-			EndpointID string
-			Aliases    []string
-		}
+		Ports    map[string][]struct{ HostIP, HostPort string }
+		Networks map[string]attachment
 	}
 }
+
+// attachment is a container's endpoint, as its runtime reports it.
+type attachment struct {
+	EndpointID string
+	Aliases    []string
+	IPAMConfig struct{ LinkLocalIPs []netip.Addr }
+}
+
+// health returns the value for cnm.Runtime.Health. A paused container completes handshakes and answers nothing.
+func (c container) health() string {
+	switch status := c.State.Health.Status; {
+	case c.State.Paused:
+		return healthPaused
+	case status == "starting", status == "unhealthy":
+		return status
+	}
+	return ""
+}
+
+// errNotFound is a runtime's reply about a container or image that it does not have.
+var errNotFound = errors.New("404 Not Found")
 
 func (a api) open(ctx context.Context, path string) (io.ReadCloser, error) {
 	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -54,6 +76,9 @@ func (a api) open(ctx context.Context, path string) (io.ReadCloser, error) {
 	}
 	if reply.StatusCode != http.StatusOK {
 		_ = reply.Body.Close() // read only
+		if reply.StatusCode == http.StatusNotFound {
+			return nil, fmt.Errorf("GET %s: %w", request.URL.Path, errNotFound)
+		}
 		return nil, fmt.Errorf("GET %s: %s", request.URL.Path, reply.Status)
 	}
 	return reply.Body, nil
@@ -90,14 +115,20 @@ func (a api) nameOf(ctx context.Context, networkID, endpointID string) (string, 
 	return "", fmt.Errorf("network %.12s has no endpoint %.12s", networkID, endpointID)
 }
 
-// labelsOf returns a container's labels. Docker answers this, too, while the container starts.
-func (a api) labelsOf(ctx context.Context, name string) (map[string]string, error) {
-	list, err := get[[]struct{ Labels map[string]string }](ctx, a,
-		"/containers/json?all=1&filters="+url.QueryEscape(fmt.Sprintf(`{"name":[%q]}`, "^/"+regexp.QuoteMeta(name)+"$")))
+// listed is an entry of GET /containers/json.
+type listed struct {
+	ID      string `json:"Id"`
+	ImageID string
+	Labels  map[string]string
+}
+
+// find returns the zero listed if no container has the name. Docker answers this, too, while the container starts.
+func (a api) find(ctx context.Context, name string) (listed, error) {
+	list, err := get[[]listed](ctx, a, "/containers/json?all=1&filters="+url.QueryEscape(fmt.Sprintf(`{"name":[%q]}`, "^/"+regexp.QuoteMeta(name)+"$")))
 	if err != nil || len(list) != 1 {
-		return nil, err
+		return listed{}, err
 	}
-	return list[0].Labels, nil
+	return list[0], nil
 }
 
 func (a api) imageLabels(ctx context.Context, id string) (map[string]string, error) {
@@ -110,21 +141,27 @@ func (a api) imageLabels(ctx context.Context, id string) (map[string]string, err
 	return image.Config.Labels, err
 }
 
-// events calls subscribed once, and then changed with the ID of each container whose name, health or networks change. It returns
-// when the stream ends.
-func (a api) events(ctx context.Context, subscribed func(), changed func(id string)) error {
-	const filters = `{"type":["container","network"],"event":["health_status","rename","connect","disconnect"]}`
+// listener gets a runtime's events: subscribed once, and then the ID of each container whose name, state or networks change, or that
+// is removed.
+type listener struct {
+	subscribed       func()
+	changed, removed func(id string)
+}
+
+// events returns when the stream ends.
+func (a api) events(ctx context.Context, l listener) error {
+	const filters = `{"type":["container","network"],"event":["health_status","rename","connect","disconnect","pause","unpause","destroy","remove"]}`
 	// Docker sends the header before it subscribes. "since" covers the gap.
 	body, err := a.open(ctx, "/events?since="+strconv.FormatInt(time.Now().Unix(), 10)+"&filters="+url.QueryEscape(filters))
 	if err != nil {
 		return err
 	}
 	defer body.Close() //nolint:errcheck // read only
-	subscribed()
+	l.subscribed()
 	for decoder := json.NewDecoder(body); ; {
 		var event struct {
-			Type  string
-			Actor struct {
+			Type, Action string
+			Actor        struct {
 				ID         string
 				Attributes map[string]string
 			}
@@ -132,9 +169,14 @@ func (a api) events(ctx context.Context, subscribed func(), changed func(id stri
 		if err := decoder.Decode(&event); err != nil {
 			return err
 		}
-		if event.Type == "network" {
-			event.Actor.ID = event.Actor.Attributes["container"]
+		switch ended := event.Action == "destroy" || event.Action == "remove"; {
+		case event.Type == "network" && ended:
+		case event.Type == "network":
+			l.changed(event.Actor.Attributes["container"])
+		case ended:
+			l.removed(event.Actor.ID)
+		default:
+			l.changed(event.Actor.ID)
 		}
-		changed(event.Actor.ID)
 	}
 }

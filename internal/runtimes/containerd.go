@@ -5,18 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -32,14 +27,19 @@ const (
 	labelsReported = "reported"
 )
 
-// Containerd is the path of containerd's API socket. Unlike Docker and podman, containerd answers while it starts a container, so
-// the labels are known before the container has a link.
-type Containerd string
+// Containerd is a client of containerd. Unlike Docker and podman, containerd answers while it starts a container, so the labels are
+// known before the container has a link.
+type Containerd struct {
+	// Socket is the path of its API socket.
+	Socket string
+	// DistrustImages is as in Options.
+	DistrustImages bool
+}
 
 // ContainerdSocket returns the path of containerd's API socket, as ctr and nerdctl find it.
-func ContainerdSocket() Containerd {
+func ContainerdSocket() string {
 	if address := os.Getenv("CONTAINERD_ADDRESS"); address != "" {
-		return Containerd(strings.TrimPrefix(address, "unix://"))
+		return strings.TrimPrefix(address, "unix://")
 	}
 	return "/run/containerd/containerd.sock"
 }
@@ -54,7 +54,7 @@ func (c Containerd) Describe(ctx context.Context, n *cnm.Network, sb *cnm.Sandbo
 	if isNew {
 		found, err := c.lookUp(ctx, id)
 		if err != nil {
-			err = fmt.Errorf("cannot learn its labels from containerd at %s: %w", c, err)
+			err = fmt.Errorf("cannot learn its labels from containerd at %s: %w", c.Socket, err)
 			if len(n.Policies) > 0 {
 				return cnm.E(fmt.Sprintf("container %q", id), cnm.Unavailable, fmt.Errorf("%w; the policies of network %q need them", err, n.Name))
 			}
@@ -74,23 +74,18 @@ func (c Containerd) Describe(ctx context.Context, n *cnm.Network, sb *cnm.Sandbo
 func (c Containerd) lookUp(ctx context.Context, cniID string) (out cnm.Runtime, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, containerdTime)
 	defer cancel()
-	socket, err := new(net.Dialer).DialContext(ctx, "unix", string(c))
+	conn, hangUp, err := c.dial(ctx)
 	if err != nil {
 		return out, ctx.Err()
 	}
-	defer socket.Close() //nolint:errcheck // gRPC may have closed it
-	conn, err := grpc.NewClient("passthrough:///containerd", grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return socket, nil }))
-	if err != nil {
-		return out, err
-	}
-	defer conn.Close() //nolint:errcheck // read only
+	defer hangUp()
 	for i, r := range cniID {
 		if r != '-' {
 			continue
 		}
 		namespace, id := cniID[:i], cniID[i+1:]
-		labels, err := containerLabels(ctx, conn, namespace, id)
+		ctx := inNamespace(ctx, namespace)
+		container, err := getObject(ctx, conn, "/containerd.services.containers.v1.Containers/Get", id)
 		switch code := status.Code(err); {
 		case code == codes.NotFound || code == codes.InvalidArgument:
 			continue
@@ -99,14 +94,25 @@ func (c Containerd) lookUp(ctx context.Context, cniID string) (out cnm.Runtime, 
 		case out.ID != "":
 			return cnm.Runtime{}, errors.New("containers in two namespaces have this CNI ID; rename one")
 		}
-		if out, err = fromContainerd(namespace, id, labels); err != nil {
+		if out, err = fromContainerd(namespace, id, container); err != nil {
 			return cnm.Runtime{}, err
 		}
+		keys, unread := containerdImage(ctx, conn, container, out.Labels)
+		out.Image = imageRecord(out.Labels, keys, unread == nil, c.DistrustImages)
 	}
 	return out, nil
 }
 
-func fromContainerd(namespace, id string, labels map[string]string) (out cnm.Runtime, err error) {
+// fromContainerd reads a Container of containerd's api/services/containers/v1/containers.proto, whose field 2 is the map of labels.
+func fromContainerd(namespace, id string, container message) (out cnm.Runtime, err error) {
+	labels := make(map[string]string)
+	for _, entry := range container.bytes[2] {
+		pair, err := parseMessage([]byte(entry))
+		if err != nil {
+			return out, err
+		}
+		labels[pair.text(1)] = pair.text(2)
+	}
 	out.ID = id
 	switch {
 	case len(id) == nerdctlIDLength: // with ctr, the label could only come from the image
@@ -115,7 +121,7 @@ func fromContainerd(namespace, id string, labels map[string]string) (out cnm.Run
 		out.Name = id
 	}
 	for key := range labels {
-		if isServiceLabel(key) { // the reply does not say whether they come from the image
+		if isServiceLabel(key) {
 			out.Problem = "service labels are not applied with containerd; use dnet service create, and the CNI key aliases"
 		}
 		if isServiceLabel(key) || strings.HasPrefix(key, nerdctlPrefix) {
@@ -126,43 +132,64 @@ func fromContainerd(namespace, id string, labels map[string]string) (out cnm.Run
 	return out, err
 }
 
-// containerLabels calls Containers.Get of containerd's api/services/containers/v1/containers.proto. The request and the reply have
-// only field 1, as the wrapper types do: the ID, and the container, whose field 2 is the map of labels.
-func containerLabels(ctx context.Context, conn *grpc.ClientConn, namespace, id string) (map[string]string, error) {
-	var reply wrapperspb.BytesValue
-	ctx = metadata.AppendToOutgoingContext(ctx, "containerd-namespace", namespace)
-	if err := conn.Invoke(ctx, "/containerd.services.containers.v1.Containers/Get", wrapperspb.String(id), &reply); err != nil {
-		return nil, err
+// describeTask records whether a container is paused. After an error the next subscription to the events asks again.
+func (f *follower) describeTask(ctx context.Context, sb *cnm.Sandbox) {
+	members := f.Engine.View().Members(sb.ID)
+	i := slices.IndexFunc(members, func(ep *cnm.Endpoint) bool { return ep.Labels[cnm.LabelCNIContainer] != "" })
+	if i < 0 {
+		return
 	}
-	container, err := bytesFields(reply.GetValue())
+	health, err := f.Containerd.health(ctx, strings.TrimSuffix(members[i].Labels[cnm.LabelCNIContainer], "-"+sb.Runtime.ID), sb.Runtime.ID)
+	if err == nil && health != sb.Runtime.Health {
+		err = f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Health = health })
+	}
 	if err != nil {
-		return nil, err
+		f.Log.Debug("ask containerd whether a container is paused", "container", sb.Called(), "error", err)
 	}
-	labels := make(map[string]string)
-	for _, entry := range container[2] {
-		pair, err := bytesFields([]byte(entry))
-		if err != nil {
-			return nil, err
-		}
-		labels[strings.Join(pair[1], "")] = strings.Join(pair[2], "")
-	}
-	return labels, nil
 }
 
-// bytesFields returns the length-delimited fields of a protobuf message, by number.
-func bytesFields(message []byte) (map[protowire.Number][]string, error) {
-	out := make(map[protowire.Number][]string)
-	for len(message) > 0 {
-		number, kind, size := protowire.ConsumeField(message)
-		if size < 0 {
-			return nil, protowire.ParseError(size)
-		}
-		if kind == protowire.BytesType {
-			_, _, tag := protowire.ConsumeTag(message)
-			value, _ := protowire.ConsumeString(message[tag:])
-			out[number] = append(out[number], value)
-		}
-		message = message[size:]
+// health returns the value for cnm.Runtime.Health.
+func (c Containerd) health(ctx context.Context, namespace, id string) (string, error) {
+	const fieldStatus, paused = 4, 4 // of Process in api/types/task/task.proto
+	ctx, cancel := context.WithTimeout(ctx, containerdTime)
+	defer cancel()
+	conn, hangUp, err := c.dial(ctx)
+	if err != nil {
+		return "", err
 	}
-	return out, nil
+	defer hangUp()
+	process, err := getObject(inNamespace(ctx, namespace), conn, "/containerd.services.tasks.v1.Tasks/Get", id)
+	if err == nil && process.numbers[fieldStatus] == paused {
+		return healthPaused, nil
+	}
+	if status.Code(err) == codes.NotFound { // CNI runs before the task exists
+		err = nil
+	}
+	return "", err
+}
+
+// events reports the tasks of all namespaces that are paused or resumed. It returns when the stream ends.
+func (c Containerd) events(ctx context.Context, l listener) error {
+	conn, hangUp, err := c.dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer hangUp()
+	stream, err := openStream(ctx, conn, "/containerd.services.events.v1.Events/Subscribe", `topic~="^/tasks/(paused|resumed)$"`)
+	if err != nil {
+		return err
+	}
+	l.subscribed()
+	for {
+		envelope, err := receive(stream)
+		if err != nil {
+			return err
+		}
+		// Field 4 of an Envelope is an Any, whose field 2 is the event, whose field 1 is the container's ID.
+		event, err := envelope.at(4, 2)
+		if err != nil {
+			return err
+		}
+		l.changed(event.text(1))
+	}
 }

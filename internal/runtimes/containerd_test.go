@@ -48,7 +48,7 @@ func fakeContainerd(t *testing.T, containers map[string]map[string]string) Conta
 	}
 	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(server.Stop)
-	return Containerd(path)
+	return Containerd{Socket: path}
 }
 
 func TestContainerd(t *testing.T) {
@@ -89,7 +89,7 @@ func TestContainerd(t *testing.T) {
 			t.Errorf("%s with a policy: %v", id, err)
 		}
 	}
-	if labels, _, err := describe(t.Context(), socket+"-absent", "default-my-db", cnm.Policy{}); err != nil || labels[cnm.LabelRuntimeLabels] != cnm.LabelsUnavailable {
+	if labels, _, err := describe(t.Context(), Containerd{Socket: socket.Socket + "-absent"}, "default-my-db", cnm.Policy{}); err != nil || labels[cnm.LabelRuntimeLabels] != cnm.LabelsUnavailable {
 		t.Errorf("without containerd: %q, %v", labels, err)
 	}
 }

@@ -30,29 +30,37 @@ func (f *follower) describe(ctx context.Context, r *runtime, sb *cnm.Sandbox) er
 		return nil
 	}
 	c, err := f.inspect(ctx, r, sb, members)
+	if r == &f.docker && stopped(sb, c, err) {
+		return f.markStopped(ctx, sb)
+	}
 	if err != nil {
 		return err
 	}
-	if r == &f.docker && !c.State.Running {
-		return errors.New("the container is not running")
-	}
-	d := description{members: members, aliases: make(map[string][]string), Runtime: cnm.Runtime{ID: c.ID, Name: strings.TrimPrefix(c.Name, "/")}}
-	if status := c.State.Health.Status; status == "starting" || status == "unhealthy" {
-		d.Health = status
+	d := description{
+		members: members, attachments: make(map[string]attachment),
+		Runtime: cnm.Runtime{ID: c.ID, Name: strings.TrimPrefix(c.Name, "/"), Health: c.health()},
 	}
 	if d.Labels, err = selectable(c.Config.Labels); err != nil {
 		return err
 	}
 	for _, n := range c.NetworkSettings.Networks {
-		d.aliases[n.EndpointID] = n.Aliases
+		d.attachments[n.EndpointID] = n
 	}
 	if r == &f.docker {
 		if err := f.locate(ctx, sb, c, &d); err != nil {
 			return err
 		}
+		f.checkInterfaces(ctx, sb, &d)
 	}
-	f.readService(ctx, r, sb, c, &d)
-	return f.recordWithService(ctx, sb, d)
+	d.checkLabels(c.Config.Labels)
+	keys, unread := f.fromImage(ctx, r, listed{ID: c.ID, ImageID: c.Image, Labels: c.Config.Labels})
+	d.Image = imageRecord(d.Labels, keys, unread == nil, f.DistrustImages)
+	f.readService(sb, c, &d, keys, unread)
+	err = f.recordWithService(ctx, sb, d)
+	if unread != nil && !errors.Is(unread, errNotFound) {
+		return errors.Join(err, errAgain)
+	}
+	return err
 }
 
 // recordWithService records a description; without its service, and with the reason, if that is refused.
@@ -69,7 +77,8 @@ func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d des
 			}
 		}
 		if err := f.declareCheck(ctx, d.service, d.members); err != nil {
-			d.service, d.Problem = service{}, err.Error()
+			d.service = service{}
+			d.complain("%v", err)
 			if errors.Is(err, cnm.Invalid) || errors.Is(err, cnm.Unsupported) {
 				return f.record(ctx, sb, d)
 			}
@@ -78,7 +87,8 @@ func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d des
 	}
 	err := f.record(ctx, sb, d)
 	if d.service.name != "" && (errors.Is(err, cnm.Exists) || errors.Is(err, cnm.Invalid) || errors.Is(err, cnm.Unsupported)) {
-		d.service, d.Problem = service{}, fmt.Sprintf("label %s is not applied: %v", labelService, err)
+		d.service = service{}
+		d.complain("label %s is not applied: %v", labelService, err)
 		err = f.record(ctx, sb, d)
 	}
 	return err
@@ -91,7 +101,7 @@ func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, mem
 	}
 	// Any network counts, because the container may be about to join more.
 	urgent := f.recording() || slices.ContainsFunc(f.Engine.View().Networks(), func(n *cnm.Network) bool { return len(n.Policies) > 0 })
-	if urgent && joined(members[0]) && !absent(r) {
+	if urgent && slices.ContainsFunc(members, joined) && !absent(r) {
 		starting, started := context.WithCancel(ctx)
 		var group sync.WaitGroup
 		group.Go(func() { f.awaitGateway(starting, sb) })
@@ -102,25 +112,36 @@ func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, mem
 	if err != nil {
 		return container{}, err
 	}
-	var labels map[string]string
+	early := cnm.Runtime{Name: name}
 	if urgent { // so that policies allow the container's first connections, and its flows have labels even if it ends at once
-		if labels, err = r.labelsOf(ctx, name); err != nil {
-			return container{}, err
-		}
-		if labels, err = selectable(labels); err != nil {
+		if err := f.readEarlyLabels(ctx, r, &early); err != nil {
 			return container{}, err
 		}
 	}
-	if joined(members[0]) {
+	if slices.ContainsFunc(members, joined) {
 		err = f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, members []*cnm.Endpoint) {
 			rename(members, sb.Runtime.Name, name)
-			sb.Runtime.Name, sb.Runtime.Labels = name, labels
+			sb.Runtime.Name, sb.Runtime.Labels, sb.Runtime.Image = name, early.Labels, early.Image
 		})
 		if err != nil {
 			return container{}, err
 		}
 	}
 	return r.inspect(ctx, name)
+}
+
+// readEarlyLabels adds the labels of a container that is starting. The image is read only if its labels must not count.
+func (f *follower) readEarlyLabels(ctx context.Context, r *runtime, early *cnm.Runtime) error {
+	c, err := r.find(ctx, early.Name)
+	if err != nil {
+		return err
+	}
+	if early.Labels, err = selectable(c.Labels); err != nil || !f.DistrustImages {
+		return err
+	}
+	keys, unread := f.fromImage(ctx, r, c)
+	early.Image = imageRecord(early.Labels, keys, unread == nil, true)
+	return nil
 }
 
 // recording reports whether the connections of any containers are being recorded.
@@ -152,9 +173,16 @@ func selectable(all map[string]string) (out map[string]string, _ error) {
 type description struct {
 	cnm.Runtime
 	members []*cnm.Endpoint
-	// aliases are by Docker's endpoint IDs.
-	aliases map[string][]string
-	service service
+	// attachments are by Docker's endpoint IDs.
+	attachments map[string]attachment
+	service     service
+	// fullPath is the value of the container's label cnm.LabelFullPath.
+	fullPath string
+}
+
+// complain adds a sentence to the Problem.
+func (d *description) complain(format string, values ...any) {
+	d.Problem = strings.TrimPrefix(d.Problem+". "+fmt.Sprintf(format, values...), ". ")
 }
 
 func (f *follower) record(ctx context.Context, sb *cnm.Sandbox, d description) error {
@@ -168,10 +196,11 @@ func (f *follower) record(ctx context.Context, sb *cnm.Sandbox, d description) e
 		rename(members, sb.Runtime.Name, d.Name)
 		sb.Runtime = d.Runtime
 		for _, ep := range members {
-			aliases, listed := d.aliases[ep.Name]
+			reported, listed := d.attachments[ep.Name]
 			if joined(ep) {
-				ep.AddNames(aliases...)
+				ep.AddNames(reported.Aliases...)
 			}
+			d.applyOptions(ep, reported)
 			if listed || !joined(ep) {
 				delete(ep.Labels, cnm.LabelRuntimeLabels)
 			}
@@ -185,23 +214,24 @@ func (f *follower) record(ctx context.Context, sb *cnm.Sandbox, d description) e
 		f.Log.Warn("a container's settings are not all in force", "container", d.Name, "problem", d.Problem)
 	}
 	for _, ep := range d.members {
-		if _, listed := d.aliases[ep.Name]; joined(ep) && !listed {
+		if _, listed := d.attachments[ep.Name]; joined(ep) && !listed {
 			return fmt.Errorf("the container has no endpoint %.12s", ep.Name)
 		}
 	}
 	return nil
 }
 
-// rename replaces the container's name among the aliases of its endpoints.
+// rename replaces the container's name among the aliases of its endpoints. It comes first, where other hosts look for it.
 func rename(members []*cnm.Endpoint, was, is string) {
 	for _, ep := range members {
 		if !joined(ep) && ep.Labels[cnm.LabelPodmanName] == "" {
 			continue
 		}
-		if i := slices.Index(ep.MyAliases, cmp.Or(was, ep.Labels[cnm.LabelPodmanName])); i >= 0 && !slices.Contains(ep.MyAliases, is) {
-			ep.MyAliases[i] = is
+		old := cmp.Or(was, ep.Labels[cnm.LabelPodmanName])
+		ep.MyAliases = slices.DeleteFunc(ep.MyAliases, func(name string) bool { return name == old || name == is })
+		if is != "" {
+			ep.MyAliases = slices.Insert(ep.MyAliases, 0, is)
 		}
-		ep.AddNames(is)
 	}
 }
 

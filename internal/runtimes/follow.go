@@ -10,6 +10,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -37,7 +38,12 @@ type Options struct {
 	Plugin string
 	// Docker and Podman are the paths of the API sockets. A socket is used only while its runtime has containers here.
 	Docker, Podman string
-	Log            *slog.Logger
+	Containerd     Containerd
+	// DistrustImages keeps the labels that a container has from its image from granting it anything.
+	DistrustImages bool
+	// RemoveEnded is that of the plugin's server. It is required with Plugin.
+	RemoveEnded func(ctx context.Context, sb *cnm.Sandbox, confirmed bool) (bool, error)
+	Log         *slog.Logger
 }
 
 // DockerSocket returns the path of Docker's API socket, as its CLI finds it.
@@ -48,7 +54,7 @@ func DockerSocket() string {
 	return "/var/run/docker.sock"
 }
 
-// runtime is Docker or podman.
+// runtime is Docker, podman or containerd. Of containerd's api only the path is used.
 type runtime struct {
 	api
 	name string
@@ -56,25 +62,30 @@ type runtime struct {
 	advice string
 	// watching says that a goroutine follows its events. The follower's mu guards it.
 	watching bool
+	verdicts verdicts
 }
 
 type follower struct {
 	Options
-	docker, podman runtime
-	group          sync.WaitGroup
+	docker, podman, containerd runtime
+	group                      sync.WaitGroup
 
 	mu sync.Mutex
 	// again has an entry for each sandbox that is being described; true if it has changed meanwhile.
 	again map[string]bool
 }
 
-// Follow keeps the records of Docker and podman containers current until ctx is done.
+// Follow keeps the records of the runtimes' containers current until ctx is done.
 func Follow(ctx context.Context, o Options) {
 	f := &follower{
 		Options: o, again: make(map[string]bool),
-		docker: runtime{api: api(o.Docker), name: "Docker", advice: "set DOCKER_HOST=unix://PATH in the daemon's environment"},
-		podman: runtime{api: api(o.Podman), name: "podman", advice: "run: systemctl enable --now podman.socket"},
+		docker:     runtime{api: api(o.Docker), name: "Docker", advice: "set DOCKER_HOST=unix://PATH in the daemon's environment"},
+		podman:     runtime{api: api(o.Podman), name: "podman", advice: "run: systemctl enable --now podman.socket"},
+		containerd: runtime{api: api(o.Containerd.Socket), name: "containerd"},
 	}
+	directory := filepath.Join(o.Engine.Inside().Config.DataDir, "image-labels")
+	f.docker.verdicts, f.podman.verdicts = verdicts(filepath.Join(directory, "docker")), verdicts(filepath.Join(directory, "podman"))
+	f.applyTrust(ctx)
 	ctx, cancel := context.WithCancel(ctx)
 	defer f.group.Wait()
 	defer cancel()
@@ -90,7 +101,7 @@ func Follow(ctx context.Context, o Options) {
 	}
 }
 
-// runtimeOf returns nil for a sandbox that is neither Docker's nor podman's.
+// runtimeOf returns nil for a sandbox that belongs to none of them.
 func (f *follower) runtimeOf(sb *cnm.Sandbox) *runtime {
 	switch {
 	case sb == nil:
@@ -98,6 +109,8 @@ func (f *follower) runtimeOf(sb *cnm.Sandbox) *runtime {
 		return &f.docker
 	case slices.ContainsFunc(f.Engine.View().Members(sb.ID), func(ep *cnm.Endpoint) bool { return ep.Labels[cnm.LabelPodmanName] != "" }):
 		return &f.podman
+	case slices.ContainsFunc(f.Engine.View().Members(sb.ID), func(ep *cnm.Endpoint) bool { return ep.Labels[cnm.LabelRuntimeLabels] == labelsReported }):
+		return &f.containerd
 	}
 	return nil
 }
@@ -111,10 +124,10 @@ func namespaceOf(sb *cnm.Sandbox) string {
 }
 
 // lives is false for a container that ended without notice. Asking about it could start its runtime by socket activation.
-func lives(sb *cnm.Sandbox) bool {
-	if time.Since(sb.Created) < startTime {
-		return true
-	}
+func lives(sb *cnm.Sandbox) bool { return time.Since(sb.Created) < startTime || hasNamespace(sb) }
+
+// hasNamespace is true if in doubt.
+func hasNamespace(sb *cnm.Sandbox) bool {
 	alive, err := netns.Alive(namespaceOf(sb))
 	return alive || err != nil
 }
@@ -147,8 +160,8 @@ func (f *follower) wake(ctx context.Context, id string) {
 
 func (f *follower) work(ctx context.Context, r *runtime, id string) {
 	for pause := firstPause; ctx.Err() == nil; {
-		if sb := f.Engine.View().Sandbox(id); sb != nil && lives(sb) {
-			err := f.describe(ctx, r, sb)
+		if sb := f.Engine.View().Sandbox(id); sb != nil {
+			err := f.update(ctx, r, sb)
 			// The first failures are usual: a start that fails, or a container that ends at once.
 			if err != nil && !errors.Is(err, errAgain) && (pause == longestPause || absent(r)) {
 				f.failed(ctx, r, sb, err)
@@ -171,6 +184,20 @@ func (f *follower) work(ctx context.Context, r *runtime, id string) {
 	}
 }
 
+// update makes one attempt to bring a sandbox's record up to date.
+func (f *follower) update(ctx context.Context, r *runtime, sb *cnm.Sandbox) error {
+	switch {
+	case r == &f.docker && vanished(sb):
+		return f.removeEnded(ctx, sb)
+	case !lives(sb):
+		return nil
+	case r == &f.containerd:
+		f.describeTask(ctx, sb)
+		return nil
+	}
+	return f.describe(ctx, r, sb)
+}
+
 func absent(r *runtime) bool {
 	_, err := os.Stat(string(r.api))
 	return errors.Is(err, os.ErrNotExist)
@@ -179,7 +206,24 @@ func absent(r *runtime) bool {
 // watch follows a runtime's events, and reconnects as long as the runtime has containers here.
 func (f *follower) watch(ctx context.Context, r *runtime) {
 	its := func(sb *cnm.Sandbox) bool { return f.runtimeOf(sb) == r }
+	l := listener{
+		subscribed: func() {
+			f.wakeAll(ctx, its)
+			f.pruneVerdicts(ctx, r)
+		},
+		changed: func(id string) {
+			f.wakeAll(ctx, func(sb *cnm.Sandbox) bool { return its(sb) && (sb.Runtime.ID == id || sb.Runtime.ID == "") })
+		},
+		removed: func(id string) { f.forgetVerdict(r, id) },
+	}
+	events := r.events
+	if r == &f.containerd {
+		events = f.Containerd.events
+	}
 	for ctx.Err() == nil {
+		if r == &f.docker { // a restarted Docker removes the namespaces of its dead containers, and tells no plugin
+			f.wakeAll(ctx, func(sb *cnm.Sandbox) bool { return its(sb) && vanished(sb) })
+		}
 		f.mu.Lock()
 		wanted := slices.ContainsFunc(f.Engine.View().Sandboxes(), func(sb *cnm.Sandbox) bool { return its(sb) && lives(sb) })
 		r.watching = wanted
@@ -188,9 +232,7 @@ func (f *follower) watch(ctx context.Context, r *runtime) {
 			return
 		}
 		if !absent(r) {
-			err := r.events(ctx, func() { f.wakeAll(ctx, its) }, func(id string) {
-				f.wakeAll(ctx, func(sb *cnm.Sandbox) bool { return its(sb) && (sb.Runtime.ID == id || sb.Runtime.ID == "") })
-			})
+			err := events(ctx, l)
 			f.Log.Debug("the events of a runtime have ended", "runtime", r.name, "error", err)
 		}
 		sleep(ctx, longestPause)

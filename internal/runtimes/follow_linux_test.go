@@ -42,6 +42,8 @@ type host struct {
 	t       *testing.T
 	network *engine.Network
 	socket  string
+	// stop ends the follower.
+	stop func()
 }
 
 func newHost(t *testing.T) *host {
@@ -55,11 +57,22 @@ func newHost(t *testing.T) *host {
 	ok(t, h.CreatePolicy(t.Context(), h.network, engine.Policy{
 		Name: "db", To: map[string]string{"role": "db"}, From: []cnm.PolicyPeer{{Labels: map[string]string{"role": "web"}}},
 	}))
-	ctx, cancel := context.WithCancel(t.Context())
-	var group sync.WaitGroup
-	group.Go(func() { Follow(ctx, Options{Engine: e, Podman: h.socket, Log: slog.New(slog.DiscardHandler)}) })
-	t.Cleanup(func() { cancel(); group.Wait(); e.Close() })
+	t.Cleanup(func() { e.Close() })
+	h.follow(Options{Podman: h.socket})
 	return h
+}
+
+// follow replaces the host's follower, as a restart of the daemon does.
+func (h *host) follow(o Options) {
+	if h.stop != nil {
+		h.stop()
+	}
+	ctx, cancel := context.WithCancel(h.t.Context())
+	var group sync.WaitGroup
+	o.Engine, o.Log = h.Engine, slog.New(slog.DiscardHandler)
+	group.Go(func() { Follow(ctx, o) })
+	h.stop = func() { cancel(); group.Wait() }
+	h.t.Cleanup(h.stop)
 }
 
 type member struct{ namespace, address, endpoint string }

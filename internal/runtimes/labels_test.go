@@ -2,6 +2,7 @@ package runtimes
 
 import (
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,7 +20,7 @@ func TestSelectable(t *testing.T) {
 }
 
 func TestParseService(t *testing.T) {
-	got, err := parseService(map[string]string{labelService: "web", labelPublish: "8080:80, 53/udp"}, map[string]string{labelService: "base"})
+	got, err := parseService(map[string]string{labelService: "web", labelPublish: "8080:80, 53/udp"}, inherited(map[string]string{labelService: "web"}, map[string]string{labelService: "base"}))
 	if err != nil || got.name != "web" || len(got.ports) != 2 || got.ports[0].HostPort != 8080 {
 		t.Errorf("got %+v, %v", got, err)
 	}
@@ -32,7 +33,7 @@ func TestParseService(t *testing.T) {
 		labelPublish:           {labels: map[string]string{labelService: "web", labelPublish: "http"}},
 		"comes from the image": {map[string]string{labelService: "web", labelPublish: "22"}, map[string]string{labelPublish: "22"}},
 	} {
-		if got, err := parseService(c.labels, c.image); err == nil || !strings.Contains(err.Error(), want) || got.name != "" {
+		if got, err := parseService(c.labels, inherited(c.labels, c.image)); err == nil || !strings.Contains(err.Error(), want) || got.name != "" {
 			t.Errorf("%v: got %+v, %v; want %q", c.labels, got, err, want)
 		}
 	}
@@ -46,5 +47,22 @@ func TestGatewayEndpointIsNoBackend(t *testing.T) {
 	service{name: "web", ports: []cnm.PortBinding{{Port: 80}}}.apply(v, []*cnm.Endpoint{gateway, own})
 	if gateway.Service != "" || own.Service != "web" || len(own.IngressPorts) != 1 {
 		t.Errorf("the gateway endpoint is in service %q, and the other in %q with the ports %v", gateway.Service, own.Service, own.IngressPorts)
+	}
+}
+
+func TestInheritedComposeLabels(t *testing.T) {
+	const service, hash = "com.docker.compose.service", "com.docker.compose.config-hash"
+	for name, c := range map[string]struct {
+		labels, image map[string]string
+		want          []string
+	}{
+		"by Compose":         {map[string]string{service: "db", hash: "1", "role": "db"}, map[string]string{service: "db", "role": "db"}, []string{"role"}},
+		"by docker run":      {map[string]string{service: "db"}, map[string]string{service: "db"}, []string{service}},
+		"an image's mark":    {map[string]string{service: "db", hash: "1"}, map[string]string{service: "db", hash: "1"}, []string{hash, service}},
+		"with another value": {map[string]string{"role": "db"}, map[string]string{"role": "web"}, nil},
+	} {
+		if got := inherited(c.labels, c.image); !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
 	}
 }

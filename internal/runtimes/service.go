@@ -2,7 +2,7 @@ package runtimes
 
 import (
 	"cmp"
-	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/plugin/server"
 )
 
 // Container labels that declare a service.
@@ -33,35 +34,44 @@ type service struct {
 	check string
 }
 
-// readService adds the declared service to a description, or the reason why there is none.
-func (f *follower) readService(ctx context.Context, r *runtime, sb *cnm.Sandbox, c container, d *description) {
+// readService adds the declared service to a description, or the reason why there is none. The last arguments are the results of fromImage.
+func (f *follower) readService(sb *cnm.Sandbox, c container, d *description, fromImage []string, unread error) {
 	labels := maps.Clone(c.Config.Labels)
 	maps.DeleteFunc(labels, func(key, _ string) bool { return !isServiceLabel(key) })
-	if len(labels) == 0 {
-		return
-	}
-	if r == &f.docker && !joined(d.members[0]) {
+	var err error
+	switch {
+	case len(labels) == 0:
+	case !slices.ContainsFunc(d.members, mayServe):
 		if !slices.ContainsFunc(f.siblings(sb), joined) {
-			d.Problem = "label " + labelService + " needs a network that was created with -o network=NAME"
+			d.complain("label %s needs a network that was created with -o network=NAME", labelService)
 		}
-		return
-	}
-	image, err := r.imageLabels(ctx, c.Image)
-	if err == nil {
-		d.service, err = parseService(labels, image)
+	case errors.Is(unread, errNotFound):
+		err = errors.New("its image was deleted before the daemon could check that they do not come from it")
+	case unread != nil:
+		err = fmt.Errorf("cannot read its image: %w", unread)
+	default:
+		if d.service, err = parseService(labels, fromImage); err != nil {
+			break
+		}
+		if _, backends := d.service.backends(f.Engine.View(), d.members); len(backends) == 0 {
+			err = fmt.Errorf("label %q is %q, and the container is not connected to that network", labelService, d.service.name)
+		}
 	}
 	if err != nil {
-		d.Problem = "its service labels are not applied: " + err.Error()
+		d.complain("its service labels are not applied: %v", err)
 	}
 }
 
+// mayServe is false for an endpoint on one of Docker's local networks, where Docker resolves all names.
+func mayServe(ep *cnm.Endpoint) bool { return ep.Labels[server.LabelPlugin] == "" || joined(ep) }
+
 // parseService refuses labels that come from the image, which could otherwise open ports on every host.
-func parseService(labels, image map[string]string) (service, error) {
+func parseService(labels map[string]string, fromImage []string) (service, error) {
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		if key != labelService && key != labelPublish && key != labelCheck {
 			return service{}, fmt.Errorf("label %q is unknown; want %s, %s or %s", key, labelService, labelPublish, labelCheck)
 		}
-		if value, is := image[key]; is && value == labels[key] {
+		if slices.Contains(fromImage, key) {
 			return service{}, fmt.Errorf("label %q comes from the image; set it on the container only", key)
 		}
 	}
@@ -93,7 +103,7 @@ func (s service) backends(v *cnm.View, members []*cnm.Endpoint) (name string, ou
 	// Containers of unrelated networks share the gateway network, where the service would shadow the real one.
 	out = slices.DeleteFunc(out, func(ep *cnm.Endpoint) bool {
 		n := v.Network(ep.NetworkID)
-		return ep.Anonymous && n != nil && n.IsGateway()
+		return !mayServe(ep) || ep.Anonymous && n != nil && n.IsGateway()
 	})
 	if dot := strings.LastIndexByte(name, '.'); dot > 0 {
 		if n := v.NetworkByName(name[dot+1:]); n != nil {

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/kernel/netns"
@@ -21,17 +20,21 @@ const gatewayBridge = "docker_gwbridge"
 // The namespace of a starting container is polled at this interval, plus a fraction of the time that has passed.
 const gatewayPoll = 5 * time.Millisecond
 
-// locate adds a Docker container's namespace and uplink to its description.
+// locate adds a Docker container's published ports, namespace and uplink to its description.
 func (f *follower) locate(ctx context.Context, sb *cnm.Sandbox, c container, d *description) (err error) {
-	if !joined(d.members[0]) {
+	ports, err := publishedPorts(c, d.members)
+	if err != nil {
+		return err
+	}
+	if d.Published = inRanges(ports); !slices.ContainsFunc(d.members, joined) {
 		return nil
 	}
 	if slices.ContainsFunc(f.siblings(sb), joined) { // earlier releases made a sandbox for each network
-		d.Problem = "was started by an earlier release on several networks; restart it to use health checks, VIPs and policies on its published ports"
+		d.complain("was started by an earlier release on several networks; restart it to use health checks, VIPs and policies on its published ports")
 		return nil
 	}
 	if alive, err := netns.Alive(namespaceOf(sb)); err == nil && !alive {
-		d.Problem = "the daemon cannot see its namespace " + namespaceOf(sb) + ", so health checks, VIPs and policies on its published ports do not work; run both daemons in one mount namespace"
+		d.complain("the daemon cannot see its namespace %s, so health checks, VIPs and policies on its published ports do not work; run both daemons in one mount namespace", namespaceOf(sb))
 		return nil
 	}
 	if d.Uplink, err = f.uplink(ctx, sb); err != nil {
@@ -44,14 +47,9 @@ func (f *follower) locate(ctx context.Context, sb *cnm.Sandbox, c container, d *
 	if d.Uplink.Gateway != "" || len(d.Uplink.Addresses()) == 0 {
 		return nil
 	}
-	for port, bindings := range c.NetworkSettings.Ports {
-		for _, b := range bindings {
-			parsed, err := engine.ParsePort(b.HostPort + ":" + port)
-			if err != nil {
-				return err
-			}
-			d.Uplink.Ports = append(d.Uplink.Ports, parsed...)
-		}
+	for _, b := range ports {
+		b.HostIP = netip.Addr{}
+		d.Uplink.Ports = append(d.Uplink.Ports, b)
 	}
 	slices.SortFunc(d.Uplink.Ports, func(a, b cnm.PortBinding) int {
 		return cmp.Or(cmp.Compare(a.HostPort, b.HostPort), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port))

@@ -12,28 +12,33 @@ import (
 
 // startPlugin serves Docker and follows the containers of Docker and podman, until stop is called.
 func (d *daemon) startPlugin(ctx context.Context) (stop func(), err error) {
-	stopServing, err := d.servePlugin(ctx)
+	options := runtimes.Options{
+		Engine: d.engine().Engine, Plugin: d.config.Dnet.Plugin, Docker: runtimes.DockerSocket(), Podman: cnm.PodmanSocket,
+		Containerd: d.containerd(), DistrustImages: d.config.Dnet.DistrustImageLabels, Log: d.log,
+	}
+	stopServing, err := d.servePlugin(ctx, &options)
 	if err != nil {
 		return nil, err
-	}
-	options := runtimes.Options{
-		Engine: d.engine().Engine, Plugin: d.config.Dnet.Plugin, Docker: runtimes.DockerSocket(), Podman: cnm.PodmanSocket, Log: d.log,
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
 	group.Go(func() { runtimes.Follow(ctx, options) })
 	group.Go(func() { backend.GrowNeighborTables(ctx, options.Engine, d.log) })
 	return func() {
-		stopServing()
 		cancel()
 		group.Wait()
+		stopServing()
 	}, nil
+}
+
+func (d *daemon) containerd() runtimes.Containerd {
+	return runtimes.Containerd{Socket: runtimes.ContainerdSocket(), DistrustImages: d.config.Dnet.DistrustImageLabels}
 }
 
 // servePlugin serves a container engine beside the daemon's own clients, if the
 // configuration says so, until stop is called. An engine asks again for half a minute if
-// it gets no answer, so that a restart of the daemon does not show.
-func (d *daemon) servePlugin(ctx context.Context) (stop func(), err error) {
+// it gets no answer, so that a restart of the daemon does not show. It sets the follower's RemoveEnded.
+func (d *daemon) servePlugin(ctx context.Context, follower *runtimes.Options) (stop func(), err error) {
 	name := d.config.Dnet.Plugin
 	if name == "" {
 		return func() {}, nil
@@ -44,6 +49,7 @@ func (d *daemon) servePlugin(ctx context.Context) (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+	follower.RemoveEnded = p.RemoveEnded
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
 	group.Go(func() {

@@ -8,7 +8,6 @@ import (
 	"github.com/docker/libnetwork/internal/diag"
 	"github.com/docker/libnetwork/internal/httpserver"
 	"github.com/docker/libnetwork/internal/kernel"
-	"github.com/docker/libnetwork/internal/runtimes"
 )
 
 // handler makes what answers requests by a session's engine.
@@ -17,7 +16,7 @@ func (d *daemon) handler(s *session) *httpserver.Server {
 	server := httpserver.New(httpserver.Options{
 		Engine: s.engine, Version: d.options.Version, Started: s.started, Kernel: kernel.Release(),
 		DefaultNetwork: d.config.Daemon.DefaultNetwork, Labels: func() []string { return *d.labels.Load() }, Lifetimes: s.life, Membership: &d.part, Log: d.log,
-		Describe:      runtimes.ContainerdSocket().Describe,
+		Describe:      d.containerd().Describe,
 		Doctor:        func(ctx context.Context) ([]httpapi.Finding, error) { return diag.Doctor(ctx, o) },
 		CheckFirewall: func(ctx context.Context) ([]httpapi.Finding, error) { return diag.CheckFirewall(ctx, o) },
 		Explain: func(ctx context.Context, from, to string, port int, protocol string) (httpapi.Explanation, error) {

@@ -116,6 +116,11 @@ func (p *Plugin) Serve(ctx context.Context, grace time.Duration) error {
 	return server.Serve(ctx, p.listener, p.handler, grace, p.setup.Log)
 }
 
+// RemoveEnded is server.Server.RemoveEnded.
+func (p *Plugin) RemoveEnded(ctx context.Context, sb *cnm.Sandbox, confirmed bool) (bool, error) {
+	return p.handler.RemoveEnded(ctx, sb, confirmed)
+}
+
 // Close gives the socket and the book back, after Serve has returned.
 func (p *Plugin) Close() error {
 	var errs []error

@@ -1,0 +1,102 @@
+package runtimes
+
+import (
+	"context"
+	"net"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+)
+
+// This file speaks containerd's gRPC API without its generated packages. Each request that we send has one string as field 1.
+
+// dial connects once, so that a containerd that does not run is an error at once.
+func (c Containerd) dial(ctx context.Context) (_ *grpc.ClientConn, hangUp func(), _ error) {
+	socket, err := new(net.Dialer).DialContext(ctx, "unix", c.Socket)
+	if err != nil {
+		return nil, nil, err
+	}
+	conn, err := grpc.NewClient("passthrough:///containerd", grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return socket, nil }))
+	if err != nil {
+		_ = socket.Close() // unused
+		return nil, nil, err
+	}
+	return conn, func() { _, _ = conn.Close(), socket.Close() }, nil // gRPC closes the socket only if it has used it
+}
+
+func inNamespace(ctx context.Context, namespace string) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, "containerd-namespace", namespace)
+}
+
+// getObject calls a Get method, and returns field 1 of its reply.
+func getObject(ctx context.Context, conn *grpc.ClientConn, method, key string) (message, error) {
+	var reply wrapperspb.BytesValue
+	if err := conn.Invoke(ctx, method, wrapperspb.String(key), &reply); err != nil {
+		return message{}, err
+	}
+	return parseMessage(reply.GetValue())
+}
+
+// openStream calls a method that replies with a stream, which lasts until ctx is done or the connection is closed.
+func openStream(ctx context.Context, conn *grpc.ClientConn, method, request string) (grpc.ClientStream, error) {
+	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, method)
+	if err != nil {
+		return nil, err
+	}
+	if err := stream.SendMsg(wrapperspb.String(request)); err != nil {
+		return nil, err
+	}
+	return stream, stream.CloseSend()
+}
+
+// receive returns io.EOF at the end of the stream.
+func receive(stream grpc.ClientStream) (message, error) {
+	var reply emptypb.Empty
+	if err := stream.RecvMsg(&reply); err != nil {
+		return message{}, err
+	}
+	return parseMessage(reply.ProtoReflect().GetUnknown())
+}
+
+// message has the length-delimited and the varint fields of a protobuf message.
+type message struct {
+	bytes   map[protowire.Number][]string
+	numbers map[protowire.Number]uint64
+}
+
+func parseMessage(wire []byte) (message, error) {
+	out := message{make(map[protowire.Number][]string), make(map[protowire.Number]uint64)}
+	for len(wire) > 0 {
+		number, kind, size := protowire.ConsumeField(wire)
+		if size < 0 {
+			return message{}, protowire.ParseError(size)
+		}
+		_, _, tag := protowire.ConsumeTag(wire)
+		if kind == protowire.BytesType {
+			value, _ := protowire.ConsumeString(wire[tag:])
+			out.bytes[number] = append(out.bytes[number], value)
+		} else if kind == protowire.VarintType {
+			out.numbers[number], _ = protowire.ConsumeVarint(wire[tag:])
+		}
+		wire = wire[size:]
+	}
+	return out, nil
+}
+
+func (m message) text(number protowire.Number) string { return strings.Join(m.bytes[number], "") }
+
+// at returns the nested message that a path of fields leads to.
+func (m message) at(path ...protowire.Number) (_ message, err error) {
+	for _, number := range path {
+		if m, err = parseMessage([]byte(m.text(number))); err != nil {
+			return message{}, err
+		}
+	}
+	return m, nil
+}

@@ -1,0 +1,54 @@
+package runtimes
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Values of cnm.Runtime.Health, besides those of the runtime's health check.
+const (
+	healthPaused  = "paused"
+	healthStopped = "stopped"
+)
+
+var errStopped = errors.New("the container is not running")
+
+// vanished reports whether a Docker container has no namespace, although it has run or has had time to start.
+func vanished(sb *cnm.Sandbox) bool {
+	return (sb.Runtime.ID != "" || time.Since(sb.Created) >= startTime) && !hasNamespace(sb)
+}
+
+// removeEnded removes a vanished container's endpoints, which Docker does not after a crash or a power cut. Docker is asked only if
+// the kernel leaves doubt, so that a host whose Docker does not start has no dead backends either.
+func (f *follower) removeEnded(ctx context.Context, sb *cnm.Sandbox) error {
+	removed, err := f.RemoveEnded(ctx, sb, sb.Runtime.Health == healthStopped)
+	if removed && err == nil {
+		f.Log.Info("removed the endpoints of a container that has ended", "container", sb.Called())
+	}
+	if removed || err != nil || !lives(sb) && (sb.Runtime.ID == "" || !slices.ContainsFunc(f.Engine.View().Members(sb.ID), joined)) {
+		return err
+	}
+	return f.describe(ctx, &f.docker, sb)
+}
+
+// stopped reports whether Docker's reply says that the start which made the sandbox is over.
+func stopped(sb *cnm.Sandbox, c container, err error) bool {
+	if err != nil {
+		return sb.Runtime.ID != "" && errors.Is(err, errNotFound)
+	}
+	key := c.NetworkSettings.SandboxKey
+	return !c.State.Running || key != "" && key != namespaceOf(sb)
+}
+
+// markStopped takes a container that has run out of its services. It returns an error, so that the follower looks again until the
+// namespace is gone or Docker has removed the endpoints.
+func (f *follower) markStopped(ctx context.Context, sb *cnm.Sandbox) error {
+	if sb.Runtime.ID == "" {
+		return errStopped
+	}
+	return errors.Join(errStopped, f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Health = healthStopped }))
+}

@@ -1,0 +1,138 @@
+package runtimes
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/atomicfile"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// verdicts is a directory with a file for each container, named by its ID, that lists the labels which it has from its image. A
+// container can outlive its image, and its sandbox lasts only until it stops.
+type verdicts string
+
+func (v verdicts) load(id string) (keys []string, found bool) {
+	if cnm.CheckID(id) != nil {
+		return nil, false
+	}
+	text, err := atomicfile.Read(filepath.Join(string(v), id), largestReply)
+	if err != nil || json.Unmarshal(text, &keys) != nil { // a power cut can leave the file empty
+		return nil, false
+	}
+	return keys, true
+}
+
+func (v verdicts) store(id string, keys []string) error {
+	if err := cnm.CheckID(id); err != nil {
+		return err
+	}
+	text, err := json.Marshal(keys)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(filepath.Join(string(v), id), text, 0o600)
+}
+
+// fromImage returns the keys of the labels that a container has from its image. The error is errNotFound if the image is gone and
+// was never read for this container.
+func (f *follower) fromImage(ctx context.Context, r *runtime, c listed) ([]string, error) {
+	if len(c.Labels) == 0 {
+		return nil, nil
+	}
+	if keys, found := r.verdicts.load(c.ID); found {
+		return keys, nil
+	}
+	image, err := r.imageLabels(ctx, c.ImageID)
+	if err != nil {
+		return nil, err
+	}
+	keys := inherited(c.Labels, image)
+	if err := r.verdicts.store(c.ID, keys); err != nil {
+		f.Log.Warn("cannot store which labels a container has from its image, so it needs the image to restart", "container", c.ID, "error", err)
+	}
+	return keys, nil
+}
+
+// inherited returns the keys that have the same value in a container and in one of the images, sorted. Compose writes three labels into the
+// images that it builds, and sets them again on its containers. An image cannot pass for such a container, because the label that
+// marks one would be inherited too.
+func inherited(labels map[string]string, images ...map[string]string) []string {
+	const compose = "com.docker.compose."
+	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(labels)), func(key string) bool {
+		return !slices.ContainsFunc(images, func(image map[string]string) bool { value, is := image[key]; return is && value == labels[key] })
+	})
+	if _, marked := labels[compose+"config-hash"]; !marked || slices.Contains(keys, compose+"config-hash") {
+		return keys
+	}
+	return slices.DeleteFunc(keys, func(key string) bool {
+		return key == compose+"project" || key == compose+"service" || key == compose+"version"
+	})
+}
+
+// imageRecord returns what is recorded of the result of fromImage, for a container with these selectable labels.
+func imageRecord(labels map[string]string, keys []string, known, distrusted bool) cnm.ImageLabels {
+	if len(labels) == 0 {
+		return cnm.ImageLabels{}
+	}
+	out := cnm.ImageLabels{Known: known, Distrusted: distrusted}
+	for _, key := range keys {
+		if _, is := labels[key]; is {
+			out.Keys = append(out.Keys, key)
+		}
+	}
+	return out
+}
+
+// applyTrust applies a changed DistrustImages to the containers that run, whether or not their runtimes answer.
+func (f *follower) applyTrust(ctx context.Context) {
+	for _, sb := range f.Engine.View().Sandboxes() {
+		if len(sb.Runtime.Labels) == 0 || sb.Runtime.Image.Distrusted == f.DistrustImages {
+			continue
+		}
+		err := f.Engine.Inside().EditContainer(ctx, sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) { sb.Runtime.Image.Distrusted = f.DistrustImages })
+		if err != nil && !errors.Is(err, cnm.NotFound) {
+			f.Log.Error("apply the setting distrustimagelabels", "container", sb.Called(), "error", err)
+		}
+	}
+}
+
+func (f *follower) forgetVerdict(r *runtime, id string) {
+	if cnm.CheckID(id) != nil {
+		return
+	}
+	if err := os.Remove(filepath.Join(string(r.verdicts), id)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		f.Log.Warn("delete what is stored of a removed container", "error", err)
+	}
+}
+
+// pruneVerdicts forgets the containers that were removed while nobody followed the runtime's events.
+func (f *follower) pruneVerdicts(ctx context.Context, r *runtime) {
+	files, _ := os.ReadDir(string(r.verdicts)) // before the list, which then has all their containers that exist
+	if len(files) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	f.group.Go(func() {
+		defer cancel()
+		all, err := get[[]listed](ctx, r.api, "/containers/json?all=1")
+		if err != nil {
+			f.Log.Debug("list the containers of a runtime", "runtime", r.name, "error", err)
+			return
+		}
+		exists := make(map[string]bool, len(all))
+		for _, c := range all {
+			exists[c.ID] = true
+		}
+		for _, file := range files {
+			if name := file.Name(); !exists[name] && name[0] != '.' { // a file that is being written starts with a dot
+				f.forgetVerdict(r, name)
+			}
+		}
+	})
+}

@@ -1,0 +1,54 @@
+package runtimes
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/plugin/server"
+)
+
+// This file applies the settings of a container that no plugin protocol carries, and reports those that have no effect.
+
+// checkLabels reads the daemon's own labels, except those of services.
+func (d *description) checkLabels(labels map[string]string) {
+	d.fullPath = labels[cnm.LabelFullPath]
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
+		if strings.HasPrefix(key, "dnet.") && !isServiceLabel(key) && key != cnm.LabelFullPath {
+			d.complain("label %q has no effect; the daemon reads %s, %s, %s and %s", key, labelService, labelPublish, labelCheck, cnm.LabelFullPath)
+			return
+		}
+	}
+}
+
+// checkInterfaces reports the interface names that Docker has not given.
+func (f *follower) checkInterfaces(ctx context.Context, sb *cnm.Sandbox, d *description) {
+	for _, ep := range d.members {
+		name := ep.Labels[server.LabelInterface]
+		if name == "" {
+			continue
+		}
+		exits, err := survey.Exits(ctx, f.Engine.HostNamespace(), namespaceOf(sb))
+		if _, named := exits[name]; err == nil && !named {
+			d.complain("has no interface %q: this Docker ignores com.docker.network.endpoint.ifname for plugins; upgrade it, or choose a name that ends in 0", name)
+		}
+	}
+}
+
+// applyOptions edits the draft of one of the container's endpoints.
+func (d *description) applyOptions(ep *cnm.Endpoint, reported attachment) {
+	if d.fullPath != "" {
+		ep.Labels = merge(ep.Labels, map[string]string{cnm.LabelFullPath: "true"})
+	}
+	// Docker adds the addresses of --link-local-ip itself, and the source check would drop their packets.
+	addresses := slices.DeleteFunc(slices.Clone(reported.IPAMConfig.LinkLocalIPs), func(a netip.Addr) bool { return !a.IsLinkLocalUnicast() })
+	if len(addresses) > 0 && ep.Labels[server.LabelPlugin] != "" {
+		var asked cnm.Endpoint
+		asked.SetAddresses(netip.Addr{}, netip.Addr{}, addresses)
+		ep.LinkLocal = asked.LinkLocal
+	}
+}

@@ -1,0 +1,61 @@
+package runtimes
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// publishedPorts returns the single ports that Docker itself publishes for a container. It may also list those that it has asked the
+// plugin to publish.
+func publishedPorts(c container, members []*cnm.Endpoint) (out []cnm.PortBinding, _ error) {
+	type hostPort struct {
+		protocol uint8
+		port     int
+	}
+	ours := make(map[hostPort]bool)
+	for _, ep := range members {
+		for _, b := range ep.Published {
+			for i := range b.Count() {
+				ours[hostPort{b.Protocol, int(b.HostPort) + i}] = true
+			}
+		}
+	}
+	for port, bindings := range c.NetworkSettings.Ports {
+		for _, b := range bindings {
+			if b.HostPort == "" || b.HostPort == "0" { // a routed network opens the port without one
+				continue
+			}
+			parsed, err := engine.ParsePort(b.HostPort + ":" + port)
+			if err != nil {
+				return nil, err
+			}
+			for _, one := range parsed {
+				if one.HostIP, _ = netip.ParseAddr(b.HostIP); !ours[hostPort{one.Protocol, int(one.HostPort)}] { // no address means all
+					out = append(out, one)
+				}
+			}
+		}
+	}
+	return out, nil
+}
+
+// inRanges joins single ports that follow each other in the container and on the host.
+func inRanges(ports []cnm.PortBinding) (out []cnm.PortBinding) {
+	for _, b := range slices.SortedFunc(slices.Values(ports), func(a, b cnm.PortBinding) int {
+		return cmp.Or(a.HostIP.Compare(b.HostIP), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.HostPort, b.HostPort), cmp.Compare(a.Port, b.Port))
+	}) {
+		if len(out) > 0 {
+			last := &out[len(out)-1]
+			if n := last.Count(); last.HostIP == b.HostIP && last.Protocol == b.Protocol && int(last.Port)+n == int(b.Port) && int(last.HostPort)+n == int(b.HostPort) {
+				last.PortEnd = b.Port
+				continue
+			}
+		}
+		out = append(out, b)
+	}
+	return out
+}
