@@ -29,7 +29,7 @@ func runtimeComplaints(e *engine.Engine) (out []complaint) {
 		case problem != "" && unavailable: // the check of selectors warns if a policy needs the labels
 			out = append(out, inform("", "container %q: %s", name, problem))
 		case problem != "":
-			out = append(out, warn("correct the container's labels or the runtime's API socket, and restart the container", "container %q: %s", name, problem))
+			out = append(out, warn("correct the container's settings or the runtime's API socket, and re-create the container", "container %q: %s", name, problem))
 		}
 		if sb.Namespace.Kind != cnm.Handover {
 			continue
@@ -56,7 +56,7 @@ func runtimeComplaints(e *engine.Engine) (out []complaint) {
 			}
 		}
 	}
-	return append(out, unlabelled(v)...)
+	return slices.Concat(out, unlabelled(v), ignoredOptions(v), imageRights(v))
 }
 
 // unlabelled reports the CNI containers whose labels no runtime has told.
@@ -75,4 +75,15 @@ func unlabelled(v *cnm.View) []complaint {
 	}
 	return []complaint{inform("select them with name=; for ctr and nerdctl, set CONTAINERD_ADDRESS in the daemon's environment",
 		"policies and services cannot use the labels of %d containers, such as %q: CNI passes none, and only those of ctr and nerdctl are read from containerd", len(names), slices.Min(names))}
+}
+
+// ignoredOptions reports the options of Docker's networks that have no effect, once a container uses such a network.
+func ignoredOptions(v *cnm.View) (out []complaint) {
+	for _, n := range v.Networks() {
+		all := v.EndpointsOf(n.ID)
+		if i := slices.IndexFunc(all, func(ep *cnm.Endpoint) bool { return ep.Labels[cnm.LabelIgnored] != "" }); i >= 0 {
+			out = append(out, warn("create Docker's network without the option, or dnet's network with it", "network %q: in Docker, %s", n.Name, all[i].Labels[cnm.LabelIgnored]))
+		}
+	}
+	return out
 }
