@@ -26,6 +26,8 @@ type examination struct {
 	// resolvConf is what the host's resolv.conf holds.
 	resolvConf string
 	dataDir    string
+	// dnsAddress is that of the DNS server on the host; zero without one.
+	dnsAddress netip.Addr
 	// etcd is nil outside a cluster with the built-in etcd.
 	etcd *membership.Health
 	// defaultNetwork is the name of the one that is configured; empty if none is.
@@ -81,7 +83,9 @@ func checks() []examine {
 		{"ip-forwarding", "IP forwarding is enabled where networks need it", (*examination).checkForwarding},
 		{"rp-filter", "reverse path filtering allows asymmetric routing", (*examination).checkReversePath},
 		{"bridge-netfilter", "bridged traffic bypasses the IP firewall", (*examination).checkBridgeNetfilter},
-		{"foreign-chains", "no other firewall rules drop container traffic", (*examination).checkForeignChains},
+		{"foreign-chains", "no other firewall rules drop container traffic", func(x *examination) []complaint {
+			return append(x.checkForeignChains(), x.checkDockerDNS()...)
+		}},
 		{"cluster-ports", "no other firewall rules drop cluster traffic", (*examination).checkClusterPorts},
 		{"other-firewalls", "no other program manages the firewall", (*examination).checkOtherFirewalls},
 		{"records", "the kernel matches the stored state, with no leftovers", (*examination).checkRecords},
@@ -144,6 +148,8 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	x.cluster.findLagging(ctx, o.Engine.Inside())
 	x.dropped, x.diverted = x.droppedSources(ctx, o.Engine), x.divertedTunnel(ctx, o.Engine.Inside())
 	x.crossings = crossings(o.Engine)
+	x.dnsAddress = o.Engine.Inside().Config.DNS.Unmap()
+	x.runtimes = append(x.runtimes, x.checkDNSAddress(o.Engine.Inside().Naming.OutsideError())...)
 	x.crossings = x.crossings[:min(len(x.crossings), crossedAtMost)]
 	cross(ctx, x.crossings)
 	text, err := os.ReadFile(o.resolvConf())

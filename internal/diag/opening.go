@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
-// opening is what a host firewall must accept: the traffic of links, or else that to ports of the host.
+// opening is what a host firewall must accept: the traffic of links, that to ports of the host, or that of links to such ports.
 type opening struct {
 	// link is a pattern, and out selects what leaves by it.
 	link string
@@ -41,6 +41,8 @@ func (o opening) ufw(hook string) string {
 	switch {
 	case o.link == "":
 		return fmt.Sprintf("ufw allow %s/%s", o.portText(":"), o.protocol)
+	case o.protocol != 0:
+		return fmt.Sprintf("ufw allow in on %s to any port %s proto %s", o.interfaceWord(), o.portText(":"), o.protocol)
 	case hook == "input":
 		return "ufw allow in on " + o.interfaceWord()
 	case o.out:
@@ -53,6 +55,8 @@ func (o opening) iptables() string {
 	switch {
 	case o.link == "":
 		return fmt.Sprintf("-p %s --dport %s -j ACCEPT", o.protocol, o.portText(":"))
+	case o.protocol != 0:
+		return fmt.Sprintf("-i %s -p %s --dport %s -j ACCEPT", o.interfaceWord(), o.protocol, o.portText(":"))
 	case o.out:
 		return "-o " + o.interfaceWord() + " -j ACCEPT"
 	}
@@ -63,6 +67,8 @@ func (o opening) nft() []string {
 	switch {
 	case o.link == "":
 		return []string{fmt.Sprintf("%s dport %s accept", o.protocol, o.portText("-"))}
+	case o.protocol != 0:
+		return []string{fmt.Sprintf("iifname %q %s dport %s accept", o.link, o.protocol, o.portText("-"))}
 	case o.out:
 		return netstate.LinkPatterns{o.link}.NFTRules("oifname")
 	}

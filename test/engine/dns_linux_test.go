@@ -73,10 +73,11 @@ func newDNSSite(t *testing.T) *dnsSite {
 }
 
 // startManaged starts the daemon as systemd does, with the sockets that the last one has stored.
-func (s *dnsSite) startManaged() {
+func (s *dnsSite) startManaged(flags ...string) {
 	s.t.Helper()
 	cmd := exec.Command("env", "DOCKER_HOST=unix://"+s.folder+"/d.sock", s.dnet, "daemon", "--host", "unix://"+s.folder+"/dnet.sock",
 		"--data-dir", s.folder+"/daemon", "--exec-root", s.folder+"/run", "--cfg-file", "/dev/null", "--no-default-network", "--plugin", "cluster")
+	cmd.Args = append(cmd.Args, flags...)
 	s.manager.Prepare(cmd)
 	s.dnetd = s.scratch.Start(s.t, "daemon", cmd)
 	for _, file := range cmd.ExtraFiles {

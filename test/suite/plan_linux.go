@@ -16,7 +16,7 @@ func systemTests() []selection {
 			"TestHostStartsWithoutQuorum", "TestEgressCommands", "TestApply", "TestPluginCreatesOverlay",
 			"TestHostnameResolves", "TestPeerDoesNotReachHost",
 		}},
-		{dir: "test/engine", only: []string{"TestPublishedServiceBesideDocker", "TestDockerClosesForwardingAfterBoot", "TestDockerOnClusterNetworks", "TestDNSInsideDockerContainers"}},
+		{dir: "test/engine", only: []string{"TestPublishedServiceBesideDocker", "TestDockerClosesForwardingAfterBoot", "TestDockerOnClusterNetworks", "TestDNSInsideDockerContainers", "TestDNSAddressOnTheHost"}},
 		{dir: "test/cni", only: []string{
 			"TestPodman5", "TestDaemon", "TestPackets", "TestNetavark", "TestPortsOnOverlay", "TestPortsReservedByNerdctl", "TestPortsReservedByPodman",
 		}},

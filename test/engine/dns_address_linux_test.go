@@ -1,0 +1,60 @@
+package engine
+
+import (
+	"errors"
+	"net"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
+)
+
+// TestDNSAddressOnTheHost covers the DNS server that Docker needs before version 28. A namespace behind docker0 plays the container.
+func TestDNSAddressOnTheHost(t *testing.T) {
+	const address = "172.17.0.1"
+	s := &dnsSite{firewallSite: newFirewallSite(t)}
+	s.manager = testhost.NewServiceManager(t, s.folder)
+	container := s.Uplink(t, "docker0", []string{address}, []string{"172.17.0.2"})
+	var resolver net.PacketConn
+	ok(t, kerneltest.Do(s.Host, func() (err error) { resolver, err = net.ListenPacket("udp4", ":53"); return err }))
+
+	var out []byte
+	setup := exec.Command(s.dnet, "setup", "docker", "--dry-run", "--dns", address)
+	setup.Env = append(setup.Environ(), "DOCKER_HOST=unix://"+s.folder+"/d.sock")
+	if err := kerneltest.Do(s.Host, func() (err error) { out, err = setup.CombinedOutput(); return err }); err == nil || !strings.Contains(string(out), "uses port 53") {
+		t.Errorf("setup accepts a port that is taken: %v\n%s", err, out)
+	}
+	s.startManaged("--dns", address)
+	s.await("doctor to report the port", func() error { return s.says("cannot serve DNS at "+address, "doctor") })
+	ok(t, resolver.Close())
+	s.dnetDo("network", "create", "app")
+	s.dnetDo("container", "create", "db")
+	s.dnetDo("network", "connect", "app", "db")
+
+	s.sh(s.Host, "nft 'table inet wall { chain in { type filter hook input priority 0; policy drop; }; }'")
+	s.await("doctor to report the firewall", func() error { return s.says("drops the DNS queries of Docker's containers", "doctor") })
+	var fixed string
+	ok(t, kerneltest.Do(s.Host, func() error { fixed, _ = s.tryDnet("doctor", "--fix"); return nil })) // other findings set the exit status
+	if s.says("drops the DNS queries", "doctor") == nil {
+		t.Fatalf("doctor --fix leaves port 53 closed:\n%s", fixed)
+	}
+	kerneltest.Serve(t, s.Host, "host", 80)
+	s.wantNoWeb(container, address+":80")
+
+	s.end(&s.dnetd, syscall.SIGKILL)
+	var conn *dns.Conn
+	ok(t, kerneltest.Do(container, func() (err error) { conn, err = dns.Dial("udp", address+":53"); return err }))
+	ok(t, conn.WriteMsg(new(dns.Msg).SetQuestion("db.app.", dns.TypeA)))
+	s.startManaged("--dns", address)
+	ok(t, conn.SetDeadline(time.Now().Add(kerneltest.Limit)))
+	reply, err := conn.ReadMsg()
+	if err = errors.Join(err, conn.Close()); err != nil || len(reply.Answer) != 1 {
+		t.Errorf("a query during the restart got %v, %v", reply, err)
+	}
+}
