@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -44,6 +45,8 @@ type measured struct {
 type paths struct {
 	mu sync.Mutex // guards what follows
 	to map[string]measured
+	// from is this host's position when the paths were last due.
+	from []netip.AddrPort
 	// complete says that each path has had a result since this process started, or that patience has run out.
 	complete bool
 	patience time.Time
@@ -62,6 +65,36 @@ func (p *paths) narrowest(before int) (mtu int) {
 		}
 	}
 	return mtu
+}
+
+// position returns a host's addresses and public mappings, sorted. They change when the host moves.
+func position(h cluster.Host) []netip.AddrPort {
+	out := []netip.AddrPort{netip.AddrPortFrom(h.Address, 0)}
+	if h.Reach != nil {
+		for _, address := range h.Reach.Addresses {
+			out = append(out, netip.AddrPortFrom(address, 0))
+		}
+		for _, mapping := range h.Reach.Mappings {
+			out = append(out, mapping.Public)
+		}
+	}
+	slices.SortFunc(out, netip.AddrPort.Compare)
+	return slices.Compact(out)
+}
+
+// startAt makes all paths due if this host has moved. The other hosts cannot measure for it, since a NAT may answer no pings.
+func (p *paths) startAt(self cluster.Host) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	from := position(self)
+	if slices.Equal(p.from, from) {
+		return
+	}
+	p.from = from
+	for id, m := range p.to {
+		m.due, m.pause = time.Time{}, 0
+		p.to[id] = m
+	}
 }
 
 // due forgets the paths to all other hosts, and returns the searches for some that are to be measured.
@@ -94,6 +127,9 @@ func (p *paths) note(ended *probe, ceiling int) {
 	m := p.to[ended.host]
 	if ended.result != 0 || m.ceiling != ceiling && m.mtu == m.ceiling {
 		m.mtu = ended.result
+	}
+	if m.destination != ended.destination || m.ceiling != ceiling {
+		m.pause = 0
 	}
 	if m.pause = min(max(2*m.pause, retryTime), remeasure); ended.result != 0 {
 		m.pause = remeasure
@@ -141,6 +177,7 @@ func (u *Underlay) Measure(ctx context.Context) {
 		if hosts == nil {
 			continue
 		}
+		u.paths.startAt(u.Self())
 		for probes := u.paths.due(u.destinations(hosts), ceiling); len(probes) > 0 && ctx.Err() == nil; {
 			probes = u.round(ctx, probes, ceiling)
 		}
