@@ -26,3 +26,8 @@ func (h *host) SplitDNS(ctx context.Context, link string, server netip.Addr, dom
 	}
 	return resolved.Route(ctx, resolved.Link{Namespace: h.Namespaces().HostPath(), Index: found.Index, Server: server, Domains: domains})
 }
+
+// WatchSplitDNS implements Host.
+func (h *host) WatchSplitDNS(lost func()) (stop func(), err error) {
+	return resolved.Watch(h.ctx, lost)
+}

@@ -39,8 +39,10 @@ type Options struct {
 type Feature struct {
 	Options
 
-	changing sync.Mutex // held while access sandboxes or peers change; guards closed
+	changing sync.Mutex // held while access sandboxes or peers change; guards closed and unwatch
 	closed   bool
+	// unwatch ends the watch of systemd-resolved, if there is one.
+	unwatch func()
 	// peers is nil until they have been read.
 	peers atomic.Pointer[[]storedPeer]
 }
@@ -59,7 +61,7 @@ const (
 
 // New returns the feature, and registers it with the core's queue.
 func New(options Options) *Feature {
-	f := &Feature{Options: options}
+	f := &Feature{Options: options, unwatch: func() {}}
 	for kind, apply := range map[string]func(context.Context) error{kindHost: f.applyHost, kindPeers: f.applyPeers} {
 		f.Core.Queue.Handle(kind, func(ctx context.Context, _ string) error {
 			f.changing.Lock()
@@ -78,6 +80,7 @@ func (f *Feature) Close(ctx context.Context) error {
 	f.changing.Lock()
 	defer f.changing.Unlock()
 	f.closed = true
+	f.unwatch()
 	return f.save(ctx, nil)
 }
 

@@ -63,6 +63,7 @@ func (f *Feature) applyHost(ctx context.Context) error {
 	sb := f.sandboxes(cnm.AccessHost)[hostContainer]
 	networks := slices.DeleteFunc(f.Core.View().Networks(), func(n *cnm.Network) bool { return !n.HostAccess })
 	if len(networks) == 0 {
+		f.unwatch()
 		return f.deleteSandbox(ctx, sb)
 	}
 	routes, err := f.Host.Container().Subnets(ctx, "")
@@ -93,7 +94,10 @@ func (f *Feature) applyHost(ctx context.Context) error {
 		},
 	})
 	if errs = append(errs, err); sb != nil {
-		errs = append(errs, f.Host.SplitDNS(ctx, hostLink(sb), gateway.Addr(), domains))
+		// The watch comes first, so that no start of systemd-resolved falls between the two.
+		f.unwatch()
+		f.unwatch, err = f.Host.WatchSplitDNS(func() { f.Core.Queue.Add(kindHost, "") })
+		errs = append(errs, err, f.Host.SplitDNS(ctx, hostLink(sb), gateway.Addr(), domains))
 	}
 	return errors.Join(errs...)
 }

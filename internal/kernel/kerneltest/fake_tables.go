@@ -62,3 +62,6 @@ func (*Fake) Forget(...netip.Addr) {}
 
 // SplitDNS implements kernel.Host: a fake host has no systemd-resolved.
 func (*Fake) SplitDNS(context.Context, string, netip.Addr, []string) error { return nil }
+
+// WatchSplitDNS implements kernel.Host.
+func (*Fake) WatchSplitDNS(func()) (stop func(), err error) { return func() {}, nil }

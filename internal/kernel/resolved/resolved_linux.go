@@ -39,11 +39,8 @@ type Link struct {
 func Route(ctx context.Context, link Link) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	conn, err := dbus.Connect(cmp.Or(os.Getenv("DBUS_SYSTEM_BUS_ADDRESS"), systemBus), dbus.WithContext(ctx))
-	if errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ECONNREFUSED) {
-		return nil
-	}
-	if err == nil {
+	conn, err := connect(ctx)
+	if conn != nil {
 		defer conn.Close() //nolint:errcheck // all calls were answered
 		err = route(ctx, conn, link)
 	}
@@ -51,6 +48,50 @@ func Route(ctx context.Context, link Link) error {
 		return cnm.E("set split DNS in systemd-resolved", cnm.Unavailable, err)
 	}
 	return nil
+}
+
+// connect returns a connection to the system bus that ends with ctx; nil if there is no bus.
+func connect(ctx context.Context) (*dbus.Conn, error) {
+	conn, err := dbus.Connect(cmp.Or(os.Getenv("DBUS_SYSTEM_BUS_ADDRESS"), systemBus), dbus.WithContext(ctx))
+	if errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ECONNREFUSED) {
+		return nil, nil
+	}
+	return conn, err
+}
+
+// Watch calls lost each time systemd-resolved starts, and once if the bus goes away, until stop is called or ctx is done.
+// Without a bus it watches nothing. stop waits for a call of lost, and is never nil.
+func Watch(ctx context.Context, lost func()) (stop func(), _ error) {
+	const bus = "org.freedesktop.DBus"
+	ctx, cancel := context.WithCancel(ctx)
+	defer time.AfterFunc(timeout, cancel).Stop()
+	signals := make(chan *dbus.Signal, 1)
+	conn, err := connect(ctx)
+	if conn != nil {
+		conn.Signal(signals)
+		err = conn.AddMatchSignalContext(ctx, dbus.WithMatchSender(bus), dbus.WithMatchMember("NameOwnerChanged"), dbus.WithMatchArg(0, service))
+	}
+	if err != nil {
+		cancel()
+		return cancel, cnm.E("watch systemd-resolved", cnm.Unavailable, err)
+	}
+	if conn == nil {
+		return cancel, nil
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for signal := range signals { // closed with the connection
+			// The arguments are the name, its old owner and its new one. Signals addressed to us arrive without a match.
+			if signal.Sender == bus && signal.Name == bus+".NameOwnerChanged" && len(signal.Body) == 3 && signal.Body[2] != "" {
+				lost()
+			}
+		}
+		if ctx.Err() == nil {
+			lost()
+		}
+	}()
+	return func() { cancel(); <-done }, nil
 }
 
 func route(ctx context.Context, conn *dbus.Conn, link Link) error {

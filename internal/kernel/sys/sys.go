@@ -32,6 +32,9 @@ type Host interface {
 	Forget(addresses ...netip.Addr)
 	// SplitDNS has systemd-resolved, if it runs, ask a server behind a link of the host for the domains.
 	SplitDNS(ctx context.Context, link string, server netip.Addr, domains []string) error
+	// WatchSplitDNS calls lost when SplitDNS must be repeated, because systemd-resolved has started or the system bus has gone,
+	// until stop is called or the host is closed. Without a system bus it watches nothing.
+	WatchSplitDNS(lost func()) (stop func(), err error)
 }
 
 // WireGuard reads the state of links' peers, by their keys.
