@@ -45,6 +45,9 @@ type attempt struct {
 
 // put sends the question to a server; the result will be among the answers.
 func (t *trip) put(ctx context.Context, s *server, w *way) {
+	if w.errors < wayErrors && w.upstream.barred(ctx) {
+		w.errors = wayErrors
+	}
 	t.compose(!w.plain)
 	for again := true; again && ctx.Err() == nil && w.errors < wayErrors && t.sent < mostAttempts; {
 		t.sent++

@@ -49,6 +49,8 @@ type Upstream struct {
 	// Fallback is the same server, asked from another place: at once if it cannot be reached
 	// from here, and there as well if it is silent. Nil stands for no such place.
 	Fallback *Upstream
+	// Barred, if set on a Fallback, is called before each message to it, and reports whether that must not be sent.
+	Barred func(context.Context) bool
 	// Uncached keeps the answers out of the cache, if this is the first upstream.
 	Uncached bool
 	// Stream makes the server be asked by TCP only.

@@ -146,6 +146,9 @@ func (s *Server) decide(w *waiter, late <-chan time.Time) *answer {
 	if refused != nil {
 		return refused
 	}
+	if upstreams = s.permitted(upstreams); len(upstreams) == 0 {
+		return failure(q, whyDetained())
+	}
 	var key []byte
 	if q.raw == nil {
 		key = appendKey(nil, newUpstreamSet(upstreams), q)

@@ -49,6 +49,9 @@ type Options struct {
 	// SplitUpstreams, which must be trusted, unless there are no Upstreams at all. Both are called as Upstreams is.
 	SplitDomains   func() []string
 	SplitUpstreams func() []Upstream
+	// Detained, if set, reports whether the client's own firewall or routes keep its queries from leaving. Upstreams without a Key
+	// are not asked for it then. It is called for each such query that the cache does not answer.
+	Detained func(context.Context) bool
 	// Forwarder asks them; it is not closed with the server. Nil stands for no upstreams.
 	Forwarder *Forwarder
 	// MaxConcurrent bounds the queries that wait for upstreams; 0 stands for 1024. Each
@@ -255,6 +258,12 @@ func (s *Server) outside(out []byte, q *query, upstreams []Upstream, stream bool
 			}
 			return s.finish(out, a, q, stream, now), nil
 		}
+	}
+	if left := s.permitted(upstreams); len(left) == 0 {
+		s.failed.Add(1)
+		return refusal(out, q, bitRA, dns.RcodeServerFailure, whyDetained()), nil
+	} else if len(left) < len(upstreams) {
+		return s.outside(out, q, left, stream)
 	}
 	if s.waiting.Add(1) > int64(s.options.MaxConcurrent) {
 		s.waiting.Add(-1)

@@ -119,6 +119,9 @@ func (t *trip) up(w way) bool {
 		f.group.Go(func() {
 			ctx, cancel := context.WithTimeout(f.ctx, clientTimeout)
 			defer cancel()
+			if w.upstream.barred(ctx) {
+				return
+			}
 			if r := w.peer.ask(ctx, *w.upstream, framed, t.query.question, w.upstream.Stream); r.err == nil {
 				w.peer.succeeded()
 			}

@@ -2,8 +2,10 @@ package flows
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
+	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -47,6 +49,7 @@ func (f *Feature) deliver(packets []netstate.LoggedPacket, lost uint64) {
 	for _, p := range packets {
 		switch {
 		case f.directory == nil:
+		case p.Reason == netstate.LogSent && slices.Contains(sys.InternetProbes(), p.To.Addr()): // sent by dnet, not by the container
 		case p.Reason == netstate.LogOther:
 			f.observeOther(p, now)
 		default:

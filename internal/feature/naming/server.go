@@ -118,8 +118,28 @@ func (b *box) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.Listene
 		b.behind(path, &options)
 	} else {
 		b.f.Keep(core.Scope{Kind: kindRedirect, ID: sb.ID}, core.InSandbox(sb, redirect))
+		if sb.Access.Kind == "" {
+			options.Detained = b.detained(sb, netip.Addr{})
+		}
 	}
 	b.server.Store(resolver.Serve(datagram.New(packets), streams, options))
+}
+
+// detained returns a check of whether the sandbox's own firewall or VPN route stops queries to a server, so that the host must not
+// send them in its place. The zero address stands for any server outside. If the check fails, the host sends nothing.
+func (b *box) detained(sb *cnm.Sandbox, server netip.Addr) func(context.Context) bool {
+	return func(ctx context.Context) bool {
+		// Under an egress policy the host always asks, and an audit would record the check's packet.
+		v := b.f.View()
+		if now := v.Sandbox(b.id); now != nil && cnm.EgressOf(v, now).Selected() {
+			return false
+		}
+		detains, err := b.f.Host.Container().Detains(ctx, sb.Namespace.Path, netip.AddrPortFrom(server, dnsPort))
+		if err != nil {
+			b.f.Log.Debug("check a container's route to its name server", "container", sb.ContainerID, "error", err)
+		}
+		return detains || err != nil
+	}
 }
 
 func (b *box) gate(netip.Addr) resolver.Gate {
@@ -307,6 +327,7 @@ func (b *box) setNameServers(v *cnm.View, sb *cnm.Sandbox, outside resolvconf.Ou
 			}
 		}
 		if server.Fallback {
+			host.Barred = b.detained(sb, server.Addr)
 			u.Fallback = &host
 		}
 		upstreams = append(upstreams, u)

@@ -207,6 +207,10 @@ func (fakeContainer) Dial(context.Context, string, string, string) (net.Conn, er
 	return nil, cnm.E("dial", cnm.Unsupported, fmt.Errorf("a fake host has no traffic"))
 }
 
+func (fakeContainer) Detains(context.Context, string, netip.AddrPort) (bool, error) {
+	return false, nil
+}
+
 func (c fakeContainer) HasIPv6(_ context.Context, namespace string) (bool, error) {
 	c.f.mu.Lock()
 	defer c.f.mu.Unlock()

@@ -78,6 +78,10 @@ type Container interface {
 	// Dial connects to an IP address and port from the namespace; network is "tcp" or
 	// "udp".
 	Dial(ctx context.Context, namespace, network, address string) (net.Conn, error)
+	// Detains reports whether the namespace keeps UDP packets for a destination off our links: by its firewall, by a route that
+	// rejects them, or by a route through another link. Having no route is not that. A destination without an address stands for
+	// the internet, to which the link of another container network may lead too. It may send an empty datagram with a TTL of 1.
+	Detains(ctx context.Context, namespace string, to netip.AddrPort) (bool, error)
 	// HasIPv6 reports whether IPv6 works in the namespace: whether its loopback, once
 	// up, has the address ::1.
 	HasIPv6(ctx context.Context, namespace string) (bool, error)
@@ -87,4 +91,10 @@ type Container interface {
 type Statistics struct {
 	RxBytes, RxPackets, RxErrors, RxDropped uint64
 	TxBytes, TxPackets, TxErrors, TxDropped uint64
+}
+
+// InternetProbes returns the addresses that stand for the internet in Container.Detains. No host has them (RFC 7600 and RFC 5180),
+// and a VPN's routes cover them.
+func InternetProbes() []netip.Addr {
+	return []netip.Addr{netip.AddrFrom4([4]byte{192, 0, 0, 8}), netip.AddrFrom16([16]byte{0x20, 0x01, 0, 2, 15: 1})}
 }
