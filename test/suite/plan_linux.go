@@ -58,7 +58,7 @@ func sourceTests() []selection {
 
 // fullOnly are the packages that `make test` leaves out.
 func fullOnly() []string {
-	return []string{"internal/datastore/consul", "internal/datastore/zookeeper", "packaging", "test/bench", "test/guest/vm", "test/systemd"}
+	return []string{"internal/datastore/consul", "internal/datastore/zookeeper", "packaging", "test/bench", "test/guest/vm", "test/systemd", "test/twin"}
 }
 
 // inOtherParts are the packages that the full form leaves to another part of `make long`.

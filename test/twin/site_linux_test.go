@@ -1,0 +1,198 @@
+package twin
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// service is a Compose service, with the host of each replica if there are three hosts.
+type service struct {
+	project, name string
+	hosts         []int
+}
+
+// placement puts services that talk to each other on different hosts.
+func placement() []service {
+	return []service{
+		{"shop", "web", []int{0, 1, 2}},
+		{"shop", "proxy", []int{0}},
+		{"shop", "admin", []int{1}},
+		{"shop", "db", []int{1}},
+		{"shop", "replica", []int{2}},
+		{"cache", "redis1", []int{0}},
+		{"cache", "redis2", []int{1}},
+		{"cache", "redis3", []int{2}},
+		{"office", "printer", []int{0}},
+		{"office", "panel", []int{0}},
+		{"office", "laptop", []int{1}},
+		{"office", "router", []int{2}},
+		{"office", "meter", []int{2}},
+	}
+}
+
+func projects() []string { return []string{"shop", "cache", "office"} }
+
+// site is one of the twins: one host without dnet, or a cluster of three.
+type site struct {
+	hosts    []*host
+	services []service
+	// compose is the path of Docker Compose.
+	compose string
+	// version is the build argument of the service web, which it answers with.
+	version int
+	// rows counts what the test has written to the database.
+	rows int
+}
+
+// newSite boots hosts that have the image and the projects. With the directory of dnet's programs, they form a cluster.
+func newSite(t *testing.T, hosts int, programs, compose, image string) *site {
+	s := &site{services: placement(), compose: compose, version: 1}
+	ip(t, "link", "add", "lan", "up", "address", "02:00:00:00:00:fe", "type", "bridge")
+	t.Cleanup(func() { ip(t, "link", "delete", "lan") })
+	ip(t, "address", "add", router+"/24", "dev", "lan")
+	for i := range hosts {
+		h := newHost(t, i+1, programs)
+		s.hosts = append(s.hosts, h)
+		copyProjects(t, h)
+		h.powerOn(t)
+	}
+	for _, h := range s.hosts {
+		h.await(t, "docker version")
+	}
+	s.onAll(t, "docker import --change 'ENV PATH=/bin' "+image+" apps")
+	if programs == "" {
+		return s
+	}
+	s.onAll(t, "/usr/local/bin/dnet setup docker")
+	for _, h := range s.hosts {
+		h.shutDown(t)
+		h.powerOn(t)
+	}
+	join := regexp.MustCompile(`dnet cluster join .*`).FindString(s.hosts[0].run(t, "/usr/local/bin/dnet cluster init"))
+	for _, h := range s.hosts[1:] {
+		h.run(t, "/usr/local/bin/"+join)
+	}
+	for _, h := range s.hosts {
+		h.await(t, "docker version")
+	}
+	return s
+}
+
+// copyProjects gives a host the projects. On a host with dnet, dnet.yaml replaces the networks: block, which ends each file.
+func copyProjects(t *testing.T, h *host) {
+	check(t, os.CopyFS(filepath.Join(h.disk, "projects"), os.DirFS("testdata")))
+	if h.programs == "" {
+		return
+	}
+	const block = "\nnetworks:\n"
+	for _, project := range projects() {
+		original, err := os.ReadFile(filepath.Join("testdata", project, "compose.yaml"))
+		check(t, err)
+		networks, err := os.ReadFile(filepath.Join("testdata", project, "dnet.yaml"))
+		check(t, err)
+		if keys := regexp.MustCompile(`(?m)^\S.*`).FindAllString(string(networks), -1); !slices.Equal(keys, []string{"networks:"}) {
+			t.Fatalf("%s/dnet.yaml changes %q; it may change only the networks", project, keys)
+		}
+		rest, _, _ := strings.Cut(string(original), block)
+		h.write(t, filepath.Join("projects", project, "compose.yaml"), rest+"\n"+string(networks))
+	}
+}
+
+func (s *site) onDnet() bool { return s.hosts[0].programs != "" }
+
+// onAll runs a script on all hosts at once.
+func (s *site) onAll(t *testing.T, script string) {
+	t.Helper()
+	errs := make([]error, len(s.hosts))
+	var group sync.WaitGroup
+	for i, h := range s.hosts {
+		group.Go(func() { _, errs[i] = h.try(script) })
+	}
+	group.Wait()
+	check(t, errors.Join(errs...))
+}
+
+func (s *site) service(name string) *service {
+	return &s.services[slices.IndexFunc(s.services, func(v service) bool { return v.name == name })]
+}
+
+// replicas returns how many containers of a service a host runs.
+func (s *site) replicas(v *service, h *host) (n int) {
+	for _, i := range v.hosts {
+		if s.hosts[i%len(s.hosts)] == h {
+			n++
+		}
+	}
+	return n
+}
+
+// hostOf returns the host of a service's first replica.
+func (s *site) hostOf(name string) *host { return s.hosts[s.service(name).hosts[0]%len(s.hosts)] }
+
+// container returns the name of a service's first container on a host.
+func (s *site) container(name string) string { return s.service(name).project + "-" + name + "-1" }
+
+// composeCommand returns the command line of Docker Compose for a project. The classic builder needs no buildx.
+func (s *site) composeCommand(project, arguments string) string {
+	return fmt.Sprintf("VERSION=%d DOCKER_BUILDKIT=0 DOCKER_CONFIG=/run/client %s --project-directory /var/lib/projects/%s %s", s.version, s.compose, project, arguments)
+}
+
+// up starts each host's share of a project.
+func (s *site) up(t *testing.T, project, flags string) {
+	t.Helper()
+	for _, h := range s.hosts {
+		var scales, names string
+		for _, v := range s.services {
+			if n := s.replicas(&v, h); v.project == project && n > 0 {
+				scales += fmt.Sprintf(" --scale %s=%d", v.name, n)
+				names += " " + v.name
+			}
+		}
+		h.run(t, s.composeCommand(project, "up --detach --no-deps --pull never "+flags+scales+names))
+	}
+}
+
+// inside runs a shell script in the first container of a service.
+func (s *site) inside(name, script string) (string, error) {
+	return s.hostOf(name).try("docker exec " + s.container(name) + " timeout 20 sh -ec '" + strings.ReplaceAll(script, "'", `'\''`) + "'")
+}
+
+// says returns an error unless a script in a service's container prints the text.
+func (s *site) says(name, script, want string) error {
+	out, err := s.inside(name, script)
+	if err == nil && out != want {
+		err = fmt.Errorf("in %s, %s prints %q, want %q", name, script, out, want)
+	}
+	return err
+}
+
+// address returns the address of a service's first container on a network of its project.
+func (s *site) address(t *testing.T, name, network string) string {
+	t.Helper()
+	return s.hostOf(name).run(t, fmt.Sprintf("docker inspect --format '{{.NetworkSettings.Networks.%s_%s.IPAddress}}' %s", s.service(name).project, network, s.container(name)))
+}
+
+// get sends a request from outside to a port of a service's host, on a new connection.
+func (s *site) get(name string, port int) (string, error) {
+	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	reply, err := client.Get(fmt.Sprintf("http://%s:%d/", s.hostOf(name).address, port))
+	if err != nil {
+		return "", err
+	}
+	defer reply.Body.Close() //nolint:errcheck // read only
+	body, err := io.ReadAll(reply.Body)
+	if err == nil && reply.StatusCode != http.StatusOK {
+		err = fmt.Errorf("port %d: %s", port, reply.Status)
+	}
+	return strings.TrimSpace(string(body)), err
+}

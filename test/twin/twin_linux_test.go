@@ -1,0 +1,216 @@
+package twin
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/binaries"
+	"github.com/docker/libnetwork/test/fixture/testhost"
+)
+
+func TestMain(m *testing.M) { kerneltest.Main(m) }
+
+func TestTwin(t *testing.T) {
+	image := os.Getenv("LIBNETWORK_TWIN_IMAGE")
+	if image == "" {
+		t.Skip("needs LIBNETWORK_TWIN_IMAGE=$(scripts/twin-image), which make long ONLY=runtimes sets")
+	}
+	testhost.Reserve(t, 3)
+	testhost.UseDocker(t)
+	compose := filepath.Join(kerneltest.Conda(t, "compose"), "bin", "docker-compose")
+	programs := binaries.Dir(t, "dnet", "dnetd", "dnet-store", "dnet-wireguard")
+	t.Run("bridge", func(t *testing.T) { newSite(t, 1, "", compose, image).drive(t) })
+	t.Run("dnet", func(t *testing.T) { newSite(t, 3, programs, compose, image).drive(t) })
+}
+
+// drive runs the operations, each on the result of those before it.
+func (s *site) drive(t *testing.T) {
+	for _, step := range []struct {
+		name string
+		run  func(*testing.T)
+	}{
+		{"up", s.start},
+		{"differences", s.differences},
+		{"scale", s.scale},
+		{"build", s.build},
+		{"restart", s.restart},
+		{"pause", s.pause},
+		{"network connect", s.connect},
+		{"reboot", s.reboot},
+		{"power cut", s.powerCut},
+		{"down", s.down},
+	} {
+		if !t.Run(step.name, step.run) {
+			return
+		}
+	}
+}
+
+func (s *site) start(t *testing.T) {
+	for _, project := range projects() {
+		s.up(t, project, "")
+	}
+	s.formRedisCluster(t)
+	s.checkAll(t)
+	// nginx exits if its first query is not answered.
+	if restarts := s.hostOf("admin").run(t, "docker inspect --format '{{.RestartCount}}' "+s.container("admin")); restarts != "0" {
+		t.Errorf("the service admin needed %s restarts", restarts)
+	}
+}
+
+// differences checks that what works only on Docker's bridge is on the limits page.
+func (s *site) differences(t *testing.T) {
+	differs := func(t *testing.T, text string, err error) {
+		t.Helper()
+		switch {
+		case !s.onDnet():
+			check(t, err)
+		case err == nil:
+			t.Errorf("this works now: remove %q from the limits page", text)
+		default:
+			checkLimit(t, text, err)
+		}
+	}
+	t.Run("routing", func(t *testing.T) {
+		laptop, meter := s.address(t, "laptop", "default"), s.address(t, "meter", "lab")
+		check(t, s.says("meter", "ip route replace "+laptop+" via "+s.address(t, "router", "lab"), ""))
+		check(t, s.says("laptop", "ip route replace "+meter+" via "+s.address(t, "router", "default"), ""))
+		differs(t, "A router must masquerade", s.says("laptop", "timeout 3 wget -q -O - http://"+meter+"/", "meter"))
+	})
+}
+
+// checkLimit fails unless the limits page has the text that explains a difference.
+func checkLimit(t *testing.T, text string, difference error) {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/limits.md")
+	check(t, err)
+	if !strings.Contains(string(page), text) {
+		t.Errorf("the limits page does not say %q: %v", text, difference)
+	}
+	t.Logf("known difference: %v", difference)
+}
+
+// followProxy restarts the service admin on dnet if the proxy has left its old address, because nginx resolves the name only once.
+func (s *site) followProxy(t *testing.T, old string) {
+	t.Helper()
+	if !s.onDnet() {
+		return
+	}
+	var address string
+	await(t, "the proxy's name", func() (err error) {
+		if address, err = s.inside("proxy", "hostname -i"); err != nil {
+			return err
+		}
+		return s.says("admin", "getent ahostsv4 proxy | cut -d ' ' -f 1 | sort -u", address)
+	})
+	if address != old {
+		checkLimit(t, "A Docker container that restarts can get another address", fmt.Errorf("the proxy has moved from %s to %s", old, address))
+		s.hostOf("admin").run(t, s.composeCommand("shop", "restart --no-deps admin"))
+	}
+}
+
+func (s *site) scale(t *testing.T) {
+	for _, hosts := range [][]int{{0, 1, 2, 1, 2}, {0, 1, 2}} {
+		s.service("web").hosts = hosts
+		s.up(t, "shop", "")
+		s.checkProxy(t)
+		s.checkNames(t)
+	}
+}
+
+func (s *site) build(t *testing.T) {
+	s.version++
+	s.up(t, "shop", "--build")
+	s.checkProxy(t)
+	s.checkNames(t)
+}
+
+// restart restarts one service at a time.
+func (s *site) restart(t *testing.T) {
+	proxy := s.address(t, "proxy", "front")
+	for _, name := range []string{"proxy", "db", "redis2", "laptop"} {
+		s.hostOf(name).run(t, s.composeCommand(s.service(name).project, "restart --no-deps "+name))
+	}
+	s.followProxy(t, proxy)
+	s.checkAll(t)
+}
+
+func (s *site) pause(t *testing.T) {
+	h := s.hosts[len(s.hosts)-1]
+	paused := h.run(t, "docker ps --latest --quiet --filter label=com.docker.compose.service=web")
+	h.run(t, "docker pause "+paused)
+	// Caddy tries another replica, so no request fails. A frozen process would outlive its host.
+	others := s.pages(t)
+	var errs []error
+	for range 6 {
+		page, err := s.get("proxy", 8080)
+		if err == nil && !strings.Contains(strings.Join(others, " "), page) {
+			err = fmt.Errorf("got %q, want one of %q", page, others)
+		}
+		errs = append(errs, err)
+	}
+	h.run(t, "docker unpause "+paused)
+	check(t, errors.Join(errs...))
+	s.checkProxy(t)
+	s.checkNames(t)
+}
+
+// connect puts the laptop on a network of another project. Both directions work at once.
+func (s *site) connect(t *testing.T) {
+	h, laptop := s.hostOf("laptop"), s.container("laptop")
+	const reach = "ping -c 1 -W 5 %s >/dev/null && echo yes || echo no"
+	h.run(t, "docker network connect --alias visitor cache_default "+laptop)
+	check(t, s.says("laptop", "redis-cli -h redis3 ping", "PONG"))
+	await(t, "the alias", func() error { return s.says("redis1", fmt.Sprintf(reach, "visitor"), "yes") })
+	s.checkSharedNamespace(t)
+
+	h.run(t, "docker network disconnect cache_default "+laptop)
+	await(t, "the names to go", func() error {
+		return errors.Join(s.says("redis1", "getent hosts visitor || echo unknown", "unknown"), s.says("laptop", "getent hosts redis3 || echo unknown", "unknown"))
+	})
+	s.checkDiscovery(t)
+}
+
+func (s *site) reboot(t *testing.T) {
+	for _, h := range s.hosts {
+		h.shutDown(t)
+		h.powerOn(t)
+		h.await(t, "docker version")
+	}
+	s.checkAll(t)
+}
+
+func (s *site) powerCut(t *testing.T) {
+	proxy := s.address(t, "proxy", "front")
+	for _, h := range s.hosts {
+		h.cutPower(t)
+	}
+	for _, h := range s.hosts {
+		h.powerOn(t)
+	}
+	for _, h := range s.hosts {
+		h.await(t, "docker version")
+	}
+	s.followProxy(t, proxy)
+	s.checkAll(t)
+}
+
+// down leaves nothing behind, and a project starts again afterwards.
+func (s *site) down(t *testing.T) {
+	for _, project := range projects() {
+		s.onAll(t, s.composeCommand(project, "down"))
+	}
+	for _, h := range s.hosts {
+		if left := h.run(t, "docker ps --all --quiet; docker network ls --quiet --filter label=com.docker.compose.project; ip -oneline link show type veth | grep -v eth0@ || true"); left != "" {
+			t.Errorf("%s still has:\n%s", h.name, left)
+		}
+	}
+	s.up(t, "cache", "")
+	s.formRedisCluster(t)
+	s.checkRedis(t)
+}
