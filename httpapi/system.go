@@ -143,7 +143,8 @@ const (
 	// OutcomeDropped is for one that does not get there.
 	OutcomeDropped = "dropped"
 	// OutcomeUnknown is for a name that only name servers outside know: they are not asked.
-	// It is also the outcome when a rule of another program that cannot be evaluated decides.
+	// It is also the outcome when the packet passes something that is not modelled, such as another
+	// program's NAT or proxy, or a rule that cannot be evaluated. A step that begins with "cannot tell" names it.
 	OutcomeUnknown = "unknown"
 )
 

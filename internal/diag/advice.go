@@ -13,21 +13,52 @@ import (
 // otherLink stands for a link that no rule names.
 const otherLink = "?"
 
-// foreignChains returns the IP chains of other programs at a hook that can overrule ours.
+// foreignChains returns the chains at a hook for which doctor has advice.
 func (s *scene) foreignChains(hook string) []survey.Chain {
+	return slices.DeleteFunc(slices.Clone(s.machine.Chains), func(c survey.Chain) bool { return c.Hook != hook || !s.advisable(c) })
+}
+
+// advisable reports whether a chain is an IP filter of another program that can overrule ours.
+func (s *scene) advisable(c survey.Chain) bool {
 	// With an iptables back end our rules come first in FORWARD.
 	shared := map[string]string{"iptables-nft": "filter", "iptables-legacy": "filter (legacy)"}[s.backend]
-	return slices.DeleteFunc(slices.Clone(s.machine.Chains), func(c survey.Chain) bool {
-		return c.Hook != hook || ours(c) || c.Family == "bridge" || c.Family == "arp" ||
-			c.Table == shared && c.Name == "FORWARD" && c.Family != "inet"
-	})
+	return !ours(c) && c.Family != "bridge" && c.Family != "arp" && strings.HasSuffix(c.Table, " (legacy)") == (c.Table == "filter (legacy)") &&
+		(c.Table != shared || c.Name != "FORWARD" || c.Family == "inet")
+}
+
+// firewallLinks returns the links that a host firewall must accept at a hook. Our present links replace a pattern that would
+// open another program's links too, as "br-*" does with Docker's bridges.
+func (s *scene) firewallLinks(hook string) (out netstate.LinkPatterns) {
+	own := append(slices.Sorted(maps.Keys(s.bridges)), netstate.IngressLink, netstate.EncryptedIngressLink)
+	var others []string
+	for _, l := range s.machine.Host.Links {
+		if !strings.HasPrefix(l.Alias, mark) && !slices.Contains(own, l.Name) {
+			others = append(others, l.Name)
+		}
+	}
+	if slices.Contains(s.machine.Hints, "docker") || slices.Contains(others, "docker0") {
+		others = append(others, "br-0123456789ab") // the bridge of its next network
+	}
+	for _, pattern := range netstate.FirewallLinks(hook, slices.Collect(maps.Keys(s.bridges))...) {
+		matches := netstate.LinkPatterns{pattern}.Match
+		if !slices.ContainsFunc(others, matches) {
+			out = append(out, pattern)
+			continue
+		}
+		for _, link := range own {
+			if matches(link) {
+				out = append(out, link)
+			}
+		}
+	}
+	return out
 }
 
 // blockedLinks returns our links that a chain does not accept, and the index of the first rule that
 // drops one of them; -1 if only the policy does.
 func (s *scene) blockedLinks(c survey.Chain) (links netstate.LinkPatterns, first int) {
 	first = -1
-	for _, pattern := range netstate.FirewallLinks(c.Hook, slices.Collect(maps.Keys(s.bridges))...) {
+	for _, pattern := range s.firewallLinks(c.Hook) {
 		blocked := false
 		for _, p := range s.samples(c, pattern) {
 			if c.Verdict(p) == survey.Accepted {
@@ -63,7 +94,7 @@ func (s *scene) samples(c survey.Chain, pattern string) (out []survey.Packet) {
 		for _, ipv6 := range []bool{c.Family == "ip6", c.Family != "ip"} {
 			for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP} {
 				out = append(out, survey.Packet{In: link, Out: otherLink, IPv6: ipv6, Protocol: protocol, Local: c.Hook == "input"})
-				if c.Hook == "forward" {
+				if c.Hook == "forward" && s.filtered {
 					out = append(out, survey.Packet{In: otherLink, Out: link, IPv6: ipv6, Protocol: protocol})
 				}
 			}
@@ -72,7 +103,7 @@ func (s *scene) samples(c survey.Chain, pattern string) (out []survey.Packet) {
 	return out
 }
 
-// acceptCommand returns a shell command that makes a chain accept our links; empty if it does already.
+// acceptCommand returns a shell command that makes a forward chain accept our links; empty if it does already.
 // The rules go as late in the chain as possible, so that the operator's narrower rules still apply.
 func (s *scene) acceptCommand(c survey.Chain) string {
 	links, first := s.blockedLinks(c)
@@ -82,7 +113,7 @@ func (s *scene) acceptCommand(c survey.Chain) string {
 	var openings []opening
 	for _, link := range links {
 		openings = append(openings, opening{link: link})
-		if c.Hook == "forward" {
+		if s.filtered { // without our own rules, this would open every port of the containers
 			openings = append(openings, opening{link: link, out: true})
 		}
 	}
@@ -103,7 +134,15 @@ func (s *scene) iptablesOf(c survey.Chain) string {
 	return program
 }
 
-// forwardCommand returns a shell command that enables forwarding and keeps advertised routes.
+// enableForwarding returns the command that enables forwarding for containers only, unless the operator has taken charge of the sysctl.
+func (s *scene) enableForwarding(key string) string {
+	if slices.ContainsFunc(hostSettings(s.records), func(setting netstate.Sysctl) bool { return setting.Key == key }) {
+		return "dnet repair"
+	}
+	return s.forwardCommand(key) + " # the host then routes between all links, unless your firewall prevents it"
+}
+
+// forwardCommand returns a shell command that enables forwarding for all links and keeps advertised routes.
 func (s *scene) forwardCommand(key string) string {
 	command := "sysctl -w "
 	if key == keyForward6 {

@@ -117,7 +117,11 @@ func TestAdvertisedRoutes(t *testing.T) {
 
 	sh(t, p.host, "sysctl net.ipv6.conf.lan0.accept_ra=1 net.ipv6.conf.all.forwarding=0; ip -6 route del default")
 	learn(lan.Neighbor, "lan0")
-	if sh(t, p.host, p.examine(t)["ip-forwarding"][0].Fix); !routed("lan0") {
+	if fix := p.examine(t)["ip-forwarding"][0].Fix; fix != "dnet repair" {
+		t.Fatalf("doctor advises %q, which would forward for all links", fix)
+	}
+	must[[]engine.Difference](t)(p.engine.Repair(t.Context(), engine.RepairOptions{}))
+	if output(t, p.host, "sysctl -n net.ipv6.conf.all.forwarding") != netstate.ForwardingForContainers || !routed("lan0") {
 		t.Fatal("doctor's command to enable forwarding removes the default route")
 	}
 	sh(t, p.host, "sysctl net.ipv6.conf.lan0.accept_ra=1; ip -6 route del default")

@@ -39,12 +39,7 @@ func underlayOf(ctx context.Context, e *engine.Engine) underlay {
 
 // checkClusterPorts reports input chains that are certain to drop what other hosts send. Outside a cluster that is only a note.
 func (x *examination) checkClusterPorts() (out []complaint) {
-	link := otherLink
-	for _, l := range x.machine.Host.Links {
-		if slices.ContainsFunc(l.Addresses, func(p netip.Prefix) bool { return p.Addr() == x.underlay.address }) {
-			link = l.Name
-		}
-	}
+	link := cmp.Or(linkWith(x.machine.Host, x.underlay.address), otherLink)
 	for _, c := range x.foreignChains("input") {
 		out = append(out, x.closedToPeers(c, link)...)
 		closed, first := x.closedIn(c, link)

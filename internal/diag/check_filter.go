@@ -89,7 +89,7 @@ func (x *examination) checkForwarding() []complaint {
 	}{{need4, "IPv4", keyForward4}, {need6, "IPv6", keyForward6}} {
 		if value, known := x.machine.Sysctls[family.key]; family.needed && known && value == "0" {
 			key := strings.ReplaceAll(family.key, "/", ".")
-			out = append(out, wrong(x.forwardCommand(family.key), "%s forwarding is disabled, so containers have no external connectivity: %s is 0", family.name, key))
+			out = append(out, wrong(x.enableForwarding(family.key), "%s forwarding is disabled, so containers have no external connectivity: %s is 0", family.name, key))
 		}
 	}
 	return out
@@ -112,7 +112,7 @@ func (x *examination) checkReversePath() []complaint {
 	if x.machine.Sysctls[keyRPFilter] != "1" {
 		return nil
 	}
-	return []complaint{inform("sysctl -w net.ipv4.conf.all.rp_filter=2, if this host is affected",
+	return []complaint{inform("if this host is affected, set net.ipv4.conf.LINK.rp_filter to 2 for those uplinks only",
 		"strict reverse path filtering drops asymmetrically routed packets (rp_filter is 1); "+
 			"this affects hosts with several uplinks")}
 }
@@ -121,8 +121,9 @@ func (x *examination) checkBridgeNetfilter() []complaint {
 	if x.machine.Sysctls[keyBridged4] != "1" && x.machine.Sysctls[keyBridged6] != "1" {
 		return nil
 	}
-	return []complaint{inform("sysctl -w net.bridge.bridge-nf-call-iptables=0 net.bridge.bridge-nf-call-ip6tables=0, if no other software needs it",
-		"bridged traffic also traverses the IP firewall (br_netfilter), which is slower and lets other programs' rules drop it")}
+	// There is no fix: Docker and Kubernetes isolate containers on one bridge by these sysctls.
+	return []complaint{inform("", "bridged traffic also traverses the IP firewall (br_netfilter), which is slower and lets other programs' rules drop it; "+
+		"Docker needs this to keep containers apart")}
 }
 
 func (x *examination) checkForeignChains() []complaint {
@@ -134,8 +135,8 @@ func (x *examination) checkForeignChains() []complaint {
 		}
 	}
 	for _, c := range x.foreignChains("input") {
-		if fix := x.acceptCommand(c); fix != "" && !x.ofFirewalld(c) {
-			out = append(out, inform(fix+" # if containers need to reach the host",
+		if blocked, _ := x.blockedLinks(c); len(blocked) > 0 && !x.ofFirewalld(c) {
+			out = append(out, inform("if containers need a port of the host, this prints the rule for it: dnet why CONTAINER host:PORT",
 				"chain %q of table \"%s %s\" drops traffic to the host itself, including from containers: %s", c.Name, c.Family, c.Table, whyDropped(c)))
 		}
 	}

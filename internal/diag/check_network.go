@@ -250,7 +250,7 @@ func (x *examination) checkEphemeral() []complaint {
 				continue
 			}
 			row := fmt.Sprintf("%d-%d", from, to)
-			out = append(out, warn("sysctl -w net.ipv4.ip_local_reserved_ports="+row,
+			out = append(out, warn("sysctl -w net.ipv4.ip_local_reserved_ports="+strings.TrimPrefix(strings.TrimSpace(x.machine.Sysctls[keyReserved])+","+row, ","),
 				"ports %s are published for endpoint %q, and overlap the host's ephemeral port range %d-%d", row, ep.Name, first, last))
 		}
 	}

@@ -1,10 +1,12 @@
 package diag
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
 
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -57,4 +59,69 @@ func (w *walk) needsHairpin(bridge string) bool {
 // acceptedBesideDocker reports whether the daemon itself adds accepts for its links to a chain, because its policy is Docker's.
 func acceptedBesideDocker(c survey.Chain) bool {
 	return c.Name == "FORWARD" && c.Beside("DOCKER-USER") && c.Beside("DOCKER") && !c.Beside("ufw-before-forward") && !c.Beside("ufw6-before-forward")
+}
+
+// behindUplink returns the container that has the packet's destination on a bridge of its runtime; nil if none has.
+func (w *walk) behindUplink() *cnm.Sandbox {
+	for _, sb := range w.records.Sandboxes {
+		if slices.Contains(sb.Runtime.Uplink.Addresses(), w.destination) && len(w.members[sb.ID]) > 0 {
+			return sb
+		}
+	}
+	return nil
+}
+
+// permittedAtUplink is permitted for such a container. On a gateway bridge the policies of all its networks apply, and a
+// published service has those of its own network on any bridge.
+func (w *walk) permittedAtUplink(from sender) bool {
+	sb := w.behindUplink()
+	if sb == nil {
+		return true
+	}
+	var atGateway, ofService []uint32
+	for _, ep := range w.members[sb.ID] {
+		for _, p := range cnm.Selecting(w.networks[ep.NetworkID], cnm.LabelsOf(ep, sb)) {
+			if sb.Runtime.Uplink.Gateway != "" {
+				atGateway = append(atGateway, p.Number)
+			}
+			if w.mesh != nil && w.mesh.service.Network.ID == ep.NetworkID {
+				ofService = append(ofService, p.Number)
+			}
+		}
+	}
+	ep, from := w.members[sb.ID][0], sender{address: from.address}
+	return w.allowedBy(atGateway, ep, from) && (slices.Equal(atGateway, ofService) || w.allowedBy(ofService, ep, from))
+}
+
+// publisher returns the end of a sentence that names the container for which its runtime publishes the host's port; empty
+// if none is known.
+func (w *walk) publisher(f filter) string {
+	if f.container != "" || !w.machine.Host.Local(w.destination) {
+		return ""
+	}
+	for _, sb := range w.records.Sandboxes {
+		if slices.ContainsFunc(sb.Runtime.Uplink.Ports, func(b cnm.PortBinding) bool {
+			at := !b.HostIP.IsValid() || b.HostIP.IsUnspecified() || b.HostIP == w.destination
+			return at && netstate.Protocol(b.Protocol) == w.protocol && b.HostPort <= w.port && int(w.port) < int(b.HostPort)+b.Count()
+		}) {
+			return fmt.Sprintf(": Docker publishes the port for container %q", sb.Called())
+		}
+	}
+	return ""
+}
+
+// relayed reports whether the listener on the host is likely a runtime's proxy, such as docker-proxy, and loses sight if so.
+// Such a proxy takes the loopback and IPv6 connections to a port that its runtime translates for IPv4 clients.
+func (w *walk) relayed() bool {
+	outside := survey.Packet{In: otherLink, Protocol: w.protocol, Port: w.port, Destination: w.hostAddress("", false), Local: true}
+	publisher := w.publisher(w.hostFilter())
+	if publisher == "" && !slices.ContainsFunc(w.machine.Chains, func(c survey.Chain) bool {
+		verdict, _ := c.Trace(outside)
+		return c.NAT && c.Hook == "prerouting" && coversFamily(c.Family, outside.Destination) && verdict == survey.Diverted
+	}) {
+		return false
+	}
+	w.loseSight(placeHost, "the process that listens may be a proxy such as docker-proxy, whose own connection is not followed"+
+		cmp.Or(publisher, ": another program publishes the port"), "to follow that connection: dnet why host CONTAINER-ADDRESS:PORT")
+	return true
 }

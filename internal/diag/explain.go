@@ -65,8 +65,11 @@ func Explain(ctx context.Context, o Options, from, to string, port int, protocol
 	if known {
 		out.Address = w.destination.String()
 		w.service = o.Engine.Inside().PublishedAt
-		if w.withinAccess() && w.toService(o.Engine.Inside()) {
+		if w.withinAccess() && w.toService(o.Engine.Inside()) && w.leavesSender(ctx) {
 			w.start()
+		}
+		if w.reached != nil && !w.entersReceiver(ctx) {
+			w.reached, w.arrived = nil, false
 		}
 		w.listening(ctx)
 		if w.remote != nil {
@@ -86,7 +89,7 @@ func Explain(ctx context.Context, o Options, from, to string, port int, protocol
 
 func (w *walk) outcome() string {
 	switch {
-	case w.unknown, w.undecided && w.arrived && w.remote == nil:
+	case w.unknown, w.undecided && w.arrived:
 		return httpapi.OutcomeUnknown
 	case w.unheard:
 		return httpapi.OutcomeUnheard
@@ -253,6 +256,11 @@ func (w *walk) hostOf(sb *cnm.Sandbox) netip.Addr {
 			if gateway.IsValid() && w.fits(gateway) && w.machine.Host.Local(gateway) {
 				return gateway
 			}
+		}
+	}
+	for _, own := range sb.Runtime.Uplink.Addresses() {
+		if way, found := w.machine.Host.Way(own); found && w.fits(own) {
+			return w.hostAddress(way.Link, own.Is6())
 		}
 	}
 	for _, ep := range w.members[sb.ID] {

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/survey"
@@ -34,11 +35,13 @@ func (w *walk) binding(proxied bool) (*cnm.PortBinding, *cnm.Endpoint) {
 // host takes them.
 func (w *walk) deliver() {
 	if w.protocol == anyICMP {
-		w.arrive(placeHost, fmt.Sprintf("%s is the host's own address", w.destination))
+		if w.foreign(w.in, "") {
+			w.arrive(placeHost, fmt.Sprintf("%s is the host's own address", w.destination))
+		}
 		return
 	}
 	if b, ep := w.binding(true); b != nil {
-		if !w.foreign("input", w.in, "") {
+		if !w.foreign(w.in, "") {
 			return
 		}
 		target := netip.AddrPortFrom(b.IP, b.Port+(w.port-b.HostPort))
@@ -63,7 +66,7 @@ func (w *walk) deliver() {
 			fmt.Sprintf("list the host's listening sockets: ss %s; or publish a container port on it: dnet run --publish %d:PORT", w.listenerFlags(), w.port))
 		return
 	}
-	if !w.foreign("input", w.in, "") {
+	if !w.foreign(w.in, "") || w.relayed() {
 		return
 	}
 	w.arrive(placeHost, fmt.Sprintf("a host process listens on %s; it sees %s", at, w.seen()))
@@ -80,7 +83,7 @@ func (w *walk) seen() string {
 func (w *walk) forwards() bool {
 	key := map[bool]string{false: keyForward4, true: keyForward6}[w.destination.Is6()]
 	if w.machine.Sysctls[key] == "0" {
-		w.drop(placeHost, fmt.Sprintf("IP forwarding is disabled: %s is 0", key), "", "enable forwarding: "+w.forwardCommand(key))
+		w.drop(placeHost, fmt.Sprintf("IP forwarding is disabled: %s is 0", key), "", "enable forwarding: "+w.enableForwarding(key))
 		return false
 	}
 	return true
@@ -93,6 +96,9 @@ func coversFamily(family string, address netip.Addr) bool {
 // route decides by which link the packet leaves the host.
 func (w *walk) route() {
 	way, found := w.machine.Host.Way(w.destination)
+	if w.closedOverlay(way.Link) {
+		return
+	}
 	if !found {
 		w.drop(placeHost, fmt.Sprintf("it has no route to %s%s", w.destination, w.without()), "", w.routeOfHost())
 		return
@@ -103,28 +109,36 @@ func (w *walk) route() {
 			"use the service's name instead of its published port")
 		return
 	}
-	if n, inside := w.inSubnet(w.destination); ep == nil && inside && n.TunnelID != 0 {
-		w.drop(placeHost, fmt.Sprintf("%s is an address of network %q, which only its own containers can reach", w.destination, n.Name), "",
-			asContainer(n.Name)+"; or enable host access: "+shellcmd.Line("dnet network update --host-access", n.Name))
-		return
-	}
 	if ep != nil && w.parented(ep).Name != "" {
 		if why := w.blocked(ep, way.Link); why != "" {
 			w.drop(placeHost, why, "", asContainer(w.networkName(ep.NetworkID)))
 			return
 		}
 	} else if ep != nil && w.bridge(ep) != way.Link {
-		w.drop(placeHost, fmt.Sprintf("its route to %s goes through link %q, not to network %q%s", w.destination, way.Link, w.networkName(ep.NetworkID), w.without()), "",
-			"check the subnet for conflicts: dnet doctor")
+		next := asContainer(w.networkName(ep.NetworkID))
+		if w.without() == "" {
+			next = "check the network's bridge and routes: dnet doctor"
+		}
+		w.drop(placeHost, fmt.Sprintf("its route to %s goes through link %q, not to network %q%s", w.destination, way.Link, w.networkName(ep.NetworkID), w.without()), "", next)
 		return
 	}
-	if w.in != "" && (!w.forwards() || !w.forward(way.Link) || !w.foreign("forward", w.in, way.Link)) {
+	if w.in != "" && (!w.forwards() || !w.forward(way.Link) || w.mesh != nil && !w.passesDocker()) {
 		return
 	}
-	if w.in != "" && w.mesh != nil && !w.passesDocker() {
-		return
+	if w.foreign(w.in, way.Link) {
+		w.leave(way.Link)
 	}
-	w.leave(way.Link)
+}
+
+// closedOverlay reports whether the destination is in an overlay network to which the link does not lead, and drops the packet if so.
+func (w *walk) closedOverlay(link string) bool {
+	n, inside := w.inSubnet(w.destination)
+	if ep := w.holder(w.destination); !inside || n.TunnelID == 0 || ep != nil && w.bridge(ep) == link {
+		return false
+	}
+	w.drop(placeHost, fmt.Sprintf("%s is an address of network %q, which only its own containers can reach", w.destination, n.Name), "",
+		asContainer(n.Name)+"; or enable host access: "+shellcmd.Line("dnet network update --host-access", n.Name))
+	return true
 }
 
 // without says why there is no route to a container.
@@ -285,6 +299,13 @@ func (w *walk) leave(out string) {
 			w.drop(fmt.Sprintf("network %q", n.Name), fmt.Sprintf("no known container has the address %s", w.destination), "", whoHas)
 			return
 		}
+		if sb := w.behindUplink(); sb != nil {
+			if w.permittedAtUplink(from) {
+				w.reached = sb
+				w.arrive(fmt.Sprintf("container %q", sb.Called()), fmt.Sprintf("it is reached at %s, through its runtime's bridge %q", w.destination, out))
+			}
+			return
+		}
 		what := fmt.Sprintf("it leaves the host through link %q; the destination sees %s", out, w.seen())
 		if _, hidden := w.inSubnet(w.source); hidden {
 			what += ", and needs a return route through this host"
@@ -379,7 +400,7 @@ func (w *walk) masquerade(out string) {
 
 // ours reports whether a chain is one of the library's own, whichever controller made it.
 func ours(c survey.Chain) bool {
-	return c.Family == "inet" && len(c.Table) > len(ourTable) && c.Table[:len(ourTable)] == ourTable
+	return strings.HasPrefix(c.Table, ourTable)
 }
 
 // ourTable is what the names of our tables begin with.

@@ -1,6 +1,7 @@
 package diag
 
 import (
+	"cmp"
 	"regexp"
 
 	"github.com/docker/libnetwork/internal/shellcmd"
@@ -17,6 +18,18 @@ const (
 func (w *walk) drop(where, what, rule, next string) {
 	w.step(where, what, rule, drop)
 	w.next = next
+}
+
+// doubt notes a place that may drop the packet. The outcome is unknown, unless a later place drops it for certain.
+func (w *walk) doubt(where, what, next string) {
+	w.step(where, "cannot tell: "+what, "", "")
+	w.undecided, w.next = true, cmp.Or(next, w.next)
+}
+
+// loseSight notes a place at which the packet may take a way that is not modelled. The outcome is unknown.
+func (w *walk) loseSight(where, what, next string) {
+	w.doubt(where, what, next)
+	w.unknown = true
 }
 
 // asContainer says who reaches what only containers of a network reach.

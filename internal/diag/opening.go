@@ -37,14 +37,12 @@ func (o opening) interfaceWord() string {
 	return shellcmd.Word(o.link)
 }
 
-func (o opening) ufw(hook string) string {
+func (o opening) ufw() string {
 	switch {
 	case o.link == "":
 		return fmt.Sprintf("ufw allow %s/%s", o.portText(":"), o.protocol)
 	case o.protocol != 0:
 		return fmt.Sprintf("ufw allow in on %s to any port %s proto %s", o.interfaceWord(), o.portText(":"), o.protocol)
-	case hook == "input":
-		return "ufw allow in on " + o.interfaceWord()
 	case o.out:
 		return "ufw route allow out on " + o.interfaceWord()
 	}
@@ -82,7 +80,7 @@ func (s *scene) openCommand(c survey.Chain, first int, openings []opening) strin
 	switch program := s.iptablesOf(c); {
 	case c.Beside("ufw-user-"+c.Hook) || c.Beside("ufw6-user-"+c.Hook):
 		for _, o := range openings {
-			commands = append(commands, o.ufw(c.Hook))
+			commands = append(commands, o.ufw())
 		}
 	case program != "":
 		where := "-A " + c.Name

@@ -55,7 +55,7 @@ func parentName(l netstate.Link) string {
 // such packets, and its packet filter has no say.
 func (w *walk) byParent(ep *cnm.Endpoint, link netstate.Link, hop netip.Addr) {
 	w.step(w.place(), fmt.Sprintf("sends from %s through its interface %q on network %q, attached to %s",
-		w.source, ep.Interface, w.networkName(ep.NetworkID), parentName(link)), "", "")
+		w.source, w.interfaceOf(ep), w.networkName(ep.NetworkID), parentName(link)), "", "")
 	next, n := w.destination, w.networks[ep.NetworkID]
 	if hop.IsValid() && !hop.IsUnspecified() { // an unspecified one stands for the link itself
 		next = hop

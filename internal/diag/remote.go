@@ -38,6 +38,8 @@ type arrival struct {
 	// Refused says that policies of the container's network drop the packet, and Next how to let it in.
 	Refused bool   `json:"refused,omitempty"`
 	Next    string `json:"next,omitempty"`
+	// Unsure says that the steps name a place that may drop the packet.
+	Unsure bool `json:"unsure,omitempty"`
 	// Gone says that no container can take the packet, and Unheard that no program listens.
 	Gone    bool `json:"gone"`
 	Unheard bool `json:"unheard"`
@@ -52,11 +54,13 @@ const (
 
 // receive says what becomes of a packet that gets to this host.
 func receive(ctx context.Context, o Options, p packet) arrival {
-	if out := receiveForwarded(ctx, o, p); out.Refused || p.Ingress != "" {
-		return out
+	forwarded := receiveForwarded(ctx, o, p)
+	if forwarded.Refused || p.Ingress != "" {
+		return forwarded
 	}
 	v := o.Engine.View()
 	w := &walk{scene: newScene(o.Engine.Inside().Records(), nil, ""), protocol: p.Protocol, destination: p.Address, port: p.Port, elsewhere: o.Engine.Inside().Elsewhere}
+	w.source, w.steps = p.Source, forwarded.Steps
 	for _, ep := range v.EndpointsOf(p.Network) {
 		if ep.SandboxID == "" || !hasAddress(ep, p.Address) {
 			continue
@@ -75,8 +79,12 @@ func receive(ctx context.Context, o Options, p packet) arrival {
 		w.drop(where, "it cannot be inspected, and may have exited: "+err.Error(), "", askAgain)
 		return arrival{Steps: w.steps, Gone: true}
 	}
-	w.listening(ctx)
-	out := arrival{Steps: w.steps, Unheard: w.unheard}
+	if w.entersReceiver(ctx) {
+		w.listening(ctx)
+	} else if !w.unknown {
+		return arrival{Steps: w.steps, Refused: true}
+	}
+	out := arrival{Steps: w.steps, Unheard: w.unheard, Unsure: forwarded.Unsure || w.undecided}
 	host, _ := survey.Chains(ctx, o.Engine.HostNamespace()) // without them the answer is as good as before
 	for where, chains := range map[string][]survey.Chain{where: inside, placeHost: host} {
 		for _, c := range chains {
@@ -167,7 +175,7 @@ func (w *walk) blameTunnel(r httpapi.ClusterReach) {
 
 // conclude ends with what the receiver's host has said.
 func (w *walk) conclude(name string, there *arrival) {
-	w.unheard = w.arrived && there.Unheard
+	w.unheard, w.undecided = w.arrived && there.Unheard, w.undecided || there.Unsure
 	verdict := ""
 	if there.Gone {
 		verdict, w.arrived, w.next = drop, false, askAgain

@@ -10,6 +10,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -31,6 +32,8 @@ type walk struct {
 
 	from      string       // placeHost, placeOutside or placeContainer
 	container *cnm.Sandbox // of placeContainer
+	// senderSpace has the links of that container; none if they cannot be read.
+	senderSpace survey.Space
 
 	// The packet, as it is at the station.
 	protocol            netstate.Protocol
@@ -46,7 +49,7 @@ type walk struct {
 	steps   []httpapi.Step
 	arrived bool
 	// unheard says that no program listens where the packet gets to, and unknown that the
-	// address of a name is not known here.
+	// packet cannot be followed to its end.
 	unheard, unknown bool
 	// undecided says that a chain of another program may drop the packet.
 	undecided bool
@@ -153,7 +156,7 @@ func (w *walk) fromContainer() {
 		w.onLink(ep)
 		return
 	}
-	w.step(w.place(), fmt.Sprintf("sends from %s through its interface %q on network %q to the gateway %s", w.source, ep.Interface, w.networkName(ep.NetworkID), hop), "", "")
+	w.step(w.place(), fmt.Sprintf("sends from %s through its interface %q on network %q to the gateway %s", w.source, w.interfaceOf(ep), w.networkName(ep.NetworkID), hop), "", "")
 	if !w.machine.Host.Local(hop) {
 		w.arrive(w.place(), fmt.Sprintf("the gateway %s is not this host: the rest of the path depends on it", hop))
 		return
@@ -209,7 +212,7 @@ func (w *walk) whyNoRoute() string {
 func (w *walk) onLink(ep *cnm.Endpoint) {
 	n, bridge := w.networks[ep.NetworkID], w.bridge(ep)
 	network := fmt.Sprintf("network %q", w.networkName(ep.NetworkID))
-	w.step(w.place(), fmt.Sprintf("%s is on its own %s: it sends from %s through its interface %q", w.destination, network, w.source, ep.Interface), "", "")
+	w.step(w.place(), fmt.Sprintf("%s is on its own %s: it sends from %s through its interface %q", w.destination, network, w.source, w.interfaceOf(ep)), "", "")
 	if bridge != "" && w.machine.Host.Local(w.destination) {
 		w.in = bridge
 		w.atHost()
@@ -286,6 +289,9 @@ func (w *walk) fromHost() {
 		w.source = w.destination
 	case !local:
 		way, found := w.machine.Host.Way(w.destination)
+		if w.closedOverlay(way.Link) {
+			return
+		}
 		if !found {
 			w.drop(placeHost, fmt.Sprintf("it has no route to %s", w.destination), "", w.routeOfHost())
 			return
@@ -328,6 +334,9 @@ func (w *walk) atHost() {
 			rule = i.String()
 		}
 		w.drop(placeHost, "only the host itself can reach its loopback", rule, "use an address that is reachable from the source: dnet why FROM host:PORT")
+		return
+	}
+	if !w.enters() {
 		return
 	}
 	if !w.machine.Host.Local(w.destination) {

@@ -115,15 +115,22 @@ func parseExpression(data []byte) (Expression, error) {
 	}
 	err = each(e.Data, inner(unix.NFTA_IMMEDIATE_DATA, func(data []byte) error {
 		return each(data, inner(unix.NFTA_DATA_VERDICT, func(data []byte) error {
-			return each(data, func(kind uint16, data []byte) error {
-				if kind == unix.NFTA_VERDICT_CODE && len(data) == 4 {
-					e.Verdict, e.Decides = expr.VerdictKind(int32(binary.BigEndian.Uint32(data))), true
-				} else if kind == unix.NFTA_VERDICT_CHAIN {
-					e.Chain = unix.ByteSliceToString(data)
-				}
-				return nil
-			})
+			e.Verdict, e.Chain, e.Decides = ParseVerdict(data)
+			return nil
 		}))
 	}))
 	return e, err
+}
+
+// ParseVerdict decodes the attributes of a verdict, as in an element of a verdict map. Chain is the target of a jump or goto.
+func ParseVerdict(data []byte) (verdict expr.VerdictKind, chain string, ok bool) {
+	err := each(data, func(kind uint16, data []byte) error {
+		if kind == unix.NFTA_VERDICT_CODE && len(data) == 4 {
+			verdict, ok = expr.VerdictKind(int32(binary.BigEndian.Uint32(data))), true
+		} else if kind == unix.NFTA_VERDICT_CHAIN {
+			chain = unix.ByteSliceToString(data)
+		}
+		return nil
+	})
+	return verdict, chain, ok && err == nil
 }

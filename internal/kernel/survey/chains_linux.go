@@ -44,7 +44,9 @@ func Chains(ctx context.Context, path string) ([]Chain, error) {
 	}
 	defer namespace.Close() //nolint:errcheck // read only
 	t := &taking{host: namespace, report: new(Report)}
-	err = t.chains(ctx)
+	if t.report.Host, err = look(ctx, namespace); err == nil { // rules may name links by their index
+		err = t.chains(ctx)
+	}
 	return t.report.Chains, cnm.Wrap("look for chains", err)
 }
 
@@ -87,12 +89,12 @@ func (t *taking) chains(context.Context) error {
 		if c.Hooknum == nil || int(*c.Hooknum) >= len(hooks()) {
 			continue
 		}
-		out := Chain{Family: family, Table: c.Table.Name, Name: c.Name, Hook: hooks()[*c.Hooknum]}
+		out := Chain{Family: family, Table: c.Table.Name, Name: c.Name, Hook: hooks()[*c.Hooknum], NAT: c.Type == nftables.ChainTypeNAT}
 		if c.Priority != nil {
 			out.Priority = int(*c.Priority)
 		}
 		out.Drops, out.Why = drops(c, rules)
-		reader := tableReader{conn, socket, c.Table, make(ruleset)}
+		reader := tableReader{conn, socket, c.Table, make(ruleset), t.report.Host.Links}
 		reader.complete(&out, c, rules)
 		t.report.Chains = append(t.report.Chains, out)
 	}
@@ -173,27 +175,28 @@ func (t *taking) legacy(ctx context.Context) error {
 			names, err = os.ReadFile("/proc/thread-self/net/" + family + "_tables_names")
 			return err
 		})
-		if errors.Is(err, os.ErrNotExist) || err == nil && !slices.Contains(strings.Fields(string(names)), "filter") {
+		if errors.Is(err, os.ErrNotExist) {
 			continue
 		}
 		if err != nil {
 			errs = append(errs, errno.Wrap("tables of iptables-legacy", err))
 			continue
 		}
-		ctx, cancel := context.WithTimeout(ctx, legacyTime)
-		out, err := run(ctx, t.host, program, "-t", "filter")
-		cancel()
-		if err != nil {
-			errs = append(errs, err)
-			continue
+		for table := range strings.FieldsSeq(string(names)) {
+			ctx, cancel := context.WithTimeout(ctx, legacyTime)
+			out, err := run(ctx, t.host, program, "-t", table)
+			cancel()
+			if errs = append(errs, err); err == nil {
+				t.parseSave(family, table, string(out))
+			}
 		}
-		t.parseSave(family, string(out))
 	}
 	return errors.Join(errs...)
 }
 
-// parseSave reads what iptables-save prints of the table filter.
-func (t *taking) parseSave(family, text string) {
+// parseSave reads what iptables-save prints of a table.
+func (t *taking) parseSave(family, table, text string) {
+	priority := map[string]int{"raw": -300, "mangle": -150}[table] // NF_IP_PRI_ in netfilter_ipv4.h
 	const dropAll = " -j DROP"
 	closed := make(map[string]bool)
 	var chains []Chain
@@ -205,7 +208,7 @@ func (t *taking) parseSave(family, text string) {
 			t.hint(name)
 			if hook := strings.ToLower(name); slices.Contains(hooks(), hook) && name == strings.ToUpper(name) {
 				drop := strings.HasPrefix(rest, "DROP")
-				c := Chain{Family: family, Table: "filter (legacy)", Name: name, Hook: hook, Drops: drop}
+				c := Chain{Family: family, Table: table + " (legacy)", Name: name, Hook: hook, Priority: priority, NAT: table == "nat", Drops: drop}
 				if drop {
 					c.Why = "its policy is drop"
 				}

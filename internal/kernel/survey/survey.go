@@ -163,6 +163,8 @@ type Chain struct {
 	// Hook is such as "forward".
 	Hook     string
 	Priority int
+	// NAT says that the chain is of type nat.
+	NAT bool
 	// Drops says that what no rule of the chain accepts is dropped or rejected; Why is how.
 	Drops bool
 	Why   string

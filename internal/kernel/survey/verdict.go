@@ -1,7 +1,9 @@
 package survey
 
 import (
+	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -18,6 +20,17 @@ type Packet struct {
 	Port uint16
 	// Local says that the packet is for an address of the host, without NAT.
 	Local bool
+
+	// The remaining fields count only for Trace.
+
+	// Source and Destination are zero if they are not known.
+	Source, Destination netip.Addr
+	// Translated says that the destination of the connection was translated, and Service that the packet has netstate.ServiceMark.
+	Translated, Service bool
+	// Managed says that the packet passes one of our links, so that our own iptables chain accepts it.
+	Managed bool
+
+	traced bool
 }
 
 // Verdict is the set of things that a chain may do with a packet.
@@ -27,8 +40,10 @@ type Verdict uint8
 const (
 	Accepted Verdict = 1 << iota
 	Dropped
+	// Diverted means that the chain translates the destination, or hands the packet to a program. Only Trace reports it.
+	Diverted
 	returned
-	// Undecided means that the packet is dropped unless a rule that cannot be evaluated accepts it.
+	// Undecided means that a rule that cannot be evaluated decides whether the packet is dropped.
 	Undecided = Accepted | Dropped
 )
 
@@ -71,36 +86,136 @@ func toPorts(negated bool, ranges ...netstate.PortRange) func(Packet) match {
 	}
 }
 
-// toLocal is "--dst-type" of iptables; local says whether the types include LOCAL.
-func toLocal(local bool) func(Packet) match {
+// toTypes is "--dst-type" of iptables. The arguments say whether it matches the host's own addresses, and other unicast ones.
+func toTypes(local, unicast bool) func(Packet) match {
 	return func(p Packet) match {
-		if !p.Local {
+		switch {
+		case p.Local:
+			return matchIf(local)
+		case p.remoteUnicast():
+			return matchIf(unicast)
+		}
+		return perhaps
+	}
+}
+
+func (p Packet) remoteUnicast() bool { return p.traced && !p.Local && p.Destination.IsGlobalUnicast() }
+
+// Bits of conntrack states (XT_CONNTRACK_STATE_ in xt_conntrack.h).
+const stateEstablished, stateNew, stateSNAT, stateDNAT = 1 << 1, 1 << 3, 1 << 6, 1 << 7
+
+// state returns the packet's bit in a mask of conntrack states, which is the same in nftables and iptables.
+func (p Packet) state() uint32 {
+	if p.Reply {
+		return stateEstablished
+	}
+	return stateNew
+}
+
+// inStates is "--ctstate" of iptables.
+func inStates(negated bool, mask uint32) func(Packet) match {
+	return func(p Packet) match {
+		switch {
+		case mask&p.state() != 0, mask&stateDNAT != 0 && p.Translated:
+			return matchIf(!negated)
+		case mask&stateSNAT != 0, mask&stateDNAT != 0 && !p.traced:
 			return perhaps
 		}
-		return matchIf(local)
+		return matchIf(negated)
 	}
+}
+
+// serviceMark returns the only bit of the packet mark that is known. Any program may set the others.
+func (p Packet) serviceMark() uint32 {
+	if p.Service {
+		return netstate.ServiceMark
+	}
+	return 0
+}
+
+// hasMark is "--mark" of iptables.
+func hasMark(negated bool, value, mask uint32) func(Packet) match {
+	return func(p Packet) match {
+		if !p.traced || mask != netstate.ServiceMark {
+			return perhaps
+		}
+		return matchIf((p.serviceMark() == value) != negated)
+	}
+}
+
+// impossible is a condition that no ordinary packet meets, such as having an IPv6 routing header.
+func impossible(Packet) match { return never }
+
+// targetVerdict returns the verdict of an iptables target; zero for a chain, or a target that decides nothing.
+func targetVerdict(target string) Verdict {
+	return map[string]Verdict{
+		"ACCEPT": Accepted, "DROP": Dropped, "REJECT": Dropped, "RETURN": returned,
+		"DNAT": Diverted, "REDIRECT": Diverted, "NETMAP": Diverted, "TPROXY": Diverted, "NFQUEUE": Diverted,
+	}[target]
 }
 
 // ruleset holds the chains of one table, by name.
 type ruleset map[string][]rule
 
-// Verdict evaluates the chain. A rule that drops selected addresses or ports is taken not to match.
-func (c Chain) Verdict(p Packet) Verdict {
-	v := c.rules.evaluate(c.Name, p, make(map[string]Verdict))
+// Verdict evaluates the chain for a kind of traffic. A rule that drops selected addresses or ports is taken not to match.
+func (c Chain) Verdict(p Packet) Verdict { return c.evaluation(p).run(c) }
+
+// Trace evaluates the chain for one packet, and returns everything that may happen to it. By names the chain of the last rule
+// that may drop or divert it, which is the base chain itself if there is none.
+func (c Chain) Trace(p Packet) (v Verdict, by string) {
+	p.traced = true
+	e := c.evaluation(p)
+	v = e.run(c)
+	return v, e.by
+}
+
+// MayDrop reports whether the chain drops any packet at all.
+func (c Chain) MayDrop() bool {
+	for _, rules := range c.rules {
+		if slices.ContainsFunc(rules, func(r rule) bool { return r.verdict == Dropped }) {
+			return true
+		}
+	}
+	return c.policy == Dropped
+}
+
+// evaluation is the way of a packet through the chains of one table.
+type evaluation struct {
+	rules  ruleset
+	packet Packet
+	seen   map[string]Verdict
+	by     string
+}
+
+func (c Chain) evaluation(p Packet) *evaluation {
+	return &evaluation{rules: c.rules, packet: p, seen: make(map[string]Verdict), by: c.Name}
+}
+
+func (e *evaluation) run(c Chain) Verdict {
+	v := e.chain(c.Name)
 	if v&returned != 0 {
 		v = v&^returned | c.policy
 	}
 	return v
 }
 
-func (s ruleset) evaluate(chain string, p Packet, seen map[string]Verdict) (out Verdict) {
-	if v, ok := seen[chain]; ok {
+// ownChains begins the names of the iptables back end's chains, and ownForward ends the name of the one for forwarded packets.
+const ownChains, ownForward = "LN-", ".FWD"
+
+func (e *evaluation) chain(name string) (out Verdict) {
+	if p := e.packet; p.traced && strings.HasPrefix(name, ownChains) { // the caller judges these by the records
+		if strings.HasSuffix(name, ownForward) && (p.Managed || p.Service) {
+			return Accepted
+		}
+		return returned
+	}
+	if v, ok := e.seen[name]; ok {
 		return v
 	}
-	seen[chain] = returned // ends a loop
-	defer func() { seen[chain] = out }()
-	for _, r := range s[chain] {
-		v, final := s.apply(r, p, seen)
+	e.seen[name] = returned // ends a loop
+	defer func() { e.seen[name] = out }()
+	for _, r := range e.rules[name] {
+		v, final := e.apply(name, r)
 		if out |= v; final {
 			return out
 		}
@@ -108,27 +223,30 @@ func (s ruleset) evaluate(chain string, p Packet, seen map[string]Verdict) (out 
 	return out | returned
 }
 
-// apply returns what a rule may do with the packet. Final means that no later rule sees it.
-func (s ruleset) apply(r rule, p Packet, seen map[string]Verdict) (v Verdict, final bool) {
+// apply returns what a rule of a chain may do with the packet. Final means that no later rule sees it.
+func (e *evaluation) apply(chain string, r rule) (v Verdict, final bool) {
 	m := always
 	for _, condition := range r.conditions {
-		m = min(m, condition(p))
+		m = min(m, condition(e.packet))
 	}
-	if m == never {
+	if m == never || r.verdict == Diverted && !e.packet.traced {
 		return 0, false
 	}
 	v = returned
 	if r.jump != "" {
-		v = s.evaluate(r.jump, p, seen)
+		v = e.chain(r.jump)
+	}
+	if r.verdict&(Dropped|Diverted) != 0 {
+		e.by = chain
 	}
 	final = v&returned == 0 || r.verdict != 0
 	if v&returned != 0 {
 		v = v&^returned | r.verdict
 	}
-	if m == perhaps {
-		return v &^ Dropped, false
+	if m == perhaps && !e.packet.traced {
+		v &^= Dropped
 	}
-	return v, final
+	return v, final && m == always
 }
 
 // Beside reports whether the chain's table has another chain of that name in use.
@@ -143,7 +261,7 @@ func (c Chain) Handle(index int) uint64 { return c.rules[c.Name][index].handle }
 // Blocker returns the index of the first rule that drops the packet, or -1 if that is left to the policy.
 func (c Chain) Blocker(p Packet) int {
 	for i, r := range c.rules[c.Name] {
-		if v, _ := c.rules.apply(r, p, make(map[string]Verdict)); v&Dropped != 0 || v == returned {
+		if v, _ := c.evaluation(p).apply(c.Name, r); v&Dropped != 0 || v == returned {
 			return i
 		}
 	}

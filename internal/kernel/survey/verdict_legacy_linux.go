@@ -2,6 +2,7 @@ package survey
 
 import (
 	"cmp"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strconv"
@@ -34,25 +35,17 @@ func parseRule(words []string) (r rule) {
 			r.jump, r.verdict = value, returned
 			return r
 		case option == "-j":
-			r.verdict = map[string]Verdict{"ACCEPT": Accepted, "DROP": Dropped, "REJECT": Dropped, "RETURN": returned}[value]
+			r.verdict = targetVerdict(value)
 			if r.verdict == 0 {
 				r.jump = value // a target such as LOG acts like an empty chain
 			}
 			return r
-		case option == "--comment", option == "-m" && (value == "comment" || value == "conntrack" || value == "state"):
+		case option == "--comment":
 			i++
-		case option == "-m" && slices.Contains([]string{"tcp", "udp", "multiport", "addrtype"}, value): // their options follow
-		case option == "--dport", option == "--dports":
-			r.when(toPorts(i > 0 && words[i-1] == "!", parsePorts(value)...))
-		case option == "--dst-type":
-			r.when(toLocal(slices.Contains(strings.Split(value, ","), "LOCAL") != (i > 0 && words[i-1] == "!")))
+		case option == "-m" && slices.Contains([]string{"comment", "conntrack", "state", "tcp", "udp", "multiport", "addrtype", "mark"}, value):
+			// Their options follow.
 		case strings.HasPrefix(option, "-"):
-			test, negated := parseCondition(option, value), i > 0 && words[i-1] == "!"
-			if test == nil {
-				r.when(unknown)
-			} else {
-				r.when(func(p Packet) match { return matchIf(test(p) != negated) })
-			}
+			r.when(parseCondition(option, value, i > 0 && words[i-1] == "!"))
 		}
 	}
 	return r
@@ -69,24 +62,56 @@ func parsePorts(list string) (out []netstate.PortRange) {
 	return out
 }
 
-// parseCondition returns nil for an option that cannot be evaluated.
-func parseCondition(option, value string) func(Packet) bool {
+// parseCondition translates an option of a rule with its value.
+func parseCondition(option, value string, negated bool) func(Packet) match {
+	holds := func(test func(Packet) bool) func(Packet) match {
+		return func(p Packet) match { return matchIf(test(p) != negated) }
+	}
 	prefix, wildcard := strings.CutSuffix(value, "+")
 	is := func(link string) bool { return link == value || wildcard && strings.HasPrefix(link, prefix) }
-	protocol := map[string]netstate.Protocol{
-		"tcp": netstate.TCP, "udp": netstate.UDP, "sctp": netstate.SCTP, "icmp": unix.IPPROTO_ICMP, "ipv6-icmp": unix.IPPROTO_ICMPV6,
-	}[value]
-	switch {
-	case option == "-i":
-		return func(p Packet) bool { return is(p.In) }
-	case option == "-o":
-		return func(p Packet) bool { return is(p.Out) }
-	case option == "-p" && protocol != 0:
-		return func(p Packet) bool { return p.Protocol == protocol }
-	case (option == "--ctstate" || option == "--state") && !strings.Contains(value, "NAT"):
-		return func(p Packet) bool {
-			return strings.Contains(value, map[bool]string{false: "NEW", true: "ESTABLISHED"}[p.Reply])
+	list := strings.Split(value, ",")
+	switch option {
+	case "-i":
+		return holds(func(p Packet) bool { return is(p.In) })
+	case "-o":
+		return holds(func(p Packet) bool { return is(p.Out) })
+	case "-s":
+		return inPrefix(negated, value, func(p Packet) netip.Addr { return p.Source })
+	case "-d":
+		return inPrefix(negated, value, func(p Packet) netip.Addr { return p.Destination })
+	case "-p":
+		if protocol, known := map[string]netstate.Protocol{
+			"tcp": netstate.TCP, "udp": netstate.UDP, "sctp": netstate.SCTP, "icmp": unix.IPPROTO_ICMP, "ipv6-icmp": unix.IPPROTO_ICMPV6,
+		}[value]; known {
+			return holds(func(p Packet) bool { return p.Protocol == protocol })
 		}
+	case "--dport", "--dports":
+		return toPorts(negated, parsePorts(value)...)
+	case "--dst-type":
+		return toTypes(slices.Contains(list, "LOCAL") != negated, slices.Contains(list, "UNICAST") != negated)
+	case "--ctstate", "--state":
+		var mask uint32
+		for _, name := range list {
+			mask |= map[string]uint32{"NEW": stateNew, "ESTABLISHED": stateEstablished, "SNAT": stateSNAT, "DNAT": stateDNAT}[name]
+		}
+		return inStates(negated, mask)
+	case "--mark":
+		if value == netstate.ServiceMarkText {
+			return hasMark(negated, netstate.ServiceMark, netstate.ServiceMark)
+		}
+	case "--rt-type":
+		return impossible
 	}
-	return nil
+	return unknown
+}
+
+// inPrefix matches one of the packet's addresses against a prefix.
+func inPrefix(negated bool, text string, address func(Packet) netip.Addr) func(Packet) match {
+	prefix, err := netip.ParsePrefix(text)
+	return func(p Packet) match {
+		if err != nil || !address(p).IsValid() {
+			return perhaps
+		}
+		return matchIf(prefix.Contains(address(p)) != negated)
+	}
 }

@@ -3,12 +3,11 @@ package survey
 import (
 	"bytes"
 	"encoding/binary"
-	"math"
+	"slices"
 	"strings"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
-	"github.com/google/nftables/xt"
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 
@@ -22,11 +21,13 @@ type tableReader struct {
 	socket *netlink.Conn
 	table  *nftables.Table
 	rules  ruleset
+	// links are those of the namespace; nil if they were not read.
+	links []Link
 }
 
-// complete gives a forward or input chain of another program its rules.
+// complete gives a base chain of another program its rules.
 func (t *tableReader) complete(out *Chain, c *nftables.Chain, rules []nftrules.Rule) {
-	if (out.Hook == "forward" || out.Hook == "input") && !strings.HasPrefix(out.Table, "libnetwork-") {
+	if !strings.HasPrefix(out.Table, "libnetwork-") {
 		t.read(c.Name, rules)
 	}
 	out.setRules(t.rules, c.Policy != nil && *c.Policy == nftables.ChainPolicyDrop)
@@ -36,12 +37,13 @@ func (t *tableReader) complete(out *Chain, c *nftables.Chain, rules []nftrules.R
 func (t *tableReader) read(chain string, rules []nftrules.Rule) {
 	t.rules[chain] = nil
 	for _, in := range rules {
-		r := t.translate(in)
-		if _, known := t.rules[r.jump]; r.jump != "" && !known {
-			next, _ := nftrules.List(t.socket, byte(t.table.Family), t.table.Name, r.jump) // it may have been deleted
-			t.read(r.jump, next)
+		for _, r := range t.translate(in) {
+			if _, known := t.rules[r.jump]; r.jump != "" && !known {
+				next, _ := nftrules.List(t.socket, byte(t.table.Family), t.table.Name, r.jump) // it may have been deleted
+				t.read(r.jump, next)
+			}
+			t.rules[chain] = append(t.rules[chain], r)
 		}
-		t.rules[chain] = append(t.rules[chain], r)
 	}
 }
 
@@ -52,14 +54,17 @@ func (t *tableReader) decode(e nftrules.Expression, to expr.Any) bool {
 	return expr.Unmarshal(byte(t.table.Family), e.Data, to) == nil
 }
 
-func (t *tableReader) translate(in nftrules.Rule) (r rule) {
-	r.handle = in.Handle
+// translate returns one rule, or one for each element of the rule's verdict map.
+func (t *tableReader) translate(in nftrules.Rule) []rule {
+	r := rule{handle: in.Handle}
 	var loaded register
 	for i, e := range in.Expressions {
 		switch e.Name {
 		case "counter", "log":
-		case "meta", "ct", "bitwise", "payload":
-			loaded = t.load(e, loaded)
+		case "meta", "ct", "payload", "fib":
+			loaded = t.load(e) // nil for the later fields of a concatenation, which go to other registers
+		case "bitwise":
+			loaded = t.mask(in.Expressions[max(i, 1)-1], e, loaded)
 		case "cmp":
 			r.when(t.compare(e, loaded))
 			if i > 0 {
@@ -68,67 +73,138 @@ func (t *tableReader) translate(in nftrules.Rule) (r rule) {
 		case "range":
 			r.when(t.between(e, loaded))
 		case "lookup":
-			t.lookup(&r, e, loaded)
+			l := new(expr.Lookup)
+			if t.decode(e, l) && l.IsDestRegSet && l.DestRegister == unix.NFT_REG_VERDICT {
+				return t.verdictMap(r, l, loaded)
+			}
+			r.when(t.lookup(l, loaded))
 		case "match":
 			r.when(t.extension(e))
-		case "reject":
-			r.verdict = Dropped
-		case "target":
-			if target := new(expr.Target); t.decode(e, target) && target.Name == "REJECT" {
-				r.verdict = Dropped
-			}
+		case "reject", "target", "nat", "redir", "tproxy", "queue":
+			r.verdict = t.statement(e)
 		case "immediate":
 			if e.Decides {
-				r.jump, r.verdict = e.Chain, map[expr.VerdictKind]Verdict{
-					expr.VerdictAccept: Accepted, expr.VerdictDrop: Dropped, expr.VerdictReturn: returned, expr.VerdictGoto: returned,
-				}[e.Verdict]
+				r.jump, r.verdict = e.Chain, verdictOf(e.Verdict)
 			}
 		default:
 			loaded = nil
 			r.when(unknown)
 		}
 	}
-	return r
+	return []rule{r}
 }
 
-// state returns the packet's bit in a mask of conntrack states, which is the same in nftables and iptables.
-func (p Packet) state() uint32 {
-	if p.Reply {
-		return expr.CtStateBitESTABLISHED
+func verdictOf(kind expr.VerdictKind) Verdict {
+	return map[expr.VerdictKind]Verdict{expr.VerdictAccept: Accepted, expr.VerdictDrop: Dropped, expr.VerdictReturn: returned, expr.VerdictGoto: returned}[kind]
+}
+
+// statement returns the verdict of an expression that rejects, translates or queues the packet.
+func (t *tableReader) statement(e nftrules.Expression) Verdict {
+	target, nat := new(expr.Target), new(expr.NAT)
+	switch {
+	case e.Name == "reject":
+		return Dropped
+	case e.Name == "target" && t.decode(e, target):
+		return targetVerdict(target.Name)
+	case e.Name == "target", e.Name == "nat" && t.decode(e, nat) && nat.Type == expr.NATTypeSourceNAT:
+		return 0
 	}
-	return expr.CtStateBitNEW
+	return Diverted
 }
 
-func (t *tableReader) load(e nftrules.Expression, before register) register {
-	name := func(link string) []byte { return append([]byte(link), make([]byte, unix.IFNAMSIZ)...)[:unix.IFNAMSIZ] }
-	meta, ct, bits, field := new(expr.Meta), new(expr.Ct), new(expr.Bitwise), new(expr.Payload)
+func native(value uint32) []byte { return binary.NativeEndian.AppendUint32(nil, value) }
+
+// statusDNAT is IPS_DST_NAT of nf_conntrack_common.h.
+const statusDNAT = 1 << 5
+
+func (t *tableReader) load(e nftrules.Expression) register {
+	meta, ct, field, fib := new(expr.Meta), new(expr.Ct), new(expr.Payload), new(expr.Fib)
 	switch {
 	case e.Name == "meta" && t.decode(e, meta) && meta.Register == unix.NFT_REG_1:
-		return map[expr.MetaKey]register{
-			expr.MetaKeyIIFNAME: func(p Packet) []byte { return name(p.In) },
-			expr.MetaKeyOIFNAME: func(p Packet) []byte { return name(p.Out) },
-			expr.MetaKeyL4PROTO: func(p Packet) []byte { return []byte{byte(p.Protocol)} },
-			expr.MetaKeyNFPROTO: func(p Packet) []byte {
-				return map[bool][]byte{false: {unix.NFPROTO_IPV4}, true: {unix.NFPROTO_IPV6}}[p.IPv6]
-			},
-		}[meta.Key]
+		return t.loadMeta(meta.Key)
 	case e.Name == "ct" && t.decode(e, ct) && ct.Key == expr.CtKeySTATE && ct.Register == unix.NFT_REG_1:
-		return func(p Packet) []byte { return binary.NativeEndian.AppendUint32(nil, p.state()) }
+		return func(p Packet) []byte { return native(p.state()) }
 	case e.Name == "ct" && ct.Key == expr.CtKeySTATUS && ct.Register == unix.NFT_REG_1:
-		return func(p Packet) []byte { return knownIf(p.Local && !p.Reply, make([]byte, 4)) }
-	case e.Name == "payload" && t.decode(e, field) &&
-		*field == expr.Payload{DestRegister: unix.NFT_REG_1, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2}:
-		return func(p Packet) []byte { return knownIf(p.Port != 0, binary.BigEndian.AppendUint16(nil, p.Port)) }
-	case e.Name == "bitwise" && before != nil && t.decode(e, bits):
+		return Packet.status
+	case e.Name == "payload" && t.decode(e, field) && field.DestRegister == unix.NFT_REG_1:
+		return func(p Packet) []byte { return p.header(field) }
+	case e.Name == "fib" && t.decode(e, fib) && *fib == expr.Fib{Register: unix.NFT_REG_1, ResultADDRTYPE: true, FlagDADDR: true}:
 		return func(p Packet) []byte {
-			value := before(p)
-			for i := range min(len(value), len(bits.Mask), len(bits.Xor)) {
-				value[i] = value[i]&bits.Mask[i] ^ bits.Xor[i]
+			if p.Local {
+				return native(unix.RTN_LOCAL)
 			}
-			return value
+			return knownIf(p.remoteUnicast(), native(unix.RTN_UNICAST))
 		}
 	}
 	return nil
+}
+
+// status returns the connection's status, of which only the bit for DNAT is modelled.
+func (p Packet) status() []byte {
+	if p.Translated {
+		return native(statusDNAT)
+	}
+	return knownIf(p.traced || p.Local && !p.Reply, native(0))
+}
+
+func (t *tableReader) loadMeta(key expr.MetaKey) register {
+	name := func(link string) []byte { return append([]byte(link), make([]byte, unix.IFNAMSIZ)...)[:unix.IFNAMSIZ] }
+	index := func(link string) []byte {
+		if i := slices.IndexFunc(t.links, func(l Link) bool { return l.Name == link }); i >= 0 {
+			return native(uint32(t.links[i].index))
+		}
+		return nil
+	}
+	return map[expr.MetaKey]register{
+		expr.MetaKeyIIFNAME: func(p Packet) []byte { return name(p.In) },
+		expr.MetaKeyOIFNAME: func(p Packet) []byte { return name(p.Out) },
+		expr.MetaKeyIIF:     func(p Packet) []byte { return knownIf(p.traced, index(p.In)) },
+		expr.MetaKeyOIF:     func(p Packet) []byte { return knownIf(p.traced, index(p.Out)) },
+		expr.MetaKeyL4PROTO: func(p Packet) []byte { return []byte{byte(p.Protocol)} },
+		expr.MetaKeyNFPROTO: func(p Packet) []byte {
+			return map[bool][]byte{false: {unix.NFPROTO_IPV4}, true: {unix.NFPROTO_IPV6}}[p.IPv6]
+		},
+	}[key]
+}
+
+// header returns the bytes of a header that an expression loads, if they lie within a field that is known.
+func (p Packet) header(want *expr.Payload) []byte {
+	// The keys are offsets: RFC 791 section 3.1, RFC 8200 section 3.
+	var fields map[uint32][]byte
+	switch {
+	case want.Base == expr.PayloadBaseTransportHeader && p.Port != 0:
+		fields = map[uint32][]byte{2: binary.BigEndian.AppendUint16(nil, p.Port)}
+	case want.Base != expr.PayloadBaseNetworkHeader || !p.traced:
+	case p.IPv6:
+		fields = map[uint32][]byte{6: {byte(p.Protocol)}, 8: p.Source.AsSlice(), 24: p.Destination.AsSlice()}
+	default:
+		fields = map[uint32][]byte{9: {byte(p.Protocol)}, 12: p.Source.AsSlice(), 16: p.Destination.AsSlice()}
+	}
+	if field := fields[want.Offset]; int(want.Len) <= len(field) {
+		return field[:want.Len]
+	}
+	return nil
+}
+
+// mask applies a bitwise expression to what the previous expression has loaded.
+func (t *tableReader) mask(previous, e nftrules.Expression, loaded register) register {
+	bits, meta := new(expr.Bitwise), new(expr.Meta)
+	if !t.decode(e, bits) {
+		return nil
+	}
+	if previous.Name == "meta" && t.decode(previous, meta) && meta.Key == expr.MetaKeyMARK && bytes.Equal(bits.Mask, native(netstate.ServiceMark)) {
+		loaded = func(p Packet) []byte { return knownIf(p.traced, native(p.serviceMark())) }
+	}
+	if loaded == nil {
+		return nil
+	}
+	return func(p Packet) []byte {
+		value := loaded(p)
+		for i := range min(len(value), len(bits.Mask), len(bits.Xor)) {
+			value[i] = value[i]&bits.Mask[i] ^ bits.Xor[i]
+		}
+		return value
+	}
 }
 
 func knownIf(known bool, value []byte) []byte {
@@ -184,103 +260,60 @@ func (t *tableReader) between(e nftrules.Expression, loaded register) func(Packe
 	})
 }
 
-func (t *tableReader) lookup(r *rule, e nftrules.Expression, loaded register) {
-	l := new(expr.Lookup)
-	if !t.decode(e, l) || l.IsDestRegSet { // a verdict map may accept what is in it
-		r.when(unknown)
-		r.verdict = Accepted
-	}
-	if loaded == nil {
-		r.when(unknown)
-		return
-	}
-	var elements []nftables.SetElement
-	set, err := t.conn.GetSetByName(t.table, l.SetName)
-	if err == nil {
-		elements, err = t.conn.GetSetElements(set)
-	}
+// elements returns those of a set; ok is false if they cannot be read.
+func (t *tableReader) elements(name string) (elements []nftables.SetElement, intervals, ok bool) {
+	set, err := t.conn.GetSetByName(t.table, name)
 	if err != nil {
-		r.when(unknown)
-		return
+		return nil, false, false
 	}
-	r.when(loaded.test(func(key []byte) bool { return contains(elements, set.Interval, key) != l.Invert }))
+	elements, err = t.conn.GetSetElements(set)
+	return elements, set.Interval, err == nil
 }
 
-// contains looks a key up. In a set of intervals, the closest element at or below the key decides.
-func contains(elements []nftables.SetElement, intervals bool, key []byte) (found bool) {
+func (t *tableReader) lookup(l *expr.Lookup, loaded register) func(Packet) match {
+	if loaded == nil {
+		return unknown
+	}
+	elements, intervals, ok := t.elements(l.SetName)
+	if !ok {
+		return unknown
+	}
+	return loaded.test(func(key []byte) bool { return find(elements, intervals, key) >= 0 != l.Invert })
+}
+
+// verdictMap returns a copy of the rule for each element of the map.
+func (t *tableReader) verdictMap(r rule, l *expr.Lookup, loaded register) (out []rule) {
+	elements, intervals, ok := t.elements(l.SetName)
+	if !ok {
+		r.when(unknown)
+		r.verdict = Undecided
+		return []rule{r}
+	}
+	for i, element := range elements {
+		kind, chain, decides := nftrules.ParseVerdict(element.Val)
+		if !decides { // the end of an interval
+			continue
+		}
+		one := rule{conditions: slices.Clone(r.conditions), handle: r.handle, jump: chain, verdict: verdictOf(kind)}
+		one.when(loaded.test(func(key []byte) bool { return find(elements, intervals, key) == i }))
+		out = append(out, one)
+	}
+	return out
+}
+
+// find returns the index of the element that holds a key, or -1. In a set of intervals, the closest element at or below the key decides.
+func find(elements []nftables.SetElement, intervals bool, key []byte) int {
 	var closest []byte
-	for _, e := range elements {
+	found := -1
+	for i, e := range elements {
 		if order := bytes.Compare(e.Key, key); order > 0 || order < 0 && !intervals {
 			continue
 		}
 		if order := bytes.Compare(e.Key, closest); order > 0 || order == 0 && !e.IntervalEnd {
-			closest, found = e.Key, !e.IntervalEnd
+			if closest, found = e.Key, i; e.IntervalEnd {
+				found = -1
+			}
 		}
 	}
 	return found
-}
-
-// natStates are the states SNAT and DNAT of iptables (XT_CONNTRACK_STATE_ in xt_conntrack.h).
-const natStates = 1<<6 | 1<<7
-
-// extension evaluates a match extension of iptables.
-func (t *tableReader) extension(e nftrules.Expression) func(Packet) match {
-	m := new(expr.Match)
-	if t.decode(e, m) && m.Name == "comment" {
-		return func(Packet) match { return always }
-	}
-	if condition := destination(m); condition != nil {
-		return condition
-	}
-	ct, ok := m.Info.(*xt.ConntrackMtinfo3)
-	if !ok || xt.ConntrackFlags(ct.MatchFlags)&^xt.ConntrackStateAlias != xt.ConntrackState || ct.StateMask&natStates != 0 {
-		return unknown
-	}
-	return func(p Packet) match { return matchIf((uint32(ct.StateMask)&p.state() != 0) == (ct.InvertFlags == 0)) }
-}
-
-// destination evaluates the extensions that test the destination port or address type; nil for others.
-func destination(m *expr.Match) func(Packet) match {
-	// With a further option, a packet to the port may or may not match.
-	ports := func(negated, further bool, to [2]uint16) func(Packet) match {
-		condition := toPorts(negated, netstate.PortRange{First: to[0], Last: to[1]})
-		if !further {
-			return condition
-		}
-		return func(p Packet) match { return min(condition(p), perhaps) }
-	}
-	all := [2]uint16{0, math.MaxUint16}
-	switch info := m.Info.(type) {
-	case *xt.Tcp:
-		return ports(info.InvFlags&xt.TcpInvDestPorts != 0, info.SrcPorts != all || info.Option != 0 || info.FlagsMask != 0, info.DstPorts)
-	case *xt.Udp:
-		return ports(info.InvFlags&xt.UdpInvDestPorts != 0, info.SrcPorts != all, info.DstPorts)
-	case *xt.AddrTypeV1:
-		if info.Source == 0 && info.Flags == 0 {
-			return toLocal(xt.AddrTypeFlags(info.Dest)&xt.AddrTypeLocal != 0)
-		}
-	case *xt.Unknown:
-		if m.Name == "multiport" && m.Rev == 1 {
-			return multiport(*info)
-		}
-	}
-	return nil
-}
-
-// multiport reads struct xt_multiport_v1 (include/uapi/linux/netfilter/xt_multiport.h); nil unless it is about the destination.
-func multiport(data []byte) func(Packet) match {
-	const forDestination, most, ports, startsRange, inverted = 1, 15, 2, 32, 47
-	if len(data) <= inverted || data[0] != forDestination {
-		return nil
-	}
-	var ranges []netstate.PortRange
-	for i := range min(int(data[1]), most) {
-		port := binary.NativeEndian.Uint16(data[ports+2*i:])
-		if i > 0 && data[startsRange+i-1] != 0 {
-			ranges[len(ranges)-1].Last = port
-		} else {
-			ranges = append(ranges, netstate.PortRange{First: port, Last: port})
-		}
-	}
-	return toPorts(data[inverted] != 0, ranges...)
 }

@@ -1,0 +1,218 @@
+package diag
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/shellcmd"
+)
+
+const (
+	icmpv6 = netstate.Protocol(58)
+	// clientPort stands for the sender's ephemeral port, to which replies go.
+	clientPort = 49999
+	// dnatPriority is where the kernel translates destinations (NF_IP_PRI_NAT_DST).
+	dnatPriority = -100
+)
+
+// packet describes the packet, as it is now, for other programs' chains. An empty link means the host itself.
+func (w *walk) packet(in, out string) survey.Packet {
+	if in == otherLink {
+		in = w.uplink()
+	}
+	managed := func(link string) bool { return w.bridges[link] != nil || strings.HasPrefix(link, netstate.IngressLink) }
+	p := survey.Packet{
+		In: in, Out: out, IPv6: w.destination.Is6(), Protocol: w.protocol, Port: w.port, Source: w.source, Destination: w.destination,
+		Local: out == "", Translated: w.translated, Service: w.translated && w.mesh != nil, Managed: managed(in) || managed(out),
+	}
+	if p.IPv6 && p.Protocol == anyICMP {
+		p.Protocol = icmpv6
+	}
+	return p
+}
+
+func replyTo(p survey.Packet) survey.Packet {
+	p.In, p.Out, p.Source, p.Destination, p.Local, p.Reply = p.Out, p.In, p.Destination, p.Source, p.In == "", true
+	if p.Port != 0 {
+		p.Port = clientPort
+	}
+	return p
+}
+
+// hooksOf returns the hooks that a packet passes, in order.
+func hooksOf(p survey.Packet) []string {
+	switch {
+	case p.In == "" && p.Out == "":
+		return []string{"output", "postrouting", "input"}
+	case p.In == "":
+		return []string{"output", "postrouting"}
+	case p.Out == "":
+		return []string{"prerouting", "input"}
+	}
+	return []string{"prerouting", "forward", "postrouting"}
+}
+
+// atHook returns the packet with the links that a hook shows.
+func atHook(p survey.Packet, hook string) survey.Packet {
+	switch hook {
+	case "prerouting", "input":
+		p.In, p.Out = cmp.Or(p.In, "lo"), ""
+	case "output", "postrouting":
+		p.Out = cmp.Or(p.Out, "lo")
+	}
+	return p
+}
+
+// beforeDNAT reports whether a chain sees packets before their destination is translated.
+func beforeDNAT(c survey.Chain) bool {
+	return (c.Hook == "prerouting" || c.Hook == "output") && (c.NAT || c.Priority < dnatPriority)
+}
+
+// filter is the packet filter of one namespace.
+type filter struct {
+	where  string
+	chains []survey.Chain
+	// container is the name of the namespace's container; empty for the host.
+	container string
+}
+
+func (w *walk) hostFilter() filter { return filter{where: placeHost, chains: w.machine.Chains} }
+
+// enters reports whether the packet is still in sight after the chains that precede the host's own DNAT.
+func (w *walk) enters() bool {
+	out := ""
+	if way, _ := w.machine.Host.Way(w.destination); !w.machine.Host.Local(w.destination) {
+		out = cmp.Or(way.Link, otherLink)
+	}
+	return w.passesEarly(w.hostFilter(), w.packet(w.in, out))
+}
+
+// foreign reports whether the host's other chains let the packet, and its reply, pass between two links.
+func (w *walk) foreign(in, out string) bool { return w.passesLate(w.hostFilter(), w.packet(in, out)) }
+
+func (w *walk) passesEarly(f filter, p survey.Packet) bool {
+	return w.passes(f, p, beforeDNAT)
+}
+
+// passesLate leaves out the chains that see a reply before conntrack does, or that translate only first packets.
+func (w *walk) passesLate(f filter, p survey.Packet) bool {
+	late := func(c survey.Chain) bool { return !c.NAT && !beforeDNAT(c) }
+	return w.passes(f, p, late) && w.passes(f, replyTo(p), late)
+}
+
+// passes takes the packet through the selected chains of other programs, and reports whether it can be followed further.
+func (w *walk) passes(f filter, p survey.Packet, selected func(survey.Chain) bool) bool {
+	for _, hook := range hooksOf(p) {
+		for _, c := range f.chains {
+			if c.Hook == hook && selected(c) && !ours(c) && coversFamily(c.Family, w.destination) && !w.passesChain(f, c, atHook(p, hook)) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func chainName(c survey.Chain) string {
+	return fmt.Sprintf("another program's chain %q of table \"%s %s\"", c.Name, c.Family, c.Table)
+}
+
+func (w *walk) passesChain(f filter, c survey.Chain, p survey.Packet) bool {
+	verdict, by := c.Trace(p)
+	what, why := "it", whyDropped(c)
+	if p.Reply {
+		what = "the reply"
+	}
+	if by != c.Name {
+		why = fmt.Sprintf("its rules lead to chain %q", by)
+	}
+	next := "see the rules: " + f.listCommand(c, by)
+	switch {
+	case verdict == survey.Dropped:
+		w.drop(f.where, fmt.Sprintf("%s drops %s: %s", chainName(c), what, why), "", cmp.Or(w.opening(f, c, by, p), "accept it there; "+next))
+		return false
+	case verdict == survey.Diverted:
+		w.loseSight(f.where, fmt.Sprintf("%s translates its destination or hands it to a program, in chain %q%s", chainName(c), by, w.publisher(f)), next)
+		return false
+	case verdict&survey.Diverted != 0:
+		w.loseSight(f.where, fmt.Sprintf("%s may translate its destination or hand it to a program, in chain %q", chainName(c), by), next)
+	case verdict&survey.Dropped != 0:
+		if !w.source.IsValid() {
+			next = "retry with the client's address as the source, or " + next
+		}
+		w.doubt(f.where, fmt.Sprintf("%s may drop %s, by a condition that is not evaluated here: %s", chainName(c), what, why), next)
+	}
+	return true
+}
+
+func whyDropped(c survey.Chain) string { return cmp.Or(c.Why, "it has a matching rule") }
+
+// listCommand returns the command that prints a chain of the base chain's table.
+func (f filter) listCommand(c survey.Chain, chain string) string {
+	if table, legacy := strings.CutSuffix(c.Table, " (legacy)"); legacy {
+		return c.Family + "tables-legacy -t " + shellcmd.Word(table) + " -S " + shellcmd.Word(chain)
+	}
+	if f.container != "" {
+		return shellcmd.New("dnet exec", f.container).Program("nft", "list", "chain", c.Family, c.Table, chain).String()
+	}
+	return shellcmd.Line("nft list chain", c.Family, c.Table, chain)
+}
+
+// opening returns advice that lets a dropped packet pass a chain of the host; empty if there is none.
+func (w *walk) opening(f filter, c survey.Chain, by string, p survey.Packet) string {
+	switch {
+	case f.container != "":
+	case p.Service && by == "DOCKER":
+		return "dnet's rule in DOCKER-USER must accept it first; look for an earlier rule that returns: iptables -S DOCKER-USER"
+	case strings.HasPrefix(by, "DOCKER") || !w.advisable(c) || w.ofFirewalld(c):
+	case c.Hook == "input" && !p.Reply && p.Port != 0:
+		o := opening{protocol: p.Protocol, ports: netstate.PortRange{First: p.Port, Last: p.Port}}
+		if w.in != otherLink && w.from != placeOutside {
+			o.link = p.In
+		}
+		return w.openCommand(c, c.Blocker(p), []opening{o})
+	case c.Hook == "forward":
+		if links, _ := w.blockedLinks(c); links.Match(p.In) || links.Match(p.Out) {
+			return w.acceptCommand(c)
+		}
+	}
+	return ""
+}
+
+// uplink returns the link by which an unnamed outside client most likely arrives.
+func (w *walk) uplink() string {
+	for _, r := range w.machine.Host.Routes {
+		if r.Destination.Bits() == 0 && r.Destination.Contains(w.destination) {
+			return r.Link
+		}
+	}
+	return cmp.Or(linkWith(w.machine.Host, w.hostAddress("", w.destination.Is6())), otherLink)
+}
+
+// linkWith returns the name of the link that has an address; empty if none has.
+func linkWith(space survey.Space, address netip.Addr) string {
+	for _, l := range space.Links {
+		if slices.ContainsFunc(l.Addresses, func(p netip.Prefix) bool { return p.Addr() == address }) {
+			return l.Name
+		}
+	}
+	return ""
+}
+
+// bridged is foreign for a packet that stays on a bridge: br_netfilter shows it to the IP chains.
+func (w *walk) bridged(bridge string) bool {
+	if bridge == "" {
+		return true
+	}
+	for _, c := range w.machine.Chains {
+		if c.Family == "bridge" && c.Hook != "input" && c.Hook != "output" && c.MayDrop() {
+			w.doubt(placeHost, chainName(c)+" may drop it: bridge rules are not evaluated here", "see the rules: "+w.hostFilter().listCommand(c, c.Name))
+		}
+	}
+	key := map[bool]string{false: keyBridged4, true: keyBridged6}[w.destination.Is6()]
+	return w.machine.Sysctls[key] != "1" || w.passesEarly(w.hostFilter(), w.packet(bridge, bridge)) && w.foreign(bridge, bridge)
+}

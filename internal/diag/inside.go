@@ -1,0 +1,71 @@
+package diag
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/shellcmd"
+)
+
+// containerFilter reads a container's links and packet filter. It returns false for a namespace that only the daemon uses,
+// or that has gone.
+func containerFilter(ctx context.Context, sb *cnm.Sandbox) (f filter, space survey.Space, ok bool) {
+	if sb.Access.Kind != "" || sb.NamespacePath() == "" {
+		return f, space, false
+	}
+	f = filter{where: fmt.Sprintf("container %q", sb.Called()), container: sb.Called()}
+	space, err := survey.Look(ctx, sb.NamespacePath())
+	if err == nil {
+		f.chains, err = survey.Chains(ctx, sb.NamespacePath())
+	}
+	return f, space, err == nil
+}
+
+// leavesSender reports whether the packet can be followed past the routes and rules that its container has set up itself.
+func (w *walk) leavesSender(ctx context.Context) bool {
+	if w.from != placeContainer {
+		return true
+	}
+	f, space, ok := containerFilter(ctx, w.container)
+	w.senderSpace = space
+	way, routed := space.Way(w.destination)
+	if !ok || !routed || space.Local(w.destination) {
+		return true
+	}
+	link, _ := space.Link(way.Link)
+	if link.Kind == "tun" || link.Kind == "wireguard" {
+		w.loseSight(f.where, fmt.Sprintf("its route to %s leads into its own tunnel %q", w.destination, link.Name),
+			"see its routes: "+shellcmd.New("dnet exec", f.container).Program("ip", "route").String())
+		return false
+	}
+	p := w.packet("", link.Name)
+	if i := slices.IndexFunc(link.Addresses, func(a netip.Prefix) bool {
+		return a.Addr().Is6() == p.IPv6 && a.Addr().IsGlobalUnicast()
+	}); i >= 0 {
+		p.Source = cmp.Or(p.Source, link.Addresses[i].Addr())
+	}
+	return w.passesEarly(f, p) && w.passesLate(f, p)
+}
+
+// entersReceiver reports whether the packet can be followed past the rules of the container that it has reached.
+func (w *walk) entersReceiver(ctx context.Context) bool {
+	f, space, ok := containerFilter(ctx, w.reached)
+	if !ok {
+		return true
+	}
+	p := w.packet(linkWith(space, w.destination), "")
+	if p.Translated, p.Service = false, false; w.destination.IsLoopback() || w.source == w.destination {
+		p.In = ""
+	}
+	return w.passesEarly(f, p) && w.passesLate(f, p)
+}
+
+// interfaceOf returns the name of the sender's interface, which its runtime may have changed.
+func (w *walk) interfaceOf(ep *cnm.Endpoint) string {
+	return cmp.Or(linkWith(w.senderSpace, w.source), ep.Interface)
+}
