@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"context"
+	"net/netip"
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -27,4 +29,18 @@ type PublishedService = ingress.Answer
 // PublishedAt returns what this host does with connections to a port of its own that is published for a service.
 func (e Inside) PublishedAt(protocol netstate.Protocol, port uint16, ipv6 bool) (PublishedService, bool) {
 	return e.ingress.At(protocol, port, ipv6)
+}
+
+// ServicePorts returns the ports of a protocol that are published for services, in order.
+func (e Inside) ServicePorts(protocol netstate.Protocol) []uint16 {
+	return e.ingress.HostPorts(protocol)
+}
+
+// Connect opens a TCP connection from the host's namespace, and closes it without sending data.
+func (e Inside) Connect(ctx context.Context, to netip.AddrPort) error {
+	conn, err := e.host.Ports().Dial(ctx, "tcp", to.String())
+	if err != nil {
+		return err
+	}
+	return conn.Close()
 }

@@ -85,6 +85,8 @@ func (h Host) Current() bool { return h.Reads >= Reads }
 
 // Question is what a host asks others by the store that they share.
 type Question struct {
+	// From is the id of the host whose record has the question. It is set for the answerer, and not stored.
+	From string `json:"-"`
 	// Serial is greater than those of the host's earlier questions.
 	Serial int64 `json:"serial"`
 	// To are the ids of the hosts that are to answer; none stands for all, the one that asks included.

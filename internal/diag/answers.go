@@ -28,6 +28,8 @@ const (
 // hostQuestion is what daemons ask each other: whom a host reaches, and what becomes of a packet if there is one.
 type hostQuestion struct {
 	Packet *packet `json:"packet,omitempty"`
+	// Connect asks for connections to these ports of the asking host instead.
+	Connect []uint16 `json:"connect,omitempty"`
 }
 
 // measurement is what a host says of itself and its ways to others. Pairs have the ids of networks, and no From.
@@ -36,6 +38,8 @@ type measurement struct {
 	Pairs      []tried `json:"pairs"`
 	// Packet is nil unless this host was asked for one that is for a container here.
 	Packet *arrival `json:"packet,omitempty"`
+	// Connections answer hostQuestion.Connect.
+	Connections []connections `json:"connections,omitempty"`
 }
 
 // tried is a way to another host.
@@ -48,6 +52,8 @@ type tried struct {
 // meter measures when hosts ask for it.
 type meter struct {
 	Options
+	// connecting has the ids of the hosts for which connectBack is running.
+	connecting sync.Map
 
 	mu sync.Mutex // is held while one measures, and guards what follows
 	// last was measured at that time, and lastAll says whether by all hosts at once.
@@ -78,6 +84,9 @@ func AnswerHosts(o Options, others ...func(ctx context.Context, question json.Ra
 		var asked hostQuestion
 		if err := json.Unmarshal(q.Text, &asked); err != nil {
 			return nil // a later version asks for more
+		}
+		if len(asked.Connect) > 0 {
+			return measurement{Connections: m.connectBack(ctx, q.From, asked.Connect[:min(len(asked.Connect), mostConnections)])}
 		}
 		var out measurement
 		if asked.Packet == nil || asked.Packet.Ingress == "" {

@@ -156,8 +156,8 @@ func (f filter) listCommand(c survey.Chain, chain string) string {
 	if table, legacy := strings.CutSuffix(c.Table, " (legacy)"); legacy {
 		return c.Family + "tables-legacy -t " + shellcmd.Word(table) + " -S " + shellcmd.Word(chain)
 	}
-	if f.container != "" {
-		return shellcmd.New("dnet exec", f.container).Program("nft", "list", "chain", c.Family, c.Table, chain).String()
+	if f.container != "" { // nft parses its arguments, so it gets no names that a container has chosen
+		return shellcmd.New("dnet exec", f.container).Program("nft", "list", "ruleset").String()
 	}
 	return shellcmd.Line("nft list chain", c.Family, c.Table, chain)
 }
@@ -185,12 +185,18 @@ func (w *walk) opening(f filter, c survey.Chain, by string, p survey.Packet) str
 
 // uplink returns the link by which an unnamed outside client most likely arrives.
 func (w *walk) uplink() string {
-	for _, r := range w.machine.Host.Routes {
-		if r.Destination.Bits() == 0 && r.Destination.Contains(w.destination) {
+	ipv6 := w.destination.Is6()
+	return cmp.Or(w.defaultLink(ipv6), linkWith(w.machine.Host, w.hostAddress("", ipv6)), otherLink)
+}
+
+// defaultLink returns the link of the family's default route; empty if there is none.
+func (s *scene) defaultLink(ipv6 bool) string {
+	for _, r := range s.machine.Host.Routes {
+		if r.Destination.Bits() == 0 && r.Destination.Addr().Is6() == ipv6 {
 			return r.Link
 		}
 	}
-	return cmp.Or(linkWith(w.machine.Host, w.hostAddress("", w.destination.Is6())), otherLink)
+	return ""
 }
 
 // linkWith returns the name of the link that has an address; empty if none has.
@@ -209,7 +215,7 @@ func (w *walk) bridged(bridge string) bool {
 		return true
 	}
 	for _, c := range w.machine.Chains {
-		if c.Family == "bridge" && c.Hook != "input" && c.Hook != "output" && c.MayDrop() {
+		if c.Family == "bridge" && !ours(c) && c.Hook != "input" && c.Hook != "output" && c.MayDrop() {
 			w.doubt(placeHost, chainName(c)+" may drop it: bridge rules are not evaluated here", "see the rules: "+w.hostFilter().listCommand(c, c.Name))
 		}
 	}

@@ -37,6 +37,8 @@ type examination struct {
 	// ingress is why ports of services are not published as they should be, and handsOver says that other hosts get some.
 	ingress   error
 	handsOver bool
+	// attempts are the connections to published services.
+	attempts []attempt
 	// unmatched describes the selectors of policies that match no container.
 	unmatched []string
 	// unconfined describes the containers whose egress policies are not enforced as they are written.
@@ -96,6 +98,7 @@ func checks() []examine {
 		{"default-network", "the default network exists, if one is configured", (*examination).checkDefaultNetwork},
 		{"published-ports", "published host ports are reserved", (*examination).checkPorts},
 		{"published-services", "service ports are published, and connections survive a failover", (*examination).checkIngress},
+		{"service-connections", "published TCP services accept connections", (*examination).checkServiceConnections},
 		{"ephemeral-ports", "no published port range overlaps the ephemeral ports", (*examination).checkEphemeral},
 		{"bridge-ports", "the bridges have free ports", (*examination).checkBridgePorts},
 		{"mtu", "no network's MTU exceeds that of the uplink", (*examination).checkMTU},
@@ -122,7 +125,8 @@ func checks() []examine {
 
 // Doctor looks for what is wrong on the host, and for what soon will be. Each check gives
 // one finding or more, in the same order each time; one that finds nothing says so with
-// the level ok. It changes nothing, and sends a few packets between containers of several hosts. An error means that there is nothing to go by.
+// the level ok. It changes nothing. It sends pings between containers of several hosts, and connects to published TCP services
+// without sending data. An error means that there is nothing to go by.
 func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	const op = "examine the host"
 	records := o.Engine.Inside().Records()
@@ -152,6 +156,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	x.runtimes = append(x.runtimes, x.checkDNSAddress(o.Engine.Inside().Naming.OutsideError())...)
 	x.crossings = x.crossings[:min(len(x.crossings), crossedAtMost)]
 	cross(ctx, x.crossings)
+	x.tryServices(ctx, o.Engine.Inside())
 	text, err := os.ReadFile(o.resolvConf())
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error()})

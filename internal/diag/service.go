@@ -59,10 +59,7 @@ func (w *walk) toMember(e engine.Inside, networkID, service string) bool {
 
 // toPublishedService leads the packet to a member of this host, if there is one. Other hosts get it as it is.
 func (w *walk) toPublishedService(a engine.PublishedService) {
-	total := 0
-	for _, count := range a.Ready {
-		total += count
-	}
+	total := backends(a)
 	what := fmt.Sprintf("port %d is published on all hosts for service %q of network %q", w.port, a.Service, a.Network.Name)
 	switch {
 	case a.Network.Ingress:

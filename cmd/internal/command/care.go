@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -85,11 +86,11 @@ func (a *app) doctorCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "doctor", Short: "Check the host and the daemon for problems",
 		Long: `Check the host and the daemon for problems, and suggest fixes. The exit code is 1 if any finding
-is an error.`,
+is an error. Each published TCP service gets a few connections, without data.`,
 		Example: "  dnet doctor\n  dnet doctor --all\n  sudo dnet doctor --fix",
 		Args:    exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	cmd.Flags().BoolVarP(&all, "all", "a", false, "also show the checks that passed")
+	cmd.Flags().BoolVarP(&all, "all", "a", false, "also show the checks that passed and, on a terminal, all notes")
 	cmd.Flags().BoolVar(&fix, "fix", false, "first run the commands that open this host's firewall")
 	addFormat[httpapi.Finding](a, cmd, &form, "table")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
@@ -119,7 +120,11 @@ is an error.`,
 
 func (a *app) showFindings(findings []httpapi.Finding, all bool) {
 	colours := map[string]string{httpapi.LevelOK: green, httpapi.LevelInfo: "0", httpapi.LevelWarning: yellow, httpapi.LevelError: red}
-	well := 0
+	troubled := make(map[string]bool)
+	for _, f := range findings {
+		troubled[f.Check] = troubled[f.Check] || f.Level == httpapi.LevelWarning || f.Level == httpapi.LevelError
+	}
+	well, hidden := 0, 0
 	for _, f := range findings {
 		if f.Level == httpapi.LevelOK {
 			well++
@@ -127,11 +132,20 @@ func (a *app) showFindings(findings []httpapi.Finding, all bool) {
 				continue
 			}
 		}
+		// A terminal shows a note only beside a problem of the same check.
+		if f.Level == httpapi.LevelInfo && a.outTerminal && !all && !troubled[f.Check] {
+			hidden++
+			continue
+		}
 		pad := strings.Repeat(" ", max(0, len(httpapi.LevelWarning)-len(f.Level)))
 		a.printf("%s%s  %s: %s\n", a.colour(colours[f.Level], f.Level), pad, f.Check, f.Message)
 		if f.Fix != "" {
 			a.printf("         fix: %s\n", f.Fix)
 		}
 	}
-	a.notef("%d checks, %d passed\n", len(findings), well)
+	notes := ""
+	if hidden > 0 {
+		notes = fmt.Sprintf(", %d with notes only (dnet doctor --all shows them)", hidden)
+	}
+	a.notef("%d checks, %d passed%s\n", len(findings), well, notes)
 }

@@ -248,6 +248,7 @@ func (t *Table) answer(ctx context.Context, first bool, h cluster.Host, run func
 					return
 				}
 			}
+			question.From = h.ID
 			text, err := json.Marshal(answerer(ctx, question))
 			if err == nil {
 				err = t.store.Update(ctx, func(tx cnm.Tx) error {

@@ -170,6 +170,8 @@ func (f *Feature) Published(networkID, name string) []cnm.PortBinding {
 type Answer struct {
 	Network *cnm.Network
 	Service string
+	// Port is the port of the members.
+	Port uint16
 	// Ready counts the members that can take them, by the ids of their hosts' engines; that of this host is empty.
 	Ready map[string]int
 	// Own are the addresses of this host's members, with their port.
@@ -188,7 +190,7 @@ func (f *Feature) At(protocol netstate.Protocol, port uint16, ipv6 bool) (Answer
 	if !is {
 		return Answer{}, false
 	}
-	out, family := Answer{Network: p.network, Service: p.name, Ready: make(map[string]int), Closed: p.closed, Addresses: p.addresses}, four
+	out, family := Answer{Network: p.network, Service: p.name, Port: p.port, Ready: make(map[string]int), Closed: p.closed, Addresses: p.addresses}, four
 	if ipv6 {
 		family = six
 	}
@@ -201,6 +203,19 @@ func (f *Feature) At(protocol netstate.Protocol, port uint16, ipv6 bool) (Answer
 		}
 	}
 	return out, true
+}
+
+// HostPorts returns the ports of a protocol that are published for services, in order.
+func (f *Feature) HostPorts(protocol netstate.Protocol) (out []uint16) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for key := range f.published {
+		if key.protocol == uint8(protocol) {
+			out = append(out, key.port)
+		}
+	}
+	slices.Sort(out)
+	return out
 }
 
 // Changed has the feature look at the services of a network again. It does not wait.

@@ -281,10 +281,13 @@ func (t *tableReader) lookup(l *expr.Lookup, loaded register) func(Packet) match
 	return loaded.test(func(key []byte) bool { return find(elements, intervals, key) >= 0 != l.Invert })
 }
 
+// longestMap bounds the verdict maps that are evaluated: the time grows with the square of their length.
+const longestMap = 1024
+
 // verdictMap returns a copy of the rule for each element of the map.
 func (t *tableReader) verdictMap(r rule, l *expr.Lookup, loaded register) (out []rule) {
 	elements, intervals, ok := t.elements(l.SetName)
-	if !ok {
+	if !ok || len(elements) > longestMap {
 		r.when(unknown)
 		r.verdict = Undecided
 		return []rule{r}

@@ -1,0 +1,35 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// VerifiedAddress returns the address that a host has proved to the CA, which a worker cannot choose freely as it can the one in its
+// own record. An external store has no admissions and no workers, so there the record counts. The address is zero if there is none.
+func (t *Table) VerifiedAddress(ctx context.Context, id string) (address netip.Addr, err error) {
+	err = t.store.View(ctx, func(tx cnm.Tx) error {
+		admissions, err := tx.List(cluster.Admissions)
+		if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(admissions, func(e cnm.KeyValue) bool { return e.Key == cluster.Admissions+id }); i >= 0 {
+			var admission cluster.Admission
+			err = json.Unmarshal(admissions[i].Value, &admission)
+			address = admission.Address
+			return err
+		}
+		for _, h := range t.Others() {
+			if h.ID == id && len(admissions) == 0 {
+				address = h.Address
+			}
+		}
+		return nil
+	})
+	return address, err
+}

@@ -1,0 +1,160 @@
+package diag
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/shellcmd"
+)
+
+// mostClients is how many hosts are asked to connect. Some may be of a release that cannot.
+const mostClients = 3
+
+// attempt is what became of connections to a published port of this host.
+type attempt struct {
+	connections
+	to      netip.Addr
+	service string
+	// client is the host that connected; nil for this one.
+	client *agent.Peer
+}
+
+// tryServices connects to each published TCP service: from other hosts where they can, and otherwise from this one.
+func (x *examination) tryServices(ctx context.Context, e engine.Inside) {
+	outside := e.Self().Address
+	ports := make(map[netip.Addr][]uint16)
+	for _, port := range e.ServicePorts(netstate.TCP) {
+		for _, ipv6 := range []bool{false, true} {
+			if service, ok := e.PublishedAt(netstate.TCP, port, ipv6); ok && !service.Closed && backends(service) > 0 {
+				if to := x.entrance(service, outside, ipv6); to.IsValid() {
+					ports[to] = append(ports[to], port)
+				}
+			}
+		}
+	}
+	x.attempts = x.askClients(ctx, e, outside, ports[outside])
+	ports[outside] = slices.DeleteFunc(ports[outside], func(port uint16) bool {
+		return slices.ContainsFunc(x.attempts, func(a attempt) bool { return a.Port == port })
+	})
+	for _, to := range slices.SortedFunc(maps.Keys(ports), netip.Addr.Compare) {
+		left := ports[to]
+		if !x.machine.Host.Local(to) { // behind 1:1 NAT
+			if to = x.hostAddress("", to.Is6()); !to.IsValid() {
+				continue
+			}
+		}
+		for _, c := range connect(ctx, e, netip.Addr{}, to, left) {
+			x.attempts = append(x.attempts, attempt{connections: c, to: to})
+		}
+	}
+	for i, a := range x.attempts {
+		if service, ok := e.PublishedAt(netstate.TCP, a.Port, a.to.Is6()); ok {
+			x.attempts[i].service = service.Service + "." + service.Network.Name
+		}
+	}
+}
+
+// entrance returns an address of the family at which this host publishes a service, preferably the one that other hosts know.
+func (x *examination) entrance(service engine.PublishedService, outside netip.Addr, ipv6 bool) netip.Addr {
+	if outside.IsValid() && outside.Is6() == ipv6 && service.Serves(outside, false) {
+		return outside
+	}
+	for _, to := range append([]netip.Addr{x.hostAddress(x.defaultLink(ipv6), ipv6)}, service.Addresses...) {
+		if to.IsValid() && to.Is6() == ipv6 && x.machine.Host.Local(to) && service.Serves(to, false) && !netstate.EncryptedHosts().Contains(to) {
+			return to
+		}
+	}
+	return netip.Addr{}
+}
+
+// askClients has other hosts connect to ports of this one. A host of an earlier release answers without connecting.
+func (x *examination) askClients(ctx context.Context, e engine.Inside, outside netip.Addr, ports []uint16) (out []attempt) {
+	// The path from a host that needs a relay says nothing about that of clients.
+	clients := slices.DeleteFunc(slices.Clone(x.cluster.peers), func(p agent.Peer) bool {
+		path, steered := x.cluster.paths.paths[p.ID]
+		return p.Down() || steered && !path.Endpoint.IsValid()
+	})
+	if len(ports) == 0 || len(clients) == 0 || !x.cluster.quorum() {
+		return nil
+	}
+	rand.Shuffle(len(clients), func(i, j int) { clients[i], clients[j] = clients[j], clients[i] })
+	clients = clients[:min(len(clients), mostClients)]
+	var ids []string
+	for _, p := range clients {
+		ids = append(ids, p.ID)
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	answers, _ := e.Shared.Ask(ctx, ids, hostQuestion{Connect: ports[:min(len(ports), mostConnections)]}, ids) // without answers this host connects itself
+	slices.SortFunc(clients, func(a, b agent.Peer) int { return cmp.Compare(a.Name, b.Name) })
+	for _, p := range clients {
+		var m measurement
+		if json.Unmarshal(answers[p.ID], &m) != nil {
+			continue
+		}
+		for _, c := range m.Connections[:min(len(m.Connections), len(ports))] {
+			if slices.Contains(ports, c.Port) && c.plausible() {
+				out = append(out, attempt{connections: c, to: outside, client: &p})
+			}
+		}
+	}
+	return out
+}
+
+func (c connections) plausible() bool {
+	return min(c.Refused, c.Lost) >= 0 && max(c.Tried, c.Refused, c.Lost) <= mostPerPort && c.Refused+c.Lost <= c.Tried
+}
+
+// checkServiceConnections reports each published port at which connections failed, once, and says what was not tried from outside.
+func (x *examination) checkServiceConnections() (out []complaint) {
+	failed, tried, fromOutside := make(map[netip.AddrPort]bool), make(map[uint16]bool), make(map[uint16]bool)
+	for _, a := range x.attempts {
+		tried[a.Port] = tried[a.Port] || a.Tried > 0
+		fromOutside[a.Port] = fromOutside[a.Port] || a.Tried > 0 && a.client != nil
+		if at := netip.AddrPortFrom(a.to, a.Port); a.Refused+a.Lost > 0 && !failed[at] {
+			failed[at], out = true, append(out, a.complaint())
+		}
+	}
+	var guarded, local []uint16
+	for _, port := range slices.Sorted(maps.Keys(tried)) {
+		if !tried[port] {
+			guarded = append(guarded, port)
+		} else if !fromOutside[port] {
+			local = append(local, port)
+		}
+	}
+	if len(guarded) > 0 {
+		out = append(out, complaint{level: httpapi.LevelOK, message: fmt.Sprintf("ports %v were not tried: policies admit only certain clients", guarded)})
+	}
+	if len(local) > 0 {
+		out = append(out, complaint{level: httpapi.LevelOK, message: fmt.Sprintf("ports %v were tried from this host only: no other host could play an outside client", local)})
+	}
+	return out
+}
+
+func (a attempt) complaint() complaint {
+	at := netip.AddrPortFrom(a.to, a.Port).String()
+	client, from, fix := "this host", placeHost, ""
+	if a.client != nil {
+		client, from = fmt.Sprintf("host %q", plain(a.client.Name)), placeOutside
+		if source := a.client.Address; source.IsValid() && source.Is6() == a.to.Is6() {
+			from = source.String()
+		}
+		fix = "check any firewall between the hosts, and "
+	}
+	if a.Lost == 0 {
+		fix = "check that every backend listens on its port, and "
+	}
+	return warn(fix+"follow the packet: "+shellcmd.Line("dnet why", from, at),
+		"%d of %d connections from %s to service %q at %s failed: %d refused, %d unanswered", a.Refused+a.Lost, a.Tried, client, a.service, at, a.Refused, a.Lost)
+}

@@ -1,0 +1,146 @@
+package diag
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+const (
+	// connectTime allows for one lost SYN, and is shorter than answerTime.
+	connectTime = 2500 * time.Millisecond
+	// mostPerPort and mostConnections bound the connections of one check. Each port gets at least one.
+	mostPerPort, mostConnections = 8, 512
+)
+
+// connections says how the connections to one published port went. None is tried if policies may refuse the client.
+type connections struct {
+	Port    uint16 `json:"port"`
+	Tried   int    `json:"tried"`
+	Refused int    `json:"refused,omitempty"`
+	// Lost counts those that timed out or met an unreachable host.
+	Lost int `json:"lost,omitempty"`
+}
+
+// connect opens TCP connections to an address of a host, at those of the ports that a service with ready backends publishes.
+// It sends no data. Source is the address that policies see; zero if that is not known.
+func connect(ctx context.Context, e engine.Inside, source, to netip.Addr, ports []uint16) []connections {
+	ctx, cancel := context.WithTimeout(ctx, connectTime)
+	defer cancel()
+	out := make([]connections, 0, len(ports))
+	for _, port := range ports {
+		service, published := e.PublishedAt(netstate.TCP, port, to.Is6())
+		if !published || backends(service) == 0 {
+			continue
+		}
+		c := connections{Port: port}
+		if admits(e, service, source) { // several, because each goes to one backend
+			c.Tried = max(1, min(2*backends(service)-1, mostPerPort, mostConnections/len(ports)))
+		}
+		out = append(out, c)
+	}
+	var mu sync.Mutex // guards the counts of failures
+	var group sync.WaitGroup
+	for i := range out {
+		c := &out[i]
+		for range c.Tried {
+			group.Go(func() {
+				err := e.Connect(ctx, netip.AddrPortFrom(to, c.Port))
+				mu.Lock()
+				defer mu.Unlock()
+				if errors.Is(err, syscall.ECONNREFUSED) {
+					c.Refused++
+				} else if err != nil {
+					c.Lost++
+				}
+			})
+		}
+	}
+	group.Wait()
+	return out
+}
+
+// backends counts the ready backends of a service.
+func backends(service engine.PublishedService) (total int) {
+	for _, count := range service.Ready {
+		total += count
+	}
+	return total
+}
+
+// admits reports whether the policies of every backend are certain to let a client from outside connect.
+func admits(e engine.Inside, service engine.PublishedService, client netip.Addr) bool {
+	allows := func(p *cnm.Policy) bool {
+		return cnm.Covers(p, uint8(netstate.TCP), service.Port) && slices.ContainsFunc(p.From, func(peer cnm.PolicyPeer) bool {
+			return peer.Everybody || peer.Prefix.Contains(client)
+		})
+	}
+	for _, member := range e.Naming.Members(service.Network.ID, service.Service) {
+		for n, labels := range labelsByNetwork(e, service.Network, member.ID, member.Addresses) {
+			if selecting := cnm.Selecting(n, labels); len(selecting) > 0 && !slices.ContainsFunc(selecting, allows) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// labelsByNetwork returns the labels that an endpoint's container has in each of its networks. The policies of all of them
+// apply at a gateway interface.
+func labelsByNetwork(e engine.Inside, own *cnm.Network, endpointID string, addresses []netip.Addr) map[*cnm.Network]map[string]string {
+	v, out := e.View(), make(map[*cnm.Network]map[string]string)
+	if ep := v.Endpoint(endpointID); ep != nil {
+		for _, member := range v.Members(ep.SandboxID) {
+			if n := v.Network(member.NetworkID); n != nil {
+				out[n] = cnm.LabelsOf(member, v.Sandbox(ep.SandboxID))
+			}
+		}
+		return out
+	}
+	if len(addresses) == 0 {
+		return out
+	}
+	place := placeOf(e.Engine, own.ID, addresses[0])
+	for _, n := range v.Networks() {
+		if place == nil || len(n.Policies) == 0 {
+			continue
+		}
+		for _, other := range e.Elsewhere(n.ID) {
+			if other.Node == place.Node && other.Container == place.Container && (n.ID != own.ID || other.Name == place.Name) {
+				out[n] = other.Labels
+			}
+		}
+	}
+	return out
+}
+
+// connectBack plays an outside client for the host that asks. That host is untrusted, so it names no address: the connections go
+// to the one that it has proved to be its own, and only to ports of published services. A host gets one check at a time.
+func (m *meter) connectBack(ctx context.Context, asker string, ports []uint16) []connections {
+	if _, busy := m.connecting.LoadOrStore(asker, nil); busy {
+		return nil
+	}
+	defer m.connecting.Delete(asker)
+	e := m.Engine.Inside()
+	to, err := e.Shared.VerifiedAddress(ctx, asker)
+	if err != nil || !to.IsGlobalUnicast() {
+		return nil
+	}
+	source := e.Source(ctx, to)
+	if !source.IsValid() || source == to { // there is no route, or the address is this host's now
+		return nil
+	}
+	if reach := e.Self().Reach; reach != nil && (reach.NAT || reach.Translated) {
+		source = netip.Addr{}
+	}
+	wanted := slices.DeleteFunc(e.ServicePorts(netstate.TCP), func(port uint16) bool { return !slices.Contains(ports, port) })
+	return connect(ctx, e, source, to, wanted[:min(len(wanted), mostConnections)])
+}
