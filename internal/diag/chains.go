@@ -58,11 +58,16 @@ func hooksOf(p survey.Packet) []string {
 }
 
 // atHook returns the packet with the links that a hook shows.
-func atHook(p survey.Packet, hook string) survey.Packet {
+func (w *walk) atHook(p survey.Packet, hook string) survey.Packet {
 	switch hook {
 	case "prerouting", "input":
 		p.In, p.Out = cmp.Or(p.In, "lo"), ""
-	case "output", "postrouting":
+	case "output":
+		if p.Translated && !p.Reply { // every chain of this hook sees the link from before DNAT
+			p.Out = w.firstOut
+		}
+		p.Out = cmp.Or(p.Out, "lo")
+	case "postrouting":
 		p.Out = cmp.Or(p.Out, "lo")
 	}
 	return p
@@ -85,11 +90,11 @@ func (w *walk) hostFilter() filter { return filter{where: placeHost, chains: w.m
 
 // enters reports whether the packet is still in sight after the chains that precede the host's own DNAT.
 func (w *walk) enters() bool {
-	out := ""
+	w.firstOut = ""
 	if way, _ := w.machine.Host.Way(w.destination); !w.machine.Host.Local(w.destination) {
-		out = cmp.Or(way.Link, otherLink)
+		w.firstOut = cmp.Or(way.Link, otherLink)
 	}
-	return w.passesEarly(w.hostFilter(), w.packet(w.in, out))
+	return w.passesEarly(w.hostFilter(), w.packet(w.in, w.firstOut))
 }
 
 // foreign reports whether the host's other chains let the packet, and its reply, pass between two links.
@@ -109,7 +114,7 @@ func (w *walk) passesLate(f filter, p survey.Packet) bool {
 func (w *walk) passes(f filter, p survey.Packet, selected func(survey.Chain) bool) bool {
 	for _, hook := range hooksOf(p) {
 		for _, c := range f.chains {
-			if c.Hook == hook && selected(c) && !ours(c) && coversFamily(c.Family, w.destination) && !w.passesChain(f, c, atHook(p, hook)) {
+			if c.Hook == hook && selected(c) && !ours(c) && coversFamily(c.Family, w.destination) && !w.passesChain(f, c, w.atHook(p, hook)) {
 				return false
 			}
 		}

@@ -48,16 +48,18 @@ func foreignRules() []foreignRule {
 		{nft("filter hook prerouting priority raw", fmt.Sprint("tcp dport ", portPublished, " drop")), false, "outside", portPublished, false, dropped, ""},
 		{nft(input, "policy drop; iif lo accept; tcp dport 8099 accept"), false, "outside", portOfHost, true, arrives, ""},
 		{nft(input, "policy drop; iif lo accept; tcp dport 22 accept"), false, "outside", portOfHost, false, dropped, ""},
-		{nft("filter hook output priority 0", "oifname br-* drop"), false, "host", portPublished, false, dropped, ""},
+		{nft("filter hook output priority 0", "oifname br-* drop"), false, "host", portPublished, true, arrives, ""},
+		{nft("filter hook output priority 0", "oifname lo tcp dport 80 drop"), false, "host", portPublished, false, dropped, ""},
+		{nft("filter hook postrouting priority 0", "oifname br-* drop"), false, "host", portPublished, false, dropped, ""},
 		{nft(nat, "fib daddr type local tcp dport 8099 dnat ip to 127.0.0.1:1"), false, "outside", portOfHost, false, unknown, "translates"},
 		{nft(nat, "fib daddr type local tcp dport 8098 dnat ip to 127.0.0.1:1"), false, "outside", portOfHost, true, arrives, ""},
 		{nft(input, "tcp dport 80 drop"), true, "outside", portPublished, false, dropped, `container "web"`},
 	}
 	for _, program := range []string{"iptables-nft", "iptables-legacy"} {
-		x := strings.NewReplacer("X -", program+" -").Replace
-		docker := x("X -t nat -N DOCKER; X -t nat -A PREROUTING -m addrtype --dst-type LOCAL -j DOCKER; " +
-			"X -t nat -A DOCKER ! -i docker0 -p tcp --dport 8099 -j DNAT --to 127.0.0.1:1")
-		user := func(rule string) string { return x("X -N USER; X -I FORWARD -j USER; X -A USER " + rule) }
+		x := strings.NewReplacer("iptables", program).Replace
+		docker := x("iptables -t nat -N DOCKER; iptables -t nat -A PREROUTING -m addrtype --dst-type LOCAL -j DOCKER; " +
+			"iptables -t nat -A DOCKER ! -i docker0 -p tcp --dport 8099 -j DNAT --to 127.0.0.1:1")
+		user := func(rule string) string { return x("iptables -N USER; iptables -I FORWARD -j USER; iptables -A USER " + rule) }
 		out = append(out,
 			foreignRule{docker, false, "outside", portOfHost, false, unknown, `"DOCKER"`},
 			foreignRule{docker, false, "host", portOfHost, true, unknown, "docker-proxy"},
@@ -105,9 +107,9 @@ func TestWhyBesideForeignRules(t *testing.T) {
 				case program == "nft":
 					sh(t, namespace, "nft delete table inet own")
 				case strings.Contains(r.script, "USER"):
-					sh(t, namespace, strings.ReplaceAll("X -D FORWARD -j USER; X -F USER; X -X USER", "X -", program+" -"))
+					sh(t, namespace, strings.ReplaceAll("iptables -D FORWARD -j USER; iptables -F USER; iptables -X USER", "iptables", program))
 				default:
-					sh(t, namespace, strings.ReplaceAll("X -t nat -D PREROUTING -m addrtype --dst-type LOCAL -j DOCKER; X -t nat -F DOCKER; X -t nat -X DOCKER", "X -", program+" -"))
+					sh(t, namespace, strings.ReplaceAll("iptables -t nat -D PREROUTING -m addrtype --dst-type LOCAL -j DOCKER; iptables -t nat -F DOCKER; iptables -t nat -X DOCKER", "iptables", program))
 				}
 			}
 		})
@@ -144,6 +146,7 @@ func TestAdviceOpensLittle(t *testing.T) {
 	}
 	// Another program has a bridge whose name looks like ours.
 	hidden := p.lan.Uplink(t, "br-lan", []string{"203.0.113.1"}, []string{"203.0.113.2"})
+	sh(t, p.host, "ip link set br-lan alias lan") // the fixture marks its links as ours
 	p.lan.Route(t, hidden, "0.0.0.0/0", "203.0.113.1", "eth0")
 	p.lan.Route(t, p.lan.Neighbor, "203.0.113.0/24", kerneltest.HostIPv4, "eth0")
 	kerneltest.Serve(t, hidden, "hidden", portWeb)

@@ -41,6 +41,8 @@ type walk struct {
 	port                uint16
 	in                  string // the host's link that it came in by; empty: the host sent it
 	translated          bool
+	// firstOut is the link that the route to the original destination names; empty for an address of the host.
+	firstOut string
 	// inherited are the receiver's other endpoints whose policies apply to the published port.
 	inherited []*cnm.Endpoint
 	// proxied is the client of the userland proxy, which policies judge instead of the source.

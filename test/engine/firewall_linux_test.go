@@ -81,12 +81,38 @@ func (s *firewallSite) wantPrivate(container, network string) {
 	s.sh(s.Host, "nft delete table ip other")
 }
 
+// checkWhy compares why with connections through Docker's rules, and wants "cannot tell" at a port that Docker publishes.
+func (s *firewallSite) checkWhy() {
+	s.t.Helper()
+	ok(s.t, s.says("arrives", "why", "--format", "{{.Outcome}}", "outside", "host:8080"))
+	for _, target := range []string{"DROP", "RETURN"} { // the effect of RETURN depends on whose rules come first in FORWARD
+		rule := " DOCKER-USER -s " + kerneltest.NeighborIPv4 + " -j " + target
+		s.sh(s.Host, "iptables -I"+rule)
+		outcome := "dropped"
+		if target == "DROP" {
+			ok(s.t, closed(s.Neighbor, servicePort))
+		} else if _, err := get(s.Neighbor, servicePort); err == nil {
+			outcome = "arrives"
+		}
+		ok(s.t, s.says(outcome, "why", "--format", "{{.Outcome}}", kerneltest.NeighborIPv4, "host:8080"))
+		s.sh(s.Host, "iptables -D"+rule)
+	}
+
+	s.run("proxy", "--network", "shop", "--publish", "8082:80")
+	s.awaitWeb(s.Neighbor, kerneltest.HostIPv4+":8082", "proxy")
+	for _, from := range []string{"outside", "host"} {
+		ok(s.t, s.says("cannot tell", "why", from, "host:8082"))
+	}
+	s.dockerDo("rm", "--force", "proxy")
+}
+
 func TestPublishedServiceBesideDocker(t *testing.T) {
 	s := newFirewallSite(t)
 	s.startDaemon("--plugin", "cluster")
 	s.startEngine()
 	join := s.publish()
 	s.awaitWeb(s.Neighbor, servicePort, "www")
+	s.checkWhy()
 
 	// The second network takes over the default route, so the service leads to that bridge.
 	s.dockerDo("network", "create", "-o", "com.docker.network.bridge.name=second0", "second")

@@ -1,0 +1,37 @@
+package dnet
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+)
+
+// Doctor connects to published services, from another host once there is one, and so finds what no rule of its own host shows.
+func TestDoctorConnectsToServices(t *testing.T) {
+	beside(t, 2)
+	hosts := newHosts(t, 2)
+	m, other := hosts[0], hosts[1]
+	join := joinLine(t, m.dnet("cluster", "init"))
+	m.dnet("network", "create", "--driver", "overlay", "app")
+	m.connect("app", "db", "--service", "web", "--publish-service", "8080:80")
+	m.says(`1 of 1 connections from this host to service "web.app" at 192.0.2.1:8080 failed: 1 refused`, "doctor")
+	kerneltest.Serve(t, m.dnet("sandbox", "key", "db"), "db", 80)
+	m.says("ok service-connections: ports [8080] were tried from this host only", "doctor", "--all")
+
+	other.dnet(join...)
+	const well = "ok service-connections: published TCP services accept connections"
+	m.says(well, "doctor", "--all")
+
+	// A firewall on the way, which only a client outside meets.
+	run(t, other.host, "nft", "table ip way { chain out { type filter hook output priority 0; tcp dport 8080 reject with icmp type host-unreachable; }; }")
+	m.says("at 192.0.2.1:8080 failed: 0 refused, 1 unanswered fix: check any firewall between the hosts, and follow the packet: dnet why 192.0.2.2 192.0.2.1:8080", "doctor")
+	run(t, other.host, "nft", "delete table ip way")
+
+	// A port that a policy closes is not a fault.
+	m.dnet("policy", "create", "closed.app", "--from", "none")
+	m.says("ports [8080] were not tried: policies admit only certain clients", "doctor", "--all")
+	if out, _ := m.try("doctor"); strings.Contains(out, "service-connections") {
+		t.Errorf("doctor reports a port that a policy closes:\n%s", out)
+	}
+}
