@@ -59,7 +59,9 @@ func foreignRules() []foreignRule {
 		x := strings.NewReplacer("iptables", program).Replace
 		docker := x("iptables -t nat -N DOCKER; iptables -t nat -A PREROUTING -m addrtype --dst-type LOCAL -j DOCKER; " +
 			"iptables -t nat -A DOCKER ! -i docker0 -p tcp --dport 8099 -j DNAT --to 127.0.0.1:1")
-		user := func(rule string) string { return x("iptables -N USER; iptables -I FORWARD -j USER; iptables -A USER " + rule) }
+		user := func(rule string) string {
+			return x("iptables -N USER; iptables -I FORWARD -j USER; iptables -A USER " + rule)
+		}
 		out = append(out,
 			foreignRule{docker, false, "outside", portOfHost, false, unknown, `"DOCKER"`},
 			foreignRule{docker, false, "host", portOfHost, true, unknown, "docker-proxy"},
