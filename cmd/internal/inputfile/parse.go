@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -69,17 +70,24 @@ func parseYAML(text []byte) (out []*yaml.Node, _ error) {
 			return out, nil
 		}
 		if err != nil {
-			return nil, withTabHint(err, text)
+			return nil, withHint(err, text)
 		}
 		out = append(out, document.Content...)
 	}
 }
 
-func withTabHint(err error, text []byte) error {
-	number := 0
+// withHint adds the likely cause to a syntax error: a tab, or a wildcard that YAML takes for an alias.
+func withHint(err error, text []byte) error {
+	wildcard, number := regexp.MustCompile(`^(?:[^#"']|"[^"]*"|'[^']*')*?(?:[-:]\s|[\[,])\s*(\*(?:[.:][^\s,\]}]*)?)(?:[\s,\]}]|$)`), 0
 	for line := range bytes.Lines(text) {
 		if number++; bytes.HasPrefix(bytes.TrimLeft(line, " "), []byte("\t")) {
 			return fmt.Errorf("%w; line %d is indented with a tab, and YAML needs spaces", err, number)
+		}
+		if !strings.Contains(err.Error(), "expected alphabetic or numeric character") {
+			continue
+		}
+		if found := wildcard.FindSubmatch(line); found != nil {
+			return fmt.Errorf("line %d: YAML takes an unquoted * for an alias; write %q in quotes", number, found[1])
 		}
 	}
 	return err
