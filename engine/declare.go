@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -83,17 +84,17 @@ func (e Inside) draftNetwork(ctx context.Context, n *DeclaredNetwork) error {
 
 // warnOfSelectors reports the declared selectors that match no container once the declaration is applied.
 func (e Inside) warnOfSelectors(d *Declared, after *cnm.View) {
-	ids := make(map[string]string)
+	named := make(map[string]*cnm.Network)
 	for _, n := range after.Networks() {
-		ids[n.Name] = n.ID
+		named[n.Name] = n
 	}
 	for _, n := range d.Networks {
 		if len(n.Policies) == 0 {
 			continue
 		}
-		containers := cluster.ContainerLabels(after, ids[n.Name], e.Elsewhere(ids[n.Name]))
+		warnings := cluster.PolicyWarnings(after, cmp.Or(named[n.Name], &n.Network), e.Elsewhere)
 		for i := range n.Policies {
-			for _, text := range n.PolicyWarnings(&n.Policies[i], containers) {
+			for _, text := range warnings(&n.Policies[i]) {
 				d.Warn(text)
 			}
 		}

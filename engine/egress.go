@@ -19,7 +19,9 @@ type (
 
 // NewEgressPolicy returns an egress policy as it is typed, for CreatePolicy. Selector has the labels of the containers that it restricts,
 // such as "app=build"; empty selects the whole network. Each of allow is a DNS name, "*.example.org", an address, a subnet, labels,
-// "service:NAME" or "all", with optional ports as in "example.org:443" or "192.0.2.1:53/udp". Set Egress.Audit to drop nothing.
+// "service:NAME" or "all", with optional ports as in "example.org:443" or "192.0.2.1:53/udp". "network:backend,app=db" selects
+// in another network, and "lookup:NAME" allows only DNS queries. Set Egress.Audit to drop nothing, and Egress.KeepOpen for clients that
+// cache addresses for long.
 func NewEgressPolicy(name, selector string, allow ...string) (p Policy, err error) {
 	if p, err = NewPolicy(name, selector, nil); err != nil {
 		return p, err
@@ -36,6 +38,7 @@ func (e opening) setOutbound() {
 		Exits: func(ctx context.Context, namespace string) (map[string]string, error) {
 			return survey.Exits(ctx, e.HostNamespace(), namespace)
 		},
+		HostAddresses: func(ctx context.Context) ([]netip.Addr, error) { return survey.Addresses(ctx, e.HostNamespace()) },
 		Subnets: func(ctx context.Context, link string) ([]netip.Prefix, error) {
 			return survey.Subnets(ctx, e.HostNamespace(), link)
 		},

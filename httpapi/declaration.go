@@ -67,10 +67,13 @@ type DeclaredPolicy struct {
 type EgressRule struct {
 	// For has the labels of the containers that are restricted; left out, they are all of the network.
 	For map[string]string `json:"for,omitempty"`
-	// Allow are the destinations, as "*.example.org:443", "192.0.2.0/24:5432", "app=db", "service:web" or "all:53/udp"; left out, there is none.
+	// Allow are the destinations, as "*.example.org:443", "192.0.2.0/24:5432", "app=db", "network:backend,app=db", "service:web",
+	// "lookup:_ldap._tcp.example.org" or "all:53/udp"; left out, there is none.
 	Allow []string `json:"allow"`
 	// Audit logs what the policy would drop, and drops nothing.
 	Audit bool `json:"audit,omitempty"`
+	// KeepOpen is how long the address of an allowed name stays open after the last DNS answer or packet, from "5m" to "720h"; left out, it is "5m".
+	KeepOpen string `json:"keep_open,omitempty"`
 }
 
 // DeclaredIPAM says where the addresses of a network come from.

@@ -16,7 +16,7 @@ const (
 	FlowAudited = "audited"
 )
 
-// FlowLookup is the Protocol of a DNS lookup that policies do not allow.
+// FlowLookup is the Protocol of a DNS lookup that policies do not allow, or of one for other records than addresses.
 const FlowLookup = "dns"
 
 // Flow is all connections from one source to one destination and port that had the same verdict.
@@ -34,6 +34,8 @@ type Flow struct {
 	Count    uint64    `json:"count"`
 	First    time.Time `json:"first"`
 	Last     time.Time `json:"last"`
+	// RecordType is that of an answered lookup, such as "SRV", "TXT" or "MX".
+	RecordType string `json:"record_type,omitempty"`
 }
 
 // FlowEnd is the source or the destination of a Flow.
@@ -44,6 +46,8 @@ type FlowEnd struct {
 	Address netip.Addr `json:"address,omitzero"`
 	// Domains are the DNS names that the source has resolved to the address, the latest first.
 	Domains []string `json:"domains,omitempty"`
+	// IsHost says that the address is one of the container's host, which no DNS name opens.
+	IsHost bool `json:"is_host,omitempty"`
 	// The fields below are for containers. Host is the name of its host in a cluster.
 	Container string `json:"container_id,omitempty"`
 	Host      string `json:"host,omitempty"`

@@ -23,9 +23,8 @@ const (
 	RecordVersion = 3
 	// EgressVersion is that of a network with egress policies.
 	EgressVersion = 4
-	// Reads is the highest version that this release reads. Hosts that publish it answer probes, acknowledge released addresses
-	// and policies, and give up names and services that another host has taken.
-	Reads = 4
+	// Reads is the highest version that this release reads, and its format: see cnm.Requirement.
+	Reads = cnm.EgressOptionsFormat
 )
 
 // Place is an endpoint as tables carry it.
@@ -80,8 +79,9 @@ type Host struct {
 	Restricted bool `json:"-"`
 }
 
-// Current reports whether the host has all features of this release.
-func (h Host) Current() bool { return h.Reads >= Reads }
+// Current reports whether the host runs release 52b1347 or later. Such hosts answer probes, acknowledge released addresses and policies,
+// and give up names and services that another host has taken.
+func (h Host) Current() bool { return h.Reads >= EgressVersion }
 
 // Question is what a host asks others by the store that they share.
 type Question struct {

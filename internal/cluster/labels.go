@@ -16,3 +16,13 @@ func ContainerLabels(v *cnm.View, networkID string, remote []*Place) (out []map[
 	}
 	return out
 }
+
+// PolicyWarnings returns a function that lists the warnings about a policy of a network. Remote returns a network's endpoints on
+// other hosts.
+func PolicyWarnings(v *cnm.View, n *cnm.Network, remote func(networkID string) []*Place) func(*cnm.Policy) []string {
+	containers := func(id string) []map[string]string { return ContainerLabels(v, id, remote(id)) }
+	own := containers(n.ID)
+	return func(p *cnm.Policy) []string {
+		return append(n.PolicyWarnings(p, own), v.EgressWarnings(n, p, containers)...)
+	}
+}

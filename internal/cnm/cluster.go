@@ -19,6 +19,8 @@ type Cluster struct {
 	Moved bool
 	// Legacy has the names of the hosts that run an earlier release.
 	Legacy []string
+	// Formats has the format of each other host, by name. See Requirement.
+	Formats map[string]int
 }
 
 // Node is another host.

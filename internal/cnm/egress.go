@@ -4,6 +4,9 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // Egress makes a Policy limit where the containers that it selects may connect to, on all their networks.
@@ -12,6 +15,9 @@ type Egress struct {
 	Allow []Destination `json:"allow,omitempty"`
 	// Audit logs what the policy would drop, and drops nothing.
 	Audit bool `json:"audit,omitempty"`
+	// KeepOpen is how long the address of an allowed name stays open after the last DNS answer or packet, from 5 minutes to 30 days.
+	// Zero is 5 minutes. A longer TTL also keeps it open, for up to a day.
+	KeepOpen time.Duration `json:"keepOpen,omitempty"`
 }
 
 // Destination is what an egress policy allows. One of the fields before Ports is set. Its JSON form is its text.
@@ -26,10 +32,17 @@ type Destination struct {
 	Service string
 	// Ports zero is all ports of all protocols.
 	Ports PolicyPorts
+	// Lookup lets Name resolve and opens no address, as for SRV, TXT and MX records.
+	Lookup bool
+	// Network is the name of the network in which Labels or Service select; empty is the policy's own.
+	Network string
 }
 
 const (
 	destinationService = "service:"
+	destinationLookup  = "lookup:"
+	// longestKeepOpen is within the timeouts that every kernel accepts.
+	longestKeepOpen = 30 * 24 * time.Hour
 	// widestNameRange bounds a port range of a DNS name, because each address takes a firewall entry for each port.
 	widestNameRange = 64
 	// longestDomain is the length of a DNS name as text (RFC 1035 section 2.3.4).
@@ -55,15 +68,47 @@ func ParseEgress(allow []string, audit bool) (*Egress, error) {
 	return out, nil
 }
 
-// ParseDestination reads TARGET or TARGET:PORTS. The target is a DNS name, an address, a subnet, labels, "service:NAME" or "all". The ports
-// are as for ParsePolicyPorts, or "all".
+// ParseKeepOpen reads Egress.KeepOpen; empty is zero.
+func ParseKeepOpen(text string) (time.Duration, error) {
+	if text == "" {
+		return 0, nil
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil || d < netstate.GrantIdleTime || d > longestKeepOpen {
+		return 0, invalid("keep-open %q: want a duration from 5m to 720h, such as 30m or 24h", text)
+	}
+	return d, nil
+}
+
+// KeepOpenText returns what ParseKeepOpen reads.
+func (e *Egress) KeepOpenText() string {
+	if e.KeepOpen == 0 {
+		return ""
+	}
+	return strings.Replace(strings.Replace(e.KeepOpen.String(), "m0s", "m", 1), "h0m", "h", 1)
+}
+
+// ParseDestination reads TARGET, TARGET:PORTS or "lookup:NAME". The target is a DNS name, an address, a subnet, labels, "service:NAME" or
+// "all"; labels and services may follow "network:NAME,". The ports are as for ParsePolicyPorts, or "all".
 func ParseDestination(text string) (d Destination, err error) {
-	target, ports, limited := cutPorts(text)
+	rest, network := text, ""
+	if head, tail, found := strings.Cut(text, ","); found && strings.HasPrefix(head, policyNetwork) && !strings.Contains(head, "=") {
+		if rest, network = strings.TrimSpace(tail), head[len(policyNetwork):]; network == "" {
+			return Destination{}, invalid("destination %q: %w", text, errNoContainers())
+		}
+	}
+	lookup := strings.HasPrefix(rest, destinationLookup) && !strings.Contains(rest, "=")
+	if lookup {
+		rest = rest[len(destinationLookup):]
+	}
+	target, ports, limited := cutPorts(rest)
 	if d, err = parseTarget(target); err == nil && limited && ports != PolicyEverybody {
 		d.Ports, err = ParsePolicyPorts(ports)
 	}
-	if err == nil {
+	if d.Lookup, d.Network = lookup, network; err == nil {
 		err = d.check()
+	} else if strings.HasPrefix(text, policyNetwork) && network == "" {
+		err = errNoContainers()
 	}
 	if err != nil {
 		return Destination{}, invalid("destination %q: %w", text, err)
@@ -108,11 +153,29 @@ func parseTarget(text string) (d Destination, err error) {
 }
 
 func errNoDestination() error {
-	return invalid("want a DNS name such as example.org or *.example.org, an address, a subnet, labels such as app=db, service:NAME or all, " +
+	return invalid("want a DNS name such as example.org or *.example.org, an address, a subnet, labels such as app=db, service:NAME, lookup:NAME or all, " +
 		"with optional ports as in example.org:443 or [2001:db8::1]:53/udp")
 }
 
+func errNoContainers() error {
+	return invalid("want labels or a service behind the network, with optional ports, as in network:backend,app=db:5432 or network:backend,service:db")
+}
+
+// checkQualifiers checks Lookup and Network.
+func (d Destination) checkQualifiers() error {
+	switch {
+	case d.Network != "" && len(d.Labels) == 0 && d.Service == "":
+		return errNoContainers()
+	case d.Lookup && (d.Name == "" || d.Ports != PolicyPorts{}):
+		return invalid("want a DNS name without ports, as in lookup:_ldap._tcp.example.org")
+	}
+	return nil
+}
+
 func (d Destination) check() error {
+	if err := d.checkQualifiers(); err != nil {
+		return err
+	}
 	set := slices.DeleteFunc([]bool{d.Everything, d.Prefix.IsValid(), d.Name != "", len(d.Labels) > 0, d.Service != ""}, func(is bool) bool { return !is })
 	if len(set) != 1 || d.Prefix.Addr().Is4In6() {
 		return errNoDestination()
@@ -162,6 +225,16 @@ func PlainDomain(name string) bool {
 
 // String returns what ParseDestination reads.
 func (d Destination) String() string {
+	switch {
+	case d.Lookup:
+		return destinationLookup + d.unqualified()
+	case d.Network != "":
+		return policyNetwork + d.Network + "," + d.unqualified()
+	}
+	return d.unqualified()
+}
+
+func (d Destination) unqualified() string {
 	target, limited := d.Name, d.Ports != PolicyPorts{}
 	switch {
 	case d.Everything:
@@ -213,11 +286,15 @@ func (p *Policy) checkEgress() error {
 		if err := d.check(); err != nil {
 			return invalid("destination %q: %w", d, err)
 		}
-		if read, err := ParseDestination(d.String()); err != nil || read.Service != d.Service || read.Ports != d.Ports {
+		if read, err := ParseDestination(d.String()); err != nil || read.Service != d.Service || read.Ports != d.Ports || read.Network != d.Network {
 			return invalid("destination %q: %w", d, errNoDestination())
 		}
 	}
-	return nil
+	if p.Egress.KeepOpen != 0 && !slices.ContainsFunc(p.Egress.Allow, func(d Destination) bool { return d.Name != "" }) {
+		return invalid("keep-open is for DNS names, and the policy allows none")
+	}
+	_, err := ParseKeepOpen(p.Egress.KeepOpenText())
+	return err
 }
 
 // egressString is Policy.String for an egress policy.
@@ -230,7 +307,10 @@ func (p *Policy) egressString() string {
 	if len(allow) == 0 {
 		allow = []string{PolicyNobody}
 	}
-	if text += " allow " + strings.Join(allow, " "); p.Egress.Audit {
+	if text += " allow " + strings.Join(allow, " "); p.Egress.KeepOpen != 0 {
+		text += " keep-open " + p.Egress.KeepOpenText()
+	}
+	if p.Egress.Audit {
 		text += " (audit)"
 	}
 	return text

@@ -2,6 +2,7 @@ package cnm
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -101,8 +102,77 @@ func (p PolicyPorts) Cover(protocol uint8, port uint16) bool {
 	return p.Protocol == 0 || p.Protocol == protocol && p.Port <= port && port <= p.PortEnd
 }
 
-// Selects reports whether the destination is a container of the policy's network, known by its labels and by the names that make it a
-// backend.
+// SelectsIn reports whether a destination of the policy selects among the containers of a network. A policy of a cluster network
+// selects in no local one, which differs from host to host.
+func (p EgressPolicy) SelectsIn(d *Destination, n *Network) bool {
+	if d.Network == "" {
+		return n.ID == p.Network.ID
+	}
+	return d.Network == n.Name && (p.Network.Scope != Global || n.Scope == Global)
+}
+
+// EgressPoliciesInto returns the egress policies that may allow containers of a network: its own, and those of other networks that
+// name it.
+func (v *View) EgressPoliciesInto(n *Network) (out []EgressPolicy) {
+	all := make(map[string]*Network)
+	v.records.mu.RLock()
+	for id, other := range v.records.networks {
+		if other.HasEgress() {
+			all[id] = other
+		}
+	}
+	v.records.mu.RUnlock()
+	for _, c := range v.changes {
+		for _, p := range c.Networks {
+			put(all, p, func(n *Network) string { return n.ID })
+		}
+	}
+	all[n.ID] = n
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		for i := range all[id].Policies {
+			p := EgressPolicy{&all[id].Policies[i], all[id]}
+			if p.Egress != nil && (id == n.ID || slices.ContainsFunc(p.Egress.Allow, func(d Destination) bool { return p.SelectsIn(&d, n) })) {
+				out = append(out, p)
+			}
+		}
+	}
+	return out
+}
+
+// EgressTargets returns the IDs of the networks that are named by egress policies which a change creates, edits or deletes.
+func (c *Change) EgressTargets(v *View) (ids []string) {
+	if c.Repair {
+		return nil
+	}
+	var names []string
+	for _, pair := range c.Networks {
+		for _, n := range []*Network{pair.Was, pair.Is} {
+			for i := 0; n != nil && pair.Was != pair.Is && i < len(n.Policies); i++ {
+				names = append(names, n.Policies[i].NamedNetworks()...)
+			}
+		}
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if n := v.NetworkByName(name); n != nil {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}
+
+// NamedNetworks returns the network names in the destinations of an egress policy.
+func (p *Policy) NamedNetworks() (names []string) {
+	for i := 0; p.Egress != nil && i < len(p.Egress.Allow); i++ {
+		if name := p.Egress.Allow[i].Network; name != "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Selects reports whether the destination matches a container, known by its labels and by the names that make it a backend. See
+// SelectsIn for the container's network.
 func (d *Destination) Selects(labels map[string]string, names []string) bool {
 	return len(d.Labels) > 0 && Selected(d.Labels, labels) || d.Service != "" && slices.Contains(names, d.Service)
 }
@@ -127,6 +197,7 @@ func (n *Network) egressWarnings(p *Policy, containers []map[string]string) (out
 		switch local, is := strings.CutSuffix(d.Name, "."+n.Name); {
 		case len(out) >= listed:
 			return out
+		case d.Lookup, d.Network != "":
 		case is && local != "*":
 			warn("allow %q: the name of a container or service opens nothing; write name=%[2]s or service:%[2]s", d, local)
 		case unmatched(d.Labels), d.Service != "" && unmatched(map[string]string{LabelName: d.Service}):

@@ -137,7 +137,7 @@ func (p PolicyPeer) String() string {
 
 // ParsePolicyPorts reads "80", "80/tcp", "8000-8100/udp" or "icmp".
 func ParsePolicyPorts(text string) (PolicyPorts, error) {
-	if text == policyPing {
+	if strings.EqualFold(text, policyPing) {
 		return PolicyPorts{Protocol: uint8(netstate.ICMP)}, nil
 	}
 	ports, name, given := strings.Cut(text, "/")
@@ -148,7 +148,7 @@ func ParsePolicyPorts(text string) (PolicyPorts, error) {
 	from, err := strconv.ParseUint(first, 10, 16)
 	to, lastErr := strconv.ParseUint(last, 10, 16)
 	protocols := []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP}
-	i := slices.IndexFunc(protocols, func(p netstate.Protocol) bool { return p.String() == name || !given })
+	i := slices.IndexFunc(protocols, func(p netstate.Protocol) bool { return strings.EqualFold(p.String(), name) || !given })
 	if err != nil || lastErr != nil || i < 0 {
 		return PolicyPorts{}, invalid("port %q: want NUMBER[-NUMBER][/PROTOCOL] with tcp, udp or sctp, such as 80/tcp or 8000-8100/udp, or %s", text, policyPing)
 	}

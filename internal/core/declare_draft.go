@@ -95,19 +95,23 @@ func (d *Declared) checkPeers(v *cnm.View) error {
 
 // CheckPeers refuses networks that are not among all: a name that was mistyped would allow no traffic.
 func CheckPeers(of *cnm.Network, p *cnm.Policy, all []*cnm.Network) error {
+	named := p.NamedNetworks()
 	for _, peer := range p.From {
-		i := slices.IndexFunc(all, func(n *cnm.Network) bool { return n.Name == peer.Network })
-		if peer.Network == "" || i >= 0 && (all[i].Scope == cnm.Global || of.Scope != cnm.Global) {
+		named = append(named, peer.Network)
+	}
+	for _, name := range named {
+		i := slices.IndexFunc(all, func(n *cnm.Network) bool { return n.Name == name })
+		if name == "" || i >= 0 && (all[i].Scope == cnm.Global || of.Scope != cnm.Global) {
 			continue
 		}
 		if i >= 0 {
-			return cnm.E("", cnm.Invalid, fmt.Errorf("network %q: is on this host only, but network %q is a cluster network; choose one that all hosts have", peer.Network, of.Name))
+			return cnm.E("", cnm.Invalid, fmt.Errorf("network %q: is on this host only, but network %q is a cluster network; choose one that all hosts have", name, of.Name))
 		}
 		var names []string
 		for _, n := range all {
 			names = append(names, n.Name)
 		}
-		return cnm.E("", cnm.NotFound, fmt.Errorf("network %q: not found; %s", peer.Network, spelling.Advice(peer.Network, names)))
+		return cnm.E("", cnm.NotFound, fmt.Errorf("network %q: not found; %s", name, spelling.Advice(name, names)))
 	}
 	return nil
 }

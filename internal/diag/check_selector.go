@@ -1,6 +1,8 @@
 package diag
 
 import (
+	"strings"
+
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster"
 )
@@ -12,9 +14,9 @@ func unmatchedSelectors(e *engine.Engine) (out []string) {
 		if len(n.Policies) == 0 {
 			continue
 		}
-		containers := cluster.ContainerLabels(v, n.ID, e.Inside().Elsewhere(n.ID))
+		warnings := cluster.PolicyWarnings(v, n, e.Inside().Elsewhere)
 		for i := range n.Policies {
-			out = append(out, n.PolicyWarnings(&n.Policies[i], containers)...)
+			out = append(out, warnings(&n.Policies[i])...)
 		}
 	}
 	return out
@@ -22,7 +24,14 @@ func unmatchedSelectors(e *engine.Engine) (out []string) {
 
 func (x *examination) checkSelectors() (out []complaint) {
 	for _, text := range x.unmatched {
-		out = append(out, warn("correct the selector, or start a container with these labels", "%s", text))
+		fix := "correct the selector, or start a container with these labels"
+		switch {
+		case strings.Contains(text, "hosts file"):
+			fix = "add the address to the policy"
+		case strings.Contains(text, "earlier release"):
+			fix = "upgrade these hosts"
+		}
+		out = append(out, warn(fix, "%s", text))
 	}
 	return out
 }

@@ -33,6 +33,22 @@ func (w *walk) mayLeave() bool {
 	return true
 }
 
+// fromHostsFile takes the destination from the container's hosts file, if that has the name. Programs send no DNS query then.
+func (w *walk) fromHostsFile(name string) bool {
+	for _, entry := range w.container.ExtraHosts {
+		address, _ := netip.ParseAddr(entry.IP) // the zero Addr is skipped
+		if entry.IP == cnm.HostGateway {
+			address = w.hostOf(w.container)
+		}
+		if strings.EqualFold(entry.Name, name) && address.IsValid() && w.fits(address) {
+			w.destination = address
+			w.step(w.place(), fmt.Sprintf("its hosts file gives %q the address %s", name, address), "", "")
+			return true
+		}
+	}
+	return false
+}
+
 // mayResolve reports whether the sender's egress policies forward a name that no container has.
 func (w *walk) mayResolve(name string) bool {
 	resolves, v := w.egress.JudgeName(w.container.ID, name, uint8(w.protocol), w.port)
@@ -71,11 +87,17 @@ func (w *walk) refuse(v cnm.EgressVerdict, what, destination string) bool {
 	return false
 }
 
-// destinationText names the packet's destination for a policy: by its labels if it is a container of the policy's network.
+// destinationText names the packet's destination for a policy: by its labels if it is a container that the policy can select.
 func (w *walk) destinationText(v cnm.EgressVerdict) string {
 	if len(v.Policies) > 0 {
-		if labels := w.labelsAt(v.Policies[0].Network, w.destination); len(labels) > 0 {
+		p := v.Policies[0]
+		if labels := w.labelsAt(p.Network, w.destination); len(labels) > 0 {
 			return cnm.FormatSelector(labels)
+		}
+		for _, n := range w.records.Networks {
+			if d := (cnm.Destination{Network: n.Name, Labels: w.labelsAt(n, w.destination)}); len(d.Labels) > 0 && !n.IsGateway() && p.SelectsIn(&d, n) {
+				return "network:" + n.Name + "," + cnm.FormatSelector(d.Labels)
+			}
 		}
 	}
 	if w.destination.Is6() {

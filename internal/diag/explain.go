@@ -280,6 +280,9 @@ func (w *walk) hostOf(sb *cnm.Sandbox) netip.Addr {
 
 // ask resolves a name as the container does.
 func (w *walk) ask(name string) (known bool, err error) {
+	if w.fromHostsFile(name) {
+		return true, nil
+	}
 	answer, err := w.resolve(w.container.ID, name)
 	if err != nil {
 		return false, err

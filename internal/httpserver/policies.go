@@ -145,6 +145,9 @@ func policyOf(name string, rule httpapi.PolicyRule) (engine.Policy, error) {
 			return engine.Policy{}, invalid("an egress policy has no to, from or ports; use for and allow, and write ports as in example.org:443")
 		}
 		egress, err := cnm.ParseEgress(e.Allow, e.Audit)
+		if err == nil {
+			egress.KeepOpen, err = cnm.ParseKeepOpen(e.KeepOpen)
+		}
 		return engine.Policy{Name: name, To: e.For, Labels: rule.Labels, Egress: egress}, err
 	}
 	draft, err := cnm.ParsePolicy(name, rule.From, rule.Ports)
@@ -163,7 +166,7 @@ func (s *Server) deletePolicy(r *request) (any, error) {
 func ruleOf(p *engine.Policy) httpapi.PolicyRule {
 	out := httpapi.PolicyRule{To: p.To, From: []string{}, Labels: p.Labels}
 	if p.Egress != nil {
-		out.To, out.Egress = nil, &httpapi.EgressRule{For: p.To, Allow: p.Egress.Texts(), Audit: p.Egress.Audit}
+		out.To, out.Egress = nil, &httpapi.EgressRule{For: p.To, Allow: p.Egress.Texts(), Audit: p.Egress.Audit, KeepOpen: p.Egress.KeepOpenText()}
 	}
 	for _, peer := range p.From {
 		out.From = append(out.From, peer.String())
@@ -177,7 +180,7 @@ func ruleOf(p *engine.Policy) httpapi.PolicyRule {
 func (s *Server) policyView(n *engine.Network, p *engine.Policy) httpapi.Policy {
 	out := httpapi.Policy{Name: p.Name, Network: n.Name, NetworkID: n.ID, PolicyRule: ruleOf(p), Containers: []string{}, Created: p.Created}
 	v := s.engine.View()
-	out.Warnings = n.PolicyWarnings(p, cluster.ContainerLabels(v, n.ID, s.engine.Elsewhere(n.ID)))
+	out.Warnings = cluster.PolicyWarnings(v, n, s.engine.Elsewhere)(p)
 	for _, ep := range v.EndpointsOf(n.ID) {
 		if sb := v.Sandbox(ep.SandboxID); sb != nil && cnm.AppliesTo(n, p, cnm.LabelsOf(ep, sb)) && (p.Egress == nil || sb.Access.Kind == "") {
 			out.Containers = append(out.Containers, cmp.Or(sb.Runtime.Name, ep.Name))

@@ -45,6 +45,15 @@ func (f *firewall) Granted(ctx context.Context) ([]netstate.Grant, error) {
 	return own.Granted()
 }
 
+// GrantsInUse implements Firewall.
+func (f *firewall) GrantsInUse(ctx context.Context) ([]netstate.Grant, error) {
+	own, err := f.egressFilter(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return own.GrantsInUse()
+}
+
 // Hold implements Firewall.
 func (f *firewall) Hold(ctx context.Context, want *netstate.Hold) error {
 	own, err := f.egressFilter(ctx)

@@ -63,6 +63,8 @@ type Firewall interface {
 	// not restore them. Granted returns those in force.
 	Grant(ctx context.Context, grants []netstate.Grant) error
 	Granted(ctx context.Context) ([]netstate.Grant, error)
+	// GrantsInUse returns the addresses that packets went to within netstate.GrantIdleTime. Life is what is left of that time.
+	GrantsInUse(ctx context.Context) ([]netstate.Grant, error)
 	// Hold begins or continues the one hold that a host can have; nil ends it.
 	Hold(ctx context.Context, want *netstate.Hold) error
 	// Track creates the host's conntrack entries for a container that has left the fast path: one for each open TCP connection from

@@ -64,18 +64,26 @@ func (p *intentParser) egress(i *Intent) {
 	}
 }
 
+// GrantIdleTime is how long a Grant stays open after the last packet that it allowed, even if its Life is over.
+const GrantIdleTime = 5 * time.Minute
+
 // Grant lets a port with an Egress reach one address for a while. Grants follow from DNS answers, not from records, so they are in
-// no Part.
+// no Part. A grant never opens an address of the host.
 type Grant struct {
 	Link    string
 	Address netip.Addr
-	// Protocol zero is all protocols. Port is zero for that and for ICMP.
+	// Open are the ports to add, and Close those to remove. Other ports stay as they are, and remain after the grant has expired.
+	Open, Close []GrantPort
+	// Names are the DNS names that have the address. The firewall keeps those that fit with each port of Open.
+	Names []string
+	// Life is how long all ports of the address stay open from now. Zero revokes the grant, whose ports must be in Close.
+	Life time.Duration
+}
+
+// GrantPort is a destination port of a Grant. Protocol zero is all protocols. Port is zero for that and for ICMP.
+type GrantPort struct {
 	Protocol Protocol
 	Port     uint16
-	// Name is the DNS name that has the address. The firewall does not keep a very long one.
-	Name string
-	// Life is how long it lasts from now. Zero revokes it.
-	Life time.Duration
 }
 
 // Hold drops what comes from the new ports of another program's bridge, until it is known which containers are behind them.

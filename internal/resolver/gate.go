@@ -17,8 +17,19 @@ import (
 type Gate interface {
 	// Ask must not block.
 	Ask(name string) Verdict
-	// Answered gets the CNAME chain of a name and the addresses at its end. After an error the client gets SERVFAIL.
-	Answered(name string, records []Resolved) error
+	// Answered gets each answer that has records. After an error the client gets SERVFAIL.
+	Answered(Answer) error
+}
+
+// Answer is an upstream's answer, as a Gate sees it.
+type Answer struct {
+	Name string
+	// Type is the record type that was asked for, such as "SRV"; empty for A and AAAA.
+	Type string
+	// Records are the CNAME chain of the name and the addresses at its end.
+	Records []Resolved
+	// Forgeable says that it came through the client's namespace, where the client can answer itself.
+	Forgeable bool
 }
 
 // Verdict is a Gate's decision. The zero Verdict forwards the query as usual.
@@ -27,6 +38,10 @@ type Verdict struct {
 	Refused bool
 	// Trusted ones go to Options.TrustedUpstreams.
 	Trusted bool
+	// PreferTrusted ones do so too if all their upstreams are servers that the host is known to reach.
+	PreferTrusted bool
+	// Bare ones lose all records and EDNS options beside the question, which could carry data out.
+	Bare bool
 	// Undecided, unless it is nil, makes the query wait. The gate is asked again when it is closed.
 	Undecided <-chan struct{}
 	// Lenient ends that wait after lenientWait, and forwards the query. Otherwise it fails when the client's time is over.
@@ -104,9 +119,14 @@ func (s *Server) admitted(q *query, v Verdict, usual []Upstream) ([]Upstream, *a
 		setFlags(a.wire, flags(a.wire)&^rcodeMask|dns.RcodeNameError)
 		return nil, a
 	}
-	if v.Trusted && s.options.TrustedUpstreams != nil && !s.isSplit(q) {
+	if v.Bare {
+		q.raw = nil
+	}
+	trusted := v.Trusted || v.PreferTrusted && !slices.ContainsFunc(usual, func(u Upstream) bool { return u.Key != "" && u.Fallback == nil })
+	if trusted && s.options.TrustedUpstreams != nil && !s.isSplit(q) {
 		usual = s.options.TrustedUpstreams()
 	}
+	q.forgeable = !trusted && slices.ContainsFunc(usual, func(u Upstream) bool { return u.Key != "" })
 	if len(usual) == 0 {
 		return nil, failure(q, whyNoUpstream())
 	}
@@ -166,7 +186,11 @@ func (s *Server) throughGate(message []byte, q *query) []byte {
 		return message
 	}
 	name := q.text()
-	if err := q.gate.Answered(name, chainOf(name, reply.Answer)); err != nil {
+	seen := Answer{Name: name, Records: chainOf(name, reply.Answer), Forgeable: q.forgeable}
+	if q.kind != dns.TypeA && q.kind != dns.TypeAAAA {
+		seen.Type = dns.Type(q.kind).String()
+	}
+	if err := q.gate.Answered(seen); err != nil {
 		s.options.Log.Debug("resolver cannot allow the addresses of a name", "name", name, "error", err)
 		return refusal(message[:0], q, bitRA, dns.RcodeServerFailure, &reason{code: dns.ExtendedErrorCodeOther, text: "the firewall cannot allow the name's addresses"})
 	}

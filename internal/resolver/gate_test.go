@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -25,8 +26,8 @@ func (g *lateGate) Ask(name string) resolver.Verdict {
 	return resolver.Verdict{Refused: name == "refused.example", Trusted: true}
 }
 
-func (g *lateGate) Answered(name string, records []resolver.Resolved) error {
-	if g.answered.Add(int64(len(records))); name == "full.example" {
+func (g *lateGate) Answered(a resolver.Answer) error {
+	if g.answered.Add(int64(len(a.Records))); a.Name == "full.example" {
 		return errors.New("no room")
 	}
 	return nil
@@ -89,5 +90,40 @@ func TestLenientGateForwardsInTheEnd(t *testing.T) {
 	})
 	if reply := s.exchange(t, "udp", question("example.org", dns.TypeA)); reply.Rcode != dns.RcodeSuccess || upstream.udp.Load() == 0 {
 		t.Errorf("%d queries to the upstream: %v", upstream.udp.Load(), reply)
+	}
+}
+
+// bareGate allows each name, and keeps the last answer.
+type bareGate struct {
+	last atomic.Pointer[resolver.Answer]
+}
+
+func (*bareGate) Ask(string) resolver.Verdict { return resolver.Verdict{Bare: true} }
+
+func (g *bareGate) Answered(a resolver.Answer) error {
+	g.last.Store(&a)
+	return nil
+}
+
+func TestBareQueries(t *testing.T) {
+	text := func(name string) dns.RR {
+		return &dns.TXT{Hdr: dns.RR_Header{Name: name, Rrtype: dns.TypeTXT, Class: dns.ClassINET}, Txt: []string{"secret"}}
+	}
+	upstream, gate := outside(t, func(w dns.ResponseWriter, m *dns.Msg) {
+		if strings.Contains(m.String(), "secret") {
+			t.Errorf("the upstream got %v", m)
+		}
+		reply := new(dns.Msg).SetReply(m)
+		reply.Answer = []dns.RR{text(m.Question[0].Name)}
+		_ = w.WriteMsg(reply)
+	}), new(bareGate)
+	s := serve(t, resolver.Options{
+		View: fixed(resolver.NewView(nil)), Forwarder: forwarder(t, resolver.ForwarderOptions{}), Upstreams: through(upstream.upstream()),
+		Gate: func(netip.Addr) resolver.Gate { return gate },
+	})
+	query := question("example.org", dns.TypeTXT)
+	query.Extra = []dns.RR{text("extra.")}
+	if reply := s.exchange(t, "udp", query); len(reply.Answer) != 1 || gate.last.Load().Type != "TXT" {
+		t.Errorf("the gate got %+v, and the client %v", gate.last.Load(), reply)
 	}
 }

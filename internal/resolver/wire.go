@@ -158,6 +158,8 @@ type query struct {
 	version byte
 	// raw is the whole message if it holds more than a question and a plain OPT record.
 	raw []byte
+	// forgeable is Answer.Forgeable, once the gate has admitted the query.
+	forgeable bool
 
 	questionBuffer [maxName + 4]byte
 	nameBuffer     [maxName]byte

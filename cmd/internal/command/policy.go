@@ -96,13 +96,15 @@ func (e *egressFlags) bind(flags *pflag.FlagSet) {
 	flags.BoolVar(&e.on, "egress", false, "limit where the containers may connect to, on all their networks")
 	flags.StringVar(&e.selector, "for", "", "with --egress: label `selector` for the restricted containers (default: the whole network)")
 	flags.StringArrayVar(&e.Allow, "allow", nil,
-		"with --egress: `destination`[:PORT]: a DNS name, *.DOMAIN, an address, a subnet, container labels, service:NAME, all, or none; repeatable")
+		"with --egress: `destination`[:PORT]: a DNS name, *.DOMAIN, an address, a subnet, container labels, service:NAME, all, or none; "+
+			"network:NAME,LABELS for containers of another network; lookup:NAME for DNS queries only; repeatable")
 	flags.BoolVar(&e.Audit, "audit", false, "with --egress: log what would be dropped, and drop nothing")
+	flags.StringVar(&e.KeepOpen, "keep-open", "", "with --egress: `duration` for which the address of an allowed name stays open after its last use (default 5m)")
 }
 
 // rule returns nil for an ingress policy.
 func (e *egressFlags) rule(flags *pflag.FlagSet, policy string) (_ *httpapi.EgressRule, err error) {
-	for _, name := range []string{"for", "allow", "audit"} {
+	for _, name := range []string{"for", "allow", "audit", "keep-open"} {
 		if !e.on && flags.Changed(name) {
 			return nil, invalid("policy", policy, "--"+name+" is for egress policies; add --egress")
 		}

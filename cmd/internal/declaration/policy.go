@@ -26,12 +26,14 @@ func (r *reader) policyField(p *httpapi.DeclaredPolicy, e entry, path string) bo
 		p.To = r.selector(node, path)
 	case "from":
 		p.From = r.sources(node, path)
+		r.checkEach(node, path, func(text string) error { _, err := cnm.ParsePolicy("", []string{text}, nil); return err })
 	case "ports":
 		if len(node.Content) == 0 && node.Value == "" {
 			r.refuse(e.key, path, "%v", cnm.ErrNoPorts)
 			break
 		}
 		r.value(&yaml.Node{Kind: yaml.SequenceNode, Content: inputfile.Items(node)}, reflect.ValueOf(&p.Ports).Elem(), path)
+		r.checkEach(node, path, func(text string) error { _, err := cnm.ParsePolicyPorts(text); return err })
 	case "egress":
 		if node.Tag == "!!null" {
 			r.refuse(e.key, path, "has no value; write {allow: [none]} to allow nothing")
@@ -54,10 +56,28 @@ func (r *reader) egressField(p *httpapi.EgressRule, e entry, path string) bool {
 		p.For = r.selector(node, path)
 	case "allow":
 		p.Allow = r.destinations(node, path)
+		r.checkEach(node, path, func(text string) error { _, err := cnm.ParseEgress([]string{text}, false); return err })
+	case "keep_open":
+		r.value(node, reflect.ValueOf(&p.KeepOpen).Elem(), path)
+		if _, err := cnm.ParseKeepOpen(p.KeepOpen); err != nil {
+			r.refuse(node, path, "%v", err)
+		}
 	default:
 		return false
 	}
 	return true
+}
+
+// checkEach refuses bad items of a list at their own lines. The daemon knows only the line of the network.
+func (r *reader) checkEach(node *yaml.Node, path string, check func(text string) error) {
+	for _, item := range inputfile.Items(node) {
+		if item = inputfile.Resolved(item); item.Kind != yaml.ScalarNode {
+			continue
+		}
+		if err := check(item.Value); err != nil {
+			r.refuse(item, path, "%v", err)
+		}
+	}
 }
 
 // destinations reads one destination or a list of them.
@@ -66,6 +86,9 @@ func (r *reader) destinations(node *yaml.Node, path string) (out []string) {
 	for i, item := range all {
 		if i > 0 {
 			r.checkSplit(all[i-1], item, path)
+		}
+		if i > 0 && strings.HasPrefix(all[i-1].Value, "network:") && adjacent(all[i-1], item) {
+			r.refuse(item, path, `YAML splits %[1]s,%[2]s at the comma; write "%[1]s,%[2]s" in quotes`, all[i-1].Value, item.Value)
 		}
 		if item = inputfile.Resolved(item); item.Kind != yaml.ScalarNode {
 			r.refuse(item, path, `%s: want a destination as text, such as "example.org:443" or "app=db:5432"`, shown(item))
@@ -147,8 +170,12 @@ func (r *reader) checkSplit(a, b *yaml.Node, path string) {
 func splitSelector(a, b *yaml.Node) bool {
 	keyA, _, labelA := strings.Cut(a.Value, "=")
 	keyB, _, labelB := strings.Cut(b.Value, "=")
-	adjacent := a.Line == b.Line && a.Column+utf8.RuneCountInString(a.Value)+1 == b.Column
-	return labelA && labelB && keyA != keyB && a.Style == 0 && b.Style == 0 && adjacent
+	return labelA && labelB && keyA != keyB && adjacent(a, b)
+}
+
+// adjacent reports whether only a comma is between two unquoted list items.
+func adjacent(a, b *yaml.Node) bool {
+	return a.Style == 0 && b.Style == 0 && a.Line == b.Line && a.Column+utf8.RuneCountInString(a.Value)+1 == b.Column
 }
 
 // CheckExtensions refuses the ambiguous sources in the x-dnet sections of a Compose file. They cannot be detected once the

@@ -46,14 +46,19 @@ func TestPolicyGrammar(t *testing.T) {
 
 func TestEgressFields(t *testing.T) {
 	for field, want := range map[string]string{
-		`{for: app=ci, allow: ["*.example.org:443", app=db], audit: true}`: `&{map[app:ci] [*.example.org:443 app=db] true}`,
-		`{for: {app: ci}, allow: example.org:443}`:                         `&{map[app:ci] [example.org:443] false}`,
-		`{}`:                          `&{map[] [] false}`,
-		``:                            "has no value",
-		`{for: }`:                     "has no value",
-		`{allow: [example.org: 443]}`: "want a destination as text",
-		`{allow: [app=db,tier=back]}`: "ambiguous",
-		`{alow: [all]}`:               "want one of for, allow, audit",
+		`{for: app=ci, allow: ["*.example.org:443", app=db], audit: true}`: `&{map[app:ci] [*.example.org:443 app=db] true }`,
+		`{for: {app: ci}, allow: example.org:443}`:                         `&{map[app:ci] [example.org:443] false }`,
+		`{}`:                                    `&{map[] [] false }`,
+		`{allow: [example.org], keep_open: 1h}`: `&{map[] [example.org] false 1h}`,
+		`{keep_open: 1s}`:                       "from 5m to 720h",
+		`{allow: [network:back,app=db]}`:        "in quotes",
+		`{allow: ["example.org:http"]}`:         `destination "example.org:http"`,
+		`{allow: [*.example.org]}`:              `write "*.example.org" in quotes`,
+		``:                                      "has no value",
+		`{for: }`:                               "has no value",
+		`{allow: [example.org: 443]}`:           "want a destination as text",
+		`{allow: [app=db,tier=back]}`:           "ambiguous",
+		`{alow: [all]}`:                         "want one of for, allow, audit",
 	} {
 		d, err := read1(t, "networks:\n a:\n  policies:\n   p:\n    egress: "+field)
 		got := fmt.Sprint(d.Networks["a"].Policies["p"].Egress)

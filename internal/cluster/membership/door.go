@@ -17,6 +17,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/places"
@@ -58,6 +59,16 @@ type knock struct {
 	Roles bool `json:"roles,omitempty"`
 	// NAT asks to join even if Address accepts no inbound connections.
 	NAT bool `json:"nat,omitempty"`
+	// Reads is as in cluster.Host. Release 52b1347 and earlier ones do not send it.
+	Reads int `json:"reads,omitempty"`
+}
+
+// format returns the highest version of shared records that the host reads.
+func (k *knock) format() int {
+	if k.Roles {
+		return max(k.Reads, cluster.EgressVersion)
+	}
+	return cluster.RecordVersion
 }
 
 // welcome is the answer.
@@ -93,8 +104,8 @@ type Door struct {
 	Enforced func(context.Context) error
 	// Traverses returns an error unless all hosts find paths through NAT; nil admits no host that cannot be called.
 	Traverses func() error
-	// AdmitsOlder returns an error while the cluster uses what a host of an earlier release would get wrong; nil admits these.
-	AdmitsOlder func() error
+	// AdmitsOlder returns an error while the cluster uses what a host of an earlier format would get wrong; nil admits these.
+	AdmitsOlder func(format int) error
 	// MostHosts is the size at which the cluster admits no new host; zero is no limit.
 	MostHosts int
 
@@ -272,8 +283,8 @@ func (d *Door) admit(ctx context.Context, from string, k *knock, worker bool) (*
 			return nil, err
 		}
 	}
-	if !k.Roles && d.AdmitsOlder != nil {
-		if err := d.AdmitsOlder(); err != nil {
+	if k.format() < cluster.Reads && d.AdmitsOlder != nil {
+		if err := d.AdmitsOlder(k.format()); err != nil {
 			return nil, err
 		}
 	}

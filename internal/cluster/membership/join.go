@@ -19,6 +19,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -72,7 +73,7 @@ func Join(ctx context.Context, a Asking) (*Admitted, error) {
 	if !named {
 		a.Address = own.Addr().Unmap()
 	}
-	k := knock{Secret: a.Token.Secret.String(), ID: a.ID, Name: a.Name, Address: a.Address, Request: request, Roles: true, NAT: !named}
+	k := knock{Secret: a.Token.Secret.String(), ID: a.ID, Name: a.Name, Address: a.Address, Request: request, Roles: true, NAT: !named, Reads: cluster.Reads}
 	if err := k.check(); err != nil {
 		return nil, cnm.Wrap(op, err)
 	}

@@ -124,7 +124,7 @@ func (t *Table) Cluster(down func(node string) bool) *cnm.Cluster {
 	out := &cnm.Cluster{Live: t.placesLive && t.hostsLive, Moved: !t.hostsLive && t.recorded != own.Address}
 	hosts, known := slices.Collect(maps.Values(t.others)), t.others != nil
 	t.mu.Unlock()
-	if out.Legacy = t.Legacy(); known {
+	if out.Legacy, out.Formats = t.Legacy(), formats(hosts); known {
 		out.Nodes = make([]cnm.Node, 0, len(hosts))
 	}
 	for _, h := range hosts {

@@ -14,7 +14,7 @@ import (
 // This file has what is needed only while hosts of releases bd2ecaa and 5e3af66 are members. They answer no probes, acknowledge no
 // releases or policies, and need heartbeats. Hosts of 5e3af66 have no record of their own.
 
-// Legacy returns the names of the hosts that lack features of this release, sorted.
+// Legacy returns the names of the hosts that run a release before 52b1347, sorted.
 func (t *Table) Legacy() (names []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -19,7 +19,7 @@ func newTable() *Table {
 
 func TestUnreadableRecordsAreNotDeleted(t *testing.T) {
 	table := newTable()
-	for i, value := range []string{`{"schema":3,"id":"a","networkID":"a","node":"a"}`, `{"schema":5,"id":["a"]}`, `{"schema":3,"name":7}`, `{"sch`, ""} {
+	for i, value := range []string{`{"schema":3,"id":"a","networkID":"a","node":"a"}`, `{"schema":6,"id":["a"]}`, `{"schema":3,"name":7}`, `{"sch`, ""} {
 		change := func(key string) []cnm.StoreChange {
 			var c cnm.StoreChange
 			c.Key, c.Value, c.Deleted = key, []byte(value), value == ""
@@ -55,7 +55,7 @@ func TestPolicyChangeKeepsUnknownFields(t *testing.T) {
 	if got, err := change(stored); err != nil || strings.Count(got, "future") != 3 || !strings.Contains(got, `"new"`) || strings.Contains(got, "gone") {
 		t.Errorf("got %s, %v", got, err)
 	}
-	newer := strings.Replace(stored, `"schema":3`, `"schema":5`, 1)
+	newer := strings.Replace(stored, `"schema":3`, `"schema":6`, 1)
 	if got, err := change(newer); !errors.Is(err, cnm.Unsupported) || got != newer {
 		t.Errorf("a newer record became %s, error %v", got, err)
 	}
@@ -89,6 +89,31 @@ func TestEgressPoliciesRaiseTheVersion(t *testing.T) {
 		}
 		if table.networks = map[string]*cnm.Network{"a": stored}; (table.AdmitsLegacy() != nil) != n.HasEgress() {
 			t.Errorf("version %d: an older host that joins gets %v", want, table.AdmitsLegacy())
+		}
+	}
+}
+
+// TestHostsOfFormat4 covers release 52b1347, which lacks only the newer options of egress policies.
+func TestHostsOfFormat4(t *testing.T) {
+	table, old := newTable(), cluster.Host{ID: "old", Name: "old", Reads: cluster.EgressVersion}
+	table.others = map[string]cluster.Host{keyHost + old.ID: old}
+	if !old.Current() || len(table.Legacy()) > 0 {
+		t.Errorf("current: %t; legacy hosts: %q", old.Current(), table.Legacy())
+	}
+	records := cnm.NewRecords()
+	records.Put(&cnm.Change{Cluster: &cnm.Cluster{Formats: formats([]cluster.Host{old, {Name: "new", Reads: cluster.Reads}})}})
+	for allow, refused := range map[string]bool{"example.org:443": false, "lookup:example.org": true, "network:b,app=db": true} {
+		egress, err := cnm.ParseEgress([]string{allow}, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		n := &cnm.Network{ID: "a", Name: "a", Scope: cnm.Global, Policies: []cnm.Policy{{Name: "p", Egress: egress}}}
+		table.networks = map[string]*cnm.Network{"a": n}
+		if err := table.AdmitsFormat(old.Reads); (err != nil) != refused {
+			t.Errorf("%s: a join gets %v", allow, err)
+		}
+		if err := records.View().Require(n.Requirements(), nil); (err != nil) != refused || refused && !strings.Contains(err.Error(), "hosts old run") {
+			t.Errorf("%s: the policy gets %v", allow, err)
 		}
 	}
 }

@@ -6,237 +6,37 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/resolver"
 )
 
-const (
-	// shortestLife covers clients that cache an answer beyond its TTL, as the JVM does for 30 seconds.
-	shortestLife, longestLife = 30 * time.Second, 24 * time.Hour
-	// slack is added to a grant, so that answers within that time need no change of the firewall.
-	slack = 10 * time.Second
-	// mostGrants and mostAliases bound what one container takes. Beyond them, the eighth that expires first is dropped.
-	mostGrants, mostAliases = 1 << 15, 1 << 12
-	// grantsEach bounds those of one answer.
-	grantsEach = 1 << 11
-)
+// This file keeps the firewall's grants equal to those of each container.
 
-// container is what the feature knows of a sandbox. It implements resolver.Gate.
-type container struct {
-	f     *Feature
-	id    string
-	known atomic.Pointer[rules]
-	// learns is set before the first grant, so that changes of the records wait for the grants to follow.
-	learns atomic.Bool
+// mostGrants bounds the pairs of address and port of one container. Beyond it, the eighth that expires first is dropped.
+const mostGrants = 1 << 15
 
-	mu sync.Mutex // guards what follows, and is held while the firewall changes
-	// links are the ports that have the grants.
-	links  []string
-	grants leases[target]
-	// aliases are the targets of CNAME records, which some clients ask for themselves.
-	aliases leases[string]
-}
-
-// target is an address with a port, as in netstate.Grant.
-type target struct {
-	address  netip.Addr
-	protocol netstate.Protocol
-	port     uint16
-}
-
-// lease lasts for a while, because of an allowed name.
-type lease struct {
-	name  string
-	until time.Time
-}
-
-// leases is a map that sheds what has expired. The zero value is empty.
-type leases[K comparable] struct {
-	all map[K]lease
-	// swept is how many were left by the last sweep.
-	swept int
-}
-
-func (l *leases[K]) put(key K, value lease) {
-	if l.all == nil {
-		l.all = make(map[K]lease)
+// commit gives addresses new grants, and moves all to the container's current links. With rewrite, it does not rely on what the firewall
+// had. It may add to next. The caller holds writing.
+func (c *container) commit(ctx context.Context, r *rules, next map[netip.Addr]grant, rewrite bool) error {
+	if !slices.Equal(c.links, r.links) {
+		c.reconsider(r, next)
 	}
-	l.all[key] = value
-}
-
-// valid returns the name of a lease that has not expired; empty if there is none.
-func (l *leases[K]) valid(key K, now time.Time) string {
-	if value := l.all[key]; value.until.After(now) {
-		return value.name
-	}
-	return ""
-}
-
-// crowded forgets expired leases now and then, and returns the valid ones that must go to keep within the limit after room more.
-func (l *leases[K]) crowded(room, limit int, now time.Time) []K {
-	const few = 64
-	if len(l.all) < 2*l.swept+few && len(l.all)+room <= limit {
-		return nil
-	}
-	maps.DeleteFunc(l.all, func(_ K, value lease) bool { return !value.until.After(now) })
-	kept := limit - limit/8
-	if l.swept = len(l.all); l.swept <= kept {
-		return nil
-	}
-	type entry struct {
-		key   K
-		until time.Time
-	}
-	all := make([]entry, 0, len(l.all))
-	for key, value := range l.all {
-		all = append(all, entry{key, value.until})
-	}
-	slices.SortFunc(all, func(a, b entry) int { return b.until.Compare(a.until) })
-	var out []K
-	for _, e := range all[kept:] {
-		out = append(out, e.key)
-	}
-	return out
-}
-
-func (l *leases[K]) remove(keys []K) {
-	for _, key := range keys {
-		delete(l.all, key)
-	}
-}
-
-// originOf returns the allowed name whose CNAME chain has led to a name; empty if none has.
-func (c *container) originOf(name string) string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.aliases.valid(name, time.Now())
-}
-
-// Answered implements resolver.Gate.
-func (c *container) Answered(name string, records []resolver.Resolved) error {
-	lookup := Lookup{SandboxID: c.id, Name: name}
-	for _, record := range records {
-		if record.Address.IsValid() {
-			lookup.Addresses = append(lookup.Addresses, record.Address)
-		}
-	}
-	if len(lookup.Addresses) > 0 {
-		c.f.report(lookup)
-	}
-	if !c.rules().Selected() {
-		return nil
-	}
-	c.learns.Store(true)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	r, now := c.rules(), time.Now()
-	err := c.grant(r, c.missing(r, name, records, now), now)
-	if r.Audit {
-		return nil // an audit withholds no answer
-	}
-	return err
-}
-
-// missing notes the aliases in an answer, and returns the grants that it needs and that the container lacks.
-func (c *container) missing(r *rules, name string, records []resolver.Resolved, now time.Time) map[target]lease {
-	out := make(map[target]lease)
-	for _, origin := range []string{c.aliases.valid(name, now), name} {
-		ports := r.ports(origin)
-		if len(ports) == 0 {
-			continue
-		}
-		for _, record := range records {
-			needed := now.Add(min(max(record.TTL, shortestLife), longestLife))
-			if record.Alias != "" {
-				c.aliases.remove(c.aliases.crowded(1, mostAliases, now))
-				c.aliases.put(record.Alias, lease{origin, needed})
-			} else if r.outside(record.Address) {
-				for _, t := range targets(record.Address, ports) {
-					if c.grants.all[t].until.Before(needed) && len(out) < grantsEach {
-						out[t] = lease{origin, needed.Add(slack)}
-					}
-				}
+	c.evict(next)
+	var changes []netstate.Grant
+	now := time.Now()
+	for address, is := range next {
+		was := c.grants[address]
+		for _, link := range c.links {
+			if len(was.ports) > 0 && (len(is.ports) == 0 || !slices.Contains(r.links, link)) {
+				changes = append(changes, netstate.Grant{Link: link, Address: address, Close: was.ports})
 			}
 		}
-	}
-	return out
-}
-
-func targets(address netip.Addr, ports []cnm.PolicyPorts) (out []target) {
-	for _, p := range ports {
-		for port := int(p.Port); port <= int(p.PortEnd); port++ {
-			out = append(out, target{address, netstate.Protocol(p.Protocol), uint16(port)})
-		}
-	}
-	return out
-}
-
-// outside reports whether a DNS answer may open an address. Whoever controls a name could otherwise point it at the host's
-// neighbours, a cloud's metadata service or another container.
-func (m *moment) outside(address netip.Addr) bool {
-	address, public := cnm.PublicAddress(address)
-	return public && !slices.ContainsFunc(m.subnets(), func(p netip.Prefix) bool { return p.Contains(address) })
-}
-
-// grant adds grants to the firewall. The caller holds mu.
-func (c *container) grant(r *rules, fresh map[target]lease, now time.Time) error {
-	ctx := context.Background() // nothing waits but for the kernel
-	if !slices.Equal(c.links, r.links) {
-		if err := c.follow(ctx, r, false); err != nil {
-			return err
-		}
-	}
-	if len(fresh) == 0 {
-		return nil
-	}
-	evicted := slices.DeleteFunc(c.grants.crowded(len(fresh), mostGrants, now), func(t target) bool { _, renewed := fresh[t]; return renewed })
-	var changes []netstate.Grant
-	for _, t := range evicted {
-		changes = t.on(changes, c.links, lease{}, now)
-	}
-	for t, l := range fresh {
-		changes = t.on(changes, c.links, l, now)
-	}
-	if err := c.f.Firewall.Grant(ctx, changes); err != nil {
-		return err
-	}
-	c.grants.remove(evicted)
-	for t, l := range fresh {
-		c.grants.put(t, l)
-	}
-	return nil
-}
-
-// on appends the grant for each link. The zero lease revokes it.
-func (t target) on(out []netstate.Grant, links []string, l lease, now time.Time) []netstate.Grant {
-	for _, link := range links {
-		out = append(out, netstate.Grant{Link: link, Address: t.address, Protocol: t.protocol, Port: t.port, Name: l.name, Life: max(l.until.Sub(now), 0)})
-	}
-	return out
-}
-
-// follow revokes what the rules no longer allow, and moves the rest to the container's current links. With rewrite, it does not rely on
-// what the firewall had. The caller holds mu.
-func (c *container) follow(ctx context.Context, r *rules, rewrite bool) error {
-	gone := slices.DeleteFunc(slices.Clone(c.links), func(link string) bool { return slices.Contains(r.links, link) })
-	come := slices.DeleteFunc(slices.Clone(r.links), func(link string) bool { return !rewrite && slices.Contains(c.links, link) })
-	var changes []netstate.Grant
-	var ended []target
-	now := time.Now()
-	for t, l := range c.grants.all {
-		allowed := slices.ContainsFunc(r.ports(l.name), func(p cnm.PolicyPorts) bool { return p.Cover(uint8(t.protocol), t.port) })
-		switch {
-		case !l.until.After(now):
-			ended = append(ended, t)
-		case allowed && r.outside(t.address):
-			changes = t.on(t.on(changes, gone, lease{}, now), come, l, now)
-		default:
-			changes, ended = t.on(changes, c.links, lease{}, now), append(ended, t)
+		for _, link := range r.links {
+			if g, differs := is.after(was, rewrite || !slices.Contains(c.links, link), now); differs {
+				g.Link, g.Address = link, address
+				changes = append(changes, g)
+			}
 		}
 	}
 	if len(changes) > 0 {
@@ -244,12 +44,83 @@ func (c *container) follow(ctx context.Context, r *rules, rewrite bool) error {
 			return err
 		}
 	}
-	c.grants.remove(ended)
-	c.links = r.links
+	c.store(r, next)
 	return nil
 }
 
-// applyGrants is the handler of kindGrants.
+// after returns what takes the firewall from an earlier grant to this one, unless this one is closed.
+func (g grant) after(was grant, rewrite bool, now time.Time) (out netstate.Grant, differs bool) {
+	if len(g.ports) == 0 {
+		return out, false
+	}
+	out = netstate.Grant{Close: was.lacking(g), Names: g.holders.trusted(), Life: max(g.until.Sub(now), 0) + slack}
+	sameNames := slices.Equal(slices.Sorted(slices.Values(out.Names)), slices.Sorted(slices.Values(was.holders.trusted())))
+	if rewrite || !slices.Equal(g.ports, was.ports) {
+		out.Open = g.ports
+	} else if !sameNames {
+		out.Open = g.ports[:1] // the names of all ports count
+	}
+	return out, len(out.Open) > 0 || !g.until.Equal(was.until)
+}
+
+func (c *container) store(r *rules, next map[netip.Addr]grant) {
+	var first time.Time
+	c.mu.Lock()
+	for address, is := range next {
+		if c.size += len(is.ports) - len(c.grants[address].ports); len(is.ports) == 0 {
+			delete(c.grants, address)
+			continue
+		}
+		if c.grants[address] = is; first.IsZero() || is.until.Before(first) {
+			first = is.until
+		}
+	}
+	c.links = r.links
+	c.mu.Unlock()
+	if !first.IsZero() {
+		c.f.sweepBy(first)
+	}
+}
+
+// reconsider adds to next what the rules make of all other grants.
+func (c *container) reconsider(r *rules, next map[netip.Addr]grant) {
+	for address, was := range c.grants {
+		if _, decided := next[address]; !decided {
+			next[address] = c.decide(r, address, was.holders)
+		}
+	}
+}
+
+// decide returns the grant of an address that has these holders.
+func (c *container) decide(r *rules, address netip.Addr, all holders) grant {
+	if !c.f.opens(r.moment, address) {
+		return grant{}
+	}
+	return r.grantOf(all)
+}
+
+// evict closes the grants that expire first, if next would take the container beyond its limit. Those in next go last.
+func (c *container) evict(next map[netip.Addr]grant) {
+	size := c.size
+	for address, is := range next {
+		size += len(is.ports) - len(c.grants[address].ports)
+	}
+	if size <= mostGrants {
+		return
+	}
+	others := maps.Clone(c.grants)
+	maps.DeleteFunc(others, func(address netip.Addr, _ grant) bool { _, decided := next[address]; return decided })
+	for _, some := range []map[netip.Addr]grant{others, maps.Clone(next)} {
+		for _, address := range slices.SortedFunc(maps.Keys(some), func(a, b netip.Addr) int { return some[a].until.Compare(some[b].until) }) {
+			if size <= mostGrants-mostGrants/8 {
+				return
+			}
+			next[address], size = grant{}, size-len(some[address].ports)
+		}
+	}
+}
+
+// applyGrants is the handler of kindGrants. It revokes what the rules no longer allow.
 func (f *Feature) applyGrants(ctx context.Context, id string) error {
 	if id == "" {
 		return f.adopt(ctx)
@@ -259,9 +130,11 @@ func (f *Feature) applyGrants(ctx context.Context, id string) error {
 		return nil
 	}
 	c := known.(*container)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	err := c.follow(ctx, c.rules(), false)
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	r, next := c.rules(), make(map[netip.Addr]grant)
+	c.reconsider(r, next)
+	err := c.commit(ctx, r, next, false)
 	if err == nil && f.View().Sandbox(id) == nil {
 		f.containers.Delete(id)
 	}
@@ -288,8 +161,8 @@ func (f *Feature) adopt(ctx context.Context) error {
 		}
 	}
 	orphans := slices.Concat(slices.Collect(maps.Values(byLink))...)
-	for i := range orphans {
-		orphans[i].Life = 0
+	for i, g := range orphans {
+		orphans[i] = netstate.Grant{Link: g.Link, Address: g.Address, Close: g.Open}
 	}
 	return errors.Join(append(errs, f.Firewall.Grant(ctx, orphans))...)
 }
@@ -297,18 +170,35 @@ func (f *Feature) adopt(ctx context.Context) error {
 // adopt takes the grants of the container's links out of those that were found.
 func (c *container) adopt(ctx context.Context, found map[string][]netstate.Grant, then time.Time) error {
 	c.learns.Store(true)
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.writing.Lock()
+	defer c.writing.Unlock()
 	r := c.rules()
+	c.mu.Lock()
 	for _, link := range r.links {
 		for _, g := range found[link] {
-			if t := (target{g.Address, g.Protocol, g.Port}); c.grants.valid(t, then) == "" {
-				c.grants.put(t, lease{g.Name, then.Add(g.Life)})
-			}
+			was := c.grants[g.Address]
+			is := was.merged(g, then)
+			c.grants[g.Address], c.size = is, c.size+len(is.ports)-len(was.ports)
 		}
 		if delete(found, link); !slices.Contains(c.links, link) {
 			c.links = append(slices.Clip(c.links), link)
 		}
 	}
-	return c.follow(ctx, r, true)
+	c.mu.Unlock()
+	next := make(map[netip.Addr]grant)
+	c.reconsider(r, next)
+	return c.commit(ctx, r, next, true)
+}
+
+// merged returns the grant with the ports and names that the firewall had at some time.
+func (g grant) merged(found netstate.Grant, then time.Time) grant {
+	g.ports = slices.Concat(g.ports, found.Open)
+	slices.SortFunc(g.ports, comparePorts)
+	g.ports = slices.Compact(g.ports)
+	for _, name := range found.Names {
+		if found.Life > 0 && !slices.Contains(g.holders.trusted(), name) {
+			g.holders = g.holders.with(holder{name: name, valid: then.Add(found.Life - slack)})
+		}
+	}
+	return g
 }

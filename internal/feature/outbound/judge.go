@@ -3,7 +3,7 @@ package outbound
 import (
 	"net/netip"
 	"slices"
-	"time"
+	"sync"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
@@ -21,17 +21,18 @@ func (f *Feature) Judge(sandboxID string, protocol netstate.Protocol, to netip.A
 	}
 	r, v := c.rules(), f.View()
 	out := cnm.EgressVerdict{Confinement: r.Confinement, Allowed: true}
+	owners := sync.OnceValue(func() []peer { return peersAt(v, to.Addr()) })
 	for i, x := range r.indexes {
-		selects := f.containerAt(v, r.Policies[i].Network, to.Addr())
 		if slices.ContainsFunc(x.others, func(d cnm.Destination) bool {
-			return d.Ports.Cover(uint8(protocol), to.Port()) && (d.Everything || d.Prefix.Contains(to.Addr()) || selects(&d))
+			selects := func(p peer) bool { return r.Policies[i].SelectsIn(&d, p.network) && d.Selects(p.labels, p.names) }
+			return d.Ports.Cover(uint8(protocol), to.Port()) &&
+				(d.Everything || d.Prefix.Contains(to.Addr()) || !d.Prefix.IsValid() && slices.ContainsFunc(owners(), selects))
 		}) {
 			out.By = r.Policies[i].Title()
 			return out
 		}
 	}
-	if out.Name = c.grantedBy(protocol, to); out.Name != "" {
-		out.By = r.byName(out.Name, uint8(protocol), to.Port())
+	if out.Name, out.By = c.grantedBy(r, protocol, to); out.Name != "" {
 		return out
 	}
 	sb := v.Sandbox(sandboxID)
@@ -39,31 +40,42 @@ func (f *Feature) Judge(sandboxID string, protocol netstate.Protocol, to netip.A
 	return out
 }
 
-// containerAt returns a function that reports whether a destination is the container that has an address in a network.
-func (f *Feature) containerAt(v *cnm.View, n *cnm.Network, address netip.Addr) func(*cnm.Destination) bool {
-	if slices.ContainsFunc(slices.Concat(n.Subnets4, n.Subnets6), func(s cnm.Subnet) bool { return s.Pool.Prefix.Contains(address) }) {
-		for _, ep := range v.EndpointsOf(n.ID) {
-			if ep.SandboxID != "" && slices.Contains(core.Addresses(ep), address) {
-				labels := cnm.LabelsOf(ep, v.Sandbox(ep.SandboxID))
-				return func(d *cnm.Destination) bool { return d.Selects(labels, ep.MemberOf()) }
-			}
-		}
-		for _, place := range f.View().Remotes(n.ID) {
-			if !place.MAC.IsZero() && slices.Contains(place.Addresses, address) {
-				return func(d *cnm.Destination) bool { return d.Selects(place.Labels, backendNames(place)) }
-			}
-		}
-	}
-	return func(*cnm.Destination) bool { return false }
+// peer is a container as the destinations of policies see it in one network.
+type peer struct {
+	network *cnm.Network
+	labels  map[string]string
+	names   []string
 }
 
-// grantedBy returns the DNS name for which a destination is open; empty if it is not.
-func (c *container) grantedBy(protocol netstate.Protocol, to netip.AddrPort) string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	now := time.Now()
-	if name := c.grants.valid(target{to.Addr(), protocol, to.Port()}, now); name != "" {
-		return name
+// peersAt returns the containers of all hosts that have an address.
+func peersAt(v *cnm.View, address netip.Addr) (out []peer) {
+	for _, n := range v.Networks() {
+		if !slices.ContainsFunc(slices.Concat(n.Subnets4, n.Subnets6), func(s cnm.Subnet) bool { return s.Pool.Prefix.Contains(address) }) {
+			continue
+		}
+		for _, ep := range v.EndpointsOf(n.ID) {
+			if ep.SandboxID != "" && slices.Contains(core.Addresses(ep), address) {
+				out = append(out, peer{n, cnm.LabelsOf(ep, v.Sandbox(ep.SandboxID)), ep.MemberOf()})
+			}
+		}
+		for _, place := range v.Remotes(n.ID) {
+			if !place.MAC.IsZero() && slices.Contains(place.Addresses, address) {
+				out = append(out, peer{n, place.Labels, backendNames(place)})
+			}
+		}
 	}
-	return c.grants.valid(target{address: to.Addr()}, now)
+	return out
+}
+
+// grantedBy returns the DNS name for which a destination is open, and the title of its policy; both are empty if it is not.
+func (c *container) grantedBy(r *rules, protocol netstate.Protocol, to netip.AddrPort) (name, policy string) {
+	c.mu.Lock()
+	g := c.grants[to.Addr()]
+	c.mu.Unlock()
+	for _, h := range g.holders {
+		if by := r.byName(h.name, uint8(protocol), to.Port()); by != "" && !r.until(h).IsZero() && !c.f.isHost(to.Addr()) {
+			return h.name, by
+		}
+	}
+	return "", ""
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
@@ -70,22 +71,26 @@ func clientsOf(v *cnm.View) map[netip.Addr]string {
 
 // index has the destinations of a policy, so that a query costs the same however many names there are.
 type index struct {
-	// names has the ports of each name, as it is written in the policy.
+	// names has the ports of each name, as it is written in the policy. A name that may only be looked up has none.
 	names  map[string][]cnm.PolicyPorts
 	others []cnm.Destination
 	// everything says that any name may be resolved, because some port of any address is allowed.
 	everything bool
+	keepOpen   time.Duration
 }
 
 func (f *Feature) indexOf(e *cnm.Egress) *index {
 	if known, is := f.indexes.Load(e); is {
 		return known.(*index)
 	}
-	x := &index{names: make(map[string][]cnm.PolicyPorts)}
+	x := &index{names: make(map[string][]cnm.PolicyPorts), keepOpen: e.KeepOpen}
 	for _, d := range e.Allow {
-		if x.everything = x.everything || d.Everything; d.Name != "" {
+		switch x.everything = x.everything || d.Everything; {
+		case d.Lookup:
+			x.names[d.Name] = slices.Clip(x.names[d.Name])
+		case d.Name != "":
 			x.names[d.Name] = append(x.names[d.Name], d.Ports)
-		} else {
+		default:
 			x.others = append(x.others, d)
 		}
 	}
@@ -93,18 +98,33 @@ func (f *Feature) indexOf(e *cnm.Egress) *index {
 	return x
 }
 
-// ports returns those that the policy allows at the addresses of a name.
-func (x *index) ports(name string) (out []cnm.PolicyPorts) {
+// match reports whether the policy lists a name, and returns the ports that it allows at the name's addresses.
+func (x *index) match(name string) (ports []cnm.PolicyPorts, listed bool) {
 	if len(x.names) == 0 || !cnm.PlainDomain(name) {
-		return nil
+		return nil, false
 	}
-	out = append(append(out, x.names[name]...), x.names["*"]...)
+	try := func(pattern string) {
+		some, is := x.names[pattern]
+		ports, listed = append(ports, some...), listed || is
+	}
+	try(name)
+	try("*")
 	for i := range len(name) {
 		if name[i] == '.' {
-			out = append(out, x.names["*"+name[i:]]...)
+			try("*" + name[i:])
 		}
 	}
-	return out
+	return ports, listed
+}
+
+func (x *index) ports(name string) []cnm.PolicyPorts {
+	ports, _ := x.match(name)
+	return ports
+}
+
+func (x *index) resolves(name string) bool {
+	_, listed := x.match(name)
+	return listed || x.everything
 }
 
 // rules are what a container may do at one moment.
@@ -126,7 +146,12 @@ func (r *rules) ports(name string) (out []cnm.PolicyPorts) {
 }
 
 func (r *rules) resolves(name string) bool {
-	return slices.ContainsFunc(r.indexes, func(x *index) bool { return x.everything || len(x.ports(name)) > 0 })
+	return slices.ContainsFunc(r.indexes, func(x *index) bool { return x.resolves(name) })
+}
+
+// resolves reports whether the rules allow a name, or one that has led to it.
+func (c *container) resolves(r *rules, name string) bool {
+	return r.resolves(name) || len(c.origins(r, name)) > 1
 }
 
 func (c *container) rules() *rules {
@@ -159,8 +184,10 @@ func (c *container) rules() *rules {
 // Lookup is a container's query for a name that no container has.
 type Lookup struct {
 	SandboxID, Name string
-	// Addresses are those of the answer.
-	Addresses []netip.Addr
+	// Addresses are those of the answer, and Host those of them that are the host's.
+	Addresses, Host []netip.Addr
+	// Type is the record type of an answer, unless that is A or AAAA.
+	Type string
 	// Refused says that no policy allows the name. With Audit it is forwarded all the same, and another Lookup has the answer.
 	Refused, Audit bool
 }
@@ -226,7 +253,7 @@ func (f *Feature) container(id string) *container {
 		return nil
 	}
 	if !is {
-		known, _ = f.containers.LoadOrStore(id, &container{f: f, id: id})
+		known, _ = f.containers.LoadOrStore(id, &container{f: f, id: id, grants: make(map[netip.Addr]grant), aliases: make(map[string]holders)})
 	}
 	return known.(*container)
 }
@@ -240,8 +267,10 @@ func (c *container) Ask(name string) resolver.Verdict {
 		return resolver.Verdict{Undecided: r.over, Lenient: true}
 	case !r.Selected():
 		return resolver.Verdict{}
-	case r.resolves(name) || r.resolves(c.originOf(name)):
-		return resolver.Verdict{Trusted: !r.Audit}
+	case r.Audit && c.resolves(r, name):
+		return resolver.Verdict{PreferTrusted: true}
+	case c.resolves(r, name):
+		return resolver.Verdict{Trusted: true, Bare: !slices.ContainsFunc(r.indexes, func(x *index) bool { return x.everything })}
 	case r.Pending:
 		return resolver.Verdict{Undecided: r.over}
 	}
@@ -257,13 +286,29 @@ func (f *Feature) JudgeName(sandboxID, name string, protocol uint8, port uint16)
 	}
 	r, name := c.rules(), strings.ToLower(strings.TrimSuffix(name, "."))
 	connects = cnm.EgressVerdict{Confinement: r.Confinement, Allowed: !r.Selected()}
-	for _, origin := range []string{name, c.originOf(name)} {
-		resolves = resolves || r.resolves(origin)
-		if by := r.byName(origin, protocol, port); by != "" {
-			connects.Allowed, connects.By, connects.Name = true, by, origin
+	for _, origin := range c.origins(r, name) {
+		resolves = resolves || r.resolves(origin.name)
+		if by := r.byName(origin.name, protocol, port); by != "" {
+			connects.Allowed, connects.By, connects.Name = true, by, origin.name
 		}
 	}
 	return resolves || !r.Selected(), connects
+}
+
+// Resolving returns the titles of a container's policies that let it resolve a name.
+func (f *Feature) Resolving(sandboxID, name string) (titles []string) {
+	c := f.container(sandboxID)
+	if c == nil {
+		return nil
+	}
+	r := c.rules()
+	origins := c.origins(r, name)
+	for i, x := range r.indexes {
+		if slices.ContainsFunc(origins, func(h holder) bool { return x.resolves(h.name) }) {
+			titles = append(titles, r.Policies[i].Title())
+		}
+	}
+	return titles
 }
 
 // byName returns the title of a policy that allows a port of a name; empty if none does.

@@ -29,6 +29,7 @@ import (
 type Firewall interface {
 	Grant(context.Context, []netstate.Grant) error
 	Granted(context.Context) ([]netstate.Grant, error)
+	GrantsInUse(context.Context) ([]netstate.Grant, error)
 	Hold(context.Context, *netstate.Hold) error
 	Track(ctx context.Context, namespace string, addresses []netip.Addr, isNeighbour func(netip.Addr) bool) error
 }
@@ -43,6 +44,8 @@ type Options struct {
 	Exits func(ctx context.Context, namespace string) (map[string]string, error)
 	// Subnets returns those of a link of the host.
 	Subnets func(ctx context.Context, link string) ([]netip.Prefix, error)
+	// HostAddresses returns those of all links of the host.
+	HostAddresses func(context.Context) ([]netip.Addr, error)
 	// Dial connects from a namespace.
 	Dial     func(ctx context.Context, namespace, network, address string) (net.Conn, error)
 	Firewall Firewall
@@ -61,11 +64,14 @@ type Feature struct {
 	observer atomic.Pointer[Observer]
 	// containers has a *container by sandbox ID, and indexes an *index for each *cnm.Egress.
 	containers, indexes sync.Map
+	host                hostAddresses
+	sweeper             sweeper
 }
 
 // Kinds of scope in the core's queue. The ID of kindGrants is a sandbox's, or empty for the whole firewall.
 const (
 	kindGrants = "the addresses of allowed DNS names"
+	kindSweep  = "the expiry of allowed addresses"
 	kindHold   = "the hold on starting Docker containers"
 )
 
@@ -74,6 +80,7 @@ func New(options Options) *Feature {
 	f := &Feature{Options: options, editing: semaphore.NewWeighted(1)}
 	f.now.Store(f.newMoment())
 	f.Queue.Handle(kindGrants, f.applyGrants)
+	f.Queue.Handle(kindSweep, f.sweep)
 	f.Queue.Handle(kindHold, func(ctx context.Context, _ string) error { return f.Firewall.Hold(ctx, wantedHold(f.View())) })
 	f.Restore()
 	return f
@@ -96,9 +103,12 @@ func edited(c *cnm.Change) (ids []string) {
 }
 
 // concerned returns the IDs of the sandboxes whose egress a change may alter.
-func concerned(v *cnm.View, c *cnm.Change) []string {
+func concerned(v *cnm.View, c *cnm.Change) []string { return sandboxesOf(v, c, edited(c)) }
+
+// sandboxesOf returns the IDs of a change's sandboxes, and of those in some networks.
+func sandboxesOf(v *cnm.View, c *cnm.Change, networkIDs []string) []string {
 	ids := c.SandboxIDs()
-	for _, id := range edited(c) {
+	for _, id := range networkIDs {
 		for _, ep := range v.EndpointsOf(id) {
 			if ep.SandboxID != "" {
 				ids = append(ids, ep.SandboxID)
@@ -123,11 +133,8 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		return nil
 	}
 	for _, p := range c.Networks {
-		if !p.Is.HasEgress() || p.Was.HasEgress() || p.Is.Scope != cnm.Global {
-			continue
-		}
-		if hosts := v.Legacy(); len(hosts) > 0 {
-			return cnm.E("", cnm.Unsupported, fmt.Errorf("hosts %s run an earlier release, which has no egress policies; upgrade or remove them", strings.Join(hosts, ", ")))
+		if err := checkHosts(v, p); err != nil {
+			return err
 		}
 	}
 	after := v.With(c)
@@ -137,6 +144,17 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		}
 	}
 	return nil
+}
+
+// checkHosts refuses policies of a cluster network that another host's release does not implement.
+func checkHosts(v *cnm.View, p cnm.Pair[cnm.Network]) error {
+	if !p.Is.HasEgress() || p.Is.Scope != cnm.Global {
+		return nil
+	}
+	if hosts := v.Legacy(); len(hosts) > 0 && !p.Was.HasEgress() {
+		return cnm.E("", cnm.Unsupported, fmt.Errorf("hosts %s run an earlier release, which has no egress policies; upgrade or remove them", strings.Join(hosts, ", ")))
+	}
+	return v.Require(p.Is.Requirements(), p.Was.Requirements())
 }
 
 // check refuses a change that gives a container a policy or a network, if its policies could not be enforced then. What its runtime

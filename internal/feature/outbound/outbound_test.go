@@ -12,6 +12,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/faketime"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/resolver"
 	"github.com/docker/libnetwork/internal/undo"
@@ -21,6 +22,8 @@ import (
 type table struct {
 	Firewall
 	lives map[netip.Addr]time.Duration
+	// used has the time of the last packet to each address.
+	used  map[netip.Addr]time.Time
 	calls int
 	err   error
 }
@@ -48,13 +51,16 @@ func policy(t *testing.T, allow ...string) cnm.Policy {
 
 // newFeature has the sandbox "s" on a network with a policy.
 func newFeature(t *testing.T, allow ...string) (*Feature, *table, *cnm.Records) {
-	records, wall, log := cnm.NewRecords(), &table{lives: make(map[netip.Addr]time.Duration)}, slog.New(slog.DiscardHandler)
+	records, wall, log := cnm.NewRecords(), &table{lives: make(map[netip.Addr]time.Duration), used: make(map[netip.Addr]time.Time)}, slog.New(slog.DiscardHandler)
 	ep := &cnm.Endpoint{ID: "e", NetworkID: "n", SandboxID: "s", SeeksGateway: true}
 	n := &cnm.Network{ID: "n", Policies: []cnm.Policy{policy(t, allow...)}, Subnets6: []cnm.Subnet{{Pool: cnm.Pool{Prefix: netip.MustParsePrefix("2001:db8:5::/64")}}}}
 	records.Put(&cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: n}}, Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: ep}}, Sandboxes: []cnm.Pair[cnm.Sandbox]{{Is: &cnm.Sandbox{ID: "s"}}}})
 	records.Put(&cnm.Change{Cluster: &cnm.Cluster{Legacy: []string{"old"}}})
 	return New(Options{
 		View: records.View, Queue: core.NewQueue(log), Firewall: wall, Log: log,
+		HostAddresses: func(context.Context) ([]netip.Addr, error) {
+			return []netip.Addr{netip.MustParseAddr("203.0.113.1"), netip.MustParseAddr("2001:db8:7::1")}, nil
+		},
 		Sandbox: func(*cnm.View, *cnm.Sandbox) ([]netstate.Part, error) {
 			return []netstate.Part{{Owner: ep.Owner(), Links: []netstate.Link{{Name: "veth1", Master: "br"}}}}, nil
 		},
@@ -62,7 +68,7 @@ func newFeature(t *testing.T, allow ...string) (*Feature, *table, *cnm.Records) 
 }
 
 func answer(f *Feature, address netip.Addr, ttl time.Duration) error {
-	return f.Gate("s").Answered("example.org", []resolver.Resolved{{Address: address, TTL: ttl}})
+	return f.Gate("s").Answered(resolver.Answer{Name: "example.org", Records: []resolver.Resolved{{Address: address, TTL: ttl}}})
 }
 
 func TestSubnetsDoNotOverlap(t *testing.T) {
@@ -83,7 +89,7 @@ func TestAnswersOpenOnlyPublicAddresses(t *testing.T) {
 		"192.0.2.1": true, "2001:db8::1": true, "64:ff9b::192.0.2.1": true, "100.128.0.1": true,
 		"10.0.0.1": false, "172.31.0.1": false, "192.168.0.1": false, "169.254.7.7": false, "127.0.0.1": false, "0.1.2.3": false, "100.100.0.1": false,
 		"224.0.0.1": false, "240.0.0.1": false, "::1": false, "fe80::1": false, "fd00::1": false, "fec0::1": false, "::ffff:192.0.2.1": false,
-		"64:ff9b::10.0.0.1": false, "2001:db8:5::2": false,
+		"64:ff9b::10.0.0.1": false, "2001:db8:5::2": false, "203.0.113.1": false, "2001:db8:7::1": false, "64:ff9b::203.0.113.1": false,
 	} {
 		address := netip.MustParseAddr(text)
 		if err := answer(f, address, 0); err != nil || (wall.lives[address] > 0) != want {
@@ -92,13 +98,15 @@ func TestAnswersOpenOnlyPublicAddresses(t *testing.T) {
 	}
 }
 
-func TestLifeOfGrants(t *testing.T) {
+func TestLifeOfGrants(t *testing.T) { faketime.Test(t, testLifeOfGrants) }
+
+func testLifeOfGrants(t *testing.T) {
 	f, wall, _ := newFeature(t, "example.org:443")
 	address := netip.MustParseAddr("192.0.2.1")
 	for i, c := range []struct {
 		ttl, life time.Duration
 		calls     int
-	}{{time.Second, 40 * time.Second, 1}, {0, 40 * time.Second, 1}, {time.Hour, time.Hour + slack, 2}, {time.Second, time.Hour + slack, 2}, {1000 * time.Hour, longestLife + slack, 3}} {
+	}{{time.Second, 5*time.Minute + slack, 1}, {0, 5*time.Minute + slack, 1}, {time.Hour, time.Hour + slack, 2}, {time.Second, time.Hour + slack, 2}, {1000 * time.Hour, longestTTL + slack, 3}} {
 		if err := answer(f, address, c.ttl); err != nil || wall.lives[address] != c.life || wall.calls != c.calls {
 			t.Errorf("answer %d: open for %s after %d calls, error %v; want %+v", i, wall.lives[address], wall.calls, err, c)
 		}
@@ -209,10 +217,10 @@ func TestQueryWaitsForStartingContainer(t *testing.T) {
 		sb = &next
 		<-verdict.Undecided
 	}
-	if verdict := gate.Ask("example.org"); verdict != (resolver.Verdict{}) {
+	if verdict := gate.Ask("example.org"); verdict != (resolver.Verdict{PreferTrusted: true}) {
 		t.Errorf("when all is known: %+v", verdict)
 	}
-	if err := gate.Answered("example.org", []resolver.Resolved{{Address: public}}); err != nil || wall.lives[public] == 0 {
+	if err := gate.Answered(resolver.Answer{Name: "example.org", Records: []resolver.Resolved{{Address: public}}}); err != nil || wall.lives[public] == 0 {
 		t.Errorf("the answer opens its address for %s, error %v", wall.lives[public], err)
 	}
 }

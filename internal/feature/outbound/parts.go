@@ -27,14 +27,26 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 			add(n.Owner(), ofNetwork(n))
 		}
 	}
-	for _, id := range concerned(v, c) {
+	targets := c.EgressTargets(v)
+	for _, id := range targets {
+		// The overlay feature has these for the networks of the change.
+		if n, forwarding := v.Network(id), v.Forwarding(id); forwarding != nil && !slices.Contains(c.NetworkIDs(), id) {
+			add(n.Owner(), Elsewhere(v, n, forwarding.Endpoints))
+		}
+	}
+	into := make(map[string][]cnm.EgressPolicy) // by network ID
+	for _, id := range sandboxesOf(v, c, append(edited(c), targets...)) {
 		sb := v.Sandbox(id)
 		if sb == nil {
 			continue
 		}
 		for _, ep := range v.Members(id) {
-			if n := v.Network(ep.NetworkID); n.HasEgress() {
-				add(ep.Owner(), reachable(n, cnm.LabelsOf(ep, sb), ep.MemberOf(), core.Addresses(ep)))
+			n := v.Network(ep.NetworkID)
+			if _, known := into[ep.NetworkID]; !known && n != nil {
+				into[n.ID] = v.EgressPoliciesInto(n)
+			}
+			if policies := into[ep.NetworkID]; len(policies) > 0 {
+				add(ep.Owner(), peer{n, cnm.LabelsOf(ep, sb), ep.MemberOf()}.reachable(policies, core.Addresses(ep)))
 			}
 		}
 		confinement := cnm.EgressOf(v, sb)
@@ -204,21 +216,18 @@ func without(ranges, taken []cnm.PolicyPorts) []cnm.PolicyPorts {
 	return ranges
 }
 
-// reachable returns by which egress policies of its network a container may be reached.
-func reachable(n *cnm.Network, labels map[string]string, names []string, addresses []netip.Addr) (out []netstate.Intent) {
-	for _, p := range n.Policies {
-		if p.Egress == nil {
-			continue
-		}
+// reachable returns the intents by which egress policies allow a container.
+func (c peer) reachable(policies []cnm.EgressPolicy, addresses []netip.Addr) (out []netstate.Intent) {
+	for _, p := range policies {
 		var ports []cnm.PolicyPorts
 		for i := range p.Egress.Allow {
-			if d := &p.Egress.Allow[i]; d.Selects(labels, names) {
+			if d := &p.Egress.Allow[i]; p.SelectsIn(d, c.network) && d.Selects(c.labels, c.names) {
 				ports = append(ports, d.Ports)
 			}
 		}
 		for _, r := range merged(ports) {
 			for _, address := range addresses {
-				i := reach(&p, r)
+				i := reach(p.Policy, r)
 				i.Target = address
 				out = append(out, i)
 			}
@@ -227,9 +236,10 @@ func reachable(n *cnm.Network, labels map[string]string, names []string, address
 	return out
 }
 
-// Elsewhere returns by which egress policies of a network the containers of other hosts may be reached.
-func Elsewhere(n *cnm.Network, places map[string]*cluster.Place) (out []netstate.Intent) {
-	if !n.HasEgress() {
+// Elsewhere returns the intents by which egress policies allow a network's containers on other hosts.
+func Elsewhere(v *cnm.View, n *cnm.Network, places map[string]*cluster.Place) (out []netstate.Intent) {
+	policies := v.EgressPoliciesInto(n)
+	if len(policies) == 0 {
 		return nil
 	}
 	taken := make(map[netip.Addr]bool) // two places have one address while it moves
@@ -241,7 +251,7 @@ func Elsewhere(n *cnm.Network, places map[string]*cluster.Place) (out []netstate
 		for _, address := range place.Addresses {
 			taken[address] = true
 		}
-		out = append(out, reachable(n, place.Labels, backendNames(place), place.Addresses)...)
+		out = append(out, peer{n, place.Labels, backendNames(place)}.reachable(policies, place.Addresses)...)
 	}
 	return out
 }

@@ -79,9 +79,9 @@ func (n newcomer) Ask(name string) resolver.Verdict {
 }
 
 // Answered implements resolver.Gate.
-func (n newcomer) Answered(name string, records []resolver.Resolved) error {
+func (n newcomer) Answered(a resolver.Answer) error {
 	if gate := n.f.Gate(n.f.now.Load().clients()[n.client]); gate != nil {
-		return gate.Answered(name, records)
+		return gate.Answered(a)
 	}
 	return nil
 }

@@ -118,7 +118,7 @@ func (f *Feature) entries(v *cnm.View, n *cnm.Network, forwarding *cnm.Forwardin
 	for _, host := range slices.SortedFunc(maps.Keys(forwarding.Admitted), netip.Addr.Compare) {
 		part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Admit, Source: host, TunnelID: n.TunnelID})
 	}
-	part.Intents = slices.Concat(part.Intents, policy.Elsewhere(n, endpoints), outbound.Elsewhere(n, endpoints))
+	part.Intents = slices.Concat(part.Intents, policy.Elsewhere(n, endpoints), outbound.Elsewhere(v, n, endpoints))
 	slices.SortFunc(part.Forwards, func(a, b netstate.Forward) int {
 		return cmp.Or(slices.Compare(a.MAC[:], b.MAC[:]), a.Host.Compare(b.Host))
 	})

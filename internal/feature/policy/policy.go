@@ -56,7 +56,12 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 			uses[p.Is.ID] = false
 		}
 	}
-	for _, id := range Changed(v, c) {
+	for _, p := range c.Forwarding { // egress policies of other networks may allow its containers
+		if p.Is != nil {
+			uses[p.Is.NetworkID] = false
+		}
+	}
+	for _, id := range slices.Concat(Changed(v, c), c.EgressTargets(v)) {
 		uses[id] = true
 	}
 	release, err := f.gates.enter(ctx, uses)

@@ -121,9 +121,10 @@ func (fakePorts) DHCP(context.Context, string, uint32) (cnm.ClientSocket, error)
 }
 
 // Grant, Granted, Hold and Track keep nothing: a fake host has no traffic.
-func (fakeFirewall) Grant(context.Context, []netstate.Grant) error     { return nil }
-func (fakeFirewall) Granted(context.Context) ([]netstate.Grant, error) { return nil, nil }
-func (fakeFirewall) Hold(context.Context, *netstate.Hold) error        { return nil }
+func (fakeFirewall) Grant(context.Context, []netstate.Grant) error         { return nil }
+func (fakeFirewall) GrantsInUse(context.Context) ([]netstate.Grant, error) { return nil, nil }
+func (fakeFirewall) Granted(context.Context) ([]netstate.Grant, error)     { return nil, nil }
+func (fakeFirewall) Hold(context.Context, *netstate.Hold) error            { return nil }
 func (fakeFirewall) Track(context.Context, string, []netip.Addr, func(netip.Addr) bool) error {
 	return nil
 }

@@ -2,6 +2,7 @@ package nft
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -31,6 +32,8 @@ const (
 	setGranted   = "granted"      // port, address, protocol and destination port
 	setPinged    = "granted-icmp" // port, address and protocol
 	setOpened    = "granted-all"  // port and address
+	setAnswered  = "answered"     // port and address, for the life of its grant
+	setUsed      = "used"         // the same, for a while after each packet
 	setHeard     = "heard"        // port, and who has sent to it: address, protocol, port there, port here
 	setHeardBare = "heardbare"    // the same, for protocols without ports
 	setHearing   = "hearing"      // port, with how fast it begins to send to confined ones
@@ -43,6 +46,10 @@ const (
 	chainSends   = "sends"
 	chainAllowed = "allowed"
 	chainAllows  = "allows"
+	chainPlaces  = "places"
+	chainGranted = "granted"
+	chainByName  = "byname"
+	chainReports = "reports"
 	chainTagged  = "tagged"
 	chainReplies = "replies"
 	chainHears   = "hears"
@@ -52,8 +59,8 @@ const (
 const (
 	// mostGrants bounds a set for all containers together. Each one's share is bounded by the caller.
 	mostGrants = 1 << 22
-	// The ICMPv6 types of multicast listener and neighbour discovery (RFC 2710, RFC 4861, RFC 3810).
-	icmp6FirstLocal, icmp6LastLocal = 130, 143
+	// namePriority marks a packet that only a grant allows. The inet table drops it if it is for the host.
+	namePriority = 0xfffb << 16
 	// icmp6LastError is the highest type of an error (RFC 4443 section 2.1).
 	icmp6LastError, icmp6EchoReply = 127, 129
 )
@@ -97,6 +104,8 @@ func egressShapes() []setShape {
 			setShape{name: setGranted + f.suffix, key: types(name, address, proto, port), learned: mostGrants},
 			setShape{name: setPinged + f.suffix, key: types(name, address, proto), learned: mostGrants},
 			setShape{name: setOpened + f.suffix, key: types(name, address), learned: mostGrants},
+			setShape{name: setAnswered + f.suffix, key: types(name, address), learned: mostGrants},
+			setShape{name: setUsed + f.suffix, key: types(name, address), learned: mostGrants},
 			setShape{name: setHeard + f.suffix, key: types(name, address, proto, port, port), learned: mostAsked},
 			setShape{name: setHeardBare + f.suffix, key: types(name, address, proto), learned: mostAsked})
 		for _, protocol := range reachProtocols() {
@@ -117,7 +126,7 @@ func (o Options) egressFrames() layout {
 	l := layout{
 		table: &nftables.Table{Name: o.Table + egressSuffix, Family: nftables.TableFamilyBridge}, only: netstate.Intent.IsEgress, shapes: egressShapes(),
 		chains: []chain{
-			allows(), allowed(), sends(), replies(), tagged(""), hearsPorts(), hears(),
+			allows(), places(), byName(), granted(), allowed(), reports(), sends(), replies(), tagged("", forwardedReports()...), hearsPorts(), hears(),
 			base("prerouting", nftables.ChainHookPrerouting, beside(bridgeFilter(), 2), nftables.ChainTypeFilter,
 				static("tag what a container with egress policies sends", tag(), goTo(chainSends))),
 			// Before the policies of the receiver, which use the priority too.
@@ -144,7 +153,8 @@ func (o Options) egressPackets() layout {
 				static("neighbour discovery with the host", families()[1].is(), discovery(), toHost(), pass()),
 				static("no policy allows it", goTo(chainDenied)),
 			}},
-			tagged(routedSuffix),
+			tagged(routedSuffix,
+				static("a name opens no address of the host", priorityIs(namePriority), toHost(), goTo(chainReplies))),
 			base("prerouting", nftables.ChainHookPrerouting, beside(nftables.ChainPriorityConntrack, 1), nftables.ChainTypeFilter,
 				static("most tagged packets: those of open connections", hasPriority(), answers(), isTag(routedSuffix), pass()),
 				static("what no policy has allowed", hasPriority(), goTo(chainTagged)),
@@ -168,7 +178,7 @@ func (o Options) addDenied(l *layout, suffix string, quiet match) {
 			static("count it", audits.count()), static("log it", audits.log()), static("an audit drops nothing", pass()),
 		}},
 		{name: chainDenied, rules: []rule{
-			static("the policy only audits", meta(expr.MetaKeyPRIORITY, register1), inSet(setAudited+suffix), goTo(audited)),
+			static("the policy only audits", isAudited(suffix), goTo(audited)),
 			static("broadcasts and multicasts are not worth a report", quiet, drop()),
 			static("count it", drops.count()), static("log it", drops.log()), static("no policy allows it", drop()),
 		}},
@@ -208,34 +218,38 @@ func icmp6Between(first, last byte) match {
 	})
 }
 
-func discovery() match { return icmp6Between(icmp6FirstLocal, icmp6LastLocal) }
+func priorityIs(value uint32) match {
+	return all(meta(expr.MetaKeyPRIORITY, register1), equals(native(value)...))
+}
+
+// isAudited matches the tags of policies that drop nothing.
+func isAudited(suffix string) match {
+	return all(meta(expr.MetaKeyPRIORITY, register1), inSet(setAudited+suffix))
+}
 
 // isTag tells the tags of policies from other priorities.
 func isTag(suffix string) match {
 	return all(meta(expr.MetaKeyPRIORITY, register1), inSet(setTags+suffix))
 }
 
-func tagged(suffix string) chain {
-	return chain{name: chainTagged, rules: []rule{
+// tagged judges packets with a priority. More are the rules of one table only.
+func tagged(suffix string, more ...rule) chain {
+	return chain{name: chainTagged, rules: slices.Concat([]rule{
 		static("the tag of a policy", isTag(suffix), goTo(chainReplies)),
-		static("the tag of a container whose labels are not known yet", meta(expr.MetaKeyPRIORITY, register1), equals(native(netstate.PendingPolicy)...), goTo(chainReplies)),
-	}}
+		static("the tag of a container whose labels are not known yet", priorityIs(netstate.PendingPolicy), goTo(chainReplies)),
+	}, more, []rule{static("an allowed name", priorityIs(namePriority), pass())})}
 }
 
 // sends removes the tag from allowed frames. That includes TCP in mid-stream, so that an allowed connection does not depend on its
 // conntrack entry.
 func sends() chain {
-	v6 := families()[1]
-	linkLocal := match{&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: v6.destination, Len: 2, DestRegister: register1}}
-	return chain{name: chainSends, rules: []rule{
-		static("who has this address?", etherType(unix.ETH_P_ARP), pass()),
+	return chain{name: chainSends, rules: slices.Concat([]rule{
+		static("who has this address?", etherType(unix.ETH_P_ARP), atMost(longestARP), pass()),
 		static("is it allowed?", jump(chainAllowed)),
-		static("neighbour discovery that the host does not route", etherType(unix.ETH_P_IPV6), discovery(), meta(expr.MetaKeyPKTTYPE, register1), differs(unix.PACKET_HOST), pass()),
-		static("neighbour discovery on the link", etherType(unix.ETH_P_IPV6), discovery(), linkLocal, equals(0xfe, 0x80), pass()),
-		static("multicast membership", isProtocol(unix.IPPROTO_IGMP), toMany(), pass()),
 		static("the tag again", tag()),
+	}, linkRules(), []rule{
 		static("a new TCP connection", isProtocol(unix.IPPROTO_TCP), masked(tcpFlags, tcpSyn|tcpAck), equals(tcpSyn), goTo(chainDenied)),
-	}}
+	})}
 }
 
 // allowed passes what a grant or one of the port's policies allows. Otherwise it returns, with another priority.
@@ -244,14 +258,51 @@ func allowed() chain {
 	for _, f := range families() {
 		is, portless, behind := etherType(f.etherType()), f.portless(expr.MetaKeyIIFNAME, f.destination), behindName+f.bytes/4
 		c.rules = append(c.rules,
-			static("a port of an allowed name", is, portless, destinationPort(behind+1), inSet(setGranted+f.suffix), pass()),
-			static("any port of an allowed name", is, link, f.address(f.destination, behindName), inSet(setOpened+f.suffix), pass()),
-			static("a ping to an allowed name", is, portless, inSet(setPinged+f.suffix), pass()))
+			static("a port of an allowed name", is, portless, destinationPort(behind+1), inSet(setGranted+f.suffix), jump(chainGranted)),
+			static("any port of an allowed name", is, link, f.address(f.destination, behindName), inSet(setOpened+f.suffix), jump(chainGranted)),
+			static("a ping to an allowed name", is, portless, inSet(setPinged+f.suffix), jump(chainGranted)))
 		for _, protocol := range []byte{unix.IPPROTO_UDP, unix.IPPROTO_TCP} {
 			c.rules = append(c.rules, static("the daemon's DNS server", is, isProtocol(protocol), destinationPort(register1), equals(port(portDNS)...),
 				link, f.address(f.source, behindName), f.address(f.destination, behind), inSet(setResolvers+f.suffix), pass()))
 		}
 	}
+	c.rules = append(c.rules, static("does a policy allow the address?", goTo(chainPlaces)))
+	return c
+}
+
+// granted returns if the grant of a frame's address has expired.
+func granted() chain {
+	c := chain{name: chainGranted}
+	for _, f := range families() {
+		c.rules = append(c.rules,
+			static("the address is in use", f.grantAddress(), inSet(setUsed+f.suffix), goTo(chainByName)),
+			static("the address was resolved lately", f.grantAddress(), inSet(setAnswered+f.suffix), goTo(chainByName)))
+	}
+	return c
+}
+
+// grantAddress matches the family, and loads a key of setAnswered and setUsed.
+func (f family) grantAddress() match {
+	return all(etherType(f.etherType()), meta(expr.MetaKeyIIFNAME, register1), f.address(f.destination, behindName))
+}
+
+// byName accepts a frame that has a grant. The host may have gained the address since, which only the inet table can tell.
+func byName() chain {
+	c := chain{name: chainByName}
+	for _, f := range families() {
+		c.rules = append(c.rules, static("keep the address open", f.grantAddress(), updateSet(setUsed+f.suffix, netstate.GrantIdleTime)))
+	}
+	c.rules = append(c.rules,
+		static("it begins no connection", midStream(), pass()),
+		static("an audit drops nothing", isAudited(""), pass()),
+		static("does a policy allow the address too?", jump(chainPlaces)),
+		static("only its name is allowed", setPriority(namePriority), accept()))
+	return c
+}
+
+// places passes what one of the port's policies allows by address. Otherwise it returns, with another priority.
+func places() chain {
+	c := chain{name: chainPlaces}
 	for place := range netstate.MostPolicies {
 		at := policyAt(expr.MetaKeyIIFNAME, place)
 		c.rules = append(c.rules,

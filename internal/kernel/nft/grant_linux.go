@@ -2,10 +2,12 @@ package nft
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/google/nftables"
@@ -16,15 +18,26 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// grantsAtOnce bounds a batch, and so how long other changes wait for it.
-const grantsAtOnce = 1024
+// A grant has an element without a timeout for each port, and the address is in setAnswered or setUsed until it expires. A packet needs
+// both. Packets refresh only setUsed, so one that races with a revocation cannot bring the grant back.
+
+// portsAtOnce bounds a batch, and so how long other changes wait for it.
+const portsAtOnce = 1024
 
 // Grant adds, renews or revokes grants. It uses the socket of the filter, whose changes Watch does not report.
-func (f *Filter) Grant(grants []netstate.Grant) error {
-	for some := range slices.Chunk(grants, grantsAtOnce) {
-		if err := f.grant(some); err != nil {
+func (f *Filter) Grant(grants []netstate.Grant) error { return inBatches(grants, f.grant) }
+
+// inBatches calls send with about portsAtOnce ports at a time. It does not split a grant.
+func inBatches(grants []netstate.Grant, send func([]netstate.Grant) error) error {
+	for len(grants) > 0 {
+		count := 0
+		for size := 0; count < len(grants) && size < portsAtOnce; count++ {
+			size += 1 + len(grants[count].Open) + len(grants[count].Close)
+		}
+		if err := send(grants[:count]); err != nil {
 			return err
 		}
+		grants = grants[count:]
 	}
 	return nil
 }
@@ -54,17 +67,27 @@ func (f *Filter) grant(grants []netstate.Grant) error {
 // deletion of a missing one fails the batch.
 func (f *Filter) sendGrants(grants []netstate.Grant) error {
 	keys, kept := make(map[string][]nftables.SetElement), make(map[string][]nftables.SetElement)
+	remove := func(set string, key []byte) { keys[set] = append(keys[set], nftables.SetElement{Key: key}) }
+	replace := func(set string, e nftables.SetElement) { remove(set, e.Key); kept[set] = append(kept[set], e) }
 	for _, g := range grants {
-		set, key := grantKey(g)
-		keys[set] = append(keys[set], nftables.SetElement{Key: key})
+		family, address := families()[0], join(linkName(g.Link), g.Address.AsSlice())
+		if g.Address.Is6() {
+			family = families()[1]
+		}
+		for _, p := range g.Close {
+			remove(family.grantKey(address, p))
+		}
 		if g.Life <= 0 {
+			remove(setAnswered+family.suffix, address)
+			remove(setUsed+family.suffix, address)
 			continue
 		}
-		e := nftables.SetElement{Key: key, Timeout: max(g.Life, 10*time.Millisecond)} // less than a tick would be for ever
-		if loadable(g.Name) {
-			e.Comment = g.Name
+		comment := namesComment(g.Names)
+		for _, p := range g.Open {
+			set, key := family.grantKey(address, p)
+			replace(set, nftables.SetElement{Key: key, Comment: comment})
 		}
-		kept[set] = append(kept[set], e)
+		replace(setAnswered+family.suffix, nftables.SetElement{Key: address, Timeout: max(g.Life, 10*time.Millisecond)}) // less than a tick would be for ever
 	}
 	var err error
 	each := func(do func(*nftables.Set, []nftables.SetElement) error, set string, all []nftables.SetElement) {
@@ -80,50 +103,110 @@ func (f *Filter) sendGrants(grants []netstate.Grant) error {
 	return errors.Join(err, f.conn.Flush())
 }
 
-func grantKey(g netstate.Grant) (set string, key []byte) {
-	f := families()[0]
-	if g.Address.Is6() {
-		f = families()[1]
+// namesComment returns the names that fit into a comment, separated by spaces.
+func namesComment(names []string) (comment string) {
+	for _, name := range names {
+		if longer := strings.TrimPrefix(comment+" "+name, " "); loadable(longer) {
+			comment = longer
+		}
 	}
-	key = join(linkName(g.Link), g.Address.AsSlice())
-	switch g.Protocol {
-	case 0:
-		return setOpened + f.suffix, key
-	case netstate.ICMP:
-		return setPinged + f.suffix, join(key, []byte{f.ping})
-	}
-	return setGranted + f.suffix, join(key, number(g.Protocol), port(g.Port))
+	return comment
 }
 
-// Granted returns the grants in force, with the time that each has left.
-func (f *Filter) Granted() (out []netstate.Grant, err error) {
+// grantKey returns the element for a port. Address is the key of its link and address.
+func (f family) grantKey(address []byte, p netstate.GrantPort) (set string, key []byte) {
+	switch p.Protocol {
+	case 0:
+		return setOpened + f.suffix, address
+	case netstate.ICMP:
+		return setPinged + f.suffix, join(address, []byte{f.ping})
+	}
+	return setGranted + f.suffix, join(address, number(p.Protocol), port(p.Port))
+}
+
+// Granted returns all grants, with the time that each has left. That is zero for one that has expired and was not revoked yet.
+func (f *Filter) Granted() ([]netstate.Grant, error) {
+	return f.readApart(setGranted, setPinged, setOpened, setAnswered, setUsed)
+}
+
+// GrantsInUse returns the addresses that packets went to within netstate.GrantIdleTime. Life is what is left of that time.
+func (f *Filter) GrantsInUse() ([]netstate.Grant, error) { return f.readApart(setUsed) }
+
+// readApart reads grants by a socket of its own, so that no change waits for it.
+func (f *Filter) readApart(sets ...string) (out []netstate.Grant, err error) {
 	reader, err := dial(f.options)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, reader.conn.CloseLasting()) }()
-	if there, err := reader.hasTable(f.sets[setConfined].Table); !there {
+	return f.readGrants(reader, sets...)
+}
+
+// readGrants merges the elements of sets by link and address. It also reads the layout of release 52b1347, which has a timeout on each
+// port and lacks the other sets.
+func (f *Filter) readGrants(reader socket, sets ...string) (out []netstate.Grant, _ error) {
+	table := f.sets[setConfined].Table
+	if there, err := reader.hasTable(table); !there {
 		return nil, err
 	}
+	existing, err := reader.conn.GetSets(table)
+	if err != nil {
+		return nil, errno.Wrap("nftables: list sets", err)
+	}
+	index := make(map[string]int)
 	for _, family := range families() {
-		for _, set := range []string{setGranted, setPinged, setOpened} {
+		for _, set := range sets {
+			if !slices.ContainsFunc(existing, func(s *nftables.Set) bool { return s.Name == set+family.suffix }) {
+				continue
+			}
 			elements, err := reader.conn.GetSetElements(f.sets[set+family.suffix])
 			if err != nil {
 				return nil, errno.Wrap("nftables: read allowed addresses", err)
 			}
 			for _, e := range elements {
-				g := netstate.Grant{Link: string(bytes.TrimRight(e.Key[:interfaceBytes], "\x00")), Name: e.Comment, Life: e.Expires}
-				g.Address, _ = netip.AddrFromSlice(e.Key[interfaceBytes:][:family.bytes])
-				if rest := e.Key[interfaceBytes+family.bytes:]; set == setGranted {
-					g.Protocol, g.Port = netstate.Protocol(rest[0]), binary.BigEndian.Uint16(rest[4:])
-				} else if set == setPinged {
-					g.Protocol = netstate.ICMP
+				key := e.Key[:interfaceBytes+family.bytes]
+				if _, known := index[string(key)]; !known {
+					address, _ := netip.AddrFromSlice(key[interfaceBytes:])
+					index[string(key)], out = len(out), append(out, netstate.Grant{Link: string(bytes.TrimRight(key[:interfaceBytes], "\x00")), Address: address})
 				}
-				out = append(out, g)
+				mergeElement(&out[index[string(key)]], set, e, e.Key[len(key):])
 			}
 		}
 	}
 	return out, nil
+}
+
+// mergeElement adds an element of a set to its grant. Rest is the part of its key behind the address.
+func mergeElement(g *netstate.Grant, set string, e nftables.SetElement, rest []byte) {
+	g.Life = max(g.Life, e.Expires)
+	for name := range strings.FieldsSeq(e.Comment) {
+		if !slices.Contains(g.Names, name) {
+			g.Names = append(g.Names, name)
+		}
+	}
+	switch set {
+	case setGranted:
+		g.Open = append(g.Open, netstate.GrantPort{Protocol: netstate.Protocol(rest[0]), Port: binary.BigEndian.Uint16(rest[4:])})
+	case setPinged:
+		g.Open = append(g.Open, netstate.GrantPort{Protocol: netstate.ICMP})
+	case setOpened:
+		g.Open = append(g.Open, netstate.GrantPort{})
+	}
+}
+
+// keepingGrants calls rebuild, which replaces the tables, and then restores their grants. The caller holds mu.
+func (f *Filter) keepingGrants(rebuild func() error) error {
+	if f.sets[setConfined] == nil {
+		return rebuild()
+	}
+	grants, readErr := f.readGrants(f.socket, setGranted, setPinged, setOpened, setAnswered, setUsed)
+	if err := rebuild(); err != nil || len(grants) == 0 {
+		return cmp.Or(err, readErr)
+	}
+	if there, err := f.hasTable(f.sets[setConfined].Table); !there {
+		return err
+	}
+	return inBatches(grants, f.sendGrants)
 }
 
 func (s socket) hasTable(table *nftables.Table) (bool, error) {

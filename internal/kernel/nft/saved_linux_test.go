@@ -44,9 +44,8 @@ func everyFeature(t *testing.T, options nft.Options) *scratch {
 	)), func(i netstate.Intent) bool { return i.Link == "veth1" })...))
 	for _, address := range []netip.Addr{netip.MustParseAddr("192.0.2.2"), netip.MustParseAddr(longAddress)} {
 		b.ok(b.filter.Grant([]netstate.Grant{
-			{Link: "veth7", Address: address, Name: strings.Repeat("long.", 40) + "org", Life: time.Hour}, {Link: "veth7", Address: address, Protocol: netstate.ICMP, Life: time.Hour},
-			{Link: "veth7", Address: address, Protocol: netstate.UDP, Port: 443, Name: `a\"b.example.org`, Life: time.Hour},
-			{Link: "veth7", Address: address, Protocol: netstate.TCP, Port: 443, Name: "example.org", Life: time.Hour},
+			{Link: "veth7", Address: address, Open: []netstate.GrantPort{{}, {Protocol: netstate.ICMP}}, Names: []string{strings.Repeat("long.", 40) + "org"}, Life: time.Hour},
+			{Link: "veth8", Address: address, Open: []netstate.GrantPort{{Protocol: netstate.TCP, Port: 443}}, Names: []string{"example.org", `a\"b.example.org`, "example.net"}, Life: time.Hour},
 		}))
 	}
 	m := &mesh{hosts: []*scratch{nil, b.scratch, nil}}

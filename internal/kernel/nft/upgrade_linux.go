@@ -37,7 +37,7 @@ func (f *Filter) upgrade() error {
 		return nil
 	}
 	f.present, f.filled, f.remnant = make(map[entry]bool), nil, true
-	return f.commit(nil, slices.Collect(maps.Keys(found)))
+	return f.keepingGrants(func() error { return f.commit(nil, slices.Collect(maps.Keys(found))) })
 }
 
 // existing returns those of our tables that the kernel has, and whether one of them has another layout or was reloaded.

@@ -43,3 +43,6 @@ func Exits(context.Context, string, string) (map[string]string, error) { return 
 
 // Subnets returns Unsupported.
 func Subnets(context.Context, string, string) ([]netip.Prefix, error) { return nil, errUnsupported }
+
+// Addresses is not supported on this platform.
+func Addresses(context.Context, string) ([]netip.Addr, error) { return nil, errUnsupported }

@@ -125,3 +125,15 @@ func Subnets(ctx context.Context, namespace, name string) (out []netip.Prefix, e
 	})
 	return out, cnm.Wrap("inspect link "+name, err)
 }
+
+// Addresses returns the addresses of all links of a namespace.
+func Addresses(ctx context.Context, namespace string) (out []netip.Addr, err error) {
+	err = withConn(namespace, func(conn *rtnl.Conn) error {
+		addresses, err := conn.Addrs(ctx)
+		for _, a := range addresses {
+			out = append(out, a.Prefix.Addr())
+		}
+		return err
+	})
+	return out, cnm.Wrap("list addresses", err)
+}

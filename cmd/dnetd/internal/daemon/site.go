@@ -99,12 +99,12 @@ func (p *part) traverses() error {
 }
 
 // admitsOlder is a membership.Door.AdmitsOlder.
-func (p *part) admitsOlder() error {
+func (p *part) admitsOlder(format int) error {
 	t, err := p.table()
 	if err != nil {
 		return err
 	}
-	return t.AdmitsLegacy()
+	return t.AdmitsFormat(format)
 }
 
 // ownAddress returns the address from which this host reaches the others now; the zero Addr if that is not known.

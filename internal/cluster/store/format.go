@@ -1,0 +1,38 @@
+package store
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// formats returns cnm.Cluster.Formats. Of two hosts with one name, the older counts.
+func formats(hosts []cluster.Host) map[string]int {
+	out := make(map[string]int, len(hosts))
+	for _, h := range hosts {
+		name := cmp.Or(h.Name, cluster.ShortNode(h.ID))
+		if other, twice := out[name]; !twice || h.Reads < other {
+			out[name] = h.Reads
+		}
+	}
+	return out
+}
+
+// AdmitsFormat returns an error if the cluster uses an option that a joining host of this format would ignore.
+func (t *Table) AdmitsFormat(format int) error {
+	if format < cluster.EgressVersion {
+		if err := t.AdmitsLegacy(); err != nil {
+			return err
+		}
+	}
+	for _, n := range t.Networks() {
+		for _, r := range n.Requirements() {
+			if r.Format > format {
+				return cnm.E("", cnm.Forbidden, fmt.Errorf("the cluster uses %s, which this host's release does not support; upgrade it before it joins", r.Option))
+			}
+		}
+	}
+	return nil
+}

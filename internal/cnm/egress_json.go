@@ -1,0 +1,42 @@
+package cnm
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+)
+
+// storedEgress is the JSON form of Egress. Release 52b1347 cannot parse the newer kinds of destination, and would then enforce none of
+// the network's policies. It reads only Allow and Audit, so it enforces the policy and allows less.
+type storedEgress struct {
+	// Allow has the destinations that every release reads. Destinations has all of them, and is empty if Allow is complete.
+	Allow        []Destination `json:"allow,omitempty"`
+	Audit        bool          `json:"audit,omitempty"`
+	Destinations []Destination `json:"destinations,omitempty"`
+	KeepOpen     time.Duration `json:"keepOpen,omitempty"`
+}
+
+// isRecent reports whether the destination needs EgressOptionsFormat.
+func (d Destination) isRecent() bool { return d.Lookup || d.Network != "" }
+
+// MarshalJSON implements json.Marshaler.
+func (e Egress) MarshalJSON() ([]byte, error) {
+	out := storedEgress{Allow: e.Allow, Audit: e.Audit, KeepOpen: e.KeepOpen}
+	if slices.ContainsFunc(e.Allow, Destination.isRecent) {
+		out.Allow, out.Destinations = slices.DeleteFunc(slices.Clone(e.Allow), Destination.isRecent), e.Allow
+	}
+	return json.Marshal(out)
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (e *Egress) UnmarshalJSON(text []byte) error {
+	var in storedEgress
+	if err := json.Unmarshal(text, &in); err != nil {
+		return err
+	}
+	if len(in.Destinations) > 0 {
+		in.Allow = in.Destinations
+	}
+	*e = Egress{Allow: in.Allow, Audit: in.Audit, KeepOpen: in.KeepOpen}
+	return nil
+}

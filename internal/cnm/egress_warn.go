@@ -1,0 +1,98 @@
+package cnm
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// EgressWarnings returns the warnings about an egress policy that depend on more than its network: names from hosts files, containers
+// of other networks, and hosts of an earlier release. Containers returns the labels of a network's containers on all hosts.
+func (v *View) EgressWarnings(n *Network, p *Policy, containers func(networkID string) []map[string]string) (out []string) {
+	if p.Egress == nil {
+		return nil
+	}
+	const listed = 7
+	warn := func(text string) { out = append(out, fmt.Sprintf("policy %q: %s", p.Name+"."+n.Name, text)) }
+	if needs := p.requirements(n); len(needs) > 0 {
+		if hosts := v.HostsBelow(needs[0].Format); len(hosts) > 0 {
+			warn("hosts " + strings.Join(hosts, ", ") + " run an earlier release, which ignores keep-open, lookup: and network: and so allows less; upgrade them")
+		}
+	}
+	entries := v.hostsEntries(n, p)
+	for _, d := range p.Egress.Allow {
+		if len(out) >= listed {
+			break
+		}
+		if text := v.hostsFileWarning(n, p, d, entries); text != "" {
+			warn(fmt.Sprintf("allow %q: %s", d, text))
+		}
+		if d.Network == "" {
+			continue
+		}
+		selects := func(has map[string]string) bool { return d.Selects(has, strings.Split(has[LabelName], "\n")) }
+		if other := v.NetworkByName(d.Network); other == nil || !slices.ContainsFunc(containers(other.ID), selects) {
+			warn(fmt.Sprintf("allow %q selects no container", d))
+		}
+	}
+	return out
+}
+
+// hostsEntries returns the addresses that names have in the hosts files of the containers that a policy selects on this host.
+func (v *View) hostsEntries(n *Network, p *Policy) map[string]string {
+	out := map[string]string{"host.docker.internal": HostGateway, "host.containers.internal": HostGateway}
+	for _, ep := range v.EndpointsOf(n.ID) {
+		if sb := v.Sandbox(ep.SandboxID); sb != nil && Selected(p.To, LabelsOf(ep, sb)) {
+			for _, entry := range sb.ExtraHosts {
+				out[strings.ToLower(entry.Name)] = entry.IP
+			}
+		}
+	}
+	return out
+}
+
+// hostsFileWarning says what to write for a name that containers resolve without a DNS query. It returns "" for other destinations,
+// and if the policy allows the address too.
+func (v *View) hostsFileWarning(n *Network, p *Policy, d Destination, entries map[string]string) string {
+	name := d.Name
+	if suffix, wildcard := strings.CutPrefix(d.Name, "*"); wildcard {
+		for other, address := range entries {
+			if address != HostGateway && strings.HasSuffix(other, suffix) && (name == d.Name || other < name) {
+				name = other
+			}
+		}
+	}
+	if entries[name] == "" || d.Lookup {
+		return ""
+	}
+	problem := name + " comes from the container's hosts file, and only DNS answers open addresses"
+	address, err := netip.ParseAddr(entries[name])
+	if entries[name] == HostGateway {
+		address = v.hostGateway(n)
+	} else if err != nil {
+		return ""
+	}
+	if !address.IsValid() {
+		return problem + "; allow the address that /etc/hosts has for it"
+	}
+	if slices.ContainsFunc(p.Egress.Allow, func(other Destination) bool {
+		return (other.Everything || other.Prefix.Contains(address)) && other.Ports.Cover(d.Ports.Protocol, d.Ports.Port)
+	}) {
+		return ""
+	}
+	return fmt.Sprintf("%s; write %s", problem, Destination{Prefix: netip.PrefixFrom(address, address.BitLen()), Ports: d.Ports})
+}
+
+// hostGateway returns the address at which a network's containers reach the host; the zero Addr if it is not known.
+func (v *View) hostGateway(n *Network) netip.Addr {
+	if n.Driver == "overlay" {
+		if n = v.NetworkByName(GatewayNetwork); n == nil {
+			return netip.Addr{}
+		}
+	}
+	if subnets := slices.Concat(n.Subnets4, n.Subnets6); len(subnets) > 0 {
+		return subnets[0].Gateway.Addr()
+	}
+	return netip.Addr{}
+}

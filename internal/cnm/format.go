@@ -1,0 +1,75 @@
+package cnm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Each host of a cluster publishes its format: a number that grows with each release that adds options to shared records.
+
+// EgressOptionsFormat is the format that added Egress.KeepOpen, Destination.Lookup and Destination.Network.
+const EgressOptionsFormat = 5
+
+// Requirement is an option that only hosts of some format implement. The zero Requirement is met by all hosts.
+type Requirement struct {
+	Format int
+	// Option names it in messages.
+	Option string
+}
+
+// Requirements returns the options of a network that hosts of an earlier format would ignore. The network may be nil.
+func (n *Network) Requirements() (out []Requirement) {
+	if n == nil || n.Scope != Global {
+		return nil
+	}
+	for i := range n.Policies {
+		out = append(out, n.Policies[i].requirements(n)...)
+	}
+	return out
+}
+
+func (p *Policy) requirements(n *Network) (out []Requirement) {
+	if p.Egress == nil || n.Scope != Global {
+		return nil
+	}
+	need := func(option string) {
+		out = append(out, Requirement{EgressOptionsFormat, fmt.Sprintf("%s in policy %q", option, p.Name+"."+n.Name)})
+	}
+	if p.Egress.KeepOpen != 0 {
+		need("keep-open")
+	}
+	for _, d := range p.Egress.Allow {
+		if d.isRecent() {
+			need(fmt.Sprintf("the destination %q", d))
+		}
+	}
+	return out
+}
+
+// HostsBelow returns the names of the other hosts whose format is lower than the given one, sorted.
+func (v *View) HostsBelow(format int) []string {
+	c := v.Cluster()
+	if c == nil || format == 0 {
+		return nil
+	}
+	names := slices.Clone(c.Legacy)
+	for name, has := range c.Formats {
+		if has < format {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Require returns an Unsupported error that names the hosts which do not meet a requirement, if there are any. Requirements that
+// are among existing are skipped, so that a host that was rolled back blocks no other change.
+func (v *View) Require(wanted, existing []Requirement) error {
+	for _, r := range wanted {
+		if hosts := v.HostsBelow(r.Format); len(hosts) > 0 && !slices.Contains(existing, r) {
+			return E("", Unsupported, fmt.Errorf("%s: hosts %s run an earlier release, which does not support it; upgrade or remove them", r.Option, strings.Join(hosts, ", ")))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,74 @@
+package nft
+
+import (
+	"encoding/binary"
+
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+)
+
+// This file has the link-layer traffic that a confined container needs whatever its policies say. It is limited so that it carries
+// little else.
+
+const (
+	// reportPriority marks multicast reports and router solicitations, which are for the bridge, the host and uplinks.
+	reportPriority = 0xfffa << 16
+	// longestARP is the payload of a frame that is padded to 64 bytes. longestDiscovery is an IPv6 header and a neighbour solicitation
+	// or advertisement with one option (RFC 4861 section 4.3).
+	longestARP, longestDiscovery = 50, 72
+	// Message types of RFC 2236, RFC 2710, RFC 4861 and RFC 3810.
+	igmpQuery                                     = 0x11
+	icmp6Report, icmp6RouterSolicit, icmp6Report2 = 131, 133, 143
+	// offsetEtherType is that of the field in which a VLAN tag starts (IEEE 802.1Q).
+	offsetEtherType = 12
+)
+
+// atMost matches packets of up to that many bytes behind the Ethernet header.
+func atMost(bytes uint32) match {
+	return all(meta(expr.MetaKeyLEN, register1), match{
+		&expr.Byteorder{SourceRegister: register1, DestRegister: register1, Op: expr.ByteorderHton, Len: 4, Size: 4},
+		&expr.Cmp{Op: expr.CmpOpLte, Register: register1, Data: binary.BigEndian.AppendUint32(nil, bytes)},
+	})
+}
+
+// discovery matches neighbour solicitations and advertisements.
+func discovery() match {
+	return all(icmp6Between(icmp6Solicit, icmp6Neighbour), atMost(longestDiscovery))
+}
+
+// destinationStart loads the first bytes of the destination address.
+func (f family) destinationStart(bytes uint32) match {
+	return match{&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: f.destination, Len: bytes, DestRegister: register1}}
+}
+
+// linkRules judge frames that have their tag and that no policy allows.
+func linkRules() (out []rule) {
+	for _, kind := range []uint16{unix.ETH_P_8021Q, unix.ETH_P_8021AD} {
+		out = append(out, static("a VLAN tag would bypass br_netfilter",
+			match{&expr.Payload{Base: expr.PayloadBaseLLHeader, Offset: offsetEtherType, Len: 2, DestRegister: register1}}, equals(port(kind)...), goTo(chainDenied)))
+	}
+	v4, v6, is6 := families()[0], families()[1], etherType(unix.ETH_P_IPV6)
+	group4 := all(v4.destinationStart(1), match{&expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 1, Mask: []byte{0xf0}, Xor: []byte{0}}}, equals(0xe0))
+	group6 := all(v6.destinationStart(1), equals(0xff))
+	return append(out,
+		static("neighbour discovery that the host does not route", is6, discovery(), meta(expr.MetaKeyPKTTYPE, register1), differs(unix.PACKET_HOST), pass()),
+		static("neighbour discovery on the link", is6, discovery(), v6.destinationStart(2), equals(0xfe, 0x80), pass()),
+		static("IGMP reports", etherType(unix.ETH_P_IP), group4, isProtocol(unix.IPPROTO_IGMP), transportByte(0), differs(igmpQuery), goTo(chainReports)),
+		static("MLD reports and router solicitations", is6, group6, icmp6Between(icmp6Report, icmp6RouterSolicit), goTo(chainReports)),
+		static("MLDv2 reports", is6, group6, icmp6(icmp6Report2), goTo(chainReports)))
+}
+
+func reports() chain {
+	return chain{name: chainReports, rules: []rule{
+		static("an audit drops nothing", isAudited(""), pass()),
+		static("mark it for the forward chain", setPriority(reportPriority), accept()),
+	}}
+}
+
+// forwardedReports keeps reports from other containers.
+func forwardedReports() (out []rule) {
+	for _, toContainer := range ourPorts(expr.MetaKeyOIFNAME) {
+		out = append(out, static("no container needs another's multicast reports", priorityIs(reportPriority), toContainer, drop()))
+	}
+	return append(out, static("switches and routers do", priorityIs(reportPriority), pass()))
+}
