@@ -50,7 +50,7 @@ type flowViews struct {
 func (v flowViews) flow(f flows.Flow) httpapi.Flow {
 	out := httpapi.Flow{
 		From: v.end(f.From), To: v.end(f.To), Protocol: f.Protocol.String(), Port: f.Port,
-		Verdict: string(f.Verdict), Policies: append([]string{}, f.Policies...), Count: f.Count, First: f.First, Last: f.Last,
+		Verdict: string(f.Verdict), Policies: append([]string{}, f.Policies...), Count: f.Count, First: f.First, Last: f.Last, RecordType: f.RecordType,
 	}
 	switch f.Protocol {
 	case 0:
@@ -60,13 +60,13 @@ func (v flowViews) flow(f flows.Flow) httpapi.Flow {
 	default:
 	}
 	// The hosts of both ends find the same ID.
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %s %d %s", f.From.Identity(), f.To.Identity(), out.Protocol, f.Port, f.Verdict))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %s %d %s", f.From.Identity(), f.To.Identity(), out.Protocol+f.RecordType, f.Port, f.Verdict))
 	out.ID = fmt.Sprintf("%x", sum[:8])
 	return out
 }
 
 func (v flowViews) end(e flows.End) httpapi.FlowEnd {
-	out := httpapi.FlowEnd{Name: e.Address.String(), Address: e.Address, Domains: e.Names, Network: e.Network, Service: e.Service}
+	out := httpapi.FlowEnd{Name: e.Address.String(), Address: e.Address, Domains: e.Names, Network: e.Network, Service: e.Service, IsHost: e.Host}
 	switch c := e.Container; {
 	case c != nil:
 		if _, known := v.hosts[c.Node]; !known {

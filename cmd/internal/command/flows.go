@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -190,7 +191,7 @@ func flowWay(f httpapi.Flow) string {
 	}
 	switch {
 	case f.Protocol == httpapi.FlowLookup:
-		notes = append(notes, "DNS lookup")
+		notes = append(notes, cmp.Or(f.RecordType, "DNS")+" lookup")
 	case f.Port == 0:
 		notes = append(notes, f.Protocol)
 	case f.Protocol == "tcp":

@@ -34,6 +34,9 @@ func (f *Feature) deciding(s sighting) []string {
 	if s.Verdict != Allowed && !s.inbound {
 		return f.egress(s.at.Container, s.Verdict)
 	}
+	if s.Protocol == 0 {
+		return f.Egress.Resolving(s.at.sandboxID, s.To.Names[0])
+	}
 	selecting, allowing := f.inbound(s)
 	if s.Verdict != Allowed {
 		return selecting

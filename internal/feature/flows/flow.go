@@ -27,10 +27,11 @@ const (
 // Flow is all connections from one end to a port of another that had the same verdict.
 type Flow struct {
 	From, To End
-	// Protocol is zero for the lookup of a name that policies do not allow.
-	Protocol netstate.Protocol
-	Port     uint16
-	Verdict  Verdict
+	// Protocol is zero for a lookup: of a name that policies do not allow, or of records of RecordType.
+	Protocol   netstate.Protocol
+	Port       uint16
+	RecordType string
+	Verdict    Verdict
 	// Policies decided, as NAME.NETWORK. None means that no policy selects either end.
 	Policies    []string
 	Count       uint64
@@ -45,7 +46,7 @@ type End struct {
 	Address netip.Addr
 	// Container is nil for the host and for what is outside.
 	Container *Container
-	// Host says that the address is a gateway of one of this host's networks.
+	// Host says that the address is a gateway of one of this host's networks, or another of its addresses that a name resolved to.
 	Host bool
 	// Network is the name of the container's, and Service that of the service that it is a backend of there.
 	Network, Service string

@@ -2,6 +2,7 @@ package flows
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/docker/libnetwork/internal/feature/outbound"
@@ -15,7 +16,8 @@ func (f *Feature) Records(sandboxID string) bool {
 	return selects(f.appliedTo(sandboxID), f.Core.View(), sandboxID)
 }
 
-// Observe implements outbound.Observer. An answer names the addresses of later flows, and a refusal is a flow itself.
+// Observe implements outbound.Observer. An answer names the addresses of later flows. A refusal is a flow itself, and so is an
+// answer with other records than addresses, since no connection shows that the container needs its name.
 func (f *Feature) Observe(l outbound.Lookup) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -28,15 +30,24 @@ func (f *Feature) Observe(l outbound.Lookup) {
 	}
 	for _, address := range l.Addresses[:min(len(l.Addresses), mostAddresses)] {
 		r.names.add(l.Name, address)
+		r.names.setHost(address, slices.Contains(l.Host, address))
 	}
-	// A client asks for both address families.
-	if !l.Refused || f.repeats.has(connection{sender: l.SandboxID, name: l.Name, dropped: !l.Audit}, now) {
+	if !l.Refused && (l.Type == "" || !f.Records(l.SandboxID)) {
 		return
 	}
-	s := sighting{at: attachment{resident: r, membership: r.memberships[0]}, uncounted: true}
-	s.From, s.To, s.Verdict = s.at.end(netip.Addr{}), End{Names: []string{l.Name}}, Dropped
-	if l.Audit {
+	// A client asks for both address families.
+	if f.repeats.has(connection{sender: l.SandboxID, name: l.Name + " " + l.Type, dropped: l.Refused && !l.Audit}, now) {
+		return
+	}
+	s := sighting{at: attachment{resident: r, membership: r.memberships[0]}, uncounted: l.Type == ""}
+	s.From, s.To, s.RecordType = s.at.end(netip.Addr{}), End{Names: []string{l.Name}}, l.Type
+	switch {
+	case !l.Refused:
+		s.Verdict = Allowed
+	case l.Audit:
 		s.Verdict = Audited
+	default:
+		s.Verdict = Dropped
 	}
 	f.count(s, now)
 }

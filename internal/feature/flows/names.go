@@ -13,7 +13,22 @@ const (
 )
 
 // names are what a container has resolved lately. The zero names is empty.
-type names struct{ recent, older map[netip.Addr][]string }
+type names struct {
+	recent, older map[netip.Addr][]string
+	// host has the addresses that were the host's when they were resolved last.
+	host map[netip.Addr]bool
+}
+
+func (n *names) setHost(address netip.Addr, is bool) {
+	if !is {
+		delete(n.host, address)
+		return
+	}
+	if n.host == nil {
+		n.host = make(map[netip.Addr]bool)
+	}
+	n.host[address] = true
+}
 
 // of returns the names of an address, the latest first. The slice never changes.
 func (n *names) of(address netip.Addr) []string {

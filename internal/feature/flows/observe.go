@@ -84,8 +84,21 @@ func (f *Feature) observe(p netstate.LoggedPacket, now time.Time) {
 	}
 }
 
+// owner returns whose share of the table a flow takes: its sender's. The clients of a container that are no containers have one share
+// together, apart from the container's own.
+func (f *Feature) owner(s sighting) string {
+	switch sender := s.From.Container; {
+	case sender == nil:
+		return "clients of " + s.at.ID
+	case sender.Node != f.Node:
+		return sender.Node + " " + sender.ID
+	default:
+		return sender.ID
+	}
+}
+
 func (f *Feature) count(s sighting, now time.Time) {
-	e := f.table.add(s.at.ID, s.Flow, now)
+	e := f.table.add(f.owner(s), s.Flow, now)
 	if generation := f.generation.Load(); e.Count == 1 || e.generation != generation {
 		e.Policies, e.generation = f.deciding(s), generation
 	}
@@ -126,7 +139,7 @@ func (f *Feature) sight(p netstate.LoggedPacket) (s sighting, found bool) {
 	if !s.inbound {
 		s.From, s.To = s.at.end(from), d.peer(s.at, to)
 		if s.To.Container == nil {
-			s.To.Names = s.at.names.of(to)
+			s.To.Names, s.To.Host = s.at.names.of(to), s.To.Host || s.at.names.host[to]
 		}
 		return s, true
 	}

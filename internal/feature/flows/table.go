@@ -13,7 +13,7 @@ import (
 const (
 	// mostFlows bounds the table; a flow takes about 1 KB.
 	mostFlows = 1 << 13
-	// mostOfOne bounds the flows of one container, so that a scan displaces only its own.
+	// mostOfOne bounds the flows of one sender, so that a scan displaces only its own.
 	mostOfOne = mostFlows / 4
 	// keepTime is how long a flow outlives its last connection.
 	keepTime = LongestRecording
@@ -41,10 +41,11 @@ type entry struct {
 }
 
 type key struct {
-	from, to endKey
-	protocol netstate.Protocol
-	port     uint16
-	verdict  Verdict
+	from, to   endKey
+	protocol   netstate.Protocol
+	port       uint16
+	recordType string
+	verdict    Verdict
 }
 
 // endKey is a container in a network, a name, or an address.
@@ -60,18 +61,18 @@ func (e End) key() endKey {
 	case len(e.Names) == 0:
 		return endKey{address: e.Address}
 	}
-	if _, public := cnm.PublicAddress(e.Address); public {
+	if _, public := cnm.PublicAddress(e.Address); public && !e.Host {
 		return endKey{name: e.Names[0]} // its addresses may change with each lookup
 	}
 	return endKey{name: e.Names[0], address: e.Address} // a policy needs both
 }
 
-// add counts a connection of the flow, which was seen at the container with the ID owner.
+// add counts a connection of the flow, which is charged to an owner.
 func (t *table) add(owner string, f Flow, now time.Time) *entry {
 	if t.entries == nil {
 		t.entries, t.byOwner, t.sequence = make(map[key]*entry), make(map[string]*list.List), uint64(now.UnixMicro())
 	}
-	k := key{f.From.key(), f.To.key(), f.Protocol, f.Port, f.Verdict}
+	k := key{f.From.key(), f.To.key(), f.Protocol, f.Port, f.RecordType, f.Verdict}
 	e := t.entries[k]
 	if e == nil {
 		t.makeRoom(owner)
@@ -93,12 +94,13 @@ func (t *table) add(owner string, f Flow, now time.Time) *entry {
 // describe gives the first flows of a container the name and labels that its runtime has reported since. Policies returns
 // the egress policies that those labels select, for the flows that were dropped or audited without them.
 func (t *table) describe(was, is *Container, policies func(*Container, Verdict) []string) {
-	own := t.byOwner[was.ID]
-	if own == nil {
-		return
+	var own []*entry
+	for at := t.all.Front(); at != nil; at = at.Next() {
+		if e := at.Value.(*entry); e.owner == was.ID || e.To.Container == was {
+			own = append(own, e)
+		}
 	}
-	for at := own.Front(); at != nil; at = at.Next() {
-		e := at.Value.(*entry)
+	for _, e := range own {
 		for _, end := range []*End{&e.From, &e.To} {
 			if end.Container == was {
 				end.Container = is
@@ -113,12 +115,18 @@ func (t *table) describe(was, is *Container, policies func(*Container, Verdict) 
 	}
 }
 
+// makeRoom evicts the oldest flow of an owner that has reached its share. In a full table, that is the owner with the most flows.
 func (t *table) makeRoom(owner string) {
-	from := &t.all
-	if own := t.byOwner[owner]; own != nil && own.Len() >= mostOfOne {
-		from = own
-	} else if t.all.Len() < mostFlows {
-		return
+	from := t.byOwner[owner]
+	if from == nil || from.Len() < mostOfOne {
+		if t.all.Len() < mostFlows {
+			return
+		}
+		for _, other := range t.byOwner {
+			if from == nil || other.Len() > from.Len() {
+				from = other
+			}
+		}
 	}
 	oldest := from.Front().Value.(*entry)
 	t.evicted += oldest.Count

@@ -81,3 +81,22 @@ func TestLateLabels(t *testing.T) {
 		t.Errorf("after the labels have come, the selector finds %+v", got)
 	}
 }
+
+func TestFlowsAreChargedToTheirSender(t *testing.T) {
+	var f Feature
+	now, server := time.Now(), &Container{ID: "server"}
+	see := func(from, to *Container, port int) {
+		s := sighting{at: attachment{resident: &resident{Container: server}}}
+		s.From, s.To, s.Port = End{Container: from}, End{Container: to}, uint16(port)
+		f.table.add(f.owner(s), s.Flow, now)
+	}
+	see(server, &Container{ID: "db"}, 5432)
+	for _, scanner := range []*Container{nil, {ID: "a"}, {ID: "b"}, {ID: "c", Node: "far"}, {ID: "d"}} {
+		for port := range mostOfOne + 1 {
+			see(scanner, server, port)
+		}
+	}
+	if own := f.table.after(0, now, func(f *Flow) bool { return f.From.Container == server }); len(own) != 1 {
+		t.Errorf("after its clients' scans the server has %d flows of its own, want 1", len(own))
+	}
+}
