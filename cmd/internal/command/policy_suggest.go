@@ -67,7 +67,9 @@ func (a *app) suggest(ctx context.Context, c *client.Client, in suggest.Input, f
 		return err
 	}
 	for _, n := range networks {
-		in.Networks = append(in.Networks, n.Name)
+		if in.Networks = append(in.Networks, n.Name); n.Scope == string(cnm.Global) {
+			in.Shared = append(in.Shared, n.Name)
+		}
 	}
 	out := suggest.Policies(in)
 	if selector := cnm.FormatSelector(in.For); len(out.Networks) == 0 {

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -25,6 +26,8 @@ type Input struct {
 	// Networks are the names of those that this host has, and Egress its egress policies.
 	Networks []string
 	Egress   []httpapi.Policy
+	// Shared are those of Networks that all hosts have.
+	Shared []string
 }
 
 // Suggestion has no networks if nothing was seen.
@@ -45,16 +48,21 @@ type builder struct {
 	sources map[string]map[string]set
 	// audits are the policies that have audited a flow, as NAME.NETWORK, and named the DNS names that are allowed.
 	audits, named, notes set
+	// keepOpen is the longest time of the audit policies that are included, by network.
+	keepOpen map[string]time.Duration
 }
 
 // Policies returns an egress policy for each network in which the containers were seen, and ingress policies where they have accepted
 // connections.
 func Policies(in Input) (out Suggestion) {
-	b := &builder{Input: in, allow: map[string]set{}, sources: map[string]map[string]set{}, audits: set{}, named: set{}, notes: set{}}
+	b := &builder{Input: in, allow: map[string]set{}, sources: map[string]map[string]set{}, audits: set{}, named: set{}, notes: set{}, keepOpen: map[string]time.Duration{}}
 	for _, f := range in.Flows {
 		b.add(f)
 	}
 	b.keepAudited()
+	for _, f := range in.Flows {
+		b.lookup(f)
+	}
 	for _, f := range in.Flows {
 		if f.Protocol == httpapi.FlowLookup && !b.named[f.To.Name] {
 			b.note("not allowed: %s, which was looked up without a connection", f.To.Name)
@@ -63,7 +71,8 @@ func Policies(in Input) (out Suggestion) {
 	out.Networks = make(map[string]httpapi.DeclaredNetwork)
 	for network, allow := range b.allow {
 		policies := b.ingress(network)
-		policies[in.Name+"-egress"] = httpapi.DeclaredPolicy{Egress: &httpapi.EgressRule{For: in.For, Allow: append([]string{}, sorted(allow)...)}}
+		keepOpen := (&cnm.Egress{KeepOpen: b.keepOpen[network]}).KeepOpenText()
+		policies[in.Name+"-egress"] = httpapi.DeclaredPolicy{Egress: &httpapi.EgressRule{For: in.For, Allow: append([]string{}, sorted(allow)...), KeepOpen: keepOpen}}
 		out.Networks[network] = httpapi.DeclaredNetwork{External: true, Policies: policies}
 	}
 	out.Notes = sorted(b.notes)
@@ -91,6 +100,17 @@ func (b *builder) add(f httpapi.Flow) {
 	}
 	if b.home(f.To) != "" && b.selects(f.To, f.To.Network) {
 		b.inbound(f)
+	}
+}
+
+// lookup allows a name that was asked for other records than addresses, unless a connection has allowed it.
+func (b *builder) lookup(f httpapi.Flow) {
+	name := f.To.Name
+	if f.RecordType == "" || b.named[name] || !cnm.PlainDomain(name) {
+		return
+	}
+	if home := b.home(f.From); home != "" && b.permit(home, cnm.Destination{Name: name, Lookup: true}) {
+		b.named[name] = true
 	}
 }
 
@@ -145,6 +165,7 @@ func (b *builder) outbound(home string, f httpapi.Flow) {
 	address := cnm.Destination{Prefix: netip.PrefixFrom(to.Address, to.Address.BitLen()), Ports: ports}
 	switch {
 	case to.Container != "" && b.selects(f.From, to.Network) && b.permit(to.Network, peer(to, ports)):
+	case to.Container != "" && b.mayName(home, to.Network) && b.permit(home, peerIn(to, ports)):
 	case to.Container != "":
 		b.permit(home, address)
 		b.note("%s is allowed by its address %s, which may change", to.Name, to.Address)
@@ -159,7 +180,7 @@ func (b *builder) outbound(home string, f httpapi.Flow) {
 				byName, b.named[name] = true, true
 			}
 		}
-		if _, public := cnm.PublicAddress(to.Address); !byName || !public {
+		if _, public := cnm.PublicAddress(to.Address); !byName || !public || to.IsHost {
 			b.permit(home, address)
 		}
 	}
@@ -170,6 +191,18 @@ func peer(to httpapi.FlowEnd, ports cnm.PolicyPorts) cnm.Destination {
 		return cnm.Destination{Service: to.Service, Ports: ports}
 	}
 	return cnm.Destination{Labels: to.Selector, Ports: ports}
+}
+
+// peerIn is peer for a policy of another network.
+func peerIn(to httpapi.FlowEnd, ports cnm.PolicyPorts) cnm.Destination {
+	d := peer(to, ports)
+	d.Network = to.Network
+	return d
+}
+
+// mayName reports whether a policy of one network may name another.
+func (b *builder) mayName(home, other string) bool {
+	return slices.Contains(b.Networks, other) && (slices.Contains(b.Shared, other) || !slices.Contains(b.Shared, home))
 }
 
 // permit adds a destination, unless its text would mean something else.
@@ -191,6 +224,9 @@ func (b *builder) keepAudited() {
 		}
 		for _, text := range p.Egress.Allow {
 			b.destinations(p.Network)[text] = true
+		}
+		if keepOpen, err := cnm.ParseKeepOpen(p.Egress.KeepOpen); err == nil {
+			b.keepOpen[p.Network] = max(b.keepOpen[p.Network], keepOpen)
 		}
 		b.note("includes the destinations of the audit policy %s", title)
 	}

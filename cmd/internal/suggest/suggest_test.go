@@ -41,7 +41,9 @@ func TestPolicies(t *testing.T) {
 			flow(builder, httpapi.FlowEnd{Name: "unused.example.org"}, httpapi.FlowLookup, 0),
 			flow(builder, container("db", "ci", "10.1.0.3"), "tcp", 5432),
 			flow(builder, backend, "tcp", 80),
-			flow(builder, container("far", "other", "10.2.0.2"), "tcp", 80),
+			flow(builder, container("far", "unknown", "10.2.0.2"), "tcp", 80),
+			flow(builder, container("near", "other", "10.3.0.2"), "tcp", 80),
+			{From: builder, To: httpapi.FlowEnd{Name: "_ldap._tcp.example.org"}, Protocol: httpapi.FlowLookup, RecordType: "SRV", Verdict: httpapi.FlowAllowed},
 			flow(container("web", "ci", "10.1.0.5"), builder, "tcp", 80),
 			flow(container("web", "ci", "10.1.0.5"), builder, "tcp", 81),
 			flow(outside("192.0.2.9"), builder, "udp", 90),
@@ -52,7 +54,7 @@ func TestPolicies(t *testing.T) {
 		Declaration: httpapi.Declaration{Networks: map[string]httpapi.DeclaredNetwork{"ci": {External: true, Policies: map[string]httpapi.DeclaredPolicy{
 			"build-egress": {Egress: &httpapi.EgressRule{For: selector, Allow: []string{
 				"10.2.0.2:80/tcp", "10.9.0.1:22/tcp", "192.0.2.2:123/udp", "[2001:db8::1]:icmp", "a.example.org:443/tcp", "app=db:5432/tcp",
-				"b.example.org:443/tcp", "git.corp.example:22/tcp", "kept.example.org", "service:cache:80/tcp",
+				"b.example.org:443/tcp", "git.corp.example:22/tcp", "kept.example.org", "lookup:_ldap._tcp.example.org", "network:other,app=near:80/tcp", "service:cache:80/tcp",
 			}}},
 			"build-ingress":   {To: selector, From: []string{"app=web"}, Ports: []string{"80/tcp", "81/tcp"}},
 			"build-ingress-2": {To: selector, From: []string{"192.0.2.9"}, Ports: []string{"90/udp"}},
