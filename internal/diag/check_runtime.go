@@ -31,32 +31,38 @@ func runtimeComplaints(e *engine.Engine) (out []complaint) {
 		case problem != "":
 			out = append(out, warn("correct the container's settings or the runtime's API socket, and re-create the container", "container %q: %s", name, problem))
 		}
-		if sb.Namespace.Kind != cnm.Handover {
-			continue
-		}
-		ahead := e.Inside().Naming.Resolve(sb.ID, "").Serving // of Docker's DNS server
-		for _, ep := range members {
-			n := v.Network(ep.NetworkID)
-			if n == nil {
-				continue
-			}
-			if !ahead && n.Internal && n.TunnelID != 0 && sb.Runtime.Namespace != "" && len(sb.Runtime.Uplink.Addresses()) == 0 {
-				out = append(out, warn("connect it to a network that is not internal, too, or use addresses",
-					"container %q: has no route from internal network %q to the daemon's DNS server, so it resolves only this host's Docker containers", name, n.Name))
-			}
-			if len(sb.Runtime.Uplink.Ports) > 0 && len(cnm.Selecting(n, cnm.LabelsOf(ep, sb))) > 0 {
-				out = append(out, warn("publish the ports on 0.0.0.0 only, or disconnect the container from Docker's own networks",
-					"container %q: policies of network %q do not cover clients that docker-proxy relays to its published ports", name, n.Name))
-			}
-			for _, alias := range ep.MyAliases {
-				if !ahead && services[[2]string{n.ID, alias}] {
-					out = append(out, warn("rename the container or its alias, and give it the label dnet.service="+alias,
-						"container %q: Docker resolves %q itself, so Docker clients on this host bypass service %q and reach only local containers, healthy or not", name, alias, alias+"."+n.Name))
-				}
-			}
+		if sb.Namespace.Kind == cnm.Handover {
+			out = append(out, dockerComplaints(e, sb, name, services)...)
 		}
 	}
 	return slices.Concat(out, unlabelled(v), ignoredOptions(v), imageRights(v))
+}
+
+// dockerComplaints reports where Docker bypasses dnet's DNS server or policies for a container. Services has their network IDs and names.
+func dockerComplaints(e *engine.Engine, sb *cnm.Sandbox, name string, services map[[2]string]bool) (out []complaint) {
+	v := e.View()
+	ahead := e.Inside().Naming.Resolve(sb.ID, "").Serving // of Docker's DNS server
+	for _, ep := range v.Members(sb.ID) {
+		n := v.Network(ep.NetworkID)
+		if n == nil {
+			continue
+		}
+		if !ahead && n.Internal && n.TunnelID != 0 && sb.Runtime.Namespace != "" && len(sb.Runtime.Uplink.Addresses()) == 0 {
+			out = append(out, warn("connect it to a network that is not internal, too, or use addresses",
+				"container %q: has no route from internal network %q to the daemon's DNS server, so it resolves only this host's Docker containers", name, n.Name))
+		}
+		if len(sb.Runtime.Uplink.Ports) > 0 && len(cnm.Selecting(n, cnm.LabelsOf(ep, sb))) > 0 {
+			out = append(out, warn("publish the ports on 0.0.0.0 only, or disconnect the container from Docker's own networks",
+				"container %q: policies of network %q do not cover clients that docker-proxy relays to its published ports", name, n.Name))
+		}
+		for _, alias := range ep.MyAliases {
+			if !ahead && services[[2]string{n.ID, alias}] {
+				out = append(out, warn("rename the container or its alias, and give it the label dnet.service="+alias,
+					"container %q: Docker resolves %q itself, so Docker clients on this host bypass service %q and reach only local containers, healthy or not", name, alias, alias+"."+n.Name))
+			}
+		}
+	}
+	return out
 }
 
 // unlabelled reports the CNI containers whose labels no runtime has told.

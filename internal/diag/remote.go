@@ -86,12 +86,16 @@ func receive(ctx context.Context, o Options, p packet) arrival {
 	}
 	out := arrival{Steps: w.steps, Unheard: w.unheard, Unsure: forwarded.Unsure || w.undecided}
 	host, _ := survey.Chains(ctx, o.Engine.HostNamespace()) // without them the answer is as good as before
-	for where, chains := range map[string][]survey.Chain{where: inside, placeHost: host} {
-		for _, c := range chains {
-			family := coversFamily(c.Family, p.Address) || where == placeHost && c.Family != "arp" // tunnels have addresses of their own
-			if c.Drops && !ours(c) && family && slices.Contains([]string{"prerouting", "input"}, c.Hook) {
-				out.Filters = append(out.Filters, httpapi.Step{Where: where, What: fmt.Sprintf("chain %q of table \"%s %s\" drops traffic by default: %s", c.Name, c.Family, c.Table, c.Why)})
-			}
+	out.Filters = slices.Concat(droppingChains(where, inside, p.Address), droppingChains(placeHost, host, p.Address))
+	return out
+}
+
+// droppingChains returns other programs' chains that drop incoming packets for an address by default.
+func droppingChains(where string, chains []survey.Chain, address netip.Addr) (out []httpapi.Step) {
+	for _, c := range chains {
+		family := coversFamily(c.Family, address) || where == placeHost && c.Family != "arp" // tunnels have addresses of their own
+		if c.Drops && !ours(c) && family && slices.Contains([]string{"prerouting", "input"}, c.Hook) {
+			out = append(out, httpapi.Step{Where: where, What: fmt.Sprintf("chain %q of table \"%s %s\" drops traffic by default: %s", c.Name, c.Family, c.Table, c.Why)})
 		}
 	}
 	return out

@@ -78,10 +78,11 @@ func parseMessage(wire []byte) (message, error) {
 			return message{}, protowire.ParseError(size)
 		}
 		_, _, tag := protowire.ConsumeTag(wire)
-		if kind == protowire.BytesType {
+		switch kind {
+		case protowire.BytesType:
 			value, _ := protowire.ConsumeString(wire[tag:])
 			out.bytes[number] = append(out.bytes[number], value)
-		} else if kind == protowire.VarintType {
+		case protowire.VarintType:
 			out.numbers[number], _ = protowire.ConsumeVarint(wire[tag:])
 		}
 		wire = wire[size:]

@@ -158,9 +158,9 @@ func (s *Store) changes(w *watch, known map[string]*entry) (out []cnm.StoreChang
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for key := range w.dirty {
-		switch e := s.entries.get(key); {
-		case e == known[key]:
-		case e == nil:
+		switch e := s.entries.get(key); e {
+		case known[key]:
+		case nil:
 			delete(known, key)
 			out = append(out, cnm.StoreChange{Key: key, Deleted: true})
 		default:

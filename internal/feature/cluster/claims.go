@@ -78,6 +78,15 @@ func gainsAlias(p cnm.Pair[cnm.Endpoint]) bool {
 	return slices.ContainsFunc(p.Is.MyAliases, func(alias string) bool { return !slices.Contains(p.Was.MyAliases, alias) })
 }
 
+// mayEditService returns an error if another host has taken the service over, or if the change needs an administrator.
+func (f *Feature) mayEditService(ctx context.Context, p cnm.Pair[cnm.Endpoint]) error {
+	err := f.claims.KeepsService(ctx, p.Is.ID)
+	if err == nil && (p.Was.Implied && !p.Is.Implied || gainsAlias(p)) {
+		err = f.claims.MayDeclare(ctx)
+	}
+	return err
+}
+
 func (f *Feature) reserveEndpoints(ctx context.Context, u *undo.Stack, after *cnm.View, c *cnm.Change) error {
 	var gone []*cnm.Endpoint
 	edited := false
@@ -97,10 +106,7 @@ func (f *Feature) reserveEndpoints(ctx context.Context, u *undo.Stack, after *cn
 		case p.Was.Name != p.Is.Name:
 			release, err = f.claims.Rename(ctx, u, n.ID, p.Is.ID, p.Was.Name, p.Is.Name)
 		case p.Is.Balanced && p.Is != p.Was:
-			edited, err = true, f.claims.KeepsService(ctx, p.Is.ID)
-			if err == nil && (p.Was.Implied && !p.Is.Implied || gainsAlias(p)) {
-				err = f.claims.MayDeclare(ctx)
-			}
+			edited, err = true, f.mayEditService(ctx, p)
 		}
 		if err != nil {
 			return err

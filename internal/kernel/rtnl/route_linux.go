@@ -2,6 +2,7 @@ package rtnl
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
@@ -120,6 +121,5 @@ func parseRoute(body []byte) (Route, bool) {
 	}
 	r.Destination = netip.PrefixFrom(destination, int(header.Dst_len))
 	listed := table == unix.RT_TABLE_MAIN || r.Protocol == Protocol && table == uint32(tableOf(r.Destination))
-	return r, listed && r.Destination.IsValid() &&
-		(header.Family == unix.AF_INET || header.Family == unix.AF_INET6)
+	return r, listed && r.Destination.IsValid() && slices.Contains([]uint8{unix.AF_INET, unix.AF_INET6}, header.Family)
 }
