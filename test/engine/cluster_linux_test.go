@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -177,5 +178,16 @@ func (s *clusterSite) services() {
 
 	s.await("the kernel to match the records", func() error { _, err := s.tryDnet("repair", "--dry-run"); return err })
 	s.dockerDo("rename", "front", "shop")
-	s.await("doctor to name the alias", func() error { return s.says(`Docker resolves "shop" itself`, "doctor") })
+	const clash = `Docker resolves "shop" itself`
+	if s.dockerDo("version", "--format", "{{.Server.APIVersion}}") < "1.48" { // before Docker 28
+		s.await("doctor to name the alias", func() error { return s.says(clash, "doctor") })
+		return
+	}
+	s.await("the new name", func() error { return s.says(`"runtime_name": "shop"`, "sandbox", "ls", "--format", "json") })
+	if out := s.inside("db", "busybox", "nslookup", "-type=a", "shop"); !slices.Contains(strings.Fields(out), vip) {
+		s.t.Errorf("the container's name hides the VIP %s:\n%s", vip, out)
+	}
+	if s.says(clash, "doctor") == nil {
+		s.t.Error("doctor reports a clash that does not exist")
+	}
 }
