@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"os/exec"
 	"strings"
@@ -33,6 +34,12 @@ func TestDNSAddressOnTheHost(t *testing.T) {
 	s.startManaged("--dns", address)
 	s.await("doctor to report the port", func() error { return s.says("cannot serve DNS at "+address, "doctor") })
 	ok(t, resolver.Close())
+	s.await("the daemon to bind the port and store its sockets", func() error {
+		if names := s.manager.Names(); len(names) != 2 {
+			return fmt.Errorf("kept are %q", names)
+		}
+		return nil
+	})
 	s.dnetDo("network", "create", "app")
 	s.dnetDo("container", "create", "db")
 	s.dnetDo("network", "connect", "app", "db")
