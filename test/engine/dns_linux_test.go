@@ -49,6 +49,9 @@ func newDNSSite(t *testing.T) *dnsSite {
 	t.Cleanup(func() { ok(t, os.Truncate("/etc/resolv.conf", 0)) })
 	s.startManaged()
 	s.startEngine()
+	if s.dockerDo("version", "--format", "{{.Server.APIVersion}}") < "1.48" {
+		t.Skip("needs Docker 28 or later: scripts/install-runtime docker")
+	}
 	s.importImage()
 	join := regexp.MustCompile(`cluster join .*`).FindString(s.dnetDo("cluster", "init", "--address", kerneltest.HostIPv4))
 	for name, flags := range map[string][]string{"app": nil, "back": {"--internal"}} {
