@@ -100,7 +100,7 @@ func TestClusterTop(t *testing.T) {
 	one.explains("c1", "c2:81", "arrives, but nothing listens", `host "rack2", container "c2"`)
 	key := two.dnet("sandbox", "key", "c2")
 	run(t, key, "nft", "table inet own { chain in { type filter hook input priority 0; policy drop; }; }")
-	one.explains("c1", "c2:80", "does not arrive", "answers no pings", `chain "in"`)
+	one.explains("c1", "c2:80", "does not arrive", `chain "in"`, "its policy is drop")
 	run(t, key, "nft", "delete table inet own")
 
 	run(t, two.host, "nft", drop)
