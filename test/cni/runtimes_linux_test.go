@@ -95,6 +95,10 @@ func TestRuntimes(t *testing.T) {
 	for title, commands := range page {
 		page[title] = onShop(commands)
 	}
+	if !testhost.UseDocker(t) { // the installed one may be older than 28
+		const dns = " --dns 172.17.0.1"
+		page["Docker"] = strings.NewReplacer("dnet daemon", "dnet daemon"+dns, "docker run", "docker run"+dns).Replace(page["Docker"])
+	}
 	segment := kerneltest.NewNamespace(t)
 	run(t, segment, "ip", "link", "add", "segment", "type", "bridge")
 	run(t, segment, "ip", "link", "set", "segment", "up")
