@@ -311,9 +311,9 @@ func (b *box) look() *resolver.View {
 func (b *box) see(v *cnm.View) {
 	sb := v.Sandbox(b.id)
 	s := &surroundings{outside: engineNamespace(sb) != "" && sb.NamespacePath() == ""} // VIPs follow Docker's report of the start
+	// Docker's server answers for Docker's local networks, if ours passes queries to it.
+	docker := redirectMode(v, b.id) == netstate.RedirectAhead
 	// Tasks of unrelated services meet in an ingress network, and reach only published ports there.
-	// Docker's server answers for Docker's local networks, as long as the container can reach it.
-	docker := engineNamespace(sb) != "" && redirectMode(v, b.id) != netstate.RedirectExclusive
 	named := slices.DeleteFunc(core.Listed(v, b.id), func(ep *cnm.Endpoint) bool {
 		n := v.Network(ep.NetworkID)
 		return n != nil && n.Ingress || docker && ep.DisableResolution
