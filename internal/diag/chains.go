@@ -78,7 +78,7 @@ func beforeDNAT(c survey.Chain) bool {
 	return (c.Hook == "prerouting" || c.Hook == "output") && (c.NAT || c.Priority < dnatPriority)
 }
 
-// filter is the packet filter of one namespace.
+// filter holds the firewall rules of one namespace.
 type filter struct {
 	where  string
 	chains []survey.Chain

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// foreignRule is a change to a packet filter, and what becomes of a connection from a client to a port of the host afterwards.
+// foreignRule is a change to a firewall, and what becomes of a connection from a client to a port of the host afterwards.
 type foreignRule struct {
 	script string
 	// inside says that the script runs in the receiving container.

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
-// containerFilter reads a container's links and packet filter. It returns false for a namespace that only the daemon uses,
+// containerFilter reads a container's links and firewall. It returns false for a namespace that only the daemon uses,
 // or that has gone.
 func containerFilter(ctx context.Context, sb *cnm.Sandbox) (f filter, space survey.Space, ok bool) {
 	if sb.Access.Kind != "" || sb.NamespacePath() == "" {

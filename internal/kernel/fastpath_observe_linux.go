@@ -96,8 +96,8 @@ func (f *fastPaths) running(ctx context.Context, conn *rtnl.Conn) (programs, err
 }
 
 // yield takes those of the links off the fast path whose qdisc or program another program has deleted. Otherwise one direction of
-// their connections would bypass conntrack, which would find the other invalid. Only a repair puts the qdisc back: whoever
-// deleted it is probably about to add their own.
+// their connections would bypass conntrack, which would find the other invalid. Only a repair puts the qdisc back, because
+// the other program is probably about to add its own.
 func (f *fastPaths) yield(ctx context.Context, links map[int]rtnl.Link) error {
 	s, err := f.h.space("")
 	if err != nil {

@@ -238,8 +238,8 @@ func (t *Table) vetHost(change cnm.StoreChange) (_ *cluster.Host, bad bool) {
 }
 
 // Hosts returns the hosts that share the store, sorted by name, with the number of their endpoints. Those that have only an admission,
-// endpoints or a bad record are there too, so that they can be removed. Their clocks may be wrong: when one has reported is told by
-// this host's, as far as this one has listened.
+// endpoints or a bad record are there too, so that they can be removed. Their clocks may be wrong: heartbeats are timed by
+// this host's clock, since it began to watch them.
 func (t *Table) Hosts(ctx context.Context) ([]cluster.Host, error) {
 	var hosts, places, admitted []cnm.KeyValue
 	err := t.store.View(ctx, func(tx cnm.Tx) (err error) {

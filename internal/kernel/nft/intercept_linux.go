@@ -72,7 +72,7 @@ func (i Intercept) replies() []rule {
 		match{&expr.Notrack{}, immediate(port(i.Port)), writePort(offsetSourcePort, offsetChecksumUDP)})}
 }
 
-// guard makes the engine's server unreachable. It exempts nobody: with CAP_NET_RAW a container can forge any address, mark or priority.
+// guard makes the engine's server unreachable. It has no exemption: with CAP_NET_RAW a container can forge any address, mark or priority.
 func (i Intercept) guard() []rule {
 	v4 := families()[0]
 	out := []rule{static("not for the DNS server", v4.address(v4.destination, register1), differs(i.Address.AsSlice()...), accept())}
