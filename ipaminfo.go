@@ -15,7 +15,7 @@ import (
 type IpamConf struct {
 	// PreferredPool is the subnet in CIDR form.
 	PreferredPool string
-	// SubPool, in CIDR form, limits automatic addresses to a part of the pool.
+	// SubPool, in CIDR form, limits automatic addresses to a part of the pool. Its host bits are ignored.
 	SubPool string
 	// Gateway is the gateway's address.
 	Gateway string

@@ -125,16 +125,19 @@ func (s *Sandbox) SetNamespace(n Namespace) error {
 	return nil
 }
 
-// ParsePoolConfig reads what is asked of a subnet: the subnet and the range of automatic addresses in CIDR
-// form, the gateway's address, and addresses that endpoints do not get, by name. What is empty is left to the
-// address manager.
+// ParsePoolConfig parses a subnet and its range of automatic addresses in CIDR form, a gateway, and named auxiliary
+// addresses. The IPAM driver chooses those left empty. Host bits are ignored in the range, as in Docker, and refused in the subnet.
 func ParsePoolConfig(pool, subPool, gateway string, aux map[string]string) (out PoolConfig, err error) {
 	if out.Pool, err = parsePrefix("subnet", pool); err != nil {
 		return out, err
 	}
+	if masked := out.Pool.Masked(); masked != out.Pool {
+		return PoolConfig{}, invalid("subnet %q: has bits set beyond its length; did you mean %q?", pool, masked)
+	}
 	if out.SubPool, err = parsePrefix("address range", subPool); err != nil {
 		return out, err
 	}
+	out.SubPool = out.SubPool.Masked()
 	if out.Gateway, err = parseAddr("gateway", gateway); err != nil {
 		return out, err
 	}
@@ -156,9 +159,6 @@ func parsePrefix(what, text string) (netip.Prefix, error) {
 	p, err := netip.ParsePrefix(text)
 	if err != nil {
 		return netip.Prefix{}, invalid("%s %q: not in CIDR form, as 192.0.2.0/24", what, text)
-	}
-	if masked := p.Masked(); masked != p {
-		return netip.Prefix{}, invalid("%s %q: has bits set beyond its length; did you mean %q?", what, text, masked)
 	}
 	return p, nil
 }

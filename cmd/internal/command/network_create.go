@@ -201,7 +201,7 @@ func (f *networkFlags) pools() ([]*pool, error) {
 		return nil
 	}
 	for _, text := range f.ranges {
-		part, err := parseSubnet("range", text)
+		part, err := parseCIDR("range", text)
 		if err != nil {
 			return nil, err
 		}
@@ -212,7 +212,7 @@ func (f *networkFlags) pools() ([]*pool, error) {
 		if netip.MustParsePrefix(conf.PreferredPool).Bits() > part.Bits() {
 			return nil, invalid("range", text, "is larger than its subnet "+conf.PreferredPool)
 		}
-		if err := once("range", text, &conf.SubPool, part.String()); err != nil {
+		if err := once("range", text, &conf.SubPool, part.Masked().String()); err != nil {
 			return nil, err
 		}
 	}

@@ -84,11 +84,20 @@ func checkServers(texts []string) error {
 	return nil
 }
 
-// parseSubnet reads a prefix in CIDR form, without bits of a host.
-func parseSubnet(what, text string) (netip.Prefix, error) {
+// parseCIDR reads a prefix in CIDR form, and keeps its host bits.
+func parseCIDR(what, text string) (netip.Prefix, error) {
 	prefix, err := netip.ParsePrefix(text)
 	if err != nil {
 		return netip.Prefix{}, invalid(what, text, "want CIDR notation, such as 172.18.0.0/16 or fd00:1::/64")
+	}
+	return prefix, nil
+}
+
+// parseSubnet reads a prefix in CIDR form, and refuses host bits.
+func parseSubnet(what, text string) (netip.Prefix, error) {
+	prefix, err := parseCIDR(what, text)
+	if err != nil {
+		return netip.Prefix{}, err
 	}
 	if prefix != prefix.Masked() {
 		return netip.Prefix{}, invalid(what, text, "has host bits set; did you mean "+prefix.Masked().String()+"?")
