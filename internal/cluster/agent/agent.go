@@ -19,6 +19,7 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/ipams/shared"
 	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/keylock"
 	"github.com/docker/libnetwork/internal/providers"
 )
 
@@ -54,12 +55,12 @@ type Agent struct {
 	claims   *addresses.Keeper
 	monitor  *liveness.Monitor
 	probed   atomic.Pointer[map[string]bool] // the result of peers; nil after a change
-	adopting sync.Mutex                      // held while a service is adopted
+	adopting keylock.Mutex                   // held while a service is adopted
 
 	// matched is closed when this host has had the networks of all hosts once.
 	matched     chan struct{}
 	markMatched func()
-	following   sync.Mutex // guards what follows, and is held while networks are matched
+	following   keylock.Mutex // guards what follows, and is held while networks are matched
 	// left says that networks of other hosts are not wanted here any more.
 	left bool
 	// unsettled are the claims that an earlier process did not complete.

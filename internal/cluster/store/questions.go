@@ -13,6 +13,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/keylock"
 )
 
 const (
@@ -39,7 +40,7 @@ type reply struct {
 // questions are those of this host, and those of others.
 type questions struct {
 	// reporting is held while this host's record is written, which has the questions.
-	reporting sync.Mutex
+	reporting keylock.Mutex
 	// reported is nil while it is not known what the store has.
 	reported atomic.Pointer[reported]
 

@@ -20,6 +20,7 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/kernel/sys"
+	"github.com/docker/libnetwork/internal/keylock"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/undo"
 )
@@ -42,7 +43,7 @@ type Options struct {
 // Feature implements cnm.Feature.
 type Feature struct {
 	Options
-	settling sync.Mutex    // held while services come or go
+	settling keylock.Mutex // held while services come or go
 	places   chan struct{} // of those who tell containers
 	group    sync.WaitGroup
 
