@@ -14,8 +14,8 @@ import (
 
 // Uplink is a host's connection to the store and to other hosts. The zero Uplink works, without delay.
 type Uplink struct {
-	cut          atomic.Bool
-	latency, lag atomic.Int64
+	cut, storeCut, revoked atomic.Bool
+	side, latency, lag     atomic.Int64
 }
 
 // SetCut drops all traffic, or lets it pass again.
@@ -23,6 +23,19 @@ func (u *Uplink) SetCut(cut bool) { u.cut.Store(cut) }
 
 // Cut reports whether traffic is dropped.
 func (u *Uplink) Cut() bool { return u.cut.Load() }
+
+// SetStoreCut drops the traffic to the store only, or lets it pass again.
+func (u *Uplink) SetStoreCut(cut bool) { u.storeCut.Store(cut) }
+
+// SetSide moves the host to a side of a partition. Hosts reach those on their own side, and the store is on side zero.
+func (u *Uplink) SetSide(side int) { u.side.Store(int64(side)) }
+
+// Revoke makes the store refuse the host from now on, as the built-in etcd does once a host is removed.
+func (u *Uplink) Revoke() { u.revoked.Store(true) }
+
+func (u *Uplink) reaches(other *Uplink) bool {
+	return !u.Cut() && !other.Cut() && u.side.Load() == other.side.Load()
+}
 
 // SetLatency sets the round-trip time of a request to the store.
 func (u *Uplink) SetLatency(d time.Duration) { u.latency.Store(int64(d)) }
@@ -46,7 +59,9 @@ func (s *Store) Client(uplink *Uplink) cnm.Store {
 	return &client{server: s, uplink: uplink, options: options}
 }
 
-func (c *client) answers() bool { return !c.uplink.Cut() && c.server.Quorum() }
+func (c *client) answers() bool {
+	return !c.uplink.Cut() && !c.uplink.storeCut.Load() && c.uplink.side.Load() == 0 && c.server.Quorum()
+}
 
 // travel waits for half a round trip. If the store does not answer, it waits until ctx is done and fails.
 func (c *client) travel(ctx context.Context) error {
@@ -54,6 +69,9 @@ func (c *client) travel(ctx context.Context) error {
 		_ = remotestore.Sleep(ctx, d/2) // ctx is checked below
 	}
 	if ctx.Err() == nil && c.answers() {
+		if c.uplink.revoked.Load() {
+			return cnm.E(storeName, cnm.Forbidden, errors.New("this host was removed from the cluster"))
+		}
 		return nil
 	}
 	<-ctx.Done()
@@ -135,12 +153,15 @@ func (c *client) follow(ctx context.Context, prefix string, yield func([]cnm.Sto
 	defer stop()
 	known := make(map[string]*entry)
 	for connected := false; ctx.Err() == nil; {
-		reconnects := !connected || !c.answers()
+		reconnects := !connected || !c.answers() || c.uplink.revoked.Load()
 		if reconnects {
 			err := c.read(ctx, func() {})
 			if connected = err == nil; !connected {
 				if ctx.Err() == nil && !yield(nil, err) {
 					return false
+				}
+				if errors.Is(err, cnm.Forbidden) {
+					_ = remotestore.Sleep(ctx, time.Second) // the loop checks ctx
 				}
 				continue
 			}

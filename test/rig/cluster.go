@@ -57,12 +57,18 @@ func Run(t *testing.T, hosts int, test func(*Cluster)) {
 // AddHost boots a new host, with the next free address.
 func (c *Cluster) AddHost() *Host {
 	c.T.Helper()
+	h := c.NewHost()
+	h.Start()
+	return h
+}
+
+// NewHost adds a host whose power is off.
+func (c *Cluster) NewHost() *Host {
 	number := len(c.Hosts()) + 1
 	h := &Host{cluster: c, number: number, disk: memory.New()}
 	h.SetAddress(netip.AddrFrom4([4]byte{192, 0, 2, byte(number)}))
 	all := append(slices.Clone(c.Hosts()), h)
 	c.hosts.Store(&all)
-	h.Start()
 	return h
 }
 
@@ -121,6 +127,11 @@ func (c *Cluster) CreateNetwork(name string, encrypted bool) *engine.Network {
 // Overlay returns the draft of an internal overlay network.
 func Overlay(name string, encrypted bool) engine.Network {
 	return engine.Network{Name: name, Driver: "overlay", EnableIPv4: true, Internal: true, Options: map[string]string{"encrypted": fmt.Sprint(encrypted)}}
+}
+
+// Logf adds a line to the trace.
+func (c *Cluster) Logf(format string, args ...any) {
+	_, _ = fmt.Fprintf(&c.trace, format+"\n", args...) // a buffer takes everything
 }
 
 // Trace returns the hosts' logs.

@@ -5,5 +5,5 @@
 // firewall intents that the fake kernels hold.
 //
 // Virtual time stops while a goroutine waits for a real socket, a process or a sync.Mutex. A test that hangs has usually found a
-// mutex that is held across a request to the store.
+// mutex that is held across a request to the store: make it a keylock.Mutex.
 package rig

@@ -19,6 +19,8 @@ type Host struct {
 	// Inside is the engine of the last Start.
 	inside
 	Uplink Uplink
+	// Configure, if it is not nil, changes the engine's configuration at each Start.
+	Configure func(*engine.Config)
 
 	cluster    *Cluster
 	number     int
@@ -52,6 +54,14 @@ func (h *Host) Kernel() *kerneltest.Fake {
 	return nil
 }
 
+// Observed returns the parts in the host's own namespace; nil while the power is off. The caller must not change them.
+func (h *Host) Observed() []netstate.Part {
+	if m := h.machine.Load(); m != nil {
+		return m.state().parts
+	}
+	return nil
+}
+
 // Running reports whether the daemon runs.
 func (h *Host) Running() bool { return h.process != nil }
 
@@ -61,10 +71,14 @@ func (h *Host) Start() {
 	t.Helper()
 	h.machine.CompareAndSwap(nil, newMachine(h))
 	p := &process{machine: h.machine.Load()}
-	e, err := engine.Open(t.Context(), engine.Config{
+	config := engine.Config{
 		Machine: p, ID: fmt.Sprintf("%04x%060x", h.number, h.number), Store: disk{h.disk, p}, Shared: h.cluster.Store.Client(&h.Uplink),
 		ExecRoot: h.cluster.execRoot, Log: h.cluster.trace.logger(h.String()),
-	})
+	}
+	if h.Configure != nil {
+		h.Configure(&config)
+	}
+	e, err := engine.Open(t.Context(), config)
 	if err != nil {
 		t.Fatalf("start %s: %v", h, err)
 	}
@@ -94,6 +108,41 @@ func (h *Host) PowerOff() {
 	h.machine.Store(nil)
 }
 
+// ResetKernel kills the daemon, and replaces the kernel with an empty one. Unlike a reboot, it keeps the namespaces of the containers,
+// empty too, so that the next Start builds everything from the records.
+func (h *Host) ResetKernel() {
+	t := h.cluster.T
+	t.Helper()
+	h.Kill()
+	fresh := newMachine(h)
+	paths, err := h.Kernel().Namespaces().List(t.Context(), namespaceDir, "")
+	for _, path := range paths {
+		err = errors.Join(err, fresh.Namespaces().Create(t.Context(), path))
+	}
+	if err != nil {
+		t.Fatalf("reset the kernel of %s: %v", h, err)
+	}
+	h.machine.Store(fresh)
+}
+
+const namespaceDir = "/run/netns"
+
+// CreateNamespace creates a network namespace as a container runtime would, and returns its path, which is never used again.
+func (h *Host) CreateNamespace(ctx context.Context) (string, error) {
+	path := fmt.Sprintf("%s/%d", namespaceDir, h.cluster.namespaces.Add(1))
+	return path, h.Kernel().Namespaces().Create(ctx, path)
+}
+
+// DeleteNamespace deletes a container's namespace with its links, whether or not the daemon runs.
+func (h *Host) DeleteNamespace(ctx context.Context, path string) error {
+	m := h.machine.Load()
+	if m == nil {
+		return nil
+	}
+	defer m.changed()
+	return m.Namespaces().Delete(ctx, path)
+}
+
 // Container is a container with one endpoint.
 type Container struct {
 	Host     *Host
@@ -107,14 +156,14 @@ func (c *Container) String() string { return fmt.Sprintf("%s on %s", c.Sandbox.C
 
 // Attach starts a container in a namespace of its runtime, as with CNI. The draft's name is also the container's.
 func (h *Host) Attach(ctx context.Context, n *engine.Network, draft engine.Endpoint) (*Container, error) {
-	namespace := engine.Namespace{Kind: engine.Given, Path: fmt.Sprintf("/run/netns/%d", h.cluster.namespaces.Add(1))}
-	if err := h.Kernel().Namespaces().Create(ctx, namespace.Path); err != nil {
+	path, err := h.CreateNamespace(ctx)
+	if err != nil {
 		return nil, err
 	}
 	draft.NetworkID = n.ID
-	sb, ep, err := h.inside.Attach(ctx, engine.Sandbox{ContainerID: draft.Name, Namespace: namespace}, draft)
+	sb, ep, err := h.inside.Attach(ctx, engine.Sandbox{ContainerID: draft.Name, Namespace: engine.Namespace{Kind: engine.Given, Path: path}}, draft)
 	if err != nil {
-		return nil, errors.Join(err, h.Kernel().Namespaces().Delete(context.WithoutCancel(ctx), namespace.Path))
+		return nil, errors.Join(err, h.DeleteNamespace(context.WithoutCancel(ctx), path))
 	}
 	return &Container{Host: h, Network: n, Sandbox: sb, Endpoint: ep}, nil
 }

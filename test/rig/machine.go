@@ -31,6 +31,12 @@ func newMachine(h *Host) *machine {
 	return &machine{Fake: kerneltest.NewFake(), host: h, probes: make(map[string]*probeSocket)}
 }
 
+func (m *machine) changed() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.tunnels = nil
+}
+
 // process is one run of a host's daemon. Once it is killed, nothing that it does reaches the kernel or the disk.
 type process struct {
 	*machine
@@ -50,9 +56,7 @@ func (p *process) Apply(ctx context.Context, changes netstate.Changes) error {
 		return err
 	}
 	err := p.Fake.Apply(ctx, changes)
-	p.mu.Lock()
-	p.tunnels = nil
-	p.mu.Unlock()
+	p.changed()
 	if applied := p.host.cluster.applied.Load(); applied != nil {
 		(*applied)(p.host, changes)
 	}
@@ -70,6 +74,17 @@ func (p *process) Ports() kernel.Ports { return ports{p.Fake.Ports(), p.machine}
 
 // Container implements kernel.Host.
 func (p *process) Container() kernel.Container { return container{p.Fake.Container()} }
+
+// Namespaces implements kernel.Host.
+func (p *process) Namespaces() kernel.Namespaces { return namespaces{p.Fake.Namespaces()} }
+
+type namespaces struct{ kernel.Namespaces }
+
+// Identity implements kernel.Namespaces. Paths are unique in a cluster, so a namespace keeps its identity across Host.ResetKernel.
+func (n namespaces) Identity(ctx context.Context, path string) (string, error) {
+	_, err := n.Namespaces.Identity(ctx, path)
+	return path, err
+}
 
 type ports struct {
 	kernel.Ports

@@ -93,6 +93,14 @@ func (s *Store) Backup() (restore func()) {
 	}
 }
 
+// List returns the entries below a prefix, with or without quorum. The caller must not change the values.
+func (s *Store) List(prefix string) (out []cnm.KeyValue) {
+	for _, e := range s.snapshot().below(prefix) {
+		out = append(out, cnm.KeyValue{Key: e.key, Value: e.value})
+	}
+	return out
+}
+
 func (s *Store) snapshot() snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()

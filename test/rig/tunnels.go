@@ -13,6 +13,7 @@ import (
 
 // tunnels indexes the kernel objects that decide where a host's tunnelled frames go, and which ones it accepts.
 type tunnels struct {
+	parts     []netstate.Part
 	links     map[string]netstate.Link
 	byVNI     map[int]netstate.Link
 	forwards  map[netstate.Forward]netip.Addr // by link and MAC
@@ -34,8 +35,8 @@ func (m *machine) state() *tunnels {
 		links: make(map[string]netstate.Link), byVNI: make(map[int]netstate.Link), forwards: make(map[netstate.Forward]netip.Addr),
 		neighbors: make(map[netstate.Neighbor]netstate.MAC), admitted: make(map[netstate.Intent]bool), wireGuard: make(map[string]netstate.Encryption),
 	}
-	parts, _ := m.Observe(context.Background(), "") // the fake's never fails
-	for _, p := range parts {
+	t.parts, _ = m.Observe(context.Background(), "") // the fake's never fails
+	for _, p := range t.parts {
 		t.add(p)
 	}
 	for _, table := range m.Tables("") {
@@ -108,7 +109,7 @@ func (m *machine) send(vni int, to netstate.MAC) (*machine, error) {
 // route returns the machine that packets to an underlay address reach.
 func (m *machine) route(to netip.Addr) (*machine, error) {
 	for _, h := range m.host.cluster.Hosts() {
-		if target := h.machine.Load(); target != nil && h.Address() == to && !h.Uplink.Cut() && !m.host.Uplink.Cut() {
+		if target := h.machine.Load(); target != nil && h.Address() == to && h.Uplink.reaches(&m.host.Uplink) {
 			return target, nil
 		}
 	}
