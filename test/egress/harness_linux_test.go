@@ -43,22 +43,29 @@ type site struct {
 	listeners map[string]*net.TCPListener
 }
 
-func newSite(t testing.TB, backend string) *site {
+// newLan returns a LAN whose remote machine has the addresses above.
+func newLan(t testing.TB) *kerneltest.Lan {
 	t.Helper()
 	kerneltest.RequireRoot(t)
-	s := &site{TB: t, Lan: kerneltest.NewLan(t), listeners: make(map[string]*net.TCPListener)}
+	lan := kerneltest.NewLan(t)
 	for _, prefix := range []string{many4, many6, private4 + "/32"} {
 		near, far := kerneltest.NeighborIPv4, kerneltest.RemoteIPv4
 		if strings.Contains(prefix, ":") {
 			near, far = kerneltest.NeighborIPv6, kerneltest.RemoteIPv6
 		}
-		s.Route(t, "", prefix, near, kerneltest.LanLink)
-		s.Route(t, s.Neighbor, prefix, far, "eth1")
-		fixture.Run(t, s.Remote, "sh", "-c", "ip link set lo up && ip route add local "+prefix+" dev lo")
+		lan.Route(t, "", prefix, near, kerneltest.LanLink)
+		lan.Route(t, lan.Neighbor, prefix, far, "eth1")
+		fixture.Run(t, lan.Remote, "sh", "-c", "ip link set lo up && ip route add local "+prefix+" dev lo")
 	}
+	return lan
+}
+
+func newSite(t testing.TB, backend string) *site {
+	t.Helper()
+	s := &site{TB: t, Lan: newLan(t), listeners: make(map[string]*net.TCPListener)}
 	kerneltest.Serve(t, s.Remote, "remote", 80)
 	kerneltest.Serve(t, s.Remote, "remote", 90)
-	s.serveDNS()
+	serveDNS(t, s.Neighbor, s.zone)
 	s.config = engine.Config{DataDir: t.TempDir(), ExecRoot: fixture.RunFolder(t), HostNamespace: s.Host, Firewall: backend, Log: slog.New(slog.DiscardHandler)}
 	s.open()
 	t.Cleanup(func() {
@@ -73,19 +80,19 @@ func newSite(t testing.TB, backend string) *site {
 
 func (s *site) open() { s.engine = fixture.Must[*engine.Engine](s)(engine.Open(s.Context(), s.config)) }
 
-func (s *site) serveDNS() {
+func serveDNS(t testing.TB, neighbor string, zone func(dns.Question) []dns.RR) {
 	var packets net.PacketConn
-	fixture.OK(s, kerneltest.Do(s.Neighbor, func() (err error) {
+	fixture.OK(t, kerneltest.Do(neighbor, func() (err error) {
 		packets, err = net.ListenPacket("udp", kerneltest.NeighborIPv4+":53")
 		return err
 	}))
 	server := &dns.Server{PacketConn: packets, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
 		reply := new(dns.Msg).SetReply(query)
-		reply.Answer = s.zone(query.Question[0])
+		reply.Answer = zone(query.Question[0])
 		_ = w.WriteMsg(reply)
 	})}
 	go func() { _ = server.ActivateAndServe() }()
-	s.Cleanup(func() { _ = packets.Close() })
+	t.Cleanup(func() { _ = packets.Close() })
 }
 
 // zone answers by the first label, with a TTL of 1.

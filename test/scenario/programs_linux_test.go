@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -22,13 +21,6 @@ import (
 	"github.com/docker/libnetwork/test/fixture/testhost"
 	"github.com/docker/libnetwork/test/scenario/model"
 )
-
-// served fills a directory with a file, a git repository and an apt repository.
-const served = `echo hello >file
-git init -q work; git -C work -c user.name=t -c user.email=t@example.org commit -q --allow-empty -m first
-git clone -q --bare work repo.git; git -C repo.git update-server-info
-cp file hello_1_all.deb
-printf 'Package: hello\nVersion: 1\nArchitecture: all\nFilename: hello_1_all.deb\nSize: 6\nSHA256: %s\n' $(sha256sum <file | cut -c-64) >Packages`
 
 // clientScript runs in a container with CAP_NET_ADMIN. Its arguments are the families, and how many seconds to wait for what may be
 // forbidden. Its first packet is one of these.
@@ -138,11 +130,7 @@ func (h *host) checkDockerGaps(firsts *atomic.Int64) error {
 
 // serveFiles starts the router's servers, and returns the count of datagrams to port 9.
 func (l *lab) serveFiles(t *testing.T) (*atomic.Int64, error) {
-	fill, firsts := exec.Command("sh", "-ec", served), new(atomic.Int64)
-	fill.Dir = t.TempDir()
-	if out, err := fill.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("%w: %s", err, out)
-	}
+	files, firsts := testhost.Repositories(t), new(atomic.Int64)
 	return firsts, l.inRouter(func() error {
 		streams, streamErr := net.Listen("tcp", ":8080")
 		packets, packetErr := net.ListenPacket("udp", ":9")
@@ -150,7 +138,7 @@ func (l *lab) serveFiles(t *testing.T) (*atomic.Int64, error) {
 			return err
 		}
 		t.Cleanup(func() { _, _ = streams.Close(), packets.Close() })
-		go func() { _ = http.Serve(streams, http.FileServer(http.Dir(fill.Dir))) }()
+		go func() { _ = http.Serve(streams, files) }()
 		go func() {
 			for _, _, err := packets.ReadFrom(make([]byte, 8)); err == nil; _, _, err = packets.ReadFrom(make([]byte, 8)) {
 				firsts.Add(1)

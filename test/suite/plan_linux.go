@@ -112,11 +112,11 @@ func shortForm(tree testTree) form {
 func fullForm(tree testTree) form {
 	source := append(sourceTests(), whole("internal/oldapi", "cmd/readme_test", "packaging")...)
 	// The packages with real daemons start first. They mostly wait for hosts, so they get jobs of their own. Then come those
-	// that have tests for the guest, which runs beside the rest.
-	first := whole("test/dnet", "test/cni", "test/scenario", "test/engine", "test/overlay", "engine", "test/macvlan", "test/bridge", "test/crash")
+	// that have tests for the guest, which runs beside the rest. test/egress is idle for ten minutes, and has a job of its own too.
+	first := whole("test/egress", "test/dnet", "test/cni", "test/scenario", "test/engine", "test/overlay", "engine", "test/macvlan", "test/bridge", "test/crash")
 	return form{guest: quickGuests, tiers: []tier{
 		{name: "source", jobs: 2, packages: source},
-		{name: "race", race: true, jobs: 6, budget: 2400 * time.Second, packages: append(first, unlisted(tree, append(source, first...))...)},
+		{name: "race", race: true, jobs: 7, budget: 2400 * time.Second, packages: append(first, unlisted(tree, append(source, first...))...)},
 	}}
 }
 
