@@ -102,7 +102,7 @@ func (t *Table) Others() []cluster.Host {
 	if t.others == nil {
 		return nil
 	}
-	return slices.AppendSeq(make([]cluster.Host, 0, len(t.others)), maps.Values(t.others))
+	return t.vettedHosts()
 }
 
 // Peers returns the keys of the other hosts, by their tunnel addresses.
@@ -122,7 +122,7 @@ func (t *Table) Cluster(down func(node string) bool) *cnm.Cluster {
 	own := t.Self()
 	t.mu.Lock()
 	out := &cnm.Cluster{Live: t.placesLive && t.hostsLive, Moved: !t.hostsLive && t.recorded != own.Address}
-	hosts, known := slices.Collect(maps.Values(t.others)), t.others != nil
+	hosts, known := t.vettedHosts(), t.others != nil
 	t.mu.Unlock()
 	if out.Legacy, out.Formats = t.Legacy(), formats(hosts); known {
 		out.Nodes = make([]cnm.Node, 0, len(hosts))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -113,6 +114,29 @@ func isUnconfirmed(err error) bool {
 func restricted(admissions map[string]record.Admission, node string) bool {
 	a, admitted := admissions[node]
 	return a.Worker || !admitted && len(admissions) > 0
+}
+
+// vettedHosts returns the other hosts. A worker loses the WireGuard keys that an administrator has, or it could choose where that
+// host's packets are sent. The caller holds mu.
+func (t *Table) vettedHosts() []cluster.Host {
+	out := slices.AppendSeq(make([]cluster.Host, 0, len(t.others)), maps.Values(t.others))
+	isWorker := func(h cluster.Host) bool { return restricted(t.admissions, h.ID) }
+	if !slices.ContainsFunc(out, isWorker) {
+		return out
+	}
+	taken := make(map[cluster.PublicKey]bool, len(out))
+	for _, h := range out {
+		for _, p := range h.Keys {
+			taken[p.Key] = taken[p.Key] || !isWorker(h)
+		}
+	}
+	isTaken := func(p cluster.Peer) bool { return taken[p.Key] }
+	for i, h := range out {
+		if isWorker(h) && slices.ContainsFunc(h.Keys, isTaken) {
+			out[i].Keys = slices.DeleteFunc(slices.Clone(h.Keys), isTaken)
+		}
+	}
+	return out
 }
 
 // inquiry implements record.State over the table, and notes the keys that a check reads. Its user holds mu.
