@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"iter"
 	"maps"
 	"net/netip"
@@ -16,7 +15,6 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership/worker"
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/remotestore"
 )
@@ -59,18 +57,6 @@ func (g gated) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreCh
 	return g.Store.(cnm.Watcher).Watch(ctx, prefix)
 }
 
-// strict is a fake kernel that refuses the forwarding entries that Linux refuses on a VXLAN link over IPv4.
-type strict struct{ kernel.Host }
-
-func (s strict) Apply(ctx context.Context, changes netstate.Changes) error {
-	for _, c := range changes {
-		if f, is := c.Object.(netstate.Forward); is && (f.MAC[0]&1 != 0 || !f.Host.Is4() || f.Host.IsUnspecified()) {
-			return fmt.Errorf("%v: invalid argument", f)
-		}
-	}
-	return s.Host.Apply(ctx, changes)
-}
-
 // site is a network with two administrators and a worker, whose daemon writes through the check of an etcd member.
 type site struct {
 	t                    *testing.T
@@ -81,7 +67,8 @@ type site struct {
 	gate  gated
 }
 
-func newSite(t *testing.T) *site {
+// newSite calls prepare for each host before its daemon starts.
+func newSite(t *testing.T, prepare ...func(*host)) *site {
 	t.Helper()
 	hosts, network := newHosts(t, 3)
 	s := &site{t: t, admin: hosts[0], other: hosts[1], worker: hosts[2], network: hosts[0].View().Network(network)}
@@ -95,9 +82,12 @@ func newSite(t *testing.T) *site {
 		h.Close()
 		a := cluster.Admission{Schema: cluster.RecordVersion, ID: h.config.ID, Address: h.config.Address}
 		s.must(s.put(s.store, cluster.Admissions+a.ID, record.Admission{Admission: a, Worker: h == s.worker}))
+		h.config.Machine = strict{Fake: h.machine}
+		for _, one := range prepare {
+			one(h)
+		}
 	}
 	for _, h := range hosts[:2] {
-		h.config.Machine = strict{h.machine}
 		h.open()
 	}
 	own, err := engine.OpenStore("etcd", s.admin.store, engine.StoreOptions{})
@@ -108,6 +98,20 @@ func newSite(t *testing.T) *site {
 	s.worker.inside = e.Inside()
 	await(t, "the store", func() bool { return !slices.ContainsFunc(hosts, func(h *host) bool { return !h.Shared.Live() }) })
 	return s
+}
+
+// createNetwork creates an internal overlay network, and waits until the other administrator has it.
+func (s *site) createNetwork(draft engine.Network) *cnm.Network {
+	s.t.Helper()
+	draft.Driver, draft.EnableIPv4, draft.Internal = "overlay", true, true
+	n, err := s.admin.CreateNetwork(s.t.Context(), draft)
+	s.must(err)
+	await(s.t, "network "+n.Name, func() bool { return s.other.View().Network(n.ID) != nil })
+	return n
+}
+
+func encryptedNetwork() engine.Network {
+	return engine.Network{Name: "secret", Options: map[string]string{"encrypted": "true"}}
 }
 
 func (s *site) must(err error) {
@@ -179,6 +183,7 @@ func (h *host) observed() (all netstate.Part) {
 	}
 	for _, p := range parts {
 		all.Forwards, all.Intents = append(all.Forwards, p.Forwards...), append(all.Intents, p.Intents...)
+		all.Neighbors = append(all.Neighbors, p.Neighbors...)
 	}
 	return all
 }

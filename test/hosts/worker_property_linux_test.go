@@ -24,7 +24,34 @@ import (
 // each write the other hosts apply a change, have opened no address and hold no exec check. In the end they remove the worker.
 // SEED repeats a run.
 func TestWhateverAWorkerWrites(t *testing.T) {
+	t.Run("plain", func(t *testing.T) { forgeRecords(newSite(t)) })
+	t.Run("encrypted", func(t *testing.T) { forgeRecords(newEncryptedSite(t)) })
+}
+
+func newEncryptedSite(t *testing.T) *site {
 	s := newSite(t)
+	s.network = s.createNetwork(encryptedNetwork())
+	await(t, "the network", func() bool { return s.worker.View().Network(s.network.ID) != nil })
+	return s
+}
+
+// No key that a worker publishes keeps other hosts from following their WireGuard peers.
+func TestWorkerClaimsKeys(t *testing.T) {
+	s := newEncryptedSite(t)
+	s.attach(s.admin, engine.Endpoint{Name: "client"})
+	s.attach(s.other, engine.Endpoint{Name: "db"})
+	s.attach(s.worker, engine.Endpoint{Name: "cache"})
+	s.worker.Close()
+	key := record.Hosts + s.gate.worker.ID
+	for i, change := range s.keyForgeries() {
+		t.Log(change)
+		s.must(s.put(s.store, key, s.edited(key, change)))
+		s.wantPeersFollowed(uint16(5000 + i))
+	}
+}
+
+func forgeRecords(s *site) {
+	t := s.t
 	seed := uint64(number("SEED", int(kerneltest.Seed(t)>>33|1)))
 	t.Logf("SEED=%d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
@@ -32,19 +59,25 @@ func TestWhateverAWorkerWrites(t *testing.T) {
 	victim := s.attach(s.other, engine.Endpoint{Name: "db"})
 	own := s.attach(s.worker, engine.Endpoint{Name: "cache", Service: "own", Labels: map[string]string{"app": "cache"}})
 	service, id := s.serviceOf("own"), s.worker.ID()
+	tunnelAddress := s.admin.sendsTo(own.MAC)
 	s.worker.Close()
 
-	endpoint := endpointForgeries(victim.IPv4.Addr(), s.network.Subnets4[0].Pool.Prefix)
+	endpoint := endpointForgeries(victim.IPv4.Addr(), s.network.Subnets4[0].Pool.Prefix, s.admin.sendsTo(victim.MAC))
 	forgeries := map[string][]string{
 		s.keyOf(own.ID): endpoint, s.keyOf(service): endpoint, record.Hosts + id: hostForgeries(s.other.config.Address),
 		cluster.Admissions + id: {`{"schema":99}`, `{"name":7}`}, "global/endpoint-released/" + s.network.ID + "/" + id: {`{"count":"x"}`, `{"count":-1}`},
 		"global/known/" + s.network.ID + "/" + id: {`{"version":9}`, `{"policies/":[]}`},
 	}
+	keys := slices.Repeat([]string{s.keyOf(own.ID), s.keyOf(own.ID), s.keyOf(service)}, 3)
+	if s.encrypted() {
+		forgeries[record.Hosts+id] = append(forgeries[record.Hosts+id], s.keyForgeries()...)
+		keys = append(keys, slices.Repeat([]string{record.Hosts + id}, len(keys))...)
+	}
+	keys = append(keys, slices.Sorted(maps.Keys(forgeries))...)
 	honest := make(map[string]fields)
 	for key := range forgeries {
 		honest[key] = s.edited(key, "{}")
 	}
-	keys := slices.Concat(slices.Repeat([]string{s.keyOf(own.ID), s.keyOf(own.ID), s.keyOf(service)}, 3), slices.Sorted(maps.Keys(forgeries)))
 	for step := range kerneltest.Count(40, 200) {
 		key := keys[random.IntN(len(keys))]
 		change := forgeries[key][random.IntN(len(forgeries[key]))]
@@ -54,6 +87,9 @@ func TestWhateverAWorkerWrites(t *testing.T) {
 		t.Logf("%s: %s", key, change)
 		s.must(s.put(s.store, key, s.edited(key, change)))
 		s.wantUnharmed(fmt.Sprint("probe", step), own.IPv4.Addr())
+		if s.encrypted() {
+			s.wantPeersFollowed(uint16(5000 + step))
+		}
 	}
 	for _, key := range []string{record.Hosts + id, cluster.Admissions + id} {
 		if random.IntN(2) == 0 {
@@ -61,15 +97,15 @@ func TestWhateverAWorkerWrites(t *testing.T) {
 		}
 	}
 	s.wantUnharmed("last", own.IPv4.Addr())
-	s.wantRemoved(id)
+	s.wantRemoved(id, tunnelAddress)
 	s.wantUnharmed("after", netip.Addr{})
 }
 
-func endpointForgeries(victim netip.Addr, subnet netip.Prefix) (out []string) {
+func endpointForgeries(victim netip.Addr, subnet netip.Prefix, victimHost netip.Addr) (out []string) {
 	for _, address := range []string{"198.51.100.2", "192.0.2.1", "::ffff:" + victim.String(), victim.String(), subnet.Addr().String(), "2001:db8::1", "224.0.0.1", ""} {
 		out = append(out, fmt.Sprintf(`{"addresses":[%q]}`, address))
 	}
-	return append(out,
+	return append(out, fmt.Sprintf(`{"host":%q}`, victimHost),
 		`{"mac":"ff:ff:ff:ff:ff:ff"}`, `{"mac":"01:00:5e:00:00:01"}`, `{"host":"0.0.0.0"}`, `{"host":"2001:db8::3"}`, `{"host":"192.0.2.1"}`,
 		`{"schema":99}`, `{"schema":1}`, `{"names":7}`, `{"names":[]}`, `{"networkID":"other"}`, `{"handedOver":true}`, `{"future":[1]}`,
 		`{"name":"db","names":["db"]}`, `{"names":["own","db"],"healthCheck":"tcp:1"}`, `{"healthCheck":"exec:/bin/true"}`,
@@ -80,6 +116,45 @@ func hostForgeries(other netip.Addr) []string {
 	return []string{
 		`{"schema":99}`, `{"id":"other"}`, `{"seen":7}`, `{"reads":0}`, `{"mtu":-1}`, `{"address":"0.0.0.0"}`, `{"address":"2001:db8::3"}`,
 		`{"address":"ff02::1"}`, fmt.Sprintf(`{"address":%q}`, other), `{"keys":[{"endpoint":"0.0.0.0:0"}]}`, `{"reach":{"nat":true,"relay":true}}`,
+	}
+}
+
+func (s *site) encrypted() bool { return s.network.Name == encryptedNetwork().Name }
+
+// bystanderKey is the WireGuard key of an administrator that exists only as records. Its ID sorts after the worker's.
+func bystanderKey() netstate.PublicKey { return netstate.PublicKey{9, 9} }
+
+// keyForgeries claim the keys of all other hosts, alone and beside the worker's own, and keys and endpoints that cannot work.
+func (s *site) keyForgeries() (out []string) {
+	peer := func(key netstate.PublicKey, endpoint string) string {
+		return fmt.Sprintf(`{"key":%q,"endpoint":%q}`, key, endpoint)
+	}
+	ownKey := s.worker.Self().Keys[0].Key
+	for _, key := range []netstate.PublicKey{s.admin.Self().Keys[0].Key, s.other.Self().Keys[0].Key, bystanderKey(), ownKey, {}, {1}} {
+		claim := peer(key, "192.0.2.3:4786")
+		out = append(out, `{"keys":[`+claim+`]}`, `{"keys":[`+peer(ownKey, "192.0.2.3:4787")+","+claim+`]}`)
+	}
+	for _, endpoint := range []string{"", "192.0.2.2:4787", "[2001:db8::3]:4787", "[fe80::1%eth0]:4787"} {
+		out = append(out, `{"keys":[`+peer(ownKey, endpoint)+`]}`)
+	}
+	return append(out, `{"keys":[]}`, `{"keys":[{"key":"short"}]}`)
+}
+
+// wantPeersFollowed moves the bystander to a port, which the first administrator must follow. Each other key must still lead to its
+// owner.
+func (s *site) wantPeersFollowed(port uint16) {
+	s.t.Helper()
+	id, address := hostID(9), netip.MustParseAddr("192.0.2.10")
+	bystander := cluster.Peer{Key: bystanderKey(), Endpoint: netip.AddrPortFrom(address, port)}
+	s.must(s.put(s.store, cluster.Admissions+id, record.Admission{Admission: cluster.Admission{Schema: cluster.RecordVersion, ID: id, Address: address}}))
+	s.must(s.put(s.store, record.Hosts+id, cluster.Host{
+		Schema: cluster.RecordVersion, ID: id, Address: address, Reads: cluster.Reads, Receipts: true, Keys: []cluster.Peer{bystander},
+	}))
+	for _, want := range []cluster.Peer{bystander, s.other.Self().Keys[0]} {
+		await(s.t, fmt.Sprint("the WireGuard peer at ", want.Endpoint), func() bool {
+			peers := wireGuardLinks(s.admin.machine)[s.admin.View().Self().WireGuard[0].Name].Peers
+			return slices.ContainsFunc(peers, func(p netstate.WireGuardPeer) bool { return p.Key == want.Key && p.Endpoint == want.Endpoint })
+		})
 	}
 }
 
@@ -107,7 +182,7 @@ func (s *site) wantUnharmed(name string, claimed netip.Addr) {
 }
 
 // wantRemoved removes a host by force, after which it has no admission, no endpoint and no way into the network.
-func (s *site) wantRemoved(id string) {
+func (s *site) wantRemoved(id string, tunnelAddress netip.Addr) {
 	s.t.Helper()
 	find := func() (engine.ClusterHost, bool) {
 		hosts, err := s.admin.Cluster().Hosts(s.t.Context())
@@ -125,7 +200,7 @@ func (s *site) wantRemoved(id string) {
 	}
 	await(s.t, "the removal", func() bool {
 		return len(s.admin.Shared.Ignored()) == 0 && !slices.ContainsFunc(s.admin.observed().Intents, func(i netstate.Intent) bool {
-			return i.Kind == netstate.Admit && i.Source == s.worker.config.Address
+			return i.Kind == netstate.Admit && i.Source == tunnelAddress
 		})
 	})
 }
@@ -136,7 +211,7 @@ func TestWorkerWithoutRecordIsRemoved(t *testing.T) {
 	id := s.worker.ID()
 	s.worker.Close()
 	s.must(s.gate.Update(t.Context(), func(tx cnm.Tx) error { return tx.Delete(record.Hosts + id) }))
-	s.wantRemoved(id)
+	s.wantRemoved(id, s.worker.config.Address)
 }
 
 // A removed host is not admitted for the 30 s that one gets whose last container has gone.
@@ -145,7 +220,7 @@ func TestRemovedHostIsCutOffAtOnce(t *testing.T) {
 	s.attach(s.worker, engine.Endpoint{Name: "sender", Service: "own"})
 	service, id, start := s.serviceOf("own"), s.worker.ID(), time.Now()
 	s.worker.Close()
-	if s.wantRemoved(id); time.Since(start) >= 30*time.Second {
+	if s.wantRemoved(id, s.worker.config.Address); time.Since(start) >= 30*time.Second {
 		t.Error("the host was admitted until its time had passed")
 	}
 	if err := s.store.View(t.Context(), func(tx cnm.Tx) error { _, err := tx.Get(cluster.Admissions + id); return err }); !errors.Is(err, cnm.NotFound) {

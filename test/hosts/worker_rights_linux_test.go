@@ -2,21 +2,28 @@ package hosts_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"net"
+	"net/http"
 	"net/netip"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/ipams/shared"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/plugin/plugintest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // TestWhatAWorkerCanStillDo has one test for each line of the list in SECURITY.md. They run in its order, on one cluster.
@@ -33,7 +40,13 @@ func TestWhatAWorkerCanStillDo(t *testing.T) {
 	}
 	_, list, _ := strings.Cut(string(page), "Each line is a test.\n\n")
 	list, _, _ = strings.Cut(list, "\n\n")
-	s := newSite(t)
+	ipam, outside := newIPAMPlugin(t), kerneltest.NewNamespace(t)
+	s := newSite(t, func(h *host) {
+		h.config.Plugins.SocketFolders = []string{ipam.Folder}
+		if h.config.ID == hostID(0) {
+			h.config.Machine = strict{h.machine, outside}
+		}
+	})
 	for line := range strings.Lines(list) {
 		starts := slices.Collect(maps.Keys(tests))
 		i := slices.IndexFunc(starts, func(start string) bool { return strings.HasPrefix(line, "- "+start) })
@@ -90,23 +103,54 @@ func joinsService(s *site) {
 func choosesMAC(s *site) {
 	victim := s.attach(s.other, engine.Endpoint{Name: "victim"})
 	ep := s.attach(s.worker, engine.Endpoint{Name: "twin", MAC: victim.MAC})
-	await(s.t, "the twin", func() bool { p := s.admin.Places(s.network.ID)[ep.ID]; return p != nil && p.MAC == victim.MAC })
+	await(s.t, "the victim's frames to go to the worker", func() bool { return s.admin.sendsTo(victim.MAC) == s.worker.config.Address })
+	s.must(s.worker.DeleteSandbox(s.t.Context(), s.worker.View().Sandbox(ep.SandboxID)))
+	await(s.t, "its frames to return", func() bool { return s.admin.sendsTo(victim.MAC) == s.other.config.Address })
 }
 
 func publishesPorts(s *site) {
 	s.attach(s.worker, engine.Endpoint{Name: "shop", Service: "front", IngressPorts: []cnm.PortBinding{{Protocol: uint8(netstate.TCP), Port: 80, HostPort: 18080}}})
-	await(s.t, "the port", func() bool { return len(s.admin.IngressPorts(s.network.ID, "front")) == 1 })
+	await(s.t, "the port", func() bool { return s.admin.publishes(18080) && s.other.publishes(18080) })
+}
+
+// publishes reports whether the host's firewall takes connections at a service's port.
+func (h *host) publishes(port uint16) bool {
+	return slices.ContainsFunc(h.machine.Tables(""), func(table netstate.Table) bool {
+		ingress, is := table.(netstate.Ingress)
+		return is && slices.ContainsFunc(ingress.Ports, func(p netstate.IngressPort) bool { return p.Port == port && !p.Closed })
+	})
+}
+
+// newIPAMPlugin starts the plugin "leases", which gives out two addresses.
+func newIPAMPlugin(t *testing.T) *plugintest.Plugin {
+	p := plugintest.Start(t, "leases", "IpamDriver")
+	p.Answer("IpamDriver.GetDefaultAddressSpaces", `{"LocalDefaultAddressSpace":"L","GlobalDefaultAddressSpace":"G"}`)
+	p.Answer("IpamDriver.RequestPool", `{"PoolID":"p1","Pool":"198.51.100.0/24"}`)
+	p.Handle("IpamDriver.RequestAddress", func(w http.ResponseWriter, call plugintest.Call) {
+		address := "198.51.100.2/24"
+		if strings.Contains(call.Body, "com.docker.network.gateway") {
+			address = "198.51.100.1/24"
+		}
+		_, _ = fmt.Fprintf(w, `{"Address":%q}`, address)
+	})
+	return p
 }
 
 // usesUnclaimedAddress also stops the worker's daemon, which would take back what the remaining tests write.
 func usesUnclaimedAddress(s *site) {
+	n := s.createNetwork(engine.Network{Name: "lan", IPAM: cnm.IPAMConfig{Driver: "leases"}})
+	_, client, err := s.admin.Attach(s.t.Context(), engine.Sandbox{ContainerID: "lan-client"}, engine.Endpoint{NetworkID: n.ID, Name: "lan-client"})
+	s.must(err)
 	s.worker.Close()
-	subnets := []cnm.Subnet{{Pool: cnm.Pool{ID: "leased", Prefix: netip.MustParsePrefix("198.51.100.0/24")}}}
-	s.must(s.put(s.store, record.Networks+"lan", cnm.Network{Schema: cluster.RecordVersion, ID: "lan", IPAM: cnm.IPAMConfig{Driver: cnm.DHCP}, Subnets4: subnets}))
-	s.must(s.put(s.gate, record.Endpoints+"lan/e", cluster.Place{
-		Schema: cluster.RecordVersion, Node: s.gate.worker.ID, NetworkID: "lan", Name: cluster.YieldedName("any", "e"), Addresses: []netip.Addr{netip.MustParseAddr("198.51.100.7")},
+	address, mac := netip.MustParseAddr("198.51.100.7"), netstate.MAC{2, 0, 0, 0, 0, 7}
+	s.must(s.put(s.gate, record.Endpoints+n.ID+"/e", cluster.Place{
+		Schema: cluster.RecordVersion, Node: s.gate.worker.ID, NetworkID: n.ID, Name: cluster.YieldedName("any", "e"), Names: []string{"squatter"},
+		Addresses: []netip.Addr{address}, MAC: mac, Host: s.worker.config.Address,
 	}))
-	await(s.t, "the address", func() bool { return s.admin.Shared.Holder("lan", netip.MustParseAddr("198.51.100.7")) != nil })
+	await(s.t, "packets for the address to go to the worker", func() bool {
+		return s.admin.sendsTo(mac) == s.worker.config.Address && slices.Contains(s.admin.Naming.Resolve(client.SandboxID, "squatter").Addresses, address) &&
+			slices.ContainsFunc(s.admin.observed().Neighbors, func(n netstate.Neighbor) bool { return n.IP == address && n.MAC == mac })
+	})
 }
 
 func changesHandedService(s *site) {
@@ -114,10 +158,22 @@ func changesHandedService(s *site) {
 	s.must(s.other.Shared.HandOver(s.t.Context(), s.network.ID, id, node, false, func(tx cnm.Tx, p *cluster.Place) error {
 		return shared.Transfer(tx, s.network.Subnets4[0].Pool.ID, p.Addresses[0], node)
 	}))
-	s.must(s.put(s.gate, s.keyOf(id), s.edited(s.keyOf(id), `{"healthCheck":"tcp:1"}`)))
-	await(s.t, "the check", func() bool { p := s.admin.Places(s.network.ID)[id]; return p != nil && p.HealthCheck == "tcp:1" })
+	client, vip := s.attach(s.admin, engine.Endpoint{Name: "visitor"}), s.admin.Places(s.network.ID)[id].Addresses[0]
+	balanced := func() bool {
+		return slices.ContainsFunc(s.admin.machine.Tables(s.admin.View().Sandbox(client.SandboxID).Namespace.Path), func(table netstate.Table) bool {
+			b, is := table.(netstate.Balancers)
+			return is && len(b.Except(netstate.Balancers{})[vip]) > 0
+		})
+	}
+	await(s.t, "the VIP", balanced)
+	ports, err := json.Marshal([]cnm.PortBinding{{Protocol: uint8(netstate.TCP), Port: 80, HostPort: 18081}})
+	s.must(err)
+	s.must(s.put(s.gate, s.keyOf(id), s.edited(s.keyOf(id), fmt.Sprintf(`{"ingressPorts":%s}`, ports))))
+	await(s.t, "its new port", func() bool { return s.admin.publishes(18081) })
 	s.must(s.gate.Update(s.t.Context(), func(tx cnm.Tx) error { return tx.Delete(s.keyOf(id)) }))
-	await(s.t, "its deletion", func() bool { return s.admin.Places(s.network.ID)[id] == nil })
+	await(s.t, "its deletion", func() bool {
+		return !balanced() && !s.admin.publishes(18081) && s.admin.Places(s.network.ID)[id] == nil
+	})
 }
 
 func usesUp(s *site) {
@@ -154,11 +210,32 @@ func (s *site) report(change string, has func(cluster.Host) bool) {
 }
 
 func lowersMTU(s *site) {
+	client := s.attach(s.admin, engine.Endpoint{Name: "bulk"})
+	mtu := func() int {
+		parts, err := s.admin.machine.Observe(s.t.Context(), s.admin.View().Sandbox(client.SandboxID).Namespace.Path)
+		s.must(err)
+		for _, p := range parts {
+			if i := slices.IndexFunc(p.Links, func(l netstate.Link) bool { return l.MAC == client.MAC }); i >= 0 {
+				return p.Links[i].MTU
+			}
+		}
+		return 0
+	}
+	before := mtu()
 	s.report(`{"mtu":1400}`, func(h cluster.Host) bool { return h.MTU == 1400 })
+	await(s.t, "a container's MTU to fall", func() bool { return mtu() == before-100 })
 }
 
 func startsRotation(s *site) {
+	s.createNetwork(encryptedNetwork())
+	before := map[*host]netstate.PublicKey{s.admin: s.admin.Self().Keys[0].Key, s.other: s.other.Self().Keys[0].Key}
 	s.report(`{"rotation":7}`, func(h cluster.Host) bool { return h.Rotation == 7 })
+	for h, was := range before {
+		await(s.t, "a new key", func() bool {
+			own := h.View().Self().WireGuard[0]
+			return own.PublicKey != was && len(wireGuardLinks(h.machine)[own.Name].Peers) > 0
+		})
+	}
 }
 
 // claimsNAT also shows that containers still join the networks that exist.
@@ -172,6 +249,11 @@ func claimsNAT(s *site) {
 
 func redirectsTunnel(s *site) {
 	target := netip.MustParseAddr("203.0.113.9")
+	outside := s.admin.config.Machine.(strict).pingsFrom
+	testhost.Run(s.t, outside, "sh", "-ec", "ip link set lo up; ip address add "+target.String()+" dev lo")
+	var pings net.PacketConn
+	s.must(kerneltest.Do(outside, func() (err error) { pings, err = net.ListenPacket("ip4:icmp", target.String()); return err }))
+	defer func() { s.must(pings.Close()) }()
 	s.report(fmt.Sprintf(`{"address":%q,"reach":{"addresses":[%[1]q]}}`, target), func(h cluster.Host) bool { return h.Address == target && !h.BehindNAT() })
 	for id, p := range s.admin.Places(s.network.ID) {
 		if p.Name == "guest" {
@@ -181,4 +263,10 @@ func redirectsTunnel(s *site) {
 	await(s.t, "the entry", func() bool {
 		return slices.ContainsFunc(s.admin.observed().Forwards, func(f netstate.Forward) bool { return f.Host == target })
 	})
+	s.must(pings.SetReadDeadline(time.Now().Add(kerneltest.Limit)))
+	const echoRequest = 8
+	for packet := make([]byte, 1500); packet[0] != echoRequest; {
+		_, _, err := pings.ReadFrom(packet)
+		s.must(err)
+	}
 }
