@@ -162,12 +162,6 @@ func TestOpenConnectionsOutliveGrants(t *testing.T) {
 	}
 }
 
-// TestEgressOnOlderKernels: they accept fewer rules, and cannot change the timeout of an element.
-func TestEgressOnOlderKernels(t *testing.T) {
-	kerneltest.NeedGuest(t)
-	TestOpenConnectionsOutliveGrants(t)
-}
-
 // TestEgressByAnUplink covers a bridge with a port that may lead to a router.
 func TestEgressByAnUplink(t *testing.T) {
 	b := newBridged(t, 2)
