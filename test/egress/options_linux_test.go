@@ -24,6 +24,18 @@ func TestLookupOpensNothing(t *testing.T) {
 	s.want(build.Namespace(), remote(), nothing...)
 }
 
+// The container could have forged an answer that it got before the policy.
+func TestEarlierAnswersOpenNothing(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "")
+	build := s.add("build", "build")
+	s.resolve(build, "www.example.org", dns.RcodeSuccess)
+	s.create("names", "", "www.example.org")
+	s.want(build.Namespace(), remote(), nothing...)
+	s.resolve(build, "www.example.org", dns.RcodeSuccess)
+	s.want(build.Namespace(), remote(), everything...)
+}
+
 func TestContainersOfAnotherNetwork(t *testing.T) {
 	eachHost(t, func(s *site) {
 		back := fixture.Must[*engine.Network](s)(s.engine.EnsureNetwork(s.Context(), "back", engine.WithIPv6()))

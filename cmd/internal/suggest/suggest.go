@@ -182,6 +182,8 @@ func (b *builder) outbound(home string, f httpapi.Flow) {
 		}
 		if _, public := cnm.PublicAddress(to.Address); !byName || !public || to.IsHost {
 			b.permit(home, address)
+		} else if f.Protocol == "udp" { // its sender gets no error, and often never resolves the name again
+			b.note("restart %s after you apply this, unless it resolves %s again: earlier DNS answers open no address", f.From.Name, to.Name)
 		}
 	}
 }

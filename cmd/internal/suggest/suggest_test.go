@@ -35,6 +35,7 @@ func TestPolicies(t *testing.T) {
 			flow(builder, outside("10.9.0.1", "git.corp.example"), "tcp", 22),
 			flow(builder, outside("2001:db8::1"), "icmp", 0),
 			flow(builder, outside("192.0.2.2", "*.example.org", "*", "all", "0.0.0.0", "a=b.example"), "udp", 123),
+			flow(builder, outside("192.0.2.4", "statsd.example.org"), "udp", 8125),
 			flow(builder, outside("192.0.2.53"), "udp", 53),
 			flow(builder, outside("192.0.2.3"), "47", 0),
 			flow(builder, httpapi.FlowEnd{Name: "a.example.org"}, httpapi.FlowLookup, 0),
@@ -55,6 +56,7 @@ func TestPolicies(t *testing.T) {
 			"build-egress": {Egress: &httpapi.EgressRule{For: selector, Allow: []string{
 				"10.2.0.2:80/tcp", "10.9.0.1:22/tcp", "192.0.2.2:123/udp", "[2001:db8::1]:icmp", "a.example.org:443/tcp", "app=db:5432/tcp",
 				"b.example.org:443/tcp", "git.corp.example:22/tcp", "kept.example.org", "lookup:_ldap._tcp.example.org", "network:other,app=near:80/tcp", "service:cache:80/tcp",
+				"statsd.example.org:8125/udp",
 			}}},
 			"build-ingress":   {To: selector, From: []string{"app=web"}, Ports: []string{"80/tcp", "81/tcp"}},
 			"build-ingress-2": {To: selector, From: []string{"192.0.2.9"}, Ports: []string{"90/udp"}},
@@ -66,6 +68,7 @@ func TestPolicies(t *testing.T) {
 			"not allowed: protocol 47 to 192.0.2.3, which needs a destination without ports",
 			"not allowed: the DNS server 192.0.2.53:53/udp; allowed names resolve without it",
 			"not allowed: unused.example.org, which was looked up without a connection",
+			"restart build after you apply this, unless it resolves statsd.example.org again: earlier DNS answers open no address",
 		},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
