@@ -1,5 +1,3 @@
-// Package wireguard gives links of kind WireGuard their keys and peers, whether the kernel carries their packets
-// or a program does.
 package wireguard
 
 import (
