@@ -9,14 +9,15 @@ import (
 	"github.com/docker/libnetwork/datastore"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/configfile"
+	"github.com/docker/libnetwork/internal/defaultpath"
 )
 
 // Defaults, which ParseConfig and ParseConfigOptions start from.
 const (
 	// DefaultDataDir is the default of DaemonCfg.DataDir.
 	DefaultDataDir = datastore.DefaultDataDir
-	// DefaultExecRoot is the default of DaemonCfg.ExecRoot.
-	DefaultExecRoot = "/run/libnetwork"
+	// DefaultExecRoot is the default of DaemonCfg.ExecRoot: /run/libnetwork on Linux.
+	DefaultExecRoot = defaultpath.ExecRoot
 	// DefaultAnnounceCount is the default of AnnounceCfg.Count.
 	DefaultAnnounceCount = 3
 	// DefaultAnnounceInterval is the default of AnnounceCfg.Interval.
@@ -127,10 +128,10 @@ type DaemonCfg struct {
 // PluginsCfg configures the use of plugins. The zero value is what Docker does.
 type PluginsCfg struct {
 	// SocketFolders are searched for NAME.sock and NAME/NAME.sock. Empty means
-	// /run/docker/plugins.
+	// /run/docker/plugins on Linux.
 	SocketFolders []string
 	// SpecFolders are searched for NAME.spec and NAME.json. Empty means
-	// /etc/docker/plugins and /usr/lib/docker/plugins.
+	// /etc/docker/plugins and /usr/lib/docker/plugins on Linux.
 	SpecFolders []string
 	// CallTimeout bounds the wait for an answer; zero means 30 s.
 	CallTimeout time.Duration

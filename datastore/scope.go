@@ -2,9 +2,11 @@ package datastore
 
 import (
 	"crypto/tls"
-	"path"
+	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/docker/libnetwork/internal/defaultpath"
 )
 
 // Scopes of data.
@@ -29,8 +31,8 @@ const (
 )
 
 const (
-	// DefaultDataDir is where data is kept unless the caller says otherwise.
-	DefaultDataDir = "/var/lib/libnetwork"
+	// DefaultDataDir is where data is kept unless the caller says otherwise: /var/lib/libnetwork on Linux.
+	DefaultDataDir = defaultpath.DataDir
 	// DefaultBucket is the bucket of the local store.
 	DefaultBucket = "libnetwork"
 	// DefaultConnectionTimeout bounds the wait for a local store that another
@@ -111,7 +113,7 @@ func DefaultScopes(dataDir string) map[string]*ScopeCfg {
 	return map[string]*ScopeCfg{
 		LocalScope: {Client: ScopeClientCfg{
 			Provider: ProviderBolt,
-			Address:  path.Join(dataDir, localFile),
+			Address:  filepath.Join(dataDir, localFile),
 			Config: &StoreConfig{
 				Bucket:            DefaultBucket,
 				ConnectionTimeout: DefaultConnectionTimeout,

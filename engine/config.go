@@ -8,15 +8,16 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/defaultpath"
 	"github.com/docker/libnetwork/internal/discovery"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/plugin"
 )
 
-// Defaults of Config.
+// Defaults of Config: /var/lib/libnetwork and /run/libnetwork on Linux.
 const (
-	DefaultDataDir  = "/var/lib/libnetwork"
-	DefaultExecRoot = "/run/libnetwork"
+	DefaultDataDir  = defaultpath.DataDir
+	DefaultExecRoot = defaultpath.ExecRoot
 )
 
 // storeFile is the place of the records below the data dir, as callers of 2017 know it.

@@ -9,7 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -18,12 +18,13 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/defaultpath"
 )
 
 // Defaults.
 const (
-	DefaultDataDir          = "/var/lib/libnetwork"
-	DefaultExecRoot         = "/run/libnetwork"
+	DefaultDataDir          = defaultpath.DataDir
+	DefaultExecRoot         = defaultpath.ExecRoot
 	defaultAnnounceCount    = 3
 	defaultAnnounceInterval = time.Second
 	// DefaultRotateKeys is how old a host's key for encrypted networks gets.
@@ -130,7 +131,7 @@ func Default() *File {
 }
 
 func localStore(dataDir string) Client {
-	return Client{Provider: StoreBolt, Address: path.Join(dataDir, storeFile)}
+	return Client{Provider: StoreBolt, Address: filepath.Join(dataDir, storeFile)}
 }
 
 // SetDataDir moves the data dir, and with it the records, unless there is another place for them.

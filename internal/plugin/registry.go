@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/defaultpath"
 )
 
 // Defaults of Options.
@@ -24,10 +25,10 @@ const (
 // Docker's folders and the defaults above.
 type Options struct {
 	// SocketFolders are where NAME.sock or NAME/NAME.sock may be; none means
-	// /run/docker/plugins.
+	// /run/docker/plugins on Linux.
 	SocketFolders []string
 	// SpecFolders are where NAME.spec or NAME.json may be; none means
-	// /etc/docker/plugins and /usr/lib/docker/plugins.
+	// /etc/docker/plugins and /usr/lib/docker/plugins on Linux.
 	SpecFolders []string
 	// CallTimeout bounds each exchange with a plugin; zero means DefaultCallTimeout.
 	CallTimeout time.Duration
@@ -40,10 +41,10 @@ type Options struct {
 
 func (o Options) withDefaults() Options {
 	if len(o.SocketFolders) == 0 {
-		o.SocketFolders = []string{"/run/docker/plugins"}
+		o.SocketFolders = defaultpath.PluginSockets()
 	}
 	if len(o.SpecFolders) == 0 {
-		o.SpecFolders = []string{"/etc/docker/plugins", "/usr/lib/docker/plugins"}
+		o.SpecFolders = defaultpath.PluginSpecs()
 	}
 	o.CallTimeout = cmp.Or(max(o.CallTimeout, 0), DefaultCallTimeout)
 	o.RetryFor = max(cmp.Or(o.RetryFor, DefaultRetryFor), 0)

@@ -22,10 +22,11 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/defaultpath"
 )
 
 // DefaultExecRoot is config.DefaultExecRoot, without all that comes with that package.
-const DefaultExecRoot = "/run/libnetwork"
+const DefaultExecRoot = defaultpath.ExecRoot
 
 // Success is the answer to a request that was carried out. Controllers of early 2017 say
 // nothing instead.

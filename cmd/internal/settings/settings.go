@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/docker/libnetwork/internal/defaultpath"
 	"github.com/docker/libnetwork/internal/plugin/manage"
 )
 
@@ -24,8 +25,8 @@ const (
 	DefaultHost = "unix:///run/libnetwork/dnet.sock"
 	// DefaultDataDir and DefaultExecRoot are those of package config, which brings a parser
 	// of files with it. A test of the daemon compares them.
-	DefaultDataDir  = "/var/lib/libnetwork"
-	DefaultExecRoot = "/run/libnetwork"
+	DefaultDataDir  = defaultpath.DataDir
+	DefaultExecRoot = defaultpath.ExecRoot
 )
 
 // Flags are the daemon's settings on the command line. Zero fields are left to the

@@ -1,6 +1,7 @@
 package naming
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -15,12 +16,13 @@ import (
 	"github.com/docker/libnetwork/internal/atomicfile"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/defaultpath"
 	"github.com/docker/libnetwork/internal/files/etchosts"
 	"github.com/docker/libnetwork/internal/files/resolvconf"
 )
 
 // The host's own file, which a sandbox's starts from unless it names another.
-const hostResolvConf = "/etc/resolv.conf"
+const hostResolvConf = defaultpath.ResolvConf
 
 // fileMode is that of both files: programs of any user in the container read them.
 const fileMode fs.FileMode = 0o644
@@ -302,7 +304,7 @@ func (b *box) writeResolvConf(v *cnm.View, sb *cnm.Sandbox, ipv6, served bool) e
 	if err != nil || len(current) > 0 && resolvconf.Modified(current) {
 		return err
 	}
-	content := file.Render(source)
+	content := file.Render(cmp.Or(source, "the sandbox's options"))
 	if current != nil && slices.Equal(current, content) {
 		return nil
 	}

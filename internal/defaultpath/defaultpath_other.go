@@ -1,0 +1,18 @@
+//go:build !linux && !windows
+
+package defaultpath
+
+// Paths on FreeBSD and macOS, which have neither /var/lib nor /run (hier(7)).
+const (
+	DataDir    = "/var/db/libnetwork"
+	ExecRoot   = "/var/run/libnetwork"
+	ResolvConf = "/etc/resolv.conf"
+)
+
+// PluginSockets returns the directory of plugin sockets.
+func PluginSockets() []string { return []string{"/var/run/docker/plugins"} }
+
+// PluginSpecs returns Docker's directories of .spec and .json files, and the one for software that is not part of the system.
+func PluginSpecs() []string {
+	return []string{"/etc/docker/plugins", "/usr/lib/docker/plugins", "/usr/local/etc/docker/plugins"}
+}
