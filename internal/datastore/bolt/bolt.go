@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -27,10 +28,15 @@ import (
 // bucket holds all entries, as in the files of the first releases.
 var bucket = []byte("libnetwork")
 
-// mapSize is how much of the address space the file is given, in bytes. A file that
+// mapSize returns how much of the address space the file is given, in bytes. A file that
 // outgrows its place is mapped anew, for which a commit waits until no View is open.
-// It costs neither memory nor disk.
-const mapSize = 64 << 20
+// It costs neither memory nor disk, except on Windows, which would grow the file to it.
+func mapSize() int {
+	if runtime.GOOS == "windows" {
+		return 0
+	}
+	return 64 << 20
+}
 
 // Options say how to open a file.
 type Options struct {
@@ -81,7 +87,7 @@ func (s *Store) open(readOnly bool) error {
 	// when opening, in a goroutine of its own, where a damaged page ends the process.
 	db, err := bbolt.Open(s.path, 0o600, &bbolt.Options{
 		Timeout: cmp.Or(s.options.LockTimeout, time.Second), FreelistType: bbolt.FreelistMapType,
-		InitialMmapSize: mapSize, ReadOnly: readOnly,
+		InitialMmapSize: mapSize(), ReadOnly: readOnly,
 	})
 	if err == nil {
 		s.db = db
