@@ -16,6 +16,7 @@ import (
 	hosts "github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/discovery"
+	"github.com/docker/libnetwork/internal/kernel/nokernel"
 	"github.com/docker/libnetwork/internal/label"
 	"github.com/docker/libnetwork/internal/plugin"
 	"github.com/docker/libnetwork/internal/substitute"
@@ -37,6 +38,9 @@ func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 	mark, mask, _ := config.ParseMark(cfg.Daemon.AcceptMark)
 	pools, never, _ := cfg.Daemon.Pools()
 	given, _ := cfg.Daemon.DriverCfg[substitute.Key].(substitute.Machine)
+	if cfg.Daemon.ClusterProvider != nil && nokernel.Selected(given.Host) {
+		return nil, nokernel.Unsupported("clusters")
+	}
 	d, to := &cfg.Daemon, engine.Config{Machine: given.Host, Store: given.Store, ID: given.ID}
 	to.DataDir, to.ExecRoot, to.HostNamespace = d.DataDir, d.ExecRoot, d.HostNamespace
 	to.DefaultDriver, to.Bridge, to.Firewall, to.AcceptMark, to.AcceptMask = d.DefaultDriver, bridge, firewall(ctx, d.FirewallBackend, bridge), mark, mask

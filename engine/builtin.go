@@ -76,12 +76,13 @@ func (e opening) setFeatures() {
 	e.naming = naming.New(naming.Options{
 		Host: e.host, View: e.View, Keep: e.core.Hold, Write: e.core.Keep, Withheld: func(ep *cnm.Endpoint, name string) string { return e.service.Withheld(ep, name) }, HasParent: e.attach.HasParent, Files: e.paths.files,
 		Ended:  func(ep *cnm.Endpoint) bool { return e.service.Ended(ep) },
-		Silent: e.config.Transient, Gate: e.outbound.Gate, GateAt: e.outbound.GateAt, Outside: e.config.DNS, Sockets: e.config.Sockets, Log: e.log,
+		Silent: e.config.Transient || e.portable(), Gate: e.outbound.Gate, GateAt: e.outbound.GateAt, Outside: e.config.DNS, Sockets: e.config.Sockets, Log: e.log,
 	})
 	e.setClusterFeatures()
 	e.setAccess()
 	e.flows = flows.New(flows.Options{Node: e.id, Core: e.core, Log: e.host.PacketLog(), Sandbox: e.attach.Sandbox, Egress: e.outbound})
 	e.core.Use(
+		systemCheck(e),
 		e.events,
 		e.identity,
 		e.addresses,
@@ -169,7 +170,7 @@ func (e opening) setIPAMs(ctx context.Context) error {
 		return err
 	}
 	e.providers.IPAMs = map[string]cnm.IPAM{address.Default: local, "null": null.New()}
-	if open := registry.DHCP(); open != nil && !e.config.Transient { // leases are to be renewed
+	if open := registry.DHCP(); open != nil && !e.config.Transient && !e.portable() { // leases are to be renewed
 		e.providers.IPAMs[cnm.DHCP] = open(e.host.Ports())
 	}
 	features := node.Features{Own: e.hosts.Own, OwnPlace: e.hosts.OwnPlace, Applied: e.overlay.Applied}

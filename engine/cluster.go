@@ -25,7 +25,13 @@ func (e *Engine) Cluster() Cluster { return Cluster{e} }
 // SetProvider makes this host part of the cluster that the provider tells of, as long as it says so: hosts
 // then know each other's endpoints on networks of global scope. Nil ends that. The program must have
 // linked package gossip.
-func (e Cluster) SetProvider(provider cluster.Provider) { e.node.SetProvider(provider) }
+func (e Cluster) SetProvider(provider cluster.Provider) {
+	if err := e.needLinux("clusters"); err != nil && provider != nil {
+		e.log.Error("join a cluster", "error", err)
+		return
+	}
+	e.node.SetProvider(provider)
+}
 
 // Manages reports whether the provider says that this host is one of the cluster's managers.
 func (e Cluster) Manages() bool { return e.member != nil && e.member.Manages() }
@@ -134,10 +140,20 @@ func ForgetHost(ctx context.Context, in Store, id string) error {
 }
 
 // SetKeys gives all keys by which the hosts of the cluster encrypt what they tell each other.
-func (e Cluster) SetKeys(keys []cluster.Key) error { return e.node.SetKeys(keys) }
+func (e Cluster) SetKeys(keys []cluster.Key) error {
+	if err := e.needLinux("clusters"); err != nil {
+		return err
+	}
+	return e.node.SetKeys(keys)
+}
 
 // SetChannelKeys gives all keys by which the hosts of the cluster encrypt networks. Hosts may get new ones at different times.
-func (e Cluster) SetChannelKeys(keys []cluster.Key) error { return e.overlay.SetIPsecKeys(keys) }
+func (e Cluster) SetChannelKeys(keys []cluster.Key) error {
+	if err := e.needLinux("clusters"); err != nil {
+		return err
+	}
+	return e.overlay.SetIPsecKeys(keys)
+}
 
 // RotateKeys has all hosts of the cluster replace their keys for encrypted networks. It returns when that has begun. A
 // host has done so when its Rotation is the number that is returned, or a higher one, and it has a single key.

@@ -31,6 +31,9 @@ func (c *Container) Command(ctx context.Context, name string, args ...string) *C
 			cmd.at.Files[target] = source
 		}
 	}
+	if err := c.engine.needLinux("network namespaces"); err != nil {
+		cmd.Err = cnm.Wrap(fmt.Sprintf("run %q in container %q", name, c.ID()), err)
+	}
 	if !sb.Namespace.Entered() && sb.Namespace.Kind != HostNamespace && cmd.Err == nil {
 		cmd.Err = cnm.E(fmt.Sprintf("run %q in container %q", name, c.ID()), Forbidden, errors.New("it has no network namespace yet"))
 	}

@@ -83,6 +83,8 @@ const (
 	Given = cnm.Given
 	// HostNamespace is the host's own.
 	HostNamespace = cnm.HostNamespace
+	// NoNamespace is what sandboxes get on other systems than Linux, where they are only records.
+	NoNamespace = cnm.NoNamespace
 )
 
 // Kinds of error.

@@ -285,6 +285,9 @@ func (e Inside) DraftSandbox(ctx context.Context, draft Sandbox) (_ *Sandbox, er
 	}
 	draft.Schema, draft.ID, draft.Created = cnm.SchemaVersion, newID(), now()
 	e.paths.fill(&draft)
+	if kind := draft.Namespace.Kind; e.portable() && (kind == cnm.Own || kind == cnm.Awaited) {
+		draft.Namespace = Namespace{Kind: cnm.NoNamespace, Path: draft.ContainerID}
+	}
 	if err := naming.ResolvePaths(&draft); err != nil {
 		return nil, err
 	}

@@ -19,7 +19,12 @@ func (e Cluster) Managed() bool { return e.managed.Joined() }
 
 // SetManaged makes this host part of a cluster of which another program tells, and may be called again at any time: what is as before
 // stays as it is. Containers go on when that program ends.
-func (e Cluster) SetManaged(ctx context.Context, m Managed) error { return e.managed.Join(ctx, m) }
+func (e Cluster) SetManaged(ctx context.Context, m Managed) error {
+	if err := e.needLinux("clusters"); err != nil {
+		return err
+	}
+	return e.managed.Join(ctx, m)
+}
 
 // EndManaged takes this host out of that cluster, and deletes its copies of the cluster's networks. It is refused while containers are
 // there, unless force is true: then they lose their connection.

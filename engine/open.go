@@ -10,10 +10,12 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/datastore/bolt"
+	"github.com/docker/libnetwork/internal/defaultpath"
 	"github.com/docker/libnetwork/internal/discovery"
 	"github.com/docker/libnetwork/internal/drivers/bridge"
 	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/kernel/nokernel"
 	"github.com/docker/libnetwork/internal/kernel/rootless"
 	"github.com/docker/libnetwork/internal/outbox"
 	"github.com/docker/libnetwork/internal/plugin"
@@ -33,6 +35,9 @@ type opening struct{ *Engine }
 // makes true again what differs, and removes what is dead.
 func Open(ctx context.Context, config Config) (*Engine, error) {
 	config.complete()
+	if err := config.checkSystem(); err != nil {
+		return nil, err
+	}
 	settings, err := bridge.ParseConfig(config.Bridge)
 	if err != nil {
 		return nil, cnm.Wrap(`driver "bridge"`, err)
@@ -74,6 +79,9 @@ func (e opening) open(ctx context.Context, settings bridge.Config) (err error) {
 		}
 	}
 	e.log = e.config.Log.With("controller", ShortID(e.id))
+	if e.portable() {
+		e.host = nokernel.Host{}
+	}
 	if e.host != nil {
 		return nil
 	}
@@ -145,12 +153,12 @@ func (e opening) start(ctx context.Context) {
 	if err := e.host.Firewall().Clean(ctx); err != nil && !errors.Is(err, cnm.Unsupported) {
 		e.log.Error("restore: cannot remove the rules of another firewall backend", "error", err)
 	}
-	if e.config.Machine == nil { // a test's machine has neither runtime hooks nor this one's resolv.conf
+	if e.config.Machine == nil && defaultpath.ResolvConf != "" { // a test's machine has neither runtime hooks nor this one's resolv.conf
 		names := naming.HostNames()
 		e.takeKeys()
 		e.background.run(func(ctx context.Context) { e.naming.FollowHost(ctx, names) })
 	}
-	if e.config.Store == nil {
+	if e.config.Store == nil && !e.portable() {
 		lost(e).closeLostPorts(ctx)
 	}
 	if e.config.DNS.IsValid() {
@@ -207,6 +215,9 @@ func (e opening) dropTemporary(ctx context.Context) {
 // takeKeys lets hooks of container runtimes, which are other processes, give sandboxes the namespaces that
 // they await. Without it they cannot, and all else works.
 func (e opening) takeKeys() {
+	if e.portable() {
+		return
+	}
 	listener, err := setkey.Listen(e.paths.keys)
 	if err != nil {
 		e.log.Warn("container runtime hooks cannot set sandbox keys", "error", err)

@@ -72,6 +72,9 @@ func (e *Engine) createNetwork(ctx context.Context, n *Network) error {
 	if err := n.TakeConfig(e.View()); err != nil {
 		return err
 	}
+	if err := (systemCheck{e}).network(n); err != nil {
+		return err
+	}
 	if err := e.setScope(ctx, n); err != nil {
 		return err
 	}
@@ -112,6 +115,9 @@ func (e *Engine) setScope(ctx context.Context, n *Network) error {
 		return invalid("scope %q: networks of driver %q are of scope %q", n.Scope, n.Driver, scope)
 	case !spans:
 		return invalid("scope %q: networks of driver %q are always local to one host", n.Scope, n.Driver)
+	}
+	if n.Scope == cnm.Global && e.portable() {
+		return e.needLinux("networks of global scope")
 	}
 	return e.node.MayCreate(ctx, n, tunnel)
 }
@@ -233,6 +239,9 @@ func (e Inside) DeleteSandbox(ctx context.Context, sb *Sandbox) (err error) {
 func (e Inside) SetNamespace(ctx context.Context, sb *Sandbox, path string) (err error) {
 	defer e.begin("set key of sandbox")(&err)
 	op := fmt.Sprintf("set key %q of %s", path, subject(core.OfSandbox(sb)))
+	if err := e.needLinux("network namespaces"); err != nil {
+		return named(op, err)
+	}
 	if path == "" {
 		return named(op, invalid("the key is empty: want the path of a network namespace, as /proc/PID/ns/net"))
 	}

@@ -11,8 +11,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Drivers returns the network types of this build, sorted.
-func (e *Engine) Drivers() []string { return slices.Sorted(maps.Keys(e.providers.Drivers)) }
+// Drivers returns the network types of this build that this system can run, sorted.
+func (e *Engine) Drivers() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(e.providers.Drivers)), e.linuxDriver)
+}
 
 // IPAMs returns the address managers of this build, sorted.
 func (e *Engine) IPAMs() []string { return slices.Sorted(maps.Keys(e.providers.IPAMs)) }

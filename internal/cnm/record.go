@@ -360,6 +360,8 @@ const (
 	// Handover is for interfaces that another engine takes from the host to where they belong,
 	// and gives their addresses.
 	Handover NamespaceKind = "handover"
+	// NoNamespace is for systems other than Linux, where a sandbox is only a record. Path is the container's ID.
+	NoNamespace NamespaceKind = "none"
 )
 
 // Entered reports whether work is done inside the namespace now.

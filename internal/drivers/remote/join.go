@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/linkoption"
@@ -17,6 +18,9 @@ import (
 
 // mostRoutes is how many static routes an endpoint can bring.
 const mostRoutes = 1024
+
+// longestAlias bounds the name of an interface on Windows (IF_MAX_STRING_SIZE).
+const longestAlias = 256
 
 // Join joins the endpoint in the plugin, and completes it with the answer. If the plugin names
 // no link, the endpoint has none, and no addresses in the sandbox either. For an internal
@@ -56,6 +60,9 @@ func (d *Driver) Leave(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint) er
 // accept checks the answer to a join, completes the endpoint, and returns what it needs.
 func accept(n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox, own *linkoption.Endpoint, reply protocol.JoinReply) ([]netstate.Part, error) {
 	ep.SeeksGateway = !reply.DisableGatewayService && !n.Internal
+	if sandbox.Namespace.Kind == cnm.NoNamespace {
+		return nil, record(n, ep, reply)
+	}
 	if reply.InterfaceName == nil || reply.InterfaceName.SrcName == "" {
 		if reply.Gateway != "" || reply.GatewayIPv6 != "" || len(reply.StaticRoutes) > 0 {
 			return nil, refuse("there are gateways or routes, and no interface for them")
@@ -74,6 +81,19 @@ func accept(n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox, own *linkopt
 		return nil, err
 	}
 	return adopt(ep, sandbox, source, own), nil
+}
+
+// record completes the endpoint of a sandbox without a namespace. No link is moved, so the interface keeps the plugin's name for
+// it, and a plugin may report gateways and routes without naming one.
+func record(n *cnm.Network, ep *cnm.Endpoint, reply protocol.JoinReply) error {
+	ep.Interface = ""
+	if names := reply.InterfaceName; names != nil && names.SrcName != "" {
+		if len(names.SrcName) > longestAlias || strings.ContainsFunc(names.SrcName, unicode.IsControl) {
+			return refuse("interface %.60q: want at most %d bytes, without control characters", names.SrcName, longestAlias)
+		}
+		ep.Interface = names.SrcName
+	}
+	return setRoutes(n, ep, reply)
 }
 
 // nameInterface chooses the name in the sandbox: what the user says comes first, then the

@@ -96,9 +96,9 @@ func (f *Feature) ofOthers(v *cnm.View, c *cnm.Change, shared map[string]bool) [
 }
 
 // Sandbox returns what a sandbox needs with the endpoints that are in it: nothing as long as its
-// namespace is awaited.
+// namespace is awaited, or if it has none.
 func (f *Feature) Sandbox(v *cnm.View, sb *cnm.Sandbox) ([]netstate.Part, error) {
-	if sb.Namespace.Kind == cnm.Awaited {
+	if sb.Namespace.Kind == cnm.Awaited || sb.Namespace.Kind == cnm.NoNamespace {
 		return nil, nil
 	}
 	var out []netstate.Part

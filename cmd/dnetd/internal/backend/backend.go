@@ -20,6 +20,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/configfile"
+	"github.com/docker/libnetwork/internal/kernel/nokernel"
 	"github.com/docker/libnetwork/internal/kernel/process"
 )
 
@@ -56,6 +57,9 @@ func (c *Cluster) OpenStore() (engine.Store, error) {
 // DNS servers are kept in the store, if it is not nil. Without a cluster, the hosts have a store in common only if the
 // settings name one.
 func Open(ctx context.Context, f *configfile.File, sockets engine.SocketStore, c *Cluster) (*engine.Engine, error) {
+	if nokernel.Selected(nil) {
+		return nil, nokernel.Unsupported("the daemon")
+	}
 	if err := MakeFolder(f.Daemon.ExecRoot); err != nil {
 		return nil, cnm.E("create the runtime directory", cnm.Forbidden, err)
 	}

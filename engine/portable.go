@@ -1,0 +1,166 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/kernel/nokernel"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/undo"
+)
+
+// This file refuses what needs Linux, on other systems.
+
+// portable reports whether the engine runs without a kernel side.
+func (e *Engine) portable() bool { return nokernel.Selected(e.config.Machine) }
+
+// needLinux returns an Unsupported error about the subject, unless the engine runs on Linux.
+func (e *Engine) needLinux(subject string) error {
+	if !e.portable() {
+		return nil
+	}
+	return nokernel.Unsupported(subject)
+}
+
+// linuxDriver reports whether a name is that of a built-in driver which this system cannot run.
+func (e *Engine) linuxDriver(name string) bool {
+	return e.portable() && name != "null" && e.providers.Drivers[name] != nil
+}
+
+// request is a feature that needs Linux, and whether the caller asks for it.
+type request struct {
+	feature string
+	asked   bool
+}
+
+// refuse returns the error for the first feature that is asked for, or nil.
+func refuse(requests ...request) error {
+	for _, r := range requests {
+		if r.asked {
+			return nokernel.Unsupported(r.feature)
+		}
+	}
+	return nil
+}
+
+// refuseOptions returns the error for the first option that starts with one of the prefixes, or nil.
+func refuseOptions(options map[string]string, prefixes ...string) error {
+	for _, key := range slices.Sorted(maps.Keys(options)) {
+		if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) {
+			return nokernel.Unsupported(fmt.Sprintf("option %q", key))
+		}
+	}
+	return nil
+}
+
+// checkSystem refuses settings that this system cannot carry out. It then closes the stores, which the engine would have owned.
+func (c *Config) checkSystem() error {
+	if !nokernel.Selected(c.Machine) {
+		return nil
+	}
+	err := refuse(
+		request{"a network namespace for the host", c.HostNamespace != ""},
+		request{"a cluster store", c.Shared != nil},
+		request{"the embedded DNS server", c.DNS.IsValid()},
+		request{fmt.Sprintf("firewall backend %q", c.Firewall), c.Firewall != "" && c.Firewall != kernel.NoFirewall},
+		request{"firewall marks", c.AcceptMask != 0 || c.ServiceMask != 0},
+		request{`options of driver "bridge"`, len(c.Bridge) > 0},
+	)
+	for _, store := range []Store{c.Store, c.Shared} {
+		if err != nil && store != nil {
+			err = errors.Join(err, store.Close())
+		}
+	}
+	return err
+}
+
+// systemCheck implements cnm.Feature. It comes before all features that allocate something or call a plugin.
+type systemCheck struct{ *Engine }
+
+// Reserve implements cnm.Feature. Records from a Linux host still load, and can be deleted.
+func (s systemCheck) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.Change) error {
+	if !s.portable() || c.Repair {
+		return nil
+	}
+	for _, p := range c.Networks {
+		if p.Is != nil && p.Is != p.Was {
+			if err := s.network(p.Is); err != nil {
+				return c.About(p.Is.ID, err)
+			}
+		}
+	}
+	for _, p := range c.Sandboxes {
+		if p.Is != nil && p.Is != p.Was {
+			if err := s.sandbox(p.Is); err != nil {
+				return c.About(p.Is.ID, err)
+			}
+		}
+	}
+	for _, p := range c.Endpoints {
+		if p.Is != nil && p.Is != p.Was && !cnm.Leaves(p) {
+			if err := s.endpoint(v.With(c).Network(p.Is.NetworkID), p.Is); err != nil {
+				return c.About(p.Is.ID, err)
+			}
+		}
+	}
+	return nil
+}
+
+// Parts implements cnm.Feature.
+func (systemCheck) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
+
+// Follow implements cnm.Feature.
+func (systemCheck) Follow(context.Context, *cnm.View, *cnm.Change) {}
+
+// network refuses a network that this system cannot have.
+func (s systemCheck) network(n *Network) error {
+	if !s.portable() {
+		return nil
+	}
+	if s.linuxDriver(n.Driver) {
+		advice := `use a plugin, or the driver "null"`
+		if n.IsGateway() {
+			advice = "the plugin must answer Join with a gateway or DisableGatewayService, or the network must be internal"
+		}
+		return fmt.Errorf("%w; %s", nokernel.Unsupported(fmt.Sprintf("driver %q", n.Driver)), advice)
+	}
+	if err := refuseOptions(n.Options, "com.docker.network.advertise_addr_", "com.docker.network.container_iface_prefix"); err != nil {
+		return err
+	}
+	return refuse(
+		request{`IPAM driver "dhcp"`, n.IPAM.Driver == cnm.DHCP},
+		request{"policies", len(n.Policies) > 0},
+		request{"host access", n.HostAccess},
+		request{"swarm networks", n.Dynamic || n.Ingress},
+		request{"networks of global scope", n.Scope == cnm.Global},
+	)
+}
+
+func (systemCheck) sandbox(sb *Sandbox) error {
+	return refuse(
+		request{"network namespaces", sb.Namespace.Kind != cnm.NoNamespace && sb.Namespace.Kind != cnm.HostNamespace},
+		request{"published ports", len(sb.PortBindings) > 0},
+	)
+}
+
+// endpoint refuses an endpoint that this system cannot have. A network that has just been deleted is nil.
+func (s systemCheck) endpoint(n *Network, ep *Endpoint) error {
+	if n != nil && s.linuxDriver(n.Driver) {
+		return s.network(n)
+	}
+	const prefix = "com.docker.network.endpoint."
+	if err := refuseOptions(ep.Options, prefix+"ifname", prefix+"sysctls", prefix+"bandwidth."); err != nil {
+		return err
+	}
+	return refuse(
+		request{"services", ep.Balanced || ep.Service != "" || ep.Task != nil},
+		request{"published ports", len(ep.PortBindings) > 0},
+		request{"aliases in the embedded DNS server", len(ep.MyAliases)+len(ep.Aliases) > 0},
+	)
+}

@@ -1,0 +1,117 @@
+// Package nokernel is the kernel.Host of systems other than Linux. It has no namespaces, links or firewall: it observes nothing,
+// removing something succeeds, and creating something is Unsupported. It builds on Linux too, where tests inject it.
+package nokernel
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"reflect"
+	"runtime"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/kernel/sys"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Host implements kernel.Host.
+type Host struct{}
+
+// Selected reports whether an engine runs on a Host, given the host that a test injects, or nil.
+func Selected(injected kernel.Host) bool {
+	_, is := injected.(Host)
+	return is || injected == nil && runtime.GOOS != "linux"
+}
+
+// Unsupported returns the error for a driver or feature that needs Linux.
+func Unsupported(subject string) error {
+	return cnm.E(subject, cnm.Unsupported, errors.New("supported only on Linux"))
+}
+
+// Apply implements kernel.Host.
+func (Host) Apply(_ context.Context, changes netstate.Changes) error {
+	for _, c := range changes {
+		if c.Verb != netstate.Delete && c.Verb != netstate.Remove && !emptyTable(c.Object) {
+			return Unsupported(c.String())
+		}
+	}
+	return nil
+}
+
+// Compare implements kernel.Host: every table is missing, unless it is empty.
+func (Host) Compare(_ context.Context, wanted []netstate.Part, _ bool) (missing netstate.Changes, _ error) {
+	for _, p := range wanted {
+		for _, table := range p.Tables {
+			if !emptyTable(table) {
+				missing = append(missing, netstate.Change{Verb: netstate.Add, Owner: p.Owner, Namespace: p.Namespace, Object: table})
+			}
+		}
+	}
+	return missing, nil
+}
+
+// emptyTable reports whether an object is a table without content, which is how tables are removed.
+func emptyTable(object netstate.Object) bool {
+	_, is := object.(netstate.Table)
+	return is && reflect.ValueOf(object).IsZero()
+}
+
+// Observe implements kernel.Host.
+func (Host) Observe(context.Context, ...string) ([]netstate.Part, error) { return nil, nil }
+
+// Watch implements kernel.Host: there is nothing to lose.
+func (Host) Watch(context.Context, func([]string)) error { return nil }
+
+// Steer implements kernel.Host.
+func (Host) Steer(context.Context, string, func(netstate.PublicKey, netstate.Session) netstate.Course) error {
+	return Unsupported("WireGuard")
+}
+
+// WireGuard implements kernel.Host.
+func (Host) WireGuard(string) (sys.WireGuard, error) { return nil, Unsupported("WireGuard") }
+
+// Forget implements kernel.Host: there are no conntrack entries.
+func (Host) Forget(...netip.Addr) {}
+
+// SplitDNS implements kernel.Host.
+func (Host) SplitDNS(context.Context, string, netip.Addr, []string) error {
+	return Unsupported("split DNS")
+}
+
+// WatchSplitDNS implements kernel.Host, like a Linux host without a system bus.
+func (Host) WatchSplitDNS(func()) (stop func(), err error) { return func() {}, nil }
+
+// Namespaces implements kernel.Host.
+func (Host) Namespaces() sys.Namespaces { return namespaces{} }
+
+// Container implements kernel.Host.
+func (Host) Container() sys.Container { return container{} }
+
+// Ports implements kernel.Host.
+func (Host) Ports() sys.Ports { return ports{} }
+
+// Features implements kernel.Host.
+func (Host) Features() sys.Prober { return prober{} }
+
+// Firewall implements kernel.Host.
+func (Host) Firewall() kernel.Firewall { return firewall{} }
+
+// PacketLog implements kernel.Host.
+func (Host) PacketLog() sys.PacketLog { return packetLog{} }
+
+// Close implements kernel.Host.
+func (Host) Close() error { return nil }
+
+type prober struct{}
+
+func (prober) List() ([]sys.FeatureStatus, error) { return nil, Unsupported("kernel features") }
+
+func (prober) Require(features ...sys.Feature) error {
+	if len(features) == 0 {
+		return nil
+	}
+	return Unsupported(string(features[0]))
+}
+
+func (prober) FastPath() error { return Unsupported("the fast path") }

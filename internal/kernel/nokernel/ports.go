@@ -1,0 +1,48 @@
+package nokernel
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"os"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/sys"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+type ports struct{}
+
+func noPorts() error { return Unsupported("published ports") }
+
+func (ports) Do(fn func() error) error { return fn() }
+
+func (ports) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, network, address)
+}
+
+func (p ports) DialChecked(ctx context.Context, network, address string) (net.Conn, error) {
+	return p.Dial(ctx, network, address)
+}
+
+func (ports) Bind(context.Context, netstate.Protocol, netip.AddrPort, bool) (*os.File, error) {
+	return nil, noPorts()
+}
+
+func (ports) Admit(netstate.Protocol, *os.File) error { return noPorts() }
+
+func (ports) InUse(context.Context, netstate.Protocol, netstate.PortRange) ([]netstate.PortUse, error) {
+	return nil, noPorts()
+}
+
+func (ports) Ephemeral(context.Context) (first, last uint16, reserved []netstate.PortRange, err error) {
+	return 0, 0, nil, noPorts()
+}
+
+func (ports) Probes(context.Context, string) (sys.ProbeSocket, error) {
+	return nil, Unsupported("liveness probes")
+}
+
+func (ports) DHCP(context.Context, string, uint32) (cnm.ClientSocket, error) {
+	return nil, Unsupported("DHCP")
+}
