@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strconv"
 )
 
@@ -75,8 +74,8 @@ func (iptable IPTable) ProgramChain(c *ChainInfo, bridgeName string, hairpinMode
 	return nil
 }
 
-// RemoveExistingChain deletes a chain with its rules, and those of table Nat that ProgramChain made to lead there. It
-// is no error if there is none.
+// RemoveExistingChain deletes a chain and its rules. In table Nat it also deletes the rules of PREROUTING and OUTPUT that
+// jump to the chain. A missing chain is not an error.
 func (iptable IPTable) RemoveExistingChain(name string, table Table) error {
 	c := &ChainInfo{Name: name, Table: orFilter(table), IPTable: iptable}
 	if !iptable.ExistChain(name, c.Table) {
@@ -88,9 +87,9 @@ func (iptable IPTable) RemoveExistingChain(name string, table Table) error {
 // Remove is IPTable.RemoveExistingChain for the chain, which must exist.
 func (c *ChainInfo) Remove() error {
 	if c.Table == Nat {
-		for _, hairpin := range []bool{true, false} {
-			if err := c.IPTable.ProgramChain(c, "", hairpin, false); err != nil {
-				return err
+		for _, from := range []string{"PREROUTING", "OUTPUT"} {
+			if err := c.deleteJumps(from); err != nil {
+				return fmt.Errorf("remove chain %s: %w", c.Name, err)
 			}
 		}
 	}
@@ -144,27 +143,6 @@ func (c *ChainInfo) Link(action Action, ip1, ip2 net.IP, port int, proto string,
 		if err := c.IPTable.ProgramRule(Filter, c.Name, action, rule); err != nil {
 			return fmt.Errorf("link %s to %s: %w", ip1, ip2, err)
 		}
-	}
-	return nil
-}
-
-// Prerouting adds or deletes a rule in PREROUTING of table Nat. If args name no target, the rule jumps to the chain.
-func (c *ChainInfo) Prerouting(action Action, args ...string) error {
-	return c.lead("PREROUTING", action, args)
-}
-
-// Output is Prerouting for packets of the host itself.
-func (c *ChainInfo) Output(action Action, args ...string) error {
-	return c.lead("OUTPUT", action, args)
-}
-
-func (c *ChainInfo) lead(chain string, action Action, args []string) error {
-	command := append([]string{"-t", string(Nat), string(action), chain}, args...)
-	if !slices.ContainsFunc(args, func(arg string) bool { return slices.Contains([]string{"-j", "--jump", "-g", "--goto"}, arg) }) {
-		command = append(command, "-j", c.Name)
-	}
-	if err := c.IPTable.RawCombinedOutput(command...); err != nil {
-		return ChainError{Chain: chain, Output: []byte(err.Error())}
 	}
 	return nil
 }
