@@ -14,6 +14,8 @@ type (
 	SvcStats = ipvs.SvcStats
 	// DstStats is SvcStats for a Destination.
 	DstStats = ipvs.DstStats
+	// Config holds the connection timeouts that Handle.GetConfig reads and Handle.SetConfig changes.
+	Config = ipvs.Config
 )
 
 // How packets reach a server: values of Destination.ConnectionFlags.
@@ -30,6 +32,22 @@ const (
 	ConnectionFlagDirectRoute = ipvs.ConnectionFlagDirectRoute
 )
 
+// Forwarding methods by the kernel's names (IP_VS_CONN_F_*): values of Destination.ConnectionFlags.
+const (
+	// ConnFwdMask equals ConnectionFlagFwdMask.
+	ConnFwdMask = ipvs.ConnFwdMask
+	// ConnFwdMasq equals ConnectionFlagMasq.
+	ConnFwdMasq = ipvs.ConnFwdMasq
+	// ConnFwdLocalNode equals ConnectionFlagLocalNode.
+	ConnFwdLocalNode = ipvs.ConnFwdLocalNode
+	// ConnFwdTunnel equals ConnectionFlagTunnel.
+	ConnFwdTunnel = ipvs.ConnFwdTunnel
+	// ConnFwdDirectRoute equals ConnectionFlagDirectRoute.
+	ConnFwdDirectRoute = ipvs.ConnFwdDirectRoute
+	// ConnFwdBypass routes packets to their own destination, bypassing a cache server.
+	ConnFwdBypass = ipvs.ConnFwdBypass
+)
+
 // How servers are chosen: values of Service.SchedName.
 const (
 	// RoundRobin takes one after the other.
@@ -40,6 +58,10 @@ const (
 	DestinationHashing = ipvs.DestinationHashing
 	// SourceHashing takes always the same for a client's address.
 	SourceHashing = ipvs.SourceHashing
+	// WeightedRoundRobin is RoundRobin in proportion to Destination.Weight.
+	WeightedRoundRobin = ipvs.WeightedRoundRobin
+	// WeightedLeastConnection picks the server with the fewest connections relative to its Destination.Weight.
+	WeightedLeastConnection = ipvs.WeightedLeastConnection
 )
 
 // New returns a handle for the network namespace at a path, or for the one of the calling thread if the path is

@@ -4,6 +4,7 @@ import (
 	"net"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/ipvs"
@@ -30,5 +31,36 @@ func TestService(t *testing.T) {
 	}
 	if err := handle.DelService(service); err != nil || handle.IsServicePresent(service) {
 		t.Errorf("the service is still there, error %v", err)
+	}
+}
+
+func TestTimeoutsAndWeights(t *testing.T) {
+	kerneltest.NeedFeature(t, kerneltest.FeatureIPVS)
+	handle, err := ipvs.New(kerneltest.NewNamespace(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer handle.Close()
+	want := ipvs.Config{TimeoutTCP: 77 * time.Second, TimeoutTCPFin: 66 * time.Second, TimeoutUDP: 55 * time.Second}
+	if err := handle.SetConfig(&want); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := handle.GetConfig(); err != nil || *got != want {
+		t.Errorf("timeouts %+v, %v; want %+v", got, err, want)
+	}
+	for scheduler, method := range map[string]uint32{ipvs.WeightedRoundRobin: ipvs.ConnFwdDirectRoute, ipvs.WeightedLeastConnection: ipvs.ConnFwdTunnel} {
+		service := &ipvs.Service{AddressFamily: syscall.AF_INET, FWMark: method, SchedName: scheduler}
+		if err := handle.NewService(service); err != nil {
+			t.Fatal(err)
+		}
+		if err := handle.NewDestination(service, &ipvs.Destination{AddressFamily: syscall.AF_INET, Address: net.IPv4(192, 0, 2, 2), Weight: 3, ConnectionFlags: method}); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := handle.GetService(service); err != nil || got.SchedName != scheduler {
+			t.Errorf("service %+v, %v; want scheduler %s", got, err, scheduler)
+		}
+		if got, err := handle.GetDestinations(service); err != nil || len(got) != 1 || got[0].Weight != 3 || got[0].ConnectionFlags&ipvs.ConnFwdMask != method {
+			t.Errorf("%s: destinations %+v, %v; want one of weight 3 and method %d", scheduler, got, err, method)
+		}
 	}
 }
