@@ -4,6 +4,7 @@ package remote
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"log/slog"
 	"time"
 
@@ -54,7 +55,13 @@ func (o Options) Race(ctx context.Context, store string, attempt func(context.Co
 	if err != nil {
 		return err
 	}
-	return complete.Race(ctx, store, attempt)
+	return complete.Race(ctx, store, func(ctx context.Context) error {
+		err := attempt(ctx)
+		if errors.Is(err, cnm.Conflict) {
+			return remotestore.ErrLost // the only error that is retried, which callers cannot name
+		}
+		return err
+	})
 }
 
 type watchable interface {
