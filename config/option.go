@@ -115,7 +115,7 @@ func OptionDefaultAddressPoolConfig(addressPool []*ipamutils.NetworkToSplit) Opt
 }
 
 // OptionNetworkControlPlaneMTU sets how large packets of gossip between the nodes of a cluster may be, in bytes with their
-// headers: 576 or more, which each host takes. Zero means what a path of 1500 takes.
+// headers. A value below 576, which every host accepts, counts as 576. Zero means what a path of 1500 takes.
 func OptionNetworkControlPlaneMTU(mtu int) Option {
 	return func(c *Config) {
 		if mtu < 0 || mtu > 65000 {

@@ -294,3 +294,27 @@ func TestPathAndChanges(t *testing.T) {
 		t.Error(newFile(nil).Hash)
 	}
 }
+
+func TestGetIfChangedReadsTheHostsFile(t *testing.T) {
+	other := filepath.Join(t.TempDir(), "resolv.conf")
+	if err := os.WriteFile(other, []byte("# not the host's\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := ifChanged(other); err != nil {
+		t.Fatal(err)
+	}
+	want, readErr := os.ReadFile(Path())
+	got, err := GetIfChanged()
+	if readErr != nil { // the machine has no such file
+		if err == nil {
+			t.Errorf("got %v, want the error %v", got, readErr)
+		}
+		return
+	}
+	if err != nil || got == nil || string(got.Content) != string(want) {
+		t.Errorf("first call: %v, %v; want %q", got, err, want)
+	}
+	if got, err := GetIfChanged(); got != nil || err != nil {
+		t.Errorf("second call: %v, %v; want nil", got, err)
+	}
+}
