@@ -1,5 +1,6 @@
-// Package announce is the feature that announces the addresses of a container to its
-// neighbours, by ARP and neighbour advertisements.
+// Package announce keeps neighbour caches current with gratuitous ARP and unsolicited neighbour advertisements. A container
+// announces its addresses when it joins. For containers on other hosts and in a runtime's namespaces, the bridge does so if an
+// address has a new MAC address.
 package announce
 
 import (
@@ -39,13 +40,18 @@ type Feature struct {
 	// run starts what goes on until the context that it gets is done.
 	run func(func(context.Context))
 
-	mu    sync.Mutex // guards quiet
+	mu    sync.Mutex // guards what follows
 	quiet map[string]context.CancelFunc
+	// histories are by network ID.
+	histories map[string]*history
 }
 
 // New returns the feature. Run starts a goroutine that ends with the controller.
 func New(container sys.Container, settings Settings, run func(func(context.Context)), log *slog.Logger) *Feature {
-	return &Feature{container: container, settings: settings, run: run, log: log, quiet: make(map[string]context.CancelFunc)}
+	return &Feature{
+		container: container, settings: settings, run: run, log: log,
+		quiet: make(map[string]context.CancelFunc), histories: make(map[string]*history),
+	}
 }
 
 // Reserve implements cnm.Feature.
@@ -56,6 +62,9 @@ func (*Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return 
 
 // Follow implements cnm.Feature.
 func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
+	if !f.settings.AtOnce { // a short-lived process has no history
+		f.announceReused(ctx, v, c)
+	}
 	ready := make(map[string]bool)
 	for _, p := range c.Sandboxes {
 		if p.Was != nil && p.Is != nil && p.Was.Namespace.Kind == cnm.Awaited && p.Is.Namespace.Entered() {

@@ -115,6 +115,10 @@ func (c fakeContainer) Announce(_ context.Context, namespace, link string, addre
 	return nil
 }
 
+func (c fakeContainer) AnnounceOnBridge(ctx context.Context, bridge string, macs map[netip.Addr]netstate.MAC) error {
+	return c.Announce(ctx, "", bridge, slices.Collect(maps.Keys(macs)))
+}
+
 func (c fakeContainer) Statistics(_ context.Context, namespace string, links []string) (map[string]kernel.Statistics, error) {
 	c.f.mu.Lock()
 	defer c.f.mu.Unlock()

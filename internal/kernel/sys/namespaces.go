@@ -39,6 +39,9 @@ type Container interface {
 	// address on the link, so that neighbours learn it (RFC 5227 section 3,
 	// RFC 4861 section 7.2.6).
 	Announce(ctx context.Context, namespace, link string, addresses []netip.Addr) error
+	// AnnounceOnBridge is Announce on behalf of other MAC addresses, to all containers on a bridge of the host. It also deletes the
+	// host's own neighbour entries for the addresses, unless they are permanent.
+	AnnounceOnBridge(ctx context.Context, bridge string, macs map[netip.Addr]netstate.MAC) error
 	// Statistics returns the counters of the named links; missing ones are left out.
 	Statistics(ctx context.Context, namespace string, links []string) (map[string]Statistics, error)
 	// Prefixes returns what the namespace has a route to, default routes aside (see

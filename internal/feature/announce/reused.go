@@ -1,0 +1,175 @@
+package announce
+
+import (
+	"context"
+	"net/netip"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// maxReleased is how many addresses a history holds besides those that were in use when it began. An IPv6 subnet never runs out.
+const maxReleased = 1 << 14
+
+// history holds the last MAC address of each IP address of a network, released ones too: this host's containers may have it cached.
+type history struct {
+	macs map[netip.Addr]netstate.MAC
+	// older are the IDs of local endpoints that joined before the history began, as before a restart of the daemon. They may have
+	// cached addresses that are not in it.
+	older map[string]bool
+	// limit is the size at which the history is dropped; zero until it is seeded.
+	limit int
+}
+
+// record notes an address's MAC address, and reports whether a container may have cached another.
+func (h *history) record(address netip.Addr, mac netstate.MAC) (changed bool) {
+	last, known := h.macs[address]
+	h.macs[address] = mac
+	return known && last != mac || !known && len(h.older) > 0
+}
+
+// seed adds the addresses that are in use and not recorded yet.
+func (h *history) seed(v *cnm.View, networkID string) {
+	add := func(addresses []netip.Addr, mac netstate.MAC) {
+		for _, address := range addresses {
+			if _, known := h.macs[address]; !known {
+				h.macs[address] = mac
+			}
+		}
+	}
+	for _, ep := range v.EndpointsOf(networkID) {
+		if h.older[ep.ID] {
+			add(core.Addresses(ep), ep.MAC)
+		}
+	}
+	if forwarding := v.Forwarding(networkID); forwarding != nil {
+		for _, remote := range forwarding.Endpoints {
+			add(remote.Addresses, remote.MAC)
+		}
+	}
+	h.limit = len(h.macs) + maxReleased
+}
+
+// announcements are MAC addresses by bridge and IP address.
+type announcements map[string]map[netip.Addr]netstate.MAC
+
+func (a announcements) add(bridge string, address netip.Addr, mac netstate.MAC) {
+	if a[bridge] == nil {
+		a[bridge] = make(map[netip.Addr]netstate.MAC)
+	}
+	a[bridge][address] = mac
+}
+
+// announceReused announces the addresses that have a new MAC address and whose containers cannot reach local caches themselves.
+// A bridge passes no ARP or neighbour discovery to its VXLAN link, and we send nothing inside a runtime's namespace.
+func (f *Feature) announceReused(ctx context.Context, v *cnm.View, c *cnm.Change) {
+	for bridge, macs := range f.reused(v, c) {
+		if err := f.container.AnnounceOnBridge(ctx, bridge, macs); err != nil && ctx.Err() == nil {
+			f.log.Warn("cannot announce reused addresses; containers may not reach them for a minute", "bridge", bridge, "error", err)
+		}
+	}
+}
+
+// reused records a change in the histories, and returns the announcements that are due.
+func (f *Feature) reused(v *cnm.View, c *cnm.Change) announcements {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	due, touched := make(announcements), make(map[string]*history)
+	historyOf := func(networkID string) *history {
+		if f.histories[networkID] == nil {
+			f.histories[networkID] = &history{macs: make(map[netip.Addr]netstate.MAC), older: joinedBefore(v, c, networkID)}
+		}
+		touched[networkID] = f.histories[networkID]
+		return touched[networkID]
+	}
+	for _, p := range c.Endpoints {
+		if cnm.Leaves(p) && f.histories[p.Was.NetworkID] != nil {
+			delete(f.histories[p.Was.NetworkID].older, p.Was.ID)
+		}
+		if cnm.Joins(p) && f.settingsOf(v.Network(p.Is.NetworkID)).Count > 0 {
+			historyOf(p.Is.NetworkID).recordLocal(v, c, p.Is, due)
+		}
+	}
+	for _, p := range c.Forwarding {
+		if n := v.Network(p.Is.NetworkID); n != nil && f.settingsOf(n).Count > 0 {
+			h := historyOf(n.ID)
+			if h.recordRemote(v, c, n, due); p.Was == nil { // the kernel may have had the entries already
+				h.seed(v, n.ID)
+			}
+		}
+	}
+	for id, h := range touched {
+		if h.limit == 0 {
+			h.seed(v, id)
+		}
+		if len(h.macs) > h.limit {
+			delete(f.histories, id)
+		}
+	}
+	for _, p := range c.Networks {
+		if p.Is == nil {
+			delete(f.histories, p.Was.ID)
+		}
+	}
+	return due
+}
+
+// joinedBefore returns the IDs of a network's local endpoints that were in a sandbox before a change.
+func joinedBefore(v *cnm.View, c *cnm.Change, networkID string) map[string]bool {
+	ids := make(map[string]bool)
+	for _, ep := range v.EndpointsOf(networkID) {
+		if ep.SandboxID != "" {
+			ids[ep.ID] = true
+		}
+	}
+	for _, p := range c.Endpoints {
+		if cnm.Joins(p) {
+			delete(ids, p.Is.ID)
+		}
+	}
+	return ids
+}
+
+// recordLocal records an endpoint that joins. It adds announcements if the endpoint's link is handed to a runtime.
+func (h *history) recordLocal(v *cnm.View, c *cnm.Change, ep *cnm.Endpoint, due announcements) {
+	var bridge string
+	if sb := v.Sandbox(ep.SandboxID); sb != nil && sb.Namespace.Kind == cnm.Handover && !ep.MAC.IsZero() {
+		for _, change := range c.Applied {
+			if link, is := change.Object.(netstate.Link); is && link.Master != "" && change.Owner == ep.Owner() {
+				bridge = link.Master
+			}
+		}
+	}
+	for _, address := range core.Addresses(ep) {
+		if h.record(address, ep.MAC) && bridge != "" {
+			due.add(bridge, address, ep.MAC)
+		}
+	}
+}
+
+// recordRemote records the neighbour entries that a change has written for containers on other hosts.
+func (h *history) recordRemote(v *cnm.View, c *cnm.Change, n *cnm.Network, due announcements) {
+	owner := n.Owner()
+	for _, change := range c.Applied {
+		entry, is := change.Object.(netstate.Neighbor)
+		if !is || change.Verb != netstate.Add || change.Owner != owner || !h.record(entry.IP, entry.MAC) {
+			continue
+		}
+		if ep := localHolder(v, n.ID, entry.IP); ep != nil { // the other host's record is out of date
+			h.macs[entry.IP] = ep.MAC
+		} else {
+			due.add(entry.Link, entry.IP, entry.MAC)
+		}
+	}
+}
+
+// localHolder returns the endpoint of this host's container that has an address, or nil.
+func localHolder(v *cnm.View, networkID string, address netip.Addr) *cnm.Endpoint {
+	for _, ep := range v.EndpointsOf(networkID) {
+		if ep.SandboxID != "" && (ep.IPv4.Addr() == address || ep.IPv6.Addr() == address) {
+			return ep
+		}
+	}
+	return nil
+}
