@@ -69,8 +69,9 @@ func (c *connections) follow(changes netstate.Changes) {
 	}, len(removed)+len(added))
 }
 
-// followIngress forgets the UDP flows to published services that no backend receives: a client that keeps sending would never
-// get one. That is due when a port gets its first backend, or loses one. Flows that are forwarded to other hosts are balanced again.
+// followIngress deletes the conntrack entries of UDP flows to a published service that do not lead to one of this host's backends,
+// when a port gets its first backend or loses one. A client that keeps sending would otherwise never be balanced again. This includes
+// flows that this host forwards to others, and flows that others forward to it.
 func (c *connections) followIngress(before, after *netstate.Ingress) {
 	if after == nil {
 		return
@@ -97,7 +98,9 @@ func (c *connections) followIngress(before, after *netstate.Ingress) {
 			}
 		}
 		for _, t := range targets {
-			valid = append(valid, conntrack.Publication{Protocol: uint8(p.Protocol), HostPort: p.Port, Target: t.Addr(), TargetPort: t.Port()})
+			valid = append(valid, conntrack.Publication{
+				Protocol: uint8(p.Protocol), HostPort: p.Port, Target: t.Addr(), TargetPort: t.Port(), MarkMask: after.Mask,
+			})
 		}
 	}
 	c.order(nil, func() { c.added = append(c.added, valid...) }, len(valid))

@@ -14,7 +14,7 @@ func systemTests() []selection {
 		{dir: "test/dnet", only: []string{
 			"TestReadme", "TestReadmeCluster", "TestGettingStarted", "TestClusterInTwoCommands", "TestWorker", "TestPublishedService", "TestPolicyCluster",
 			"TestHostStartsWithoutQuorum", "TestEgressCommands", "TestApply", "TestPluginCreatesOverlay",
-			"TestDoctorConnectsToServices", "TestHostnameResolves", "TestPeerDoesNotReachHost",
+			"TestDoctorConnectsToServices", "TestHostnameResolves", "TestPeerDoesNotReachHost", "TestForwardedUDPFlowsMove",
 		}},
 		{dir: "test/engine", only: []string{"TestPublishedServiceBesideDocker", "TestDockerClosesForwardingAfterBoot", "TestDockerOnClusterNetworks", "TestDNSInsideDockerContainers", "TestDNSAddressOnTheHost"}},
 		{dir: "test/cni", only: []string{

@@ -43,7 +43,8 @@ func (c *Conn) Removed(ctx context.Context, publications []Publication) (deleted
 // destination is its host address, or if it has none an address that isLocal accepts,
 // with one of its ports, but the answers do not come from its target. A publication with a
 // host address goes before one without. Connections that merely pass through the host
-// stay; and so do those of other protocols, whose clients get no answer and begin anew.
+// stay, unless they match the publication's MarkMask. So do those of other protocols, whose
+// clients get no answer and begin anew.
 //
 // isLocal is called with destinations, of the publications' families, and must not use c;
 // a nil one accepts none. The number and errors are as for [Conn.Removed].

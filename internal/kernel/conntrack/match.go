@@ -23,7 +23,17 @@ type entry struct {
 	// lasting says that the connection is more than a question and an answer, and state is that of its protocol.
 	lasting bool
 	state   uint8
+	// replied says that a packet was seen in the reply direction.
+	replied bool
+	mark    uint32
 	name    name
+}
+
+// fromOtherHost reports whether another host may have forwarded a flow to this one. A flow that arrived while the rules were
+// missing has no mark: it was routed back untranslated, and so has no reply.
+func (e *entry) fromOtherHost(markMask uint32, isLocal func(netip.Addr) bool) bool {
+	untranslated := e.reply.source == e.original.destination && e.reply.destination == e.original.source
+	return e.mark&markMask != 0 || markMask != 0 && untranslated && !e.replied && !isLocal(e.original.source.Addr())
 }
 
 // name has the attributes that name an entry when it is to be deleted, as the kernel gave
@@ -100,9 +110,10 @@ func addedMatcher(publications []Publication, isLocal func(netip.Addr) bool) fun
 	x := newIndex(publications, func(p Publication) netip.Addr { return p.HostAddr })
 	return func(e *entry) bool {
 		destination := e.original.destination
+		var markMask uint32
 		look := func(address netip.Addr) (covered, led bool) {
 			x.visit(key{e.original.protocol, address}, destination.Port(), func(p *Publication) bool {
-				covered, led = true, p.leads(destination.Port(), e.reply.source)
+				covered, led, markMask = true, p.leads(destination.Port(), e.reply.source), markMask|p.MarkMask
 				return !led
 			})
 			return covered, led
@@ -111,7 +122,7 @@ func addedMatcher(publications []Publication, isLocal func(netip.Addr) bool) fun
 			return !led
 		}
 		covered, led := look(netip.Addr{})
-		return covered && !led && isLocal != nil && isLocal(destination.Addr())
+		return covered && !led && isLocal != nil && (isLocal(destination.Addr()) || e.fromOtherHost(markMask, isLocal))
 	}
 }
 

@@ -26,6 +26,7 @@ const (
 	attributeStatus     = 3
 	attributeProtocol   = 4
 	attributeTimeout    = 7
+	attributeMark       = 8
 	attributeID         = 12
 	attributeZone       = 18
 	attributeFilter     = 25
@@ -55,6 +56,9 @@ const (
 // statusTranslated is set in an entry whose destination was changed (IPS_DST_NAT in
 // include/uapi/linux/netfilter/nf_conntrack_common.h).
 const statusTranslated = 1 << 5
+
+// statusReplied is set once there was a packet in the reply direction (IPS_SEEN_REPLY in the same header).
+const statusReplied = 1 << 1
 
 // statusAssured is set once there were packets both ways; for UDP, if they went on for two seconds (IPS_ASSURED in the same header).
 const statusAssured = 1 << 2
@@ -147,7 +151,9 @@ func parseEntry(body []byte) (entry, error) {
 		case attributeStatus:
 			var status uint32
 			status, err = parseUint32(value)
-			e.translated, e.lasting = status&statusTranslated != 0, status&statusAssured != 0
+			e.translated, e.lasting, e.replied = status&statusTranslated != 0, status&statusAssured != 0, status&statusReplied != 0
+		case attributeMark:
+			e.mark, err = parseUint32(value)
 		case attributeProtocol:
 			e.state = parseState(value)
 		case attributeZone:

@@ -58,6 +58,9 @@ type Publication struct {
 	// TargetPort is the container's port for HostPort; the ports behind follow one by
 	// one.
 	TargetPort uint16
+	// MarkMask is set if other hosts forward the port's flows to this one. Such flows keep the other host's address as their
+	// destination, and have one of these bits in their connection mark. Only [Conn.Added] uses it.
+	MarkMask uint32
 }
 
 // normal returns p in the form that matching wants: addresses as the kernel has them, no
