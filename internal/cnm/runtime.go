@@ -87,6 +87,10 @@ const (
 // LabelEngineNamespace has, for a Handover sandbox, the path of the namespace in which the engine puts its interfaces.
 const LabelEngineNamespace = "dnet.plugin.key"
 
+// LabelLocalNames lists, separated by spaces, the names that Docker's DNS server has for an endpoint on a local network. They are
+// for confined containers, which cannot reach that server. Unlike aliases, they mean nothing to policies and services.
+const LabelLocalNames = "dnet.plugin.names"
+
 // LabelIgnored describes, on a Docker container's endpoint, an option of Docker's network that has no effect.
 const LabelIgnored = "dnet.plugin.ignored"
 

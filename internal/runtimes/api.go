@@ -45,6 +45,8 @@ type container struct {
 type attachment struct {
 	EndpointID string
 	Aliases    []string
+	// DNSNames are the container's name, aliases, short ID and host name, since Docker 25.
+	DNSNames   []string
 	IPAMConfig struct{ LinkLocalIPs []netip.Addr }
 }
 

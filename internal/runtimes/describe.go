@@ -43,7 +43,8 @@ func (f *follower) describe(ctx context.Context, r *runtime, sb *cnm.Sandbox) er
 	if d.Labels, err = selectable(c.Config.Labels); err != nil {
 		return err
 	}
-	for _, n := range c.NetworkSettings.Networks {
+	for network, n := range c.NetworkSettings.Networks {
+		n.DNSNames = qualified(n.DNSNames, network)
 		d.attachments[n.EndpointID] = n
 	}
 	if r == &f.docker {
@@ -199,6 +200,8 @@ func (f *follower) record(ctx context.Context, sb *cnm.Sandbox, d description) e
 			reported, listed := d.attachments[ep.Name]
 			if joined(ep) {
 				ep.AddNames(reported.Aliases...)
+			} else if len(reported.DNSNames) > 0 {
+				ep.Labels = merge(ep.Labels, map[string]string{cnm.LabelLocalNames: strings.Join(reported.DNSNames, " ")})
 			}
 			d.applyOptions(ep, reported)
 			if listed || !joined(ep) {
@@ -219,6 +222,14 @@ func (f *follower) record(ctx context.Context, sb *cnm.Sandbox, d description) e
 		}
 	}
 	return nil
+}
+
+// qualified returns each name with and without the network's name as its domain, as Docker resolves them.
+func qualified(names []string, network string) (out []string) {
+	for _, name := range names {
+		out = append(out, name+"."+network, name)
+	}
+	return out
 }
 
 // rename replaces the container's name among the aliases of its endpoints. It comes first, where other hosts look for it.

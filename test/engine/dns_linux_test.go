@@ -194,6 +194,7 @@ func TestDNSInsideDockerContainers(t *testing.T) {
 	jailed := s.box("jailed", "--network", "app", "--label", "role=jailed")
 	s.names(client)
 	s.confined(jailed, client)
+	s.localNames(jailed)
 	s.restarts(client, jailed)
 
 	s.end(&s.dnetd, syscall.SIGTERM)

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
@@ -37,6 +38,23 @@ func redirectMode(v *cnm.View, sandboxID string) netstate.RedirectMode {
 		return netstate.RedirectExclusive
 	}
 	return netstate.RedirectAhead
+}
+
+// dockerNames returns the names that Docker's server has on a local network; nil if there are none.
+func dockerNames(v *cnm.View, networkID string) *resolver.Names {
+	var all []resolver.Record
+	for _, ep := range v.EndpointsOf(networkID) {
+		if ep.SandboxID == "" {
+			continue
+		}
+		for i, name := range strings.Fields(ep.Labels[cnm.LabelLocalNames]) {
+			all = append(all, resolver.Record{Name: name, Addrs: core.Addresses(ep), Reverse: i == 0})
+		}
+	}
+	if all == nil {
+		return nil
+	}
+	return resolver.NewNames(all, nil, nil)
 }
 
 // runsAhead reports whether a sandbox is a running Docker container that is to have our server.

@@ -31,6 +31,8 @@ type namesOf struct {
 	version uint64
 	// names are for containers, and outside for all who cannot reach services: they find the members instead.
 	names, outside *resolver.Names
+	// docker stands in for Docker's DNS server on one of Docker's local networks; nil on other networks.
+	docker *resolver.Names
 }
 
 func (n *namesOf) of(outside bool) *resolver.Names {
@@ -71,6 +73,7 @@ func (f *Feature) current(n *networkNames, outside bool) *resolver.Names {
 		tasks := slices.DeleteFunc(inside, func(r resolver.Record) bool { return !strings.HasPrefix(r.Name, allMembers) })
 		made.outside = resolver.NewNames(append(records(members, name), tasks...), ports(all, name, true), prefixes)
 	}
+	made.docker = dockerNames(v, n.id)
 	n.made.Store(made)
 	return made.of(outside)
 }
@@ -271,6 +274,8 @@ type surroundings struct {
 	aliases  []alias
 	// outside says that the client cannot reach VIPs, and gets the addresses of backends instead.
 	outside bool
+	// exclusive says that the client is a Docker container that cannot reach Docker's server.
+	exclusive bool
 	// names are those of the networks that view is made of.
 	names []*resolver.Names
 	view  *resolver.View
@@ -286,9 +291,14 @@ func (b *box) look() *resolver.View {
 	if s.view != nil && !slices.ContainsFunc(s.networks, outdated) {
 		return s.view
 	}
-	fresh := &surroundings{networks: s.networks, aliases: s.aliases, outside: s.outside}
+	fresh := &surroundings{networks: s.networks, aliases: s.aliases, outside: s.outside, exclusive: s.exclusive}
 	for _, n := range s.networks {
 		fresh.names = append(fresh.names, b.f.current(n, s.outside))
+	}
+	if s.exclusive { // last, as when Docker's server answers
+		for _, n := range s.networks {
+			fresh.names = append(fresh.names, n.made.Load().docker)
+		}
 	}
 	fresh.view = resolver.NewView(nil, fresh.names...)
 	if len(s.aliases) > 0 {
@@ -312,11 +322,13 @@ func (b *box) see(v *cnm.View) {
 	sb := v.Sandbox(b.id)
 	s := &surroundings{outside: engineNamespace(sb) != "" && sb.NamespacePath() == ""} // VIPs follow Docker's report of the start
 	// Docker's server answers for Docker's local networks, if ours passes queries to it.
-	docker := redirectMode(v, b.id) == netstate.RedirectAhead
+	mode := redirectMode(v, b.id)
+	docker := mode == netstate.RedirectAhead
+	s.exclusive = mode == netstate.RedirectExclusive
 	// Tasks of unrelated services meet in an ingress network, and reach only published ports there.
 	named := slices.DeleteFunc(core.Listed(v, b.id), func(ep *cnm.Endpoint) bool {
 		n := v.Network(ep.NetworkID)
-		return n != nil && n.Ingress || docker && ep.DisableResolution
+		return n != nil && n.Ingress || docker && (ep.DisableResolution || ep.Labels[cnm.LabelLocalNames] != "")
 	})
 	for i, ep := range named {
 		s.networks = append(s.networks, b.f.network(ep.NetworkID))
@@ -376,7 +388,7 @@ func (f *Feature) Resolve(sandboxID, name string) Resolution {
 				known = a.name
 			}
 		}
-		if _, knows := resolver.NewView(nil, f.current(n, false)).Lookup(known); !knows || !out.Known {
+		if _, knows := resolver.NewView(nil, f.current(n, false), n.made.Load().docker).Lookup(known); !knows || !out.Known {
 			continue
 		}
 		if rec := f.View().Network(n.id); rec != nil {

@@ -114,7 +114,7 @@ func (f *Feature) foreign(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) (ou
 
 // unresolved describes a container whose DNS queries do not pass the daemon, if that matters.
 func (f *Feature) unresolved(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) []string {
-	const setup = "; run dnet setup docker --restart, and start it again without --dns (with Docker 28 or later and only local networks, give setup a --dns address)"
+	const setup = "; with Docker 28 or later, restart it; otherwise run dnet setup docker --restart, and start it again without --dns"
 	names := slices.ContainsFunc(c.Policies, func(p cnm.EgressPolicy) bool { return len(f.indexOf(p.Egress).names) > 0 })
 	members := v.Members(sb.ID)
 	if sb.Namespace.Kind != cnm.Handover {

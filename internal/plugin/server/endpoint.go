@@ -195,7 +195,7 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 		}
 		edit := func(ep *engine.Endpoint) {
 			s.awaitLabels(ep)
-			ep.DisableResolution = !resolvesInside(ep, r.SandboxKey)
+			ep.DisableResolution = !s.resolvesInside(n, ep, r.SandboxKey)
 		}
 		if err := s.controller.Join(ctx, engine.Attachment{Endpoint: ep, Sandbox: sb, Edit: edit}); err != nil {
 			return errors.Join(err, s.deleteIfEmpty(context.WithoutCancel(ctx), sb))
@@ -211,9 +211,9 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 }
 
 // resolvesInside reports whether an endpoint's container gets our DNS server in its namespace. That needs the namespace at the time of
-// the join, which Docker has since version 28. On the engine's own networks, the engine knows all names.
-func resolvesInside(ep *engine.Endpoint, namespace string) bool {
-	if ep.Labels[LabelNetwork] == "" || namespace == "" {
+// the join, which Docker has since version 28. On the engine's own networks the engine knows all names, so only egress policies need it.
+func (s *Server) resolvesInside(n *engine.Network, ep *engine.Endpoint, namespace string) bool {
+	if wanted := ep.Labels[LabelNetwork] != "" || n.HasEgress() && s.EngineSocket != ""; !wanted || namespace == "" {
 		return false
 	}
 	alive, err := netns.Alive(namespace)
