@@ -133,6 +133,12 @@ func (a api) find(ctx context.Context, name string) (listed, error) {
 	return list[0], nil
 }
 
+// DockerHas reports whether the Docker at DockerSocket has a container. Unlike an inspection, it does not wait for the container's start.
+func DockerHas(ctx context.Context, id string) bool {
+	list, err := get[[]listed](ctx, api(DockerSocket()), "/containers/json?all=1&filters="+url.QueryEscape(fmt.Sprintf(`{"id":[%q]}`, id)))
+	return err == nil && len(list) > 0
+}
+
 func (a api) imageLabels(ctx context.Context, id string) (map[string]string, error) {
 	if id == "" || id == "sha256:" { // podman run --rootfs
 		return nil, nil

@@ -125,13 +125,18 @@ func (s *dnsSite) wasAsked(name string) bool {
 func (s *dnsSite) box(name string, options ...string) string {
 	s.t.Helper()
 	s.run(name, options...)
+	s.awaitLabels(name)
+	return s.dockerDo("inspect", "--format", "{{.NetworkSettings.SandboxKey}}", name)
+}
+
+func (s *dnsSite) awaitLabels(name string) {
+	s.t.Helper()
 	s.await("the labels of "+name, func() error {
 		if out := s.dnetDo("endpoint", "ls", "--format", "json"); strings.Contains(out, cnm.LabelsPending) {
 			return errors.New(out)
 		}
 		return nil
 	})
-	return s.dockerDo("inspect", "--format", "{{.NetworkSettings.SandboxKey}}", name)
 }
 
 // want asks by UDP and by TCP.

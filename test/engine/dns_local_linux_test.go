@@ -2,6 +2,7 @@ package engine
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/miekg/dns"
@@ -48,16 +49,17 @@ func (s *dnsSite) localNames(jailed string) {
 // Docker resolves the names of a local network only for its members, and the daemon's --dns address serves all containers.
 func TestLocalNamesStayOffTheDNSAddress(t *testing.T) {
 	kerneltest.NeedLong(t)
-	s := newFirewallSite(t)
-	s.startDaemon("--plugin", "cluster", "--dns", kerneltest.HostIPv4)
-	s.startEngine()
-	s.importImage()
+	const address = "10.99.0.1"
+	s := newDNSSite(t)
+	s.sh(s.Host, "ip address add "+address+"/32 dev lo")
+	s.end(&s.dnetd, syscall.SIGTERM)
+	s.startManaged("--dns", address)
 	s.dockerDo("network", "create", "-d", "cluster", "--ipam-driver", "cluster", "near")
-	(&dnsSite{firewallSite: s}).box("db", "--network", "name=near,alias=store,driver-opt=alias=public")
+	s.box("db", "--network", "name=near,alias=store,driver-opt=alias=public")
 	for name, want := range map[string]int{"public.": 1, "db.": 0, "store.": 0, "db.near.": 0} {
 		var reply *dns.Msg
 		ok(t, kerneltest.Do(s.Host, func() (err error) {
-			reply, _, err = (&dns.Client{Timeout: kerneltest.Limit}).Exchange(new(dns.Msg).SetQuestion(name, dns.TypeA), kerneltest.HostIPv4+":53")
+			reply, _, err = (&dns.Client{Timeout: kerneltest.Limit}).Exchange(new(dns.Msg).SetQuestion(name, dns.TypeA), address+":53")
 			return err
 		}))
 		if len(reply.Answer) != want {

@@ -109,7 +109,7 @@ func (s *site) followProxy(t *testing.T, old string) {
 		return s.says("admin", "getent ahostsv4 proxy | cut -d ' ' -f 1 | sort -u", address)
 	})
 	if address != old {
-		checkLimit(t, "A Docker container that restarts can get another address", fmt.Errorf("the proxy has moved from %s to %s", old, address))
+		checkLimit(t, "A Docker container can get another overlay address after its host's reboot", fmt.Errorf("the proxy has moved from %s to %s", old, address))
 		s.hostOf("admin").run(t, s.composeCommand("shop", "restart --no-deps admin"))
 	}
 }
@@ -130,13 +130,11 @@ func (s *site) build(t *testing.T) {
 	s.checkNames(t)
 }
 
-// restart restarts one service at a time.
+// restart restarts one service at a time. The service admin has resolved the name proxy once, so that must keep its address.
 func (s *site) restart(t *testing.T) {
-	proxy := s.address(t, "proxy", "front")
 	for _, name := range []string{"proxy", "db", "redis2", "laptop"} {
 		s.hostOf(name).run(t, s.composeCommand(s.service(name).project, "restart --no-deps "+name))
 	}
-	s.followProxy(t, proxy)
 	s.checkAll(t)
 }
 

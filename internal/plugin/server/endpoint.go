@@ -97,6 +97,9 @@ func (s *Server) makeEndpoint(ctx context.Context, r *protocol.CreateEndpointReq
 	if ignored := joined[r.NetworkID].Ignored; ignored != "" {
 		draft.Labels[cnm.LabelIgnored] = ignored
 	}
+	if ep := s.reclaim(ctx, draft); ep != nil {
+		return ep, nil
+	}
 	err = s.sweeping(ctx, func() (err error) {
 		ep, err = s.controller.CreateEndpoint(ctx, draft)
 		return err
@@ -345,6 +348,7 @@ func (s *Server) leave(ctx context.Context, r *protocol.EndpointRequest) (*proto
 		if err := s.expectGateway(ctx, ep); err != nil {
 			return err
 		}
+		s.noteVacancy(n, ep)
 		return s.leaveSandbox(ctx, ep)
 	})
 	if err := ignoreNotFound(err); err != nil {

@@ -61,6 +61,8 @@ type Options struct {
 	Leases *lease.Book
 	// EngineSocket is the path of the engine's API socket, if package runtimes asks it about containers; otherwise empty.
 	EngineSocket string
+	// HasContainer reports whether the engine still has a container, running or not. If it is nil, restarted containers get any address.
+	HasContainer func(ctx context.Context, id string) bool
 	// Log takes what the engine cannot be told; nil drops it.
 	Log *slog.Logger
 }
@@ -71,8 +73,9 @@ type Server struct {
 	controller engine.Inside
 	methods    map[string]method
 	// places has one element for each request under way.
-	places chan struct{}
-	locks  keylock.Locks
+	places    chan struct{}
+	locks     keylock.Locks
+	vacancies vacancies
 }
 
 // New returns a handler. Invalid is for a name that no plugin can have.

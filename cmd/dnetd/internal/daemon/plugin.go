@@ -45,6 +45,7 @@ func (d *daemon) servePlugin(ctx context.Context, follower *runtimes.Options) (s
 	}
 	p, err := plugin.Open(ctx, plugin.Setup{
 		Name: name, Socket: d.options.PluginSocket, Engine: d.engine().Engine, EngineSocket: runtimes.DockerSocket(), Log: d.log,
+		HasContainer: runtimes.DockerHas,
 	})
 	if err != nil {
 		return nil, err

@@ -33,8 +33,9 @@ type Setup struct {
 	// Engine is this library's, which has the networks. Its data dir has the file of the
 	// addresses that are managed for the container engine, too.
 	Engine *engine.Engine
-	// EngineSocket is as in server.Options.
+	// EngineSocket and HasContainer are as in server.Options.
 	EngineSocket string
+	HasContainer func(ctx context.Context, id string) bool
 	Log          *slog.Logger
 }
 
@@ -74,7 +75,9 @@ func (p *Plugin) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p.handler, err = server.New(server.Options{Name: s.Name, Controller: s.Engine, Leases: book, EngineSocket: s.EngineSocket, Log: s.Log})
+	p.handler, err = server.New(server.Options{
+		Name: s.Name, Controller: s.Engine, Leases: book, EngineSocket: s.EngineSocket, HasContainer: s.HasContainer, Log: s.Log,
+	})
 	if err != nil {
 		return err
 	}
