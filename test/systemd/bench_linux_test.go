@@ -17,7 +17,7 @@ func BenchmarkGoalStart(b *testing.B) {
 	c.follow(b, "Install")
 	c.follow(b, "Connect the runtimes")
 	for _, h := range c.hosts {
-		h.run(b, `
+		h.Run(b, `
 			dnet cluster init
 			dnet network create --driver overlay shop
 			docker network create -d dnet --ipam-driver null -o network=shop shop
@@ -34,7 +34,7 @@ func BenchmarkGoalStart(b *testing.B) {
 				`<<<'{"cniVersion": "1.0.0", "name": "pods", "type": "%[3]s", %s}'`, verb, pod, plugin.program, plugin.settings)
 		}
 		for _, h := range c.hosts { // the first container also creates the network
-			h.run(b, "ip netns add "+plugin.program+"; "+call("ADD", plugin.program))
+			h.Run(b, "ip netns add "+plugin.program+"; "+call("ADD", plugin.program))
 		}
 		b.Run(plugin.name, func(b *testing.B) {
 			c.compare(b, 100, "ip netns add pod", call("ADD", "pod"), call("DEL", "pod")+"; ip netns delete pod")
@@ -51,7 +51,7 @@ func (c *cluster) compare(b *testing.B, pairs int, before, timed, after string) 
 		for i := range pairs {
 			var took [2]float64
 			for _, n := range []int{i % 2, 1 - i%2} {
-				microseconds, err := strconv.ParseFloat(c.hosts[n].run(b, script), 64)
+				microseconds, err := strconv.ParseFloat(c.hosts[n].Run(b, script), 64)
 				check(b, err)
 				took[n] = microseconds / 1000
 			}

@@ -2,21 +2,15 @@ package systemd
 
 import (
 	"fmt"
-	"io"
 	"maps"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
-
-// router is the test's own address on the hosts' LAN. Nothing lies behind it.
-const router = "192.0.2.254"
 
 func TestMain(m *testing.M) { kerneltest.Main(m) }
 
@@ -34,9 +28,7 @@ func newLAN(t testing.TB) string {
 		t.Skip("needs LIBNETWORK_SYSTEMD_ROOT=DIRECTORY, which make long ONLY=systemd sets")
 	}
 	kerneltest.RequireRoot(t)
-	ip(t, "link", "add", "lan", "up", "address", "02:00:00:00:00:fe", "type", "bridge")
-	t.Cleanup(func() { ip(t, "link", "delete", "lan") })
-	ip(t, "address", "add", router+"/24", "dev", "lan")
+	testhost.NewLAN(t)
 	return base
 }
 
@@ -51,7 +43,7 @@ func newCluster(t testing.TB, variable string, runtimes ...string) *cluster {
 		h.powerOn(t)
 	}
 	for _, h := range c.hosts {
-		h.run(t, "systemctl is-system-running --wait || { systemctl --failed; false; }")
+		h.Run(t, "systemctl is-system-running --wait || { systemctl --failed; false; }")
 		h.download(t, variable)
 		h.pull(t, "nginx", `CMD ["nginx"]`)
 		if h.runtime == "docker" {
@@ -74,7 +66,7 @@ func (h *host) download(t testing.TB, variable string) {
 // pull stands in for a registry. Each call makes a new version of the image.
 func (h *host) pull(t testing.TB, image, command string) {
 	t.Helper()
-	h.run(t, fmt.Sprintf("date +%%s%%N >/images/%[1]s/version; tar -c -C /images/%[1]s . | %s import --change '%s' --change 'ENV PATH=/bin' - %[1]s",
+	h.Run(t, fmt.Sprintf("date +%%s%%N >/images/%[1]s/version; tar -c -C /images/%[1]s . | %s import --change '%s' --change 'ENV PATH=/bin' - %[1]s",
 		image, h.runtime, command))
 }
 
@@ -101,20 +93,8 @@ func backends(t testing.TB, hosts ...*host) (names []string) {
 	return slices.Sorted(slices.Values(names))
 }
 
-// get sends one request to the host's published port, on a new connection, and returns the backend's name.
-func (h *host) get() (string, error) {
-	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	reply, err := client.Get("http://" + h.address + ":8080/")
-	if err != nil {
-		return "", err
-	}
-	defer reply.Body.Close() //nolint:errcheck // read only
-	body, err := io.ReadAll(reply.Body)
-	if err == nil && reply.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s: %s", h.name, reply.Status)
-	}
-	return strings.TrimSpace(string(body)), err
-}
+// get sends one request to the host's published port, and returns the backend's name.
+func (h *host) get() (string, error) { return testhost.Get(h.address, 8080) }
 
 // balanced checks that the answers come from all these backends and no others.
 func balanced(answers, want []string) error {
@@ -160,7 +140,7 @@ func (c *cluster) awaitApplication(t testing.TB) {
 			}
 			return balanced(strings.Fields(out), want)
 		})
-		h.await(t, h.inNginx(`sh -c 'printf "PING\r\nQUIT\r\n" | timeout 10 nc db 6379'`)+" | grep PONG")
+		h.Await(t, h.inNginx(`sh -c 'printf "PING\r\nQUIT\r\n" | timeout 10 nc db 6379'`)+" | grep PONG")
 	}
 }
 
@@ -169,7 +149,7 @@ func (c *cluster) checkPolicy(t testing.TB) {
 	t.Helper()
 	for _, h := range c.hosts {
 		network := map[string]string{"docker": "shop_default", "podman": "shop"}[h.runtime]
-		out := h.run(t, h.runtime+" run --rm --network "+network+
+		out := h.Run(t, h.runtime+" run --rm --network "+network+
 			` nginx sh -c 'until wget -q -O /dev/null http://web/; do sleep 0.2; done; printf "PING\r\nQUIT\r\n" | nc -w 2 db 6379 || true'`)
 		if !strings.Contains(out, "timed out") {
 			t.Errorf("%s: a container without the label gets this from redis: %q", h.name, out)
@@ -181,8 +161,8 @@ func (c *cluster) checkPolicy(t testing.TB) {
 func (c *cluster) awaitHealthy(t testing.TB) {
 	t.Helper()
 	for _, h := range c.hosts {
-		h.run(t, "systemctl is-system-running --wait || { systemctl --failed; false; }")
-		h.await(t, `dnet doctor | tee /run/doctor; grep -q '3 of 3 etcd members' /run/doctor; [ -z "$(grep ^warning /run/doctor | grep -v resolv-conf)" ]`)
-		h.await(t, `dnet service ls --balanced | tee /run/services; [ "$(awk 'NR > 1 {print $1, $4}' /run/services | xargs)" = "db 1/1 web 3/3" ]`)
+		h.Run(t, "systemctl is-system-running --wait || { systemctl --failed; false; }")
+		h.Await(t, `dnet doctor | tee /run/doctor; grep -q '3 of 3 etcd members' /run/doctor; [ -z "$(grep ^warning /run/doctor | grep -v resolv-conf)" ]`)
+		h.Await(t, `dnet service ls --balanced | tee /run/services; [ "$(awk 'NR > 1 {print $1, $4}' /run/services | xargs)" = "db 1/1 web 3/3" ]`)
 	}
 }

@@ -71,7 +71,7 @@ func (c *cluster) typeOn(t testing.TB, h *host, b block) string {
 		h.write(t, b.path, []byte(b.text))
 		return ""
 	}
-	out := h.run(t, strings.ReplaceAll(b.text, "dnet-1-...", c.token))
+	out := h.Run(t, strings.ReplaceAll(b.text, "dnet-1-...", c.token))
 	t.Logf("%s# %s%s", h.name, b.text, out)
 	if token := regexp.MustCompile(`dnet-1-\S+`).FindString(out); token != "" {
 		c.token = token

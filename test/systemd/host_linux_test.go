@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // limit bounds a command, and the wait for a condition.
@@ -24,6 +23,7 @@ const limit = 3 * time.Minute
 
 // host is a machine with systemd. Its disk is an overlay on the base root, and survives a power cut.
 type host struct {
+	testhost.Console
 	name, address string
 	// runtime is "docker" or "podman".
 	runtime           string
@@ -43,20 +43,7 @@ func check(t testing.TB, err error) {
 
 func await(t testing.TB, what string, condition func() error) {
 	t.Helper()
-	var err error
-	for range kerneltest.Poll(limit) {
-		if err = condition(); err == nil {
-			return
-		}
-	}
-	t.Fatalf("waiting for %s: %v", what, err)
-}
-
-func ip(t testing.TB, arguments ...string) {
-	t.Helper()
-	if out, err := exec.Command("ip", arguments...).CombinedOutput(); err != nil {
-		t.Fatalf("ip %s: %v: %s", arguments, err, out)
-	}
+	check(t, testhost.Await(limit, what, condition))
 }
 
 // ownCgroup returns the directory of this process's cgroup v2.
@@ -79,6 +66,7 @@ func ownCgroup(t testing.TB) string {
 func newHost(t testing.TB, base string, number int, runtime string) *host {
 	t.Helper()
 	h := &host{name: fmt.Sprint("host", number), address: fmt.Sprint("192.0.2.", number), runtime: runtime, base: base}
+	h.Console = testhost.Console{Try: h.try, Limit: limit}
 	h.cgroup = filepath.Join(ownCgroup(t), fmt.Sprintf("libnetwork-test-%d-%s", os.Getpid(), h.name))
 	h.dir = filepath.Join("/run", h.name) // a tmpfs of this process
 	t.Cleanup(func() {
@@ -97,7 +85,7 @@ func newHost(t testing.TB, base string, number int, runtime string) *host {
 		"machine-id":                     fmt.Sprintf("%032d", number),
 		"hosts":                          "127.0.0.1 localhost " + h.name,
 		"apt/apt.conf.d/90quiet":         `Dpkg::Use-Pty "false";`,
-		"systemd/network/10-lan.network": "[Match]\nName=host0\n[Network]\nAddress=" + h.address + "/24\nGateway=" + router,
+		"systemd/network/10-lan.network": "[Match]\nName=host0\n[Network]\nAddress=" + h.address + "/24\nGateway=" + testhost.Router,
 		// These hosts may have no cgroup controllers, and cannot raise limits.
 		"containers/containers.conf": "[containers]\npids_limit = 0\ndefault_ulimits = [\"nofile=1024:1024\", \"nproc=1024:1024\"]",
 	} {
@@ -157,23 +145,11 @@ func (h *host) cutPower(t testing.TB) {
 	if h.nspawn == nil {
 		return
 	}
-	_ = exec.Command("ip", "link", "delete", "vb-"+h.name).Run() // a failed boot has none
+	testhost.Unplug("vb-" + h.name)
 	check(t, h.nspawn.Process.Kill())
 	_ = h.nspawn.Wait() // killed
 	h.nspawn, h.init = nil, ""
-	await(t, "the cgroups of "+h.name+" to empty", func() error {
-		var dirs []string
-		err := filepath.WalkDir(h.cgroup, func(path string, entry fs.DirEntry, err error) error {
-			if err == nil && entry.IsDir() {
-				dirs = append(dirs, path)
-			}
-			return err
-		})
-		for _, dir := range slices.Backward(dirs) {
-			err = errors.Join(err, os.Remove(dir))
-		}
-		return err
-	})
+	check(t, testhost.RemoveCgroupTrees(limit, h.cgroup))
 }
 
 // shell returns a root shell of the host, for enter.
@@ -202,22 +178,6 @@ func (h *host) try(script string) (string, error) {
 		err = fmt.Errorf("%s: %s: %w\n%s", h.name, script, err, &out)
 	}
 	return strings.TrimSpace(out.String()), err
-}
-
-func (h *host) run(t testing.TB, script string) string {
-	t.Helper()
-	out, err := h.try(script)
-	check(t, err)
-	return out
-}
-
-// await repeats a script until it succeeds.
-func (h *host) await(t testing.TB, script string) {
-	t.Helper()
-	await(t, "a command to succeed", func() error {
-		_, err := h.try(script)
-		return err
-	})
 }
 
 // write creates a file. A relative path starts at root's home directory.

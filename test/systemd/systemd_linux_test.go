@@ -130,7 +130,7 @@ func (c *cluster) awaitRecovery(t *testing.T) {
 	// dnet has started first, and Docker must still have closed the host.
 	for _, h := range c.hosts {
 		if h.runtime == "docker" {
-			h.run(t, "iptables -S FORWARD | grep -x -e '-P FORWARD DROP'")
+			h.Run(t, "iptables -S FORWARD | grep -x -e '-P FORWARD DROP'")
 		}
 	}
 }
@@ -138,7 +138,7 @@ func (c *cluster) awaitRecovery(t *testing.T) {
 // traces lists, for each host, what the package could leave behind.
 func (c *cluster) traces(t *testing.T) (out []string) {
 	for _, h := range c.hosts {
-		out = append(out, h.run(t, `
+		out = append(out, h.Run(t, `
 			ps -e -o comm= | grep dnet || true
 			ss -Hlntu | awk '$5 !~ /^127.0.0.1:/ {print $1, $5}' | sort
 			ls /sys/class/net | grep -vx docker_gwbridge
@@ -154,7 +154,7 @@ func (c *cluster) purge(t *testing.T, before []string) {
 	blocks := section(t, "Remove everything")
 	for i, b := range blocks {
 		if i == len(blocks)-1 { // host1 is purged
-			c.hosts[1].await(t, `[ "$(dnet cluster ls | awk 'NR > 1 {print $2}' | sort | xargs)" = "host2 host3" ]`)
+			c.hosts[1].Await(t, `[ "$(dnet cluster ls | awk 'NR > 1 {print $2}' | sort | xargs)" = "host2 host3" ]`)
 		}
 		for _, h := range c.hosts {
 			c.typeOn(t, h, b)

@@ -22,7 +22,7 @@ func TestUpgrade(t *testing.T) {
 		c.follow(t, heading)
 	}
 	// There, a Compose file cannot create its network.
-	c.hosts[0].run(t, "dnet network create --driver overlay shop")
+	c.hosts[0].Run(t, "dnet network create --driver overlay shop")
 	for _, b := range section(t, "Start the application") {
 		b.text = strings.Replace(b.text, ", driver: overlay}", "}", 1)
 		for _, h := range c.hosts {
@@ -41,7 +41,7 @@ func TestUpgrade(t *testing.T) {
 
 func (c *cluster) upgrade(t *testing.T) {
 	// The previous release publishes no services of containers of Docker 28 or later.
-	c.hosts[2].run(t, `dnet run -d --network shop --name cache1 --service cache --publish-service 6380:6379 -- redis-server --protected-mode no`)
+	c.hosts[2].Run(t, `dnet run -d --network shop --name cache1 --service cache --publish-service 6380:6379 -- redis-server --protected-mode no`)
 	var all []*connection
 	for _, h := range c.hosts {
 		all = append(all, h.connect(t, "redis"), h.connect(t, "cache"), h.connectFromOutside(t, "6380"))
@@ -57,15 +57,15 @@ func (c *cluster) upgrade(t *testing.T) {
 		for _, b := range section(t, "Upgrade dnet") {
 			c.typeOn(t, h, b)
 		}
-		h.await(t, "dnet doctor")
+		h.Await(t, "dnet doctor")
 		// Only the supervisors of dnet run may be old.
-		h.await(t, "! ls -l /proc/[0-9]*/exe 2>/dev/null | grep '/usr/libexec/dnet/.*(deleted)'")
+		h.Await(t, "! ls -l /proc/[0-9]*/exe 2>/dev/null | grep '/usr/libexec/dnet/.*(deleted)'")
 		awaitAnswers()
 	}
 	for _, conn := range all {
 		t.Logf("%s: %d answers, the slowest after %v", conn.name, conn.answers.Load(), time.Duration(conn.slowest.Load()))
 	}
-	c.hosts[2].run(t, "dnet stop cache1")
+	c.hosts[2].Run(t, "dnet stop cache1")
 }
 
 // connection is one TCP connection to a redis, which is pinged until it breaks or the test ends.
@@ -115,7 +115,7 @@ func (c *connection) awaitAnswer(t *testing.T) {
 // connect opens a connection from the host's nginx container.
 func (h *host) connect(t *testing.T, name string) *connection {
 	t.Helper()
-	h.await(t, h.inNginx(`sh -c 'printf "PING\r\nQUIT\r\n" | timeout 10 nc `+name+` 6379'`)+" | grep PONG")
+	h.Await(t, h.inNginx(`sh -c 'printf "PING\r\nQUIT\r\n" | timeout 10 nc `+name+` 6379'`)+" | grep PONG")
 	from, output, err := os.Pipe()
 	check(t, err)
 	defer output.Close() //nolint:errcheck // the shell has its own copy

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // checkAll checks every application. Each waits only until its programs have found each other.
@@ -23,7 +25,7 @@ func (s *site) checkAll(t *testing.T) {
 func (s *site) webs(t *testing.T, format string) (out []string) {
 	t.Helper()
 	for _, h := range s.hosts {
-		out = append(out, strings.Fields(h.run(t, "docker ps --quiet --filter label=com.docker.compose.service=web --filter status=running | "+
+		out = append(out, strings.Fields(h.Run(t, "docker ps --quiet --filter label=com.docker.compose.service=web --filter status=running | "+
 			"xargs --no-run-if-empty docker inspect --format '"+format+"'"))...)
 	}
 	return slices.Sorted(slices.Values(out))
@@ -79,8 +81,8 @@ func (s *site) checkNames(t *testing.T) {
 	check(t, errors.Join(
 		s.says("proxy", "getent hosts db || echo unknown", "unknown"),
 		s.says("admin", "pg_isready --quiet --timeout 1 --host "+s.address(t, "db", "back")+" || echo closed", "closed"),
-		s.says("db", "ping -c 1 -W 1 "+router+" >/dev/null || echo closed", "closed"),
-		s.says("web", "ping -c 1 -W 5 "+router+" >/dev/null && echo open", "open"),
+		s.says("db", "ping -c 1 -W 1 "+testhost.Router+" >/dev/null || echo closed", "closed"),
+		s.says("web", "ping -c 1 -W 5 "+testhost.Router+" >/dev/null && echo open", "open"),
 	))
 }
 

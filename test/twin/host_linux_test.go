@@ -3,7 +3,6 @@ package twin
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -17,11 +16,9 @@ import (
 // limit bounds the wait for a condition.
 const limit = 90 * time.Second
 
-// router is the test's own address on the hosts' LAN. Nothing lies behind it.
-const router = "192.0.2.254"
-
 // host is a machine with Docker. Its /etc and /var/lib survive a power cut.
 type host struct {
+	testhost.Console
 	name, address string
 	disk, cgroup  string
 	// programs is the directory of dnet, and empty on a host without it.
@@ -44,17 +41,11 @@ func await(t testing.TB, what string, try func() error) {
 	check(t, testhost.Await(limit, what, try))
 }
 
-func ip(t testing.TB, arguments ...string) {
-	t.Helper()
-	if out, err := exec.Command("ip", arguments...).CombinedOutput(); err != nil {
-		t.Fatalf("ip %s: %v: %s", arguments, err, out)
-	}
-}
-
 // newHost prepares the disk of a host.
 func newHost(t *testing.T, number int, programs string) *host {
 	t.Helper()
 	h := &host{name: fmt.Sprint("host", number), address: fmt.Sprint("192.0.2.", number), programs: programs}
+	h.Console = testhost.Console{Try: h.try, Limit: limit}
 	h.disk, h.cgroup = filepath.Join("/run", h.name), fmt.Sprintf("libnetwork-twin-%d-%d", os.Getpid(), number)
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -67,7 +58,7 @@ func newHost(t *testing.T, number int, programs string) *host {
 		check(t, os.MkdirAll(filepath.Join(h.disk, directory), 0o755))
 	}
 	h.write(t, "etc/docker/daemon.json", fmt.Sprintf(`{"log-level": "warn", "exec-opts": ["native.cgroupdriver=cgroupfs"], "cgroup-parent": "/%s"}`, h.cgroup))
-	h.write(t, "etc/resolv.conf", "nameserver "+router+"\n")
+	h.write(t, "etc/resolv.conf", "nameserver "+testhost.Router+"\n")
 	return h
 }
 
@@ -91,13 +82,13 @@ func (h *host) powerOn(t testing.TB) {
 	var err error
 	h.machine, err = testhost.Boot(script + "mount -t tmpfs tmpfs /run")
 	check(t, err)
-	ip(t, "link", "add", h.name, "up", "master", "lan", "type", "veth", "peer", "name", "eth0", "address", "02:00:00:00:00:0"+h.name[len("host"):],
+	testhost.IP(t, "link", "add", h.name, "up", "master", "lan", "type", "veth", "peer", "name", "eth0", "address", "02:00:00:00:00:0"+h.name[len("host"):],
 		"netns", fmt.Sprint(h.machine.Process.Pid))
-	h.run(t, "ip address add "+h.address+"/24 dev eth0; ip link set eth0 up; ip route add default via "+router)
+	h.Run(t, "ip address add "+h.address+"/24 dev eth0; ip link set eth0 up; ip route add default via "+testhost.Router)
 	if h.programs != "" {
 		h.dnet, err = h.machine.StartDaemon("/run/dnet.pid", "/usr/local/bin/dnetd >>/var/lib/dnet.log 2>&1")
 		check(t, err)
-		h.await(t, "/usr/local/bin/dnet version")
+		h.Await(t, "/usr/local/bin/dnet version")
 	}
 	h.dockerd, err = h.machine.StartDaemon("/run/dockerd.pid", "dockerd >>/var/lib/dockerd.log 2>&1")
 	check(t, err)
@@ -119,7 +110,7 @@ func (h *host) cutPower(t testing.TB) {
 	if h.machine == nil {
 		return
 	}
-	_ = exec.Command("ip", "link", "delete", h.name).Run() // a failed boot has none
+	testhost.Unplug(h.name)
 	check(t, h.machine.PowerOff())
 	h.machine, h.dockerd, h.dnet = nil, nil, nil
 	check(t, testhost.RemoveCgroup(h.cgroup, kerneltest.Limit))
@@ -135,22 +126,6 @@ func (h *host) try(script string) (string, error) {
 		err = fmt.Errorf("%s: %s: %w\n%s%s", h.name, script, err, out, &problem)
 	}
 	return strings.TrimSpace(string(out)), err
-}
-
-func (h *host) run(t testing.TB, script string) string {
-	t.Helper()
-	out, err := h.try(script)
-	check(t, err)
-	return out
-}
-
-// await repeats a script until it succeeds.
-func (h *host) await(t testing.TB, script string) {
-	t.Helper()
-	await(t, "a command to succeed", func() error {
-		_, err := h.try(script)
-		return err
-	})
 }
 
 // report logs what helps to explain a failure.

@@ -3,8 +3,6 @@ package twin
 import (
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -12,7 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
+
+	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
 // service is a Compose service, with the host of each replica if there are three hosts.
@@ -57,9 +56,7 @@ type site struct {
 // newSite boots hosts that have the image and the projects. With the directory of dnet's programs, they form a cluster.
 func newSite(t *testing.T, hosts int, programs, compose, image string) *site {
 	s := &site{services: placement(), compose: compose, version: 1}
-	ip(t, "link", "add", "lan", "up", "address", "02:00:00:00:00:fe", "type", "bridge")
-	t.Cleanup(func() { ip(t, "link", "delete", "lan") })
-	ip(t, "address", "add", router+"/24", "dev", "lan")
+	testhost.NewLAN(t)
 	for i := range hosts {
 		h := newHost(t, i+1, programs)
 		s.hosts = append(s.hosts, h)
@@ -67,7 +64,7 @@ func newSite(t *testing.T, hosts int, programs, compose, image string) *site {
 		h.powerOn(t)
 	}
 	for _, h := range s.hosts {
-		h.await(t, "docker version")
+		h.Await(t, "docker version")
 	}
 	s.onAll(t, "docker import --change 'ENV PATH=/bin' "+image+" apps")
 	if programs == "" {
@@ -78,12 +75,12 @@ func newSite(t *testing.T, hosts int, programs, compose, image string) *site {
 		h.shutDown(t)
 		h.powerOn(t)
 	}
-	join := regexp.MustCompile(`dnet cluster join .*`).FindString(s.hosts[0].run(t, "/usr/local/bin/dnet cluster init"))
+	join := regexp.MustCompile(`dnet cluster join .*`).FindString(s.hosts[0].Run(t, "/usr/local/bin/dnet cluster init"))
 	for _, h := range s.hosts[1:] {
-		h.run(t, "/usr/local/bin/"+join)
+		h.Run(t, "/usr/local/bin/"+join)
 	}
 	for _, h := range s.hosts {
-		h.await(t, "docker version")
+		h.Await(t, "docker version")
 	}
 	return s
 }
@@ -158,7 +155,7 @@ func (s *site) up(t *testing.T, project, flags string) {
 				names += " " + v.name
 			}
 		}
-		h.run(t, s.composeCommand(project, "up --detach --no-deps --pull never "+flags+scales+names))
+		h.Run(t, s.composeCommand(project, "up --detach --no-deps --pull never "+flags+scales+names))
 	}
 }
 
@@ -179,20 +176,10 @@ func (s *site) says(name, script, want string) error {
 // address returns the address of a service's first container on a network of its project.
 func (s *site) address(t *testing.T, name, network string) string {
 	t.Helper()
-	return s.hostOf(name).run(t, fmt.Sprintf("docker inspect --format '{{.NetworkSettings.Networks.%s_%s.IPAddress}}' %s", s.service(name).project, network, s.container(name)))
+	return s.hostOf(name).Run(t, fmt.Sprintf("docker inspect --format '{{.NetworkSettings.Networks.%s_%s.IPAddress}}' %s", s.service(name).project, network, s.container(name)))
 }
 
 // get sends a request from outside to a port of a service's host, on a new connection.
 func (s *site) get(name string, port int) (string, error) {
-	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	reply, err := client.Get(fmt.Sprintf("http://%s:%d/", s.hostOf(name).address, port))
-	if err != nil {
-		return "", err
-	}
-	defer reply.Body.Close() //nolint:errcheck // read only
-	body, err := io.ReadAll(reply.Body)
-	if err == nil && reply.StatusCode != http.StatusOK {
-		err = fmt.Errorf("port %d: %s", port, reply.Status)
-	}
-	return strings.TrimSpace(string(body)), err
+	return testhost.Get(s.hostOf(name).address, port)
 }

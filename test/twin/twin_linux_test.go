@@ -58,7 +58,7 @@ func (s *site) start(t *testing.T) {
 	s.formRedisCluster(t)
 	s.checkAll(t)
 	// nginx exits if its first query is not answered.
-	if restarts := s.hostOf("admin").run(t, "docker inspect --format '{{.RestartCount}}' "+s.container("admin")); restarts != "0" {
+	if restarts := s.hostOf("admin").Run(t, "docker inspect --format '{{.RestartCount}}' "+s.container("admin")); restarts != "0" {
 		t.Errorf("the service admin needed %s restarts", restarts)
 	}
 }
@@ -110,7 +110,7 @@ func (s *site) followProxy(t *testing.T, old string) {
 	})
 	if address != old {
 		checkLimit(t, "A Docker container can get another overlay address after its host's reboot", fmt.Errorf("the proxy has moved from %s to %s", old, address))
-		s.hostOf("admin").run(t, s.composeCommand("shop", "restart --no-deps admin"))
+		s.hostOf("admin").Run(t, s.composeCommand("shop", "restart --no-deps admin"))
 	}
 }
 
@@ -133,15 +133,15 @@ func (s *site) build(t *testing.T) {
 // restart restarts one service at a time. The service admin has resolved the name proxy once, so that must keep its address.
 func (s *site) restart(t *testing.T) {
 	for _, name := range []string{"proxy", "db", "redis2", "laptop"} {
-		s.hostOf(name).run(t, s.composeCommand(s.service(name).project, "restart --no-deps "+name))
+		s.hostOf(name).Run(t, s.composeCommand(s.service(name).project, "restart --no-deps "+name))
 	}
 	s.checkAll(t)
 }
 
 func (s *site) pause(t *testing.T) {
 	h := s.hosts[len(s.hosts)-1]
-	paused := h.run(t, "docker ps --latest --quiet --filter label=com.docker.compose.service=web")
-	h.run(t, "docker pause "+paused)
+	paused := h.Run(t, "docker ps --latest --quiet --filter label=com.docker.compose.service=web")
+	h.Run(t, "docker pause "+paused)
 	// Caddy tries another replica, so no request fails. A frozen process would outlive its host.
 	others := s.pages(t)
 	var errs []error
@@ -152,7 +152,7 @@ func (s *site) pause(t *testing.T) {
 		}
 		errs = append(errs, err)
 	}
-	h.run(t, "docker unpause "+paused)
+	h.Run(t, "docker unpause "+paused)
 	check(t, errors.Join(errs...))
 	s.checkProxy(t)
 	s.checkNames(t)
@@ -162,12 +162,12 @@ func (s *site) pause(t *testing.T) {
 func (s *site) connect(t *testing.T) {
 	h, laptop := s.hostOf("laptop"), s.container("laptop")
 	const reach = "ping -c 1 -W 5 %s >/dev/null && echo yes || echo no"
-	h.run(t, "docker network connect --alias visitor cache_default "+laptop)
+	h.Run(t, "docker network connect --alias visitor cache_default "+laptop)
 	check(t, s.says("laptop", "redis-cli -h redis3 ping", "PONG"))
 	await(t, "the alias", func() error { return s.says("redis1", fmt.Sprintf(reach, "visitor"), "yes") })
 	s.checkSharedNamespace(t)
 
-	h.run(t, "docker network disconnect cache_default "+laptop)
+	h.Run(t, "docker network disconnect cache_default "+laptop)
 	await(t, "the names to go", func() error {
 		return errors.Join(s.says("redis1", "getent hosts visitor || echo unknown", "unknown"), s.says("laptop", "getent hosts redis3 || echo unknown", "unknown"))
 	})
@@ -178,7 +178,7 @@ func (s *site) reboot(t *testing.T) {
 	for _, h := range s.hosts {
 		h.shutDown(t)
 		h.powerOn(t)
-		h.await(t, "docker version")
+		h.Await(t, "docker version")
 	}
 	s.checkAll(t)
 }
@@ -192,7 +192,7 @@ func (s *site) powerCut(t *testing.T) {
 		h.powerOn(t)
 	}
 	for _, h := range s.hosts {
-		h.await(t, "docker version")
+		h.Await(t, "docker version")
 	}
 	s.followProxy(t, proxy)
 	s.checkAll(t)
@@ -204,7 +204,7 @@ func (s *site) down(t *testing.T) {
 		s.onAll(t, s.composeCommand(project, "down"))
 	}
 	for _, h := range s.hosts {
-		if left := h.run(t, "docker ps --all --quiet; docker network ls --quiet --filter label=com.docker.compose.project; ip -oneline link show type veth | grep -v eth0@ || true"); left != "" {
+		if left := h.Run(t, "docker ps --all --quiet; docker network ls --quiet --filter label=com.docker.compose.project; ip -oneline link show type veth | grep -v eth0@ || true"); left != "" {
 			t.Errorf("%s still has:\n%s", h.name, left)
 		}
 	}
