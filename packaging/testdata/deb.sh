@@ -2,9 +2,17 @@
 package() { dpkg --no-triggers --force-unsafe-io --path-include='*' "$@"; }
 
 other=$(cksum /usr/bin/dnet 2>&1 || true) # docker.io's, on Debian 12
-ln -s /lib/systemd/system/libnetwork-dnet.service $wants # as earlier releases were enabled
+socket=/etc/systemd/system/sockets.target.wants/dnet.socket
 
 package --install /run/package.deb
+[ -e $wants/dnet.service ]
+[ -e $socket ]
+
+# An upgrade enables only what was enabled, also by the names of earlier releases.
+rm $wants/dnet.service $socket
+ln -s /lib/systemd/system/libnetwork-dnet.service $wants
+package --install /run/package.deb
+absent $socket
 [ "$(dnet --version)" = "$(libnetwork-dnet --version)" ]
 [ -e $wants/dnet.service ]
 [ /lib/systemd/system/libnetwork-dnet.socket -ef /lib/systemd/system/dnet.socket ]

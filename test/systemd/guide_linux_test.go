@@ -42,11 +42,27 @@ func TestSections(t *testing.T) {
 		section(t, m[1])
 	}
 	typed := []string{
-		"Install", "Connect the runtimes", "Create the cluster", "Start the application",
+		"Install", "Connect Docker", "Create the cluster", "Start the application",
 		"Restrict access", "Update nginx", "Upgrade dnet", "Remove everything",
 	}
 	if !slices.Equal(headings, typed) {
 		t.Errorf("%s has the sections %q; TestGuide and TestUpgrade type %q", guidePath, headings, typed)
+	}
+}
+
+// TestCommandCount counts the commands, on all hosts, from the installation to the running application.
+func TestCommandCount(t *testing.T) {
+	const goal = 12
+	count := 0
+	for _, heading := range []string{"Install", "Connect Docker", "Create the cluster", "Start the application"} {
+		for _, b := range section(t, heading) {
+			if b.path == "" {
+				count += len(b.hosts) * (strings.Count(b.text, "\n") + strings.Count(b.text, "&&") + strings.Count(b.text, ";"))
+			}
+		}
+	}
+	if t.Logf("the guide takes %d commands", count); count > goal {
+		t.Errorf("the goal is %d", goal)
 	}
 }
 

@@ -21,7 +21,7 @@ func stage(t *testing.T, name string, run func(t *testing.T)) {
 func TestGuide(t *testing.T) {
 	c := newCluster(t, "LIBNETWORK_DEB", "docker", "docker", "podman")
 	before := c.traces(t)
-	for _, heading := range []string{"Install", "Connect the runtimes", "Create the cluster", "Start the application"} {
+	for _, heading := range []string{"Install", "Connect Docker", "Create the cluster", "Start the application"} {
 		c.follow(t, heading)
 	}
 	stage(t, "policy", func(t *testing.T) {

@@ -18,9 +18,9 @@ import (
 func TestUpgrade(t *testing.T) {
 	c := newCluster(t, "LIBNETWORK_PREVIOUS_DEB", "docker", "docker", "podman")
 	before := c.traces(t)
-	for _, heading := range []string{"Install", "Connect the runtimes", "Create the cluster"} {
-		c.follow(t, heading)
-	}
+	c.installPrevious(t)
+	c.follow(t, "Connect Docker")
+	c.follow(t, "Create the cluster")
 	// There, a Compose file cannot create its network.
 	c.hosts[0].Run(t, "dnet network create --driver overlay shop")
 	for _, b := range section(t, "Start the application") {
@@ -37,6 +37,15 @@ func TestUpgrade(t *testing.T) {
 	})
 	stage(t, "power cut", c.bootTogether)
 	stage(t, "purge", func(t *testing.T) { c.purge(t, before) })
+}
+
+// installPrevious installs the package on hosts that may have the previous release's, which does not enable its units.
+func (c *cluster) installPrevious(t testing.TB) {
+	t.Helper()
+	c.follow(t, "Install")
+	for _, h := range c.hosts {
+		h.Run(t, "systemctl enable --now dnet.socket dnet.service")
+	}
 }
 
 func (c *cluster) upgrade(t *testing.T) {
