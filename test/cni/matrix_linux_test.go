@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 
@@ -41,8 +42,12 @@ func matrixRuntimes(podman5 string) []matrixRuntime {
 	`
 	toNetavark := strings.NewReplacer(`network_backend="cni"`, "network_backend=\"netavark\"\nnetwork_config_dir=\"$LAB/networks\"\nnetavark_plugin_dirs=[\"$LAB/drivers\"]",
 		`runtime="crun"`, "runtime=\"$PODMAN/bin/runc\"\nconmon_path=[\"$PODMAN/bin/conmon\"]")
+	docker := prepare("Docker")
+	if testhost.DockerUsesNFTables() {
+		docker = strings.Replace(docker, "dockerd ", "sysctl -qw net.ipv4.ip_forward=1\ndockerd --firewall-backend nftables --bridge-accept-fwmark "+netstate.ServiceMarkText+" ", 1)
+	}
 	return []matrixRuntime{
-		{"Docker", prepare("Docker"), `docker network create -d dnet --ipam-driver null -o network=app app
+		{"Docker", docker, `docker network create -d dnet --ipam-driver null -o network=app app
 			start() { name=$1; shift; docker run -d --name $name --network app --network-alias hello --dns 172.17.0.1 "$@" busybox sh -c "$serve"; }
 			inside() { docker exec "$@"; }`, `docker rm --force web api
 			find /sys/fs/cgroup/*/libnetwork-runtimes /sys/fs/cgroup/libnetwork-runtimes -depth -type d -exec rmdir {} + 2>/dev/null || true`},

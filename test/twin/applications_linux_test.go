@@ -79,7 +79,7 @@ func (s *site) checkNames(t *testing.T) {
 	})
 	// Other networks are closed, by name and by address, and an internal one has no way out.
 	check(t, errors.Join(
-		s.says("proxy", "getent hosts db || echo unknown", "unknown"),
+		s.unknown("proxy", "db"),
 		s.says("admin", "pg_isready --quiet --timeout 1 --host "+s.address(t, "db", "back")+" || echo closed", "closed"),
 		s.says("db", "ping -c 1 -W 1 "+testhost.Router+" >/dev/null || echo closed", "closed"),
 		s.says("web", "ping -c 1 -W 5 "+testhost.Router+" >/dev/null && echo open", "open"),

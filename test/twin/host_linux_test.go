@@ -57,7 +57,11 @@ func newHost(t *testing.T, number int, programs string) *host {
 	for _, directory := range []string{"etc/docker", "work", "projects"} {
 		check(t, os.MkdirAll(filepath.Join(h.disk, directory), 0o755))
 	}
-	h.write(t, "etc/docker/daemon.json", fmt.Sprintf(`{"log-level": "warn", "exec-opts": ["native.cgroupdriver=cgroupfs"], "cgroup-parent": "/%s"}`, h.cgroup))
+	settings := `"log-level": "warn", "exec-opts": ["native.cgroupdriver=cgroupfs"]`
+	if testhost.DockerUsesNFTables() {
+		settings += `, "firewall-backend": "nftables"`
+	}
+	h.write(t, "etc/docker/daemon.json", fmt.Sprintf(`{%s, "cgroup-parent": "/%s"}`, settings, h.cgroup))
 	h.write(t, "etc/resolv.conf", "nameserver "+testhost.Router+"\n")
 	return h
 }
@@ -78,6 +82,9 @@ func (h *host) powerOn(t testing.TB) {
 		`, h.name, h.disk)
 	if h.programs != "" {
 		script += "mount --bind " + h.programs + " /usr/local/bin\n"
+	}
+	if testhost.DockerUsesNFTables() { // which leaves this to the operator
+		script += "sysctl -q net.ipv4.ip_forward=1\n"
 	}
 	var err error
 	h.machine, err = testhost.Boot(script + "mount -t tmpfs tmpfs /run")

@@ -51,6 +51,9 @@ type site struct {
 	version int
 	// rows counts what the test has written to the database.
 	rows int
+	// hostDNS says that dnet runs beside a Docker before 28, with the limits that docs/runtimes/docker.md lists: names on internal
+	// networks and those of several replicas resolve only on their own host, and other names resolve on all networks.
+	hostDNS bool
 }
 
 // newSite boots hosts that have the image and the projects. With the directory of dnet's programs, they form a cluster.
@@ -70,6 +73,7 @@ func newSite(t *testing.T, hosts int, programs, compose, image string) *site {
 	if programs == "" {
 		return s
 	}
+	s.hostDNS = s.hosts[0].Run(t, "docker version --format '{{.Server.APIVersion}}'") < "1.48"
 	s.onAll(t, "/usr/local/bin/dnet setup docker")
 	for _, h := range s.hosts {
 		h.shutDown(t)
@@ -126,15 +130,23 @@ func (s *site) service(name string) *service {
 // replicas returns how many containers of a service a host runs.
 func (s *site) replicas(v *service, h *host) (n int) {
 	for _, i := range v.hosts {
-		if s.hosts[i%len(s.hosts)] == h {
+		if s.hostAt(v, i) == h {
 			n++
 		}
 	}
 	return n
 }
 
+// hostAt returns the host that stands for one of a service's placement.
+func (s *site) hostAt(v *service, i int) *host {
+	if s.hostDNS && v.project == "shop" { // it has replicas and an internal network
+		return s.hosts[0]
+	}
+	return s.hosts[i%len(s.hosts)]
+}
+
 // hostOf returns the host of a service's first replica.
-func (s *site) hostOf(name string) *host { return s.hosts[s.service(name).hosts[0]%len(s.hosts)] }
+func (s *site) hostOf(name string) *host { return s.hostAt(s.service(name), s.service(name).hosts[0]) }
 
 // container returns the name of a service's first container on a host.
 func (s *site) container(name string) string { return s.service(name).project + "-" + name + "-1" }
@@ -171,6 +183,14 @@ func (s *site) says(name, script, want string) error {
 		err = fmt.Errorf("in %s, %s prints %q, want %q", name, script, out, want)
 	}
 	return err
+}
+
+// unknown returns an error if a service's container resolves the name of a container on another network.
+func (s *site) unknown(name, other string) error {
+	if s.hostDNS {
+		return nil
+	}
+	return s.says(name, "getent hosts "+other+" || echo unknown", "unknown")
 }
 
 // address returns the address of a service's first container on a network of its project.

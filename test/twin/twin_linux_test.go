@@ -139,7 +139,7 @@ func (s *site) restart(t *testing.T) {
 }
 
 func (s *site) pause(t *testing.T) {
-	h := s.hosts[len(s.hosts)-1]
+	h := s.hostAt(s.service("web"), 2)
 	paused := h.Run(t, "docker ps --latest --quiet --filter label=com.docker.compose.service=web")
 	h.Run(t, "docker pause "+paused)
 	// Caddy tries another replica, so no request fails. A frozen process would outlive its host.
@@ -169,7 +169,7 @@ func (s *site) connect(t *testing.T) {
 
 	h.Run(t, "docker network disconnect cache_default "+laptop)
 	await(t, "the names to go", func() error {
-		return errors.Join(s.says("redis1", "getent hosts visitor || echo unknown", "unknown"), s.says("laptop", "getent hosts redis3 || echo unknown", "unknown"))
+		return errors.Join(s.says("redis1", "getent hosts visitor || echo unknown", "unknown"), s.unknown("laptop", "redis3"))
 	})
 	s.checkDiscovery(t)
 }
