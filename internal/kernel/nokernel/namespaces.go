@@ -60,6 +60,10 @@ func (c container) Prefixes(ctx context.Context, namespace string) (out []netip.
 
 func (container) Announce(context.Context, string, string, []netip.Addr) error { return noNamespaces() }
 
+func (container) AnnounceOnBridge(context.Context, string, map[netip.Addr]netstate.MAC) error {
+	return noNamespaces()
+}
+
 func (container) Statistics(context.Context, string, []string) (map[string]sys.Statistics, error) {
 	return nil, noNamespaces()
 }
