@@ -1,6 +1,7 @@
 package dnet
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"strings"
@@ -36,7 +37,7 @@ func (m *machine) flowsReach(backend string, flows ...net.Conn) {
 			}
 			answer := make([]byte, 128)
 			if n, err := conn.Read(answer); !strings.HasPrefix(string(answer[:n]), backend+" ") {
-				failed = fmt.Errorf("%s answers %q, %v", conn.RemoteAddr(), answer[:n], err)
+				failed = errors.Join(fmt.Errorf("%s answers %q", conn.RemoteAddr(), answer[:n]), err)
 			}
 		}
 		return failed
