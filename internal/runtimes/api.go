@@ -126,7 +126,7 @@ type listed struct {
 
 // find returns the zero listed if no container has the name. Docker answers this, too, while the container starts.
 func (a api) find(ctx context.Context, name string) (listed, error) {
-	list, err := get[[]listed](ctx, a, "/containers/json?all=1&filters="+url.QueryEscape(fmt.Sprintf(`{"name":[%q]}`, "^/"+regexp.QuoteMeta(name)+"$")))
+	list, err := a.listBy(ctx, "name", "^/"+regexp.QuoteMeta(name)+"$")
 	if err != nil || len(list) != 1 {
 		return listed{}, err
 	}
@@ -135,8 +135,13 @@ func (a api) find(ctx context.Context, name string) (listed, error) {
 
 // DockerHas reports whether the Docker at DockerSocket has a container. Unlike an inspection, it does not wait for the container's start.
 func DockerHas(ctx context.Context, id string) bool {
-	list, err := get[[]listed](ctx, api(DockerSocket()), "/containers/json?all=1&filters="+url.QueryEscape(fmt.Sprintf(`{"id":[%q]}`, id)))
+	list, err := api(DockerSocket()).listBy(ctx, "id", id)
 	return err == nil && len(list) > 0
+}
+
+// listBy returns the containers that match one filter, running or not.
+func (a api) listBy(ctx context.Context, filter, value string) ([]listed, error) {
+	return get[[]listed](ctx, a, "/containers/json?all=1&filters="+url.QueryEscape(fmt.Sprintf(`{%q:[%q]}`, filter, value)))
 }
 
 func (a api) imageLabels(ctx context.Context, id string) (map[string]string, error) {
