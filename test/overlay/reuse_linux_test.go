@@ -32,7 +32,7 @@ func TestAddressGetsAnotherMAC(t *testing.T) {
 
 	var holder libnetwork.Sandbox
 	mac := func(last byte) net.HardwareAddr { return net.HardwareAddr{2, 0, 0, 0, 9, last} }
-	// give has the addresses go to a new container. Between runs while nobody has them.
+	// give moves the addresses to a new container. It calls between while they are unassigned.
 	give := func(c libnetwork.NetworkController, last byte, between func()) {
 		t.Helper()
 		if holder != nil {

@@ -58,7 +58,7 @@ func TestJoinIsRecorded(t *testing.T) {
 		ep := must[libnetwork.Endpoint](t)(n.CreateEndpoint("www"))
 		ok(t, ep.Join(must[libnetwork.Sandbox](t)(c.NewSandbox("www-1"))))
 		if !slices.ContainsFunc(m.plugin.Calls(), func(c plugintest.Call) bool { return strings.Contains(c.Body, `"SandboxKey":"www-1"`) }) {
-			t.Error("the plugin was not told the container's ID")
+			t.Error("the plugin did not receive the container's ID")
 		}
 		c.Stop()
 		n = must[libnetwork.Network](t)(m.controller().NetworkByName("web"))

@@ -44,7 +44,7 @@ func (c *Conn) Removed(ctx context.Context, publications []Publication) (deleted
 // with one of its ports, but the answers do not come from its target. A publication with a
 // host address goes before one without. Connections that merely pass through the host
 // stay, unless they match the publication's MarkMask. So do those of other protocols, whose
-// clients get no answer and begin anew.
+// clients get no answer and connect again.
 //
 // isLocal is called with destinations, of the publications' families, and must not use c;
 // a nil one accepts none. The number and errors are as for [Conn.Removed].

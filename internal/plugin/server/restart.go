@@ -14,7 +14,7 @@ import (
 // A container that restarts on Docker's bridge usually keeps its address, and programs that resolve a name once rely on that. On a
 // cluster network a released address is held back until the other hosts have acknowledged the release, and Docker does not say which
 // container an endpoint is for. So a new endpoint that resembles a stopped container's asks for that one's addresses, and waits for the
-// acknowledgements like any stranger. A wrong guess passes on no rights.
+// acknowledgements like any other endpoint. A wrong guess passes on no rights.
 
 const (
 	// vacantTime is how long a stopped container's addresses are remembered. It is the longest delay of Docker's restart policies.
