@@ -67,9 +67,11 @@ func (s *Store) byCode(err error) error {
 	return cnm.E(s.name, cnm.Internal, err)
 }
 
-// isDeadline reports whether the server noticed the end of the request's time before this process did.
+// isDeadline reports whether the server noticed the end of the request's time before this process did. etcd passes its
+// context's error on with the code Unknown.
 func isDeadline(err error) bool {
-	return code(err) == codes.DeadlineExceeded && status.Convert(err).Message() == context.DeadlineExceeded.Error()
+	c := code(err)
+	return (c == codes.DeadlineExceeded || c == codes.Unknown) && status.Convert(err).Message() == context.DeadlineExceeded.Error()
 }
 
 func code(err error) codes.Code {

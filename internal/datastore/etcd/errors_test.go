@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"context"
 	"errors"
 	"testing"
 
@@ -18,6 +19,15 @@ func TestKindsOfErrors(t *testing.T) {
 	} {
 		if err := new(Store).wrap(cause); !errors.Is(err, kind) {
 			t.Errorf("%v: is %q, want %q", cause, cnm.KindOf(err), kind)
+		}
+	}
+}
+
+// A server that notices the deadline first reports it with either code.
+func TestDeadlineAtServerIsUnavailable(t *testing.T) {
+	for _, c := range []codes.Code{codes.DeadlineExceeded, codes.Unknown} {
+		if err := new(Store).wrap(status.Error(c, context.DeadlineExceeded.Error())); !errors.Is(err, cnm.Unavailable) {
+			t.Errorf("code %s: got %v of kind %s, want Unavailable", c, err, cnm.KindOf(err))
 		}
 	}
 }
