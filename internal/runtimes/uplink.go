@@ -110,6 +110,9 @@ func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
 		if err != nil || uplink.Gateway == "" || addressed && !uplink.IPv4.IsValid() {
 			continue
 		}
+		if addressed && f.takeUplink(ctx, sb, uplink) != nil {
+			continue
+		}
 		err = f.Engine.Inside().EditContainer(context.WithoutCancel(ctx), sb, func(sb *cnm.Sandbox, _ []*cnm.Endpoint) {
 			if sb.Runtime.Uplink.Gateway = uplink.Gateway; addressed {
 				sb.Runtime.Uplink = uplink
@@ -124,7 +127,8 @@ func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
 // takeUplink removes an uplink's addresses from other sandboxes. Docker reuses them, and a crashed Docker leaves records behind.
 func (f *follower) takeUplink(ctx context.Context, sb *cnm.Sandbox, uplink cnm.Uplink) error {
 	for _, other := range f.Engine.View().Sandboxes() {
-		if other.ID == sb.ID || !slices.ContainsFunc(other.Runtime.Uplink.Addresses(), func(a netip.Addr) bool { return a == uplink.IPv4 || a == uplink.IPv6 }) {
+		sameMAC := !uplink.MAC.IsZero() && other.Runtime.Uplink.MAC == uplink.MAC
+		if other.ID == sb.ID || !sameMAC && !slices.ContainsFunc(other.Runtime.Uplink.Addresses(), func(a netip.Addr) bool { return a == uplink.IPv4 || a == uplink.IPv6 }) {
 			continue
 		}
 		err := f.Engine.Inside().EditContainer(ctx, other, func(other *cnm.Sandbox, _ []*cnm.Endpoint) {
