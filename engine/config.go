@@ -74,6 +74,9 @@ type Config struct {
 	// DisableFastPath sends every packet between containers through the bridge and the firewall, not only the start of each
 	// connection.
 	DisableFastPath bool
+	// ConntrackLimit is how many connections one container can have open in the host's conntrack table; the host drops its
+	// further ones. Zero means half of the table, and a negative value means no limit.
+	ConntrackLimit int
 	// ServiceMask has the bits of connections' marks that published ports of services may use, two or more side by side. Others
 	// are left as they are. Zero means 0xff000000, which is enough for a cluster of 128 hosts.
 	ServiceMask uint32

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cluster/node"
@@ -44,6 +45,9 @@ func Open(ctx context.Context, config Config) (*Engine, error) {
 	}
 	if config.Transient && settings.UserlandProxy {
 		return nil, invalid("userland proxy: a transient engine exits before a client connects; omit it")
+	}
+	if config.ConntrackLimit > math.MaxInt32 {
+		return nil, invalid("conntrack limit %d: is larger than any conntrack table", config.ConntrackLimit)
 	}
 	settings.Rootless = rootless.Active()
 	if config.Firewall == kernel.NoFirewall {
@@ -94,7 +98,7 @@ func (e opening) open(ctx context.Context, settings bridge.Config) (err error) {
 		HostNamespace: e.config.HostNamespace, Instance: ShortID(e.id), Log: e.log,
 		Firewall: kernel.FirewallOptions{
 			Backend: e.config.Firewall, AcceptMark: e.config.AcceptMark, AcceptMask: e.config.AcceptMask,
-			LoopbackProxied: settings.UserlandProxy, Brief: e.config.Transient,
+			LoopbackProxied: settings.UserlandProxy, Brief: e.config.Transient, ConnectionLimit: e.config.ConntrackLimit,
 		},
 	})
 	if err != nil {

@@ -113,8 +113,12 @@ func (f *firewall) openNFT(tables nft.Tables) (*nft.Filter, error) {
 		return nil, err
 	}
 	defer s.release()
+	var limit func() int
+	if f.limitsConnections() {
+		limit = f.connectionLimit
+	}
 	return nft.Open(nft.Options{
-		Table: f.table(), Tables: tables, Namespace: s.namespace.FD(),
+		Table: f.table(), Tables: tables, Namespace: s.namespace.FD(), ConnectionLimit: limit,
 		AcceptMark: f.options.AcceptMark, AcceptMask: f.options.AcceptMask, LoopbackProxied: f.options.LoopbackProxied,
 		Brief: f.options.Brief, KeepPackets: process.InUserNamespace(), IPsec: s.hasIPsec(),
 	})

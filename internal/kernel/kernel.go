@@ -70,6 +70,10 @@ type Firewall interface {
 	// Track creates the host's conntrack entries for a container that has left the fast path: one for each open TCP connection from
 	// one of its addresses to a neighbour. It does nothing without br_netfilter.
 	Track(ctx context.Context, namespace string, addresses []netip.Addr, isNeighbour func(netip.Addr) bool) error
+	// ConnectionLimit returns the limit on each netstate.Count, and its drops. It is Unsupported if the kernel cannot enforce it.
+	ConnectionLimit(ctx context.Context) (netstate.ConnectionLimit, error)
+	// Tracked counts the connections in the conntrack table by source address. It returns nil if the table has fewer than least.
+	Tracked(ctx context.Context, least int) (map[netip.Addr]int, error)
 	// Clean removes what is ours from back ends that are not in use.
 	Clean(ctx context.Context) error
 }
@@ -148,6 +152,9 @@ type FirewallOptions struct {
 	// AcceptMark and AcceptMask let packets into all networks whose mark, masked, is the
 	// mark. A mask of zero lets none in.
 	AcceptMark, AcceptMask uint32
+	// ConnectionLimit is how many connections the account of a netstate.Count may have. Zero means half of nf_conntrack_max, and a
+	// negative value means no limit.
+	ConnectionLimit int
 	// Bus is the address of the D-Bus where the host's firewalld is to be found. Empty
 	// means the system's, if the host is the namespace of the process, and otherwise none.
 	Bus string

@@ -23,7 +23,7 @@ func validateIntent(verb netstate.Verb, i netstate.Intent) error {
 	switch i.Kind {
 	case netstate.Allow:
 		return errors.Join(validateName(i.From), validateName(i.Link))
-	case netstate.Trace, netstate.Inbound, netstate.Confine, netstate.Loopback, netstate.Separate, netstate.Guard, netstate.Bound, netstate.Encrypting, netstate.Relay, netstate.Isolate:
+	case netstate.Trace, netstate.Inbound, netstate.Confine, netstate.Loopback, netstate.Separate, netstate.Guard, netstate.Bound, netstate.Encrypting, netstate.Relay, netstate.Isolate, netstate.Count:
 		return validateName(i.Link)
 	case netstate.Sender:
 		if i.MAC.IsZero() || i.Source.Zone() != "" || i.Source.Is4In6() {

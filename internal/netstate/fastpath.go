@@ -74,7 +74,7 @@ func (i Intent) Clearance() Clearance {
 	known := Intent{
 		Kind: i.Kind, Link: i.Link, From: i.From, IPv6: i.IPv6, Policy: i.Policy, Prefix: i.Prefix, Source: i.Source, MAC: i.MAC,
 		Protocol: i.Protocol, Host: i.Host, Port: i.Port, PortEnd: i.PortEnd, Target: i.Target, TargetPort: i.TargetPort,
-		TunnelID: i.TunnelID, Encrypted: i.Encrypted, Channeled: i.Channeled, PolicyNumber: i.PolicyNumber, Place: i.Place,
+		TunnelID: i.TunnelID, Encrypted: i.Encrypted, Channeled: i.Channeled, PolicyNumber: i.PolicyNumber, Place: i.Place, Account: i.Account,
 	}
 	if i != known {
 		return ClearNothing
@@ -88,7 +88,7 @@ func (i Intent) Clearance() Clearance {
 		return ClearAll
 	case Permit, PermitPorts, Enforce, Audit, Reach: // without effect until a port has a Restrict or an Egress
 		return ClearAll
-	case Trace: // about first packets, which take the full path
+	case Trace, Count: // about first packets, which take the full path
 		return ClearAll
 	case Restrict: // judges TCP by its first segment, but needs to see all UDP
 		return ClearTCP

@@ -56,6 +56,8 @@ type Intent struct {
 	PolicyNumber uint32 `json:"policyNumber,omitempty"`
 	// Place, of Restrict, numbers the policies of Link, from 0 to MostPolicies - 1 without a gap.
 	Place int `json:"place,omitempty"`
+	// Account, of Count, identifies the container; see [AccountOf].
+	Account uint32 `json:"account,omitempty"`
 }
 
 // IntentKind is what an Intent is about.
@@ -135,7 +137,7 @@ const MostPolicies = 16
 // carries these out, whatever filters the rest.
 func (i Intent) Guards() bool {
 	switch i.Kind {
-	case Trace, Guard, Bound, Sender, Tunneled, Admit, Encrypting, Relay, Isolate:
+	case Trace, Guard, Bound, Sender, Count, Tunneled, Admit, Encrypting, Relay, Isolate:
 		return true
 	}
 	return false
@@ -228,6 +230,8 @@ func (i Intent) String() string {
 		return fmt.Sprintf("%s %s", i.Kind, i.Link)
 	case Sender:
 		return fmt.Sprintf("sender %s %s %s", i.Link, i.MAC, i.Source)
+	case Count:
+		return fmt.Sprintf("count %s %s for %d", i.Link, i.MAC, i.Account)
 	case Tunneled:
 		text := fmt.Sprintf("tunneled %d port %d", i.TunnelID, i.Port)
 		if i.Encrypted {

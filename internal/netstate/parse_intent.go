@@ -55,6 +55,8 @@ func (p *intentParser) intent(kind IntentKind) Intent {
 		i.Link = p.next()
 	case Sender:
 		i.Link, i.MAC, i.Source = p.next(), p.mac(), p.address()
+	case Count:
+		i.Link, i.MAC, i.Account = p.next(), p.mac(), p.account()
 	case Tunneled:
 		i.TunnelID = p.number(LastTunnelID)
 		p.word("port")
@@ -137,6 +139,16 @@ func (p *intentParser) restriction(i *Intent) {
 		p.fail("%q: is no number of a policy", text)
 	}
 	i.PolicyNumber = uint32(number)
+}
+
+func (p *intentParser) account() uint32 {
+	p.word("for")
+	text := p.next()
+	number, err := strconv.ParseUint(text, 10, 32)
+	if err != nil || number == 0 {
+		p.fail("%q: is no account", text)
+	}
+	return uint32(number)
 }
 
 func (p *intentParser) portOf(text string) uint16 {

@@ -39,7 +39,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 			if err != nil {
 				return nil, err
 			}
-			out = append(out, parts...)
+			out = append(append(out, parts...), accounts(sb, parts)...)
 		}
 	}
 	return out, nil

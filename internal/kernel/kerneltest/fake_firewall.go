@@ -136,3 +136,11 @@ func (p fakePorts) DialChecked(ctx context.Context, network, address string) (ne
 func (fakePorts) Probes(context.Context, string) (kernel.ProbeSocket, error) {
 	return nil, cnm.E("", cnm.Unsupported, errors.New("the fake host sends no packets"))
 }
+
+// ConnectionLimit implements kernel.Firewall. A fake host has no connections to limit.
+func (fakeFirewall) ConnectionLimit(context.Context) (netstate.ConnectionLimit, error) {
+	return netstate.ConnectionLimit{}, nil
+}
+
+// Tracked implements kernel.Firewall.
+func (fakeFirewall) Tracked(context.Context, int) (map[netip.Addr]int, error) { return nil, nil }

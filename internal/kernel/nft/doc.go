@@ -47,6 +47,9 @@ type Options struct {
 	KeepPackets bool
 	// IPsec says that the kernel has it, and that the packet filter can ask for it. Without it no intent is Channeled.
 	IPsec bool
+	// ConnectionLimit returns how many connections each account of a netstate.Count may have. Nil or zero means no limit. It is
+	// called at most once, after the kernel has loaded conntrack.
+	ConnectionLimit func() int
 	// Brief is for a process that ends with one operation: what is there is read only if the
 	// kernel finds that a change does not fit. Additions to a table that is not there are
 	// NotFound, until Observe has looked.

@@ -86,6 +86,8 @@ func elementOf(i netstate.Intent) (element, error) {
 		e.set, e.item.Key = string(i.Kind), linkName(i.Link) // the sets are called like these kinds
 	case netstate.Sender:
 		e.set, e.item.Key = setSender+suffix, join(linkName(i.Link), i.MAC[:], i.Source.AsSlice())
+	case netstate.Count:
+		e.set, e.item.Key, e.item.Val = setAccounts, join(linkName(i.Link), i.MAC[:]), native(i.Account)
 	case netstate.Admit:
 		e.set, e.item.Key = setAdmit+suffix, join(i.Source.AsSlice(), tunnelID(i.TunnelID))
 	case netstate.Publish:

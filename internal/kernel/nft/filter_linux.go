@@ -46,6 +46,9 @@ type Filter struct {
 	// changed, if it is not nil, takes note of the intents that come or go.
 	changed map[entry]bool
 	traces  traces
+	// limit is the connection limit in the layouts, and limitErr why the kernel cannot have one.
+	limit    int
+	limitErr error
 }
 
 // entry is an intent with its owner.
@@ -76,6 +79,9 @@ func Open(options Options) (*Filter, error) {
 	if _, err := f.conn.ListTablesOfFamily(tableFamily); err != nil {
 		err = cnm.E("open nftables", cnm.Unsupported, fmt.Errorf("this kernel has no nftables of family inet (CONFIG_NF_TABLES_INET, module nf_tables): %w", err))
 		return nil, errors.Join(err, f.conn.CloseLasting())
+	}
+	if !options.Brief { // otherwise when the tables are first read, which most such processes never do
+		f.settleLimit(limitChains)
 	}
 	return f, nil
 }

@@ -51,6 +51,7 @@ func (o Options) replies() layout {
 		table:  &nftables.Table{Name: o.Table + guardSuffix, Family: tableFamily},
 		shapes: append(tunnelShapes(), setShape{name: setGuard, key: name}, setShape{name: setLinks, key: name, data: verdict}),
 	}
+	l.shapes = append(l.shapes, limitShapes()...)
 	// Behind all who check by which link packets with such a source may come, as firewalld does.
 	answers := base("answers", nftables.ChainHookPrerouting, nftables.ChainPriorityNATSource, nftables.ChainTypeFilter)
 	for _, f := range families() {

@@ -43,9 +43,17 @@ func (o Options) layouts() []layout {
 		out = append(out, o.replies(), o.senders(), o.restrictions(), o.published(), o.egressFrames(), o.egressPackets())
 	}
 	for i, l := range out {
-		out[i].marked = sync.OnceValue(l.mark)
+		out[i] = l.withCachedMark()
 	}
 	return out
+}
+
+// withCachedMark returns a layout that computes its mark once. Its chains must not change afterwards.
+func (l layout) withCachedMark() layout {
+	l.marked = nil
+	cached := l
+	cached.marked = sync.OnceValue(l.mark)
+	return cached
 }
 
 // mark is the name of an empty chain that says which static part the table has, so that one

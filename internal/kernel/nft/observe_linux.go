@@ -79,8 +79,12 @@ func (f *Filter) noteChanges() bool {
 
 // load reads the tables.
 func (f *Filter) load() error {
-	// If this fails the tables read as empty, and a repair fills them.
-	f.upgraded.Do(func() { _ = f.upgrade() })
+	f.upgraded.Do(func() {
+		if f.options.Brief {
+			f.settleLimit(limitChains)
+		}
+		_ = f.upgrade() // if this fails the tables read as empty, and a repair fills them
+	})
 	there, err := f.readAll(f.socket)
 	f.present, f.broken = there.present, there.broken
 	f.filled, f.remnant = nil, true

@@ -29,6 +29,8 @@ func everyFeature(t *testing.T, options nft.Options) *scratch {
 	if err := kerneltest.Do(b.containers[0], func() error { return sendProtocol("10.0.0.2", "fd00::2") }); err != nil {
 		t.Fatal(err)
 	}
+	b.count(2, 1<<32-1)
+	b.flood(2, 200)
 	b.apply(changes(netstate.Add, "endpoint/"+strings.Repeat("0123456789abcdef", 4), slices.DeleteFunc(slices.Concat(all(t), parse(t,
 		"separate br-2", "isolate veth7", "tunneled 4097 port 4788 encrypted", "tunneled 16777215 port 4789 channeled", "encrypting wg-1",
 		"admit 192.0.2.2 to 4097", "admit 2001:db8::2 to 4097", "masquerade 10.9.0.0/24 as 192.0.2.1", "masquerade fd09::/64",
@@ -61,7 +63,7 @@ func everyFeature(t *testing.T, options nft.Options) *scratch {
 func TestSavedRulesetLoads(t *testing.T) {
 	kerneltest.RequireRoot(t)
 	_, noIPsec := os.Stat("/proc/sys/net/core/xfrm_acq_expires")
-	options := nft.Options{Table: "libnetwork-test", AcceptMark: 0x10, AcceptMask: 0xf0, LoopbackProxied: true, IPsec: noIPsec == nil}
+	options := nft.Options{Table: "libnetwork-test", AcceptMark: 0x10, AcceptMask: 0xf0, LoopbackProxied: true, IPsec: noIPsec == nil, ConnectionLimit: limitOf(100)}
 	running := everyFeature(t, options)
 	running.run("nft", "table inet operator { chain input { type filter hook input priority 0; tcp dport 23 drop; }; }")
 	saved, file := running.run("nft", "list", "ruleset"), filepath.Join(t.TempDir(), "nftables.conf")

@@ -31,6 +31,8 @@ type setShape struct {
 	interval bool
 	// learned, if it is not zero, is how many elements there can be that rules add, and that end by themselves.
 	learned uint32
+	// untimed says that such elements have no timeout, because their expression ends them.
+	untimed bool
 }
 
 // shapes lists all sets, those of both families.
@@ -68,7 +70,7 @@ func (s setShape) set(table *nftables.Table, id uint32) *nftables.Set {
 	out := &nftables.Set{
 		Table: table, ID: id, Name: s.name, KeyType: joined(s.key), Interval: s.interval,
 		Concatenation: s.interval && len(s.key) > 1, IsMap: len(s.data) > 0,
-		Dynamic: s.learned > 0, HasTimeout: s.learned > 0, Size: s.learned,
+		Dynamic: s.learned > 0, HasTimeout: s.learned > 0 && !s.untimed, Size: s.learned,
 	}
 	if out.IsMap {
 		out.DataType = joined(s.data)

@@ -66,6 +66,8 @@ func example(of ...nftables.SetDatatype) []byte {
 		kind, attributes = exprPayload, []uint32{0, 0, baseTransport, 96, 8 * t.Bytes}
 	case t == nftables.TypeIFName:
 		kind, attributes = exprMeta, []uint32{unix.NFT_META_IIFNAME}
+	case t == nftables.TypeClassID:
+		kind, attributes = exprMeta, []uint32{unix.NFT_META_PRIORITY}
 	case t == nftables.TypeEtherAddr:
 		kind, attributes = exprPayload, []uint32{protoEther, fieldEtherSource}
 	case t == nftables.TypeVerdict:

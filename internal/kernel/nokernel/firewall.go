@@ -31,6 +31,12 @@ func (firewall) Track(context.Context, string, []netip.Addr, func(netip.Addr) bo
 	return noFirewall()
 }
 
+func (firewall) ConnectionLimit(context.Context) (netstate.ConnectionLimit, error) {
+	return netstate.ConnectionLimit{}, noFirewall()
+}
+
+func (firewall) Tracked(context.Context, int) (map[netip.Addr]int, error) { return nil, noFirewall() }
+
 type packetLog struct{}
 
 func noFlows() error { return Unsupported("flows") }

@@ -1,0 +1,37 @@
+package attach
+
+import (
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// accounts returns the intents that charge a container's connections to its connection limit, given the sandbox's other parts. A
+// port without source checks gets none, because its MAC address says nothing. Neither do the daemon's own sandboxes, which carry
+// the connections of many clients.
+func accounts(sb *cnm.Sandbox, parts []netstate.Part) (out []netstate.Part) {
+	if sb.Ingress || sb.Access.Kind != "" {
+		return nil
+	}
+	add := func(owner, bridge string, mac netstate.MAC) {
+		count := netstate.Intent{Kind: netstate.Count, Link: bridge, MAC: mac, Account: netstate.AccountOf(sb.ID)}
+		out = append(out, netstate.Part{Owner: owner, Intents: []netstate.Intent{count}})
+	}
+	var intents []netstate.Intent
+	for _, part := range parts {
+		intents = append(intents, part.Intents...)
+	}
+	for _, part := range parts {
+		for _, port := range part.Links {
+			i := slices.IndexFunc(intents, func(i netstate.Intent) bool { return i.Kind == netstate.Sender && i.Link == port.Name })
+			if i >= 0 && part.Namespace == "" && port.Master != "" {
+				add(part.Owner, port.Master, intents[i].MAC)
+			}
+		}
+	}
+	if mac := sb.Runtime.Uplink.MAC; len(out) > 0 && !mac.IsZero() {
+		add(sb.Owner(), cnm.GatewayNetwork, mac)
+	}
+	return out
+}

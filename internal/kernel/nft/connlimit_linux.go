@@ -1,0 +1,188 @@
+package nft
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"math/big"
+	"time"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/errno"
+	"github.com/docker/libnetwork/internal/kernel/nftrules"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// The connection limit is part of the inet guard table. Its base chain is of type nat, so only a connection's first packet passes
+// it. The packet's priority holds its account while it is in these chains.
+
+// Sets and chains of the connection limit.
+const (
+	setAccounts   = "accounts"    // bridge and MAC address, to the account
+	setLimitDrops = "limit-drops" // account, with the packets that were dropped
+	setTracked    = "tracked-"    // account and shard, with its connections
+	setFull       = "full-"       // account, for fullTime after a drop
+
+	chainLimit     = "budgets"
+	chainLimitDrop = "limit-drop"
+	chainCount     = "count-"
+	chainOver      = "over-"
+)
+
+// Budgets, which end the names above. Conntrack also creates an entry when it picks up a TCP connection in mid-stream, as after a
+// flush. Such entries have their own budget, so that open connections go on at the limit and a flood of ACKs is still bounded.
+const (
+	budgetNew     = "new"
+	budgetResumed = "resumed"
+)
+
+const (
+	// fullTime is how long an account's packets are dropped without being counted. The kernel adds even a dropped connection to
+	// its list, and frees only a few in each tick, so a flood would otherwise grow the list without bound.
+	fullTime = 100 * time.Millisecond
+	// mostShards bounds each set. A shard exists only while it has connections.
+	mostShards = 1 << 22
+	// shardSize is how many connections a shard of a large limit takes. The kernel looks up each of them before it adds one.
+	shardSize = 32
+	// shardTries is how many shards must be full before a connection is dropped. Connections end unevenly, so a single one may
+	// be full at half of the limit.
+	shardTries = 3
+)
+
+func limitShapes() []setShape {
+	account := types(nftables.TypeClassID)
+	out := []setShape{
+		{name: setAccounts, key: types(nftables.TypeIFName, nftables.TypeEtherAddr), data: account},
+		{name: setLimitDrops, key: account, learned: mostShards},
+	}
+	for _, budget := range []string{budgetNew, budgetResumed} {
+		out = append(out,
+			setShape{name: setTracked + budget, key: types(nftables.TypeClassID, typeNumber), learned: mostShards, untimed: true},
+			setShape{name: setFull + budget, key: account, learned: mostShards})
+	}
+	return out
+}
+
+// shards divides a limit, rounding down. Their number is prime, because all accounts share one round-robin counter.
+func shards(limit int) (count, each int) {
+	count = max(int(math.Sqrt(float64(limit))), limit/shardSize, 1)
+	for count > 1 && !big.NewInt(int64(count)).ProbablyPrime(0) {
+		count--
+	}
+	return count, max(limit/count, 1)
+}
+
+// limitChains returns the chains that enforce a limit; none for zero.
+func limitChains(limit int) []chain {
+	if limit == 0 {
+		return nil
+	}
+	account := meta(expr.MetaKeyPRIORITY, register1)
+	out := []chain{{name: chainLimitDrop, rules: []rule{
+		static("count it for dnet doctor", account, updateSet(setLimitDrops, counterLife, &expr.Counter{})),
+		static("the container is at its connection limit", drop()),
+	}}}
+	out = append(append(out, budgetChains(budgetNew, limit)...), budgetChains(budgetResumed, limit/2)...)
+	// The nft program adds the test of the link type to any rule that reads an Ethernet header.
+	isEthernet := all(meta(expr.MetaKeyIIFTYPE, register1), equals(binary.NativeEndian.AppendUint16(nil, unix.ARPHRD_ETHER)...))
+	return append(out,
+		chain{name: chainLimit, rules: []rule{
+			static("open TCP connections that conntrack picks up again", midStream(), goTo(chainCount+budgetResumed)),
+			static("new connections", goTo(chainCount+budgetNew)),
+		}},
+		// The first priority that a nat chain can have: once a chain has translated a packet, the later ones are skipped.
+		base("connections", nftables.ChainHookPrerouting, beside(nftables.ChainPriorityConntrack, 1), nftables.ChainTypeNAT,
+			static("connections that a container opens", isEthernet, sender(etherSource, nil), inMap(setAccounts), storePriority(), goTo(chainLimit))))
+}
+
+func budgetChains(budget string, limit int) []chain {
+	count, each := shards(limit)
+	account := meta(expr.MetaKeyPRIORITY, register1)
+	overShare := match{
+		&expr.Numgen{Register: behindOne, Type: unix.NFT_NG_INCREMENTAL, Modulus: uint32(count)},
+		&expr.Dynset{
+			SrcRegKey: register1, SetName: setTracked + budget, Operation: unix.NFT_DYNSET_OP_ADD,
+			Exprs: match{&expr.Connlimit{Count: uint32(each), Flags: expr.NFT_CONNLIMIT_F_INV}},
+		},
+	}
+	out := []chain{{name: chainOver + budget, rules: []rule{
+		static("stop counting for a moment", account, updateSet(setFull+budget, fullTime)),
+		static("drop it", goTo(chainLimitDrop)),
+	}}}
+	for try := shardTries; try > 0; try-- {
+		out = append(out, chain{name: fmt.Sprint(chainCount, budget, "-", try), rules: []rule{
+			static("count the connection in the next shard", account, overShare, goTo(out[len(out)-1].name)),
+			static("it is within the limit", pass()),
+		}})
+	}
+	return append(out, chain{name: chainCount + budget, rules: []rule{
+		static("the container was at its limit a moment ago", account, inSet(setFull+budget), goTo(chainLimitDrop)),
+		static("find a shard with room", goTo(out[len(out)-1].name)),
+	}})
+}
+
+// settleLimit adds the limit's chains to the layouts, if the kernel can run them.
+func (f *Filter) settleLimit(chains func(limit int) []chain) {
+	if f.options.ConnectionLimit == nil || f.options.Tables == FilterTable {
+		return
+	}
+	if f.limitErr = f.probeLimit(chains(1)); f.limitErr != nil {
+		return
+	}
+	f.limit = f.options.ConnectionLimit()
+	for i, l := range f.layouts {
+		if l.table == f.sets[setAccounts].Table {
+			l.chains = append(l.chains, chains(f.limit)...)
+			f.layouts[i] = l.withCachedMark()
+		}
+	}
+}
+
+// probeLimit creates the limit's rules and deletes them in the same batch, unless the kernel has them already.
+func (f *Filter) probeLimit(chains []chain) error {
+	if rules, _ := nftrules.List(f.raw, byte(tableFamily), f.options.Table+guardSuffix, chainLimit); len(rules) > 0 {
+		return nil
+	}
+	probe := layout{table: &nftables.Table{Name: f.options.Table + "-probe", Family: tableFamily}, shapes: limitShapes(), chains: chains}
+	sets := make(map[string]*nftables.Set)
+	for i, shape := range probe.shapes {
+		sets[shape.name] = shape.set(probe.table, uint32(i+1))
+	}
+	probe.make(f.conn, sets)
+	f.conn.DelTable(probe.table)
+	return limitUnsupported(f.conn.Flush())
+}
+
+// limitUnsupported returns nil for errors that do not mean a missing expression. A busy kernel must not turn the limit off.
+func limitUnsupported(err error) error {
+	if !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.EOPNOTSUPP) && !errors.Is(err, unix.EINVAL) {
+		return nil
+	}
+	return cnm.E("", cnm.Unsupported, fmt.Errorf("this kernel's nftables cannot count connections (CONFIG_NFT_CONNLIMIT, CONFIG_NFT_NUMGEN and CONFIG_NFT_NAT): %w", err))
+}
+
+// ConnectionLimit returns the limit in force and its drops. It is Unsupported if the kernel cannot enforce the one that was asked for.
+func (f *Filter) ConnectionLimit() (netstate.ConnectionLimit, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.limit == 0 {
+		return netstate.ConnectionLimit{}, f.limitErr
+	}
+	count, each := shards(f.limit)
+	out, set := netstate.ConnectionLimit{Limit: count * each, Drops: make(map[uint32]netstate.LimitDrops)}, f.sets[setLimitDrops]
+	if _, err := f.conn.GetSetByName(set.Table, set.Name); errors.Is(err, unix.ENOENT) {
+		return out, nil // there is no network
+	}
+	elements, err := f.conn.GetSetElements(set)
+	for _, e := range elements {
+		if e.Counter != nil {
+			out.Drops[binary.NativeEndian.Uint32(e.Key)] = netstate.LimitDrops{Packets: e.Counter.Packets, Ago: max(counterLife-e.Expires, 0)}
+		}
+	}
+	return out, errno.Wrap("nftables: read the connection limit", err)
+}
