@@ -15,6 +15,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	hosts "github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/configfile"
 	"github.com/docker/libnetwork/internal/discovery"
 	"github.com/docker/libnetwork/internal/kernel/nokernel"
 	"github.com/docker/libnetwork/internal/label"
@@ -34,7 +35,7 @@ func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 	if err != nil {
 		return nil, cnm.Wrap(quote("driver", "bridge"), err)
 	}
-	// The configuration is valid, and so are its mark and its pools.
+	// The configuration is valid, and so are its mark, its pools and its limit.
 	mark, mask, _ := config.ParseMark(cfg.Daemon.AcceptMark)
 	pools, never, _ := cfg.Daemon.Pools()
 	given, _ := cfg.Daemon.DriverCfg[substitute.Key].(substitute.Machine)
@@ -47,6 +48,7 @@ func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 	to.AnnounceCount, to.AnnounceInterval, to.NeverUse = d.Announce.Count, d.Announce.Interval, never
 	to.RotateKeys, to.GossipMTU, to.DisableFastPath = d.RotateKeys, d.NetworkControlPlaneMTU, d.DisableFastPath
 	to.Plugins, to.Transient, to.Sockets = pluginOptions(cfg), d.Transient, cfg.DNSSockets
+	to.ConntrackLimit, _ = configfile.ConntrackLimit(d.ConntrackLimit).Parse()
 	to.SetAddress(cfg.Cluster.Address)
 	for _, pool := range pools {
 		to.Pools = append(to.Pools, engine.Pool{Base: pool.Base, Size: pool.Size})

@@ -105,6 +105,9 @@ type DaemonCfg struct {
 	// DisableFastPath sends every packet between containers through the bridge and the
 	// firewall, not only the start of each connection.
 	DisableFastPath bool
+	// ConntrackLimit is how many connections one container can have open in the host's conntrack
+	// table: a number from 100 on, or "off" or "0" for no limit. Empty means half of the table.
+	ConntrackLimit string
 	// Transient says that the process ends with one operation. New then only loads the
 	// records: it repairs and watches nothing, and neither names nor ports are served by
 	// the process. Repair can be called.

@@ -36,7 +36,7 @@ func ParseConfig(tomlCfgFile string) (*Config, error) {
 	c.Daemon.DefaultAddressPools, c.Daemon.NeverUse = d.DefaultAddressPools, d.NeverUse
 	c.Daemon.FirewallBackend, c.Daemon.AcceptMark = d.FirewallBackend, d.AcceptMark
 	c.Daemon.Announce = AnnounceCfg{Count: d.AnnounceCount, Interval: d.AnnounceInterval}
-	c.Daemon.RotateKeys, c.Daemon.DisableFastPath = d.RotateKeys, d.DisableFastPath
+	c.Daemon.RotateKeys, c.Daemon.DisableFastPath, c.Daemon.ConntrackLimit = d.RotateKeys, d.DisableFastPath, string(d.ConntrackLimit)
 	c.Cluster.Discovery, c.Cluster.Address, c.Cluster.Heartbeat = f.Cluster.Discovery, f.Cluster.Address, f.Cluster.Heartbeat
 	c.Orchestration, c.Dnet = f.Orchestration, f.Dnet
 	local, global := f.Scopes.Local.Client, f.Scopes.Global.Client
@@ -64,7 +64,7 @@ func (c *Config) Validate() error {
 	daemon := configfile.Daemon{
 		DataDir: d.DataDir, ExecRoot: d.ExecRoot, HostNamespace: d.HostNamespace, DefaultNetwork: d.DefaultNetwork, DefaultDriver: d.DefaultDriver,
 		DefaultAddressPools: d.DefaultAddressPools, NeverUse: d.NeverUse, FirewallBackend: d.FirewallBackend, AcceptMark: d.AcceptMark,
-		AnnounceCount: d.Announce.Count, AnnounceInterval: d.Announce.Interval, RotateKeys: d.RotateKeys,
+		AnnounceCount: d.Announce.Count, AnnounceInterval: d.Announce.Interval, RotateKeys: d.RotateKeys, ConntrackLimit: configfile.ConntrackLimit(d.ConntrackLimit),
 	}
 	found := slices.Concat(c.problems, daemon.Check(), c.Dnet.Check())
 	for _, folder := range slices.Concat(d.Plugins.SocketFolders, d.Plugins.SpecFolders) {

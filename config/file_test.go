@@ -37,7 +37,7 @@ func TestParseConfigFull(t *testing.T) {
 				{Base: "fd00:2::/48", Size: 64},
 			},
 			NeverUse:        []string{"10.1.0.0/16", "fd00:1::/48"},
-			FirewallBackend: config.FirewallIPTables, AcceptMark: "0x1/0xff",
+			FirewallBackend: config.FirewallIPTables, AcceptMark: "0x1/0xff", ConntrackLimit: "50000",
 			Announce: config.AnnounceCfg{Count: 2, Interval: 500 * time.Millisecond}, RotateKeys: 240 * time.Hour,
 		},
 		Cluster: config.ClusterCfg{

@@ -145,6 +145,11 @@ func OptionAcceptMark(mark string) Option {
 	return func(c *Config) { c.Daemon.AcceptMark = mark }
 }
 
+// OptionConntrackLimit sets DaemonCfg.ConntrackLimit.
+func OptionConntrackLimit(limit string) Option {
+	return func(c *Config) { c.Daemon.ConntrackLimit = limit }
+}
+
 // OptionDisableFastPath sets DaemonCfg.DisableFastPath.
 func OptionDisableFastPath(disable bool) Option {
 	return func(c *Config) { c.Daemon.DisableFastPath = disable }

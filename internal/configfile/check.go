@@ -77,7 +77,8 @@ func (d *Daemon) Check() Problems {
 		found = append(found, fmt.Errorf(`firewall backend %q: want "%s", or omit it to use the first that works`, d.FirewallBackend, strings.Join(backends, `", "`)))
 	}
 	_, _, err := ParseMark(d.AcceptMark)
-	found = append(found, err)
+	_, badLimit := d.ConntrackLimit.Parse()
+	found = append(found, err, badLimit)
 	for _, pool := range d.DefaultAddressPools {
 		_, err := pool.parse()
 		found = append(found, err)

@@ -72,6 +72,7 @@ type Daemon struct {
 	FirewallBackend     string
 	AcceptMark          string
 	DisableFastPath     bool
+	ConntrackLimit      ConntrackLimit
 	DefaultAddressPools []AddressPool
 	AnnounceCount       int
 	AnnounceInterval    time.Duration
@@ -153,7 +154,7 @@ func (f *File) Override(flags any) {
 		for i := range table.NumField() {
 			flag := given.FieldByName(table.Type().Field(i).Name)
 			if flag.IsValid() && !flag.IsZero() {
-				table.Field(i).Set(reflect.Indirect(flag))
+				table.Field(i).Set(reflect.Indirect(flag).Convert(table.Field(i).Type()))
 			}
 		}
 	}

@@ -55,8 +55,8 @@ type Flags struct {
 	DNS string
 	// ClusterStore is the store of scopes.global in the file: its provider, "://" and its address.
 	ClusterStore string
-	// DataDir and ExecRoot are as in config.DaemonCfg.
-	DataDir, ExecRoot string
+	// DataDir, ExecRoot and ConntrackLimit are as in config.DaemonCfg.
+	DataDir, ExecRoot, ConntrackLimit string
 	// Debug, Insecure, NoDefaultNetwork and ShutdownClean nil are left to the file.
 	Debug, Insecure, NoDefaultNetwork, ShutdownClean *bool
 }
@@ -84,6 +84,7 @@ func (f *Flags) BindFlags(flags *pflag.FlagSet) {
 	own.StringVar(&f.ClusterStore, "cluster-store", "", "`url` of an external cluster store: etcd://host:port[,host:port][/prefix], consul://... or zk://...")
 	own.StringVar(&f.DataDir, "data-dir", "", "`directory` for persistent state (default "+DefaultDataDir+")")
 	own.StringVar(&f.ExecRoot, "exec-root", "", "`directory` for runtime files (default "+DefaultExecRoot+")")
+	own.StringVar(&f.ConntrackLimit, "conntrack-limit", "", "`number` of tracked connections that one container may open, or off (default half of nf_conntrack_max)")
 	bindSwitch(own, &f.Debug, "debug", "D", "enable debug logging")
 	bindSwitch(own, &f.Insecure, "insecure", "", "allow loopback TCP without TLS or a token; gives every local user root access")
 	bindSwitch(own, &f.NoDefaultNetwork, "no-default-network", "", "do not create the default network")

@@ -101,6 +101,9 @@ func engineConfig(f *configfile.File) (engine.Config, error) {
 	if out.AcceptMark, out.AcceptMask, err = configfile.ParseMark(d.AcceptMark); err != nil {
 		return out, err
 	}
+	if out.ConntrackLimit, err = d.ConntrackLimit.Parse(); err != nil {
+		return out, err
+	}
 	out.SetAddress(f.Cluster.Address)
 	if out.ServiceMask, err = configfile.ParseServiceMask(f.Dnet.ServiceMask); err != nil {
 		return out, err

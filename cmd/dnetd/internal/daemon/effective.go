@@ -79,7 +79,7 @@ func table(name string, settings any) []string {
 
 func literal(value any) string {
 	switch value := value.(type) {
-	case string, time.Duration:
+	case string, time.Duration, configfile.ConntrackLimit:
 		return fmt.Sprintf("%q", value)
 	case []string:
 		return list(value)

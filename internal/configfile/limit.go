@@ -1,0 +1,33 @@
+package configfile
+
+import (
+	"fmt"
+	"strconv"
+)
+
+// Bounds of a ConntrackLimit. A lower one would stop ordinary programs, and no conntrack table is larger.
+const leastConntrackLimit, mostConntrackLimit = 100, 1 << 30
+
+// ConntrackLimit is the text of the limit on each container's tracked connections. A file may give it as a number or a string.
+type ConntrackLimit string
+
+// UnmarshalText implements encoding.TextUnmarshaler, through which the TOML decoder passes numbers too.
+func (l *ConntrackLimit) UnmarshalText(text []byte) error {
+	*l = ConntrackLimit(text)
+	return nil
+}
+
+// Parse returns the limit as engine.Config takes it: zero for the default, and -1 for none.
+func (l ConntrackLimit) Parse() (int, error) {
+	switch l {
+	case "":
+		return 0, nil
+	case "0", "off":
+		return -1, nil
+	}
+	limit, err := strconv.Atoi(string(l))
+	if err != nil || limit < leastConntrackLimit || limit > mostConntrackLimit {
+		return 0, fmt.Errorf(`conntrack limit %q: want a number of connections from %d to %d, or "off"`, string(l), leastConntrackLimit, mostConntrackLimit)
+	}
+	return limit, nil
+}
