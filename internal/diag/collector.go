@@ -66,6 +66,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	s.addresses()
 	s.services()
 	s.flows()
+	s.connectionLimit()
 	s.cluster()
 	s.operations(statistics.Operations)
 	s.forwarder(statistics)

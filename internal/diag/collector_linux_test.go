@@ -2,6 +2,7 @@ package diag_test
 
 import (
 	"net/http/httptest"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -125,6 +126,9 @@ func TestTrafficOfContainers(t *testing.T) {
 // TestEachMetricIsThere wants what the table of metrics has, and nothing else. Outside a cluster, those of clusters have no value.
 func TestEachMetricIsThere(t *testing.T) {
 	p := newHost(t)
+	p.engine.Close()
+	p.open(t, engine.Config{ConntrackLimit: testLimit})
+	flood(t, p.sandbox.Namespace.Path, netip.MustParseAddr(kerneltest.HostIPv4))
 	_, err := p.engine.CreateSandbox(t.Context(), engine.Sandbox{ContainerID: "web"})
 	if err == nil {
 		t.Fatal("a second sandbox of one container")

@@ -46,11 +46,12 @@ type examination struct {
 	// remoteEndpoints counts the containers of other hosts, by network ID.
 	remoteEndpoints map[string]int
 	// runtimes is what Docker or podman keeps from working.
-	runtimes []complaint
-	dropped  []complaint
-	diverted []complaint
-	cluster  clusterHealth
-	underlay underlay
+	runtimes      []complaint
+	dropped       []complaint
+	diverted      []complaint
+	cluster       clusterHealth
+	underlay      underlay
+	connectionUse connectionUse
 	// namespace identifies the host's network namespace; empty if it is not the daemon's.
 	namespace string
 }
@@ -115,6 +116,7 @@ func checks() []examine {
 		{"leases", "the DHCP leases of containers are current", (*examination).checkLeases},
 		{"neighbours", "the neighbour tables have free space", (*examination).checkNeighbors},
 		{"connections", "the conntrack table has free space", (*examination).checkConnections},
+		{"connection-limit", "no container is near its limit of tracked connections", (*examination).checkConnectionLimit},
 		{"resolv-conf", "the host has usable name servers", (*examination).checkResolvConf},
 		{"cluster-store", "the built-in etcd, if used, has all its members, free space and no alarm", (*examination).checkStore},
 		{"cluster-identity", "the host is not a clone, and its cluster certificate, if any, is current", (*examination).checkIdentity},
@@ -151,7 +153,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	x.placeInCluster(ctx, o)
 	x.cluster.findLagging(ctx, o.Engine.Inside())
 	x.dropped, x.diverted = x.droppedSources(ctx, o.Engine), x.divertedTunnel(ctx, o.Engine.Inside())
-	x.crossings = crossings(o.Engine)
+	x.crossings, x.connectionUse = crossings(o.Engine), connectionUseOf(ctx, o.Engine.Inside())
 	x.dnsAddress = o.Engine.Inside().Config.DNS.Unmap()
 	x.runtimes = append(x.runtimes, x.checkDNSAddress(o.Engine.Inside().Naming.OutsideError())...)
 	x.crossings = x.crossings[:min(len(x.crossings), crossedAtMost)]

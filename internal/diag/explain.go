@@ -56,6 +56,9 @@ func Explain(ctx context.Context, o Options, from, to string, port int, protocol
 	if err := w.sender(from); err != nil {
 		return httpapi.Explanation{}, cnm.Wrap(op, err)
 	}
+	if w.from == placeContainer {
+		w.connectionUse = connectionUseOf(ctx, o.Engine.Inside())
+	}
 	w.byHostAccess(to)
 	known, err := w.target(to)
 	if err != nil {

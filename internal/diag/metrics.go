@@ -79,6 +79,8 @@ func metrics(perContainer bool) []metric {
 		{metricServed, gauge, []string{"network", "service"}, "Open connections to service backends on this host."},
 		{metricPolicyPackets, counter, []string{"network", "policy", "verdict"}, "Packets that a policy \"dropped\" or \"audited\" on this host."},
 		{metricFlowsMissed, counter, []string{"limit"}, "Connections and drops that no flow shows, by the limit: \"rate\", \"buffer\" or \"table\"."},
+		{metricConntrackLimit, gauge, nil, "Limit on each container's tracked connections; 0 if there is none."},
+		{metricConntrackDrops, counter, []string{"container"}, "Attempts to connect that this limit dropped; only for containers that have reached it."},
 		{metricPublished, gauge, []string{"protocol"}, "Published host ports, counted once per host address."},
 		{metricProxied, gauge, nil, "TCP connections and UDP flows in the userland proxy."},
 		{metricProxyMost, gauge, nil, "Limit on userland proxy connections and flows."},

@@ -33,7 +33,8 @@ type walk struct {
 	from      string       // placeHost, placeOutside or placeContainer
 	container *cnm.Sandbox // of placeContainer
 	// senderSpace has the links of that container; none if they cannot be read.
-	senderSpace survey.Space
+	senderSpace   survey.Space
+	connectionUse connectionUse
 
 	// The packet, as it is at the station.
 	protocol            netstate.Protocol
@@ -338,7 +339,7 @@ func (w *walk) atHost() {
 		w.drop(placeHost, "only the host itself can reach its loopback", rule, "use an address that is reachable from the source: dnet why FROM host:PORT")
 		return
 	}
-	if !w.enters() {
+	if !w.withinLimit(w.in) || !w.enters() {
 		return
 	}
 	if !w.machine.Host.Local(w.destination) {

@@ -1,0 +1,151 @@
+package diag
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+const (
+	metricConntrackLimit = prefix + "conntrack_limit"
+	metricConntrackDrops = prefix + "conntrack_limit_drops_total"
+)
+
+const (
+	// dropsReported is how long doctor reports a container after the limit has last dropped one of its connections.
+	dropsReported = time.Hour
+	// dropsCurrent is how long after a drop a container counts as being at its limit, whatever the conntrack table shows.
+	dropsCurrent = time.Second
+
+	fixConnectionLimit = "find out why it opens so many; if it needs them, raise net.netfilter.nf_conntrack_max or the setting conntracklimit, and restart the daemon"
+)
+
+// connectionUse is how close containers are to the limit on tracked connections.
+type connectionUse struct {
+	netstate.ConnectionLimit
+	// bySource is nil if the whole table is too small for any container to be near the limit.
+	bySource map[netip.Addr]int
+	err      error
+}
+
+func connectionUseOf(ctx context.Context, e engine.Inside) (u connectionUse) {
+	if u.ConnectionLimit, u.err = e.ConnectionLimit(ctx); u.err == nil && u.Limit > 0 {
+		u.bySource, u.err = e.Tracked(ctx, u.Limit/2)
+	}
+	return u
+}
+
+// containerUse is the connectionUse of one container.
+type containerUse struct {
+	netstate.LimitDrops
+	open, limit int
+}
+
+func (s *scene) useOf(u connectionUse, sb *cnm.Sandbox) containerUse {
+	out := containerUse{LimitDrops: u.Drops[netstate.AccountOf(sb.ID)], limit: u.Limit}
+	if u.bySource == nil || !s.counted(sb, "") {
+		return out
+	}
+	ports, sources := make(map[string]bool), make(map[netip.Addr]bool)
+	for _, ep := range s.members[sb.ID] {
+		ports[s.portOf(ep).Name] = true
+	}
+	for _, i := range s.intents {
+		if i.Kind == netstate.Sender && ports[i.Link] {
+			sources[i.Source] = true
+		}
+	}
+	for _, address := range sb.Runtime.Uplink.Addresses() {
+		sources[address] = true
+	}
+	for address := range sources {
+		out.open += u.bySource[address]
+	}
+	return out
+}
+
+// counted reports whether the limit counts a container's connections through a bridge, or through any if that is empty.
+func (s *scene) counted(sb *cnm.Sandbox, bridge string) bool {
+	account, byUplink := netstate.AccountOf(sb.ID), bridge == cnm.GatewayNetwork && !sb.Runtime.Uplink.MAC.IsZero()
+	_, found := s.intent(func(i netstate.Intent) bool {
+		return i.Kind == netstate.Count && i.Account == account && (bridge == "" || i.Link == bridge || byUplink)
+	})
+	return found
+}
+
+func (c containerUse) droppedWithin(period time.Duration) bool {
+	return c.Packets > 0 && c.Ago < period
+}
+
+// near reports whether the next connection may be dropped. The kernel counts in shards, and some fill before the others.
+func (c containerUse) near() bool {
+	return c.limit > 0 && (c.open*4 >= c.limit*3 || c.open*2 >= c.limit && c.droppedWithin(dropsReported) || c.droppedWithin(dropsCurrent))
+}
+
+func (x *examination) checkConnectionLimit() (out []complaint) {
+	const unlimited = "one container can fill the conntrack table"
+	switch u := x.connectionUse; {
+	case errors.Is(u.err, cnm.Unsupported) && u.Limit == 0:
+		return []complaint{warn(`modprobe nft_connlimit and restart the daemon, or set conntracklimit = "off"`, "%s: %v", unlimited, u.err)}
+	case u.err != nil:
+		out = append(out, warn("", "cannot count the connections of containers: %v", u.err))
+	case u.Limit == 0:
+		return []complaint{inform("", "there is no connection limit: %s", unlimited)}
+	case x.machine.MaxConnections > 0 && u.Limit > x.machine.MaxConnections*9/10:
+		out = append(out, warn("lower the setting conntracklimit, or raise net.netfilter.nf_conntrack_max",
+			"the connection limit is %d, and the conntrack table has room for %d: %s", u.Limit, x.machine.MaxConnections, unlimited))
+	}
+	for _, sb := range x.records.Sandboxes {
+		switch c := x.useOf(x.connectionUse, sb); {
+		case c.droppedWithin(dropsReported):
+			out = append(out, warn(fixConnectionLimit, "container %q has reached its limit of %d tracked connections: %d attempts to connect were dropped, the last %s ago",
+				sb.Called(), c.limit, c.Packets, c.Ago.Round(time.Second)))
+		case c.near():
+			out = append(out, warn(fixConnectionLimit, "container %q has %d tracked connections; new ones are dropped near its limit of %d", sb.Called(), c.open, c.limit))
+		}
+	}
+	return out
+}
+
+// withinLimit reports whether the sender's connection limit may let a new connection pass, which conntrack sees at a bridge.
+func (w *walk) withinLimit(bridge string) bool {
+	if w.from != placeContainer || bridge == "" || !w.counted(w.container, bridge) {
+		return true
+	}
+	c := w.useOf(w.connectionUse, w.container)
+	switch {
+	case w.connectionUse.err != nil && !errors.Is(w.connectionUse.err, cnm.Unsupported):
+		w.doubt(placeHost, fmt.Sprintf("the container may be at its connection limit: %v", w.connectionUse.err), "")
+	case c.limit > 0 && c.open >= c.limit:
+		w.drop(placeHost, fmt.Sprintf("container %q is at its limit of %d tracked connections: new ones are dropped until others end", w.container.Called(), c.limit),
+			"conntracklimit", fixConnectionLimit)
+		return false
+	case c.near():
+		w.doubt(placeHost, fmt.Sprintf("container %q is near its limit of %d tracked connections, so new ones may be dropped", w.container.Called(), c.limit), fixConnectionLimit)
+	}
+	return true
+}
+
+// connectionLimit has a series only for the containers that have met the limit.
+func (s *sample) connectionLimit() {
+	limit, err := s.options.Engine.Inside().ConnectionLimit(context.Background())
+	if err != nil && !errors.Is(err, cnm.Unsupported) {
+		return
+	}
+	s.put(metricConntrackLimit, float64(limit.Limit))
+	drops := make(map[string]uint64) // two sandboxes may have one name
+	for _, sb := range s.records.Sandboxes {
+		if d, met := limit.Drops[netstate.AccountOf(sb.ID)]; met {
+			drops[sb.Called()] += d.Packets
+		}
+	}
+	for container, packets := range drops {
+		s.put(metricConntrackDrops, float64(packets), container)
+	}
+}
