@@ -20,9 +20,23 @@ func ContainerLabels(v *cnm.View, networkID string, remote []*Place) (out []map[
 // PolicyWarnings returns a function that lists the warnings about a policy of a network. Remote returns a network's endpoints on
 // other hosts.
 func PolicyWarnings(v *cnm.View, n *cnm.Network, remote func(networkID string) []*Place) func(*cnm.Policy) []string {
+	warnings := TypedPolicyWarnings(v, n, remote)
+	return func(p *cnm.Policy) (out []string) {
+		for _, w := range warnings(p) {
+			out = append(out, w.Text)
+		}
+		return out
+	}
+}
+
+// TypedPolicyWarnings is PolicyWarnings with the cause of each warning.
+func TypedPolicyWarnings(v *cnm.View, n *cnm.Network, remote func(networkID string) []*Place) func(*cnm.Policy) []cnm.Warning {
 	containers := func(id string) []map[string]string { return ContainerLabels(v, id, remote(id)) }
 	own := containers(n.ID)
-	return func(p *cnm.Policy) []string {
-		return append(n.PolicyWarnings(p, own), v.EgressWarnings(n, p, containers)...)
+	return func(p *cnm.Policy) (out []cnm.Warning) {
+		for _, text := range n.PolicyWarnings(p, own) {
+			out = append(out, cnm.Warning{Cause: cnm.Unmatched, Text: text})
+		}
+		return append(out, v.EgressWarnings(n, p, containers)...)
 	}
 }

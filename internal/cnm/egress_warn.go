@@ -7,17 +7,38 @@ import (
 	"strings"
 )
 
+// Warning says why a policy may not do what its author meant.
+type Warning struct {
+	Cause WarningCause
+	Text  string
+}
+
+// WarningCause tells warnings apart that need different advice.
+type WarningCause int
+
+// Causes of a Warning.
+const (
+	// Unmatched is a selector that matches no container.
+	Unmatched WarningCause = iota
+	// InHostsFile is an allowed name that containers resolve without a DNS query.
+	InHostsFile
+	// OldHosts is an option that some hosts of the cluster ignore.
+	OldHosts
+)
+
 // EgressWarnings returns the warnings about an egress policy that depend on more than its network: names from hosts files, containers
 // of other networks, and hosts of an earlier release. Containers returns the labels of a network's containers on all hosts.
-func (v *View) EgressWarnings(n *Network, p *Policy, containers func(networkID string) []map[string]string) (out []string) {
+func (v *View) EgressWarnings(n *Network, p *Policy, containers func(networkID string) []map[string]string) (out []Warning) {
 	if p.Egress == nil {
 		return nil
 	}
 	const listed = 7
-	warn := func(text string) { out = append(out, fmt.Sprintf("policy %q: %s", p.Name+"."+n.Name, text)) }
+	warn := func(cause WarningCause, text string) {
+		out = append(out, Warning{cause, fmt.Sprintf("policy %q: %s", p.Name+"."+n.Name, text)})
+	}
 	if needs := p.requirements(n); len(needs) > 0 {
 		if hosts := v.HostsBelow(needs[0].Format); len(hosts) > 0 {
-			warn("hosts " + strings.Join(hosts, ", ") + " run an earlier release, which ignores keep-open, lookup: and network: and so allows less; upgrade them")
+			warn(OldHosts, "hosts "+strings.Join(hosts, ", ")+" run an earlier release, which ignores keep-open, lookup: and network: and so allows less; upgrade them")
 		}
 	}
 	entries := v.hostsEntries(n, p)
@@ -26,14 +47,14 @@ func (v *View) EgressWarnings(n *Network, p *Policy, containers func(networkID s
 			break
 		}
 		if text := v.hostsFileWarning(n, p, d, entries); text != "" {
-			warn(fmt.Sprintf("allow %q: %s", d, text))
+			warn(InHostsFile, fmt.Sprintf("allow %q: %s", d, text))
 		}
 		if d.Network == "" {
 			continue
 		}
 		selects := func(has map[string]string) bool { return d.Selects(has, strings.Split(has[LabelName], "\n")) }
 		if other := v.NetworkByName(d.Network); other == nil || !slices.ContainsFunc(containers(other.ID), selects) {
-			warn(fmt.Sprintf("allow %q selects no container", d))
+			warn(Unmatched, fmt.Sprintf("allow %q selects no container", d))
 		}
 	}
 	return out

@@ -1,20 +1,19 @@
 package diag
 
 import (
-	"strings"
-
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // unmatchedSelectors describes the selectors of policies that match no container on any host.
-func unmatchedSelectors(e *engine.Engine) (out []string) {
+func unmatchedSelectors(e *engine.Engine) (out []cnm.Warning) {
 	v := e.View()
 	for _, n := range v.Networks() {
 		if len(n.Policies) == 0 {
 			continue
 		}
-		warnings := cluster.PolicyWarnings(v, n, e.Inside().Elsewhere)
+		warnings := cluster.TypedPolicyWarnings(v, n, e.Inside().Elsewhere)
 		for i := range n.Policies {
 			out = append(out, warnings(&n.Policies[i])...)
 		}
@@ -23,15 +22,15 @@ func unmatchedSelectors(e *engine.Engine) (out []string) {
 }
 
 func (x *examination) checkSelectors() (out []complaint) {
-	for _, text := range x.unmatched {
+	for _, w := range x.unmatched {
 		fix := "correct the selector, or start a container with these labels"
-		switch {
-		case strings.Contains(text, "hosts file"):
+		switch w.Cause {
+		case cnm.InHostsFile:
 			fix = "add the address to the policy"
-		case strings.Contains(text, "earlier release"):
+		case cnm.OldHosts:
 			fix = "upgrade these hosts"
 		}
-		out = append(out, warn(fix, "%s", text))
+		out = append(out, warn(fix, "%s", w.Text))
 	}
 	return out
 }

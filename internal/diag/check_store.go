@@ -3,7 +3,6 @@ package diag
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster/authority"
@@ -54,7 +53,7 @@ func (x *examination) checkStore() (out []complaint) {
 	for _, m := range h.Members {
 		if m.Err != nil {
 			fix := `start that host; if it is lost, "dnet cluster rm" it, or without quorum run "dnet cluster recover" on a surviving member`
-			if misdated(h, time.Now()) != nil || strings.Contains(m.Err.Error(), "expired") { // gRPC passes a TLS error on as text
+			if misdated(h, time.Now()) != nil || m.CertificateExpired {
 				fix = "check the clocks of this host and of that one: a certificate is out of date"
 			}
 			out = append(out, warn(fix, "the cluster's etcd member at %s is unavailable: %v", m.Address, m.Err))

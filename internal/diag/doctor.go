@@ -40,7 +40,7 @@ type examination struct {
 	// attempts are the connections to published services.
 	attempts []attempt
 	// unmatched describes the selectors of policies that match no container.
-	unmatched []string
+	unmatched []cnm.Warning
 	// unconfined describes the containers whose egress policies are not enforced as they are written.
 	unconfined []string
 	// remoteEndpoints counts the containers of other hosts, by network ID.
@@ -49,6 +49,7 @@ type examination struct {
 	runtimes      []complaint
 	dropped       []complaint
 	diverted      []complaint
+	detained      []complaint
 	cluster       clusterHealth
 	underlay      underlay
 	connectionUse connectionUse
@@ -91,6 +92,7 @@ func checks() []examine {
 		}},
 		{"cluster-ports", "no other firewall rules drop cluster traffic", (*examination).checkClusterPorts},
 		{"other-firewalls", "no other program manages the firewall", (*examination).checkOtherFirewalls},
+		{"saved-ruleset", "no link name keeps a saved nftables ruleset from loading", (*examination).checkSavedRuleset},
 		{"records", "the kernel matches the stored state, with no leftovers", (*examination).checkRecords},
 		{"settings", "the host's sysctls match the stored state", (*examination).checkSettings},
 		{"other-controllers", "no other controller has links on this host", (*examination).checkOtherControllers},
@@ -118,6 +120,7 @@ func checks() []examine {
 		{"connections", "the conntrack table has free space", (*examination).checkConnections},
 		{"connection-limit", "no container is near its limit of tracked connections", (*examination).checkConnectionLimit},
 		{"resolv-conf", "the host has usable name servers", (*examination).checkResolvConf},
+		{"dns-kill-switch", "no container's own firewall or VPN route stops its DNS queries", func(x *examination) []complaint { return x.detained }},
 		{"cluster-store", "the built-in etcd, if used, has all its members, free space and no alarm", (*examination).checkStore},
 		{"cluster-identity", "the host is not a clone, and its cluster certificate, if any, is current", (*examination).checkIdentity},
 		{"disk", "there is enough free disk space", (*examination).checkDisk},
@@ -128,7 +131,7 @@ func checks() []examine {
 // Doctor looks for what is wrong on the host, and for what soon will be. Each check gives
 // one finding or more, in the same order each time; one that finds nothing says so with
 // the level ok. It changes nothing. It sends pings between containers of several hosts, and connects to published TCP services
-// without sending data. An error means that there is nothing to go by.
+// without sending data. It tests containers' own firewalls with an empty datagram. An error means that there is nothing to go by.
 func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	const op = "examine the host"
 	records := o.Engine.Inside().Records()
@@ -154,6 +157,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	x.cluster.findLagging(ctx, o.Engine.Inside())
 	x.dropped, x.diverted = x.droppedSources(ctx, o.Engine), x.divertedTunnel(ctx, o.Engine.Inside())
 	x.crossings, x.connectionUse = crossings(o.Engine), connectionUseOf(ctx, o.Engine.Inside())
+	x.detained = x.detainedContainers(ctx, o.Engine.Inside())
 	x.dnsAddress = o.Engine.Inside().Config.DNS.Unmap()
 	x.runtimes = append(x.runtimes, x.checkDNSAddress(o.Engine.Inside().Naming.OutsideError())...)
 	x.crossings = x.crossings[:min(len(x.crossings), crossedAtMost)]

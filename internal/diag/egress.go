@@ -3,6 +3,7 @@ package diag
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -28,7 +29,7 @@ func (w *walk) mayLeave() bool {
 		w.step(w.place(), "egress policies always allow the daemon's DNS server", "", pass)
 	default:
 		what := fmt.Sprintf("no egress policy allows %s on %s, and it has not resolved an allowed name to that address", w.destination, w.portText())
-		return w.refuse(v, what, w.destinationText(v))
+		return w.refuse(v, what, w.destinationFor)
 	}
 	return true
 }
@@ -55,7 +56,7 @@ func (w *walk) mayResolve(name string) bool {
 	switch {
 	case !v.Selected():
 	case !resolves:
-		return w.refuse(v, fmt.Sprintf("no container on its networks is named %q, and no egress policy allows that name: it does not resolve", name), name)
+		return w.refuse(v, fmt.Sprintf("no container on its networks is named %q, and no egress policy allows that name: it does not resolve", name), func(cnm.EgressPolicy) (string, bool) { return name, true })
 	case v.Allowed:
 		w.step(w.place(), fmt.Sprintf("its egress policies allow %s at the public addresses of %q", w.portText(), name), fmt.Sprintf("policy %q", v.By), pass)
 	default:
@@ -64,8 +65,9 @@ func (w *walk) mayResolve(name string) bool {
 	return true
 }
 
-// refuse adds the step for what no policy allows, and reports whether the packet goes on all the same.
-func (w *walk) refuse(v cnm.EgressVerdict, what, destination string) bool {
+// refuse adds the step for what no policy allows, and reports whether the packet goes on all the same. The advice is for the first
+// policy in which the destination can be named well.
+func (w *walk) refuse(v cnm.EgressVerdict, what string, nameFor func(cnm.EgressPolicy) (destination string, good bool)) bool {
 	if len(v.Policies) == 0 {
 		w.drop(w.place(), "it connects nowhere until its runtime reports its labels", "", "if this persists, find the cause: dnet doctor")
 		return false
@@ -78,7 +80,8 @@ func (w *walk) refuse(v cnm.EgressVerdict, what, destination string) bool {
 		w.step(w.place(), "only audited, and dropped once the policy is enforced: "+what, strings.Join(titles, ", "), pass)
 		return true
 	}
-	p := v.Policies[0]
+	p := v.Policies[max(slices.IndexFunc(v.Policies, func(p cnm.EgressPolicy) bool { _, good := nameFor(p); return good }), 0)]
+	destination, _ := nameFor(p)
 	next := "to allow it: " + newPolicy(p.Network).Switch("--egress").Flag("--for", cnm.FormatSelector(p.To)).Flag("--allow", destination+":"+w.portText()).String()
 	if _, err := cnm.ParseDestination(destination + ":" + w.portText()); err != nil { // such as a single label
 		next = whoHas
@@ -87,23 +90,21 @@ func (w *walk) refuse(v cnm.EgressVerdict, what, destination string) bool {
 	return false
 }
 
-// destinationText names the packet's destination for a policy: by its labels if it is a container that the policy can select.
-func (w *walk) destinationText(v cnm.EgressVerdict) string {
-	if len(v.Policies) > 0 {
-		p := v.Policies[0]
-		if labels := w.labelsAt(p.Network, w.destination); len(labels) > 0 {
-			return cnm.FormatSelector(labels)
-		}
-		for _, n := range w.records.Networks {
-			if d := (cnm.Destination{Network: n.Name, Labels: w.labelsAt(n, w.destination)}); len(d.Labels) > 0 && !n.IsGateway() && p.SelectsIn(&d, n) {
-				return "network:" + n.Name + "," + cnm.FormatSelector(d.Labels)
-			}
+// destinationFor names the packet's destination for a policy: by its labels if it is a container that the policy can select, and
+// otherwise by its address.
+func (w *walk) destinationFor(p cnm.EgressPolicy) (text string, byLabels bool) {
+	if labels := w.labelsAt(p.Network, w.destination); len(labels) > 0 {
+		return cnm.FormatSelector(labels), true
+	}
+	for _, n := range w.records.Networks {
+		if d := (cnm.Destination{Network: n.Name, Labels: w.labelsAt(n, w.destination)}); len(d.Labels) > 0 && !n.IsGateway() && p.SelectsIn(&d, n) {
+			return "network:" + n.Name + "," + cnm.FormatSelector(d.Labels), true
 		}
 	}
 	if w.destination.Is6() {
-		return "[" + w.destination.String() + "]"
+		return "[" + w.destination.String() + "]", false
 	}
-	return w.destination.String()
+	return w.destination.String(), false
 }
 
 func (x *examination) checkEgress() (out []complaint) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/shellcmd"
 	"github.com/docker/libnetwork/internal/spelling"
@@ -34,7 +35,8 @@ const (
 // to a name as the sender would resolve it, to "host", or to an address. The protocol is
 // "tcp", "udp", "sctp", or "icmp" for a ping, which has no port; empty means tcp.
 //
-// If that is a container of another host, it and the host's daemon are asked, the container by pings. Nothing else is sent.
+// If that is a container of another host, it and the host's daemon are asked, the container by pings. For an external name, an
+// empty datagram tests the sender's own firewall. Nothing else is sent.
 //
 // A sender that there is not is NotFound, a name that fits several is Invalid. A target
 // that there is not is an explanation, as for the sender it is.
@@ -52,6 +54,7 @@ func Explain(ctx context.Context, o Options, from, to string, port int, protocol
 	w := &walk{
 		scene: newScene(records, machine, o.Engine.Statistics().Firewall), protocol: number, port: uint16(port),
 		resolve: o.Engine.Resolve, egress: o.Engine.Inside().Egress, elsewhere: o.Engine.Inside().Elsewhere,
+		detention: func(id string) naming.Detention { return o.Engine.Inside().Naming.Detention(ctx, id) },
 	}
 	if err := w.sender(from); err != nil {
 		return httpapi.Explanation{}, cnm.Wrap(op, err)
@@ -297,7 +300,7 @@ func (w *walk) ask(name string) (known bool, err error) {
 		return false, nil
 	}
 	if !answer.Known {
-		if !w.mayResolve(name) {
+		if !w.mayResolve(name) || !w.mayAskUpstream(name) {
 			return false, nil
 		}
 		w.unknown = true

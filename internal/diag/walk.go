@@ -10,6 +10,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -23,6 +24,8 @@ type walk struct {
 	*scene
 	resolve func(sandboxID, name string) (engine.Resolution, error)
 	egress  egressJudge
+	// detention says whether the host holds back a sandbox's DNS queries.
+	detention func(sandboxID string) naming.Detention
 
 	// service returns what is published for a service at a port of the host.
 	service func(protocol netstate.Protocol, port uint16, ipv6 bool) (engine.PublishedService, bool)

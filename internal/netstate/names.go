@@ -108,3 +108,9 @@ func (p LinkPatterns) ForwardOnly() string {
 	return shellcmd.Line("nft", "table inet operator { chain forward { type filter hook forward priority 0; policy drop; "+
 		strings.Join(p.NFTRules("iifname", "oifname"), "; ")+"; }; }")
 }
+
+// UnsavableLinks returns the intent's link names that would make a saved ruleset unloadable: nft has no escape for a double quote,
+// and reads a final asterisk as a wildcard.
+func (i Intent) UnsavableLinks() []string {
+	return slices.DeleteFunc([]string{i.Link, i.From}, func(name string) bool { return !strings.Contains(name, `"`) && !strings.HasSuffix(name, "*") })
+}

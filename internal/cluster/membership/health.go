@@ -21,6 +21,8 @@ type MemberHealth struct {
 	Address netip.Addr
 	// Err is why it serves no requests; nil if it does.
 	Err error
+	// CertificateExpired says that Err is about a certificate's dates, that of either side.
+	CertificateExpired bool
 	// Size and Quota are those of its database, in bytes; zero if they are not known.
 	Size, Quota int64
 	// Alarms are those of the whole cluster.

@@ -112,6 +112,7 @@ func Survey(ctx context.Context, host *membership.Host, access membership.Access
 		h := membership.MemberHealth{Address: a.at.Addr(), Size: a.value.GetDbSize(), Quota: a.value.GetDbSizeQuota()}
 		if a.err != nil {
 			h.Err = errors.New(status.Convert(a.err).Message())
+			h.CertificateExpired = strings.Contains(h.Err.Error(), "expired") // gRPC passes a TLS error on only as text
 		} else if a.value != nil && a.value.Leader == 0 {
 			h.Err = errors.New("it has no leader")
 		}

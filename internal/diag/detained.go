@@ -1,0 +1,46 @@
+package diag
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/feature/naming"
+)
+
+const (
+	killSwitch    = "its own firewall or VPN route stops DNS queries, and the host sends none in its place"
+	fixKillSwitch = "start it with a name server that it can reach, such as its VPN's: dnet run --dns ADDRESS"
+)
+
+// mayAskUpstream reports whether any upstream server can be asked for the sender.
+func (w *walk) mayAskUpstream(name string) bool {
+	switch w.detention(w.container.ID) {
+	case naming.Detained:
+		w.drop(w.place(), fmt.Sprintf("no container on its networks is named %q, and %s: unless the name is cached, the answer is SERVFAIL", name, killSwitch), "", fixKillSwitch)
+		return false
+	case naming.PartlyDetained:
+		w.step(w.place(), killSwitch+": external names resolve only if it reaches a name server itself", "", "")
+	}
+	return true
+}
+
+// detainedContainers reports the containers for which the host holds back DNS queries. That is a warning only once a query has
+// failed, because a container with a VPN often has a resolver of its own.
+func (x *examination) detainedContainers(ctx context.Context, e engine.Inside) (out []complaint) {
+	for _, sb := range x.records.Sandboxes {
+		detention, say := e.Naming.Detention(ctx, sb.ID), inform
+		if detention == naming.NotDetained {
+			continue
+		}
+		if e.ResolverStatistics(sb.ID).Failed > 0 {
+			say = warn
+		}
+		result := "external names get SERVFAIL"
+		if detention == naming.PartlyDetained {
+			result = "external names resolve only if it reaches a name server itself"
+		}
+		out = append(out, say(fixKillSwitch, "container %q: %s: %s", sb.Called(), killSwitch, result))
+	}
+	return out
+}
