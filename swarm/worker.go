@@ -37,13 +37,13 @@ func (s settings) enter(ctx context.Context, join joining, managers *connectionb
 	keys := ca.NewKeyReadWriter(paths.Node, nil, nil)
 	root, err := ca.GetLocalRootCA(paths.RootCA)
 	if join.token != "" { // what is there is of a membership that has not begun
-		root, err = ca.DownloadRootCA(ctx, paths.RootCA, join.token, managers)
+		root, err = downloadCA(ctx, paths.RootCA, join.token, managers)
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("certificate of the swarm: %w", err)
 	}
 	if join.token != "" {
-		return root.CreateSecurityConfig(ctx, keys, ca.CertificateRequestConfig{Token: join.token, ConnBroker: managers})
+		return root.CreateSecurityConfig(ctx, keys, ca.CertificateRequestConfig{Token: join.token, ConnBroker: managers, Credentials: joinCredentials(&root)})
 	}
 	security, stop, err := ca.LoadSecurityConfig(ctx, root, keys, false)
 	if err != nil {
