@@ -112,6 +112,8 @@ type AddressRequest struct {
 	PoolID string
 	// Address is the address wanted; the zero Addr means any.
 	Address netip.Addr
+	// Subnets, if set, are all that the address may be in. A swarm's manager chooses the subnet itself.
+	Subnets []netip.Prefix
 	// Gateway says that the address is for the network's gateway.
 	Gateway bool
 	// Serial asks for an address that was not used lately.

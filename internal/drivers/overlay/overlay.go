@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"math"
 	"net/netip"
 
@@ -26,7 +27,7 @@ const (
 	UDPPort = 4788
 
 	optMTU = "com.docker.network.driver.mtu"
-	// A list in 2017, when each subnet had a tunnel.
+	// In a swarm, a list with one VNI for each subnet.
 	optTunnelID = "com.docker.network.driver.overlay.vxlanid_list"
 	// Docker gives it without a value.
 	optEncrypted = "encrypted"
@@ -57,6 +58,8 @@ type options struct {
 	mtu int
 	// tunnelID is zero unless the user has chosen one.
 	tunnelID int
+	// moreTunnelIDs are the VNIs of a swarm network's subnets after the first.
+	moreTunnelIDs []int
 	// encrypted is by links, and channeled by IPsec as in Docker's networks.
 	encrypted, channeled bool
 	multicast, direct    bool
@@ -88,7 +91,13 @@ func (c host) parse(n *cnm.Network) (o options, _ error) {
 		}
 	}
 	o.multicast = decoder.Bool(optMulticast, false)
-	o.tunnelID = decoder.Int(optTunnelID, 1, cnm.LastNetworkTunnelID, 0)
+	if !n.Dynamic {
+		o.tunnelID = decoder.Int(optTunnelID, 1, cnm.LastNetworkTunnelID, 0)
+	} else if ids, valid := TunnelIDs(n.Options); !valid {
+		decoder.Refuse(optTunnelID, fmt.Sprintf("different numbers from 1 to %d, separated by commas", cnm.LastNetworkTunnelID))
+	} else if len(ids) > 0 {
+		o.tunnelID, o.moreTunnelIDs = ids[0], ids[1:]
+	}
 	return o, decoder.Err()
 }
 
@@ -147,11 +156,6 @@ func bridgeName(networkID string) string {
 	return netstate.BridgePrefix + networkID[:min(12, len(networkID))]
 }
 
-// tunnelName is that of the link that leads to other hosts.
-func tunnelName(networkID string) string {
-	return netstate.TunnelPrefix + networkID[:min(12, len(networkID))]
-}
-
 // Network implements cnm.Driver.
 func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error) {
 	c := host{self}
@@ -183,23 +187,27 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 	sum := sha256.Sum256([]byte("bridge " + n.ID))
 	bridge := bridgeName(n.ID)
 	policy := firewall.Network{Bridge: bridge, Internal: true, InterContainer: true, Guarded: true}
-	parts := []netstate.Part{{
-		Owner: n.Owner(),
-		Links: []netstate.Link{
-			{Name: bridge, Kind: netstate.Bridge, MAC: linkoption.Local(sum[:]), MTU: o.mtu, NoIPv6: true},
-			{
-				Name: tunnelName(n.ID), Kind: netstate.VXLAN, Master: bridge, MTU: o.mtu, NoIPv6: true, Hairpin: !o.multicast,
-				Tunnel: netstate.Tunnel{ID: n.TunnelID, Port: port, Local: local, Channel: o.channeled},
-			},
-		},
-		Sysctls: append(linkoption.HostSysctls(bridge, n.EnableIPv6), linkoption.HostSysctls(tunnelName(n.ID), false)...),
-		Intents: append(policy.Intents(), netstate.Intent{Kind: netstate.Tunneled, TunnelID: n.TunnelID, Port: port, Encrypted: o.encrypted, Channeled: o.channeled}),
-	}}
-	if !o.multicast {
-		// A host sends on what comes for a container that has moved, until the sender knows. Where hosts send to
-		// all others, two that do so would never stop if they lost their packet filters.
-		parts[0].Intents = append(parts[0].Intents, netstate.Intent{Kind: netstate.Relay, Link: tunnelName(n.ID)})
+	own := netstate.Part{
+		Owner:   n.Owner(),
+		Links:   []netstate.Link{{Name: bridge, Kind: netstate.Bridge, MAC: linkoption.Local(sum[:]), MTU: o.mtu, NoIPv6: true}},
+		Sysctls: linkoption.HostSysctls(bridge, n.EnableIPv6),
+		Intents: policy.Intents(),
 	}
+	for i, id := range o.tunnelIDs(n) {
+		name := tunnelName(n.ID, i)
+		own.Links = append(own.Links, netstate.Link{
+			Name: name, Kind: netstate.VXLAN, Master: bridge, MTU: o.mtu, NoIPv6: true, Hairpin: !o.multicast,
+			Tunnel: netstate.Tunnel{ID: id, Port: port, Local: local, Channel: o.channeled},
+		})
+		own.Sysctls = append(own.Sysctls, linkoption.HostSysctls(name, false)...)
+		own.Intents = append(own.Intents, netstate.Intent{Kind: netstate.Tunneled, TunnelID: id, Port: port, Encrypted: o.encrypted, Channeled: o.channeled})
+		if !o.multicast {
+			// A host sends on what comes for a container that has moved, until the sender knows. Where hosts send to
+			// all others, two that do so would never stop if they lost their packet filters.
+			own.Intents = append(own.Intents, netstate.Intent{Kind: netstate.Relay, Link: name})
+		}
+	}
+	parts := []netstate.Part{own}
 	if o.encrypted {
 		parts = append(parts, c.encryptedParts()...)
 	}
@@ -290,6 +298,7 @@ func (*Driver) Attach(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbox 
 			Owner: ep.Owner(), Namespace: sandbox.Namespace.Path,
 			Links:   []netstate.Link{{Name: ep.Interface, Kind: netstate.Veth, MAC: ep.MAC, MTU: o.mtu, NoIPv6: !ipv6}},
 			Addrs:   linkoption.Addresses(ep),
+			Routes:  routeSubnets(n, ep),
 			Limits:  options.Egress.Limits(ep.Interface, ""),
 			Sysctls: append(linkoption.Sysctls(ep.Interface, ipv6), options.Sysctls(ep.Interface)...),
 		},

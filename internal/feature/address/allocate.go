@@ -252,12 +252,21 @@ func (a *allocator) endpointAddress(ctx context.Context, subnets []cnm.Subnet, w
 		subnets = subnets[in : in+1]
 	}
 	serial := isTrue(a.network.IPAM.Options[optionSerial]) || isTrue(ep.IPAMOptions[optionSerial])
+	var anyOf []netip.Prefix
+	if a.network.Dynamic {
+		for _, s := range subnets {
+			anyOf = append(anyOf, s.Pool.Prefix)
+		}
+	}
 	var lastErr error
 	for _, subnet := range subnets {
 		allocated, err := a.address(ctx, cnm.AddressRequest{
-			PoolID: subnet.Pool.ID, Address: want, Serial: serial, MAC: ep.MAC, Options: ep.IPAMOptions, Endpoint: ep.ID, Rights: a.rights,
+			PoolID: subnet.Pool.ID, Address: want, Subnets: anyOf, Serial: serial, MAC: ep.MAC, Options: ep.IPAMOptions, Endpoint: ep.ID, Rights: a.rights,
 		})
 		if err == nil {
+			if i := slices.Index(anyOf, allocated.Prefix.Masked()); i >= 0 {
+				subnet = subnets[i]
+			}
 			return allocated.Prefix, subnet.Pool.ID, nil
 		}
 		if lastErr = err; !errors.Is(err, cnm.Exhausted) {

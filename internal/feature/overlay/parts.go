@@ -102,10 +102,10 @@ func (f *Feature) entries(v *cnm.View, n *cnm.Network, forwarding *cnm.Forwardin
 	if err != nil {
 		return part, err
 	}
-	link := tunnelOf(links)
-	tunnel, bridge := link.Name, link.Master
+	tunnels := tunnelsOf(links)
+	tunnel, bridge := tunnels[0].Name, tunnels[0].Master
 	for _, p := range endpoints {
-		part.Forwards = append(part.Forwards, netstate.Forward{Link: tunnel, MAC: p.MAC, Host: p.Host})
+		part.Forwards = append(part.Forwards, netstate.Forward{Link: tunnelTo(n, tunnels, p), MAC: p.MAC, Host: p.Host})
 		for _, address := range p.Addresses {
 			part.Neighbors = append(part.Neighbors, netstate.Neighbor{Link: bridge, IP: address, MAC: p.MAC})
 		}
@@ -116,7 +116,9 @@ func (f *Feature) entries(v *cnm.View, n *cnm.Network, forwarding *cnm.Forwardin
 		}
 	}
 	for _, host := range slices.SortedFunc(maps.Keys(forwarding.Admitted), netip.Addr.Compare) {
-		part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Admit, Source: host, TunnelID: n.TunnelID})
+		for _, link := range tunnels {
+			part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Admit, Source: host, TunnelID: link.Tunnel.ID})
+		}
 	}
 	part.Intents = slices.Concat(part.Intents, policy.Elsewhere(n, endpoints), outbound.Elsewhere(v, n, endpoints))
 	slices.SortFunc(part.Forwards, func(a, b netstate.Forward) int {
@@ -128,16 +130,24 @@ func (f *Feature) entries(v *cnm.View, n *cnm.Network, forwarding *cnm.Forwardin
 	return part, nil
 }
 
-// tunnelOf returns a network's VXLAN link; the zero Link if it has none.
-func tunnelOf(parts []netstate.Part) netstate.Link {
+// tunnelsOf returns a network's VXLAN links, or one zero Link if it has none. A swarm network has one for each IPv4 subnet, in their order.
+func tunnelsOf(parts []netstate.Part) []netstate.Link {
 	for _, part := range parts {
-		for _, link := range part.Links {
-			if link.Kind == netstate.VXLAN {
-				return link
-			}
+		if links := slices.DeleteFunc(slices.Clone(part.Links), func(l netstate.Link) bool { return l.Kind != netstate.VXLAN }); len(links) > 0 {
+			return links
 		}
 	}
-	return netstate.Link{}
+	return []netstate.Link{{}}
+}
+
+// tunnelTo returns the name of the VXLAN link that leads to an endpoint's subnet.
+func tunnelTo(n *cnm.Network, tunnels []netstate.Link, p *cnm.Remote) string {
+	for i := 1; i < len(tunnels); i++ {
+		if slices.ContainsFunc(p.Addresses, n.Subnets4[i].Pool.Prefix.Contains) {
+			return tunnels[i].Name
+		}
+	}
+	return tunnels[0].Name
 }
 
 // carries returns a test of whether a network's tunnel can send to an address. The kernel refuses an entry of the other IP family,
@@ -145,7 +155,7 @@ func tunnelOf(parts []netstate.Part) netstate.Link {
 func (f *Feature) carries(v *cnm.View, n *cnm.Network) func(netip.Addr) bool {
 	plan := f.Drivers.PlanOf(n)
 	links, _ := f.Drivers.NetworkParts(v, n) // entries returns this error
-	tunnel, encrypted := tunnelOf(links), netstate.EncryptedHosts()
+	tunnel, encrypted := tunnelsOf(links)[0], netstate.EncryptedHosts()
 	local := tunnel.Tunnel.Local
 	return func(host netip.Addr) bool {
 		return host.IsValid() && (!local.IsValid() || host.Is4() == local.Is4() && host != local && encrypted.Contains(host) == plan.Encrypted)

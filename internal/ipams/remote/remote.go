@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -170,6 +171,9 @@ func (m *IPAM) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Ad
 	m.mu.Lock()
 	pool := m.pools[r.PoolID]
 	m.mu.Unlock()
+	if given, err := netip.ParsePrefix(reply.Address); err == nil && slices.Contains(r.Subnets, given.Masked()) {
+		pool = given.Masked()
+	}
 	allocated, err := parseAddress(reply, r, pool)
 	if err == nil {
 		return allocated, nil
