@@ -39,6 +39,12 @@ func (s *Server) endManager(r *request) (any, error) {
 // know it, too.
 func (s *Server) findNetwork(ctx context.Context, key string) (*engine.Network, error) {
 	n, err := s.network(key)
+	if err == nil && s.mayBeStale(n, key) {
+		// The copy stays, and is the answer, if no manager can be asked.
+		if current, err := s.engine.Cluster().ManagedNetwork(ctx, key); s.engine.View().Network(n.ID) == nil {
+			return current, cnm.Wrap(quote("network", key), err)
+		}
+	}
 	if key == "" || !errors.Is(err, cnm.NotFound) || !s.engine.Cluster().Managed() {
 		return n, err
 	}
@@ -47,4 +53,10 @@ func (s *Server) findNetwork(ctx context.Context, key string) (*engine.Network, 
 		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("%w; %w", err, there))
 	}
 	return n, there
+}
+
+// mayBeStale reports whether a network found by its name is an idle copy of a swarm's network. Only containers keep the manager from
+// deleting a network and creating another of the same name.
+func (s *Server) mayBeStale(n *engine.Network, key string) bool {
+	return n.Dynamic && !n.Ingress && n.Name == key && s.engine.Cluster().Managed() && !s.engine.View().InUse(n.ID)
 }

@@ -153,8 +153,14 @@ func (c *Cluster) Network(ctx context.Context, name string) (*cnm.Network, error
 	if err := program.Repeat(ctx, protocol.FindNetwork, protocol.FindNetworkRequest{Name: name}, &found); err != nil {
 		return nil, err
 	}
+	if err := c.deleteStale(ctx, managed.Plugin, name, &found); err != nil {
+		return nil, err
+	}
 	if found.ID == "" {
 		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("the cluster manager reports %.300q", found.Reason))
+	}
+	if there := c.View().Network(found.ID); there != nil {
+		return there, nil
 	}
 	draft := cnm.Network{
 		ID: found.ID, Name: found.Name, Driver: "overlay", Dynamic: true, EnableIPv4: true, Attachable: true, Internal: found.Internal, Options: found.Options,
@@ -172,6 +178,25 @@ func (c *Cluster) Network(ctx context.Context, name string) (*cnm.Network, error
 		return there, nil // another request was first
 	}
 	return n, err
+}
+
+// deleteStale deletes this host's copies of networks that the manager has deleted, as its reply for a name shows: they have that name,
+// or a VNI that now belongs to the network found.
+func (c *Cluster) deleteStale(ctx context.Context, ipam, name string, found *protocol.FindNetworkReply) error {
+	taken, _ := overlay.TunnelIDs(found.Options) // the driver reports an invalid list
+	for _, n := range c.View().Networks() {
+		if !n.Dynamic || n.IPAM.Driver != ipam || n.ID == found.ID {
+			continue
+		}
+		own, _ := overlay.TunnelIDs(n.Options)
+		if n.Name != name && n.Name != found.Name && !slices.ContainsFunc(own, func(id int) bool { return slices.Contains(taken, id) }) {
+			continue
+		}
+		if err := c.Networks.DeleteNetwork(ctx, n); err != nil && !errors.Is(err, cnm.NotFound) {
+			return cnm.Wrap(fmt.Sprintf("network %q was deleted from the swarm, but is still on this host", n.Name), err)
+		}
+	}
+	return nil
 }
 
 // findTime is how long the manager of a cluster may take to find a network.
