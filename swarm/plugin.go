@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"time"
 
 	"github.com/moby/swarmkit/v2/api"
 	"google.golang.org/grpc/codes"
@@ -78,7 +79,7 @@ func method[Request any](h *host, mux *http.ServeMux, name string, do func(conte
 // findNetwork describes a network of the swarm. Managers tell workers of a network only with an address in it, which is kept for the
 // container that will ask.
 func (h *host) findNetwork(ctx context.Context, in protocol.FindNetworkRequest) (any, error) {
-	given, err := h.attach(ctx, in.Name, netip.Addr{})
+	n, err := h.describe(ctx, in.Name)
 	switch status.Code(err) {
 	case codes.NotFound:
 		return protocol.FindNetworkReply{Reason: "there is no such network"}, nil
@@ -88,21 +89,37 @@ func (h *host) findNetwork(ctx context.Context, in protocol.FindNetworkRequest) 
 	if err != nil {
 		return nil, err
 	}
-	h.attachments.edit(func(a *attachment) bool { return a.task == given.task }, func(a *attachment) { a.spare = true })
-	n := given.network
 	out := protocol.FindNetworkReply{ID: n.ID, Name: n.Spec.Annotations.Name, Internal: n.Spec.Internal, Options: overlayOptions(n)}
 	if n.DriverState == nil || n.DriverState.Name != "overlay" {
 		return protocol.FindNetworkReply{Reason: "the network is not an overlay network"}, nil
 	}
-	if n.IPAM != nil && len(n.IPAM.Configs) > 1 {
-		return protocol.FindNetworkReply{Reason: "the network has several subnets; this host supports only networks with one"}, nil
+	for _, config := range ipv4Subnets(n) {
+		out.Subnets = append(out.Subnets, config.Subnet)
 	}
-	if n.IPAM != nil {
-		for _, config := range n.IPAM.Configs {
-			out.Subnets = append(out.Subnets, config.Subnet)
-		}
+	if len(out.Subnets) == 0 {
+		return protocol.FindNetworkReply{Reason: "the network has no IPv4 subnet, and Swarm hosts exchange only IPv4 addresses; create it with one"}, nil
 	}
 	return out, nil
+}
+
+// spareTime is how long an address waits for a container. Until it is released, `docker network rm` fails.
+const spareTime = 5 * time.Second
+
+// describe returns the manager's record of a network, by name or ID. A network with a spare address cannot have been deleted.
+func (h *host) describe(ctx context.Context, name string) (*api.Network, error) {
+	isSpare := func(a *attachment) bool {
+		return a.spare && (a.network.ID == name || a.network.Spec.Annotations.Name == name)
+	}
+	if spare, there := h.attachments.edit(isSpare, func(*attachment) {}); there {
+		return spare.network, nil
+	}
+	given, err := h.attach(ctx, name, netip.Addr{})
+	if err != nil {
+		return nil, err
+	}
+	h.attachments.edit(func(a *attachment) bool { return a.task == given.task }, func(a *attachment) { a.spare = true })
+	time.AfterFunc(spareTime, func() { h.releaseIf(func(a *attachment) bool { return a.task == given.task && a.spare }) })
+	return given.network, nil
 }
 
 // overlayOptions returns those of a network's options that matter to the daemon's driver.
@@ -128,10 +145,10 @@ func requestPool(_ context.Context, in protocol.RequestPoolRequest) (any, error)
 	return protocol.RequestPoolReply{PoolID: network + "/" + in.Pool, Pool: in.Pool}, nil
 }
 
-// requestAddress gets an address for a container.
+// requestAddress gets an address for a container. Unless one is named, the manager chooses among all subnets of the network.
 func (h *host) requestAddress(ctx context.Context, in protocol.RequestAddressRequest) (any, error) {
 	network, subnet, _ := strings.Cut(in.PoolID, "/")
-	pool, err := netip.ParsePrefix(subnet)
+	_, err := netip.ParsePrefix(subnet)
 	if err != nil {
 		return nil, fmt.Errorf("pool %q: does not belong to a swarm network", in.PoolID)
 	}
@@ -141,17 +158,31 @@ func (h *host) requestAddress(ctx context.Context, in protocol.RequestAddressReq
 			return nil, err
 		}
 	}
-	spare := func(a *attachment) bool {
-		return a.spare && a.network.ID == network && pool.Contains(a.addresses[0].Addr()) && (!wanted.IsValid() || a.has(wanted))
+	given, err := h.assign(ctx, network, wanted)
+	if status.Code(err) == codes.NotFound {
+		err = refusal{http.StatusForbidden, errors.New("the network was deleted from the swarm; remove its containers from this host, then use its name again")}
 	}
-	if is, there := h.attachments.edit(spare, func(a *attachment) { a.spare = false }); there {
-		return protocol.RequestAddressReply{Address: is.addresses[0].String()}, nil
-	}
-	given, err := h.attach(ctx, network, wanted)
 	if err != nil {
 		return nil, err
 	}
 	return protocol.RequestAddressReply{Address: given.addresses[0].String()}, nil
+}
+
+// assign returns an attachment with an IPv4 address on a network: a spare one, or else a new one.
+func (h *host) assign(ctx context.Context, network string, wanted netip.Addr) (given *attachment, err error) {
+	isSpare := func(a *attachment) bool {
+		return a.spare && a.network.ID == network && (!wanted.IsValid() || a.has(wanted))
+	}
+	if spare, there := h.attachments.edit(isSpare, func(a *attachment) { a.spare = false }); there {
+		given = &spare
+	} else if given, err = h.attach(ctx, network, wanted); err != nil {
+		return nil, err
+	}
+	if wanted.IsValid() || !hasIPv6Subnet(given.network) {
+		return given, nil
+	}
+	h.release(given.task)
+	return h.attachIPv4(ctx, given.network)
 }
 
 // releaseAddress gives a container's address back, soon: no manager need answer now.
@@ -161,12 +192,21 @@ func (h *host) releaseAddress(_ context.Context, in protocol.ReleaseAddressReque
 	if err != nil {
 		return nil, err
 	}
-	_, there := h.attachments.edit(func(a *attachment) bool { return a.network.ID == network && a.has(address) }, func(a *attachment) { a.released = true })
-	if there {
+	h.releaseIf(func(a *attachment) bool { return a.network.ID == network && a.has(address) })
+	return protocol.Empty{}, nil
+}
+
+// release queues the attachment of a task for release to the manager.
+func (h *host) release(task string) {
+	h.releaseIf(func(a *attachment) bool { return a.task == task })
+}
+
+// releaseIf queues the first attachment that matches for release to the manager.
+func (h *host) releaseIf(matches func(*attachment) bool) {
+	if _, there := h.attachments.edit(matches, func(a *attachment) { a.spare, a.released = false, true }); there {
 		select {
 		case h.freed <- struct{}{}:
 		default: // it is due already
 		}
 	}
-	return protocol.Empty{}, nil
 }
