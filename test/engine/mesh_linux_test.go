@@ -86,15 +86,16 @@ func (s *site) awaitService(container, name string, count int) {
 }
 
 // TestWorkerAsMember: Docker's load balancers send connections to a container of dnet, in an encrypted network and in one with
-// direct server return.
+// direct server return. Both hosts serve the routing mesh.
 func TestWorkerAsMember(t *testing.T) {
 	kerneltest.NeedFeature(t, kerneltest.FeatureIPVS, kerneltest.FeatureESP)
 	manager, m := newSwarm(t)
+	ports := map[string]string{"encrypted": "8080", "dsr": "8081"}
 	for _, option := range []string{"encrypted", "dsr"} {
 		wires := []*kerneltest.Tap{kerneltest.NewTap(t, manager.Host, kerneltest.LanLink), kerneltest.NewTap(t, m.Host, "eth0")}
 		service, ours := "web-"+option, "ours-"+option
 		manager.dockerDo("network", "create", "-d", "overlay", "--attachable", "--opt", option, option)
-		manager.service(service, "--network", option, notOnMembers)
+		manager.service(service, "--network", option, "--publish", ports[option]+":80", notOnMembers)
 		theirs := manager.task(service)
 		if option == "dsr" { // there a task of Docker's that asks its own service reaches only itself
 			manager.service("client", "--network", option, notOnMembers)
@@ -109,6 +110,11 @@ func TestWorkerAsMember(t *testing.T) {
 			}
 		}
 	}
+	manager.letForward("ingress_sbox")
+	for _, port := range ports { // only tasks are on the ingress network
+		manager.awaitPort(kerneltest.NeighborIPv4+":"+port, 1)
+		m.awaitPort(kerneltest.HostIPv4+":"+port, 1)
+	}
 	for i, verb := range []string{"drain", "undrain"} {
 		if out, err := m.try("service", verb, "ours-encrypted"); err != nil {
 			t.Error(err, out)
@@ -116,6 +122,26 @@ func TestWorkerAsMember(t *testing.T) {
 		manager.awaitService(manager.task("web-encrypted"), "web-encrypted", 1+i)
 	}
 	manager.dockerDo("service", "rm", "web-encrypted", "web-dsr", "client")
+	m.encryptedSubnets(manager)
+}
+
+// encryptedSubnets reaches a Docker task from both subnets of an encrypted network, whichever of them the task is in.
+func (m *member) encryptedSubnets(manager *site) {
+	wires := []*kerneltest.Tap{kerneltest.NewTap(m.t, manager.Host, kerneltest.LanLink), kerneltest.NewTap(m.t, m.Host, "eth0")}
+	id := manager.dockerDo("network", "create", "-d", "overlay", "--attachable", "--opt", "encrypted", "--subnet", "10.92.0.0/24", "--subnet", "10.93.0.0/24", "split")
+	manager.service("split", "--network", "split", notOnMembers)
+	manager.task("split")
+	manager.letForward(overlayNamespace(id))
+	for name, address := range map[string]string{"left": "10.92.0.100", "right": "10.93.0.100"} {
+		m.serve(name, "--network", "split", "--ip", address)
+		m.awaitServers("split", 1, func() (string, error) { return m.inside(name, "timeout", "5", "wget", "-qO-", "http://split/") })
+	}
+	for i, wire := range wires {
+		if wire.Saw("GET / HTTP") || wire.Saw("200 OK") {
+			m.t.Errorf("host %d received HTTP in the clear", i)
+		}
+	}
+	manager.dockerDo("service", "rm", "split")
 }
 
 // TestSwarmMesh: the published port of either engine leads to the tasks of both.

@@ -80,6 +80,15 @@ func (m *member) inside(container string, arguments ...string) (string, error) {
 
 // newSwarm returns a manager with an engine, and a host with a daemon that has joined it. They have a network.
 func newSwarm(t *testing.T) (*site, *member) {
+	manager := newManager(t)
+	m := newMember(manager)
+	m.startSwarm("join", "--token", manager.dockerDo("swarm", "join-token", "--quiet", "worker"), kerneltest.HostIPv4)
+	m.awaitReady(manager)
+	return manager, m
+}
+
+// newManager returns the only node of a new swarm, which has the attachable network "app".
+func newManager(t *testing.T) *site {
 	path := program(t)
 	manager := newHost(t)
 	manager.dnet = path
@@ -87,10 +96,7 @@ func newSwarm(t *testing.T) (*site, *member) {
 	manager.importImage()
 	manager.dockerDo("swarm", "init", "--advertise-addr", kerneltest.HostIPv4)
 	manager.dockerDo("network", "create", "-d", "overlay", "--attachable", "--subnet", "10.91.0.0/24", "app")
-	m := newMember(manager)
-	m.startSwarm("join", "--token", manager.dockerDo("swarm", "join-token", "--quiet", "worker"), kerneltest.HostIPv4)
-	m.awaitReady(manager)
-	return manager, m
+	return manager
 }
 
 func (m *member) awaitReady(manager *site) {
@@ -210,8 +216,8 @@ func (m *member) explains() {
 func (m *member) refusals(manager *site) {
 	m.t.Helper()
 	manager.dockerDo("network", "create", "-d", "overlay", "closed")
-	manager.dockerDo("network", "create", "-d", "overlay", "--attachable", "--subnet", "10.92.0.0/24", "--subnet", "10.93.0.0/24", "two")
-	for name, reason := range map[string]string{"nowhere": "there is no such network", "closed": "--attachable", "two": "several subnets"} {
+	manager.dockerDo("network", "create", "-d", "overlay", "--attachable", "--ipv6", "--subnet", "fd00:92::/64", "six")
+	for name, reason := range map[string]string{"nowhere": "there is no such network", "closed": "--attachable", "six": "no IPv4 subnet"} {
 		if out, err := m.try("run", "--network", name, "--", "true"); err == nil || !strings.Contains(out, reason) {
 			m.t.Errorf("a container in network %s: %v: %s; want %q", name, err, out, reason)
 		}
