@@ -167,7 +167,9 @@ func (s *site) up(t *testing.T, project, flags string) {
 				names += " " + v.name
 			}
 		}
-		h.Run(t, s.composeCommand(project, "up --detach --no-deps --pull never "+flags+scales+names))
+		if names != "" {
+			h.Run(t, s.composeCommand(project, "up --detach --no-deps --pull never "+flags+scales+names))
+		}
 	}
 }
 
