@@ -15,6 +15,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/errno"
+	"github.com/docker/libnetwork/internal/kernel/nlsocket"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -61,7 +62,7 @@ func (h *host) watchIPsec(socket *os.File) error {
 	// Closing the socket ends the read that the watcher waits in.
 	context.AfterFunc(h.ctx, func() { _ = socket.Close() })
 	h.watchers.Go(func() {
-		for buffer := make([]byte, datagramSize); ; {
+		for buffer := make([]byte, nlsocket.DatagramSize); ; {
 			n, err := socket.Read(buffer)
 			if err != nil && !errors.Is(err, unix.ENOBUFS) {
 				return

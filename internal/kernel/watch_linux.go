@@ -3,7 +3,6 @@ package kernel
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -13,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/kernel/errno"
+	"github.com/docker/libnetwork/internal/kernel/nlsocket"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 )
 
@@ -75,23 +74,18 @@ type watching struct {
 // watchBuffer holds a few thousand notifications, in bytes. The default overruns at about two hundred.
 const watchBuffer = 4 << 20
 
-// watchSocket listens to groups of a protocol in the namespace of the calling thread.
+// watchSocket subscribes to multicast groups of a protocol in the namespace of the calling thread.
 func watchSocket(protocol int, groups uint32) (*os.File, error) {
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, protocol)
+	socket, err := nlsocket.Subscribe(nlsocket.Subscription{Protocol: protocol, Groups: groups, Buffer: watchBuffer})
 	if err != nil {
-		return nil, errno.Wrap("netlink socket", err)
+		return nil, err
 	}
-	// Without the privilege the default size applies, and an overrun costs a scan.
-	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, watchBuffer)
-	if err := unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: groups}); err != nil {
-		return nil, errno.Wrap("netlink socket", errors.Join(fmt.Errorf("subscribe: %w", err), unix.Close(fd)))
-	}
-	return os.NewFile(uintptr(fd), "netlink"), nil
+	return socket.File(), nil
 }
 
 // watch waits for a loss, gathers more for a moment, and reports them once.
 func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, notify func([]string)) {
-	buffer := make([]byte, datagramSize)
+	buffer := make([]byte, nlsocket.DatagramSize)
 	lost, overrun, rules := links.lost, false, false
 	pending := func() bool { return len(lost)+len(links.unhooked) > 0 || rules }
 	for {
@@ -117,8 +111,8 @@ func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, n
 		case err != nil:
 			return
 		}
-		for _, loss := range rtnl.ParseLosses(buffer[:max(n, 0)]) {
-			if loss.Entry == (rtnl.Entry{}) || !h.removals.take(loss.Entry) {
+		for _, deletion := range rtnl.ParseDeletions(buffer[:max(n, 0)]) {
+			if deletion.Entry == (rtnl.Entry{}) || !h.removals.take(deletion.Entry) {
 				lost[""] = true
 			}
 		}
@@ -166,7 +160,3 @@ func (r *removals) take(entry rtnl.Entry) bool {
 	delete(r.entries, entry)
 	return ours && time.Since(at) <= removalTold
 }
-
-// datagramSize is room for the notifications that the kernel sends at once, in bytes: a link with all
-// of its attributes takes about two thousand.
-const datagramSize = 32 << 10

@@ -35,7 +35,7 @@ func (c *Conn) Establish(ctx context.Context, connections []Connection) error {
 		for _, connection := range batch {
 			requests = append(requests, creation(connection))
 		}
-		err := c.retry(ctx, func() error {
+		err := retry(ctx, func() error {
 			return c.execute(requests, func([]byte) {}, func(err error) {
 				if !errors.Is(err, unix.EEXIST) {
 					refused = err

@@ -7,12 +7,14 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/nlsocket"
 )
 
 // Wire is between a Conn and the kernel. It counts what is asked, and can make the kernel
 // look older, or in trouble.
 type Wire struct {
-	socket
+	nlsocket.Transport
 	// Age hides what the kernel could do in time of a younger one.
 	Age Age
 
@@ -53,8 +55,11 @@ type Asked struct {
 
 // Interpose puts a wire between c and the kernel.
 func Interpose(c *Conn, age Age) *Wire {
-	w := &Wire{socket: c.socket, Age: age}
-	c.socket = w
+	w := &Wire{Age: age}
+	c.conn.Wrap(func(t nlsocket.Transport) nlsocket.Transport {
+		w.Transport = t
+		return w
+	})
 	return w
 }
 
@@ -75,14 +80,14 @@ func (w *Wire) Send(datagram []byte) error {
 	for data := sent; len(data) > 0; data = data[binary.NativeEndian.Uint32(data):] {
 		w.pass(data[:binary.NativeEndian.Uint32(data)])
 	}
-	return w.socket.Send(sent)
+	return w.Transport.Send(sent)
 }
 
 func (w *Wire) pass(m []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	filtered := false
-	for data := m[headerSize:]; len(data) > 0; data = data[align(int(binary.NativeEndian.Uint16(data))):] {
+	for data := m[headerSize:]; len(data) > 0; data = data[nlsocket.Align(int(binary.NativeEndian.Uint16(data))):] {
 		if binary.NativeEndian.Uint16(data[2:]) != attributeFilter|unix.NLA_F_NESTED {
 			continue
 		}
@@ -116,7 +121,7 @@ func (w *Wire) Receive(buffer []byte) (int, error) {
 		next, w.trouble = w.trouble[0], w.trouble[1:]
 	}
 	out, err := next(func() ([]byte, error) {
-		n, err := w.socket.Receive(buffer)
+		n, err := w.Transport.Receive(buffer)
 		return buffer[:max(n, 0)], err
 	})
 	copy(buffer, out)
@@ -151,7 +156,7 @@ func CutOff(receive func() ([]byte, error)) ([]byte, error) {
 // TooLarge is an answer of more than there is room for.
 func TooLarge(receive func() ([]byte, error)) ([]byte, error) {
 	answer, err := receive()
-	return append(slices.Clone(answer), make([]byte, dumpSize)...), err
+	return append(slices.Clone(answer), make([]byte, nlsocket.DatagramSize)...), err
 }
 
 // WokenUp receives nothing, for a signal, and Silent as if there was nothing.

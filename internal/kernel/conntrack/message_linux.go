@@ -7,6 +7,8 @@ import (
 	"net/netip"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/nlsocket"
 )
 
 // Messages of the conntrack subsystem (enum cntl_msg_types in
@@ -81,21 +83,12 @@ func newMessage(kind uint16, ipv6 bool) []byte {
 	return m
 }
 
-// seal completes a request, and adds to its flags.
-func seal(m []byte, sequence uint32, flags uint16) {
-	binary.NativeEndian.PutUint32(m, uint32(len(m)))
-	binary.NativeEndian.PutUint16(m[6:], binary.NativeEndian.Uint16(m[6:])|unix.NLM_F_REQUEST|flags)
-	binary.NativeEndian.PutUint32(m[8:], sequence)
-}
-
-func align(n int) int { return (n + unix.NLMSG_ALIGNTO - 1) &^ (unix.NLMSG_ALIGNTO - 1) }
-
 // appendAttribute adds an attribute with its padding.
 func appendAttribute(m []byte, kind uint16, value []byte) []byte {
 	m = binary.NativeEndian.AppendUint16(m, uint16(unix.SizeofNlAttr+len(value)))
 	m = binary.NativeEndian.AppendUint16(m, kind)
 	m = append(m, value...)
-	return append(m, make([]byte, align(len(value))-len(value))...)
+	return append(m, make([]byte, nlsocket.Align(len(value))-len(value))...)
 }
 
 // appendNested adds an attribute that consists of attributes.
@@ -113,35 +106,15 @@ func deletion(e *entry, ipv6 bool) []byte {
 	return appendAttribute(m, attributeID, e.name.id)
 }
 
-// errCutOff is what is wrong with attributes that claim more than there is.
-var errCutOff = errors.New("netlink attributes: cut off")
-
-// attributes calls each with the attributes that data consists of, without their flags.
-// The last one need not be padded.
-func attributes(data []byte, each func(kind uint16, value []byte) error) error {
-	for len(data) >= unix.SizeofNlAttr {
-		size := int(binary.NativeEndian.Uint16(data))
-		if size < unix.SizeofNlAttr || size > len(data) {
-			return errCutOff
-		}
-		kind := binary.NativeEndian.Uint16(data[2:]) &^ (unix.NLA_F_NESTED | unix.NLA_F_NET_BYTEORDER)
-		if err := each(kind, data[unix.SizeofNlAttr:size]); err != nil {
-			return err
-		}
-		data = data[min(align(size), len(data)):]
-	}
-	return nil
-}
-
 // parseEntry reads the part of a message behind struct nlmsghdr. An entry that cannot be
 // named, for want of an original tuple or an id, is an error: deleting it would delete
 // others.
 func parseEntry(body []byte) (entry, error) {
 	if len(body) < familySize {
-		return entry{}, errCutOff
+		return entry{}, nlsocket.ErrTruncated
 	}
 	var e entry
-	err := attributes(body[familySize:], func(kind uint16, value []byte) (err error) {
+	err := nlsocket.EachAttribute(body[familySize:], func(kind uint16, value []byte) (err error) {
 		switch kind {
 		case attributeOriginal:
 			e.name.original = value
@@ -172,8 +145,8 @@ func parseEntry(body []byte) (entry, error) {
 
 // parseState reads the state of a connection by TCP or SCTP; zero for other protocols.
 func parseState(value []byte) (state uint8) {
-	_ = attributes(value, func(_ uint16, nested []byte) error {
-		return attributes(nested, func(kind uint16, value []byte) error {
+	_ = nlsocket.EachAttribute(value, func(_ uint16, nested []byte) error {
+		return nlsocket.EachAttribute(nested, func(kind uint16, value []byte) error {
 			if kind == protocolState && len(value) == 1 {
 				state = value[0]
 			}
@@ -194,10 +167,10 @@ func parseUint32(value []byte) (uint32, error) {
 // nlmsghdr.
 func parseStats(body []byte) (int, error) {
 	if len(body) < familySize {
-		return 0, errCutOff
+		return 0, nlsocket.ErrTruncated
 	}
 	count := -1
-	err := attributes(body[familySize:], func(kind uint16, value []byte) error {
+	err := nlsocket.EachAttribute(body[familySize:], func(kind uint16, value []byte) error {
 		if kind != globalEntries {
 			return nil
 		}
@@ -212,12 +185,12 @@ func parseStats(body []byte) (int, error) {
 }
 
 func parseTuple(data []byte) (t tuple, err error) {
-	err = attributes(data, func(kind uint16, value []byte) error {
+	err = nlsocket.EachAttribute(data, func(kind uint16, value []byte) error {
 		switch kind {
 		case tupleIP:
-			return attributes(value, t.readAddress)
+			return nlsocket.EachAttribute(value, t.readAddress)
 		case tupleProtocol:
-			return attributes(value, t.readProtocol)
+			return nlsocket.EachAttribute(value, t.readProtocol)
 		}
 		return nil
 	})

@@ -12,6 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
+
+	"github.com/docker/libnetwork/internal/kernel/nlsocket"
 )
 
 // Bodies of messages as Linux 6.18 sent them, including the attributes that this package
@@ -98,7 +100,7 @@ func TestFilteredDeletionsAreRefusedByOldKernels(t *testing.T) {
 	check := func(t *rapid.T, filters []filter) {
 		for _, f := range filters {
 			tuples, filtered := 0, false
-			err := attributes(f.message(messageDelete)[headerSize:], func(kind uint16, value []byte) error {
+			err := nlsocket.EachAttribute(f.message(messageDelete)[headerSize:], func(kind uint16, value []byte) error {
 				filtered = filtered || kind == attributeFilter
 				if kind != attributeOriginal && kind != attributeReply {
 					return nil
@@ -156,11 +158,11 @@ func TestCommonFilter(t *testing.T) {
 
 func TestMessages(t *testing.T) {
 	one := newMessage(messageGet, false)
-	seal(one, 7, 0)
+	nlsocket.Seal(one, 7, 0)
 	odd := append(append([]byte(nil), one...), 1, 2) // the last one need not be padded
 	binary.NativeEndian.PutUint32(odd, uint32(len(odd)))
 	var got []uint32
-	if err := messages(append(append([]byte(nil), one...), odd...), func(m message) { got = append(got, m.sequence) }); err != nil {
+	if err := nlsocket.EachMessage(append(append([]byte(nil), one...), odd...), func(m nlsocket.Message) { got = append(got, m.Sequence) }); err != nil {
 		t.Error(err)
 	}
 	if diff := cmp.Diff([]uint32{7, 7}, got); diff != "" {
@@ -169,16 +171,16 @@ func TestMessages(t *testing.T) {
 	for _, size := range []uint32{0, 15, 21, 1 << 31, 1<<32 - 1} {
 		bad := append([]byte(nil), one...)
 		binary.NativeEndian.PutUint32(bad, size)
-		if err := messages(bad, func(message) { t.Errorf("size %d: called", size) }); err == nil {
+		if err := nlsocket.EachMessage(bad, func(nlsocket.Message) { t.Errorf("size %d: called", size) }); err == nil {
 			t.Errorf("size %d: no error", size)
 		}
 	}
 	for _, body := range [][]byte{nil, {1, 2, 3}} {
-		if err := (message{body: body}).refusal(); err == nil {
+		if err := (nlsocket.Message{Body: body}).Err(0); err == nil {
 			t.Errorf("%x is taken for an acknowledgement", body)
 		}
 	}
-	if err := (message{body: []byte{0xfe, 0xff, 0xff, 0xff}}).refusal(); !errors.Is(err, unix.ENOENT) {
+	if err := (nlsocket.Message{Body: []byte{0xfe, 0xff, 0xff, 0xff}}).Err(0); !errors.Is(err, unix.ENOENT) {
 		t.Errorf("got %v, want ENOENT", err)
 	}
 }
@@ -188,25 +190,25 @@ func FuzzMessages(f *testing.F) {
 	for _, text := range []string{sampleIPv4, sampleIPv6} {
 		body := sample(f, text)
 		m := append(newMessage(messageDelete, false)[:unix.SizeofNlMsghdr], body...)
-		seal(m, 1, 0)
+		nlsocket.Seal(m, 1, 0)
 		f.Add(m)
 		f.Add(append(bytes.Clone(m), m...))
 		f.Add(m[:len(m)-3])
 	}
 	stats := appendAttribute(newMessage(messageGetStats, false), globalEntries, []byte{0, 0, 0, 9})
-	seal(stats, 1, 0)
+	nlsocket.Seal(stats, 1, 0)
 	f.Add(stats)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		left := len(data)
-		err := messages(data, func(m message) {
-			left -= unix.SizeofNlMsghdr + len(m.body)
-			if refusal := m.refusal(); refusal == nil && len(m.body) < 4 {
+		err := nlsocket.EachMessage(data, func(m nlsocket.Message) {
+			left -= unix.SizeofNlMsghdr + len(m.Body)
+			if refusal := m.Err(0); refusal == nil && len(m.Body) < 4 {
 				t.Error("an acknowledgement out of nothing")
 			}
-			if count, err := parseStats(m.body); err == nil && count < 0 {
+			if count, err := parseStats(m.Body); err == nil && count < 0 {
 				t.Errorf("%d entries", count)
 			}
-			e, err := parseEntry(m.body)
+			e, err := parseEntry(m.Body)
 			if err != nil {
 				return
 			}

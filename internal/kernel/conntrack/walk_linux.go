@@ -81,7 +81,7 @@ func (c *Conn) deleteFiltered(ctx context.Context, filters []filter) (deleted in
 		requests = append(requests, f.message(messageDelete))
 	}
 	var refused error
-	err = c.retry(ctx, func() error {
+	err = retry(ctx, func() error {
 		refused = nil
 		return c.execute(requests, func([]byte) {}, func(err error) { refused = err })
 	})
@@ -98,9 +98,9 @@ func (c *Conn) deleteFiltered(ctx context.Context, filters []filter) (deleted in
 func (c *Conn) read(ctx context.Context, f filter, restart func(), each func(*entry)) error {
 	var e entry // one for all: it would be an allocation for each
 	dump := func(f filter) error {
-		return c.retry(ctx, func() error {
+		return retry(ctx, func() error {
 			restart()
-			return c.dump(f.message(messageGet), func(body []byte) (err error) {
+			return c.conn.Dump(f.message(messageGet), func(body []byte) (err error) {
 				if e, err = parseEntry(body); err == nil {
 					each(&e)
 				}
@@ -123,7 +123,7 @@ func (c *Conn) deleteNamed(ctx context.Context, requests [][]byte) (deleted int,
 		batch := requests[:min(batchSize, len(requests))]
 		requests = requests[len(batch):]
 		gone := 0
-		err := c.retry(ctx, func() error {
+		err := retry(ctx, func() error {
 			gone = len(batch)
 			return c.execute(batch, func([]byte) {}, func(err error) {
 				gone--
@@ -142,7 +142,7 @@ func (c *Conn) deleteNamed(ctx context.Context, requests [][]byte) (deleted int,
 
 func (c *Conn) count(ctx context.Context) (count int, err error) {
 	var failed error
-	err = c.retry(ctx, func() error {
+	err = retry(ctx, func() error {
 		failed = nil
 		return c.execute([][]byte{newMessage(messageGetStats, false)},
 			func(body []byte) { count, failed = parseStats(body) },

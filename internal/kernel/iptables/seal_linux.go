@@ -7,6 +7,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/kernel/errno"
 	"github.com/docker/libnetwork/internal/kernel/nftevents"
+	"github.com/docker/libnetwork/internal/kernel/nlsocket"
 )
 
 // seal notices, without a process, whether others changed our tables.
@@ -43,11 +44,11 @@ func (f *Filter) newSeal() (seal, error) {
 	if f.variant == VariantLegacy {
 		return newSizeSeal()
 	}
-	fd, err := nftevents.Socket(sealBuffer)
+	socket, err := nftevents.Subscribe(sealBuffer, 0)
 	if err != nil {
 		return nil, err
 	}
-	return &eventSeal{fd: fd, buffer: make([]byte, 64<<10), foreign: f.foreign}, nil
+	return &eventSeal{socket: socket, buffer: make([]byte, 64<<10), foreign: f.foreign}, nil
 }
 
 // sealBuffer has room for the events of a thousand rules or so, in bytes. If more are
@@ -57,7 +58,7 @@ const sealBuffer = 1 << 20
 // eventSeal has a socket that gets the events of nf_tables. What a process does is
 // reported before it ends.
 type eventSeal struct {
-	fd      int
+	socket  *nlsocket.Socket
 	buffer  []byte
 	foreign func(nftevents.Message) bool
 	count   int
@@ -65,7 +66,7 @@ type eventSeal struct {
 
 func (s *eventSeal) broken() int {
 	for {
-		n, _, err := unix.Recvfrom(s.fd, s.buffer, 0)
+		n, err := s.socket.Receive(s.buffer)
 		switch {
 		case errors.Is(err, unix.EAGAIN):
 			return s.count
@@ -75,7 +76,7 @@ func (s *eventSeal) broken() int {
 		case err != nil:
 			s.count++
 			return s.count
-		case nftevents.Any(s.buffer[:n], s.foreign):
+		case n > len(s.buffer) || nftevents.Any(s.buffer[:n], s.foreign):
 			s.count++
 		}
 	}
@@ -86,4 +87,4 @@ func (s *eventSeal) use(family) {}
 // ours reads the events while the process is still known as ours.
 func (s *eventSeal) ours() { s.broken() }
 
-func (s *eventSeal) close() error { return unix.Close(s.fd) }
+func (s *eventSeal) close() error { return s.socket.Close() }

@@ -1,17 +1,15 @@
 package nftevents
 
 import (
-	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
-	"math"
 	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/docker/libnetwork/internal/kernel/errno"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/nlsocket"
 )
 
 const (
@@ -26,16 +24,11 @@ const (
 // zero is no socket. It ends, and done is called, when ctx is done. It must be called on a
 // thread in the namespace. If it returns an error, done is not called.
 func Watch(ctx context.Context, own uint32, concerns func(Message) bool, notify, done func()) error {
-	fd, err := Socket(watchBuffer)
+	subscribed, err := Subscribe(watchBuffer, own)
 	if err != nil {
 		return err
 	}
-	if own != 0 {
-		if err := leaveOut(fd, own); err != nil {
-			return errno.Wrap("nf_tables events", errors.Join(err, unix.Close(fd)))
-		}
-	}
-	socket := os.NewFile(uintptr(fd), "nf_tables events")
+	socket := subscribed.File()
 	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
 	go func() {
 		defer done()
@@ -47,38 +40,11 @@ func Watch(ctx context.Context, own uint32, concerns func(Message) bool, notify,
 	return nil
 }
 
-// Socket gets the events in the namespace of the calling thread. To read it does not wait.
-// The buffer is in bytes.
-func Socket(buffer int) (int, error) {
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_NETFILTER)
-	if err != nil {
-		return -1, errno.Wrap("nf_tables events", err)
-	}
-	err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, buffer)
-	if errors.Is(err, unix.EPERM) { // in a user namespace the machine's limit holds
-		err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, buffer)
-	}
-	err = errors.Join(
-		err,
-		unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: 1 << (unix.NFNLGRP_NFTABLES - 1)}),
-	)
-	if err != nil {
-		return -1, errno.Wrap("nf_tables events", errors.Join(err, unix.Close(fd)))
-	}
-	return fd, nil
-}
-
-// leaveOut has the kernel drop the events that a socket causes, so that no thread is woken for
-// them while that socket's owner waits. A datagram holds the events of one batch.
-func leaveOut(fd int, sender uint32) error {
-	const senderOffset = 12 // of nlmsg_pid in struct nlmsghdr (include/uapi/linux/netlink.h)
-	program := []unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: senderOffset}, // as a big-endian number
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, Jf: 1, K: binary.BigEndian.Uint32(binary.NativeEndian.AppendUint32(nil, sender))},
-		{Code: unix.BPF_RET | unix.BPF_K},
-		{Code: unix.BPF_RET | unix.BPF_K, K: math.MaxUint32},
-	}
-	return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]})
+// Subscribe opens a socket for the events in the namespace of the calling thread, except those that the socket with the port ID own
+// causes; zero is no socket. The buffer is in bytes.
+func Subscribe(buffer int, own uint32) (*nlsocket.Socket, error) {
+	socket, err := nlsocket.Subscribe(nlsocket.Subscription{Protocol: unix.NETLINK_NETFILTER, Groups: 1 << (unix.NFNLGRP_NFTABLES - 1), Buffer: buffer, Ignore: own})
+	return socket, cnm.Wrap("nf_tables events", err)
 }
 
 // watch ends when the socket is closed.
@@ -137,35 +103,12 @@ const AttributeTable = 1
 const genericSize = 4
 
 // Any reports whether one of the messages in a datagram satisfies the function.
-func Any(data []byte, is func(Message) bool) bool {
-	for len(data) >= unix.SizeofNlMsghdr {
-		length := int(binary.NativeEndian.Uint32(data))
-		if length < unix.SizeofNlMsghdr || length > len(data) {
-			return false
-		}
-		if body := data[unix.SizeofNlMsghdr:length]; len(body) >= genericSize && is(Message{
-			Kind: binary.NativeEndian.Uint16(data[4:]) & 0xff, Sender: binary.NativeEndian.Uint32(data[12:]),
-			Family: body[0], attributes: body[genericSize:],
-		}) {
-			return true
-		}
-		data = data[min((length+3)&^3, len(data)):]
-	}
-	return false
+func Any(data []byte, is func(Message) bool) (found bool) {
+	_ = nlsocket.EachMessage(data, func(m nlsocket.Message) { // a malformed message satisfies nothing
+		found = found || len(m.Body) >= genericSize && is(Message{Kind: m.Type & 0xff, Sender: m.Sender, Family: m.Body[0], attributes: m.Body[genericSize:]})
+	})
+	return found
 }
 
-// Text returns an attribute that is a text; empty if there is none.
-func (m Message) Text(attribute uint16) string {
-	data := m.attributes
-	for len(data) >= unix.SizeofNlAttr {
-		size := int(binary.NativeEndian.Uint16(data))
-		if size < unix.SizeofNlAttr || size > len(data) {
-			return ""
-		}
-		if binary.NativeEndian.Uint16(data[2:]) == attribute {
-			return string(bytes.TrimRight(data[unix.SizeofNlAttr:size], "\x00"))
-		}
-		data = data[min((size+3)&^3, len(data)):]
-	}
-	return ""
-}
+// Text returns the value of a string attribute; empty if there is none.
+func (m Message) Text(attribute uint16) string { return nlsocket.Text(m.attributes, attribute) }

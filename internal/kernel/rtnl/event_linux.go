@@ -2,17 +2,16 @@ package rtnl
 
 import (
 	"net/netip"
-	"syscall"
 
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
+	"github.com/docker/libnetwork/internal/kernel/nlsocket"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Loss is what a message of the kernel says has gone: an entry by which the host reaches a container
-// elsewhere or, if that is zero, an address or a route of ours.
-type Loss struct {
+// Deletion is a netlink notice that a neighbour or FDB entry was removed. A zero Entry means an address, or one of our routes.
+type Deletion struct {
 	Entry Entry
 }
 
@@ -24,27 +23,22 @@ type Entry struct {
 	MAC  netstate.MAC
 }
 
-// ParseLosses returns the losses in a datagram of notifications. What cannot be read is none.
-func ParseLosses(datagram []byte) []Loss {
-	messages, err := syscall.ParseNetlinkMessage(datagram)
-	if err != nil {
-		return nil
-	}
-	var out []Loss
-	for _, m := range messages {
-		switch m.Header.Type {
+// ParseDeletions returns the deletions in a datagram of notifications. It skips malformed messages.
+func ParseDeletions(datagram []byte) (out []Deletion) {
+	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) {
+		switch m.Type {
 		case unix.RTM_DELADDR:
-			out = append(out, Loss{})
+			out = append(out, Deletion{})
 		case unix.RTM_DELROUTE:
-			if len(m.Data) >= unix.SizeofRtMsg && nl.DeserializeRtMsg(m.Data).Protocol == Protocol {
-				out = append(out, Loss{})
+			if len(m.Body) >= unix.SizeofRtMsg && nl.DeserializeRtMsg(m.Body).Protocol == Protocol {
+				out = append(out, Deletion{})
 			}
 		case unix.RTM_DELNEIGH:
-			if entry, ok := lostEntry(m.Data); ok {
-				out = append(out, Loss{Entry: entry})
+			if entry, ok := lostEntry(m.Body); ok {
+				out = append(out, Deletion{Entry: entry})
 			}
 		}
-	}
+	})
 	return out
 }
 

@@ -5,11 +5,11 @@ import (
 	"encoding/binary"
 	"net/netip"
 	"slices"
-	"syscall"
 
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
+	"github.com/docker/libnetwork/internal/kernel/nlsocket"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -33,22 +33,21 @@ const GroupsIPsec = 1<<(nl.XFRMNLGRP_SA-1) | 1<<(nl.XFRMNLGRP_POLICY-1)
 
 // LosesIPsec reports whether a datagram of notifications says that another program has taken away states or policies with one
 // of these request numbers, or may have done so.
-func LosesIPsec(datagram []byte, ours ...uint32) bool {
-	messages, err := syscall.ParseNetlinkMessage(datagram)
-	if err != nil {
-		return true // it cannot be read
-	}
-	return slices.ContainsFunc(messages, func(m syscall.NetlinkMessage) bool {
-		switch m.Header.Type {
-		case nl.XFRM_MSG_FLUSHSA, nl.XFRM_MSG_FLUSHPOLICY:
-			return true
-		case nl.XFRM_MSG_DELSA:
-			return !slices.Contains(ours, m.Header.Pid) && slices.Contains(ours, requestOf(m.Data, nl.SizeofXfrmUsersaId))
-		case nl.XFRM_MSG_DELPOLICY:
-			return !slices.Contains(ours, m.Header.Pid) && slices.Contains(ours, requestOf(m.Data, nl.SizeofXfrmUserpolicyId))
+func LosesIPsec(datagram []byte, ours ...uint32) (loses bool) {
+	err := nlsocket.EachMessage(datagram, func(m nlsocket.Message) {
+		deletesOurs := func(head int) bool {
+			return !slices.Contains(ours, m.Sender) && slices.Contains(ours, requestOf(m.Body, head))
 		}
-		return false
+		switch m.Type {
+		case nl.XFRM_MSG_FLUSHSA, nl.XFRM_MSG_FLUSHPOLICY:
+			loses = true
+		case nl.XFRM_MSG_DELSA:
+			loses = loses || deletesOurs(nl.SizeofXfrmUsersaId)
+		case nl.XFRM_MSG_DELPOLICY:
+			loses = loses || deletesOurs(nl.SizeofXfrmUserpolicyId)
+		}
 	})
+	return loses || err != nil
 }
 
 // requestOf returns the request number of what a notification is about, which is in the attributes behind the head.

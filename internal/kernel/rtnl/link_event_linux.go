@@ -1,10 +1,10 @@
 package rtnl
 
 import (
-	"syscall"
-
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/nlsocket"
 )
 
 // LinkEvent is a notification about a link. Besides Index, one field is set; Deleted comes with Link.
@@ -34,12 +34,11 @@ const (
 
 // ParseLinkEvents returns the events about links in a datagram of notifications.
 func ParseLinkEvents(datagram []byte) (out []LinkEvent) {
-	messages, _ := syscall.ParseNetlinkMessage(datagram) // what cannot be read is no event
-	for _, m := range messages {
-		if e, ok := parseLinkEvent(m.Header.Type, m.Data); ok {
+	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) { // a malformed message is no event
+		if e, ok := parseLinkEvent(m.Type, m.Body); ok {
 			out = append(out, e)
 		}
-	}
+	})
 	return out
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
+	"github.com/docker/libnetwork/internal/kernel/nlsocket"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -158,43 +159,43 @@ func TestRedirectSurvivesEncoding(t *testing.T) {
 }
 
 // refused builds an NLMSG_ERROR for a request with a payload of the given length.
-func refused(errno unix.Errno, flags uint16, payload int, text string) message {
+func refused(errno unix.Errno, flags uint16, payload int, text string) nlsocket.Message {
 	b := binary.NativeEndian.AppendUint32(nil, uint32(-int32(errno)))
 	request := make([]byte, unix.SizeofNlMsghdr)
 	binary.NativeEndian.PutUint32(request, uint32(unix.SizeofNlMsghdr+payload))
 	b = append(b, request...)
-	if flags&flagCapped == 0 {
-		b = append(b, make([]byte, align(payload))...)
+	if flags&unix.NLM_F_CAPPED == 0 {
+		b = append(b, make([]byte, nlsocket.Align(payload))...)
 	}
 	if text != "" {
-		b = append(b, nl.NewRtAttr(ackTLVMessage, nl.ZeroTerminated(text)).Serialize()...)
+		b = append(b, nl.NewRtAttr(unix.NLMSGERR_ATTR_MSG, nl.ZeroTerminated(text)).Serialize()...)
 	}
-	return message{header: unix.NlMsghdr{Type: unix.NLMSG_ERROR, Flags: flags}, body: b}
+	return nlsocket.Message{Type: unix.NLMSG_ERROR, Flags: flags, Body: b}
 }
 
 func TestRefusal(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		message message
+		message nlsocket.Message
 		want    string
 	}{
-		{"bare", refused(unix.EEXIST, flagCapped, 20, ""), "file exists"},
-		{"capped, with text", refused(unix.EINVAL, flagCapped|flagAckTLVs, 20, "Gateway is odd"), "invalid argument (Gateway is odd)"},
-		{"whole, with text", refused(unix.EINVAL, flagAckTLVs, 21, "Gateway is odd"), "invalid argument (Gateway is odd)"},
-		{"text without the flag", refused(unix.EINVAL, flagCapped, 20, "noise"), "invalid argument"},
-		{"request that claims too much", message{
-			header: unix.NlMsghdr{Flags: flagAckTLVs}, body: refused(unix.EINVAL, flagCapped, 4000, "").body,
+		{"bare", refused(unix.EEXIST, unix.NLM_F_CAPPED, 20, ""), "file exists"},
+		{"capped, with text", refused(unix.EINVAL, unix.NLM_F_CAPPED|unix.NLM_F_ACK_TLVS, 20, "Gateway is odd"), "invalid argument (Gateway is odd)"},
+		{"whole, with text", refused(unix.EINVAL, unix.NLM_F_ACK_TLVS, 21, "Gateway is odd"), "invalid argument (Gateway is odd)"},
+		{"text without the flag", refused(unix.EINVAL, unix.NLM_F_CAPPED, 20, "noise"), "invalid argument"},
+		{"request that claims too much", nlsocket.Message{
+			Flags: unix.NLM_F_ACK_TLVS, Body: refused(unix.EINVAL, unix.NLM_F_CAPPED, 4000, "").Body,
 		}, "invalid argument"},
 	} {
 		var got *RequestError
-		if err := c.message.refusal(3); !errors.As(err, &got) || got.Index != 3 || got.Error() != c.want {
+		if err := c.message.Err(3); !errors.As(err, &got) || got.Index != 3 || got.Error() != c.want {
 			t.Errorf("%s: got %v, want %q at 3", c.name, err, c.want)
 		}
 	}
-	if err := refused(0, flagCapped, 20, "").refusal(0); err != nil {
+	if err := refused(0, unix.NLM_F_CAPPED, 20, "").Err(0); err != nil {
 		t.Errorf("an acknowledgement: got %v", err)
 	}
-	if err := (message{body: []byte{1}}).refusal(0); err == nil {
+	if err := (nlsocket.Message{Body: []byte{1}}).Err(0); err == nil {
 		t.Error("a message that was cut off passed for an acknowledgement")
 	}
 }
@@ -210,25 +211,25 @@ func FuzzParse(f *testing.F) {
 	} {
 		f.Add(r.message.Serialize())
 	}
-	f.Add(append(make([]byte, unix.SizeofNlMsghdr), refused(unix.EINVAL, flagAckTLVs, 21, "x").body...))
+	f.Add(append(make([]byte, unix.SizeofNlMsghdr), refused(unix.EINVAL, unix.NLM_F_ACK_TLVS, 21, "x").Body...))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		messages, err := parseMessages(data)
-		if err != nil {
+		var messages []nlsocket.Message
+		if nlsocket.EachMessage(data, func(m nlsocket.Message) { messages = append(messages, m) }) != nil {
 			return
 		}
 		total := 0
 		for _, m := range messages {
-			total += len(m.body) + unix.SizeofNlMsghdr
-			parseLink(m.body)
-			parseNeighbor(m.body)
-			parseQdisc(m.body)
-			parseFilter(m.body)
-			parseNamespaceID(m.body)
-			_ = m.refusal(0)
-			if a, ok := parseAddr(m.body); ok && !a.Prefix.IsValid() {
+			total += len(m.Body) + unix.SizeofNlMsghdr
+			parseLink(m.Body)
+			parseNeighbor(m.Body)
+			parseQdisc(m.Body)
+			parseFilter(m.Body)
+			parseNamespaceID(m.Body)
+			_ = m.Err(0)
+			if a, ok := parseAddr(m.Body); ok && !a.Prefix.IsValid() {
 				t.Errorf("invalid address %+v", a)
 			}
-			if r, ok := parseRoute(m.body); ok && !r.Destination.IsValid() {
+			if r, ok := parseRoute(m.Body); ok && !r.Destination.IsValid() {
 				t.Errorf("invalid route %+v", r)
 			}
 		}

@@ -4,10 +4,11 @@ import (
 	"context"
 	"net/netip"
 	"slices"
-	"syscall"
 
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/nlsocket"
 )
 
 // Rule is a routing policy rule (ip-rule(8)).
@@ -93,12 +94,9 @@ func parseRule(body []byte) (rule Rule, ok bool) {
 }
 
 // ChangesRules reports whether a datagram of notifications has one about a rule.
-func ChangesRules(datagram []byte) bool {
-	messages, _ := syscall.ParseNetlinkMessage(datagram) // what cannot be read is no change
-	for _, m := range messages {
-		if m.Header.Type == unix.RTM_NEWRULE || m.Header.Type == unix.RTM_DELRULE {
-			return true
-		}
-	}
-	return false
+func ChangesRules(datagram []byte) (changes bool) {
+	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) { // a malformed message is no change
+		changes = changes || m.Type == unix.RTM_NEWRULE || m.Type == unix.RTM_DELRULE
+	})
+	return changes
 }

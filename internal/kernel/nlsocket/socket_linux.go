@@ -1,0 +1,85 @@
+package nlsocket
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/errno"
+)
+
+// DatagramSize is the largest datagram of a dump, in bytes (netlink_dump in net/netlink/af_netlink.c).
+const DatagramSize = 32 << 10
+
+// Socket is a non-blocking netlink socket. It stays in the network namespace of the thread that opened it.
+type Socket struct{ fd int }
+
+// open creates a socket, and closes it again if setup fails.
+func open(protocol int, setup func(fd int) error) (*Socket, error) {
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, protocol)
+	if err != nil {
+		return nil, errno.Wrap("netlink socket", err)
+	}
+	if err := setup(fd); err != nil {
+		return nil, errno.Wrap("netlink socket", errors.Join(err, unix.Close(fd)))
+	}
+	return &Socket{fd}, nil
+}
+
+// Subscription selects the notifications that a socket receives.
+type Subscription struct {
+	// Protocol is NETLINK_ROUTE or another, and Groups a bit mask of its multicast groups.
+	Protocol int
+	Groups   uint32
+	// Buffer is the size of the receive buffer, in bytes. After an overrun, one read fails with ENOBUFS.
+	Buffer int
+	// Ignore is the port ID of a socket whose changes are not reported; zero for none.
+	Ignore uint32
+}
+
+// Subscribe opens a socket for notifications in the namespace of the calling thread.
+func Subscribe(s Subscription) (*Socket, error) {
+	return open(s.Protocol, func(fd int) error {
+		err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, s.Buffer)
+		if errors.Is(err, unix.EPERM) { // in a user namespace, net.core.rmem_max is the limit
+			err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, s.Buffer)
+		}
+		if s.Ignore != 0 {
+			err = errors.Join(err, ignoreSender(fd, s.Ignore))
+		}
+		return errors.Join(err, unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: s.Groups}))
+	})
+}
+
+// ignoreSender has the kernel drop the notifications that a socket causes, so that they wake no thread. The filter reads only the
+// first message, since a datagram holds the notifications of one batch.
+func ignoreSender(fd int, portID uint32) error {
+	program := []unix.SockFilter{
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offsetSender}, // as a big-endian number
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, Jf: 1, K: binary.BigEndian.Uint32(binary.NativeEndian.AppendUint32(nil, portID))},
+		{Code: unix.BPF_RET | unix.BPF_K},
+		{Code: unix.BPF_RET | unix.BPF_K, K: math.MaxUint32},
+	}
+	return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]})
+}
+
+// Send implements Transport.
+func (s *Socket) Send(datagram []byte) error {
+	return unix.Sendto(s.fd, datagram, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK})
+}
+
+// Receive implements Transport.
+func (s *Socket) Receive(buffer []byte) (int, error) {
+	n, _, err := unix.Recvfrom(s.fd, buffer, unix.MSG_TRUNC)
+	return n, err
+}
+
+// Close implements Transport.
+func (s *Socket) Close() error { return unix.Close(s.fd) }
+
+// File turns the socket into a file whose Read waits for a datagram, and ends at a deadline or on Close. The Socket must not be
+// used afterwards.
+func (s *Socket) File() *os.File { return os.NewFile(uintptr(s.fd), "netlink") }
