@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/fileowner"
 )
 
 // A plugin decides what containers are connected to. So only root and our own user may
@@ -19,12 +18,6 @@ import (
 
 // mostLinks is how many symbolic links a path may lead through.
 const mostLinks = 16
-
-// Modes of files.
-const (
-	writableByGroup = 0o020
-	writableByOther = 0o002
-)
 
 func untrusted(path, format string, values ...any) error {
 	return cnm.E("", cnm.Forbidden, fmt.Errorf("file %q: %s", path, fmt.Sprintf(format, values...)))
@@ -37,7 +30,7 @@ func trusted(path string, want fs.FileMode) (string, fs.FileInfo, error) {
 	if !filepath.IsAbs(path) {
 		return "", nil, cnm.E("", cnm.Invalid, fmt.Errorf("file %q: is not an absolute path", path))
 	}
-	w := walk{given: path, at: string(filepath.Separator), ahead: split(path)}
+	w := walk{given: path, at: rootOf(path), ahead: split(path)}
 	for len(w.ahead) > 1 {
 		if err := w.step(); err != nil {
 			return "", nil, err
@@ -54,7 +47,11 @@ type walk struct {
 	links int
 }
 
+// rootOf returns the root directory of an absolute path, with its drive on Windows.
+func rootOf(path string) string { return filepath.VolumeName(path) + string(filepath.Separator) }
+
 func split(path string) []string {
+	path = path[len(filepath.VolumeName(path)):]
 	return slices.DeleteFunc(strings.Split(filepath.ToSlash(path), "/"), func(name string) bool { return name == "" || name == "." })
 }
 
@@ -89,7 +86,7 @@ func (w *walk) step() error {
 		return untrusted(w.given, "leads through more than %d symbolic links", mostLinks)
 	}
 	if filepath.IsAbs(target) {
-		w.at = string(filepath.Separator)
+		w.at = rootOf(target)
 	}
 	w.ahead = slices.Concat(split(target), w.ahead)
 	return nil
@@ -146,29 +143,4 @@ func lstat(path string) (fs.FileInfo, error) {
 		return nil, cnm.E("", cnm.Internal, err)
 	}
 	return info, nil
-}
-
-func checkOwner(path string, info fs.FileInfo) error {
-	uid, _, ok := fileowner.Of(info)
-	switch {
-	case !ok:
-		return cnm.E("", cnm.Unsupported, fmt.Errorf("file %q: the owner of a file cannot be found out on this system", path))
-	case uid != 0 && uid != os.Geteuid():
-		return untrusted(path, "belongs to user %d; plugins must be owned by root or this process's user (user %d): chown it", uid, os.Geteuid())
-	}
-	return nil
-}
-
-func checkWriters(path string, info fs.FileInfo, group bool) error {
-	if err := checkOwner(path, info); err != nil {
-		return err
-	}
-	_, gid, _ := fileowner.Of(info)
-	switch mode := info.Mode().Perm(); {
-	case mode&writableByOther != 0:
-		return untrusted(path, "all users can write to it (mode %04o), and so impersonate a plugin: chmod o-w", mode)
-	case group && mode&writableByGroup != 0 && gid != 0 && gid != os.Getegid():
-		return untrusted(path, "group %d can write to it (mode %04o), and so impersonate a plugin: chmod g-w", gid, mode)
-	}
-	return nil
 }

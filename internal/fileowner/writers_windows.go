@@ -1,0 +1,81 @@
+package fileowner
+
+import (
+	"slices"
+	"unsafe"
+
+	"golang.org/x/sys/windows"
+)
+
+// Access rights (winnt.h).
+const (
+	fileDeleteChild = 0x40
+	// replaceRights let an account rename or delete an object or its children, or grant itself the right to.
+	replaceRights = windows.DELETE | windows.WRITE_DAC | windows.WRITE_OWNER | windows.GENERIC_ALL | fileDeleteChild
+	// writeRights let it change a file's content. In a directory they only add new names.
+	writeRights = windows.FILE_WRITE_DATA | windows.FILE_APPEND_DATA | windows.GENERIC_WRITE
+)
+
+// trustedInstaller is the service that owns the system's directories.
+const trustedInstaller = "S-1-5-80-956008885-3418522649-1831038044-1853292631-2271478464"
+
+// everyone is the SID of all users.
+const everyone = "S-1-1-0"
+
+// OtherWriter returns the SID of an account, other than the system, the administrators and this process's user, that owns the
+// file or directory or may replace it. For a file, an account that may write to it counts too. It is empty if there is none.
+func OtherWriter(path string, isDir bool) (string, error) {
+	user, err := windows.GetCurrentProcessToken().GetTokenUser()
+	if err != nil {
+		return "", err
+	}
+	// S-1-3-4 stands for the object's owner, who is checked first.
+	trusted := []string{user.User.Sid.String(), "S-1-5-18", "S-1-5-32-544", "S-1-3-4", trustedInstaller}
+	descriptor, err := windows.GetNamedSecurityInfo(path, windows.SE_FILE_OBJECT, windows.OWNER_SECURITY_INFORMATION|windows.DACL_SECURITY_INFORMATION)
+	if err != nil {
+		return "", err
+	}
+	if descriptor == nil { // the file system has no access control
+		return everyone, nil
+	}
+	owner, _, err := descriptor.Owner()
+	switch {
+	case err != nil:
+		return "", err
+	case owner == nil:
+		return everyone, nil
+	case !slices.Contains(trusted, owner.String()):
+		return owner.String(), nil
+	}
+	acl, _, err := descriptor.DACL()
+	if err != nil {
+		return "", err
+	}
+	if isDir {
+		return otherGrantee(acl, replaceRights, trusted)
+	}
+	return otherGrantee(acl, replaceRights|writeRights, trusted)
+}
+
+// otherGrantee returns an untrusted SID to which the list grants one of the rights. Entries that deny them are not considered.
+func otherGrantee(acl *windows.ACL, rights windows.ACCESS_MASK, trusted []string) (string, error) {
+	if acl == nil { // a null DACL allows everything
+		return everyone, nil
+	}
+	for i := range uint32(acl.AceCount) {
+		var ace *windows.ACCESS_ALLOWED_ACE
+		if err := windows.GetAce(acl, i, &ace); err != nil {
+			return "", err
+		}
+		if ace.Header.AceType == windows.ACCESS_DENIED_ACE_TYPE || ace.Header.AceFlags&windows.INHERIT_ONLY_ACE != 0 || ace.Mask&rights == 0 {
+			continue
+		}
+		if ace.Header.AceType != windows.ACCESS_ALLOWED_ACE_TYPE { // conditions are not evaluated
+			return everyone, nil
+		}
+		if sid := (*windows.SID)(unsafe.Pointer(&ace.SidStart)).String(); !slices.Contains(trusted, sid) {
+			return sid, nil
+		}
+	}
+	return "", nil
+}

@@ -1,0 +1,26 @@
+package plugin
+
+import (
+	"fmt"
+	"io/fs"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/fileowner"
+)
+
+// notFolder is not distinguished here from a missing file.
+func notFolder(error) bool { return false }
+
+func checkOwner(path string, info fs.FileInfo) error { return checkWriters(path, info, true) }
+
+// checkWriters reads the owner and the ACL. Users may add files below %ProgramData%, but those are their own and are refused.
+func checkWriters(path string, info fs.FileInfo, _ bool) error {
+	other, err := fileowner.OtherWriter(path, info.IsDir())
+	switch {
+	case err != nil:
+		return cnm.E("", cnm.Internal, fmt.Errorf("file %q: read its owner and ACL: %w", path, err))
+	case other != "":
+		return untrusted(path, "account %s owns it or can change it, and so impersonate a plugin: restrict it to administrators with icacls", other)
+	}
+	return nil
+}
