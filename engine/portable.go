@@ -49,10 +49,10 @@ func refuse(requests ...request) error {
 	return nil
 }
 
-// refuseOptions returns the error for the first option that starts with one of the prefixes, or nil.
+// refuseOptions returns the error for the first option that starts with one of the prefixes, in any case, or nil.
 func refuseOptions(options map[string]string, prefixes ...string) error {
 	for _, key := range slices.Sorted(maps.Keys(options)) {
-		if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) {
+		if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(strings.ToLower(key), prefix) }) {
 			return nokernel.Unsupported(fmt.Sprintf("option %q", key))
 		}
 	}
@@ -130,7 +130,7 @@ func (s systemCheck) network(n *Network) error {
 		}
 		return fmt.Errorf("%w; %s", nokernel.Unsupported(fmt.Sprintf("driver %q", n.Driver)), advice)
 	}
-	if err := refuseOptions(n.Options, "com.docker.network.advertise_addr_", "com.docker.network.container_iface_prefix"); err != nil {
+	if err := refuseOptions(n.Options, "com.docker.network.advertise_addr_", "com.docker.network.container_iface_prefix", "containerifaceprefix"); err != nil {
 		return err
 	}
 	return refuse(

@@ -48,7 +48,7 @@ func TestUnsupportedInEngine(t *testing.T) {
 	}
 	wantUnsupported(t, errorOf(e.EnsureNetwork(ctx, "other")), `driver "bridge"`)
 	wantUnsupported(t, errorOf(e.EnsureNetwork(ctx, "other", engine.WithDriver("wire"), engine.WithIPAM("dhcp"))), `IPAM driver "dhcp"`)
-	for _, key := range []string{"com.docker.network.advertise_addr_nmsgs", "com.docker.network.container_iface_prefix"} {
+	for _, key := range []string{"com.docker.network.advertise_addr_nmsgs", "com.docker.network.container_iface_prefix", "ContainerIfacePrefix"} {
 		wantUnsupported(t, errorOf(e.EnsureNetwork(ctx, "other", engine.WithDriver("wire"), engine.WithOption(key, "1"))), fmt.Sprintf("option %q", key))
 	}
 	wantUnsupported(t, e.CreatePolicy(ctx, n, must[engine.Policy](t)(engine.NewPolicy("in", "", nil))), "policies")

@@ -42,6 +42,7 @@ func optionalPrograms() []optionalProgram {
 		{"LIBNETWORK_ENGINE_SUITE=", os.Getenv("LIBNETWORK_ENGINE_SUITE") == "", "Docker Engine's own tests (make long ONLY=engine-suite)"},
 		{"LIBNETWORK_SYSTEMD_ROOT=", os.Getenv("LIBNETWORK_SYSTEMD_ROOT") == "", "three hosts with systemd (make long ONLY=systemd)"},
 		{"needs Docker 28 or later", exec.Command("sh", "scripts/install-runtime", "--cached", "docker").Run() != nil, "Docker 28 or later could not be downloaded"},
+		{"LIBNETWORK_WINE=", os.Getenv("LIBNETWORK_WINE") == "", "the Windows build under Wine (make long ONLY=wine)"},
 		{"LIBNETWORK_TWIN_IMAGE=", os.Getenv("LIBNETWORK_TWIN_IMAGE") == "", "the twin test (make long ONLY=runtimes)"},
 	}
 	for _, name := range []string{"podman", "consul", "compose"} {
