@@ -78,6 +78,7 @@ func (h *host) startRuntime() error {
 	}
 	return h.lab.await(h.String()+" runs "+string(h.Runtime), func(context.Context) error {
 		_, err := h.engine(`test -S /run/docker.sock -o -S /run/podman/podman.sock
+			! test -S /run/podman/podman.sock || curl -sf --unix-socket /run/podman/podman.sock http://podman/containers/json >/dev/null
 			$engine image inspect busybox >/dev/null || tar -cC "$(dirname "$(command -v busybox)")" busybox | $engine import - busybox`)
 		return err
 	})

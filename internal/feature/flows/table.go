@@ -93,7 +93,13 @@ func (t *table) add(owner string, f Flow, now time.Time) *entry {
 
 // describe gives the first flows of a container the name and labels that its runtime has reported since. Policies returns
 // the egress policies that those labels select, for the flows that were dropped or audited without them.
+//
+// A container that leaves a network before its runtime has answered keeps its old description: filters would hide flows of a
+// container that is in no cluster network.
 func (t *table) describe(was, is *Container, policies func(*Container, Verdict) []string) {
+	if was.shared && !is.shared || len(is.memberships) == 0 {
+		return
+	}
 	var own []*entry
 	for at := t.all.Front(); at != nil; at = at.Next() {
 		if e := at.Value.(*entry); e.owner == was.ID || e.To.Container == was {

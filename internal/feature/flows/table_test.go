@@ -82,6 +82,23 @@ func TestLateLabels(t *testing.T) {
 	}
 }
 
+func TestContainerLeavesBeforeItsLabels(t *testing.T) {
+	for name, is := range map[string]*Container{
+		"in no network":               {ID: "c1"},
+		"only in the gateway network": {ID: "c1", memberships: []membership{{network: "gateway"}}},
+	} {
+		var flows table
+		now := time.Now()
+		was := &Container{ID: "c1", shared: true, memberships: []membership{{network: "ci", labels: map[string]string{"name": "job"}}}}
+		flows.add("c1", Flow{From: End{Container: was}, Verdict: Allowed}, now)
+		flows.describe(was, is, nil)
+		fromOtherHost := Filter{Selection: Selection{Shared: true, Labels: map[string]string{"name": "job"}}}
+		if got := flows.after(0, now, fromOtherHost.wants); len(got) != 1 {
+			t.Errorf("%s: another host finds %d flows, want 1", name, len(got))
+		}
+	}
+}
+
 func TestFlowsAreChargedToTheirSender(t *testing.T) {
 	var f Feature
 	now, server := time.Now(), &Container{ID: "server"}
