@@ -140,7 +140,7 @@ func (h *host) report(t testing.TB) {
 	if h.machine == nil {
 		return
 	}
-	out, _ := h.try(`exec 2>&1; set +e; grep -v 'external DNS' /var/lib/dockerd.log | tail -n 10; tail -n 30 /var/lib/dnet.log
+	out, _ := h.try(`exec 2>&1; set +e; grep -v 'external DNS\|level=info' /var/lib/dockerd.log | tail -n 10; tail -n 30 /var/lib/dnet.log
 		docker ps --all; /usr/local/bin/dnet ps; /usr/local/bin/dnet doctor
 		for name in $(docker ps --all --format '{{.Names}}'); do echo "--- $name"; docker logs --tail 4 $name; done`)
 	t.Logf("%s:\n%s", h.name, out)

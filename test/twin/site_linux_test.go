@@ -187,10 +187,11 @@ func (s *site) says(name, script, want string) error {
 	return err
 }
 
-// unknown returns an error if a service's container resolves the name of a container on another network.
+// unknown returns an error if a service's container resolves the name of a container on another network. With the host-wide
+// DNS server the name may resolve, but its address must not answer.
 func (s *site) unknown(name, other string) error {
 	if s.hostDNS {
-		return nil
+		return s.says(name, "ping -c 1 -W 1 "+other+" >/dev/null 2>&1 || echo closed", "closed")
 	}
 	return s.says(name, "getent hosts "+other+" || echo unknown", "unknown")
 }

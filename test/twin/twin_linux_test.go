@@ -174,12 +174,27 @@ func (s *site) connect(t *testing.T) {
 	s.checkDiscovery(t)
 }
 
+// startPanel starts the service panel if Docker has tried that before the printer, whose namespace it shares. Docker before 28 starts
+// both at once after a boot, on any network, and does not try again.
+func (s *site) startPanel(t *testing.T) {
+	t.Helper()
+	if !s.hostDNS {
+		return
+	}
+	h, panel := s.hostOf("panel"), s.container("panel")
+	if problem := h.Run(t, "docker inspect --format '{{.State.Error}}' "+panel); strings.Contains(problem, "cannot join network of a non running container") {
+		t.Logf("Docker has started the panel too early: %s", problem)
+		h.Run(t, "docker start "+panel)
+	}
+}
+
 func (s *site) reboot(t *testing.T) {
 	for _, h := range s.hosts {
 		h.shutDown(t)
 		h.powerOn(t)
 		h.Await(t, "docker version")
 	}
+	s.startPanel(t)
 	s.checkAll(t)
 }
 
@@ -195,6 +210,7 @@ func (s *site) powerCut(t *testing.T) {
 		h.Await(t, "docker version")
 	}
 	s.followProxy(t, proxy)
+	s.startPanel(t)
 	s.checkAll(t)
 }
 

@@ -4,7 +4,8 @@ name: office
 x-defaults: &defaults
   image: apps
   restart: always
-  stop_grace_period: 0s
+  # With 0s, Docker can handle a container's exit twice, and then unmounts the root directory of the restarted container.
+  stop_grace_period: 1s
 x-avahi: &avahi
   <<: *defaults
   command: sh /project/avahi.sh
