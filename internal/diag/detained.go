@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/docker/libnetwork/engine"
-	"github.com/docker/libnetwork/internal/feature/naming"
+	"github.com/docker/libnetwork/internal/resolver"
 )
 
 const (
@@ -16,10 +16,10 @@ const (
 // mayAskUpstream reports whether any upstream server can be asked for the sender.
 func (w *walk) mayAskUpstream(name string) bool {
 	switch w.detention(w.container.ID) {
-	case naming.Detained:
+	case resolver.Detained:
 		w.drop(w.place(), fmt.Sprintf("no container on its networks is named %q, and %s: unless the name is cached, the answer is SERVFAIL", name, killSwitch), "", fixKillSwitch)
 		return false
-	case naming.PartlyDetained:
+	case resolver.PartlyDetained:
 		w.step(w.place(), killSwitch+": external names resolve only if it reaches a name server itself", "", "")
 	}
 	return true
@@ -30,14 +30,14 @@ func (w *walk) mayAskUpstream(name string) bool {
 func (x *examination) detainedContainers(ctx context.Context, e engine.Inside) (out []complaint) {
 	for _, sb := range x.records.Sandboxes {
 		detention, say := e.Naming.Detention(ctx, sb.ID), inform
-		if detention == naming.NotDetained {
+		if detention == resolver.NotDetained {
 			continue
 		}
 		if e.ResolverStatistics(sb.ID).Failed > 0 {
 			say = warn
 		}
 		result := "external names get SERVFAIL"
-		if detention == naming.PartlyDetained {
+		if detention == resolver.PartlyDetained {
 			result = "external names resolve only if it reaches a name server itself"
 		}
 		out = append(out, say(fixKillSwitch, "container %q: %s: %s", sb.Called(), killSwitch, result))

@@ -9,8 +9,8 @@ import (
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/resolver"
 	"github.com/docker/libnetwork/internal/shellcmd"
 	"github.com/docker/libnetwork/internal/spelling"
 )
@@ -54,7 +54,7 @@ func Explain(ctx context.Context, o Options, from, to string, port int, protocol
 	w := &walk{
 		scene: newScene(records, machine, o.Engine.Statistics().Firewall), protocol: number, port: uint16(port),
 		resolve: o.Engine.Resolve, egress: o.Engine.Inside().Egress, elsewhere: o.Engine.Inside().Elsewhere,
-		detention: func(id string) naming.Detention { return o.Engine.Inside().Naming.Detention(ctx, id) },
+		detention: func(id string) resolver.Detention { return o.Engine.Inside().Naming.Detention(ctx, id) },
 	}
 	if err := w.sender(from); err != nil {
 		return httpapi.Explanation{}, cnm.Wrap(op, err)

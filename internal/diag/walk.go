@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/resolver"
 )
 
 // placeContainer is where a packet comes from if container is set.
@@ -25,7 +25,7 @@ type walk struct {
 	resolve func(sandboxID, name string) (engine.Resolution, error)
 	egress  egressJudge
 	// detention says whether the host holds back a sandbox's DNS queries.
-	detention func(sandboxID string) naming.Detention
+	detention func(sandboxID string) resolver.Detention
 
 	// service returns what is published for a service at a port of the host.
 	service func(protocol netstate.Protocol, port uint16, ipv6 bool) (engine.PublishedService, bool)

@@ -3,26 +3,15 @@ package naming
 import (
 	"context"
 	"net/netip"
-)
 
-// Detention says whether the host holds back a sandbox's DNS queries, because the sandbox's own firewall or routes stop them.
-type Detention int
-
-// Detentions.
-const (
-	// NotDetained means that the host asks wherever it would.
-	NotDetained Detention = iota
-	// PartlyDetained means that the host does not ask some servers, but the sandbox itself still tries at least one.
-	PartlyDetained
-	// Detained means that no server is asked, so external names fail unless they are cached.
-	Detained
+	"github.com/docker/libnetwork/internal/resolver"
 )
 
 // Detention makes the checks that the sandbox's DNS server makes on a cache miss. They send empty datagrams with a TTL of 1.
-func (f *Feature) Detention(ctx context.Context, sandboxID string) Detention {
+func (f *Feature) Detention(ctx context.Context, sandboxID string) resolver.Detention {
 	b, sb := f.known(sandboxID), f.View().Sandbox(sandboxID)
 	if b == nil || sb == nil || !b.serves() || engineNamespace(sb) != "" || sb.Access.Kind != "" {
-		return NotDetained
+		return resolver.NotDetained
 	}
 	hostOnly, own, barred := false, false, false
 	for _, u := range b.nameServers() {
@@ -31,9 +20,9 @@ func (f *Feature) Detention(ctx context.Context, sandboxID string) Detention {
 	}
 	switch detained := hostOnly && b.detained(sb, netip.Addr{})(ctx); {
 	case detained && !own:
-		return Detained
+		return resolver.Detained
 	case detained, barred:
-		return PartlyDetained
+		return resolver.PartlyDetained
 	}
-	return NotDetained
+	return resolver.NotDetained
 }
