@@ -2,7 +2,9 @@ package main
 
 import (
 	"maps"
+	"path"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -64,6 +66,11 @@ func fullOnly() []string {
 // inOtherParts are the packages that the full form leaves to another part of `make long`.
 func inOtherParts() []string {
 	return []string{"test/gossip"} // the part "engine"
+}
+
+// runsUnderWine reports whether a test file is built only by the part "wine".
+func runsUnderWine(file string) bool {
+	return strings.HasSuffix(path.Dir(file), "test/portable") && strings.HasSuffix(file, "_windows_test.go")
 }
 
 // slowInGuest are the tests that take minutes each in the guest.

@@ -19,7 +19,7 @@ type testPackage struct {
 	hasMain bool
 	// tests are the tests and fuzz targets of a build without the race detector, and raceTests those of a build with it.
 	tests, raceTests []string
-	// unbuilt are the tests that build constraints exclude from both.
+	// unbuilt are the tests that build constraints exclude from both, except those that run under Wine.
 	unbuilt []string
 }
 
@@ -77,7 +77,7 @@ func (p *testPackage) add(file string, names []string) error {
 	if race {
 		p.raceTests = append(p.raceTests, names...)
 	}
-	if !plain && !race {
+	if !plain && !race && !runsUnderWine(file) {
 		p.unbuilt = append(p.unbuilt, names...)
 	}
 	return nil
