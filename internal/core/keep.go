@@ -116,6 +116,8 @@ const (
 	// also how long a repair waits for one container.
 	comparePause = 5 * time.Second
 	compareShare = 200
+	// compareCost is the most time that comparing one namespace counts for.
+	compareCost = 2 * time.Millisecond
 )
 
 // compare returns what the kernel lacks of the scopes with an ID. Those that differ are passed to found, if it is not nil, under their
@@ -207,12 +209,18 @@ func (c *Core) pollKept(ctx context.Context) {
 			return
 		case <-time.After(pause):
 		}
-		start := time.Now()
-		for _, id := range c.kept.ids() {
+		start, ids := time.Now(), c.kept.ids()
+		for _, id := range ids {
 			if changes, _ := c.compare(ctx, id, false, nil); len(changes) > 0 { // a repair reports what cannot be read
 				c.Queue.Add(kindRestore, id)
 			}
 		}
-		pause = min(max(comparePause, compareShare*time.Since(start)), lastPause)
+		pause = pollPause(len(ids), time.Since(start))
 	}
+}
+
+// pollPause returns the pause after a comparison of so many namespaces. On a busy host most of the elapsed time is spent waiting for
+// the CPU, which is no reason to repair later.
+func pollPause(namespaces int, elapsed time.Duration) time.Duration {
+	return min(max(comparePause, compareShare*min(elapsed, time.Duration(namespaces)*compareCost)), lastPause)
 }

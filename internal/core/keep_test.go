@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
@@ -101,5 +102,21 @@ func TestKeepStalled(t *testing.T) {
 	}
 	if close(stalled); !errors.Is(<-done, errStopped) {
 		t.Error("the error of a description is lost")
+	}
+}
+
+func TestPollPause(t *testing.T) {
+	for _, c := range []struct {
+		namespaces    int
+		elapsed, want time.Duration
+	}{
+		{3, time.Millisecond, comparePause},
+		{3, 10 * time.Second, comparePause},
+		{500, 100 * time.Millisecond, 20 * time.Second},
+		{1000, 10 * time.Second, lastPause},
+	} {
+		if got := pollPause(c.namespaces, c.elapsed); got != c.want {
+			t.Errorf("%d namespaces in %s: the pause is %s, want %s", c.namespaces, c.elapsed, got, c.want)
+		}
 	}
 }
