@@ -54,7 +54,7 @@ func TestRestartWithOtherSettings(t *testing.T) {
 }
 
 // names are ids, MAC addresses and what is made of these: they are random.
-var names = regexp.MustCompile(`fe80::[0-9a-f:]+|[0-9a-f]{11,64}|([0-9a-f]{2}:){5}[0-9a-f]{2}`)
+var names = regexp.MustCompile(`for \d+$|fe80::[0-9a-f:]+|[0-9a-f]{11,64}|([0-9a-f]{2}:){5}[0-9a-f]{2}`)
 
 // afterSettings makes a container in two networks with the first settings, restarts with the
 // second, and returns what the host holds then. Without a packet filter no port can be
