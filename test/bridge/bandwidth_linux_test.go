@@ -87,14 +87,15 @@ func testBandwidth(t *testing.T, driver string, options ...string) {
 	if strings.Count(picture, " limit dev ") != 2 {
 		t.Errorf("want two limits:\n%s", picture)
 	}
-	// The container takes them off, and the host too.
-	for _, place := range [][2]string{{a.Key(), "eth0"}, {w.Host, hostEnd(epA)}, {a.Key(), "ifb" + epA.ID()[:12]}} {
-		_ = exec.Command("nsenter", "--net="+place[0], "tc", "qdisc", "del", "dev", place[1], "root").Run()
+	unlimit := func(namespace, link string) {
+		_ = exec.Command("nsenter", "--net="+namespace, "tc", "qdisc", "del", "dev", link, "root").Run() // not each driver has each link
 	}
-	// The host's end gets its limit back by itself.
+	unlimit(a.Key(), "eth0")
+	unlimit(a.Key(), "ifb"+epA.ID()[:12])
 	if free := w.Picture(t, a.Key()); strings.Count(free, " limit dev ") > strings.Count(free, " limit dev "+hostEnd(epA)) {
 		t.Errorf("still limited:\n%s", free)
 	}
+	unlimit(w.Host, hostEnd(epA)) // last, because the daemon sees this one and repairs the whole sandbox
 	fixture.OK(t, fixture.Repair(t.Context(), c))
 	if after := w.Picture(t, a.Key()); after != picture {
 		t.Errorf("before:\n%s\nafter the repair:\n%s", picture, after)
