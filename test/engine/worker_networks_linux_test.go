@@ -53,8 +53,10 @@ func TestSwarmJoinAfterCARotation(t *testing.T) {
 	m.awaitWeb("ours", "theirs")
 }
 
-// TestSwarmNetworks uses networks of a Docker manager from a dnet host.
+// TestSwarmNetworks uses networks of a Docker manager from a dnet host. It uses the installed Docker: a manager of version 28 cannot
+// allocate a network with an IPv6 subnet.
 func TestSwarmNetworks(t *testing.T) {
+	t.Setenv("LIBNETWORK_DOCKER", "")
 	manager, m := newSwarm(t)
 	m.recreatedNetwork(manager)
 	m.severalSubnets(manager)
@@ -193,7 +195,12 @@ func (m *member) dualStack(manager *site) {
 	if out, err := m.inside("last", "hostname", "-i"); err != nil || out != free[0] {
 		m.t.Fatalf("the container has the address %q, %v; want %s", out, err, free[0])
 	}
-	m.awaitBothWays("last", manager, "held0")
+	m.awaitWeb("last", "held0")
+	// IPv4 only: Docker sends the AAAA query for any other host's container upstream, where nothing answers.
+	manager.await("held0 to reach last", func() error {
+		_, err := manager.tryDocker("exec", "held0", "busybox", "ping", "-4", "-c", "1", "-W", "2", "last")
+		return err
+	})
 }
 
 // holdDualStack starts a task on a network with an IPv6 subnet. Docker cannot use the network when its manager happens to give the
