@@ -1,12 +1,14 @@
 package diag_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/netip"
 	"os"
+	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
@@ -84,15 +86,14 @@ func (h *limitedHost) drops(container string) float64 {
 	return gather(h.t, h.options())["libnetwork_conntrack_limit_drops_total{container="+container+"}"]
 }
 
-func (h *limitedHost) entries() (count int) {
-	check(h.t, kerneltest.Do(h.host, func() error {
-		text, err := os.ReadFile("/proc/sys/net/netfilter/nf_conntrack_count")
-		if err == nil {
-			count, err = strconv.Atoi(strings.TrimSpace(string(text)))
-		}
+// entries counts the tracked TCP and UDP connections. The host also tracks its own IGMP reports, for some seconds after a bridge is up.
+func (h *limitedHost) entries() int {
+	var listed []byte
+	check(h.t, kerneltest.Do(h.host, func() (err error) {
+		listed, err = exec.Command("sh", "-ec", "{ conntrack --dump --family ipv4; conntrack --dump --family ipv6; } | grep -E '^(tcp|udp) '").Output()
 		return err
 	}))
-	return count
+	return bytes.Count(listed, []byte("\n"))
 }
 
 func (h *limitedHost) why(from, to string) httpapi.Explanation {
