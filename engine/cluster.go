@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
@@ -30,7 +29,7 @@ func (e Cluster) SetProvider(provider cluster.Provider) {
 		e.log.Error("join a cluster", "error", err)
 		return
 	}
-	e.node.SetProvider(provider)
+	e.agent.SetProvider(provider)
 }
 
 // Manages reports whether the provider says that this host is one of the cluster's managers.
@@ -45,7 +44,7 @@ func (e Cluster) Wait() {
 }
 
 // WaitStopped waits until this host takes no part in a provider's cluster any more.
-func (e Cluster) WaitStopped() { e.node.WaitStopped() }
+func (e Cluster) WaitStopped() { e.agent.WaitStopped() }
 
 // Matched waits until this host has the networks that are in the store which it shares with others, or ctx is done.
 func (e Cluster) Matched(ctx context.Context) error {
@@ -108,7 +107,7 @@ func (e Cluster) MayRemove(h ClusterHost, force bool) error {
 // MayLeave returns an error while endpoints of this host are on networks that all hosts have. Services do not count if another host
 // can take them over.
 func (e Cluster) MayLeave() error {
-	if e.agent == nil {
+	if e.shared == nil {
 		return nil
 	}
 	return e.agent.MayLeave()
@@ -119,7 +118,7 @@ func (e Cluster) MayLeave() error {
 // store; ForgetHost does the rest.
 func (e Cluster) Leave(ctx context.Context) error {
 	defer e.access.Hold()() // or peers would join the networks again
-	if e.agent != nil {
+	if e.shared != nil {
 		if err := e.agent.Leave(ctx); err != nil {
 			return err
 		}
@@ -136,7 +135,7 @@ func ForgetHost(ctx context.Context, in Store, id string) error {
 	if err != nil {
 		return err
 	}
-	return store.New(in, cluster.Options{}, slog.Default()).ForgetHost(ctx, id, addresses.ReleaseNode)
+	return store.ForgetHost(ctx, in, id, addresses.ReleaseNode)
 }
 
 // SetKeys gives all keys by which the hosts of the cluster encrypt what they tell each other.
@@ -144,7 +143,7 @@ func (e Cluster) SetKeys(keys []cluster.Key) error {
 	if err := e.needLinux("clusters"); err != nil {
 		return err
 	}
-	return e.node.SetKeys(keys)
+	return e.agent.SetKeys(keys)
 }
 
 // SetChannelKeys gives all keys by which the hosts of the cluster encrypt networks. Hosts may get new ones at different times.

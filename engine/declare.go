@@ -29,7 +29,7 @@ type (
 // and does not declare any more is deleted. It returns the steps; with dryRun they are not done.
 func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []DeclaredStep, err error) {
 	defer e.begin("declare")(&err)
-	if err := d.Draft(e.View(), newID, now(), func(n *DeclaredNetwork) error { return e.draftNetwork(ctx, n) }); err != nil {
+	if err := d.Draft(e.View(), core.NewID, core.Now(), func(n *DeclaredNetwork) error { return e.draftNetwork(ctx, n) }); err != nil {
 		return nil, err
 	}
 	// Most declarations are as they were: that needs no lock.

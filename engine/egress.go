@@ -1,12 +1,7 @@
 package engine
 
 import (
-	"context"
-	"net/netip"
-
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/feature/outbound"
-	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
 // Egress policies, which are a Policy with Egress.
@@ -28,19 +23,4 @@ func NewEgressPolicy(name, selector string, allow ...string) (p Policy, err erro
 	}
 	p.Egress, err = cnm.ParseEgress(allow, false)
 	return p, err
-}
-
-// setOutbound makes the feature of egress policies.
-func (e opening) setOutbound() {
-	e.outbound = outbound.New(outbound.Options{
-		View: e.View, Queue: e.core.Queue, Sandbox: e.attach.Sandbox, Firewall: e.host.Firewall(), DNS: e.config.DNS.Unmap(), Log: e.log,
-		Dial: e.host.Container().Dial,
-		Exits: func(ctx context.Context, namespace string) (map[string]string, error) {
-			return survey.Exits(ctx, e.HostNamespace(), namespace)
-		},
-		HostAddresses: func(ctx context.Context) ([]netip.Addr, error) { return survey.Addresses(ctx, e.HostNamespace()) },
-		Subnets: func(ctx context.Context, link string) ([]netip.Prefix, error) {
-			return survey.Subnets(ctx, e.HostNamespace(), link)
-		},
-	})
 }

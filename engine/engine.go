@@ -14,7 +14,6 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -26,14 +25,12 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cluster/managed"
-	"github.com/docker/libnetwork/internal/cluster/node"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/access"
 	"github.com/docker/libnetwork/internal/feature/address"
 	"github.com/docker/libnetwork/internal/feature/attach"
-	hosts "github.com/docker/libnetwork/internal/feature/cluster"
 	"github.com/docker/libnetwork/internal/feature/event"
 	"github.com/docker/libnetwork/internal/feature/flows"
 	"github.com/docker/libnetwork/internal/feature/identity"
@@ -50,7 +47,6 @@ import (
 	"github.com/docker/libnetwork/internal/outbox"
 	"github.com/docker/libnetwork/internal/portmap"
 	"github.com/docker/libnetwork/internal/providers"
-	"github.com/docker/libnetwork/internal/setkey"
 )
 
 // Records and what is in them.
@@ -110,15 +106,13 @@ type Engine struct {
 	store  cnm.Store
 	core   *core.Core
 	outbox *outbox.Outbox
-	paths  paths
+	paths  attach.Paths
 
 	providers *providers.Set
-	node      *node.Node
-	// These are the node's: agent and its table shared are nil without a store in common, member without gossip.
-	agent   *agent.Agent
+	agent     *agent.Agent
+	// shared and member are the agent's tables: the first is nil without a cluster store, the second without gossip.
 	shared  *store.Table
 	member  cluster.Member
-	hosts   *hosts.Feature
 	managed managed.Cluster
 	ingress *ingress.Feature
 	swarm   *swarm.Feature
@@ -155,42 +149,11 @@ type background struct {
 // run starts what goes on until the engine is closed.
 func (b *background) run(do func(context.Context)) { b.group.Go(func() { do(b.ctx) }) }
 
-// paths are where an engine keeps what is not a record. All of it is worthless after a reboot, and in
-// places of this engine's own, so that what has no record can be told to be garbage.
-type paths struct {
-	// namespaces is the folder of namespaces; prefix starts the names of ours.
-	namespaces, prefix string
-	// files is the folder with one folder for each sandbox's files.
-	files string
-	// keys is the socket by which hooks set the namespaces of sandboxes.
-	keys string
-}
+// await has Close call wait, which returns when work that has started elsewhere has ended.
+func (b *background) await(wait func()) { b.group.Go(wait) }
 
-func newPaths(execRoot, id string) paths {
-	return paths{
-		namespaces: filepath.Join(execRoot, "netns"), prefix: ShortID(id)[:6] + "-",
-		files: filepath.Join(execRoot, "sandboxes", ShortID(id)), keys: setkey.Socket(execRoot, id),
-	}
-}
-
-func (p paths) namespace(sandboxID string) string {
-	return filepath.Join(p.namespaces, p.prefix+ShortID(sandboxID))
-}
-
-// fill chooses the paths that the caller left open. The host's own namespace has the host's files;
-// where interfaces are handed over, or the namespace is another engine's, that one has.
-func (p paths) fill(sb *Sandbox) {
-	switch sb.Namespace.Kind {
-	case cnm.Given, cnm.HostNamespace:
-		return
-	case cnm.Handover:
-		sb.Namespace.Path = p.namespace(sb.ID)
-		return
-	}
-	sb.Namespace.Path = p.namespace(sb.ID)
-	folder := filepath.Join(p.files, sb.ID)
-	sb.HostsPath = cmp.Or(sb.HostsPath, filepath.Join(folder, "hosts"))
-	sb.ResolvConfPath = cmp.Or(sb.ResolvConfPath, filepath.Join(folder, "resolv.conf"))
+func newPaths(execRoot, id string) attach.Paths {
+	return attach.Paths{Namespaces: filepath.Join(execRoot, "netns"), Prefix: ShortID(id)[:6] + "-", Files: filepath.Join(execRoot, "sandboxes", ShortID(id))}
 }
 
 // ShortID is the part of an id that is shown, and used in file names.
@@ -225,9 +188,11 @@ func (e *Engine) Close() {
 	}
 	closing("the plugin connections", e.providers.Registry.Close)
 	e.events.Close()
-	e.publish.Stop()
-	e.ingress.Stop()
-	e.naming.Stop()
+	if e.ingress != nil { // or Open has failed before it had all features
+		e.publish.Stop()
+		e.ingress.Stop()
+		e.naming.Stop()
+	}
 	closing("the kernel's sockets", e.host.Close)
 	closing("the store", e.store.Close)
 	if e.config.Shared != nil {

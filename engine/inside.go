@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/agent"
@@ -36,7 +35,7 @@ type Inside struct {
 	Egress *outbound.Feature
 	Flows  *flows.Feature
 	Shared *store.Table // nil without a store in common
-	Agent  *agent.Agent // likewise
+	Agent  *agent.Agent
 	Store  Store
 	// Config has its defaults filled in.
 	Config Config
@@ -84,11 +83,11 @@ func (e Inside) ResolverStatistics(sandboxID string) resolver.Statistics {
 }
 
 // Address returns that of the host which packets to the outside have; the zero Addr without a default route.
-func (e Inside) Address(ctx context.Context) netip.Addr { return e.node.Underlay.Outside(ctx) }
+func (e Inside) Address(ctx context.Context) netip.Addr { return e.agent.Underlay.Outside(ctx) }
 
 // Source returns the address that this host sends to another one from; the zero Addr if it has no route.
 func (e Inside) Source(ctx context.Context, to netip.Addr) netip.Addr {
-	return e.node.Underlay.Source(ctx, to)
+	return e.agent.Underlay.Source(ctx, to)
 }
 
 // Failures returns the background work whose last attempt failed, but for what IngressTrouble and Statistics report.
@@ -100,21 +99,21 @@ func (e Inside) Failures() []core.Failure {
 func (e Inside) WaitIdle(ctx context.Context) error { return e.core.Queue.WaitIdle(ctx) }
 
 // Self returns what this host tells the others of a cluster of itself.
-func (e Inside) Self() cluster.Host { return e.node.Underlay.Self() }
+func (e Inside) Self() cluster.Host { return e.agent.Local.Record() }
 
 // CarriesMulticast reports whether n is an overlay network that copies multicast to all its hosts.
 func (e Inside) CarriesMulticast(n *Network) bool { return e.attach.CarriesMulticast(n) }
 
 // PathMTUs returns those that were measured to other hosts, by host id.
-func (e Inside) PathMTUs() map[string]int { return e.node.Underlay.PathMTUs() }
+func (e Inside) PathMTUs() map[string]int { return e.agent.Underlay.PathMTUs() }
 
 // Elsewhere returns the endpoints that other hosts have in a network.
 func (e Inside) Elsewhere(networkID string) []*cluster.Place {
-	return slices.Collect(maps.Values(e.node.Places(networkID)))
+	return slices.Collect(maps.Values(e.agent.Places(networkID)))
 }
 
 // Places returns the endpoints that other hosts have in a network, by their ids.
-func (e Inside) Places(networkID string) map[string]*cluster.Place { return e.node.Places(networkID) }
+func (e Inside) Places(networkID string) map[string]*cluster.Place { return e.agent.Places(networkID) }
 
 // Received returns how many bytes have come from other hosts in encrypted networks, by the hosts' keys; nil without such
 // networks.
@@ -234,65 +233,17 @@ func (e Inside) InterfaceStatistics(ctx context.Context, sandboxID string) (map[
 
 // DraftEndpoint checks a draft and gives it an identity.
 func (e Inside) DraftEndpoint(draft Endpoint) (*Endpoint, error) {
-	err := cnm.CheckPrintable(draft.Name)
-	if err == nil {
-		err = draft.Check()
-	}
-	if err != nil {
-		return nil, e.notCreated(&draft, err)
-	}
-	draft.Schema, draft.ID, draft.Created = cnm.SchemaVersion, newID(), now()
-	return &draft, nil
+	ep, err := core.DraftEndpoint(draft)
+	return ep, e.notCreated(&draft, err)
 }
 
-// TakeEndpoint makes a draft of an endpoint that another host had until now, in no sandbox. It keeps its identity and its
-// addresses.
-func (e Inside) TakeEndpoint(was Endpoint) (*Endpoint, error) {
-	if err := CheckID(was.ID); err != nil {
-		return nil, err
-	}
-	draft := Endpoint{
-		Name: was.Name, NetworkID: was.NetworkID, Labels: was.Labels, MAC: was.MAC, MACFromIP: was.MACFromIP, Options: was.Options,
-		IPAMOptions: was.IPAMOptions, Anonymous: was.Anonymous, DisableResolution: was.DisableResolution, Aliases: was.Aliases,
-		MyAliases: was.MyAliases, Service: was.Service, DNS: was.DNS, ExposedPorts: was.ExposedPorts, PortBindings: was.PortBindings,
-	}
-	var linkLocal []netip.Addr
-	for _, prefix := range was.LinkLocal {
-		linkLocal = append(linkLocal, prefix.Addr())
-	}
-	draft.SetAddresses(was.IPv4.Addr(), was.IPv6.Addr(), linkLocal)
-	ep, err := e.DraftEndpoint(draft)
-	if err != nil {
-		return nil, err
-	}
-	ep.ID, ep.Created = was.ID, was.Created
-	return ep, nil
-}
-
-// KeepEndpoint makes an endpoint of what TakeEndpoint has returned, in no sandbox.
+// KeepEndpoint makes an endpoint of what agent.DraftMoved has returned, in no sandbox.
 func (e Inside) KeepEndpoint(ctx context.Context, ep *Endpoint) error {
 	return e.notCreated(ep, e.core.CreateEndpoint(ctx, ep))
 }
 
 // DraftSandbox checks a draft and gives it an identity, and a place for its namespace and files.
-func (e Inside) DraftSandbox(ctx context.Context, draft Sandbox) (_ *Sandbox, err error) {
-	defer func() { err = named("create "+subject(core.OfSandbox(&draft)), err) }()
-	if strings.TrimSpace(draft.ContainerID) == "" {
-		return nil, cnm.InvalidContainerIDError(draft.ContainerID)
-	}
-	if err := draft.Check(); err != nil {
-		return nil, err
-	}
-	draft.Schema, draft.ID, draft.Created = cnm.SchemaVersion, newID(), now()
-	e.paths.fill(&draft)
-	if kind := draft.Namespace.Kind; e.portable() && (kind == cnm.Own || kind == cnm.Awaited) {
-		draft.Namespace = Namespace{Kind: cnm.NoNamespace, Path: draft.ContainerID}
-	}
-	if err := naming.ResolvePaths(&draft); err != nil {
-		return nil, err
-	}
-	if draft.Namespace.Kind == cnm.Given {
-		return &draft, e.attach.Identify(ctx, &draft.Namespace)
-	}
-	return &draft, nil
+func (e Inside) DraftSandbox(ctx context.Context, draft Sandbox) (*Sandbox, error) {
+	sb, err := e.attach.DraftSandbox(ctx, draft)
+	return sb, named("create "+subject(core.OfSandbox(&draft)), err)
 }

@@ -126,8 +126,8 @@ func (e *Engine) repair(ctx context.Context, r *core.Repair) error {
 		// One that is being made has no record yet; it has one when no operation is under way any more. So the
 		// records are looked at last.
 		err = errors.Join(err,
-			e.attach.Sweep(ctx, e.paths.namespaces, e.paths.prefix, func(path string) bool {
-				return before[path] || e.core.UnderWay(strings.TrimPrefix(path, e.paths.namespace(""))) || pinned(e.View())[path]
+			e.attach.Sweep(ctx, func(path string) bool {
+				return before[path] || e.core.UnderWay(strings.TrimPrefix(path, e.paths.Namespace(""))) || pinned(e.View())[path]
 			}, r),
 			e.naming.Sweep(func(id string) bool { return e.core.UnderWay(id) || e.View().Sandbox(id) != nil }, r))
 	}

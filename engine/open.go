@@ -7,7 +7,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/docker/libnetwork/internal/cluster/node"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/datastore/bolt"
@@ -78,7 +77,7 @@ func (e opening) open(ctx context.Context, settings bridge.Config) (err error) {
 		}
 	}
 	if e.id == "" {
-		if e.id, err = core.Identity(ctx, e.store, newID); err != nil {
+		if e.id, err = core.Identity(ctx, e.store, core.NewID); err != nil {
 			return errors.Join(err, e.store.Close())
 		}
 	}
@@ -110,24 +109,20 @@ func (e opening) open(ctx context.Context, settings bridge.Config) (err error) {
 // assemble puts the engine together and loads the records.
 func (e opening) assemble(ctx context.Context) error {
 	e.paths = newPaths(e.config.ExecRoot, e.id)
+	e.paths.NoNamespaces = e.portable()
 	e.core = core.New(e.host, e.store, e.log)
 	e.core.RecordFirst, e.core.NoFastPath = e.config.Transient, e.config.DisableFastPath
 	e.core.Repaired = e.noteRepair
 	e.core.LoadSelf(func(self *cnm.Self) { self.ID = e.id })
-	e.node = node.New(node.Options{
-		ID: e.id, Running: e.background.ctx, Core: e.core, Host: e.host, Disk: e.store, Shared: e.config.Shared, Address: e.config.Address, Toward: e.config.Toward, Site: e.config.Site,
-		GossipMTU: e.config.GossipMTU, ServiceMask: e.config.ServiceMask, Transient: e.config.Transient, Drivers: e.providers, Log: e.log,
-	})
 	e.outbox = outbox.New(e.core, e.deliver, e.log)
-	e.setFeatures()
-	if err := e.setIPAMs(ctx); err != nil {
+	if err := e.setFeatures(ctx); err != nil {
 		return err
 	}
 	messages, err := e.core.Load(ctx)
 	if err != nil {
 		return err
 	}
-	e.node.Load(ctx, messages, e.isShared)
+	e.agent.Load(ctx, messages)
 	e.naming.Resume(ctx) // programs in containers wait for answers
 	e.outbox.Load(messages)
 	e.identity.Load(e.View())
@@ -168,7 +163,7 @@ func (e opening) start(ctx context.Context) {
 	if e.config.DNS.IsValid() {
 		e.background.run(e.naming.ServeOutside)
 	}
-	e.background.run(e.service.Run)
+	e.background.await(e.service.Start(e.background.ctx))
 	e.core.Watch(e.background.ctx, e.background.run)
 	e.background.run(e.outbox.Run)
 	if e.providers.IPAMs[cnm.DHCP] != nil {
@@ -180,14 +175,13 @@ func (e opening) start(ctx context.Context) {
 		e.swarm.Start()
 	}
 	if e.member != nil || e.shared != nil {
-		e.overlay.Start()
+		e.overlay.Start(e.shared)
 	}
-	e.node.Start(e.background.run)
+	e.agent.Start(e.background.run)
 	if e.shared != nil {
 		e.background.run(func(ctx context.Context) { e.overlay.RunRotation(ctx, e.shared) })
 	}
-	wait := e.core.Queue.Start(e.background.ctx)
-	e.background.run(func(context.Context) { wait() })
+	e.background.await(e.core.Queue.Start(e.background.ctx))
 	e.ingress.Await(ctx)
 	if nodes := e.config.Nodes; nodes != nil {
 		e.background.run(func(ctx context.Context) {
@@ -222,7 +216,7 @@ func (e opening) takeKeys() {
 	if e.portable() {
 		return
 	}
-	listener, err := setkey.Listen(e.paths.keys)
+	listener, err := setkey.Listen(setkey.Socket(e.config.ExecRoot, e.id))
 	if err != nil {
 		e.log.Warn("container runtime hooks cannot set sandbox keys", "error", err)
 		return

@@ -3,29 +3,17 @@ package engine
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/feature/naming"
+	"github.com/docker/libnetwork/internal/feature/attach"
 	"github.com/docker/libnetwork/internal/plugin"
 )
 
-// newID returns a random identity of 64 hexadecimal digits.
-func newID() string {
-	var b [32]byte
-	rand.Read(b[:]) //nolint:errcheck // never fails, by its documentation
-	return hex.EncodeToString(b[:])
-}
-
 // CheckID accepts what is safe as a key in a store and in a file name.
 func CheckID(id string) error { return cnm.CheckID(id) }
-
-func now() time.Time { return time.Now().UTC().Truncate(time.Millisecond) }
 
 // named gives an error the operation, unless it is one of the types that callers look for as they are.
 func named(op string, err error) error {
@@ -44,7 +32,7 @@ func (e Inside) CreateNetwork(ctx context.Context, draft Network) (_ *Network, e
 	defer e.begin("create network")(&err)
 	n := &draft
 	n.Driver = cmp.Or(n.Driver, e.config.DefaultDriver)
-	n.Schema, n.ID, n.Created = cnm.SchemaVersion, cmp.Or(n.ID, newID()), now()
+	n.Schema, n.ID, n.Created = cnm.SchemaVersion, cmp.Or(n.ID, core.NewID()), core.Now()
 	if err := e.createNetwork(ctx, n); err != nil {
 		return nil, named("create "+subject(core.OfNetwork(n)), err)
 	}
@@ -119,7 +107,7 @@ func (e *Engine) setScope(ctx context.Context, n *Network) error {
 	if n.Scope == cnm.Global && e.portable() {
 		return e.needLinux("networks of global scope")
 	}
-	return e.node.MayCreate(ctx, n, tunnel)
+	return e.agent.MayCreate(ctx, n, tunnel)
 }
 
 // DeleteNetwork deletes a network, from all hosts that have it. One with endpoints is refused.
@@ -259,9 +247,9 @@ func (e Inside) UpdateSandbox(ctx context.Context, sb *Sandbox, draft Sandbox) (
 		if err := is.Check(); err != nil {
 			return nil, err
 		}
-		e.paths.fill(&is)
+		e.paths.Fill(&is)
 		is.Namespace = was.Namespace
-		if err := naming.ResolvePaths(&is, was.HostsPath, was.ResolvConfPath, was.OriginHostsPath); err != nil {
+		if err := attach.ResolvePaths(&is, was.HostsPath, was.ResolvConfPath, was.OriginHostsPath); err != nil {
 			return nil, err
 		}
 		return &cnm.Change{Sandboxes: []cnm.Pair[cnm.Sandbox]{{Was: was, Is: &is}}}, nil

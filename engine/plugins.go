@@ -2,13 +2,10 @@ package engine
 
 import (
 	"context"
-	"iter"
 	"maps"
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // Drivers returns the network types of this build that this system can run, sorted.
@@ -22,31 +19,12 @@ func (e *Engine) IPAMs() []string { return slices.Sorted(maps.Keys(e.providers.I
 // deliver sends a message of the outbox.
 func (e opening) deliver(ctx context.Context, m *cnm.Message) error {
 	switch {
-	case m.Claim != "" && e.agent == nil:
-		return nil // this host has left that cluster
 	case m.Claim != "":
 		return e.agent.Deliver(ctx, m)
 	case m.IPAM != "":
 		return e.addresses.Deliver(ctx, m)
 	}
 	return e.calls.Deliver(ctx, m)
-}
-
-// heldParts returns the parts of plugins' endpoints and of all networks and sandboxes, but for one
-// endpoint.
-func (e opening) heldParts(but string) iter.Seq[netstate.Part] {
-	return func(yield func(netstate.Part) bool) {
-		v := e.View()
-		parts, err := e.attach.Parts(v, core.All(v))
-		if err != nil {
-			e.log.Error("look for links in use", "error", err)
-		}
-		for _, p := range parts {
-			if p.Owner != "endpoint/"+but && !yield(p) {
-				return
-			}
-		}
-	}
 }
 
 // kindReplay is that of an IPAM plugin's scope in the core's queue.

@@ -38,7 +38,7 @@ func NewPolicy(name, to string, from []string, ports ...string) (p Policy, err e
 // Connections that are open stay open. One of the same name is an error of the kind Exists.
 func (e *Engine) CreatePolicy(ctx context.Context, n *Network, draft Policy) (err error) {
 	defer e.begin("create policy")(&err)
-	draft.Number, draft.Created = 0, now()
+	draft.Number, draft.Created = 0, core.Now()
 	if err = draft.Check(); err == nil {
 		err = core.CheckPeers(n, &draft, e.View().Networks())
 	}

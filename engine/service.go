@@ -59,7 +59,7 @@ func (e *Engine) DrainMember(ctx context.Context, ep *Endpoint, limit time.Durat
 	if limit < 0 {
 		return cnm.E("drain "+subject(core.OfEndpoint(ep)), cnm.Invalid, fmt.Errorf("the time %s is negative", limit))
 	}
-	return e.setMember(ctx, "drain", ep, cnm.Membership{Disabled: true, DrainUntil: now().Add(limit)})
+	return e.setMember(ctx, "drain", ep, cnm.Membership{Disabled: true, DrainUntil: core.Now().Add(limit)})
 }
 
 func (e *Engine) setMember(ctx context.Context, verb string, ep *Endpoint, m cnm.Membership) (err error) {
@@ -70,7 +70,7 @@ func (e *Engine) setMember(ctx context.Context, verb string, ep *Endpoint, m cnm
 
 // OwnService returns the record of a network's service. If another host keeps that, this one takes it over first.
 func (e Inside) OwnService(ctx context.Context, n *Network, id string) (*Endpoint, error) {
-	if e.agent != nil && e.shared.Places(n.ID)[id] != nil {
+	if e.shared != nil && e.shared.Places(n.ID)[id] != nil {
 		if err := e.shared.ForgetTaken(ctx); err != nil { // this host may still have an earlier record
 			return nil, err
 		}
@@ -78,7 +78,7 @@ func (e Inside) OwnService(ctx context.Context, n *Network, id string) (*Endpoin
 	if ep := e.View().Endpoint(id); ep != nil {
 		return ep, nil
 	}
-	if e.agent == nil || n.Dynamic {
+	if e.shared == nil || n.Dynamic {
 		return nil, cnm.E("", cnm.Forbidden, errors.New("it was created on another host or by a swarm manager; change it there"))
 	}
 	return e.agent.TakeService(ctx, n, id)

@@ -9,11 +9,12 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/gossip"
+	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/registry"
 )
 
 func init() {
-	registry.AddGossip(func(options cluster.Options, sockets cluster.Sockets, log *slog.Logger) cluster.Member {
-		return gossip.NewNode(options, sockets, log)
+	registry.AddGossip(func(host *local.Host, mtu int, sockets cluster.Sockets, log *slog.Logger) cluster.Member {
+		return gossip.NewNode(host, mtu, sockets, log)
 	})
 }

@@ -30,9 +30,6 @@ const (
 // Place is an endpoint as tables carry it.
 type Place = cnm.Remote
 
-// YieldedName is what an endpoint is listed as after another has taken its name.
-func YieldedName(name, id string) string { return name + "-" + id[:min(12, len(id))] }
-
 // ShortNode returns the Node of a place as it is shown: the beginning of an id, or all of an address, by which gossip names hosts.
 func ShortNode(node string) string {
 	if _, err := netip.ParseAddr(node); err == nil {
@@ -40,6 +37,9 @@ func ShortNode(node string) string {
 	}
 	return node[:min(12, len(node))]
 }
+
+// MaxSubnets bounds Host.Subnets.
+const MaxSubnets = 64
 
 // Host is a host as others know it.
 type Host struct {
@@ -85,8 +85,6 @@ func (h Host) Current() bool { return h.Reads >= EgressVersion }
 
 // Question is what a host asks others by the store that they share.
 type Question struct {
-	// From is the id of the host whose record has the question. It is set for the answerer, and not stored.
-	From string `json:"-"`
 	// Serial is greater than those of the host's earlier questions.
 	Serial int64 `json:"serial"`
 	// To are the ids of the hosts that are to answer; none stands for all, the one that asks included.
@@ -116,36 +114,15 @@ const Admissions = "global/admission/"
 // there too, if the host has it.
 type Places map[string]map[string]*Place
 
-// Table keeps what others know of this host's places equal to what Own of its Options returns.
+// Table publishes this host's endpoints, and has those of the other hosts.
 type Table interface {
 	// Run keeps the table up to date until ctx is done. What cannot be published now is published
 	// later.
 	Run(ctx context.Context)
-	// Look notifies the table that Own may return something else than before.
+	// Look notifies the table that this host's endpoints may have changed.
 	Look()
 	// Places returns the endpoints of other hosts in a network, by their ids; nil as long as they are not known. The map is the caller's.
 	Places(networkID string) map[string]*Place
-}
-
-// Options are what a Table works with.
-type Options struct {
-	// Node is this host's name, unique in the cluster.
-	Node string
-	// MTU is how large packets to other hosts may be, in bytes with their headers; zero is what a path of 1500 takes. Only gossip
-	// sends packets.
-	MTU int
-	// Self returns what this host says of itself: Address, MTU, Keys, Rotation and Waits of a Host.
-	Self func() Host
-	// Joining is called with this host's data path address before it takes part in a swarm. Only gossip calls it.
-	Joining func(context.Context, netip.Addr)
-	// Own returns this host's places on networks of all hosts.
-	Own func() Places
-	// OwnPlace returns one of these; nil if there is no such endpoint.
-	OwnPlace func(networkID, id string) *Place
-	// Changed is called when places of other hosts in a network have changed. It must not block.
-	Changed func(networkID string)
-	// HostsChanged is called when other hosts have changed what they say of themselves. It must not block.
-	HostsChanged func()
 }
 
 // Provider is the manager of a cluster: it says whether this node is part of the cluster, and at

@@ -32,11 +32,13 @@ type Change struct {
 	Entries []Pair[KeyValue]
 	// Forwarding is committed like these, and not stored.
 	Forwarding []Pair[Forwarding]
-	// Cluster, if it is not nil, and Elsewhere are facts, which are learned and never rolled back.
-	Cluster   *Cluster
-	Elsewhere []Pair[Elsewhere]
-	// Health has the ids of networks in which a backend of this host has become ready or unready, which is learned too.
-	Health []string
+	// Cluster, if it is not nil, and the four lists below are facts, which are learned and never rolled back.
+	Cluster       *Cluster
+	Elsewhere     []Pair[Elsewhere]
+	RoutingMeshes []Pair[RoutingMesh]
+	Health        []Pair[Health]
+	// Drained are the backends whose connections have been reset at the end of their drains.
+	Drained []*Endpoint
 	// Messages are those to other processes that begin to wait for delivery, or need no
 	// delivery any more.
 	Messages []Pair[Message]
@@ -58,6 +60,8 @@ type Change struct {
 	Subjects map[string]string
 	// Applied are the changes that were made to the machine, when the change is committed.
 	Applied netstate.Changes
+
+	backends []*Endpoint
 
 	beside []func(context.Context) error
 	then   []func(context.Context) error
@@ -193,6 +197,7 @@ func (c *Change) Since(networks, endpoints int) *Change {
 // Take adds the functions that features registered while they processed a part of the change.
 func (c *Change) Take(part *Change) {
 	c.Messages = append(c.Messages, part.Messages...)
+	c.Health = append(c.Health, part.Health...)
 	c.then = append(c.then, part.then...)
 	c.done = append(c.done, part.done...)
 	c.late = append(c.late, part.late...)

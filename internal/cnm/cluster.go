@@ -48,6 +48,9 @@ type Elsewhere struct {
 	// Down has the hosts whose containers cannot be reached, by id. Those in Fenced are cut off from the network here, because
 	// addresses that they know have been reused.
 	Down, Fenced map[string]bool
+	// Cursor says how far Endpoints reflects the cluster store. It is acknowledged to the other hosts once the kernel has the
+	// endpoints. It is nil while they come from the last view on disk, or from gossip.
+	Cursor map[string]int64
 }
 
 // Forwarding is the record of the remote endpoints that the kernel forwards a network's frames to. It follows Elsewhere by a commit,
@@ -65,12 +68,16 @@ type Forwarding struct {
 }
 
 // putLearned applies what a change says of other hosts. The caller holds mu.
-func (r *Records) putLearned(c *Change) {
+func (r *Records) putLearned(c *Change, changes backendChanges) {
 	if c.Cluster != nil {
 		r.cluster = c.Cluster
 	}
 	for _, p := range c.Elsewhere {
 		put(r.elsewhere, p, func(e *Elsewhere) string { return e.NetworkID })
+		r.indexRemote(p, changes)
+	}
+	for _, p := range c.RoutingMeshes {
+		put(r.meshes, p, func(m *RoutingMesh) string { return m.NetworkID })
 	}
 	for _, p := range c.Forwarding {
 		put(r.forwarding, p, func(f *Forwarding) string { return f.NetworkID })
@@ -78,6 +85,7 @@ func (r *Records) putLearned(c *Change) {
 	for _, p := range c.Networks {
 		if p.Is == nil {
 			delete(r.forwarding, p.Was.ID)
+			delete(r.meshes, p.Was.ID)
 		}
 	}
 }

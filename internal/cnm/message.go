@@ -3,6 +3,7 @@ package cnm
 import (
 	"fmt"
 	"net/netip"
+	"time"
 )
 
 // Message informs another process, sooner or later, that something which it made or allocated
@@ -23,6 +24,8 @@ type Message struct {
 	// Claim, in a message to the cluster store, is the change of Network that may have reached only the store, or only this
 	// host's records.
 	Claim Claim `json:"claim,omitempty"`
+	// NotBefore is the earliest time at which a ClaimMove is rolled back.
+	NotBefore time.Time `json:"notBefore,omitzero"`
 
 	// IPAM is the address manager that Address of Pool goes back to; an Address that is not
 	// valid stands for the pool.
@@ -41,10 +44,15 @@ const (
 	ClaimPolicies Claim = "policies"
 )
 
+// ClaimMove is for an Endpoint that this host has deleted for another host to create. It is created here again if no host has it.
+const ClaimMove Claim = "move"
+
 // Key names the message among all: a newer one takes the place of an older one. Sorted by their keys,
 // messages about addresses come before those about their pools, and endpoints before networks.
 func (m *Message) Key() string {
 	switch {
+	case m.Claim == ClaimMove && m.Endpoint != nil:
+		return "cluster/move/" + m.Endpoint.ID
 	case m.Claim != "":
 		return "cluster/" + string(m.Claim) + "/" + m.Network.ID
 	case m.IPAM != "" && !m.Address.IsValid():

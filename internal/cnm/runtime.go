@@ -145,16 +145,5 @@ func ShortenID(name string) string {
 	return name[:start+short]
 }
 
-// ByUplink wraps a function that returns the addresses at which the host reaches a sandbox. An Uplink takes precedence, because
-// replies leave by it.
-func ByUplink(reached func(*View, string) (four, six netip.Addr)) func(*View, string) (four, six netip.Addr) {
-	return func(v *View, sandboxID string) (four, six netip.Addr) {
-		if sb := v.Sandbox(sandboxID); sb != nil && len(sb.Runtime.Uplink.Addresses()) > 0 {
-			return sb.Runtime.Uplink.IPv4, sb.Runtime.Uplink.IPv6
-		}
-		return reached(v, sandboxID)
-	}
-}
-
 // Called returns what messages call the container.
 func (s *Sandbox) Called() string { return cmp.Or(s.Runtime.Name, s.ContainerID) }

@@ -24,6 +24,8 @@ type Records struct {
 	cluster    *Cluster
 	elsewhere  map[string]*Elsewhere
 	forwarding map[string]*Forwarding
+	meshes     map[string]*RoutingMesh
+	serviceIndex
 }
 
 // NewRecords returns an empty set.
@@ -32,6 +34,7 @@ func NewRecords() *Records {
 		networks: make(map[string]*Network), endpoints: make(map[string]*Endpoint), sandboxes: make(map[string]*Sandbox),
 		of: make(map[string][]*Endpoint), in: make(map[string]map[string]*Endpoint),
 		self: &Self{}, elsewhere: make(map[string]*Elsewhere), forwarding: make(map[string]*Forwarding),
+		meshes: make(map[string]*RoutingMesh), serviceIndex: newServiceIndex(),
 	}
 }
 
@@ -39,7 +42,8 @@ func NewRecords() *Records {
 func (r *Records) Put(c *Change) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.putLearned(c)
+	changes := backendChanges{make(map[nameKey]bool), make(map[string]bool)}
+	r.putLearned(c, changes)
 	r.self = cmp.Or(c.Self.Is, r.self)
 	for _, p := range c.Networks {
 		put(r.networks, p, func(n *Network) string { return n.ID })
@@ -49,7 +53,11 @@ func (r *Records) Put(c *Change) {
 		put(r.sandboxes, p, func(s *Sandbox) string { return s.ID })
 	}
 	for _, p := range c.Endpoints {
-		if was := r.endpoints[p.one().ID]; was != nil {
+		was := r.endpoints[p.one().ID]
+		if was != p.Is {
+			r.indexEndpoint(was, p.Is, changes)
+		}
+		if was != nil {
 			if r.of[was.NetworkID] = replace(r.of[was.NetworkID], was, nil, compareEndpoints); len(r.of[was.NetworkID]) == 0 {
 				delete(r.of, was.NetworkID)
 			}
@@ -59,10 +67,13 @@ func (r *Records) Put(c *Change) {
 		}
 		if p.Is != nil {
 			r.of[p.Is.NetworkID] = replace(r.of[p.Is.NetworkID], nil, p.Is, compareEndpoints)
-			remember(r.in, p.Is.SandboxID, p.Is)
+			if p.Is.SandboxID != "" {
+				remember(r.in, p.Is.SandboxID, p.Is)
+			}
 		}
 		put(r.endpoints, p, func(e *Endpoint) string { return e.ID })
 	}
+	r.putHealth(c, changes)
 }
 
 func put[R any](into map[string]*R, p Pair[R], id func(*R) string) {
@@ -95,17 +106,14 @@ func compareSandboxes(a, b *Sandbox) int {
 	return cmp.Or(cmp.Compare(a.ContainerID, b.ContainerID), cmp.Compare(a.ID, b.ID))
 }
 
-func forget(index map[string]map[string]*Endpoint, key, id string) {
+func forget[K comparable](index map[K]map[string]*Endpoint, key K, id string) {
 	delete(index[key], id)
 	if len(index[key]) == 0 {
 		delete(index, key)
 	}
 }
 
-func remember(index map[string]map[string]*Endpoint, key string, ep *Endpoint) {
-	if key == "" {
-		return
-	}
+func remember[K comparable](index map[K]map[string]*Endpoint, key K, ep *Endpoint) {
 	if index[key] == nil {
 		index[key] = make(map[string]*Endpoint)
 	}

@@ -42,7 +42,7 @@ func Listed(v *cnm.View, sandboxID string) []*cnm.Endpoint {
 func OwnAddresses(v *cnm.View, sandboxID string) (out []netip.Addr) {
 	for _, ep := range Listed(v, sandboxID) {
 		if len(out) == 0 || !onGatewayNetwork(v, ep) {
-			out = append(out, Addresses(ep)...)
+			out = append(out, cnm.Addresses(ep)...)
 		}
 	}
 	return out
@@ -92,14 +92,4 @@ func NextHop(gateway netip.Addr) netip.Addr {
 		return netip.Addr{}
 	}
 	return gateway
-}
-
-// Addresses returns those of an endpoint, IPv4 first.
-func Addresses(ep *cnm.Endpoint) (out []netip.Addr) {
-	for _, prefix := range []netip.Prefix{ep.IPv4, ep.IPv6} {
-		if prefix.IsValid() {
-			out = append(out, prefix.Addr())
-		}
-	}
-	return out
 }

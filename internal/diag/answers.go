@@ -3,7 +3,6 @@ package diag
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -67,36 +67,28 @@ type meter struct {
 	heard, failing map[cluster.PublicKey]time.Time
 }
 
-// AnswerHosts has this host answer what the daemons of others ask it, as long as its engine is open. Questions of other kinds
-// are for the others: each returns false for what is not its own.
-func AnswerHosts(o Options, others ...func(ctx context.Context, question json.RawMessage) (answer any, is bool)) {
+// AnswerHosts registers the handlers for the fields of hostQuestion, which other hosts send.
+func AnswerHosts(o Options) {
 	shared := o.Engine.Inside().Shared
 	if shared == nil {
 		return
 	}
 	m := &meter{Options: o, heard: make(map[cluster.PublicKey]time.Time), failing: make(map[cluster.PublicKey]time.Time)}
-	shared.Answer(func(ctx context.Context, q cluster.Question) any {
-		for _, other := range others {
-			if answer, is := other(ctx, q.Text); is {
-				return answer
-			}
+	store.Handle(shared.Requests, "connect", func(ctx context.Context, from string, ports []uint16) measurement {
+		return measurement{Connections: m.connectBack(ctx, from, ports[:min(len(ports), mostConnections)])}
+	})
+	store.Handle(shared.Requests, "packet", func(ctx context.Context, _ string, p packet) (out measurement) {
+		if p.Ingress == "" {
+			out = m.measure(ctx, false)
 		}
-		var asked hostQuestion
-		if err := json.Unmarshal(q.Text, &asked); err != nil {
-			return nil // a later version asks for more
+		if out.Containers = len(o.Engine.View().Sandboxes()); p.Host == o.Engine.ID() || p.Ingress != "" {
+			out.Packet = new(receive(ctx, o, p))
 		}
-		if len(asked.Connect) > 0 {
-			return measurement{Connections: m.connectBack(ctx, q.From, asked.Connect[:min(len(asked.Connect), mostConnections)])}
-		}
-		var out measurement
-		if asked.Packet == nil || asked.Packet.Ingress == "" {
-			out = m.measure(ctx, asked.Packet == nil)
-		}
+		return out
+	})
+	store.Handle(shared.Requests, "", func(ctx context.Context, _ string, _ struct{}) measurement {
+		out := m.measure(ctx, true)
 		out.Containers = len(o.Engine.View().Sandboxes())
-		if p := asked.Packet; p != nil && (p.Host == o.Engine.ID() || p.Ingress != "") {
-			there := receive(ctx, o, *p)
-			out.Packet = &there
-		}
 		return out
 	})
 }

@@ -33,7 +33,7 @@ type clusterHealth struct {
 }
 
 func healthOf(e engine.Inside) clusterHealth {
-	h := clusterHealth{member: e.Agent != nil, failures: e.Failures()}
+	h := clusterHealth{member: e.Shared != nil, failures: e.Failures()}
 	if h.member {
 		h.outage, h.live, h.trouble, h.peers, h.legacy = e.Shared.Outage(), e.Shared.Live(), e.Shared.Trouble(), e.Agent.Peers(), e.Shared.Legacy()
 		h.paths, h.ignored = pathsOf(e), e.Shared.Ignored()
@@ -51,7 +51,7 @@ func (h *clusterHealth) findLagging(ctx context.Context, e engine.Inside) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	for _, n := range e.View().Networks() {
-		if nodes, err := e.Shared.Lagging(ctx, n); err == nil {
+		if nodes, err := e.Shared.Acks.Lagging(ctx, n); err == nil {
 			for _, node := range nodes {
 				h.lagging = append(h.lagging, [2]string{n.Name, plain(e.Shared.NameOf(node))})
 			}

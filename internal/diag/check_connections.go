@@ -95,7 +95,7 @@ func (x *examination) askClients(ctx context.Context, e engine.Inside, outside n
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	answers, _ := e.Shared.Ask(ctx, ids, hostQuestion{Connect: ports[:min(len(ports), mostConnections)]}, ids) // without answers this host connects itself
+	answers, _ := e.Shared.Requests.Ask(ctx, ids, hostQuestion{Connect: ports[:min(len(ports), mostConnections)]}, ids) // without answers this host connects itself
 	slices.SortFunc(clients, func(a, b agent.Peer) int { return cmp.Compare(a.Name, b.Name) })
 	for _, p := range clients {
 		var m measurement

@@ -13,7 +13,7 @@ func runtimeComplaints(e *engine.Engine) (out []complaint) {
 	v := e.View()
 	services := make(map[[2]string]bool) // by network ID and name
 	for _, n := range v.Networks() {
-		for _, one := range e.Inside().Naming.Known(v, n.ID) {
+		for _, one := range v.Names(n.ID) {
 			for _, name := range one.Names {
 				if one.Service {
 					services[[2]string{n.ID, name}] = true

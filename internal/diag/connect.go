@@ -78,14 +78,10 @@ func backends(service engine.PublishedService) (total int) {
 
 // admits reports whether the policies of every backend are certain to let a client from outside connect.
 func admits(e engine.Inside, service engine.PublishedService, client netip.Addr) bool {
-	allows := func(p *cnm.Policy) bool {
-		return cnm.Covers(p, uint8(netstate.TCP), service.Port) && slices.ContainsFunc(p.From, func(peer cnm.PolicyPeer) bool {
-			return peer.Everybody || peer.Prefix.Contains(client)
-		})
-	}
-	for _, member := range e.Naming.Members(service.Network.ID, service.Service) {
+	packet := cnm.Packet{Protocol: uint8(netstate.TCP), Port: service.Port, Source: client}
+	for _, member := range e.View().Backends(service.Network.ID, service.Service) {
 		for n, labels := range labelsByNetwork(e, service.Network, member.ID, member.Addresses) {
-			if selecting := cnm.Selecting(n, labels); len(selecting) > 0 && !slices.ContainsFunc(selecting, allows) {
+			if !cnm.RulesFor(n, labels).Verdict(e.View(), packet).Allowed() {
 				return false
 			}
 		}

@@ -63,11 +63,8 @@ func pingable(e *engine.Engine, from *cnm.Endpoint, to *cluster.Place, at netip.
 	if n == nil || !e.Inside().Egress.Judge(from.SandboxID, anyICMP, netip.AddrPortFrom(at, 0)).Passes() {
 		return false
 	}
-	selecting := cnm.Selecting(n, to.Labels)
-	return len(selecting) == 0 || slices.ContainsFunc(selecting, func(p *cnm.Policy) bool {
-		byAddress := slices.ContainsFunc(p.From, func(peer cnm.PolicyPeer) bool { return peer.Everybody || peer.Prefix.Contains(source) })
-		return cnm.Covers(p, uint8(anyICMP), 0) && (byAddress || p.Names(cnm.LabelsOf(from, v.Sandbox(from.SandboxID)), cnm.SharedNetworks(v, from.SandboxID, n)))
-	})
+	sender := &cnm.Sender{NetworkID: n.ID, Labels: cnm.LabelsOf(from, v.Sandbox(from.SandboxID)), Networks: cnm.SharedNetworks(v, from.SandboxID, n)}
+	return cnm.RulesFor(n, to.Labels).Verdict(v, cnm.Packet{Protocol: uint8(anyICMP), Source: source, Sender: sender}).Allowed()
 }
 
 // allowedBy is permitted for one list of policies, by their numbers.

@@ -43,7 +43,7 @@ func (o Options) gather(ctx context.Context, q hostQuestion, hosts []httpapi.Rea
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	texts, err := o.Engine.Inside().Shared.Ask(ctx, to, q, expected)
+	texts, err := o.Engine.Inside().Shared.Requests.Ask(ctx, to, q, expected)
 	if err != nil {
 		return out, nil, err
 	}

@@ -14,7 +14,7 @@ import (
 // network sends it to one of the members, on whatever host they are. The way to the first of them is followed.
 func (w *walk) toService(e engine.Inside) bool {
 	for id := range w.networks {
-		for _, one := range e.Naming.Known(e.View(), id) {
+		for _, one := range e.View().Names(id) {
 			if one.Service && len(one.Names) > 0 && slices.Contains(one.Addresses, w.destination) {
 				return w.toMember(e, id, one.Names[0])
 			}
@@ -33,9 +33,9 @@ func (w *walk) toMember(e engine.Inside, networkID, service string) bool {
 	}
 	var names, withheld []string
 	ipv4 := w.destination.Is4()
-	for _, member := range e.Naming.Members(networkID, service) {
-		if reason, is := member.Withheld[service]; is {
-			withheld = append(withheld, fmt.Sprintf("%q: %s", member.Names[0], reason))
+	for _, member := range e.View().Backends(networkID, service) {
+		if member.Reason != "" {
+			withheld = append(withheld, fmt.Sprintf("%q: %s", member.Names[0], member.Reason))
 			continue
 		}
 		for _, address := range member.Addresses {

@@ -12,7 +12,6 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/kernel/echo"
 )
 
@@ -66,7 +65,7 @@ func crossings(e *engine.Engine) []crossing {
 		if free := slices.DeleteFunc(slices.Clone(members), func(ep *cnm.Endpoint) bool { return cnm.EgressOf(v, v.Sandbox(ep.SandboxID)).Selected() }); len(free) > 0 {
 			members = free
 		}
-		own := core.Addresses(members[0])
+		own := cnm.Addresses(members[0])
 		way := crossing{network: n, from: v.Sandbox(members[0].SandboxID).NamespacePath(), size: longest(e, members[0]), port: tunnelPort(e, n)}
 		if len(members) > 1 {
 			way.otherwise = v.Sandbox(members[1].SandboxID).NamespacePath()

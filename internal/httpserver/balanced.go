@@ -77,7 +77,7 @@ func (s *Server) balanced(ctx context.Context, key string) (*engine.Network, eng
 	var all []found
 	v := s.engine.View()
 	for _, n := range v.Networks() {
-		for _, one := range s.engine.Naming.Known(v, n.ID) {
+		for _, one := range v.Names(n.ID) {
 			if one.Service {
 				all = append(all, found{n, one.ID, one.Names})
 			}

@@ -15,6 +15,8 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/shellcmd"
 )
@@ -113,7 +115,7 @@ func (s *Server) placeView(x service) httpapi.Endpoint {
 		out.Policies = selecting(n, x.there.Labels)
 	}
 	if x.there.Service {
-		for _, member := range s.engine.Naming.Members(x.networkID, x.name) {
+		for _, member := range s.engine.View().Backends(x.networkID, x.name) {
 			out.Members = append(out.Members, member.Names[0])
 		}
 	}
@@ -179,29 +181,31 @@ type serviceReply struct {
 	Endpoint  *engine.Endpoint  `json:"endpoint,omitempty"`
 }
 
-// AnswerHost does what another host asks, if the question is one about services, packets or flows here.
-func (s *Server) AnswerHost(ctx context.Context, question json.RawMessage) (answer any, is bool) {
-	var asked hostRequest
-	if err := json.Unmarshal(question, &asked); err != nil || asked.Service == nil && asked.Why == nil && asked.Flows == nil {
-		return nil, false
+// AnswerHosts registers the handlers for other hosts' requests about endpoints, packets and flows.
+func (s *Server) AnswerHosts() {
+	if s.engine.Shared == nil {
+		return
 	}
-	if asked.Flows != nil {
-		return hostReply{Flows: new(s.serveFlows(ctx, *asked.Flows, true))}, true
-	}
-	if asked.Why != nil {
-		return hostReply{Why: s.explainForHost(ctx, *asked.Why)}, true
-	}
-	reply, err := s.serveHost(ctx, asked.Service)
-	if err != nil {
-		reply = &serviceReply{Error: &httpapi.Error{Message: err.Error(), Kind: cnm.KindOf(err)}}
-	}
-	return hostReply{Service: reply}, true
+	requests := s.engine.Shared.Requests
+	store.Handle(requests, "flows", func(ctx context.Context, _ string, asked flowRequest) hostReply {
+		return hostReply{Flows: new(s.serveFlows(ctx, asked, true))}
+	})
+	store.Handle(requests, "why", func(ctx context.Context, _ string, asked whyRequest) hostReply {
+		return hostReply{Why: s.explainForHost(ctx, asked)}
+	})
+	store.Handle(requests, "service", func(ctx context.Context, _ string, asked serviceRequest) hostReply {
+		reply, err := s.serveHost(ctx, &asked)
+		if err != nil {
+			reply = &serviceReply{Error: &httpapi.Error{Message: err.Error(), Kind: cnm.KindOf(err)}}
+		}
+		return hostReply{Service: reply}
+	})
 }
 
 func (s *Server) serveHost(ctx context.Context, asked *serviceRequest) (*serviceReply, error) {
 	v, reply := s.engine.View(), &serviceReply{}
 	if asked.Action == actionTaken {
-		s.given.Delete(asked.ID)
+		s.engine.Agent.EndMove(ctx, asked.ID)
 		return reply, nil
 	}
 	ep := v.Endpoint(asked.ID)
@@ -225,36 +229,13 @@ func (s *Server) serveHost(ctx context.Context, asked *serviceRequest) (*service
 		return reply, nil
 	case actionGive:
 		reply.Endpoint = ep
-		if err := s.engine.DeleteEndpoint(ctx, ep, false); err != nil {
-			return nil, err
-		}
-		s.given.Store(ep.ID, true)
-		time.AfterFunc(s.givenTime, func() { s.keepUnlessTaken(*ep) })
-		return reply, nil
+		return reply, s.engine.Agent.BeginMove(ctx, ep)
 	}
 	return nil, cnm.E("", cnm.Unsupported, fmt.Errorf("%q: its host runs an earlier version, which does not support that", asked.Action))
 }
 
-// keepUnlessTaken makes an endpoint again that another host was given, and that no host has: the answer has not reached the one that
-// asked, or that one has ended.
-func (s *Server) keepUnlessTaken(was engine.Endpoint) {
-	_, open := s.given.LoadAndDelete(was.ID)
-	if v := s.engine.View(); !open || s.ctx.Err() != nil || v.Network(was.NetworkID) == nil || v.Endpoint(was.ID) != nil || s.engine.Places(was.NetworkID)[was.ID] != nil {
-		return
-	}
-	ep, err := s.engine.TakeEndpoint(was)
-	if err == nil {
-		err = s.engine.KeepEndpoint(s.ctx, ep)
-	}
-	s.Log.Warn("another host requested an endpoint but did not take it over; it stays here", "endpoint", was.Name, "error", err)
-}
-
-const (
-	// hostTime is how long a host may take for an answer.
-	hostTime = 10 * time.Second
-	// givenTime is enough for a host to have what it was given.
-	givenTime = 2 * hostTime
-)
+// hostTime is how long a host may take for an answer.
+const hostTime = 10 * time.Second
 
 // askHost has the host of a service do something to it.
 func (s *Server) askHost(ctx context.Context, x service, asked serviceRequest) (*serviceReply, error) {
@@ -265,7 +246,7 @@ func (s *Server) askHost(ctx context.Context, x service, asked serviceRequest) (
 	asked.ID = x.id
 	ctx, cancel := context.WithTimeout(ctx, hostTime)
 	defer cancel()
-	text, err := s.engine.Shared.AskOne(ctx, x.there.Node, hostRequest{Service: &asked})
+	text, err := s.engine.Shared.Requests.AskOne(ctx, x.there.Node, hostRequest{Service: &asked})
 	if err != nil {
 		return nil, cnm.Wrap(op, err)
 	}
@@ -312,7 +293,7 @@ func (s *Server) takeOver(ctx context.Context, x service, sb *engine.Sandbox, in
 	ctx = context.WithoutCancel(ctx)
 	record := *reply.Endpoint
 	record.ID, record.Name, record.NetworkID = x.id, x.name, x.networkID
-	ep, err := s.engine.TakeEndpoint(record)
+	ep, err := agent.DraftMoved(record)
 	if err != nil {
 		return err
 	}

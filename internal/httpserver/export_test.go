@@ -14,6 +14,3 @@ func (s *Server) SetWriteTime(limit time.Duration) { s.writeTime = limit }
 func (s *Server) SetRepair(repair func(context.Context, engine.RepairOptions) ([]engine.Difference, error)) {
 	s.repairs = repair
 }
-
-// SetGivenTime shortens how long another host has until it must have an endpoint that it was given.
-func (s *Server) SetGivenTime(limit time.Duration) { s.givenTime = limit }

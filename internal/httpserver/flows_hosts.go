@@ -60,7 +60,7 @@ func (s *Server) askFlows(ctx context.Context, hosts []httpapi.FlowHost, asked f
 	if len(others) > 0 {
 		limited, cancel := context.WithTimeout(ctx, flowTime)
 		defer cancel()
-		answers, err = s.engine.Shared.Ask(limited, others, hostRequest{Flows: &asked}, others)
+		answers, err = s.engine.Shared.Requests.Ask(limited, others, hostRequest{Flows: &asked}, others)
 	}
 	for _, h := range hosts {
 		var reply flowReply

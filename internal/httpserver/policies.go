@@ -97,7 +97,7 @@ func (s *Server) lagging(ctx context.Context, n *engine.Network) (warnings []str
 	}
 	ctx, cancel := context.WithTimeout(ctx, laggingTime)
 	defer cancel()
-	nodes, err := s.engine.Shared.Lagging(ctx, n)
+	nodes, err := s.engine.Shared.Acks.Lagging(ctx, n)
 	if err != nil {
 		return nil // doctor reports a store that does not answer
 	}

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net/http"
 	"runtime/debug"
-	"sync"
 	"time"
 
 	"github.com/docker/libnetwork/engine"
@@ -95,10 +94,6 @@ type Server struct {
 	first []string
 	// writeTime is how long a client may take for a piece of an answer.
 	writeTime time.Duration
-	// given has the ids of endpoints that other hosts were given, and do not say that they have.
-	given sync.Map
-	// givenTime is how long another host has until it must have an endpoint that it was given.
-	givenTime time.Duration
 	// private says that the program has the records for itself: its networks may have names that
 	// stand for something else on command lines, such as "container:web".
 	private bool
@@ -111,7 +106,7 @@ func New(o Options) *Server {
 	}
 	s := &Server{
 		Options: o, engine: o.Engine.Inside(), repairs: o.Engine.Repair,
-		mux: http.NewServeMux(), first: firstElements(), writeTime: 30 * time.Second, givenTime: givenTime,
+		mux: http.NewServeMux(), first: firstElements(), writeTime: 30 * time.Second,
 		confirming: make(chan struct{}, 1),
 	}
 	s.engine.Flows.Enable()

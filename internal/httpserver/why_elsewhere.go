@@ -54,7 +54,7 @@ func (s *Server) explainOn(ctx context.Context, key string, asked whyRequest) (o
 	name := s.hostName(h.ID)
 	ctx, cancel := context.WithTimeout(ctx, whyTime)
 	defer cancel()
-	text, err := s.engine.Shared.AskOne(ctx, h.ID, hostRequest{Why: &asked})
+	text, err := s.engine.Shared.Requests.AskOne(ctx, h.ID, hostRequest{Why: &asked})
 	if err != nil {
 		return out, cnm.Wrap("ask "+quote("host", name), err)
 	}
@@ -156,7 +156,7 @@ func (s *Server) sharedTarget(key string) bool {
 			}
 			continue
 		}
-		for _, one := range s.engine.Naming.Known(v, n.ID) {
+		for _, one := range v.Names(n.ID) {
 			if slices.ContainsFunc(one.Names, func(name string) bool { return strings.EqualFold(name, key) || strings.EqualFold(name+"."+n.Name, key) }) {
 				return true
 			}

@@ -110,7 +110,7 @@ var rules = []rule{
 		why: "networkdb knows nothing of its users: it imports the vocabulary, and libraries for the cluster",
 	},
 	{
-		of: []string{"internal/cluster/gossip/..."}, only: []string{"std", "internal/cnm", "internal/cluster", "internal/networkdb", "google.golang.org/protobuf/encoding/protowire"},
+		of: []string{"internal/cluster/gossip/..."}, only: []string{"std", "internal/cnm", "internal/cluster", "internal/cluster/local", "internal/networkdb", "google.golang.org/protobuf/encoding/protowire"},
 		why: "the agent carries records over the database, and knows nothing of their source",
 	},
 	{
@@ -131,8 +131,12 @@ var rules = []rule{
 		why: "features describe parts, and the core has them applied: kernel/sys is all that they may ask of the host",
 	},
 	{
-		of: []string{"..."}, except: []string{"internal/feature/...", "engine/...", ".", "internal/httpserver"}, never: []string{"internal/feature/..."},
+		of: []string{"..."}, except: []string{"internal/feature/...", "engine/...", ".", "internal/httpserver", "internal/cluster/..."}, never: []string{"internal/feature/..."},
 		why: "features are used by the engine, and by each other where one is built on another",
+	},
+	{
+		of: []string{"internal/cluster/..."}, never: []string{"internal/feature/..."}, allow: []string{"internal/feature/overlay"},
+		why: "the cluster reads the view, and only waits for the overlay feature",
 	},
 	{
 		of: []string{"internal/httpserver"}, never: []string{"internal/feature/..."}, allow: []string{"internal/feature/flows"},

@@ -44,13 +44,15 @@ type Outbox struct {
 	mu   sync.Mutex // guards the maps
 	open map[string]*cnm.Message
 	kept map[string]bool
+	// trying has the keys of the messages that Try has taken out of open, and that were not dropped since.
+	trying map[string]bool
 	// wake has room for one.
 	wake chan struct{}
 }
 
 // New returns an outbox that has nothing to send yet.
 func New(store Store, deliver Deliver, log *slog.Logger) *Outbox {
-	return &Outbox{store: store, deliver: deliver, log: log, open: make(map[string]*cnm.Message), kept: make(map[string]bool), wake: make(chan struct{}, 1)}
+	return &Outbox{store: store, deliver: deliver, log: log, open: make(map[string]*cnm.Message), kept: make(map[string]bool), trying: make(map[string]bool), wake: make(chan struct{}, 1)}
 }
 
 // Call is a call by which another process makes or allocates something for a change.
@@ -72,7 +74,7 @@ func (o *Outbox) Make(ctx context.Context, u *undo.Stack, change *cnm.Change, ca
 	}
 	if err := call.Do(ctx); err != nil {
 		if call.Open(err) {
-			o.add(call.Back, true)
+			o.add(call.Back)
 		} else {
 			o.drop(ctx, call.Back)
 		}
@@ -117,6 +119,7 @@ func (o *Outbox) Drop(ctx context.Context, m *cnm.Message) {
 	o.mu.Lock()
 	delete(o.open, m.Key())
 	delete(o.kept, m.Key())
+	delete(o.trying, m.Key())
 	o.mu.Unlock()
 	o.drop(ctx, m)
 }
@@ -136,25 +139,22 @@ func (o *Outbox) Send(ctx context.Context, m *cnm.Message) {
 
 func (o *Outbox) later(m *cnm.Message, err error) {
 	o.log.Warn("cannot deliver a message; retrying", "to", m.To(), "about", m.Subject(), "error", err)
-	o.add(m, true)
+	o.add(m)
 }
 
 // Load takes over messages that earlier processes left.
 func (o *Outbox) Load(messages []*cnm.Message) {
 	for _, m := range messages {
-		o.add(m, true)
+		o.add(m)
 	}
 }
 
-func (o *Outbox) add(m *cnm.Message, wake bool) {
+func (o *Outbox) add(m *cnm.Message) {
 	o.mu.Lock()
 	if _, newer := o.open[m.Key()]; !newer {
 		o.open[m.Key()] = m
 	}
 	o.mu.Unlock()
-	if !wake {
-		return
-	}
 	select {
 	case o.wake <- struct{}{}:
 	default: // it is running already
@@ -188,21 +188,24 @@ func (o *Outbox) Try(ctx context.Context) (left bool) {
 	o.mu.Lock()
 	messages := make([]*cnm.Message, 0, len(o.open))
 	for _, key := range slices.Sorted(maps.Keys(o.open)) { // endpoints before their networks
-		messages = append(messages, o.open[key])
+		messages, o.trying[key] = append(messages, o.open[key]), true
 	}
 	clear(o.open)
 	o.mu.Unlock()
 	away := make(map[string]bool)
 	for _, m := range messages {
-		if !away[m.To()] {
+		again := away[m.To()]
+		if !again {
 			err := o.result(ctx, m, o.deliver(ctx, m))
-			if err == nil {
-				continue
-			}
-			away[m.To()] = IsAway(err)
+			again, away[m.To()] = err != nil, IsAway(err)
 		}
-		left = true
-		o.add(m, false)
+		o.mu.Lock()
+		if _, newer := o.open[m.Key()]; again && !newer && o.trying[m.Key()] {
+			o.open[m.Key()] = m
+		}
+		delete(o.trying, m.Key())
+		o.mu.Unlock()
+		left = left || again
 	}
 	return left
 }

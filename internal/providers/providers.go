@@ -26,6 +26,8 @@ type Set struct {
 	// Drivers and IPAMs are those of this build, by name.
 	Drivers map[string]cnm.Driver
 	IPAMs   map[string]cnm.IPAM
+	// Clustered is true if the host shares a store with others.
+	Clustered bool
 
 	Registry *plugin.Registry
 	log      *slog.Logger
@@ -122,6 +124,11 @@ func (p *Set) Manager(name string) (cnm.IPAM, cnm.IPAMPlugin, error) {
 		}
 	}
 	return manager, manager, nil
+}
+
+// Shared reports whether a network's addresses are claimed in the cluster store, which need not answer at a restart.
+func (p *Set) Shared(n *cnm.Network) bool {
+	return n.Scope == cnm.Global && p.Clustered && p.IPAMs[cmp.Or(n.IPAM.Driver, cnm.DefaultIPAM)] != nil
 }
 
 func names[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/remotestore"
@@ -17,8 +18,8 @@ import (
 // OpenStore opens a store. The servers are not asked yet.
 type OpenStore func(address string, options remotestore.Options) (cnm.Store, error)
 
-// OpenGossip returns a member of a cluster that takes no part yet.
-type OpenGossip func(cluster.Options, cluster.Sockets, *slog.Logger) cluster.Member
+// OpenGossip returns a gossip node that has not joined yet. MTU bounds its packets, with their headers; zero suits a path of 1500 bytes.
+type OpenGossip func(host *local.Host, mtu int, sockets cluster.Sockets, log *slog.Logger) cluster.Member
 
 var (
 	mu     sync.Mutex // guards what follows

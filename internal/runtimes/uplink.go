@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/kernel/netns"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
@@ -77,7 +76,7 @@ func (f *follower) uplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Uplink,
 	}
 	var own []netip.Addr
 	for _, ep := range f.Engine.View().Members(sb.ID) {
-		own = append(own, core.Addresses(ep)...)
+		own = append(own, cnm.Addresses(ep)...)
 	}
 	i := slices.IndexFunc(links, func(l survey.BridgedLink) bool { return l.Bridge == gatewayBridge })
 	if i >= 0 {

@@ -15,7 +15,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/docker/libnetwork/engine"
-	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/fixture"
 )
@@ -115,7 +115,7 @@ func (s *site) wantOpen(when string, streams []stream) {
 func (s *site) vips(name string, client *engine.Container) []netip.Addr {
 	s.Helper()
 	ep := fixture.Must[*engine.Endpoint](s)(s.engine.Inside().CreateEndpoint(s.Context(), engine.Endpoint{Name: name, NetworkID: s.network.ID, Balanced: true}))
-	vips := core.Addresses(ep)
+	vips := cnm.Addresses(ep)
 	for range kerneltest.Poll(kerneltest.Limit) {
 		if !slices.ContainsFunc(vips, func(vip netip.Addr) bool {
 			_, err := kerneltest.Ask(client.Namespace(), "udp", netip.AddrPortFrom(vip, 80).String(), silence)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/diag"
 	icmp "github.com/docker/libnetwork/internal/kernel/echo"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
@@ -24,8 +24,8 @@ func TestHostsAsked(t *testing.T) {
 		}
 		diag.AnswerHosts(diag.Options{Engine: h.Engine})
 	}
-	hosts[1].Inside().Shared.Answer(func(ctx context.Context, _ cluster.Question) any { <-ctx.Done(); return nil })
-	hosts[2].Inside().Shared.Answer(func(context.Context, cluster.Question) any { return make([]byte, 1<<19) })
+	store.Handle(hosts[1].Inside().Shared.Requests, "", func(ctx context.Context, _ string, _ struct{}) []byte { <-ctx.Done(); return nil })
+	store.Handle(hosts[2].Inside().Shared.Requests, "", func(context.Context, string, struct{}) []byte { return make([]byte, 1<<19) })
 	ask := func() (time.Duration, httpapi.ClusterReach) {
 		t.Helper()
 		there, err := hosts[0].Cluster().Hosts(t.Context())

@@ -22,7 +22,6 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/etcd"
 	"github.com/docker/libnetwork/internal/datastore/memory"
 	"github.com/docker/libnetwork/internal/intervals"
-	"github.com/docker/libnetwork/internal/ipams/builtin"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -70,14 +69,18 @@ func (c counted) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// bare is an agent without features: it acknowledges what it learns at once, and its containers are only places.
+// bare is an agent without other features: it acknowledges what it learns at once, and its containers are only records.
 type bare struct {
 	*agent.Agent
 	network *cnm.Network
 	bytes   atomic.Int64
+}
 
-	mu     sync.Mutex
-	places map[string]cluster.Place
+// Follow implements cnm.Feature.
+func (a *bare) Follow(_ context.Context, v *cnm.View, _ *cnm.Change) {
+	if remote := v.Elsewhere(a.network.ID); remote != nil {
+		a.Table.Acks.Applied(a.network.ID, remote.Cursor, 0)
+	}
 }
 
 func placeOf(n *cnm.Network, host int, name string) cluster.Place {
@@ -87,23 +90,12 @@ func placeOf(n *cnm.Network, host int, name string) cluster.Place {
 	}
 }
 
-func (a *bare) place(_, id string) *cluster.Place {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if p, is := a.places[id]; is {
-		return &p
-	}
-	return nil
-}
-
-func (a *bare) own() cluster.Places {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	out := make(map[string]*cluster.Place)
-	for id, p := range a.places {
-		out[id] = &p
-	}
-	return cluster.Places{a.network.ID: out}
+// connect records a container with the name and addresses of a place, and returns the change that deletes it.
+func (a *bare) connect(id string, p cluster.Place) (disconnect *cnm.Change) {
+	sb := &cnm.Sandbox{ID: id, ContainerID: p.Name}
+	ep := &cnm.Endpoint{ID: id, Name: p.Name, NetworkID: p.NetworkID, SandboxID: id, MAC: p.MAC, IPv4: netip.PrefixFrom(p.Addresses[0], 16)}
+	a.Local.Core.Learn(&cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: ep}}, Sandboxes: []cnm.Pair[cnm.Sandbox]{{Is: sb}}})
+	return &cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Was: ep}}, Sandboxes: []cnm.Pair[cnm.Sandbox]{{Was: sb}}}
 }
 
 // start runs the agent of a host until ctx is done.
@@ -117,21 +109,18 @@ func (a *bare) start(ctx context.Context, group *sync.WaitGroup, store string, h
 	}
 	machine, disk, log := answered{kerneltest.NewFake()}, memory.New(), slog.New(slog.DiscardHandler)
 	c := core.New(machine, disk, log)
-	c.LoadSelf(func(self *cnm.Self) { self.IngressTunnels = []cnm.IngressTunnel{tunnel} })
-	c.Queue.Handle("apply", func(context.Context, string) error { a.Table.Applying(a.network.ID)(0); return nil })
-	a.Agent, err = agent.New(agent.Options{
-		Options: cluster.Options{
-			Node: hostID(host), Self: func() cluster.Host { return cluster.Host{} }, Own: a.own, OwnPlace: a.place,
-			Changed: func(string) { c.Queue.Add("apply", "") }, HostsChanged: func() {},
-		},
-		Core: c, Host: machine, Shared: shared, Disk: disk, Log: log, Drivers: &providers.Set{},
-		Replica: func() (cnm.IPAM, error) { return builtin.New(builtin.Config{}) },
-	})
+	c.LoadSelf(func(self *cnm.Self) { self.ID, self.IngressTunnels = hostID(host), []cnm.IngressTunnel{tunnel} })
+	a.Agent, err = agent.New(ctx, agent.Options{Core: c, Host: machine, Shared: shared, Disk: disk, Drivers: &providers.Set{}, ServiceMask: 0xffc00000, Log: log})
 	if err != nil {
 		return errors.Join(err, shared.Close())
 	}
-	group.Go(c.Queue.Start(ctx))
-	group.Go(func() { a.Run(ctx); _ = shared.Close() })
+	c.Learn(&cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: a.network}}})
+	a.connect(hostID(host), placeOf(a.network, host, fmt.Sprint("first", host)))
+	c.Use(a)
+	var loops sync.WaitGroup
+	a.Start(func(loop func(context.Context)) { loops.Go(func() { loop(ctx) }) })
+	loops.Go(c.Queue.Start(ctx))
+	group.Go(func() { loops.Wait(); _ = shared.Close() })
 	return nil
 }
 
@@ -142,21 +131,17 @@ func (a *bare) cycle(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	a.mu.Lock()
-	a.places[id] = placeOf(a.network, 0, ep.Name)
-	a.mu.Unlock()
+	disconnect := a.connect(id, placeOf(a.network, 0, ep.Name))
 	claimed()
-	a.Table.Await(ctx, a.network.ID, id)
+	a.Table.Acks.Await(ctx, a.network.ID, id)
 	time.Sleep(2 * time.Second) // or a slow host acknowledges the start and the stop at once
-	a.mu.Lock()
-	delete(a.places, id)
-	a.mu.Unlock()
+	a.Local.Core.Learn(disconnect)
 	a.Table.ReleaseEndpoints(ctx, []*cnm.Endpoint{ep})
 	for pause := 250 * time.Millisecond; pause < time.Minute; pause *= 2 { // as the core's queue does for a resting address
-		release, done, err := a.Table.Released(ctx, a.network.ID, id, netip.Addr{})
+		release, done, err := a.Table.Acks.Released(ctx, a.network.ID, id, netip.Addr{})
 		var unaware []string
 		if done {
-			unaware, err = a.Table.Unaware(ctx, release, false)
+			unaware, err = a.Table.Acks.Unaware(ctx, release, false)
 		}
 		if err != nil || done && len(unaware) == 0 {
 			return err
@@ -174,7 +159,7 @@ func newAgents(b *testing.B, count int) (all []*bare, stop func()) {
 	records := map[string]any{"global/network/" + n.ID: n}
 	for i := range count {
 		first := placeOf(n, i, fmt.Sprint("first", i))
-		all = append(all, &bare{network: n, places: map[string]cluster.Place{hostID(i): first}})
+		all = append(all, &bare{network: n})
 		records["global/endpoint/"+n.ID+"/"+hostID(i)] = first
 		records["global/host/"+hostID(i)] = cluster.Host{Schema: cluster.RecordVersion, ID: hostID(i), Reads: cluster.Reads, Receipts: true}
 		tunnel.Hosts = append(tunnel.Hosts, cnm.IngressPeer{ID: hostID(i)})

@@ -18,6 +18,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/record"
+	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/ipams/shared"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
@@ -71,9 +72,9 @@ func readsRecords(s *site) {
 }
 
 func asksOthers(s *site) {
-	s.admin.Shared.Answer(func(context.Context, cluster.Question) any { return "explained" })
+	store.Handle(s.admin.Shared.Requests, "packet", func(context.Context, string, struct{}) string { return "explained" })
 	to := []string{s.admin.ID()}
-	answers, err := s.worker.Shared.Ask(s.t.Context(), to, map[string]struct{}{"packet": {}}, to)
+	answers, err := s.worker.Shared.Requests.Ask(s.t.Context(), to, map[string]struct{}{"packet": {}}, to)
 	if s.must(err); string(answers[to[0]]) != `"explained"` {
 		s.t.Errorf("the answers are %s", answers)
 	}
@@ -144,7 +145,7 @@ func usesUnclaimedAddress(s *site) {
 	s.worker.Close()
 	address, mac := netip.MustParseAddr("198.51.100.7"), netstate.MAC{2, 0, 0, 0, 0, 7}
 	s.must(s.put(s.gate, record.Endpoints+n.ID+"/e", cluster.Place{
-		Schema: cluster.RecordVersion, Node: s.gate.worker.ID, NetworkID: n.ID, Name: cluster.YieldedName("any", "e"), Names: []string{"squatter"},
+		Schema: cluster.RecordVersion, Node: s.gate.worker.ID, NetworkID: n.ID, Name: cnm.YieldedName("any", "e"), Names: []string{"squatter"},
 		Addresses: []netip.Addr{address}, MAC: mac, Host: s.worker.config.Address,
 	}))
 	await(s.t, "packets for the address to go to the worker", func() bool {
@@ -195,8 +196,8 @@ func withholdsReceipts(s *site) {
 	ep := s.attach(s.other, engine.Endpoint{Name: "brief"})
 	s.must(s.other.DeleteSandbox(s.t.Context(), s.other.View().Sandbox(ep.SandboxID)))
 	await(s.t, "all but the worker", func() bool {
-		release, done, err := s.other.Shared.Released(s.t.Context(), s.network.ID, ep.ID, ep.IPv4.Addr())
-		unaware, unawareErr := s.other.Shared.Unaware(s.t.Context(), release, false)
+		release, done, err := s.other.Shared.Acks.Released(s.t.Context(), s.network.ID, ep.ID, ep.IPv4.Addr())
+		unaware, unawareErr := s.other.Shared.Acks.Unaware(s.t.Context(), release, false)
 		s.must(errors.Join(err, unawareErr))
 		return done && slices.Equal(unaware, []string{s.gate.worker.ID})
 	})

@@ -14,30 +14,35 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/feature/overlay"
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// Options are what a Keeper works with.
+// Options are the dependencies of a Keeper.
 type Options struct {
-	Node  string
-	Core  *core.Core
-	Table *store.Table
-	// Disk has this host's records.
-	Disk cnm.Store
-	// Down reports whether a host answers no probes.
-	Down func(node string) bool
-	// Fenced applies a change of Fences to a network, and waits for that.
-	Fenced func(ctx context.Context, networkID string) error
-	Log    *slog.Logger
+	Local   *local.Host
+	Table   *store.Table
+	Overlay *overlay.Feature
+	Log     *slog.Logger
 }
 
-// Keeper implements cnm.IPAM over the shared IPAM driver. New makes one.
+// Keeper implements cnm.IPAM over the shared IPAM driver.
 type Keeper struct {
 	*shared.IPAM
+	*Ledger
 	Options
+	// Node is this host's ID.
+	Node string
+}
+
+// Ledger has this host's claims and fences, and keeps its spares and fences on disk. It never asks the cluster store.
+type Ledger struct {
+	Core *core.Core
+	Disk cnm.Store
 	// saving is held from when the record is made until it is on disk.
 	saving sync.Mutex
 	saved  string
@@ -89,18 +94,28 @@ type fence struct {
 	store.Release
 }
 
-// kind is that of the scope in the core's queue.
-const kind = "address claims"
+// NewLedger returns an empty ledger.
+func NewLedger(c *core.Core, disk cnm.Store) *Ledger {
+	return &Ledger{Core: c, Disk: disk, claims: make(map[key]*claim)}
+}
 
-// New returns a keeper that holds nothing, and registers it with the core's queue.
-func New(ipam *shared.IPAM, options Options) *Keeper {
-	k := &Keeper{IPAM: ipam, Options: options, claims: make(map[key]*claim)}
-	k.Core.Queue.Handle(kind, func(ctx context.Context, _ string) error { return k.settle(ctx) })
+// New returns a keeper, and registers it with the core's queue.
+func New(ipam *shared.IPAM, ledger *Ledger, options Options) *Keeper {
+	k := &Keeper{IPAM: ipam, Ledger: ledger, Options: options, Node: options.Local.ID()}
+	k.Core.Queue.Handle(local.KindClaims, func(ctx context.Context, _ string) error { return k.settle(ctx) })
 	return k
 }
 
-// Changed has the keeper look at its claims, after a change of endpoints, networks or hosts. It does not wait.
-func (k *Keeper) Changed() { k.Core.Queue.Add(kind, "") }
+// applyFences returns when the kernel has a change of a network's fences.
+func (k *Keeper) applyFences(ctx context.Context, networkID string) error {
+	if err := k.Local.AwaitLearned(ctx, networkID); err != nil {
+		return err
+	}
+	return k.Overlay.Applied(ctx, networkID)
+}
+
+// Changed queues a review of the claims, after a change of endpoints, networks or hosts.
+func (l *Ledger) Changed() { l.Core.Queue.Add(local.KindClaims, "") }
 
 // Verify has it compare all claims with the store, which may have lost some. It does not wait.
 func (k *Keeper) Verify() {
@@ -204,26 +219,26 @@ func (k *Keeper) use(ep *cnm.Endpoint) {
 }
 
 // save writes the record if it has changed.
-func (k *Keeper) save(ctx context.Context) error {
-	k.saving.Lock()
-	defer k.saving.Unlock()
-	k.mu.Lock()
-	r := record{Schema: recordVersion, Fences: slices.Clone(k.fences)}
-	for at, c := range k.claims {
+func (l *Ledger) save(ctx context.Context) error {
+	l.saving.Lock()
+	defer l.saving.Unlock()
+	l.mu.Lock()
+	r := record{Schema: recordVersion, Fences: slices.Clone(l.fences)}
+	for at, c := range l.claims {
 		if c.state == spare && !c.busy || c.private && !c.lost {
 			r.Spares = append(r.Spares, at)
 		}
 	}
-	k.mu.Unlock()
+	l.mu.Unlock()
 	slices.SortFunc(r.Spares, func(a, b key) int { return a.Address.Compare(b.Address) })
 	value, err := json.Marshal(r)
-	if err != nil || string(value) == k.saved || k.saved == "" && len(r.Spares)+len(r.Fences) == 0 {
+	if err != nil || string(value) == l.saved || l.saved == "" && len(r.Spares)+len(r.Fences) == 0 {
 		return err
 	}
-	if err := k.Disk.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyRecord, value) }); err != nil {
+	if err := l.Disk.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyRecord, value) }); err != nil {
 		return err
 	}
-	k.saved = string(value)
+	l.saved = string(value)
 	return nil
 }
 

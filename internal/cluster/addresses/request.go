@@ -196,7 +196,7 @@ func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 	claims = slices.DeleteFunc(claims, func(c shared.Claim) bool {
 		wanted := r.Address == c.Address || !r.Address.IsValid() && automatic(n, r.PoolID).Contains(c.Address)
 		// A host without quorum may be using its spares, so only an address that was asked for is taken from a host that is up.
-		spare := c.Spare && (c.Node == k.Node || r.Address.IsValid() && !k.Down(c.Node))
+		spare := c.Spare && (c.Node == k.Node || r.Address.IsValid() && !k.Table.Down(c.Node))
 		return !wanted || !spare && !c.Resting || k.inUse(key{c.Pool, c.Address})
 	})
 	slices.SortFunc(claims, func(a, b shared.Claim) int { return int(a.Count - b.Count) })
@@ -208,8 +208,8 @@ func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 				continue
 			}
 			tried[c.Node] = true
-			hosts, err := k.Table.Unaware(ctx, release, true)
-			if err == nil && slices.ContainsFunc(hosts, func(node string) bool { return !k.Down(node) }) {
+			hosts, err := k.Table.Acks.Unaware(ctx, release, true)
+			if err == nil && slices.ContainsFunc(hosts, func(node string) bool { return !k.Table.Down(node) }) {
 				unaware = hosts
 				continue
 			}
@@ -274,7 +274,7 @@ func (k *Keeper) fence(ctx context.Context, release store.Release, hosts []strin
 	if err := k.save(ctx); err != nil {
 		return err
 	}
-	return k.Fenced(ctx, release.NetworkID)
+	return k.applyFences(ctx, release.NetworkID)
 }
 
 // automatic returns the part of a pool that addresses come from which are not asked for.

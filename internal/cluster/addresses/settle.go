@@ -170,7 +170,7 @@ type acknowledged map[string]int64
 // rest releases an address when all hosts know that it has no endpoint, and until then marks it for those who may need it.
 func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks acknowledged) error {
 	if c.release == nil {
-		release, done, err := k.Table.Released(ctx, n.ID, c.endpoint, at.Address)
+		release, done, err := k.Table.Acks.Released(ctx, n.ID, c.endpoint, at.Address)
 		if !done {
 			return cmp.Or(err, core.ErrPending)
 		}
@@ -186,7 +186,7 @@ func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks
 		return err
 	}
 	if waiting, known := acks[n.ID]; !known || c.release.Count < waiting {
-		unaware, err := k.Table.Unaware(ctx, *c.release, false)
+		unaware, err := k.Table.Acks.Unaware(ctx, *c.release, false)
 		if err != nil {
 			return err
 		}
@@ -265,7 +265,7 @@ func (k *Keeper) liftFences(ctx context.Context) error {
 	k.mu.Unlock()
 	var result error
 	for _, f := range fences {
-		unaware, err := k.Table.Unaware(ctx, f.Release, false)
+		unaware, err := k.Table.Acks.Unaware(ctx, f.Release, false)
 		if err != nil {
 			return err
 		}
@@ -276,7 +276,7 @@ func (k *Keeper) liftFences(ctx context.Context) error {
 		k.mu.Lock()
 		k.fences = slices.DeleteFunc(k.fences, func(other fence) bool { return other == f })
 		k.mu.Unlock()
-		if err := k.Fenced(ctx, f.NetworkID); err != nil {
+		if err := k.applyFences(ctx, f.NetworkID); err != nil {
 			return err
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
@@ -53,10 +53,10 @@ func (k *Keeper) stock(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Publishing is called before endpoints are written to the store. Other hosts will give rights to their addresses, so these are no
+// Withdraw is called before endpoints are written to the store. Other hosts will give rights to their addresses, so these are no
 // longer spares after their release, even if this host crashes now. It fails without quorum if one has a spare address.
-func (k *Keeper) Publishing(ctx context.Context, places map[string]*cluster.Place) error {
-	outage, v := k.Table.Outage(), k.Core.View()
+func (l *Ledger) Withdraw(ctx context.Context, places map[string]*cnm.Remote, outage *store.Outage) error {
+	v := l.Core.View()
 	var keys []key
 	for _, p := range places {
 		if n := v.Network(p.NetworkID); n != nil {
@@ -65,30 +65,30 @@ func (k *Keeper) Publishing(ctx context.Context, places map[string]*cluster.Plac
 			}
 		}
 	}
-	k.mu.Lock()
+	l.mu.Lock()
 	for _, at := range keys {
-		c := k.claims[at]
+		c := l.claims[at]
 		if c == nil || !c.private && c.state != spare {
 			continue
 		}
 		if outage != nil {
-			k.mu.Unlock()
+			l.mu.Unlock()
 			return outage.Err
 		}
-		if c.private, k.exposed = false, true; c.state == spare { // released a moment ago
+		if c.private, l.exposed = false, true; c.state == spare { // released a moment ago
 			c.state, c.rights, c.release = resting, "", nil
 		}
 	}
-	exposed := k.exposed
-	k.mu.Unlock()
+	exposed := l.exposed
+	l.mu.Unlock()
 	if !exposed {
 		return nil
 	}
-	k.Changed()
-	err := k.save(ctx)
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.exposed = err != nil
+	l.Changed()
+	err := l.save(ctx)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.exposed = err != nil
 	return err
 }
 

@@ -2,38 +2,49 @@ package agent
 
 import (
 	"cmp"
+	"context"
 	"slices"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/liveness"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/intervals"
 )
 
-// peers returns the hosts that answer probes; true for those with backends. The caller must not change the map.
-func (a *Agent) peers() map[string]bool {
-	if known := a.probed.Load(); known != nil {
-		return *known
-	}
-	// A change meanwhile clears the placeholder, and the result is not kept.
-	placeholder, out := new(map[string]bool), make(map[string]bool)
-	a.probed.Store(placeholder)
-	for _, h := range a.Table.Others() {
-		if h.Current() {
-			out[h.ID] = a.Table.HasBackends(h.ID)
+// probe probes the other hosts until ctx is done.
+func (a *Agent) probe(ctx context.Context) {
+	defer a.monitor.Close()
+	for {
+		result := a.monitor.Tick(ctx, a.Table.ProbeTargets(), a.Table.Live() && !a.Table.Away())
+		for _, node := range result.Heard {
+			a.Table.Heard(node)
+		}
+		if len(result.Changed) > 0 {
+			a.Local.HostsChanged() // which also repairs a tunnel that has lost the host's key
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(intervals.Get().Probe):
 		}
 	}
-	a.probed.CompareAndSwap(placeholder, &out)
-	return out
 }
 
-// overdue returns the hosts that cannot be probed and whose heartbeats are overdue.
-func (a *Agent) overdue() []cluster.Host {
-	tunnels := len(a.core.View().Self().IngressTunnels) > 0
-	return slices.DeleteFunc(a.Table.Overdue(), func(h cluster.Host) bool { return tunnels && h.Current() })
-}
-
-func (a *Agent) allUp() bool {
-	return !slices.ContainsFunc(a.Table.Others(), func(h cluster.Host) bool { return !a.monitor.Up(h.ID) })
+// ping pings the hosts that cannot be probed and whose heartbeats are overdue, until ctx is done.
+func (a *Agent) ping(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(liveness.PingInterval):
+		}
+		tunnels := len(a.core.View().Self().IngressTunnels) > 0
+		overdue := slices.DeleteFunc(a.Table.Overdue(), func(h cluster.Host) bool { return tunnels && h.Current() })
+		if a.monitor.Ping(ctx, a.options.Host.Namespaces().HostPath(), overdue) {
+			a.Local.HostsChanged()
+		}
+	}
 }
 
 // Down reports whether the containers of a host cannot be reached in a network.
@@ -42,11 +53,6 @@ func (a *Agent) Down(n *cnm.Network, node string) bool {
 		return a.monitor.Down(node)
 	}
 	return a.Fences(n.ID, node) || a.monitor.State(liveness.Path{Node: node, Encrypted: a.options.Drivers.PlanOf(n).Encrypted}) == liveness.Down
-}
-
-// DownEncrypted reports whether a host answers no probes by the encrypted tunnel.
-func (a *Agent) DownEncrypted(node string) bool {
-	return a.monitor.State(liveness.Path{Node: node, Encrypted: true}) == liveness.Down
 }
 
 // Fences reports whether a host is cut off from a network here, because addresses that it knows have been used again.

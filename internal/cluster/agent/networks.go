@@ -12,8 +12,6 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-const kindNetworks = "the cluster's networks"
-
 // matchNetworks makes this host's copies of networks what the store has. It compares by content, since a restored store goes back in
 // time, and reads a record again before it acts on it: the watch may be behind an operation of this host.
 func (a *Agent) matchNetworks(ctx context.Context) error {
@@ -156,6 +154,12 @@ func (a *Agent) eachPool(ctx context.Context, n *cnm.Network, do func(cnm.Subnet
 
 // Deliver completes or rolls back, by this host's records, a change of a network that may have reached only one of the two stores.
 func (a *Agent) Deliver(ctx context.Context, m *cnm.Message) error {
+	if a.Table == nil {
+		return nil // this host has left that cluster
+	}
+	if m.Claim == cnm.ClaimMove {
+		return a.takeBack(ctx, m)
+	}
 	if o := a.Table.Outage(); o != nil {
 		return cnm.E("", cnm.Unavailable, o.Err)
 	}

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
@@ -25,7 +27,7 @@ func (a *Agent) TakeService(ctx context.Context, n *cnm.Network, id string) (*cn
 }
 
 func (a *Agent) takeService(ctx context.Context, n *cnm.Network, id string, removed bool) error {
-	if err := a.handOver(ctx, n, id, a.options.Node, removed); err != nil {
+	if err := a.handOver(ctx, n, id, a.Table.Node, removed); err != nil {
 		return err
 	}
 	return a.adopt(ctx, n.ID, id)
@@ -41,6 +43,16 @@ func (a *Agent) handOver(ctx context.Context, n *cnm.Network, id, to string, rem
 		}
 		return nil
 	})
+}
+
+// adoptQueued handles local.KindAdopt.
+func (a *Agent) adoptQueued(ctx context.Context, scope string) error {
+	networkID, id, _ := strings.Cut(scope, "/")
+	err := a.adopt(ctx, networkID, id)
+	if err != nil && a.Table.Away() {
+		return core.ErrPending
+	}
+	return err
 }
 
 // adopt records a service that was handed to this host, and publishes it as its own.

@@ -14,13 +14,15 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
 // Node is this node's part in the cluster of a provider; it implements cluster.Member. It
 // compares the wanted state with the actual one whenever either may have changed.
 type Node struct {
-	cluster.Options
+	local   *local.Host
+	mtu     int
 	sockets cluster.Sockets
 	log     *slog.Logger
 	// wake has room for one.
@@ -49,9 +51,9 @@ type Node struct {
 }
 
 // NewNode returns a node that takes no part yet.
-func NewNode(options cluster.Options, sockets cluster.Sockets, log *slog.Logger) *Node {
+func NewNode(host *local.Host, mtu int, sockets cluster.Sockets, log *slog.Logger) *Node {
 	n := &Node{
-		Options: options, sockets: sockets, log: log, wake: make(chan struct{}, 1), listening: func() {},
+		local: host, mtu: mtu, sockets: sockets, log: log, wake: make(chan struct{}, 1), listening: func() {},
 		started: make(chan struct{}), stopped: make(chan struct{}), attached: make(map[string]bool), own: make(map[string]map[string]Endpoint),
 		withdrawn: make(map[string]time.Time),
 	}
@@ -226,8 +228,8 @@ func (n *Node) start(ctx context.Context, provider cluster.Provider) (started *A
 	// A name that the others do not know from before: their entries of an earlier life may be newer than the first ones of
 	// this, and would count.
 	options := Options{
-		Node: n.Node + "-" + strings.ToLower(rand.Text()[:12]), Listen: withoutPort(provider.GetListenAddress()), Advertise: advertise, Keys: keys,
-		Changed: n.Changed, Dial: n.sockets.Dial, MTU: n.MTU, Log: n.log,
+		Node: n.local.ID() + "-" + strings.ToLower(rand.Text()[:12]), Listen: withoutPort(provider.GetListenAddress()), Advertise: advertise, Keys: keys,
+		Changed: n.local.EndpointsChanged, Dial: n.sockets.Dial, MTU: n.mtu, Log: n.log,
 	}
 	err = n.sockets.Do(func() error {
 		started, err = Start(options)
@@ -236,7 +238,9 @@ func (n *Node) start(ctx context.Context, provider cluster.Provider) (started *A
 	if err != nil {
 		return nil, err
 	}
-	n.Joining(ctx, address)
+	if err := n.local.Core.SetUnderlay(ctx, func(self *cnm.Self) { self.SwarmAddress = address }); err != nil && ctx.Err() == nil {
+		n.log.Error("overlay networks do not follow this host's data path address; retrying", "error", err)
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.agent, n.joined = started, ""
@@ -269,8 +273,8 @@ func (n *Node) stop() {
 	}
 	running.Close()
 	close(stopped)
-	for id := range n.Own() {
-		n.Changed(id)
+	for id := range n.local.Endpoints() {
+		n.local.EndpointsChanged(id)
 	}
 }
 

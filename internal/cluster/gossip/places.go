@@ -98,7 +98,7 @@ func (e Endpoint) addService(networkID string, to map[string]*cluster.Place) {
 
 // publish attaches this node to its networks, and announces the endpoints on them.
 func (n *Node) publish(ctx context.Context, running *Agent) error {
-	own := n.Own()
+	own := n.local.Endpoints()
 	var errs []error
 	for id, places := range own {
 		if !n.attached[id] {
@@ -116,7 +116,7 @@ func (n *Node) publish(ctx context.Context, running *Agent) error {
 		n.own[id] = endpoints
 		n.mu.Unlock()
 		if !same {
-			n.Changed(id) // this host may have the first task of a service, or the last one
+			n.local.EndpointsChanged(id) // this host may have the first task of a service, or the last one
 		}
 	}
 	for id := range n.attached {

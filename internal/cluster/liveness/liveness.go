@@ -7,12 +7,11 @@ import (
 	"log/slog"
 	"maps"
 	"sync"
-	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/intervals"
-	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -24,23 +23,6 @@ const (
 	// WireGuard handshake. The host with the higher id waits staggerTicks longer: two handshakes that cross both fail, for 5 s.
 	firstTicks, firstIdleTicks, staggerTicks = 4, 25, 2
 )
-
-// Options are what a Monitor works with.
-type Options struct {
-	// Node is the id of this host.
-	Node string
-	// View has the ingress tunnels, and Open opens one for probes.
-	View *cnm.View
-	Open func(ctx context.Context, link string) (kernel.ProbeSocket, error)
-	// Peers returns the hosts that answer probes, by id; true for those with backends.
-	Peers func() map[string]bool
-	// Synced reports whether this host reaches the store, and Heard is called when another host's probe says so of that host.
-	Synced func() bool
-	Heard  func(node string)
-	// Changed is called when a path has gone down or come up. It must not block.
-	Changed func(node string)
-	Log     *slog.Logger
-}
 
 // Path is the way to a host by the encrypted or the unencrypted tunnel.
 type Path struct {
@@ -59,7 +41,7 @@ const (
 	Down
 )
 
-// path is written by Run only, and its State with the monitor's lock held.
+// path is written by Tick only, and its State with the monitor's lock held.
 type path struct {
 	Path
 	State
@@ -73,9 +55,12 @@ type path struct {
 
 // Monitor probes other hosts. New makes one.
 type Monitor struct {
-	Options
-	// Only Run uses these. sockets are by whether their tunnel is encrypted.
-	sockets map[bool]kernel.ProbeSocket
+	// view has this host's ID and its ingress tunnels, which carry the probes.
+	view  *cnm.View
+	ports sys.Ports
+	log   *slog.Logger
+	// Only Tick and Close use these. sockets are by whether their tunnel is encrypted.
+	sockets map[bool]sys.ProbeSocket
 	byMAC   map[netstate.MAC]*path
 	ticks   int
 
@@ -86,11 +71,11 @@ type Monitor struct {
 }
 
 // New returns a monitor for which all hosts are up.
-func New(options Options) *Monitor {
-	return &Monitor{Options: options, sockets: make(map[bool]kernel.ProbeSocket), byMAC: make(map[netstate.MAC]*path), paths: make(map[Path]*path)}
+func New(view *cnm.View, ports sys.Ports, log *slog.Logger) *Monitor {
+	return &Monitor{view: view, ports: ports, log: log, sockets: make(map[bool]sys.ProbeSocket), byMAC: make(map[netstate.MAC]*path), paths: make(map[Path]*path)}
 }
 
-// State returns that of a path.
+// State returns the state of a path.
 func (m *Monitor) State(p Path) State {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -114,20 +99,10 @@ func (m *Monitor) Up(node string) bool {
 	return m.State(Path{node, false}) == Up || m.State(Path{node, true}) == Up
 }
 
-// Run probes until ctx is done. It counts probes and not time, so a stall of this process takes no host down.
-func (m *Monitor) Run(ctx context.Context) {
-	defer func() {
-		for encrypted := range m.sockets {
-			m.close(encrypted)
-		}
-	}()
-	for {
-		m.tick(ctx)
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(intervals.Get().Probe):
-		}
+// Close closes the probe sockets.
+func (m *Monitor) Close() {
+	for encrypted := range m.sockets {
+		m.close(encrypted)
 	}
 }
 
@@ -136,33 +111,41 @@ func (m *Monitor) close(encrypted bool) {
 	delete(m.sockets, encrypted)
 }
 
-func (m *Monitor) tick(ctx context.Context) {
+// Result is the outcome of one Tick, by host IDs.
+type Result struct {
+	// Changed has the hosts with a path that has gone down or come up.
+	Changed []string
+	// Heard has the hosts whose own probes say that their daemons reach the cluster store.
+	Heard []string
+}
+
+// Tick reads the replies and sends the probes that are due. Call it once per probe interval. It counts probes and not time, so a stall
+// of this process takes no host down. Peers has the hosts that answer probes, with true for those with backends. Synced tells them that
+// this host reaches the cluster store.
+func (m *Monitor) Tick(ctx context.Context, peers map[string]bool, synced bool) (out Result) {
 	m.ticks++
-	peers, tunnels := m.Peers(), make(map[bool]bool)
-	for _, tunnel := range m.View.Self().IngressTunnels {
+	tunnels := make(map[bool]bool)
+	for _, tunnel := range m.view.Self().IngressTunnels {
 		tunnels[tunnel.Encrypted] = true
-		m.probe(ctx, tunnel, m.want(tunnel, peers))
+		m.probe(ctx, tunnel, m.want(tunnel, peers), synced, &out)
 	}
 	for encrypted := range m.sockets {
 		if !tunnels[encrypted] {
 			m.close(encrypted)
 		}
 	}
-	var revived []string
 	m.mu.Lock()
+	defer m.mu.Unlock()
 	maps.DeleteFunc(m.paths, func(_ Path, p *path) bool {
 		if p.wanted == m.ticks {
 			return false
 		}
 		if delete(m.byMAC, p.mac); p.State == Down {
-			revived = append(revived, p.Node)
+			out.Changed = append(out.Changed, p.Node)
 		}
 		return true
 	})
-	m.mu.Unlock()
-	for _, node := range revived {
-		m.Changed(node)
-	}
+	return out
 }
 
 // want returns the paths of a tunnel that lead to peers, and keeps them for this tick.
@@ -188,12 +171,12 @@ func (m *Monitor) want(tunnel cnm.IngressTunnel, peers map[string]bool) []*path 
 }
 
 // probe reads what has come through a tunnel, and sends the probes that are due. While this host's end is missing, nothing is known.
-func (m *Monitor) probe(ctx context.Context, tunnel cnm.IngressTunnel, paths []*path) {
+func (m *Monitor) probe(ctx context.Context, tunnel cnm.IngressTunnel, paths []*path, synced bool, out *Result) {
 	socket := m.sockets[tunnel.Encrypted]
 	if socket == nil {
 		var err error
-		if socket, err = m.Open(ctx, tunnel.Link()); err != nil {
-			m.Log.Debug("other hosts are not probed", "error", err)
+		if socket, err = m.ports.Probes(ctx, tunnel.Link()); err != nil {
+			m.log.Debug("other hosts are not probed", "error", err)
 			return
 		}
 		m.sockets[tunnel.Encrypted] = socket
@@ -206,19 +189,18 @@ func (m *Monitor) probe(ctx context.Context, tunnel cnm.IngressTunnel, paths []*
 	}
 	for _, mac := range requests {
 		if p := m.byMAC[mac]; p != nil && p.Encrypted == tunnel.Encrypted {
-			m.Heard(p.Node)
+			out.Heard = append(out.Heard, p.Node)
 		}
 	}
-	synced := m.Synced()
 	for _, p := range paths {
 		due, changed := m.advance(p)
 		if changed {
 			if p.State == Down {
-				m.Log.Warn("a host answers no probes; its backends get no new connections", "host", cluster.ShortNode(p.Node), "encrypted", p.Encrypted)
+				m.log.Warn("a host answers no probes; its backends get no new connections", "host", cluster.ShortNode(p.Node), "encrypted", p.Encrypted)
 			} else {
-				m.Log.Info("a host answers probes again", "host", cluster.ShortNode(p.Node), "encrypted", p.Encrypted)
+				m.log.Info("a host answers probes again", "host", cluster.ShortNode(p.Node), "encrypted", p.Encrypted)
 			}
-			m.Changed(p.Node)
+			out.Changed = append(out.Changed, p.Node)
 		}
 		if due && socket.Send(p.mac, synced) != nil {
 			m.close(tunnel.Encrypted) // the link was deleted, and may be back under another index
@@ -242,7 +224,7 @@ func (m *Monitor) advance(p *path) (due, changed bool) {
 	if p.backends {
 		first = firstTicks
 	}
-	if m.Node > p.Node {
+	if m.view.Self().ID > p.Node {
 		first += staggerTicks
 	}
 	due = p.misses > 0 || p.State == Unknown && p.age > first || p.State == Up && (p.backends || p.idle >= idleTicks)

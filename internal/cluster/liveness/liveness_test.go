@@ -16,6 +16,8 @@ import (
 // wire is a tunnel to one host, which answers a probe by the next tick unless lose says otherwise.
 type wire struct {
 	*Monitor
+	kernel.Ports
+	peers    map[string]bool
 	sent     int
 	lose     func(probe int) bool
 	missing  bool
@@ -26,20 +28,17 @@ type wire struct {
 var far = Path{Node: "ffffffffffffffff"}
 
 func newWire(peers map[string]bool) *wire {
-	w := &wire{lose: func(int) bool { return false }}
-	self := &cnm.Self{IngressTunnels: []cnm.IngressTunnel{{Hosts: []cnm.IngressPeer{{ID: far.Node}}}}}
-	w.Monitor = New(Options{
-		Node: "0000000000000000", Peers: func() map[string]bool { return peers }, Synced: func() bool { return true }, Log: slog.New(slog.DiscardHandler),
-		View:    cnm.NewRecords().View().With(&cnm.Change{Self: cnm.Pair[cnm.Self]{Is: self}}),
-		Changed: func(node string) { w.changes = append(w.changes, node) },
-		Open: func(context.Context, string) (kernel.ProbeSocket, error) {
-			if w.missing {
-				return nil, errors.New("no such link")
-			}
-			return w, nil
-		},
-	})
+	w := &wire{peers: peers, lose: func(int) bool { return false }}
+	self := &cnm.Self{ID: "0000000000000000", IngressTunnels: []cnm.IngressTunnel{{Hosts: []cnm.IngressPeer{{ID: far.Node}}}}}
+	w.Monitor = New(cnm.NewRecords().View().With(&cnm.Change{Self: cnm.Pair[cnm.Self]{Is: self}}), w, slog.New(slog.DiscardHandler))
 	return w
+}
+
+func (w *wire) Probes(context.Context, string) (kernel.ProbeSocket, error) {
+	if w.missing {
+		return nil, errors.New("no such link")
+	}
+	return w, nil
 }
 
 func (w *wire) Send(to netstate.MAC, _ bool) error {
@@ -62,7 +61,7 @@ func (*wire) Close() error { return nil }
 func (w *wire) want(t *testing.T, ticks int, state State, changes int) {
 	t.Helper()
 	for range ticks {
-		w.tick(t.Context())
+		w.changes = append(w.changes, w.Tick(t.Context(), w.peers, true).Changed...)
 	}
 	if got := w.State(far); got != state || !slices.Equal(w.changes, slices.Repeat([]string{far.Node}, changes)) {
 		t.Fatalf("after %d more ticks the state is %d with changes %q; want %d with %d", ticks, got, w.changes, state, changes)

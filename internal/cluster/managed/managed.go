@@ -11,10 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/node"
+	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/drivers/overlay"
+	overlayfeature "github.com/docker/libnetwork/internal/feature/overlay"
 	"github.com/docker/libnetwork/internal/plugin"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
@@ -28,12 +28,11 @@ type Networks interface {
 
 // Cluster is this host's part in such a cluster.
 type Cluster struct {
-	Node     *node.Node
-	View     func() *cnm.View
+	Agent    *agent.Agent
+	Overlay  *overlayfeature.Feature
+	View     *cnm.View
 	Networks Networks
 	Plugins  *plugin.Registry
-	// SetChannelKeys gives the keys that networks are encrypted with.
-	SetChannelKeys func([]cluster.Key) error
 
 	// config is nil unless the host has joined; changing is held to change it.
 	config   atomic.Pointer[Config]
@@ -50,7 +49,7 @@ func (c *Cluster) Join(ctx context.Context, m Config) (err error) {
 	if err := m.check(); err != nil {
 		return err
 	}
-	if c.Node.Table != nil {
+	if c.Agent.Table != nil {
 		return cnm.E("", cnm.Forbidden, errors.New("this host already uses a cluster store; leave that cluster first: dnet cluster leave"))
 	}
 	c.changing.Lock()
@@ -60,22 +59,22 @@ func (c *Cluster) Join(ctx context.Context, m Config) (err error) {
 		return c.matchIngress(ctx, m.Ingress)
 	}
 	if was == nil || !sameKeys(was.Keys, m.Keys) {
-		if err := c.Node.SetKeys(m.Keys); err != nil {
+		if err := c.Agent.SetKeys(m.Keys); err != nil {
 			return err
 		}
 	}
 	if was == nil || !sameKeys(was.NetworkKeys, m.NetworkKeys) {
-		if err := c.SetChannelKeys(m.NetworkKeys); err != nil {
+		if err := c.Overlay.SetIPsecKeys(m.NetworkKeys); err != nil {
 			return err
 		}
 	}
 	overlay.SetClusterPort(m.Port)
 	if was != nil && was.Address != m.Address {
-		c.Node.SetProvider(nil) // sockets are at the old address
-		c.Node.WaitStopped()
+		c.Agent.SetProvider(nil) // sockets are at the old address
+		c.Agent.WaitStopped()
 	}
 	if was == nil || was.Address != m.Address || !slices.Equal(was.Managers, m.Managers) {
-		c.Node.SetProvider(provider{&m})
+		c.Agent.SetProvider(provider{&m})
 	}
 	c.config.Store(&m)
 	return c.matchIngress(ctx, m.Ingress)
@@ -83,14 +82,14 @@ func (c *Cluster) Join(ctx context.Context, m Config) (err error) {
 
 // matchIngress makes this host's copy of the ingress network, and deletes one that the cluster does not have any more.
 func (c *Cluster) matchIngress(ctx context.Context, want *Ingress) error {
-	for _, n := range c.View().Networks() {
+	for _, n := range c.View.Networks() {
 		if n.Ingress && (want == nil || n.ID != want.ID || n.BalancerIP != want.Address.Addr()) {
 			if err := c.Networks.DeleteNetwork(ctx, n); err != nil {
 				return err
 			}
 		}
 	}
-	if want == nil || c.View().Network(want.ID) != nil {
+	if want == nil || c.View.Network(want.ID) != nil {
 		return nil
 	}
 	_, err := c.Networks.CreateNetwork(ctx, cnm.Network{
@@ -106,7 +105,7 @@ func (c *Cluster) Leave(ctx context.Context, force bool) (err error) {
 	defer func() { err = cnm.Wrap("leave the managed cluster", err) }()
 	c.changing.Lock()
 	defer c.changing.Unlock()
-	v := c.View()
+	v := c.View
 	var networks []*cnm.Network
 	for _, n := range v.Networks() {
 		if !n.Dynamic || n.Ingress {
@@ -131,8 +130,8 @@ func (c *Cluster) Leave(ctx context.Context, force bool) (err error) {
 		return err
 	}
 	c.config.Store(nil)
-	c.Node.SetProvider(nil)
-	c.Node.WaitStopped()
+	c.Agent.SetProvider(nil)
+	c.Agent.WaitStopped()
 	return nil
 }
 
@@ -159,7 +158,7 @@ func (c *Cluster) Network(ctx context.Context, name string) (*cnm.Network, error
 	if found.ID == "" {
 		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("the cluster manager reports %.300q", found.Reason))
 	}
-	if there := c.View().Network(found.ID); there != nil {
+	if there := c.View.Network(found.ID); there != nil {
 		return there, nil
 	}
 	draft := cnm.Network{
@@ -174,7 +173,7 @@ func (c *Cluster) Network(ctx context.Context, name string) (*cnm.Network, error
 		draft.IPAM.IPv4 = append(draft.IPAM.IPv4, cnm.PoolConfig{Pool: prefix})
 	}
 	n, err := c.Networks.CreateNetwork(ctx, draft)
-	if there := c.View().Network(found.ID); err != nil && there != nil {
+	if there := c.View.Network(found.ID); err != nil && there != nil {
 		return there, nil // another request was first
 	}
 	return n, err
@@ -184,7 +183,7 @@ func (c *Cluster) Network(ctx context.Context, name string) (*cnm.Network, error
 // or a VNI that now belongs to the network found.
 func (c *Cluster) deleteStale(ctx context.Context, ipam, name string, found *protocol.FindNetworkReply) error {
 	taken, _ := overlay.TunnelIDs(found.Options) // the driver reports an invalid list
-	for _, n := range c.View().Networks() {
+	for _, n := range c.View.Networks() {
 		if !n.Dynamic || n.IPAM.Driver != ipam || n.ID == found.ID {
 			continue
 		}

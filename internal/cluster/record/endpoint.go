@@ -152,7 +152,7 @@ func hasTunnelAddress(state State, node string, address netip.Addr) bool {
 // checkName refuses a name that the endpoint has not claimed. A container that has lost its name is listed under one that needs no claim.
 func checkName(state State, id string, p, was *cluster.Place) error {
 	kept := was.Node != "" && was.Name == p.Name
-	if !p.Service && (kept || strings.HasSuffix(p.Name, cluster.YieldedName("", id))) {
+	if !p.Service && (kept || strings.HasSuffix(p.Name, cnm.YieldedName("", id))) {
 		return nil
 	}
 	var owner string

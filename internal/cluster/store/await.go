@@ -24,17 +24,17 @@ const (
 
 // Await waits until the hosts that have containers in a network lead frames to an endpoint of this host. A host that
 // has not answered in time is not waited for again until it says something new.
-func (t *Table) Await(ctx context.Context, networkID, id string) {
+func (a *Acks) Await(ctx context.Context, networkID, id string) {
 	var left known
 	var sample []string
 	for pause, end := firstPause, time.Now().Add(awaitTime); ; pause = min(pause*3/2, lastPause) {
-		if t.Away() {
+		if a.table.Away() {
 			return
 		}
 		late := !time.Now().Before(end)
-		if sample = t.stillUnaware(ctx, networkID, id, sample); len(sample) == 0 || late {
+		if sample = a.stillUnaware(ctx, networkID, id, sample); len(sample) == 0 || late {
 			var err error
-			if left, err = t.unaware(ctx, networkID, id); err != nil || len(left) == 0 {
+			if left, err = a.unaware(ctx, networkID, id); err != nil || len(left) == 0 {
 				return // without the store the hosts cannot answer
 			}
 			sample = slices.Collect(maps.Keys(left))[:min(sampleSize, len(left))]
@@ -44,19 +44,19 @@ func (t *Table) Await(ctx context.Context, networkID, id string) {
 		}
 		time.Sleep(pause)
 	}
-	t.mu.Lock()
-	maps.Copy(t.silent, left)
-	t.mu.Unlock()
+	a.table.mu.Lock()
+	maps.Copy(a.silent, left)
+	a.table.mu.Unlock()
 	for node := range left {
-		t.log.Warn("a host has not acknowledged a new container; the container's first packets to it may be lost", "host", node, "network", networkID)
+		a.table.log.Warn("a host has not acknowledged a new container; the container's first packets to it may be lost", "host", node, "network", networkID)
 	}
 }
 
 // publishedAs returns the cluster.Place.Published of a container of this host; zero while the store lacks it.
-func (t *Table) publishedAs(networkID, id string) int64 {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if p := t.places[networkID][id]; p != nil && p.Node == t.Node && !p.MAC.IsZero() {
+func (a *Acks) publishedAs(networkID, id string) int64 {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	if p := a.table.places[networkID][id]; p != nil && p.Node == a.table.Node && !p.MAC.IsZero() {
 		return p.Published
 	}
 	return 0
@@ -64,21 +64,21 @@ func (t *Table) publishedAs(networkID, id string) int64 {
 
 // stillUnaware returns the hosts from the first one on that has containers in the network and does not know the endpoint; none after
 // an error.
-func (t *Table) stillUnaware(ctx context.Context, networkID, id string, nodes []string) []string {
+func (a *Acks) stillUnaware(ctx context.Context, networkID, id string, nodes []string) []string {
 	if len(nodes) == 0 {
 		return nil
 	}
-	concerned := t.withContainers(networkID, t.Node)
+	concerned := a.withContainers(networkID, a.table.Node)
 	nodes = slices.DeleteFunc(nodes, func(node string) bool { return !slices.Contains(concerned, node) })
-	published := t.publishedAs(networkID, id)
+	published := a.publishedAs(networkID, id)
 	if published == 0 {
 		return nodes
 	}
 	ctx, cancel := context.WithTimeout(ctx, releaseTime)
 	defer cancel()
-	err := t.store.View(ctx, func(tx cnm.Tx) error {
+	err := a.table.store.View(ctx, func(tx cnm.Tx) error {
 		for ; len(nodes) > 0; nodes = nodes[1:] {
-			if knows, err := t.knowsUntil(tx, networkID, nodes[0]); err != nil || knows < published {
+			if knows, err := a.knowsUntil(tx, networkID, nodes[0]); err != nil || knows < published {
 				return err
 			}
 		}
@@ -91,21 +91,21 @@ func (t *Table) stillUnaware(ctx context.Context, networkID, id string, nodes []
 }
 
 // unaware returns the hosts that do not know the endpoint yet, and what they know of this host.
-func (t *Table) unaware(ctx context.Context, networkID, id string) (known, error) {
-	published, nodes := t.publishedAs(networkID, id), t.withContainers(networkID, t.Node)
+func (a *Acks) unaware(ctx context.Context, networkID, id string) (known, error) {
+	published, nodes := a.publishedAs(networkID, id), a.withContainers(networkID, a.table.Node)
 	if len(nodes) == 0 {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, releaseTime)
 	defer cancel()
-	there, err := t.knowUntil(ctx, networkID, nodes)
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	there, err := a.knowUntil(ctx, networkID, nodes)
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
 	left := make(known)
 	for node, knows := range there {
-		before, silent := t.silent[node]
+		before, silent := a.silent[node]
 		if silent && knows > before {
-			delete(t.silent, node)
+			delete(a.silent, node)
 			silent = false
 		}
 		if !silent && (published == 0 || knows < published) {
@@ -117,25 +117,25 @@ func (t *Table) unaware(ctx context.Context, networkID, id string) (known, error
 
 // Behind returns the hosts, by the ids of their engines, that may lead frames for this one to an address where it takes
 // none any more. This host is among them until it has published others.
-func (t *Table) Behind(ctx context.Context, address netip.Addr) (map[string]bool, error) {
+func (a *Acks) Behind(ctx context.Context, address netip.Addr) (map[string]bool, error) {
 	out, newest := make(map[string]bool), make(map[string]int64)
-	t.mu.Lock()
-	if !t.placesLive {
-		out[t.Node] = true
+	a.table.mu.Lock()
+	if !a.table.placesLive {
+		out[a.table.Node] = true
 	}
-	for networkID, places := range t.places {
+	for networkID, places := range a.table.places {
 		for _, p := range places {
-			if p.Node != t.Node || p.MAC.IsZero() {
+			if p.Node != a.table.Node || p.MAC.IsZero() {
 				continue
 			}
 			if newest[networkID] = max(newest[networkID], p.Published); p.Host == address {
-				out[t.Node] = true
+				out[a.table.Node] = true
 			}
 		}
 	}
-	t.mu.Unlock()
+	a.table.mu.Unlock()
 	for networkID, published := range newest {
-		there, err := t.knowUntil(ctx, networkID, t.withContainers(networkID, t.Node))
+		there, err := a.knowUntil(ctx, networkID, a.withContainers(networkID, a.table.Node))
 		if err != nil {
 			return out, err
 		}

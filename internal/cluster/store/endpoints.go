@@ -104,7 +104,7 @@ func (t *Table) claimName(tx cnm.Tx, networkID, name, id string) error {
 	switch {
 	case err != nil:
 	case p == nil:
-	case p.Service || t.local.Down == nil || !t.local.Down(p.Node):
+	case p.Service || !t.Down(p.Node):
 		err = errNameTaken()
 	default:
 		if err = t.needsCurrent(p.Node, "give up the name of its endpoint"); err != nil {
@@ -121,7 +121,7 @@ func (t *Table) claimName(tx cnm.Tx, networkID, name, id string) error {
 // yield changes a place as its host does when it learns that it has lost the name.
 func yield(p *cluster.Place, id string) {
 	name := p.Name
-	p.Name = cluster.YieldedName(name, id)
+	p.Name = cnm.YieldedName(name, id)
 	if len(p.Names) > 0 {
 		p.Names = append([]string{p.Name}, slices.DeleteFunc(slices.Clone(p.Names), func(n string) bool { return n == name })...)
 	}
@@ -251,7 +251,7 @@ func (t *Table) remove(ctx context.Context, gone map[string]*cluster.Place) erro
 						return err
 					}
 				}
-				if !removed || gone[keys[0]].Node != t.Node || t.local.Tunneled == nil || !t.local.Tunneled(networkID) {
+				if !removed || gone[keys[0]].Node != t.Node || !t.tunneled(networkID) {
 					return nil
 				}
 				value, err := get(tx, releasedKey(networkID, t.Node))
@@ -295,4 +295,10 @@ func dropName(tx cnm.Tx, key string, p *cluster.Place) error {
 		return err // what cannot be read is not ours
 	}
 	return tx.Delete(record.NameKey(p.NetworkID, p.Name))
+}
+
+// tunneled reports whether other hosts have forwarding entries for a network's endpoints.
+func (t *Table) tunneled(networkID string) bool {
+	n := t.local.Core.View().Network(networkID)
+	return n != nil && n.TunnelID != 0
 }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"maps"
 	"net/netip"
 	"os"
@@ -14,6 +12,8 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/liveness"
+	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/intervals"
@@ -40,32 +40,58 @@ func (t *Table) report(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	own := t.Self()
+	own := t.local.Record()
 	own.Schema, own.ID, own.Name, own.Seen = cluster.RecordVersion, t.Node, name, time.Now().UTC().Truncate(time.Second)
 	own.Reads, own.Receipts, own.Quiet = cluster.Reads, true, t.quiet()
-	t.questions.reporting.Lock()
-	defer t.questions.reporting.Unlock()
-	own.Questions = t.questions.pending()
+	t.reporting.Lock()
+	defer t.reporting.Unlock()
+	own.Questions = t.Requests.pending()
 	value, err := json.Marshal(own)
 	if err != nil {
 		return cnm.E("", cnm.Internal, err)
 	}
-	t.questions.reported.Store(nil)
+	t.reported.Store(nil)
 	if err := t.store.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyHost+t.Node, value) }); err != nil {
 		return err
 	}
-	t.questions.reported.Store(&reported{value: value, final: own.Quiet && len(own.Questions) == 0})
+	t.reported.Store(&reported{value: value, final: own.Quiet && len(own.Questions) == 0})
 	return nil
 }
 
 // quiet reports whether all other hosts get this one's probes, which tell them that its daemon runs. Heartbeats then add nothing
 // but history to the store.
 func (t *Table) quiet() bool {
-	return t.local.Quiet != nil && t.Live() && len(t.Legacy()) == 0 && t.local.Quiet()
+	return t.Live() && len(t.Legacy()) == 0 && !slices.ContainsFunc(t.Others(), func(h cluster.Host) bool { return !t.liveness.Up(h.ID) })
+}
+
+// Down reports whether a host answers no probes.
+func (t *Table) Down(node string) bool { return t.liveness.Down(node) }
+
+// ProbeTargets returns the hosts that answer probes, with true for those with backends. The caller must not change the map.
+func (t *Table) ProbeTargets() map[string]bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.probed == nil {
+		t.probed = make(map[string]bool, len(t.others))
+		for _, h := range t.others {
+			if h.Current() {
+				t.probed[h.ID] = t.backends[h.ID] > 0
+			}
+		}
+	}
+	return t.probed
+}
+
+// SubnetsOfOthers returns the private subnets that the other hosts have routes to.
+func (t *Table) SubnetsOfOthers() (out []netip.Prefix) {
+	for _, h := range t.Others() {
+		out = append(out, h.Subnets[:min(len(h.Subnets), cluster.MaxSubnets)]...)
+	}
+	return slices.DeleteFunc(out, func(p netip.Prefix) bool { return !p.IsValid() })
 }
 
 func (t *Table) needsHeartbeat() bool {
-	last := t.questions.reported.Load()
+	last := t.reported.Load()
 	return last == nil || !last.final || !t.quiet()
 }
 
@@ -117,9 +143,9 @@ func (t *Table) Peers() map[netip.Addr]cluster.Peer {
 	return out
 }
 
-// Cluster returns the record of the other hosts. Down says which of them answer no probes by the encrypted tunnel.
-func (t *Table) Cluster(down func(node string) bool) *cnm.Cluster {
-	own := t.Self()
+// Cluster returns the record of the other hosts.
+func (t *Table) Cluster() *cnm.Cluster {
+	own := t.local.Record()
 	t.mu.Lock()
 	out := &cnm.Cluster{Live: t.placesLive && t.hostsLive, Moved: !t.hostsLive && t.recorded != own.Address}
 	hosts, known := t.vettedHosts(), t.others != nil
@@ -135,7 +161,7 @@ func (t *Table) Cluster(down func(node string) bool) *cnm.Cluster {
 		for _, p := range h.Keys {
 			node.Peers = append(node.Peers, netstate.WireGuardPeer{
 				Name: cmp.Or(h.Name, cluster.ShortNode(h.ID)), Key: p.Key, Endpoint: p.Endpoint, Sources: []netip.Addr{p.Key.Address()},
-				Greet: len(h.Keys) > 1, Steered: cluster.Steered(own, h), Down: down(h.ID),
+				Greet: len(h.Keys) > 1, Steered: cluster.Steered(own, h), Down: t.liveness.State(liveness.Path{Node: h.ID, Encrypted: true}) == liveness.Down,
 			})
 		}
 		out.Nodes = append(out.Nodes, node)
@@ -161,7 +187,8 @@ func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreCh
 		if t.Save(ctx) != nil {
 			notify(t.unsaved) // which logs it
 		}
-		t.HostsChanged()
+		t.local.HostsChanged()
+		t.local.Core.Queue.Add(local.KindClaims, "")
 	}
 	if first {
 		t.resync()
@@ -185,7 +212,7 @@ func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string
 	if changed = first; first {
 		t.listening, t.heard, t.others = now, make(map[string]time.Time), make(map[string]cluster.Host)
 	}
-	own := t.Self().Keys
+	own := t.local.Record().Keys
 	for _, change := range changes {
 		last, known := before[change.Key]
 		delete(t.others, change.Key)
@@ -217,6 +244,9 @@ func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string
 		} else {
 			t.recorded, changed = h.Address, changed || known
 		}
+	}
+	if changed {
+		t.probed = nil
 	}
 	return read, changed
 }
@@ -290,7 +320,7 @@ func (t *Table) LastHosts() []cluster.Host {
 	if out == nil {
 		return nil
 	}
-	own := t.Self()
+	own := t.local.Record()
 	own.ID, own.Reads = t.Node, cluster.Reads
 	own.Name, _ = os.Hostname() // it stays without one
 	var all []*cluster.Place
@@ -332,66 +362,4 @@ func (t *Table) complete(out []cluster.Host, places []*cluster.Place) []cluster.
 	}
 	slices.SortFunc(out, func(a, b cluster.Host) int { return strings.Compare(a.Name+" "+a.ID, b.Name+" "+b.ID) })
 	return out
-}
-
-// MayRemove returns an error for this host, and without force for one that has reported lately.
-func (t *Table) MayRemove(h cluster.Host, force bool) error {
-	if quiet := time.Since(h.Seen); h.ID == t.Node {
-		return cnm.E("", cnm.Forbidden, errors.New("it is this host; delete its endpoints instead"))
-	} else if quiet < quietAfter && !force {
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("its daemon was last seen %s ago; stop it permanently and try again in %s, or use --force",
-			max(quiet, 0).Round(time.Second), (quietAfter-quiet).Round(time.Second)))
-	}
-	return nil
-}
-
-// Revoke shuts a host out of the store and of the encrypted tunnels, if MayRemove allows that. It reads nothing that the host has
-// written. The host stays in the list until ForgetHost has freed all that it had, so that a removal that has failed can be repeated.
-func (t *Table) Revoke(ctx context.Context, h cluster.Host, force bool) error {
-	if err := t.MayRemove(h, force); err != nil {
-		return err
-	}
-	// Without its keys, nobody encrypts for the host any more, or reads what it sends.
-	h.Schema, h.Keys, h.Questions = cluster.RecordVersion, nil, nil
-	if h.Restricted { // it would seem to be of an earlier release if it had no record
-		h.Reads, h.Receipts = max(h.Reads, cluster.Reads), true
-	}
-	return t.store.Update(ctx, func(tx cnm.Tx) error {
-		return errors.Join(tx.Delete(cluster.Admissions+h.ID), put(tx, keyHost+h.ID, &h))
-	})
-}
-
-// ForgetHost frees the names of a host that leaves or was revoked, and takes its endpoints from the others. Free frees what else the
-// host has claimed.
-func (t *Table) ForgetHost(ctx context.Context, id string, free func(ctx context.Context, id string) error) error {
-	places, err := t.list(ctx, keyPlace)
-	if err != nil {
-		return err
-	}
-	gone := make(map[string]*cluster.Place)
-	for _, entry := range places {
-		if p := record.Outline(entry.Key, entry.Value); p.Node == id {
-			gone[entry.Key] = p
-		}
-	}
-	if err := t.remove(ctx, gone); err != nil {
-		return err
-	}
-	acknowledged, err := t.acknowledgedBy(ctx, id)
-	if err != nil {
-		return err
-	}
-	for network := range acknowledged {
-		acknowledged[network] = nil
-	}
-	if err := errors.Join(t.writeKnown(ctx, id, acknowledged), t.forgetReceipts(ctx, id), t.deleteAnswers(ctx, id), free(ctx, id)); err != nil {
-		return err
-	}
-	// What it was told of its services stays: a host that returns must not publish them again.
-	if err := t.deleteAll(ctx, keyReleased, "/"+id); err != nil {
-		return err
-	}
-	return t.store.Update(ctx, func(tx cnm.Tx) error {
-		return errors.Join(tx.Delete(keyHost+id), tx.Delete(cluster.Admissions+id))
-	})
 }

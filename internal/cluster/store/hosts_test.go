@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"iter"
-	"log/slog"
 	"slices"
 	"testing"
 	"time"
@@ -24,7 +23,7 @@ func TestRemoveHostCanBeRepeated(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	table := store.New(records, cluster.Options{Node: "here"}, slog.Default())
+	table := store.NewBare(records, nil, "here")
 	refused := errors.New("refused")
 	for _, want := range []error{refused, nil} {
 		free := func(_ context.Context, id string) error {
@@ -69,9 +68,7 @@ func (l listened) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.Stor
 func TestClocksOfHostsApart(t *testing.T) {
 	faketime.Test(t, func(t *testing.T) {
 		records := listened{memory.New(), make(chan []cnm.StoreChange)}
-		table := store.New(records, cluster.Options{
-			Node: "here", Own: func() cluster.Places { return nil }, Changed: func(string) {}, HostsChanged: func() {}, Self: func() cluster.Host { return cluster.Host{} },
-		}, slog.New(slog.DiscardHandler))
+		table := store.NewBare(records, nil, "here")
 		report := func(id string, clock time.Duration) cnm.StoreChange {
 			value, err := json.Marshal(&cluster.Host{Schema: cnm.SchemaVersion, ID: id, Seen: time.Now().Add(clock)})
 			if err == nil {

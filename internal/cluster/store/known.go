@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -33,53 +34,75 @@ func (k known) advances(before known) bool {
 	return false
 }
 
-// Applying returns a function to call when frames are led to all endpoints that the table has in a network now, under the policies of
-// a revision.
-func (t *Table) Applying(networkID string) (applied func(policies int)) {
+// Acks writes and reads acknowledgements, by which hosts tell each other which endpoints, releases and policies their kernels have.
+type Acks struct {
+	table *Table
+	// applied has what this host's kernel has of other hosts, by network ID. silent has the last acknowledgements of the hosts that
+	// have not answered in time. The table's lock guards both.
+	applied map[string]known
+	silent  known
+	// acknowledged is the part of applied that the store has; nil before it was read, and when reread is set. receipts are the ones
+	// that this host has written, by key; zero if that is in doubt. Only the table's Run uses these two.
+	acknowledged map[string]known
+	receipts     map[string]receipt
+	reread       atomic.Bool
+}
+
+func newAcks(t *Table) *Acks {
+	return &Acks{table: t, applied: make(map[string]known), silent: make(known), receipts: make(map[string]receipt)}
+}
+
+// Cursor returns the value of cnm.Elsewhere.Cursor for the endpoints that the table has in a network now.
+func (a *Acks) Cursor(networkID string) map[string]int64 {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	if !a.table.placesLive {
+		return nil
+	}
 	newest := make(known)
-	t.mu.Lock()
-	for _, p := range t.sides[side{networkID, false}] {
-		if last, seen := newest[p.Node]; (!seen || p.Published > last) && p.Node != t.Node && !p.MAC.IsZero() {
+	for _, p := range a.table.sides[side{networkID, false}] {
+		if last, seen := newest[p.Node]; (!seen || p.Published > last) && p.Node != a.table.Node && !p.MAC.IsZero() {
 			newest[p.Node] = p.Published
 		}
 	}
-	for key, count := range t.released {
-		if node, is := strings.CutPrefix(key, networkID+"/"); is && node != t.Node {
+	for key, count := range a.table.released {
+		if node, is := strings.CutPrefix(key, networkID+"/"); is && node != a.table.Node {
 			newest[knownReleased+node] = count
 		}
 	}
-	live := t.placesLive
-	t.mu.Unlock()
-	return func(policies int) {
-		if !live {
-			return
-		}
-		all := maps.Clone(newest)
-		if policies > 0 {
-			all[knownPolicies] = int64(policies)
-		}
-		t.mu.Lock()
-		t.applied[networkID] = all
-		t.mu.Unlock()
-		notify(t.wake)
+	return newest
+}
+
+// Applied acknowledges that the kernel has a network's endpoints up to a cursor, and its policies of a revision.
+func (a *Acks) Applied(networkID string, cursor map[string]int64, policyRevision int) {
+	if cursor == nil {
+		return
 	}
+	all := maps.Clone(cursor)
+	if policyRevision > 0 {
+		all[knownPolicies] = int64(policyRevision)
+	}
+	a.table.mu.Lock()
+	a.applied[networkID] = all
+	a.table.mu.Unlock()
+	notify(a.table.wake)
 }
 
 // toAcknowledge returns what this host knows of the networks that it has containers in; nil before the store has answered.
-func (t *Table) toAcknowledge() map[string]known {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !t.placesLive || !t.hostsLive {
+func (a *Acks) toAcknowledge() map[string]known {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	if !a.table.placesLive || !a.table.hostsLive {
 		return nil
 	}
 	wanted := make(map[string]known)
-	for networkID, hosts := range t.containers {
-		if hosts[t.Node] > 0 {
-			wanted[networkID] = maps.Clone(t.applied[networkID])
+	for networkID, hosts := range a.table.containers {
+		if hosts[a.table.Node] > 0 {
+			wanted[networkID] = maps.Clone(a.applied[networkID])
 		}
 		for key, count := range wanted[networkID] {
 			if node, is := strings.CutPrefix(key, knownReleased); is {
-				wanted[networkID][key] = min(count, t.savedReleased[networkID+"/"+node])
+				wanted[networkID][key] = min(count, a.table.savedReleased[networkID+"/"+node])
 			}
 		}
 	}
@@ -87,59 +110,59 @@ func (t *Table) toAcknowledge() map[string]known {
 }
 
 // acknowledge writes what this host knows of networks that it has containers in. Only such hosts are waited for.
-func (t *Table) acknowledge(ctx context.Context) error {
-	wanted := t.toAcknowledge()
+func (a *Acks) acknowledge(ctx context.Context) error {
+	wanted := a.toAcknowledge()
 	if wanted == nil {
 		return nil
 	}
-	if t.reread.Swap(false) {
-		t.acknowledged = nil
-		t.doubtReceipts()
+	if a.reread.Swap(false) {
+		a.acknowledged = nil
+		a.doubtReceipts()
 	}
-	receipts := t.usesReceipts()
+	receipts := a.usesReceipts()
 	if receipts {
-		if err := t.writeReceipts(ctx, t.toReceipts(wanted)); err != nil {
+		if err := a.writeReceipts(ctx, a.toReceipts(wanted)); err != nil {
 			return err
 		}
 		for _, k := range wanted {
 			maps.DeleteFunc(k, func(entry string, _ int64) bool { return entry != knownPolicies })
 		}
 	}
-	if t.acknowledged == nil {
-		acknowledged, err := t.acknowledgedBy(ctx, t.Node)
+	if a.acknowledged == nil {
+		acknowledged, err := a.acknowledgedBy(ctx, a.table.Node)
 		if err != nil {
 			return err
 		}
-		t.acknowledged = acknowledged
+		a.acknowledged = acknowledged
 	}
 	changes := make(map[string]known)
-	for id := range t.acknowledged {
+	for id := range a.acknowledged {
 		if _, is := wanted[id]; !is {
 			changes[id] = nil
 		}
 	}
 	for id, newest := range wanted {
 		// A list that is no longer kept up is removed: its counts would be wrong after a host has left and joined again.
-		outdated := receipts && newest != nil && len(t.acknowledged[id]) > len(newest)
-		if outdated || newest.advances(t.acknowledged[id]) {
+		outdated := receipts && newest != nil && len(a.acknowledged[id]) > len(newest)
+		if outdated || newest.advances(a.acknowledged[id]) {
 			changes[id] = newest
 		}
 	}
-	if err := t.writeKnown(ctx, t.Node, changes); err != nil {
+	if err := a.writeKnown(ctx, a.table.Node, changes); err != nil {
 		return err
 	}
 	for id, newest := range changes {
-		if t.acknowledged[id] = newest; newest == nil {
-			delete(t.acknowledged, id)
+		if a.acknowledged[id] = newest; newest == nil {
+			delete(a.acknowledged, id)
 		}
 	}
 	return nil
 }
 
 // writeKnown replaces what a host knows, by network; nil deletes it.
-func (t *Table) writeKnown(ctx context.Context, node string, changes map[string]known) error {
+func (a *Acks) writeKnown(ctx context.Context, node string, changes map[string]known) error {
 	for ids := range slices.Chunk(slices.Sorted(maps.Keys(changes)), together) {
-		err := t.store.Update(ctx, func(tx cnm.Tx) (err error) {
+		err := a.table.store.Update(ctx, func(tx cnm.Tx) (err error) {
 			for _, id := range ids {
 				if newest := changes[id]; newest != nil {
 					err = errors.Join(err, put(tx, knownKey(id, node), newest))
@@ -159,8 +182,8 @@ func (t *Table) writeKnown(ctx context.Context, node string, changes map[string]
 func knownKey(networkID, node string) string { return keyKnown + networkID + "/" + node }
 
 // acknowledgedBy returns what a host has written that it knows, by network.
-func (t *Table) acknowledgedBy(ctx context.Context, node string) (map[string]known, error) {
-	all, err := t.readKnown(ctx, keyKnown)
+func (a *Acks) acknowledgedBy(ctx context.Context, node string) (map[string]known, error) {
+	all, err := a.readKnown(ctx, keyKnown)
 	out := make(map[string]known)
 	for key, k := range all {
 		if id, is := strings.CutSuffix(key, "/"+node); is {
@@ -170,8 +193,8 @@ func (t *Table) acknowledgedBy(ctx context.Context, node string) (map[string]kno
 	return out, err
 }
 
-func (t *Table) readKnown(ctx context.Context, prefix string) (out map[string]known, err error) {
-	err = t.store.View(ctx, func(tx cnm.Tx) (err error) {
+func (a *Acks) readKnown(ctx context.Context, prefix string) (out map[string]known, err error) {
+	err = a.table.store.View(ctx, func(tx cnm.Tx) (err error) {
 		out, err = listKnown(tx, prefix)
 		return err
 	})

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -167,13 +168,13 @@ func (t *Table) Networks() map[string]*cnm.Network {
 	return maps.Clone(t.networks)
 }
 
-// FollowNetworks calls changed when the networks were first read, and after each change, until ctx is done.
-func (t *Table) FollowNetworks(ctx context.Context, changed func()) {
+// FollowNetworks keeps the networks up to date until ctx is done.
+func (t *Table) FollowNetworks(ctx context.Context) {
 	t.watch(ctx, keyNetwork, func(_ bool, changes []cnm.StoreChange) {
 		t.noteNetworks(changes)
 		t.reconsider(changes)
 		t.networksRead.pass()
-		changed()
+		t.local.Core.Queue.Add(local.KindNetworks, "")
 		t.Look()
 	})
 }

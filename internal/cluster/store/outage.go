@@ -106,7 +106,7 @@ func (t *Table) followQuorum(ctx context.Context) {
 		case <-t.recheck:
 		case <-time.After(pause):
 		}
-		written := t.questions.reported.Load()
+		written := t.reported.Load()
 		var stored []byte
 		err := t.store.View(ctx, func(tx cnm.Tx) (err error) {
 			stored, err = get(tx, keyHost+t.Node)
@@ -119,7 +119,7 @@ func (t *Table) followQuorum(ctx context.Context) {
 			continue
 		}
 		t.connected()
-		if written != nil && written == t.questions.reported.Load() && !bytes.Equal(stored, written.value) {
+		if written != nil && written == t.reported.Load() && !bytes.Equal(stored, written.value) {
 			t.outdated.Store(true)
 		}
 	}

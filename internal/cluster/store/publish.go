@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -35,23 +36,29 @@ func (t *Table) compareStale(ctx context.Context) error {
 	if found.lacking {
 		t.resync()
 	}
-	if t.local.Yield == nil {
-		return err
-	}
 	if found.taken {
 		err = errors.Join(err, t.ForgetTaken(ctx))
 	}
 	for key, p := range found.outnamed {
 		if p.Service {
 			t.log.Error("another host has created an endpoint with the name of this service, which is deleted", "service", p.Name, "network", p.NetworkID)
-			err = errors.Join(err, t.local.Forget(ctx, idOf(key)))
+			err = errors.Join(err, t.forgetService(ctx, idOf(key)))
 			continue
 		}
 		t.log.Warn("another host has taken the name of an endpoint, which keeps its addresses", "endpoint", p.Name, "network", p.NetworkID)
-		err = errors.Join(err, t.local.Yield(ctx, idOf(key)))
+		err = errors.Join(err, t.yield(ctx, idOf(key)))
 	}
 	for key, p := range found.handed {
-		err = errors.Join(err, t.local.Adopt(ctx, p.NetworkID, idOf(key)))
+		t.local.Core.Queue.Add(local.KindAdopt, p.NetworkID+"/"+idOf(key))
+	}
+	return err
+}
+
+// yield makes an endpoint give up its name.
+func (t *Table) yield(ctx context.Context, id string) error {
+	err := t.local.Core.EditEndpoint(ctx, id, func(draft *cnm.Endpoint) error { draft.Yielded = true; return nil })
+	if errors.Is(err, cnm.NotFound) {
+		return nil
 	}
 	return err
 }
@@ -112,8 +119,8 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 
 // writeAll writes endpoints of this host, by key.
 func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Place, found *findings) error {
-	if t.local.Publishing != nil && len(changed) > 0 {
-		if err := t.local.Publishing(ctx, changed); err != nil {
+	if t.spares != nil && len(changed) > 0 {
+		if err := t.spares.Withdraw(ctx, changed, t.Outage()); err != nil {
 			return err
 		}
 	}
@@ -144,7 +151,7 @@ func (t *Table) snapshot() (there map[string]*cluster.Place, held, stale map[str
 		return nil, nil, nil // all are stale when it answers
 	}
 	there, held = make(map[string]*cluster.Place), make(map[string]bool)
-	if t.allStale.Swap(false) || t.OwnPlace == nil {
+	if t.allStale.Swap(false) {
 		stale = nil
 		for networkID, places := range t.places {
 			for id, p := range places {
@@ -169,14 +176,14 @@ func (t *Table) snapshot() (there map[string]*cluster.Place, held, stale map[str
 func (t *Table) own(keys map[string]bool) map[string]*cluster.Place {
 	out := make(map[string]*cluster.Place)
 	if keys == nil {
-		for networkID, places := range t.Own() {
+		for networkID, places := range t.local.Endpoints() {
 			for id, p := range places {
 				out[placeKey(networkID, id)] = p
 			}
 		}
 	}
 	for key := range keys {
-		if p := t.OwnPlace(networkOf(key), idOf(key)); p != nil {
+		if p := t.local.Endpoint(networkOf(key), idOf(key)); p != nil {
 			out[key] = p
 		}
 	}

@@ -1,12 +1,13 @@
 package store
 
 import (
+	"context"
 	"fmt"
-	"log/slog"
 	"sync"
+	"sync/atomic"
 	"testing"
 
-	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
@@ -14,14 +15,18 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// member is a host with a running table, whose records are containers in the network app.
+// member is a host with a running table, whose records are containers in the network app. It acknowledges changes at once.
 type member struct {
 	*Table
-	guard sync.Mutex
-	// names are those of the containers, by id.
-	names map[string]string
-	// derived counts the endpoints that the table has asked for, and notified its calls of Changed.
-	derived, notified int
+	cnm.Driver
+	// derived counts the shared records that were derived from endpoints, and notified the changes of app that were queued.
+	derived, notified atomic.Int64
+}
+
+// Plan implements cnm.Driver. It is called once for each shared record.
+func (m *member) Plan(*cnm.Network) (cnm.Plan, error) {
+	m.derived.Add(1)
+	return cnm.Plan{}, nil
 }
 
 // newShared returns a store that has the network app.
@@ -36,53 +41,35 @@ func newShared(t *testing.T) cnm.Store {
 
 func newMember(t *testing.T, shared cnm.Store, node string) *member {
 	t.Helper()
-	m := &member{names: make(map[string]string)}
-	place := func(id string) *cluster.Place {
-		if m.derived++; m.names[id] == "" {
-			return nil
+	m := &member{Table: NewBare(shared, nil, node)}
+	c := m.local.Core
+	m.local.Drivers.Drivers = map[string]cnm.Driver{"overlay": m}
+	c.Learn(&cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: networkWith("10.0.0.0/16")}}})
+	c.Queue.Handle(local.KindLearn, func(_ context.Context, id string) error {
+		if id != "" {
+			m.notified.Add(1)
 		}
-		return &cluster.Place{Node: node, NetworkID: "app", Name: m.names[id], MAC: netstate.MAC{2}}
-	}
-	m.Table = New(shared, cluster.Options{
-		Node: node, Self: func() cluster.Host { return cluster.Host{} }, HostsChanged: func() { m.Applying("app")(0) },
-		Changed: func(string) {
-			m.locked(func() { m.notified++ })
-			m.Applying("app")(0)
-		},
-		OwnPlace: func(_, id string) (p *cluster.Place) {
-			m.locked(func() { p = place(id) })
-			return p
-		},
-		Own: func() cluster.Places {
-			all := make(map[string]*cluster.Place)
-			m.locked(func() {
-				for id := range m.names {
-					all[id] = place(id)
-				}
-			})
-			return cluster.Places{"app": all}
-		},
-	}, slog.New(slog.DiscardHandler))
-	m.Use(Local{Tunneled: func(string) bool { return true }})
+		m.Acks.Applied("app", m.Acks.Cursor("app"), 0)
+		return nil
+	})
 	var group sync.WaitGroup
+	group.Go(c.Queue.Start(t.Context()))
 	group.Go(func() { m.Run(t.Context()) })
 	t.Cleanup(group.Wait)
 	return m
 }
 
-func (m *member) locked(do func()) {
-	m.guard.Lock()
-	defer m.guard.Unlock()
-	do()
-}
-
 // set names a container, or without a name deletes it, and waits until all hosts are idle.
 func (m *member) set(id, name string) {
-	m.locked(func() {
-		if m.names[id] = name; name == "" {
-			delete(m.names, id)
-		}
-	})
+	c := m.local.Core
+	change := &cnm.Change{
+		Endpoints: []cnm.Pair[cnm.Endpoint]{{Was: c.View().Endpoint(id)}},
+		Sandboxes: []cnm.Pair[cnm.Sandbox]{{Is: &cnm.Sandbox{ID: id, ContainerID: id}}},
+	}
+	if name != "" {
+		change.Endpoints[0].Is = &cnm.Endpoint{ID: id, Name: name, NetworkID: "app", SandboxID: id, MAC: netstate.MAC{2}}
+	}
+	c.Learn(change)
 	m.LookAt([]*cnm.Endpoint{{ID: id, NetworkID: "app"}})
 	faketime.Wait()
 }
@@ -104,17 +91,16 @@ func TestOneChangeAmongMany(t *testing.T) {
 			here.set(fmt.Sprint(i), fmt.Sprint("c", i))
 		}
 		write(t, shared, record.NameKey("app", "renamed"), `"7"`) // a lost claim would have all compared
-		here.locked(func() { here.derived, here.notified = 0, 0 })
+		here.derived.Store(0)
+		here.notified.Store(0)
 		for _, name := range []string{"renamed", ""} {
 			if here.set("7", name); there.nameAt("7") != name {
 				t.Errorf("the other host knows %q, want %q", there.nameAt("7"), name)
 			}
 		}
-		here.locked(func() {
-			if here.derived >= many || here.notified > 0 {
-				t.Errorf("%d endpoints were derived, and features notified %d times", here.derived, here.notified)
-			}
-		})
+		if derived, notified := here.derived.Load(), here.notified.Load(); derived == 0 || derived >= many || notified > 0 {
+			t.Errorf("%d endpoints were derived, and features notified %d times", derived, notified)
+		}
 	})
 }
 

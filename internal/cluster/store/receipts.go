@@ -36,12 +36,12 @@ func decodeReceipt(value []byte) (r receipt) {
 }
 
 // toReceipts returns the receipts that say what this host knows of some networks, by key.
-func (t *Table) toReceipts(networks map[string]known) map[string]receipt {
+func (a *Acks) toReceipts(networks map[string]known) map[string]receipt {
 	out := make(map[string]receipt)
 	for networkID, k := range networks {
 		for entry := range k {
 			if node := strings.TrimPrefix(entry, knownReleased); entry != knownPolicies {
-				out[receiptsOf(networkID, node)+t.Node] = k.receiptFor(node)
+				out[receiptsOf(networkID, node)+a.table.Node] = k.receiptFor(node)
 			}
 		}
 	}
@@ -49,24 +49,24 @@ func (t *Table) toReceipts(networks map[string]known) map[string]receipt {
 }
 
 // writeReceipts writes the receipts that say something new, and deletes those that are not wanted any more.
-func (t *Table) writeReceipts(ctx context.Context, wanted map[string]receipt) error {
+func (a *Acks) writeReceipts(ctx context.Context, wanted map[string]receipt) error {
 	var due []string
 	for key, r := range wanted {
 		// Counts also go back, with a restored store.
-		if was := t.receipts[key]; r.Schema != was.Schema || r.Published > was.Published || r.Released != was.Released {
+		if was := a.receipts[key]; r.Schema != was.Schema || r.Published > was.Published || r.Released != was.Released {
 			due = append(due, key)
 		}
 	}
-	for key := range t.receipts {
+	for key := range a.receipts {
 		if _, is := wanted[key]; !is {
 			due = append(due, key)
 		}
 	}
 	for keys := range slices.Chunk(due, 2*together) {
 		for _, key := range keys {
-			t.receipts[key] = receipt{} // a commit that fails may have been made
+			a.receipts[key] = receipt{} // a commit that fails may have been made
 		}
-		err := t.store.Update(ctx, func(tx cnm.Tx) (err error) {
+		err := a.table.store.Update(ctx, func(tx cnm.Tx) (err error) {
 			for _, key := range keys {
 				if r, is := wanted[key]; is {
 					err = errors.Join(err, put(tx, key, r))
@@ -80,8 +80,8 @@ func (t *Table) writeReceipts(ctx context.Context, wanted map[string]receipt) er
 			return err
 		}
 		for _, key := range keys {
-			if t.receipts[key] = wanted[key]; wanted[key] == (receipt{}) {
-				delete(t.receipts, key)
+			if a.receipts[key] = wanted[key]; wanted[key] == (receipt{}) {
+				delete(a.receipts, key)
 			}
 		}
 	}
@@ -90,10 +90,10 @@ func (t *Table) writeReceipts(ctx context.Context, wanted map[string]receipt) er
 
 // usesReceipts reports whether all hosts can. Until then each host lists all others in its record of keyKnown, and writes no receipt:
 // an administrator host without them would refuse those of a worker. While hosts disagree on the form, acknowledgements are only late.
-func (t *Table) usesReceipts() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, h := range t.others {
+func (a *Acks) usesReceipts() bool {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	for _, h := range a.table.others {
 		if !h.Receipts {
 			return false
 		}
@@ -107,9 +107,9 @@ func (k known) receiptFor(node string) receipt {
 }
 
 // readReceipts returns what the other hosts know of a host's endpoints in a network, by their ids.
-func (t *Table) readReceipts(tx cnm.Tx, networkID, node string) (map[string]receipt, error) {
+func (a *Acks) readReceipts(tx cnm.Tx, networkID, node string) (map[string]receipt, error) {
 	out := make(map[string]receipt)
-	if !t.usesReceipts() {
+	if !a.usesReceipts() {
 		lists, err := listKnown(tx, knownKey(networkID, ""))
 		for writer, k := range lists {
 			out[writer] = k.receiptFor(node)
@@ -124,20 +124,20 @@ func (t *Table) readReceipts(tx cnm.Tx, networkID, node string) (map[string]rece
 }
 
 // knowsUntil returns up to which cluster.Place.Published a host knows this one's endpoints in a network.
-func (t *Table) knowsUntil(tx cnm.Tx, networkID, node string) (int64, error) {
-	if !t.usesReceipts() {
+func (a *Acks) knowsUntil(tx cnm.Tx, networkID, node string) (int64, error) {
+	if !a.usesReceipts() {
 		value, err := get(tx, knownKey(networkID, node))
-		return decodeKnown(value)[t.Node], err
+		return decodeKnown(value)[a.table.Node], err
 	}
-	value, err := get(tx, receiptsOf(networkID, t.Node)+node)
+	value, err := get(tx, receiptsOf(networkID, a.table.Node)+node)
 	return decodeReceipt(value).Published, err
 }
 
 // knowUntil is knowsUntil for many hosts, by their ids.
-func (t *Table) knowUntil(ctx context.Context, networkID string, nodes []string) (known, error) {
+func (a *Acks) knowUntil(ctx context.Context, networkID string, nodes []string) (known, error) {
 	var there map[string]receipt
-	err := t.store.View(ctx, func(tx cnm.Tx) (err error) {
-		there, err = t.readReceipts(tx, networkID, t.Node)
+	err := a.table.store.View(ctx, func(tx cnm.Tx) (err error) {
+		there, err = a.readReceipts(tx, networkID, a.table.Node)
 		return err
 	})
 	out := make(known)
@@ -148,17 +148,17 @@ func (t *Table) knowUntil(ctx context.Context, networkID string, nodes []string)
 }
 
 // forgetReceipts deletes the receipts of a host, and those for its endpoints.
-func (t *Table) forgetReceipts(ctx context.Context, node string) error {
-	err := t.deleteSome(ctx, keyReceipt, func(key string) bool { return slices.Contains(strings.Split(key[len(keyReceipt):], "/")[1:], node) })
-	if errors.Is(err, cnm.Forbidden) && !t.usesReceipts() {
+func (a *Acks) forgetReceipts(ctx context.Context, node string) error {
+	err := a.table.deleteSome(ctx, keyReceipt, func(key string) bool { return slices.Contains(strings.Split(key[len(keyReceipt):], "/")[1:], node) })
+	if errors.Is(err, cnm.Forbidden) && !a.usesReceipts() {
 		return nil // a worker can still leave by an administrator host that knows no receipts
 	}
 	return err
 }
 
 // doubtReceipts has all receipts written again, since the store may have lost some.
-func (t *Table) doubtReceipts() {
-	for key := range t.receipts {
-		t.receipts[key] = receipt{}
+func (a *Acks) doubtReceipts() {
+	for key := range a.receipts {
+		a.receipts[key] = receipt{}
 	}
 }

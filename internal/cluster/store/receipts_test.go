@@ -32,7 +32,7 @@ func (m *member) keysBelow(t *testing.T, prefix string) map[string]string {
 // awaited returns how long Await takes for a container.
 func (m *member) awaited(t *testing.T, id string) time.Duration {
 	start := time.Now()
-	m.Await(t.Context(), "app", id)
+	m.Acks.Await(t.Context(), "app", id)
 	return time.Since(start)
 }
 
@@ -78,22 +78,22 @@ func TestReceipts(t *testing.T) {
 		}
 
 		a.set("new", "")
-		release, done, err := a.Released(t.Context(), "app", "new", netip.Addr{})
+		release, done, err := a.Acks.Released(t.Context(), "app", "new", netip.Addr{})
 		for _, want := range [][]string{{"b", "c"}, nil} { // until the release is saved
-			if unaware, readErr := a.Unaware(t.Context(), release, false); !done || err != nil || readErr != nil || !slices.Equal(unaware, want) {
+			if unaware, readErr := a.Acks.Unaware(t.Context(), release, false); !done || err != nil || readErr != nil || !slices.Equal(unaware, want) {
 				t.Errorf("%q are unaware, want %q: %v, %v, %v", unaware, want, done, err, readErr)
 			}
 			time.Sleep(2 * saveTime)
 		}
 
 		write(t, shared, keyReceipt+"app/a/b", `{"schema":6,"released":9}`)
-		if unaware, err := a.Unaware(t.Context(), release, false); err != nil || !slices.Equal(unaware, []string{"b"}) {
+		if unaware, err := a.Acks.Unaware(t.Context(), release, false); err != nil || !slices.Equal(unaware, []string{"b"}) {
 			t.Errorf("with a receipt of a later version %q are unaware: %v", unaware, err)
 		}
 		b.resync() // as after a restore
 		b.Look()
 		faketime.Wait()
-		if unaware, err := a.Unaware(t.Context(), release, false); err != nil || len(unaware) > 0 {
+		if unaware, err := a.Acks.Unaware(t.Context(), release, false); err != nil || len(unaware) > 0 {
 			t.Errorf("after a resync %q are unaware: %v", unaware, err)
 		}
 
@@ -124,14 +124,14 @@ func TestAwaitMany(t *testing.T) {
 			go func() { took <- here.awaited(t, id) }()
 			for i := range answering {
 				time.Sleep(apart)
-				write(t, shared, receiptsOf("app", "here")+fmt.Sprint(i), fmt.Sprintf(`{"schema":1,"published":%d}`, here.publishedAs("app", id)))
+				write(t, shared, receiptsOf("app", "here")+fmt.Sprint(i), fmt.Sprintf(`{"schema":1,"published":%d}`, here.Acks.publishedAs("app", id)))
 			}
 			want := hosts * apart
 			if answering < hosts {
 				want = awaitTime
 			}
-			if got := <-took; got < want || got > want+lastPause || len(here.silent) != hosts-answering {
-				t.Errorf("%d hosts answer: it took %v, want %v; silent are %v", answering, got, want, here.silent)
+			if got := <-took; got < want || got > want+lastPause || len(here.Acks.silent) != hosts-answering {
+				t.Errorf("%d hosts answer: it took %v, want %v; silent are %v", answering, got, want, here.Acks.silent)
 			}
 		}
 	})
@@ -148,10 +148,10 @@ func TestAcknowledgementsOfLegacyHost(t *testing.T) {
 			t.Errorf("the legacy host reads %q", got)
 		}
 		for _, want := range []bool{true, false} {
-			if behind, err := here.Behind(t.Context(), netip.IPv6Loopback()); err != nil || behind["old"] != want {
+			if behind, err := here.Acks.Behind(t.Context(), netip.IPv6Loopback()); err != nil || behind["old"] != want {
 				t.Errorf("behind are %v: %v", behind, err)
 			}
-			write(t, shared, knownKey("app", "old"), fmt.Sprintf(`{"here":%d}`, here.publishedAs("app", "web")))
+			write(t, shared, knownKey("app", "old"), fmt.Sprintf(`{"here":%d}`, here.Acks.publishedAs("app", "web")))
 		}
 		if took := here.awaited(t, "web"); took != 0 {
 			t.Errorf("it is waited for %v", took)
@@ -171,7 +171,7 @@ func TestHostWithoutReceipts(t *testing.T) {
 		release := func(id string) Release {
 			here.set(id, id)
 			here.set(id, "")
-			r, done, err := here.Released(t.Context(), "app", id, netip.Addr{})
+			r, done, err := here.Acks.Released(t.Context(), "app", id, netip.Addr{})
 			if time.Sleep(2 * saveTime); !done || err != nil {
 				t.Fatal(done, err)
 			}
@@ -179,7 +179,7 @@ func TestHostWithoutReceipts(t *testing.T) {
 		}
 		wantUnaware := func(when string, r Release, want ...string) {
 			t.Helper()
-			if got, err := here.Unaware(t.Context(), r, true); err != nil || !slices.Equal(got, want) {
+			if got, err := here.Acks.Unaware(t.Context(), r, true); err != nil || !slices.Equal(got, want) {
 				t.Errorf("%s, %q are unaware, want %q: %v", when, got, want, err)
 			}
 		}

@@ -33,69 +33,69 @@ type Release struct {
 
 // Released returns the release of an address of this host; false while the store still has an endpoint with it. The id is that of
 // its last endpoint, if that is known.
-func (t *Table) Released(ctx context.Context, networkID, id string, address netip.Addr) (r Release, done bool, err error) {
-	if p := t.Holder(networkID, address); !t.Live() || p != nil && p.Node == t.Node {
+func (a *Acks) Released(ctx context.Context, networkID, id string, address netip.Addr) (r Release, done bool, err error) {
+	if p := a.table.Holder(networkID, address); !a.table.Live() || p != nil && p.Node == a.table.Node {
 		return r, false, nil
 	}
-	unlock, err := t.lockPublishing(ctx)
+	unlock, err := a.table.lockPublishing(ctx)
 	if err != nil {
 		return r, false, err
 	}
 	defer unlock()
-	err = t.store.View(ctx, func(tx cnm.Tx) error {
+	err = a.table.store.View(ctx, func(tx cnm.Tx) error {
 		if id != "" {
-			if p, err := getPlace(tx, placeKey(networkID, id)); err != nil || p != nil && p.Node == t.Node {
+			if p, err := getPlace(tx, placeKey(networkID, id)); err != nil || p != nil && p.Node == a.table.Node {
 				return err
 			}
 		}
-		value, err := get(tx, releasedKey(networkID, t.Node))
-		r, done = Release{NetworkID: networkID, Node: t.Node, Count: decodeCount(value), At: time.Now()}, true
+		value, err := get(tx, releasedKey(networkID, a.table.Node))
+		r, done = Release{NetworkID: networkID, Node: a.table.Node, Count: decodeCount(value), At: time.Now()}, true
 		return err
 	})
 	return r, done && err == nil, err
 }
 
 // withContainers returns the hosts that have containers in an overlay network, but for one.
-func (t *Table) withContainers(networkID, except string) []string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.containers[networkID])), func(node string) bool { return node == except })
+func (a *Acks) withContainers(networkID, except string) []string {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.table.containers[networkID])), func(node string) bool { return node == except })
 }
 
 // Unaware returns the hosts that may still give a released address the rights of its last endpoint. Urgent is for an address that
 // somebody waits for.
-func (t *Table) Unaware(ctx context.Context, r Release, urgent bool) ([]string, error) {
-	nodes := t.withContainers(r.NetworkID, r.Node)
+func (a *Acks) Unaware(ctx context.Context, r Release, urgent bool) ([]string, error) {
+	nodes := a.withContainers(r.NetworkID, r.Node)
 	if len(nodes) == 0 {
 		return nil, nil
 	}
 	var there map[string]receipt
-	err := t.store.View(ctx, func(tx cnm.Tx) error {
+	err := a.table.store.View(ctx, func(tx cnm.Tx) error {
 		value, err := get(tx, releasedKey(r.NetworkID, r.Node))
 		if err == nil {
 			r.Count = min(r.Count, decodeCount(value)) // the store may have been restored, or the host removed
-			there, err = t.readReceipts(tx, r.NetworkID, r.Node)
+			there, err = a.readReceipts(tx, r.NetworkID, r.Node)
 		}
 		return err
 	})
 	return slices.DeleteFunc(nodes, func(node string) bool {
-		if t.isLegacy(node) {
-			return t.legacyKnows(node, r.At, urgent)
+		if a.table.isLegacy(node) {
+			return a.table.legacyKnows(node, r.At, urgent)
 		}
 		return there[node].Released >= r.Count
 	}), err
 }
 
 // Lagging returns the other hosts that have containers in a network and do not enforce its current policies yet.
-func (t *Table) Lagging(ctx context.Context, n *cnm.Network) ([]string, error) {
-	nodes := t.withContainers(n.ID, t.Node)
+func (a *Acks) Lagging(ctx context.Context, n *cnm.Network) ([]string, error) {
+	nodes := a.withContainers(n.ID, a.table.Node)
 	if len(nodes) == 0 || n.PolicyRevision == 0 {
 		return nil, nil
 	}
-	there, err := t.readKnown(ctx, knownKey(n.ID, ""))
+	there, err := a.readKnown(ctx, knownKey(n.ID, ""))
 	return slices.DeleteFunc(nodes, func(node string) bool {
-		if t.isLegacy(node) {
-			return t.legacyKnows(node, time.Time{}, true)
+		if a.table.isLegacy(node) {
+			return a.table.legacyKnows(node, time.Time{}, true)
 		}
 		return there[node][knownPolicies] >= int64(n.PolicyRevision)
 	}), err
@@ -105,15 +105,12 @@ func (t *Table) Lagging(ctx context.Context, n *cnm.Network) ([]string, error) {
 const policiesTime = 3 * time.Second
 
 // AwaitPolicies waits a little until the hosts that are up enforce a network's policies.
-func (t *Table) AwaitPolicies(ctx context.Context, n *cnm.Network) {
+func (a *Acks) AwaitPolicies(ctx context.Context, n *cnm.Network) {
 	ctx, cancel := context.WithTimeout(ctx, policiesTime)
 	defer cancel()
 	for pause := firstPause; ; pause = min(2*pause, lastLook) {
-		left, err := t.Lagging(ctx, n)
-		if t.local.Down != nil {
-			left = slices.DeleteFunc(left, t.local.Down)
-		}
-		if err != nil || len(left) == 0 {
+		left, err := a.Lagging(ctx, n)
+		if err != nil || len(slices.DeleteFunc(left, a.table.Down)) == 0 {
 			return
 		}
 		select {
@@ -125,22 +122,22 @@ func (t *Table) AwaitPolicies(ctx context.Context, n *cnm.Network) {
 }
 
 // sweepReleased deletes this host's counts in networks that no longer exist.
-func (t *Table) sweepReleased(ctx context.Context) error {
+func (a *Acks) sweepReleased(ctx context.Context) error {
 	var stale []string
-	t.mu.Lock()
-	for key := range t.released {
-		networkID, own := strings.CutSuffix(key, "/"+t.Node)
-		if _, exists := t.networks[networkID]; own && t.networks != nil && !exists {
+	a.table.mu.Lock()
+	for key := range a.table.released {
+		networkID, own := strings.CutSuffix(key, "/"+a.table.Node)
+		if _, exists := a.table.networks[networkID]; own && a.table.networks != nil && !exists {
 			stale = append(stale, networkID)
 		}
 	}
-	t.mu.Unlock()
+	a.table.mu.Unlock()
 	for _, networkID := range stale {
-		err := t.store.Update(ctx, func(tx cnm.Tx) error {
+		err := a.table.store.Update(ctx, func(tx cnm.Tx) error {
 			if value, err := get(tx, keyNetwork+networkID); value != nil || err != nil {
 				return err
 			}
-			return tx.Delete(releasedKey(networkID, t.Node))
+			return tx.Delete(releasedKey(networkID, a.table.Node))
 		})
 		if err != nil {
 			return err

@@ -86,7 +86,7 @@ func (t *Table) KeepsService(ctx context.Context, id string) error {
 func (t *Table) ForgetTaken(ctx context.Context) error {
 	taken, err := t.list(ctx, takenKey(t.Node, ""))
 	for _, entry := range taken {
-		if err := t.local.Forget(ctx, idOf(entry.Key)); err != nil {
+		if err := t.forgetService(ctx, idOf(entry.Key)); err != nil {
 			return fmt.Errorf("service %q, which another host has taken over: %w", idOf(entry.Key), err)
 		}
 		// A comparison that still has the record must find the key.
@@ -101,4 +101,14 @@ func (t *Table) ForgetTaken(ctx context.Context) error {
 		t.Look()
 	}
 	return err
+}
+
+// forgetService deletes this host's record of a service. The view must have its successor first, or clients would lose the VIP for a moment.
+func (t *Table) forgetService(ctx context.Context, id string) error {
+	if ep := t.local.Core.View().Endpoint(id); ep != nil {
+		if err := t.local.AwaitLearned(ctx, ep.NetworkID); err != nil {
+			return err
+		}
+	}
+	return t.local.Core.ForgetService(ctx, id)
 }

@@ -38,8 +38,7 @@ func TestExecCheckOfAnotherHost(t *testing.T) {
 
 			// An earlier release hands the record over as it is.
 			write(t, shared, key, `{"node":"idle","handedOver":true,`+service)
-			idle := &Table{store: shared}
-			idle.Node = "idle"
+			idle := NewBare(shared, nil, "idle")
 			if p, err := idle.HandedOver(t.Context(), "app", "db"); err != nil || p == nil || p.HealthCheck != want {
 				t.Errorf("%s: adopted %+v with error %v, want the check %q", check, p, err, want)
 			}

@@ -9,13 +9,18 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/liveness"
+	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/keylock"
 )
 
 // Keys of the store. The manager of shared addresses has its own beside them.
@@ -34,35 +39,40 @@ const (
 // together is how many endpoints one commit concerns: each is two keys, and all stores can do 50.
 const together = 20
 
-// Local is what the table asks of the rest of this host. Nil functions are left out.
-type Local struct {
-	// Disk keeps the last view; nil keeps none.
-	Disk cnm.Store
-	// Network returns this host's copy of a network; nil if it has none. It must not call the table.
-	Network func(id string) *cnm.Network
-	// Tunneled reports whether other hosts have forwarding entries for the endpoints of a network.
-	Tunneled func(networkID string) bool
-	// Down reports whether a host answers no probes, and Quiet whether all do.
-	Down  func(node string) bool
-	Quiet func() bool
-	// Yield makes an endpoint give up its name, which another host's has. Forget deletes the record of a service that another
-	// host has taken over, and Adopt creates that of one which was handed to this host.
-	Yield, Forget func(ctx context.Context, id string) error
-	Adopt         func(ctx context.Context, networkID, id string) error
-	// Noted is called after any change of endpoints in the store, also one that Changed of the options leaves out. It must not block.
-	Noted func()
-	// Resync is called when the store may lack something that this host has claimed. It must not block.
-	Resync func()
-	// Publishing is called before endpoints are written with their addresses, one call at a time. Its error keeps them back.
-	Publishing func(context.Context, map[string]*cluster.Place) error
+// Spares has this host's spare addresses, which it lists on disk for use without quorum.
+type Spares interface {
+	// Withdraw takes the addresses of endpoints off that list before they are published, one call at a time. Its error keeps the
+	// endpoints back. Outage is nil while the store answers.
+	Withdraw(ctx context.Context, endpoints map[string]*cnm.Remote, outage *Outage) error
 }
 
-// Table implements cluster.Table. New makes one; Run keeps it up to date.
+// Options are the dependencies of a Table.
+type Options struct {
+	// Store is the cluster store.
+	Store    cnm.Store
+	Local    *local.Host
+	Liveness *liveness.Monitor
+	// Disk keeps the last view. It and Spares may be nil.
+	Disk   cnm.Store
+	Spares Spares
+	Log    *slog.Logger
+}
+
+// Table has the hosts, networks and endpoints of the cluster store, and publishes this host's. It implements cluster.Table. Its three
+// lists share one lock, because a record of one is checked against the others.
 type Table struct {
-	cluster.Options
-	local Local
-	store cnm.Store
-	log   *slog.Logger
+	// Node is this host's ID.
+	Node     string
+	Acks     *Acks
+	Requests *Requests
+
+	local    *local.Host
+	liveness *liveness.Monitor
+	spares   Spares
+	store    cnm.Store
+	// disk is nil if no last view is kept. saving guards it.
+	disk cnm.Store
+	log  *slog.Logger
 	// outage is set while the store does not answer, and trouble while this host's records are not published.
 	outage  atomic.Pointer[Outage]
 	trouble atomic.Pointer[error]
@@ -72,7 +82,9 @@ type Table struct {
 	wake, recheck, unsaved chan struct{}
 	due, outdated          atomic.Bool
 	allStale               atomic.Bool // the next comparison is of all endpoints
-	questions              *questions
+	// reporting is held while this host's record is written. reported is nil while it is unknown what the store has of that.
+	reporting keylock.Mutex
+	reported  atomic.Pointer[reported]
 	// publishing is held, by a value in it, from when this host's endpoints are read until they are in the store.
 	publishing chan struct{}
 	saving     sync.Mutex
@@ -84,12 +96,10 @@ type Table struct {
 	claimed map[string]int
 	// stale has the keys of this host's endpoints that may differ from the store.
 	stale map[string]bool
-	// applied is what this host knows of others by network, and silent what hosts knew of this one that have
-	// not answered in time.
-	applied map[string]known
-	silent  known
 	// others are the other hosts, by key; nil until they were read. Seen is when this host last heard of their daemons.
 	others map[string]cluster.Host
+	// probed caches the result of ProbeTargets; nil after a change of hosts or backends.
+	probed map[string]bool
 	// recorded is this host's address in its record.
 	recorded netip.Addr
 	// heard is when other hosts have reported since this one listens, by key.
@@ -100,27 +110,19 @@ type Table struct {
 
 	// published is what the last place was published with; publishing guards it.
 	published int64
-	// acknowledged is what the store has of applied; nil before it was read. Only Run uses it, and reread makes it read again.
-	acknowledged map[string]known
-	reread       atomic.Bool
-	// receipts are those that this host has written, by key; zero if that is in doubt. Only Run uses them.
-	receipts map[string]receipt
 }
 
-// New returns a table over a store.
-func New(store cnm.Store, options cluster.Options, log *slog.Logger) *Table {
+// New returns a table that has not read the store yet.
+func New(o Options) *Table {
 	signal := func() chan struct{} { return make(chan struct{}, 1) }
 	t := &Table{
-		Options: options, log: log, wake: signal(), recheck: signal(), unsaved: signal(), publishing: signal(), questions: newQuestions(),
-		view: newView(), vetting: newVetting(), claimed: make(map[string]int), stale: make(map[string]bool), applied: make(map[string]known), silent: make(known),
-		receipts: make(map[string]receipt),
+		Node: o.Local.ID(), local: o.Local, liveness: o.Liveness, spares: o.Spares, disk: o.Disk, log: o.Log,
+		wake: signal(), recheck: signal(), unsaved: signal(), publishing: signal(),
+		view: newView(), vetting: newVetting(), claimed: make(map[string]int), stale: make(map[string]bool),
 	}
-	t.store = watched{watchable(store), t}
+	t.store, t.Acks, t.Requests = watched{watchable(o.Store), t}, newAcks(t), newRequests(t)
 	return t
 }
-
-// Use connects the table to the rest of this host, before Load and Run.
-func (t *Table) Use(local Local) { t.local = local }
 
 func notify(c chan struct{}) {
 	select {
@@ -140,11 +142,9 @@ func (t *Table) lockPublishing(ctx context.Context) (unlock func(), err error) {
 }
 
 func (t *Table) resync() {
-	t.reread.Store(true)
+	t.Acks.reread.Store(true)
 	t.allStale.Store(true)
-	if t.local.Resync != nil {
-		t.local.Resync()
-	}
+	t.local.Core.Queue.Add(local.KindResync, "")
 }
 
 // put writes a record as JSON.
@@ -181,4 +181,29 @@ func (t *Table) list(ctx context.Context, prefix string) (out []cnm.KeyValue, er
 		return err
 	})
 	return out, err
+}
+
+// deleteAll deletes the keys with a prefix and a suffix.
+func (t *Table) deleteAll(ctx context.Context, prefix, suffix string) error {
+	return t.deleteSome(ctx, prefix, func(key string) bool { return strings.HasSuffix(key, suffix) })
+}
+
+// deleteSome deletes the keys with a prefix that match.
+func (t *Table) deleteSome(ctx context.Context, prefix string, match func(key string) bool) error {
+	there, err := t.list(ctx, prefix)
+	there = slices.DeleteFunc(there, func(entry cnm.KeyValue) bool { return !match(entry.Key) })
+	for some := range slices.Chunk(there, together) {
+		if err != nil {
+			break
+		}
+		err = t.store.Update(ctx, func(tx cnm.Tx) error {
+			for _, entry := range some {
+				if err := tx.Delete(entry.Key); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return err
 }

@@ -23,7 +23,7 @@ func obstacle(own, other cluster.Host) string {
 // CheckUnencrypted returns an error if this host cannot share an unencrypted overlay network with those that have containers in it, or
 // for an empty id with all hosts. A worker's containers do not count, or its record could keep all others out of the network.
 func (t *Table) CheckUnencrypted(networkID string) error {
-	own, concerned := t.Self(), make(map[string]bool)
+	own, concerned := t.local.Record(), make(map[string]bool)
 	t.mu.Lock()
 	for _, p := range t.sides[side{networkID, false}] {
 		concerned[p.Node] = concerned[p.Node] || p.Host.IsValid() && !restricted(t.admissions, p.Node)

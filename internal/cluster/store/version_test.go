@@ -2,7 +2,6 @@ package store
 
 import (
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
 
@@ -12,10 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/memory"
 )
 
-func newTable() *Table {
-	options := cluster.Options{Node: "here", Changed: func(string) {}, HostsChanged: func() {}, Self: func() cluster.Host { return cluster.Host{} }}
-	return New(memory.New(), options, slog.New(slog.DiscardHandler))
-}
+func newTable() *Table { return NewBare(memory.New(), nil, "here") }
 
 func TestUnreadableRecordsAreNotDeleted(t *testing.T) {
 	table := newTable()
@@ -66,7 +62,7 @@ func TestNewerAcknowledgementCountsAsNone(t *testing.T) {
 	err := table.store.Update(t.Context(), func(tx cnm.Tx) error {
 		return errors.Join(tx.Put(knownKey("a", "same"), []byte(`{"here":7}`)), tx.Put(knownKey("a", "newer"), []byte(`{"here":7,"version":1}`)))
 	})
-	got, readErr := table.readKnown(t.Context(), keyKnown+"a/")
+	got, readErr := table.Acks.readKnown(t.Context(), keyKnown+"a/")
 	if err != nil || readErr != nil || got["same"]["here"] != 7 || got["newer"] != nil {
 		t.Errorf("got %v, %v, %v", got, err, readErr)
 	}

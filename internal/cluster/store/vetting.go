@@ -150,10 +150,10 @@ type inquiry struct {
 // Network implements record.State. This host's copy stands in while the store has not answered, or has a record of a later version.
 func (q *inquiry) Network(id string) *cnm.Network {
 	q.keys = append(q.keys, keyNetwork+id)
-	if n := q.t.networks[id]; n != nil || q.t.local.Network == nil {
+	if n := q.t.networks[id]; n != nil {
 		return n
 	}
-	return q.t.local.Network(id)
+	return q.t.local.Core.View().Network(id)
 }
 
 // Get implements record.State.

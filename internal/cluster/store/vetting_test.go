@@ -2,7 +2,6 @@ package store
 
 import (
 	"fmt"
-	"log/slog"
 	"net/netip"
 	"strings"
 	"testing"
@@ -124,16 +123,18 @@ func TestBadRecordIsIgnoredAlone(t *testing.T) {
 	}
 }
 
+func networkWith(subnet string) *cnm.Network {
+	return &cnm.Network{ID: "app", Driver: "overlay", Scope: cnm.Global, TunnelID: 5000, Subnets4: []cnm.Subnet{{Pool: cnm.Pool{Prefix: netip.MustParsePrefix(subnet)}}}}
+}
+
 // Without quorum no claim is known, and the last view counts as it is. But an earlier release may have saved a bad record.
 func TestLastViewIsChecked(t *testing.T) {
 	disk := memory.New()
 	plant(t, disk, keyView, `{"schema":1}`)
 	plant(t, disk, keyView+"/"+placeKey("app", "good"), endpoint("worker", "web", "10.0.0.2", ""))
 	plant(t, disk, keyView+"/"+placeKey("app", "bad"), endpoint("worker", "db", "198.51.100.2", ""))
-	r := reader{New(memory.New(), cluster.Options{Node: "here", Self: func() cluster.Host { return cluster.Host{} }}, slog.New(slog.DiscardHandler)), t}
-	r.Use(Local{Disk: disk, Network: func(string) *cnm.Network {
-		return &cnm.Network{Subnets4: []cnm.Subnet{{Pool: cnm.Pool{Prefix: netip.MustParsePrefix("10.0.0.0/16")}}}}
-	}})
+	r := reader{NewBare(memory.New(), disk, "here"), t}
+	r.local.Core.Learn(&cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: networkWith("10.0.0.0/16")}}})
 	if err := r.Load(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -143,20 +144,28 @@ func TestLastViewIsChecked(t *testing.T) {
 
 // A change among 10,000 endpoints, half of which wait for claims, checks only the endpoint that it concerns.
 func TestChecksAreIncremental(t *testing.T) {
-	r, checks := newReader(t), 0
-	app := r.networks["app"]
-	r.networks = nil
-	r.Use(Local{Network: func(string) *cnm.Network { checks++; return app }})
+	r := newReader(t)
 	for i := range 10_000 {
 		id, address := fmt.Sprint("e", i), fmt.Sprintf("10.0.%d.%d", i/250, i%250+1)
 		if r.see("global/endname/app/"+id, `"`+id+`"`, placeKey("app", id), endpoint("worker", id, address, "")); i%2 == 0 {
 			r.see(claimKey+address, claim("worker"))
 		}
 	}
-	checks = 0
+	// From here on a check fails for all endpoints but the first few, with a new error for those that wait.
+	before := r.Ignored()
+	r.networks["app"].Subnets4[0].Pool.Prefix = netip.MustParsePrefix("10.0.0.0/29")
 	r.see(claimKey+"10.0.0.2", claim("worker"), placeKey("app", "e0"), endpoint("worker", "e0", "10.0.0.1", `,"ended":true`), claimKey+"10.0.99.1", claim("admin"))
-	if checks != 2 || len(r.Places("app")) != 5001 {
-		t.Errorf("%d checks, want 2; %d endpoints are in effect", checks, len(r.Places("app")))
+	errorsBefore := make(map[string]bool)
+	for _, ignored := range before {
+		errorsBefore[fmt.Sprint(ignored)] = true
+	}
+	for _, ignored := range r.Ignored() {
+		if !errorsBefore[fmt.Sprint(ignored)] {
+			t.Fatalf("an endpoint was checked again: %v", ignored)
+		}
+	}
+	if places := r.Places("app"); len(places) != 5001 || !places["e0"].Ended {
+		t.Errorf("%d endpoints are in effect, the first as %+v", len(places), places["e0"])
 	}
 }
 
@@ -178,8 +187,8 @@ func FuzzRecords(f *testing.F) {
 			plant(t, r.store, key, value)
 		}
 		_, _ = decodeKnown([]byte(value)), decodeReceipt([]byte(value))
-		_, answersErr := r.answers(t.Context(), 1)
-		if _, err := r.Hosts(t.Context()); err != nil || answersErr != nil || r.Places("app")["f"] == nil || r.Cluster(func(string) bool { return false }) == nil {
+		_, answersErr := r.Requests.answers(t.Context(), 1)
+		if _, err := r.Hosts(t.Context()); err != nil || answersErr != nil || r.Places("app")["f"] == nil || r.Cluster() == nil {
 			t.Errorf("hosts: %v; answers: %v; endpoints: %v", err, answersErr, r.Places("app"))
 		}
 	})

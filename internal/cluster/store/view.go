@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -184,7 +185,7 @@ func (t *Table) note(first bool, changes []cnm.StoreChange) {
 	t.mu.Unlock()
 	t.announce(u)
 	if first {
-		t.HostsChanged() // networks without endpoints are known now, too
+		t.local.HostsChanged() // networks without endpoints are known now, too
 		t.resync()
 		notify(t.wake)
 	}
@@ -193,11 +194,9 @@ func (t *Table) note(first bool, changes []cnm.StoreChange) {
 // announce tells the rest of this host of an update.
 func (t *Table) announce(u *update) {
 	for id := range u.touched {
-		t.Changed(id)
+		t.local.EndpointsChanged(id)
 	}
-	if t.local.Noted != nil {
-		t.local.Noted()
-	}
+	t.local.Core.Queue.Add(local.KindClaims, "")
 	notify(t.unsaved)
 	notify(t.wake)
 }
@@ -299,14 +298,10 @@ func (v *view) tally(networkID string, p *cluster.Place, delta int) {
 	}
 }
 
-// HasBackends reports whether a host has a backend of a service, in any network.
-func (t *Table) HasBackends(node string) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.backends[node] > 0
-}
-
 func (t *Table) setPlace(networkID, id string, p *cluster.Place) {
+	if was := t.places[networkID][id]; p != nil && p.Backend || was != nil && was.Backend {
+		t.probed = nil
+	}
 	t.tally(networkID, p, 1)
 	t.tally(networkID, t.places[networkID][id], -1)
 	if was := t.places[networkID][id]; was != nil {
@@ -340,14 +335,14 @@ func (t *Table) setPlace(networkID, id string, p *cluster.Place) {
 	}
 }
 
-// Load reads the last view from disk, if there is one. It calls no function of Options but Self.
+// Load reads the last view from disk, if there is one. It queues nothing.
 func (t *Table) Load(ctx context.Context) error {
-	if t.local.Disk == nil {
+	if t.disk == nil {
 		return nil
 	}
 	var entries []cnm.KeyValue
 	var head []byte
-	err := t.local.Disk.View(ctx, func(tx cnm.Tx) (err error) {
+	err := t.disk.View(ctx, func(tx cnm.Tx) (err error) {
 		if head, err = get(tx, keyView); head != nil {
 			entries, err = tx.List(keyView + "/")
 		}
@@ -386,8 +381,8 @@ func (t *Table) Save(ctx context.Context) error {
 	t.dirty = make(map[string][]byte)
 	t.mu.Unlock()
 	var err error
-	if t.local.Disk != nil && (len(dirty) > 0 || whole && !t.savedWhole) { // a cluster may have no endpoints
-		err = t.local.Disk.Update(ctx, func(tx cnm.Tx) error { return saveView(tx, dirty, whole) })
+	if t.disk != nil && (len(dirty) > 0 || whole && !t.savedWhole) { // a cluster may have no endpoints
+		err = t.disk.Update(ctx, func(tx cnm.Tx) error { return saveView(tx, dirty, whole) })
 		t.savedWhole = whole && err == nil
 	}
 	t.mu.Lock()
@@ -450,11 +445,11 @@ func (t *Table) keepSaved(ctx context.Context) {
 func (t *Table) Discard(ctx context.Context) error {
 	t.saving.Lock()
 	defer t.saving.Unlock()
-	disk := t.local.Disk
+	disk := t.disk
 	if disk == nil {
 		return nil
 	}
-	t.local.Disk = nil
+	t.disk = nil
 	return disk.Update(ctx, func(tx cnm.Tx) error {
 		entries, err := tx.List(keyView + "/")
 		for _, entry := range entries {

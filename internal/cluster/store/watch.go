@@ -55,7 +55,7 @@ func (t *Table) Run(ctx context.Context) {
 		}
 		t.watch(ctx, keyHost, func(first bool, changes []cnm.StoreChange) {
 			for _, h := range t.noteHosts(ctx, first, changes) {
-				t.answer(ctx, first, h, group.Go)
+				t.Requests.answer(ctx, first, h, group.Go)
 			}
 		})
 	})
@@ -99,7 +99,7 @@ func (t *Table) publish(ctx context.Context) error {
 	}
 	// An endpoint that cannot be published must not hold back what other hosts wait for.
 	err := t.compareStale(ctx)
-	for _, step := range []func(context.Context) error{t.acknowledge, t.sweepAnswers, t.sweepReleased} {
+	for _, step := range []func(context.Context) error{t.Acks.acknowledge, t.Requests.sweepAnswers, t.Acks.sweepReleased} {
 		if !t.Away() {
 			err = errors.Join(err, step(ctx))
 		}

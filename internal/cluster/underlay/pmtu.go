@@ -141,8 +141,8 @@ func (p *paths) note(ended *probe, ceiling int) {
 // destinations returns those of hosts, by their ids.
 func (u *Underlay) destinations(hosts []cluster.Host) map[string]destination {
 	var steered map[string]cluster.Path
-	if u.Site != nil {
-		steered = u.Site.Paths()
+	if u.Local.Site != nil {
+		steered = u.Local.Site.Paths()
 	}
 	out := make(map[string]destination)
 	for _, h := range hosts {
@@ -177,7 +177,7 @@ func (u *Underlay) Measure(ctx context.Context) {
 		if hosts == nil {
 			continue
 		}
-		u.paths.startAt(u.Self())
+		u.paths.startAt(u.Local.Record())
 		for probes := u.paths.due(u.destinations(hosts), ceiling); len(probes) > 0 && ctx.Err() == nil; {
 			probes = u.round(ctx, probes, ceiling)
 		}

@@ -7,14 +7,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-const (
-	// mostSubnets bounds those that a host publishes, and subnetsPause is between two looks at its routes.
-	mostSubnets  = 64
-	subnetsPause = 30 * time.Second
-)
+// subnetsPause is the pause between two reads of the host's routes.
+const subnetsPause = 30 * time.Second
 
 // readSubnets returns the private IPv4 subnets that this host has routes to.
 func (u *Underlay) readSubnets(ctx context.Context) ([]netip.Prefix, error) {
@@ -25,7 +23,7 @@ func (u *Underlay) readSubnets(ctx context.Context) ([]netip.Prefix, error) {
 	subnets = slices.DeleteFunc(subnets, func(p netip.Prefix) bool { return !p.Addr().Is4() || !p.Addr().IsPrivate() })
 	slices.SortFunc(subnets, func(a, b netip.Prefix) int { return cmp.Or(a.Bits()-b.Bits(), a.Addr().Compare(b.Addr())) })
 	subnets = slices.Compact(subnets)
-	return subnets[:min(len(subnets), mostSubnets)], nil
+	return subnets[:min(len(subnets), cluster.MaxSubnets)], nil
 }
 
 // FollowSubnets publishes these subnets until ctx is done.
@@ -40,15 +38,4 @@ func (u *Underlay) FollowSubnets(ctx context.Context) {
 			_ = u.Core.SetSelf(ctx, func(self *cnm.Self) { self.Subnets = subnets }) // the next round commits them again
 		}
 	}
-}
-
-// SubnetsOfOthers returns those that the other hosts have published.
-func (u *Underlay) SubnetsOfOthers() (out []netip.Prefix) {
-	if u.shared == nil {
-		return nil
-	}
-	for _, h := range u.shared.Others() {
-		out = append(out, h.Subnets[:min(len(h.Subnets), mostSubnets)]...)
-	}
-	return slices.DeleteFunc(out, func(p netip.Prefix) bool { return !p.IsValid() })
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
@@ -26,12 +27,12 @@ const leastHostMTU = 576
 
 // Underlay keeps the address, MTUs and subnets in Self up to date. Until Open, the host has none.
 type Underlay struct {
-	Core *core.Core
-	Host kernel.Host
-	// Address, Toward and Site are those of engine.Config.
+	Core  *core.Core
+	Local *local.Host
+	Host  kernel.Host
+	// Address and Toward are those of engine.Config.
 	Address netip.Addr
 	Toward  func() netip.Addr
-	Site    cluster.Site
 	Log     *slog.Logger
 
 	shared *store.Table
@@ -42,27 +43,10 @@ type Underlay struct {
 	wake chan struct{}
 }
 
-// Self returns this host's record for the other hosts.
-func (u *Underlay) Self() cluster.Host { return u.describe(*u.Core.View().Self()) }
-
-func (u *Underlay) describe(self cnm.Self) cluster.Host {
-	out := cluster.Host{Address: self.Address, MTU: min(self.LinkMTU, cmp.Or(self.PathMTU, self.LinkMTU)), Subnets: self.Subnets}
-	if self.Address.IsValid() {
-		out.Rotation, out.Waits = self.Rotation, self.RotationWaits
-		for _, link := range self.WireGuard {
-			out.Keys = append(out.Keys, cluster.Peer{Key: link.PublicKey, Endpoint: netip.AddrPortFrom(self.Address, link.Port)})
-		}
-	}
-	if u.shared != nil && u.Site != nil {
-		u.Site.Advertise(&out)
-	}
-	return out
-}
-
 // Look has the other hosts looked at again. It does not wait.
 func (u *Underlay) Look() {
-	if u.Site != nil {
-		u.Site.Look()
+	if u.Local.Site != nil {
+		u.Local.Site.Look()
 	}
 	select {
 	case u.wake <- struct{}{}:
@@ -201,7 +185,7 @@ func (u *Underlay) find(ctx context.Context, was cnm.Underlay) cnm.Underlay {
 	if hosts := u.shared.Others(); hosts != nil {
 		self := *u.Core.View().Self()
 		self.Underlay = out
-		out.MTU = u.describe(self).MTU
+		out.MTU = u.Local.RecordOf(&self).MTU
 		out.AlignedMTU = !slices.ContainsFunc(hosts, func(h cluster.Host) bool { return !h.Current() })
 		for _, h := range hosts {
 			if h.MTU >= leastHostMTU {

@@ -15,6 +15,8 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/feature/attach"
+	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -24,15 +26,10 @@ type Options struct {
 	Core *core.Core
 	Host sys.Host
 	// Disk has this host's records, and Node is its ID.
-	Disk cnm.Store
-	Node string
-	// CreateSandbox and DraftEndpoint complete drafts as they do for containers.
-	CreateSandbox func(context.Context, cnm.Sandbox) (*cnm.Sandbox, error)
-	DraftEndpoint func(cnm.Endpoint) (*cnm.Endpoint, error)
-	// Attached returns the parts of a sandbox's endpoints.
-	Attached func(*cnm.View, *cnm.Sandbox) ([]netstate.Part, error)
-	// Resolver returns the sockets of a sandbox's DNS server; zero without one.
-	Resolver func(sandboxID string) (udp, tcp netip.AddrPort)
+	Disk   cnm.Store
+	Node   string
+	Attach *attach.Feature
+	DNS    *naming.Feature
 }
 
 // Feature implements cnm.Feature.
@@ -156,8 +153,11 @@ func (f *Feature) deleteSandbox(ctx context.Context, sb *cnm.Sandbox) error {
 // not stop the rest. The firewall comes before the first endpoint, since a new namespace may inherit IP forwarding.
 func (f *Feature) connect(ctx context.Context, c client) (sb *cnm.Sandbox, err error) {
 	if sb = f.sandboxes(c.access.Kind)[c.name]; sb == nil {
-		if sb, err = f.CreateSandbox(ctx, cnm.Sandbox{ContainerID: c.name, Access: c.access}); err != nil {
-			return nil, err
+		if sb, err = f.Attach.DraftSandbox(ctx, cnm.Sandbox{ContainerID: c.name, Access: c.access}); err == nil {
+			err = f.Core.CreateSandbox(ctx, sb)
+		}
+		if err != nil {
+			return nil, cnm.Wrap(fmt.Sprintf("create the sandbox of %q", c.name), err)
 		}
 	}
 	if err := f.setFirewall(ctx, sb, c.networks); err != nil {
@@ -183,7 +183,7 @@ func (f *Feature) connect(ctx context.Context, c client) (sb *cnm.Sandbox, err e
 
 func (f *Feature) join(ctx context.Context, sb *cnm.Sandbox, n *cnm.Network, draft cnm.Endpoint) error {
 	draft.NetworkID = n.ID
-	ep, err := f.DraftEndpoint(draft)
+	ep, err := core.DraftEndpoint(draft)
 	if err != nil {
 		return err
 	}
@@ -197,7 +197,7 @@ func (f *Feature) setFirewall(ctx context.Context, sb *cnm.Sandbox, networks []*
 		// These lead to the host's programs and to the published ports of other networks, and no policy applies to them.
 		want.Except = append(want.Except, n.HostAddresses()...)
 	}
-	want.DNSOverUDP, want.DNSOverTCP = f.Resolver(sb.ID)
+	want.DNSOverUDP, want.DNSOverTCP = f.DNS.ServerAddresses(sb.ID)
 	kept := core.InSandbox(sb, want)
 	kept.Restore = func(ctx context.Context) error { // with the link to the client, and that link's peer
 		err := f.Core.RepairSome(ctx, &core.Repair{}, nil, []*cnm.Sandbox{sb})

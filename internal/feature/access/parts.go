@@ -56,7 +56,7 @@ func (f *Feature) reachOf(v *cnm.View, sb *cnm.Sandbox) (reach, error) {
 			r.subnets, r.ipv6 = append(r.subnets, subnetsOf(n)...), r.ipv6 || n.EnableIPv6
 		}
 	}
-	parts, err := f.Attached(v, sb)
+	parts, err := f.Attach.Sandbox(v, sb)
 	for _, part := range parts {
 		for _, link := range part.Links {
 			r.mtu = min(r.mtu, cmp.Or(link.MTU, netstate.DefaultMTU))

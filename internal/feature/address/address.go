@@ -12,35 +12,30 @@ import (
 	"sync"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/feature/event"
+	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/linkoption"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/outbox"
+	"github.com/docker/libnetwork/internal/providers"
 	"github.com/docker/libnetwork/internal/undo"
 )
 
 // Options are what the feature works with.
 type Options struct {
-	// Manager returns an address manager by its name, and the same as a Plugin if it is one.
-	Manager func(name string) (cnm.IPAM, cnm.IPAMPlugin, error)
-	// Shared reports whether the addresses of a network are claimed in a store of several
-	// hosts, which need not answer at a restart.
-	Shared func(*cnm.Network) bool
-	// Plan asks the driver of a network which addresses it takes.
-	Plan func(context.Context, *cnm.Network) (cnm.Plan, error)
-	// Prefixes returns what automatic subnets must not overlap.
-	Prefixes func(context.Context) ([]netip.Prefix, error)
-	// Elsewhere returns what those of shared networks avoid too, if they can.
-	Elsewhere func() []netip.Prefix
-	// Host tells the endpoints of this host from those of others with the same name, at a DHCP server.
-	Host string
-	// Edit changes the record of an endpoint, also of one in a container. LeaseChanged is called when the DHCP server of a LAN
-	// has not prolonged a lease as it was.
-	Edit         func(ctx context.Context, id string, edit func(*cnm.Endpoint) error) error
-	LeaseChanged func(n *cnm.Network, ep *cnm.Endpoint, what string)
-	View         func() *cnm.View
-	Outbox       *outbox.Outbox
-	Log          *slog.Logger
+	Core      *core.Core
+	Drivers   *providers.Set
+	Container sys.Container
+	// Table knows the subnets that other hosts have routes to. It is nil without a cluster store.
+	Table *store.Table
+	// Host distinguishes this host's endpoints from those of others with the same name, at a DHCP server.
+	Host   string
+	Events *event.Feature
+	Outbox *outbox.Outbox
+	Log    *slog.Logger
 }
 
 // Feature implements cnm.Feature.
@@ -127,7 +122,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 // be away.
 func (f *Feature) announce(c *cnm.Change, allocations []*cnm.Message) {
 	for _, m := range allocations {
-		if _, plugin, err := f.Manager(m.IPAM); err == nil && plugin != nil {
+		if _, plugin, err := f.Drivers.Manager(m.IPAM); err == nil && plugin != nil {
 			c.Messages = append(c.Messages, cnm.Pair[cnm.Message]{Is: m})
 		}
 	}
@@ -162,7 +157,7 @@ func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 				}
 			}
 			f.dropLease(v, p.Was)
-			if !c.Here || f.Shared(n) { // a plugin's addresses go with the service to another host
+			if !c.Here || f.Drivers.Shared(n) { // a plugin's addresses go with the service to another host
 				f.release(ctx, f.ofEndpoint(n, p.Was), n != nil && n.Dynamic)
 			}
 			f.drop(p.Was.Owner())
@@ -180,7 +175,7 @@ func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 // message later. If soon is true a plugin gets it in the background: containers of a cluster's manager do not wait for that to go.
 func (f *Feature) release(ctx context.Context, allocations []*cnm.Message, soon bool) {
 	for _, m := range allocations {
-		manager, plugin, err := f.Manager(m.IPAM)
+		manager, plugin, err := f.Drivers.Manager(m.IPAM)
 		if plugin != nil && soon {
 			f.Outbox.Load([]*cnm.Message{m})
 			continue
@@ -208,7 +203,7 @@ func giveBack(ctx context.Context, manager cnm.IPAM, m *cnm.Message) error {
 
 // Deliver releases the subject of a message, unless a record uses it again.
 func (f *Feature) Deliver(ctx context.Context, m *cnm.Message) error {
-	manager, _, err := f.Manager(m.IPAM)
+	manager, _, err := f.Drivers.Manager(m.IPAM)
 	if err != nil || f.inUse(m) {
 		return err
 	}
@@ -216,7 +211,7 @@ func (f *Feature) Deliver(ctx context.Context, m *cnm.Message) error {
 }
 
 func (f *Feature) inUse(m *cnm.Message) bool {
-	v := f.View()
+	v := f.Core.View()
 	for _, n := range v.Networks() {
 		if n.IPAM.Driver != m.IPAM {
 			continue // pools of others may be called the same
@@ -271,7 +266,7 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n 
 	if ep.RoundRobin {
 		return nil // the service is found at the addresses of its members
 	}
-	plan, err := f.Plan(ctx, n)
+	plan, err := f.Drivers.Plan(ctx, n)
 	if err != nil {
 		return err
 	}
@@ -281,7 +276,7 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n 
 		}
 		return nil
 	}
-	manager, plugin, err := f.Manager(n.IPAM.Driver)
+	manager, plugin, err := f.Drivers.Manager(n.IPAM.Driver)
 	if err != nil {
 		return err
 	}
@@ -295,11 +290,11 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, c *cnm.Change, n 
 		}
 	}
 	if lender, lends := manager.(cnm.Lender); lends {
-		return f.borrow(ctx, u, f.View().With(c), lender, plan.Segment, n, ep)
+		return f.borrow(ctx, u, f.Core.View().With(c), lender, plan.Segment, n, ep)
 	}
 	a := &allocator{f: f, undo: u, change: c, network: n, manager: manager, plugin: plugin != nil}
-	if f.Shared(n) {
-		a.rights = cnm.RightsOf(ep, f.View().With(c).Sandbox(ep.SandboxID))
+	if f.Drivers.Shared(n) {
+		a.rights = cnm.RightsOf(ep, f.Core.View().With(c).Sandbox(ep.SandboxID))
 	}
 	if ep.IPv4, ep.Pool4, err = a.endpointAddress(ctx, n.Subnets4, ep.IPv4.Addr(), ep); err != nil {
 		return err

@@ -49,7 +49,7 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, c *cnm.Change, n *
 	if !n.EnableIPv6 && len(n.IPAM.IPv6) > 0 {
 		return invalid("IPv6 subnet: IPv6 is not enabled on the network; enable it, or omit the subnet")
 	}
-	plan, err := f.Plan(ctx, n)
+	plan, err := f.Drivers.Plan(ctx, n)
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, c *cnm.Change, n *
 		return nil
 	}
 	n.IPAM.Driver = cmp.Or(n.IPAM.Driver, Default)
-	manager, plugin, err := f.Manager(n.IPAM.Driver)
+	manager, plugin, err := f.Drivers.Manager(n.IPAM.Driver)
 	if err != nil {
 		return err
 	}
@@ -169,9 +169,9 @@ func (a *allocator) pool(ctx context.Context, request cnm.PoolRequest) (cnm.Pool
 		return cnm.Pool{}, err
 	}
 	request.Avoid = slices.Concat(avoid, a.f.pending.all())
-	if a.network.Scope == cnm.Global && !a.plugin && a.f.Elsewhere != nil {
+	if a.network.Scope == cnm.Global && !a.plugin && a.f.Table != nil {
 		wider := request
-		wider.Avoid = slices.Concat(request.Avoid, a.f.Elsewhere())
+		wider.Avoid = slices.Concat(request.Avoid, a.f.Table.SubnetsOfOthers())
 		if pool, err := a.manager.RequestPool(ctx, wider); !errors.Is(err, cnm.Exhausted) {
 			return pool, err
 		}
@@ -231,7 +231,7 @@ func (a *allocator) address(ctx context.Context, request cnm.AddressRequest) (cn
 // takenPrefixes returns what automatic subnets must not overlap.
 func (a *allocator) takenPrefixes(ctx context.Context) (_ []netip.Prefix, err error) {
 	if !a.observed {
-		if a.avoid, err = a.f.Prefixes(ctx); err != nil {
+		if a.avoid, err = a.f.usedPrefixes(ctx); err != nil {
 			return nil, err
 		}
 		a.observed = true
@@ -294,4 +294,16 @@ func Reserved(subnet cnm.Subnet) []netip.Addr {
 		out = append(out, subnet.Aux[name])
 	}
 	return out
+}
+
+// usedPrefixes returns the prefixes that an automatic subnet must avoid: the host's routes, and the subnets of all networks. The host has
+// no route to an overlay network, but one container may be in both that and the new network.
+func (f *Feature) usedPrefixes(ctx context.Context) ([]netip.Prefix, error) {
+	out, err := f.Container.Prefixes(ctx, "")
+	for _, n := range f.Core.View().Networks() {
+		for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
+			out = append(out, subnet.Pool.Prefix)
+		}
+	}
+	return out, err
 }

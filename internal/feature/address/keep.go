@@ -140,7 +140,7 @@ func (f *Feature) KeepLeases(ctx context.Context) {
 func (f *Feature) dueLeases() (due map[string][]*cnm.Endpoint, wait time.Duration) {
 	due, wait = make(map[string][]*cnm.Endpoint), mostIdle
 	now := f.now()
-	for _, ep := range f.View().Endpoints() {
+	for _, ep := range f.Core.View().Endpoints() {
 		if ep.Lease == nil {
 			continue
 		}
@@ -162,7 +162,7 @@ func (f *Feature) dueLeases() (due map[string][]*cnm.Endpoint, wait time.Duratio
 
 func (f *Feature) giveLeasesBack(ctx context.Context, before time.Time) {
 	for _, lease := range f.leases.expired(before) {
-		manager, _, err := f.Manager(cnm.DHCP)
+		manager, _, err := f.Drivers.Manager(cnm.DHCP)
 		if lender, lends := manager.(cnm.Lender); err == nil && lends {
 			err = lender.Return(ctx, lease)
 		}
@@ -174,7 +174,7 @@ func (f *Feature) giveLeasesBack(ctx context.Context, before time.Time) {
 
 // renew asks for an endpoint's lease again. The container has another address at once if it is to have one.
 func (f *Feature) renew(ctx context.Context, ep *cnm.Endpoint) {
-	n := f.View().Network(ep.NetworkID)
+	n := f.Core.View().Network(ep.NetworkID)
 	if n == nil || ctx.Err() != nil {
 		return
 	}
@@ -184,14 +184,14 @@ func (f *Feature) renew(ctx context.Context, ep *cnm.Endpoint) {
 		lease, err = f.renewed(ctx, lender, n, ep)
 	}
 	if err == nil {
-		err = f.Edit(ctx, ep.ID, func(is *cnm.Endpoint) error {
+		err = f.Core.EditEndpoint(ctx, ep.ID, func(is *cnm.Endpoint) error {
 			if is.Lease == nil || is.Lease.ClientID != lease.ClientID {
 				return cnm.Conflict // it has changed meanwhile
 			}
-			return accept(f.View(), n, is, &lease)
+			return accept(f.Core.View(), n, is, &lease)
 		})
 	}
-	if ctx.Err() != nil || errors.Is(err, cnm.NotFound) && f.View().Endpoint(ep.ID) == nil {
+	if ctx.Err() != nil || errors.Is(err, cnm.NotFound) && f.Core.View().Endpoint(ep.ID) == nil {
 		f.leases.retryAt(ep.ID, time.Time{})
 		return
 	}
@@ -211,7 +211,7 @@ func (f *Feature) failed(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint, 
 	if errors.Is(err, cnm.Forbidden) && !ep.Lease.Ended(now) {
 		ended := *ep.Lease
 		ended.End = now.Round(0)
-		if err := f.Edit(ctx, ep.ID, func(is *cnm.Endpoint) error { is.Lease = &ended; return nil }); err != nil {
+		if err := f.Core.EditEndpoint(ctx, ep.ID, func(is *cnm.Endpoint) error { is.Lease = &ended; return nil }); err != nil {
 			f.Log.Error("record that a lease has ended", "endpoint", ep.Name, "error", err)
 		}
 		f.leases.retryAt(ep.ID, now.Add(wait))

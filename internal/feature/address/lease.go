@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/feature/event"
 	"github.com/docker/libnetwork/internal/linkoption"
 	"github.com/docker/libnetwork/internal/undo"
 )
@@ -105,11 +106,11 @@ func (f *Feature) rejoin(ctx context.Context, n *cnm.Network, p cnm.Pair[cnm.End
 	if err != nil {
 		return err
 	}
-	return accept(f.View(), n, p.Is, &lease)
+	return accept(f.Core.View(), n, p.Is, &lease)
 }
 
 func (f *Feature) lender(n *cnm.Network) (cnm.Lender, error) {
-	manager, _, err := f.Manager(n.IPAM.Driver)
+	manager, _, err := f.Drivers.Manager(n.IPAM.Driver)
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +135,7 @@ func (f *Feature) renewed(ctx context.Context, lender cnm.Lender, n *cnm.Network
 	fresh.Address, fresh.Server = netip.Prefix{}, netip.Addr{}
 	lease, another := lender.Lease(ctx, fresh)
 	if another == nil {
-		another = accept(f.View(), n, &cnm.Endpoint{ID: ep.ID}, &lease)
+		another = accept(f.Core.View(), n, &cnm.Endpoint{ID: ep.ID}, &lease)
 	}
 	if another == nil {
 		return lease, nil
@@ -145,7 +146,7 @@ func (f *Feature) renewed(ctx context.Context, lender cnm.Lender, n *cnm.Network
 // tell reports what has become of a lease.
 func (f *Feature) tell(n *cnm.Network, ep *cnm.Endpoint, what string) {
 	f.Log.Warn("DHCP lease", "endpoint", ep.Name, "network", n.Name, "what", what)
-	f.LeaseChanged(n, ep, what)
+	f.Events.Add(event.Event{Type: event.Endpoint, Action: event.Lease, ID: ep.ID, Name: ep.Name, Network: n.Name, NetworkID: n.ID, SandboxID: ep.SandboxID, Detail: what})
 }
 
 // dropLease gives the lease of an endpoint that has gone back, after a while.

@@ -6,14 +6,18 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/datastore/memory"
 	"github.com/docker/libnetwork/internal/faketime"
+	"github.com/docker/libnetwork/internal/feature/event"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/internal/providers"
 	"github.com/docker/libnetwork/internal/undo"
 )
 
@@ -73,41 +77,33 @@ func (l *lender) heard() string {
 type scene struct {
 	*Feature
 	*lender
-	records *cnm.Records
-	told    []string // guarded by the lender's lock
+	records *core.Core
 }
 
-// events returns what was told of leases.
-func (s *scene) events() []string {
-	s.lender.mu.Lock()
-	defer s.lender.mu.Unlock()
-	return slices.Clone(s.told)
+// events returns the details of the events about leases.
+func (s *scene) events() (out []string) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Nanosecond)
+	defer cancel()
+	for e := range s.Events.Read(ctx, 0) {
+		out = append(out, e.Detail)
+	}
+	return out
+}
+
+// onLAN is a driver whose endpoints are on the LAN of the DHCP server.
+type onLAN struct{ cnm.Driver }
+
+func (onLAN) Plan(*cnm.Network) (cnm.Plan, error) {
+	return cnm.Plan{Segment: cnm.Segment{Link: "eth0"}}, nil
 }
 
 func newScene() *scene {
-	s := &scene{lender: &lender{}, records: cnm.NewRecords()}
-	s.Feature = New(Options{
-		Manager: func(string) (cnm.IPAM, cnm.IPAMPlugin, error) { return s.lender, nil, nil },
-		Plan: func(context.Context, *cnm.Network) (cnm.Plan, error) {
-			return cnm.Plan{Segment: cnm.Segment{Link: "eth0"}}, nil
-		},
-		Shared: func(*cnm.Network) bool { return false }, Host: "here", View: s.records.View, Log: slog.New(slog.DiscardHandler),
-		LeaseChanged: func(_ *cnm.Network, _ *cnm.Endpoint, what string) {
-			s.lender.mu.Lock()
-			defer s.lender.mu.Unlock()
-			s.told = append(s.told, what)
-		},
-		Edit: func(_ context.Context, id string, edit func(*cnm.Endpoint) error) error {
-			change := &cnm.Change{}
-			if err := edit(change.EditEndpoint(s.records.View().Endpoint(id))); err != nil {
-				return err
-			}
-			s.records.Put(change)
-			return nil
-		},
-	})
+	log := slog.New(slog.DiscardHandler)
+	s := &scene{lender: &lender{}, records: core.New(kerneltest.NewFake(), memory.New(), log)}
+	drivers := &providers.Set{Drivers: map[string]cnm.Driver{"": onLAN{}}, IPAMs: map[string]cnm.IPAM{cnm.DHCP: s.lender}}
+	s.Feature = New(Options{Core: s.records, Drivers: drivers, Host: "here", Events: event.New(), Log: log})
 	subnet := cnm.Subnet{Pool: cnm.Pool{ID: "p", Prefix: netip.MustParsePrefix("192.0.2.0/24")}, Gateway: netip.MustParsePrefix("192.0.2.1/24")}
-	s.records.Put(&cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: &cnm.Network{ID: "n", Name: "lan", IPAM: cnm.IPAMConfig{Driver: "dhcp"}, Subnets4: []cnm.Subnet{subnet}}}}})
+	s.records.Learn(&cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: &cnm.Network{ID: "n", Name: "lan", IPAM: cnm.IPAMConfig{Driver: "dhcp"}, Subnets4: []cnm.Subnet{subnet}}}}})
 	return s
 }
 
@@ -115,11 +111,11 @@ func (s *scene) commit(t *testing.T, was, is *cnm.Endpoint) {
 	t.Helper()
 	var u undo.Stack
 	change := &cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Was: was, Is: is}}}
-	if err := s.Reserve(t.Context(), &u, s.View(), change); err != nil {
+	if err := s.Reserve(t.Context(), &u, s.records.View(), change); err != nil {
 		t.Fatal(err)
 	}
-	s.records.Put(change)
-	s.Follow(t.Context(), s.View(), change)
+	s.records.Learn(change)
+	s.Follow(t.Context(), s.records.View(), change)
 }
 
 func (s *scene) want(t *testing.T, when, asked string) {
@@ -147,7 +143,7 @@ func TestLeasesInTime(t *testing.T) {
 			t.Errorf("while the server is away: %q, told %q", got, s.events())
 		}
 		time.Sleep(5 * time.Minute)
-		if now := s.View().Endpoint("1"); !now.Lease.Ended(time.Now()) || len(s.events()) != 1 || !strings.Contains(s.events()[0], "has ended") {
+		if now := s.records.View().Endpoint("1"); !now.Lease.Ended(time.Now()) || len(s.events()) != 1 || !strings.Contains(s.events()[0], "has ended") {
 			t.Errorf("after the end: told %q, lease %+v", s.events(), now.Lease)
 		}
 		s.heard()
@@ -158,7 +154,7 @@ func TestLeasesInTime(t *testing.T) {
 		s.answers(cnm.E("", cnm.Forbidden, errors.New("no")))
 		time.Sleep(51 * time.Second)
 		s.want(t, "refused", "prolong 192.0.2.11: forbidden, new")
-		web = s.View().Endpoint("1")
+		web = s.records.View().Endpoint("1")
 		if web.IPv4.String() != "192.0.2.12/24" || len(s.events()) != 3 {
 			t.Errorf("after a refusal: address %s, told %q", web.IPv4, s.events())
 		}
@@ -177,7 +173,7 @@ func TestLeasesInTime(t *testing.T) {
 		s.want(t, "gone", "return 192.0.2.12")
 
 		s.commit(t, nil, &cnm.Endpoint{ID: "3", Name: "db", NetworkID: "n"})
-		s.commit(t, s.View().Endpoint("3"), nil)
+		s.commit(t, s.records.View().Endpoint("3"), nil)
 		s.heard()
 		cancel()
 		keeping.Wait()
@@ -202,7 +198,7 @@ func TestLeasesOfNamesakes(t *testing.T) {
 	s.next = 0
 	var u undo.Stack
 	change := &cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: &cnm.Endpoint{ID: "3", Name: "db", NetworkID: "n"}}}}
-	if err := s.Reserve(t.Context(), &u, s.View(), change); !errors.Is(err, cnm.Conflict) {
+	if err := s.Reserve(t.Context(), &u, s.records.View(), change); !errors.Is(err, cnm.Conflict) {
 		t.Errorf("an address that is lent twice: %v", err)
 	}
 }
@@ -216,15 +212,15 @@ func TestRejoin(t *testing.T) {
 		s.commit(t, nil, ep)
 		join := func(when, asked string) error {
 			t.Helper()
-			was := s.View().Endpoint("1")
+			was := s.records.View().Endpoint("1")
 			is := *was
 			is.SandboxID = when
 			var u undo.Stack
 			change := &cnm.Change{Endpoints: []cnm.Pair[cnm.Endpoint]{{Was: was, Is: &is}}}
-			err := s.Reserve(t.Context(), &u, s.View(), change)
+			err := s.Reserve(t.Context(), &u, s.records.View(), change)
 			s.want(t, when, asked)
 			if err == nil {
-				s.records.Put(change)
+				s.records.Learn(change)
 			}
 			return err
 		}
@@ -247,7 +243,7 @@ func TestRejoin(t *testing.T) {
 				t.Errorf("%s: %v", step.when, err)
 			}
 		}
-		if now := s.View().Endpoint("1"); now.IPv4.String() != "192.0.2.12/24" {
+		if now := s.records.View().Endpoint("1"); now.IPv4.String() != "192.0.2.12/24" {
 			t.Errorf("the address is %s", now.IPv4)
 		}
 	})

@@ -15,9 +15,9 @@ import (
 // them, or wants the requests too, and claims in a store of several hosts are still there.
 
 func (f *Feature) restoreNetwork(ctx context.Context, n *cnm.Network) error {
-	manager, plugin, err := f.Manager(n.IPAM.Driver)
+	manager, plugin, err := f.Drivers.Manager(n.IPAM.Driver)
 	switch {
-	case len(n.Subnets4)+len(n.Subnets6) == 0 || f.Shared(n):
+	case len(n.Subnets4)+len(n.Subnets6) == 0 || f.Drivers.Shared(n):
 		return nil
 	case err != nil:
 		return err
@@ -34,8 +34,8 @@ func (f *Feature) restoreNetwork(ctx context.Context, n *cnm.Network) error {
 }
 
 func (f *Feature) restoreEndpoint(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint) error {
-	manager, plugin, err := f.Manager(n.IPAM.Driver)
-	if err != nil || plugin != nil || ep.Lease != nil || f.Shared(n) {
+	manager, plugin, err := f.Drivers.Manager(n.IPAM.Driver)
+	if err != nil || plugin != nil || ep.Lease != nil || f.Drivers.Shared(n) {
 		return err
 	}
 	return replayEndpoint(ctx, manager, ep)
@@ -46,7 +46,7 @@ func (f *Feature) restoreEndpoint(ctx context.Context, n *cnm.Network, ep *cnm.E
 func (f *Feature) Replay(ctx context.Context, manager cnm.IPAM, networks []*cnm.Network) error {
 	var errs []error
 	for _, n := range networks {
-		v := f.View()
+		v := f.Core.View()
 		if v.Network(n.ID) == nil {
 			continue
 		}

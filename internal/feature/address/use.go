@@ -44,13 +44,13 @@ type poolStatus interface {
 
 // Use returns the state of a network's addresses, one entry for each subnet, IPv4 first.
 func (f *Feature) Use(n *cnm.Network) ([]SubnetUse, error) {
-	v := f.View()
-	manager, _, err := f.Manager(n.IPAM.Driver)
+	v := f.Core.View()
+	manager, _, err := f.Drivers.Manager(n.IPAM.Driver)
 	if err != nil {
 		return nil, err
 	}
 	teller, tells := manager.(poolStatus)
-	tells = tells && !f.Shared(n) // the store that hosts share is not asked for this
+	tells = tells && !f.Drivers.Shared(n) // the store that hosts share is not asked for this
 	holders := endpointHolders(v, n)
 	var out []SubnetUse
 	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/undo"
@@ -96,7 +95,7 @@ func (f *Feature) stop(id string) {
 
 // start announces an endpoint's addresses several times, in the background.
 func (f *Feature) start(ctx context.Context, v *cnm.View, ep *cnm.Endpoint) {
-	sb, addresses, settings := v.Sandbox(ep.SandboxID), core.Addresses(ep), f.settingsOf(v.Network(ep.NetworkID))
+	sb, addresses, settings := v.Sandbox(ep.SandboxID), cnm.Addresses(ep), f.settingsOf(v.Network(ep.NetworkID))
 	if sb == nil || !sb.Namespace.Entered() || len(addresses) == 0 || ep.Interface == "" || ep.MAC.IsZero() || settings.Count == 0 {
 		return
 	}

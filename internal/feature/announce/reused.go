@@ -5,7 +5,6 @@ import (
 	"net/netip"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -40,7 +39,7 @@ func (h *history) seed(v *cnm.View, networkID string) {
 	}
 	for _, ep := range v.EndpointsOf(networkID) {
 		if h.older[ep.ID] {
-			add(core.Addresses(ep), ep.MAC)
+			add(cnm.Addresses(ep), ep.MAC)
 		}
 	}
 	if forwarding := v.Forwarding(networkID); forwarding != nil {
@@ -141,7 +140,7 @@ func (h *history) recordLocal(v *cnm.View, c *cnm.Change, ep *cnm.Endpoint, due 
 			}
 		}
 	}
-	for _, address := range core.Addresses(ep) {
+	for _, address := range cnm.Addresses(ep) {
 		if h.record(address, ep.MAC) && bridge != "" {
 			due.add(bridge, address, ep.MAC)
 		}

@@ -6,11 +6,9 @@ package attach
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"reflect"
-	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
@@ -26,6 +24,7 @@ type Feature struct {
 	host    sys.Host
 	claims  *identity.Claims
 	drivers *providers.Set
+	paths   Paths
 	log     *slog.Logger
 	// parents has room for one: the operation that brings a network to a parent, or takes it
 	// from there.
@@ -33,8 +32,8 @@ type Feature struct {
 }
 
 // New returns the feature.
-func New(host sys.Host, claims *identity.Claims, drivers *providers.Set, log *slog.Logger) *Feature {
-	return &Feature{host: host, claims: claims, drivers: drivers, log: log, parents: make(chan struct{}, 1)}
+func New(host sys.Host, claims *identity.Claims, drivers *providers.Set, paths Paths, log *slog.Logger) *Feature {
+	return &Feature{host: host, claims: claims, drivers: drivers, paths: paths, log: log, parents: make(chan struct{}, 1)}
 }
 
 // Reserve implements cnm.Feature.
@@ -236,22 +235,6 @@ func checkInterface(v *cnm.View, ep *cnm.Endpoint) error {
 	return nil
 }
 
-// Identify looks whether a given namespace is there, and is not the host's: the links of a
-// container would be among the host's, and its default route too.
-func (f *Feature) Identify(ctx context.Context, n *cnm.Namespace) (err error) {
-	namespaces := f.host.Namespaces()
-	if n.Identity, err = namespaces.Identity(ctx, n.Path); core.IsNoNamespace(err) {
-		return cnm.E("", cnm.Invalid, fmt.Errorf("namespace %q: does not exist, or is not a network namespace", n.Path))
-	} else if err != nil {
-		return err
-	}
-	own, err := namespaces.Identity(ctx, namespaces.HostPath())
-	if err == nil && n.Identity == own {
-		err = cnm.E("", cnm.Invalid, fmt.Errorf("namespace %q: is the host's own; the container needs one of its own", n.Path))
-	}
-	return err
-}
-
 // Follow implements cnm.Feature.
 func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
@@ -274,7 +257,7 @@ func (f *Feature) Follow(ctx context.Context, v *cnm.View, c *cnm.Change) {
 // forgetConnections prevents that packets for a deleted endpoint reach the container that gets
 // its addresses next.
 func (f *Feature) forgetConnections(ep *cnm.Endpoint) {
-	for _, address := range core.Addresses(ep) {
+	for _, address := range cnm.Addresses(ep) {
 		f.host.Forget(address)
 	}
 }
@@ -292,19 +275,4 @@ func (f *Feature) leaveNamespace(ctx context.Context, n cnm.Namespace) error {
 		host.Forget(n.Path)
 	}
 	return nil
-}
-
-// Sweep removes namespaces of ours without a record.
-func (f *Feature) Sweep(ctx context.Context, folder, prefix string, known func(path string) bool, r *core.Repair) error {
-	pinned, err := f.host.Namespaces().List(ctx, folder, prefix)
-	if err != nil {
-		return err
-	}
-	var errs []error
-	for _, path := range pinned {
-		if !known(path) && r.Note("namespace without a record", "unpin "+path) {
-			errs = append(errs, f.host.Namespaces().Delete(ctx, path))
-		}
-	}
-	return errors.Join(slices.DeleteFunc(errs, func(err error) bool { return err == nil })...)
 }

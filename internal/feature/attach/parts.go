@@ -156,7 +156,7 @@ func sendersAcross(ep *cnm.Endpoint, parts []netstate.Part, members []*cnm.Endpo
 				if other.ID == ep.ID {
 					continue
 				}
-				for _, address := range core.Addresses(other) {
+				for _, address := range cnm.Addresses(other) {
 					out = append(out, netstate.Intent{Kind: netstate.Sender, Link: intent.Link, MAC: ep.MAC, Source: address})
 				}
 			}

@@ -5,14 +5,11 @@ package egress
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"log/slog"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
@@ -37,11 +34,8 @@ const ownInterface = "gateway0"
 
 // Feature implements cnm.Feature.
 type Feature struct {
-	// Create makes a network of a draft, or finds that there is one.
-	Create func(context.Context, *cnm.Network) error
-	// Delete deletes a network that nothing uses.
-	Delete func(ctx context.Context, id string) error
-	Log    *slog.Logger
+	Core *core.Core
+	Log  *slog.Logger
 
 	making sync.Mutex // so that the network is made once
 }
@@ -118,8 +112,8 @@ func (f *Feature) add(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Ch
 		order = max(order, ep.Order+1)
 	}
 	ep := &cnm.Endpoint{
-		Schema: cnm.SchemaVersion, ID: newID(), Name: start + sandboxID[:min(12, len(sandboxID))], NetworkID: n.ID, Anonymous: true,
-		Created: time.Now().UTC().Truncate(time.Millisecond), SandboxID: sandboxID, Order: order,
+		Schema: cnm.SchemaVersion, ID: core.NewID(), Name: start + sandboxID[:min(12, len(sandboxID))], NetworkID: n.ID, Anonymous: true,
+		Created: core.Now(), SandboxID: sandboxID, Order: order,
 	}
 	ep.Interface = core.FreeInterface(v, ep, sb, members)
 	if slices.ContainsFunc(members, linkoption.Named) {
@@ -128,13 +122,6 @@ func (f *Feature) add(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Ch
 	}
 	c.Endpoints = append(c.Endpoints, cnm.Pair[cnm.Endpoint]{Is: ep})
 	return nil
-}
-
-// newID returns a random identity of 64 hexadecimal digits.
-func newID() string {
-	var b [32]byte
-	rand.Read(b[:]) //nolint:errcheck // never fails, by its documentation
-	return hex.EncodeToString(b[:])
 }
 
 func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, ipv6 bool) (*cnm.Network, error) {
@@ -148,17 +135,17 @@ func (f *Feature) network(ctx context.Context, u *undo.Stack, v *cnm.View, ipv6 
 		return n, nil
 	}
 	draft := &cnm.Network{
-		Schema: cnm.SchemaVersion, ID: newID(), Name: name, Driver: "bridge", Scope: cnm.Local, EnableIPv4: true, EnableIPv6: ipv6,
-		Created: time.Now().UTC().Truncate(time.Millisecond),
+		Schema: cnm.SchemaVersion, ID: core.NewID(), Name: name, Driver: "bridge", Scope: cnm.Local, EnableIPv4: true, EnableIPv6: ipv6,
+		Created: core.Now(),
 		Options: map[string]string{
 			"com.docker.network.bridge.enable_icc": "false", "com.docker.network.bridge.enable_ip_masquerade": "true",
 		},
 	}
-	if err := f.Create(ctx, draft); err != nil {
+	if err := f.Core.CreateNetwork(ctx, draft, false); err != nil {
 		return nil, err
 	}
 	u.Push("delete network \""+name+"\"", func(ctx context.Context) error {
-		if err := f.Delete(ctx, draft.ID); err != nil && !errors.Is(err, cnm.Forbidden) { // others use it by now
+		if err := f.Core.DeleteNetwork(ctx, draft.ID, false); err != nil && !errors.Is(err, cnm.Forbidden) { // others use it by now
 			return err
 		}
 		return nil

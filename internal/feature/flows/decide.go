@@ -2,7 +2,6 @@ package flows
 
 import (
 	"net/netip"
-	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -89,38 +88,37 @@ func (f *Feature) inbound(s sighting) (selecting, allowing []string) {
 		return nil, nil
 	}
 	v := f.Core.View()
+	var rules cnm.Rules
 	for _, m := range to.memberships {
-		n := v.Network(m.networkID)
 		// A gateway link and a published port have the policies of all networks that they serve.
-		if n == nil || m.network != s.To.Network && (!s.inbound || !s.at.gateway && !s.uncounted) {
-			continue
-		}
-		for _, p := range cnm.Selecting(n, m.labels) {
-			if p.Name == "" {
-				continue // the container's labels are not known yet
-			}
-			selecting = append(selecting, p.Name+"."+n.Name)
-			if cnm.Covers(p, uint8(s.Protocol), s.Port) && admits(v, n, p, s.From) {
-				allowing = append(allowing, p.Name+"."+n.Name)
-			}
+		if m.network == s.To.Network || s.inbound && (s.at.gateway || s.uncounted) {
+			rules = append(rules, cnm.RulesFor(v.Network(m.networkID), m.labels)...)
 		}
 	}
-	return selecting, allowing
+	verdict := rules.Verdict(v, cnm.Packet{Protocol: uint8(s.Protocol), Port: s.Port, Source: s.From.Address, Sender: senderOf(s.From)})
+	return titles(verdict.Selecting), titles(verdict.Allowing)
 }
 
-// admits reports whether a source is one of a policy's.
-func admits(v *cnm.View, n *cnm.Network, p *cnm.Policy, from End) bool {
-	if c := from.Container; c != nil && from.Network == n.Name {
-		var networks []string
-		for _, m := range c.memberships {
-			networks = append(networks, m.network)
-		}
-		if p.Names(c.labelsIn(n.Name), networks) {
-			return true
+// senderOf returns nil for a source that is no container.
+func senderOf(from End) *cnm.Sender {
+	if from.Container == nil {
+		return nil
+	}
+	out := &cnm.Sender{Labels: from.Container.labelsIn(from.Network)}
+	for _, m := range from.Container.memberships {
+		if out.Networks = append(out.Networks, m.network); m.network == from.Network {
+			out.NetworkID = m.networkID
 		}
 	}
-	return slices.ContainsFunc(p.From, func(peer cnm.PolicyPeer) bool {
-		other := v.NetworkByName(peer.Network)
-		return peer.Everybody || peer.Prefix.Contains(from.Address) || other != nil && other.ID != n.ID && within(other, from.Address)
-	})
+	return out
+}
+
+// titles returns the rules as NAME.NETWORK. It leaves out the nameless rule of a container whose labels are not known yet.
+func titles(rules cnm.Rules) (out []string) {
+	for _, r := range rules {
+		if r.Name != "" {
+			out = append(out, r.Name+"."+r.Network.Name)
+		}
+	}
+	return out
 }

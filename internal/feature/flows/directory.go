@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/linkoption"
 )
 
@@ -126,7 +125,7 @@ func (d *directory) add(v *cnm.View, sb *cnm.Sandbox, resolved *names) {
 		}
 	}
 	for _, ep := range v.Members(sb.ID) {
-		attach(ep.Owner(), ep.NetworkID, append(core.Addresses(ep), linkoption.LinkLocal(ep.MAC)))
+		attach(ep.Owner(), ep.NetworkID, append(cnm.Addresses(ep), linkoption.LinkLocal(ep.MAC)))
 	}
 	attach(sb.Owner(), "", sb.Runtime.Uplink.Addresses())
 }

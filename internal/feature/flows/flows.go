@@ -14,6 +14,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/feature/attach"
 	"github.com/docker/libnetwork/internal/feature/outbound"
 	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -23,11 +24,10 @@ import (
 // Options are what the feature works with.
 type Options struct {
 	// Node is this host's ID.
-	Node string
-	Core *core.Core
-	Log  sys.PacketLog
-	// Sandbox returns what a sandbox needs with its endpoints.
-	Sandbox func(*cnm.View, *cnm.Sandbox) ([]netstate.Part, error)
+	Node   string
+	Core   *core.Core
+	Log    sys.PacketLog
+	Attach *attach.Feature
 	// Egress sees the containers' lookups, and knows which names have opened an address.
 	Egress *outbound.Feature
 }
@@ -82,7 +82,6 @@ func New(options Options) *Feature {
 // Enable is for programs that can be asked for flows.
 func (f *Feature) Enable() {
 	f.enabled.Store(true)
-	f.Egress.SetObserver(f)
 	f.Core.Queue.Add(kind, "")
 }
 
@@ -151,7 +150,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, err er
 type port struct{ owner, link string }
 
 func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) (out []port, err error) {
-	parts, err := f.Sandbox(v, sb)
+	parts, err := f.Attach.Sandbox(v, sb)
 	for _, part := range parts {
 		for _, link := range part.Links {
 			if part.Namespace == "" && link.Master != "" {

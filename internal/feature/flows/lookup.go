@@ -6,7 +6,15 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/feature/outbound"
+	"github.com/docker/libnetwork/internal/resolver"
 )
+
+// Gate returns the gate for a sandbox's DNS queries, which enforces its egress policies and records its lookups. It returns nil if
+// there is nothing to do.
+func (f *Feature) Gate(sandboxID string) resolver.Gate { return f.Egress.Gate(sandboxID, f) }
+
+// GateAt is Gate for a client of the DNS server on the host.
+func (f *Feature) GateAt(client netip.Addr) resolver.Gate { return f.Egress.GateAt(client, f) }
 
 // Recording implements outbound.Observer.
 func (f *Feature) Recording() bool { return len(f.current()) > 0 }

@@ -11,19 +11,19 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/providers"
 	"github.com/docker/libnetwork/internal/undo"
 )
 
 // Feature implements cnm.Feature.
 type Feature struct {
-	claims *Claims
-	// plan says whether a driver has one network only.
-	plan func(*cnm.Network) (cnm.Plan, error)
+	claims  *Claims
+	drivers *providers.Set
 }
 
 // New returns the feature. Others may have claims beside its own.
-func New(claims *Claims, plan func(*cnm.Network) (cnm.Plan, error)) *Feature {
-	return &Feature{claims, plan}
+func New(claims *Claims, drivers *providers.Set) *Feature {
+	return &Feature{claims, drivers}
 }
 
 // Keys of claims.
@@ -34,10 +34,7 @@ func ofUse(networkID string) string      { return "use/" + networkID }
 func ofContainer(s *cnm.Sandbox) string  { return "container/" + s.ContainerID }
 func ofEndpoint(ep *cnm.Endpoint) string { return "endpoint/" + ep.NetworkID + "/" + ep.Name }
 
-func (f *Feature) single(n *cnm.Network) bool {
-	plan, err := f.plan(n)
-	return err == nil && plan.Single
-}
+func (f *Feature) single(n *cnm.Network) bool { return f.drivers.PlanOf(n).Single }
 
 // Reserve implements cnm.Feature.
 func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {

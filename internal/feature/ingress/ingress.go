@@ -14,9 +14,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cluster/underlay"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/feature/policy"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/portmap"
@@ -27,21 +27,14 @@ import (
 // Options are what the feature works with.
 type Options struct {
 	Core *core.Core
-	// Known returns what has names in a network, on all hosts.
-	Known func(v *cnm.View, networkID string) []naming.Named
-	// Reached returns the addresses by which the host reaches a sandbox from outside; the zero Addr for a family without.
-	Reached func(v *cnm.View, sandboxID string) (four, six netip.Addr)
-	// Swarm returns the ports that a swarm publishes by its ingress network, by the names of services, and the sandbox that
-	// balances them on this host; false as long as they are not known.
-	Swarm func(networkID string) (sandboxID string, ports map[string][]cnm.TaskPort, known bool)
 	// Rootless says that nothing from outside would reach a published service.
 	Rootless bool
 	Drivers  *providers.Set
 	Ports    *portmap.Mapper
 	// Sockets tells who has a port of the host.
 	Sockets portmap.Sockets
-	// Address returns the host's own that packets to the outside have; the zero Addr if there is none.
-	Address func(context.Context) netip.Addr
+	// Underlay knows the address of the host's outbound packets.
+	Underlay *underlay.Underlay
 	// Mask has the bits of connections' marks that this may use.
 	Mask uint32
 	Log  *slog.Logger
@@ -69,7 +62,6 @@ const Kind = "the published ports of services"
 
 // New returns the feature, and registers it with the core's queue.
 func New(options Options) *Feature {
-	options.Reached = cnm.ByUplink(options.Reached)
 	f := &Feature{Options: options, due: make(map[string]bool), services: make(map[string][]service), held: make(map[portKey]*heldPort)}
 	f.Core.Queue.Handle(Kind, func(ctx context.Context, _ string) error { return f.refresh(ctx) })
 	return f
@@ -96,8 +88,16 @@ func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { retur
 
 // Follow implements cnm.Feature.
 func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
-	for _, id := range append(c.Learned(), c.Health...) {
-		f.Changed(id)
+	for _, id := range c.Learned() {
+		f.changed(id)
+	}
+	for _, p := range c.RoutingMeshes {
+		f.changed(p.Is.NetworkID)
+	}
+	for _, ep := range c.Backends() {
+		if f.publishes(ep.NetworkID) {
+			f.changed(ep.NetworkID)
+		}
 	}
 	if c.Cluster != nil {
 		f.Core.Queue.Add(Kind, "")
@@ -109,13 +109,13 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
 		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
 			if ep != nil && p.Was != p.Is && (len(ep.IngressPorts) > 0 || len(ep.MemberOf()) > 0 && f.publishes(ep.NetworkID)) {
-				f.Changed(ep.NetworkID)
+				f.changed(ep.NetworkID)
 			}
 		}
 	}
 	for _, p := range c.Networks {
 		if p.Is == nil && f.publishes(p.Was.ID) {
-			f.Changed(p.Was.ID)
+			f.changed(p.Was.ID)
 		}
 		// The tunnels come with the first overlay network, and go with the last.
 		if (p.Was == nil || p.Is == nil) && needsTunnel(cmp.Or(p.Was, p.Is)) {
@@ -130,7 +130,7 @@ func (f *Feature) followBackends(v *cnm.View, c *cnm.Change) (found bool) {
 	for _, id := range c.SandboxIDs() {
 		for _, ep := range v.Members(id) {
 			if !c.Repair && len(ep.MemberOf()) > 0 && f.publishes(ep.NetworkID) {
-				f.Changed(ep.NetworkID)
+				f.changed(ep.NetworkID)
 				found = true
 			}
 		}
@@ -218,8 +218,8 @@ func (f *Feature) HostPorts(protocol netstate.Protocol) (out []uint16) {
 	return out
 }
 
-// Changed has the feature look at the services of a network again. It does not wait.
-func (f *Feature) Changed(networkID string) {
+// changed queues a refresh that reads a network's services again.
+func (f *Feature) changed(networkID string) {
 	f.mu.Lock()
 	f.due[networkID] = true
 	f.mu.Unlock()

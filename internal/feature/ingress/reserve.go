@@ -91,7 +91,7 @@ func (f *Feature) loopbackBinding(ctx context.Context, key portKey) (cnm.PortBin
 	if err == nil && len(used) > 0 {
 		err = cnm.E("", cnm.Exists, fmt.Errorf("port %d is in use by %s", key.port, cmp.Or(f.publisherOf(key), used[0].Holder)))
 	}
-	if own := f.Address(ctx); own.Is4() && protocol != netstate.SCTP {
+	if own := f.Underlay.Outside(ctx); own.Is4() && protocol != netstate.SCTP {
 		binding.HostIP, binding.IP, binding.Proxy = netip.AddrFrom4([4]byte{127, 0, 0, 1}), own, true
 	}
 	return binding, err

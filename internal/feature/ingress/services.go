@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/feature/naming"
 )
 
 // service is one with published ports.
@@ -84,21 +83,21 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 	if len(ports) == 0 {
 		return nil, true
 	}
-	all := f.Known(v, n.ID)
+	all := v.Names(n.ID)
 	for name := range ports {
-		s := service{network: n, name: name, ports: ports[name]}
-		called := naming.Named{Names: []string{name}}
-		if i := slices.IndexFunc(all, func(one naming.Named) bool { return one.Service && one.Names[0] == name }); i >= 0 {
-			called = all[i] // it may have aliases
-			s.hosts = called.IngressHosts
+		called := cnm.Named{Names: []string{name}} // a backend may publish a port before its service exists
+		if found := all.Service(name); found.Names[0] == name {
+			called = found
 		}
-		for _, one := range all {
-			if serves, withheld := called.ServedBy(one); serves && withheld == "" {
-				s.members = append(s.members, f.member(v, one, places[one.ID]))
-			} else if serves && !one.Down {
-				s.withheld = append(s.withheld, f.member(v, one, places[one.ID]))
-			} else if serves {
-				s.down = append(s.down, f.member(v, one, places[one.ID]))
+		s := service{network: n, name: name, ports: ports[name], hosts: called.IngressHosts}
+		for _, backend := range all.Backends(called) {
+			switch m := f.member(v, backend.Named, places[backend.ID]); {
+			case backend.Reason == "":
+				s.members = append(s.members, m)
+			case backend.Down:
+				s.down = append(s.down, m)
+			default:
+				s.withheld = append(s.withheld, m)
 			}
 		}
 		slices.SortFunc(s.members, func(a, b member) int { return cmp.Compare(a.id, b.id) })
@@ -112,28 +111,31 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 
 // readSwarm returns the services of a swarm's ingress network. Their one member is this host's load balancer.
 func (f *Feature) readSwarm(v *cnm.View, n *cnm.Network) (out []service, known bool) {
-	sandboxID, published, known := f.Swarm(n.ID)
-	balancer := member{id: sandboxID}
-	balancer.targets[four], _ = f.Reached(v, sandboxID)
+	mesh := cnm.RoutingMeshOf(v, n.ID)
+	if mesh == nil {
+		return nil, false
+	}
+	balancer := member{id: mesh.SandboxID}
+	balancer.targets[four], _ = f.Drivers.Reached(v, mesh.SandboxID)
 	balancer.reached[four] = balancer.targets[four].IsValid()
-	for name, ports := range published {
+	for name, ports := range mesh.Ports {
 		s := service{network: n, name: name, members: []member{balancer}}
 		for _, p := range ports {
 			s.ports = append(s.ports, cnm.PortBinding{Protocol: p.Protocol, Port: p.Target, HostPort: p.Published})
 		}
 		out = append(out, s)
 	}
-	return out, known
+	return out, true
 }
 
 // member returns who is a member, on this host or at a place of another one.
-func (f *Feature) member(v *cnm.View, one naming.Named, elsewhere *cnm.Remote) member {
+func (f *Feature) member(v *cnm.View, one cnm.Named, elsewhere *cnm.Remote) member {
 	m := member{id: one.ID, host: one.Host}
 	if elsewhere != nil {
 		m.reached = [2]bool{elsewhere.Reached4, elsewhere.Reached6}
 	} else if ep := v.Endpoint(one.ID); ep != nil {
 		m.endpoint = ep
-		m.targets[four], m.targets[six] = f.Reached(v, ep.SandboxID)
+		m.targets[four], m.targets[six] = f.Drivers.Reached(v, ep.SandboxID)
 		m.reached = [2]bool{m.targets[four].IsValid(), m.targets[six].IsValid()}
 	}
 	return m

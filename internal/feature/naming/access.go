@@ -54,7 +54,7 @@ func (f *Feature) readHostDomains() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var domains []string
-	for _, n := range f.View().Networks() {
+	for _, n := range f.Core.View().Networks() {
 		if n.HostAccess {
 			domains = append(domains, strings.ToLower(n.Name))
 		}

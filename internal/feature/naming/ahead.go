@@ -48,7 +48,7 @@ func dockerNames(v *cnm.View, networkID string) *resolver.Names {
 			continue
 		}
 		for i, name := range strings.Fields(ep.Labels[cnm.LabelLocalNames]) {
-			all = append(all, resolver.Record{Name: name, Addrs: core.Addresses(ep), Reverse: i == 0})
+			all = append(all, resolver.Record{Name: name, Addrs: cnm.Addresses(ep), Reverse: i == 0})
 		}
 	}
 	if all == nil {
@@ -106,7 +106,7 @@ func (f *Feature) reserveRedirects(u *undo.Stack, before, after *cnm.View, c *cn
 // followRedirects writes the redirects again from the newest records: a policy and a container's labels can change at the same time.
 func (f *Feature) followRedirects(v *cnm.View, c *cnm.Change) {
 	if boxes := f.steered(v, c); len(boxes) > 0 {
-		c.Later(func(ctx context.Context) { _ = steerAll(ctx, boxes, f.View) }) // steer logs its errors
+		c.Later(func(ctx context.Context) { _ = steerAll(ctx, boxes, f.Core.View) }) // steer logs its errors
 	}
 }
 
@@ -119,7 +119,7 @@ func steerAll(ctx context.Context, boxes []*box, view func() *cnm.View) error {
 // steer writes the redirect of a Docker container. It logs all errors, and returns those that concern a confined container.
 func (b *box) steer(ctx context.Context, view func() *cnm.View) error {
 	sb, mode := b.ahead.Load(), netstate.RedirectOff
-	err := b.f.Write(ctx, core.Scope{Kind: kindRedirect, ID: b.id}, func(*cnm.View) (core.Kept, error) {
+	err := b.f.Core.Keep(ctx, core.Scope{Kind: kindRedirect, ID: b.id}, func(*cnm.View) (core.Kept, error) {
 		v := view()
 		mode = redirectMode(v, b.id)
 		if b.server.Load() == nil {

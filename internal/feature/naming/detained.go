@@ -9,7 +9,7 @@ import (
 
 // Detention makes the checks that the sandbox's DNS server makes on a cache miss. They send empty datagrams with a TTL of 1.
 func (f *Feature) Detention(ctx context.Context, sandboxID string) resolver.Detention {
-	b, sb := f.known(sandboxID), f.View().Sandbox(sandboxID)
+	b, sb := f.known(sandboxID), f.Core.View().Sandbox(sandboxID)
 	if b == nil || sb == nil || !b.serves() || engineNamespace(sb) != "" || sb.Access.Kind != "" {
 		return resolver.NotDetained
 	}

@@ -71,7 +71,7 @@ func (b *box) writeDue(ctx context.Context) {
 		b.followRecord(ctx)
 	}
 	b.mu.Unlock()
-	if sb := b.f.View().Sandbox(b.id); due && sb != nil {
+	if sb := b.f.Core.View().Sandbox(b.id); due && sb != nil {
 		for _, update := range sb.ParentUpdates {
 			b.f.updateParent(ctx, update)
 		}
@@ -80,7 +80,7 @@ func (b *box) writeDue(ctx context.Context) {
 
 // followRecord writes the files as the records say now. The caller holds the lock of the files.
 func (b *box) followRecord(ctx context.Context) {
-	v, served := b.f.View(), b.serves()
+	v, served := b.f.Core.View(), b.serves()
 	sb := v.Sandbox(b.id)
 	if sb == nil || sb.HostsPath == "" && sb.ResolvConfPath == "" && !served {
 		return
@@ -110,27 +110,6 @@ func (b *box) report(sb *cnm.Sandbox, errs ...error) {
 		troubles = append(troubles, err.Error())
 	}
 	b.troubles = troubles
-}
-
-// ResolvePaths takes the symbolic links out of the paths that the caller named. From then on none
-// is followed: the folders may belong to the container. Known paths were resolved before.
-func ResolvePaths(sb *cnm.Sandbox, known ...string) error {
-	for _, path := range []struct {
-		at      *string
-		resolve func(string) (string, error)
-	}{
-		{&sb.HostsPath, atomicfile.Resolve}, {&sb.ResolvConfPath, atomicfile.Resolve},
-		{&sb.OriginHostsPath, atomicfile.ResolveLinked},
-	} {
-		if *path.at == "" || slices.Contains(known, filepath.Clean(*path.at)) {
-			continue
-		}
-		var err error
-		if *path.at, err = path.resolve(*path.at); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // hasIPv6 reports whether IPv6 lines make sense in the files; the caller holds their lock.
@@ -188,7 +167,7 @@ func (f *Feature) gatewayAddresses(v *cnm.View, sb *cnm.Sandbox) []netip.Addr {
 // hostAddress returns where an endpoint with that gateway reaches the host: on a parent's network
 // the gateway is another machine.
 func (f *Feature) hostAddress(n *cnm.Network, gateway netip.Addr) netip.Addr {
-	if n == nil || !f.HasParent(n) {
+	if n == nil || !f.Attach.HasParent(n) {
 		return core.NextHop(gateway)
 	}
 	for _, s := range slices.Concat(n.Subnets4, n.Subnets6) {
@@ -242,7 +221,7 @@ func (f *Feature) parentEntries(v *cnm.View, containerID string) []etchosts.Entr
 
 // updateParent writes the hosts file of another container, in which this one has a line.
 func (f *Feature) updateParent(ctx context.Context, update cnm.ParentUpdate) {
-	for _, sb := range f.View().Sandboxes() {
+	for _, sb := range f.Core.View().Sandboxes() {
 		if sb.ContainerID == update.ContainerID && sb.HostsPath != "" {
 			parent := f.box(sb.ID)
 			parent.mu.Lock()

@@ -38,7 +38,7 @@ func (f *Feature) FollowHost(ctx context.Context, known resolvconf.File) {
 			return
 		case <-changes:
 		}
-		fresh, v := HostNames(), f.View()
+		fresh, v := HostNames(), f.Core.View()
 		for _, sb := range v.Sandboxes() {
 			if concerns(v, sb, &known, &fresh) {
 				f.box(sb.ID).readHost(ctx)
@@ -63,7 +63,7 @@ func concerns(v *cnm.View, sb *cnm.Sandbox, old, fresh *resolvconf.File) bool {
 func (b *box) readHost(ctx context.Context) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	v := b.f.View()
+	v := b.f.Core.View()
 	if sb := v.Sandbox(b.id); sb != nil && !b.gone.Load() && !b.provisional.Load() {
 		b.report(sb, b.writeResolvConf(v, sb, b.hasIPv6(ctx, sb), b.serves()))
 	}

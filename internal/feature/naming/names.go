@@ -1,14 +1,12 @@
 package naming
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 
-	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -53,7 +51,7 @@ func (f *Feature) current(n *networkNames, outside bool) *resolver.Names {
 	if made := n.made.Load(); made != nil && made.version == version {
 		return made.of(outside)
 	}
-	v, prefixes, name, gateway := f.View(), []netip.Prefix(nil), n.id, false
+	v, prefixes, name, gateway := f.Core.View(), []netip.Prefix(nil), n.id, false
 	if rec := v.Network(n.id); rec != nil {
 		name, gateway = rec.Name, rec.IsGateway()
 		for _, subnet := range slices.Concat(rec.Subnets4, rec.Subnets6) {
@@ -62,14 +60,14 @@ func (f *Feature) current(n *networkNames, outside bool) *resolver.Names {
 	}
 	// Containers of unrelated networks share the gateway network, so it has no names. Its prefixes keep reverse queries
 	// from being forwarded.
-	var all []Named
+	var all cnm.Names
 	if !gateway {
-		all = f.Known(v, n.id)
+		all = v.Names(n.id)
 	}
 	inside := records(all, name)
 	made := &namesOf{version: version, names: resolver.NewNames(inside, ports(all, name, false), prefixes)}
-	if made.outside = made.names; slices.ContainsFunc(all, func(one Named) bool { return one.Service }) {
-		members := slices.DeleteFunc(slices.Clone(all), func(one Named) bool { return one.Service })
+	if made.outside = made.names; slices.ContainsFunc(all, func(one cnm.Named) bool { return one.Service }) {
+		members := slices.DeleteFunc(slices.Clone(all), func(one cnm.Named) bool { return one.Service })
 		tasks := slices.DeleteFunc(inside, func(r resolver.Record) bool { return !strings.HasPrefix(r.Name, allMembers) })
 		made.outside = resolver.NewNames(append(records(members, name), tasks...), ports(all, name, true), prefixes)
 	}
@@ -78,128 +76,12 @@ func (f *Feature) current(n *networkNames, outside bool) *resolver.Names {
 	return made.of(outside)
 }
 
-// Known returns what has names in a network: the endpoints in sandboxes, and services, of this host and of others.
-func (f *Feature) Known(v *cnm.View, networkID string) (out []Named) {
-	for _, ep := range v.EndpointsOf(networkID) {
-		if one, is := f.Named(v, ep); is {
-			out = append(out, one)
-		}
-	}
-	return bypass(append(out, others(v, networkID)...))
-}
-
-// others returns what has names on other hosts.
-func others(v *cnm.View, networkID string) (out []Named) {
-	there := v.Elsewhere(networkID)
-	if there == nil {
-		return nil
-	}
-	for id, p := range there.Endpoints {
-		if len(p.Names) == 0 || p.Service && v.Endpoint(id) != nil {
-			continue // it is in no sandbox, or is a service that is changing hosts
-		}
-		out = append(out, Named{
-			ID: id, Host: p.Node, Names: p.Names, Addresses: p.Addresses, Service: p.Service, ServiceOptions: p.ServiceOptions, Withheld: p.Withheld, Ended: p.Ended,
-			Down: !p.Service && there.Down[p.Node],
-		})
-	}
-	return out
-}
-
-// HostDown is the reason why a backend on a host that is down gets no new connections.
-const HostDown = "its host does not answer"
-
-// bypass withholds the aliases and services of endpoints whose hosts are down. A name that no other endpoint has stays: if probes
-// would remove every backend, they are more likely wrong than right, and there is nothing to gain.
-func bypass(all []Named) []Named {
-	if !slices.ContainsFunc(all, func(one Named) bool { return one.Down }) {
-		return all
-	}
-	served := make(map[string]bool)
-	for _, one := range all {
-		for _, name := range one.Names {
-			served[name] = served[name] || !one.Down && !one.Service
-		}
-	}
-	for i := range all {
-		one := &all[i]
-		if !one.Down || !slices.ContainsFunc(one.Names[1:], func(name string) bool { return served[name] }) {
-			continue
-		}
-		names, withheld := one.Names[:1:1], make(map[string]string)
-		maps.Copy(withheld, one.Withheld)
-		for _, name := range one.Names[1:] {
-			if served[name] {
-				withheld[name] = HostDown
-			} else {
-				names = append(names, name)
-			}
-		}
-		one.Names, one.Withheld, one.Bypassed = names, withheld, true
-	}
-	return all
-}
-
-// Named returns what one of this host's endpoints is called; false if it is in no sandbox and no service.
-func (f *Feature) Named(v *cnm.View, ep *cnm.Endpoint) (out Named, is bool) {
-	out = Named{ID: ep.ID, Addresses: core.Addresses(ep)}
-	if ep.Balanced {
-		out.Service, out.Names, out.ServiceOptions = true, append([]string{ep.Name}, ep.MyAliases...), ep.ServiceOptions
-		return out, true
-	}
-	sb := v.Sandbox(ep.SandboxID)
-	if sb == nil {
-		return out, false
-	}
-	if ep.Yielded {
-		out.Names = append(out.Names, cluster.YieldedName(ep.Name, ep.ID))
-	} else if !ep.Anonymous {
-		out.Names = append(out.Names, ep.Name)
-	}
-	for _, name := range ep.MemberOf() {
-		reason := f.Withheld(ep, name)
-		if reason == "" {
-			out.Names = append(out.Names, name)
-			continue
-		}
-		if out.Withheld == nil {
-			out.Withheld = make(map[string]string)
-		}
-		out.Withheld[name] = reason
-	}
-	// What the container is called by its id comes last.
-	if name := cnm.NameOfContainer(sb.ContainerID); !ep.Yielded || name != ep.Name {
-		out.Names = append(out.Names, name)
-	}
-	out.Ended = ep.Disabled && f.Ended(ep)
-	return out, true
-}
-
-// Members returns the members of the service that has the name, on all hosts, sorted by name; with those that get no new
-// connections now. Without such a service they are the endpoints with the name.
-func (f *Feature) Members(networkID, name string) (out []Named) {
-	all := f.Known(f.View(), networkID)
-	service := Named{Names: []string{name}}
-	for _, one := range all {
-		if one.Service && slices.Contains(one.Names, name) {
-			service = one
-		}
-	}
-	for _, one := range all {
-		if is, _ := service.ServedBy(one); is {
-			out = append(out, one)
-		}
-	}
-	slices.SortFunc(out, func(a, b Named) int { return strings.Compare(a.Names[0], b.Names[0]) })
-	return out
-}
-
 // allMembers is in front of a service's name where its members are asked for, as with Docker.
 const allMembers = "tasks."
 
 // records are those of all that has names, each with the network's name behind it too. The first one is what its
 // addresses are called. The name of a service with an address is not that of its members, unless all of them are asked for.
-func records(all []Named, networkName string) (out []resolver.Record) {
+func records(all cnm.Names, networkName string) (out []resolver.Record) {
 	services, balanced := make(map[string]bool), make(map[string]bool)
 	for _, one := range all {
 		for _, name := range one.Names {
@@ -224,7 +106,7 @@ func records(all []Named, networkName string) (out []resolver.Record) {
 
 // ports are the named ports of services. They are at the service's name, or at those of its members where that has no address: for
 // those outside none has.
-func ports(all []Named, networkName string, outside bool) (out []resolver.Service) {
+func ports(all cnm.Names, networkName string, outside bool) (out []resolver.Service) {
 	for _, service := range all {
 		if !service.Service || len(service.ServicePorts) == 0 {
 			continue
@@ -232,9 +114,9 @@ func ports(all []Named, networkName string, outside bool) (out []resolver.Servic
 		targets := service.Names[:1]
 		if service.RoundRobin || outside {
 			targets = nil
-			for _, one := range all {
-				if is, withheld := service.ServedBy(one); is && withheld == "" {
-					targets = append(targets, one.Names[0])
+			for _, backend := range all.Backends(service) {
+				if backend.Reason == "" {
+					targets = append(targets, backend.Names[0])
 				}
 			}
 		}
@@ -391,7 +273,7 @@ func (f *Feature) Resolve(sandboxID, name string) Resolution {
 		if _, knows := resolver.NewView(nil, f.current(n, false), n.made.Load().docker).Lookup(known); !knows || !out.Known {
 			continue
 		}
-		if rec := f.View().Network(n.id); rec != nil {
+		if rec := f.Core.View().Network(n.id); rec != nil {
 			out.Networks = append(out.Networks, rec.Name)
 		}
 	}

@@ -8,19 +8,21 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/resolver"
 )
 
 // TestNamesOfServices: containers find a service by its name, and those who cannot reach it find its members.
 func TestNamesOfServices(t *testing.T) {
 	address := func(text string) []netip.Addr { return []netip.Addr{netip.MustParseAddr(text)} }
-	records := cnm.NewRecords()
-	records.Put(&cnm.Change{Elsewhere: []cnm.Pair[cnm.Elsewhere]{{Is: &cnm.Elsewhere{NetworkID: "app", Endpoints: map[string]*cnm.Remote{
+	log := slog.New(slog.DiscardHandler)
+	c := core.New(nil, nil, log)
+	c.Learn(&cnm.Change{Elsewhere: []cnm.Pair[cnm.Elsewhere]{{Is: &cnm.Elsewhere{NetworkID: "app", Endpoints: map[string]*cnm.Remote{
 		"web": {Names: []string{"web"}, Addresses: address("10.0.0.9"), Service: true},
 		"one": {Names: []string{"one", "web"}, Addresses: address("10.0.0.1")},
 		"two": {Names: []string{"two", "web"}, Addresses: address("10.0.0.2")},
 	}}}}})
-	f := New(Options{View: records.View, Withheld: func(*cnm.Endpoint, string) string { return "" }, Log: slog.New(slog.DiscardHandler)})
+	f := New(Options{Core: c, Log: log})
 	for _, c := range []struct {
 		outside    bool
 		name, want string

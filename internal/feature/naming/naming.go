@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -17,6 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/atomicfile"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/feature/attach"
+	"github.com/docker/libnetwork/internal/feature/flows"
 	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/resolver"
@@ -25,22 +26,12 @@ import (
 
 // Options are what the feature works with.
 type Options struct {
+	Core *core.Core
 	Host sys.Host
-	View func() *cnm.View
-	// Keep is Hold of the core, which then repairs the redirects to the DNS servers.
-	Keep func(core.Scope, core.Kept)
-	// Write is Keep of the core, for the redirects in Docker's containers.
-	Write func(context.Context, core.Scope, func(*cnm.View) (core.Kept, error)) error
-	// Withheld returns why an endpoint is not to be found by one of its names now; empty if it is.
-	Withheld func(ep *cnm.Endpoint, name string) string
-	// Ended reports whether connections to a disabled endpoint are to be forgotten.
-	Ended func(*cnm.Endpoint) bool
-	// HasParent reports whether a network's endpoints hang on a link of the host: its gateway is
-	// then another machine.
-	HasParent func(*cnm.Network) bool
-	// Gate returns what restricts a sandbox's queries, and GateAt those of a client of ServeOutside. Both may be nil.
-	Gate   func(sandboxID string) resolver.Gate
-	GateAt func(client netip.Addr) resolver.Gate
+	// Attach tells which networks have a parent link, whose gateway is another machine.
+	Attach *attach.Feature
+	// Flows supplies the gates that restrict and record queries.
+	Flows *flows.Feature
 	// Outside is the host address at which ServeOutside listens; zero for none.
 	Outside netip.Addr
 	// Files is the folder with one folder for each sandbox's files.
@@ -85,42 +76,6 @@ func New(options Options) *Feature {
 		Options: options, forwarder: resolver.NewForwarder(resolver.ForwarderOptions{Log: options.Log}),
 		networks: make(map[string]*networkNames), boxes: make(map[string]*box), children: make(map[string]bool),
 	}
-}
-
-// Named is an endpoint in a sandbox, or a service, whose members are the endpoints that have one of its names.
-type Named struct {
-	// ID is that of the endpoint, and Host that of the engine that has it; empty for this one.
-	ID, Host string
-	// Names are what its addresses are called, the first one in reverse too.
-	Names     []string
-	Addresses []netip.Addr
-	Service   bool
-	cnm.ServiceOptions
-	// Withheld has the names that the endpoint would have as a member of services, but gets no new connections by, with the reasons.
-	Withheld map[string]string
-	// Ended says that open connections to the endpoint by services are to end.
-	Ended bool
-	// Down says that its host cannot be reached, and Bypassed that names are withheld for that reason.
-	Down, Bypassed bool
-}
-
-// Equal reports whether two are the same.
-func (n Named) Equal(o Named) bool {
-	return n.ID == o.ID && n.Host == o.Host && n.Service == o.Service && n.Ended == o.Ended && n.Down == o.Down && n.Bypassed == o.Bypassed && slices.Equal(n.Names, o.Names) &&
-		slices.Equal(n.Addresses, o.Addresses) && n.ServiceOptions.Equal(o.ServiceOptions) && maps.Equal(n.Withheld, o.Withheld)
-}
-
-// ServedBy reports whether another is a member of the service, and why it gets no new connections; empty if it does.
-func (n Named) ServedBy(member Named) (is bool, withheld string) {
-	for _, name := range n.Names {
-		if !member.Service && slices.Contains(member.Names, name) {
-			return true, ""
-		}
-		if reason, is := member.Withheld[name]; is {
-			return true, reason
-		}
-	}
-	return false, ""
 }
 
 // network returns the names of a network, made when they are asked for.
@@ -224,8 +179,11 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if len(c.Networks)+len(c.Endpoints)+len(c.Sandboxes) > 0 {
 		f.commits.Add(1)
 	}
-	for _, id := range append(c.Learned(), c.Health...) {
+	for _, id := range c.Learned() {
 		f.changed(id)
+	}
+	for _, ep := range c.Backends() {
+		f.changed(ep.NetworkID)
 	}
 	for _, p := range c.Endpoints {
 		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/filewatch"
 	"github.com/docker/libnetwork/internal/kernel/datagram"
 	"github.com/docker/libnetwork/internal/resolver"
@@ -46,7 +45,7 @@ func (f *Feature) ServeOutside(ctx context.Context) {
 	read()
 	all := &everything{f: f}
 	server := resolver.Serve(datagram.New(packets), streams, resolver.Options{
-		View: all.look, ViewOf: all.lookAs, Gate: f.GateAt, Upstreams: func() []resolver.Upstream { return *servers.Load() }, Forwarder: f.forwarder, Log: f.Log.With("address", address),
+		View: all.look, ViewOf: all.lookAs, Gate: f.Flows.GateAt, Upstreams: func() []resolver.Upstream { return *servers.Load() }, Forwarder: f.forwarder, Log: f.Log.With("address", address),
 	})
 	f.Log.Info("serving DNS for container names", "address", address)
 	filewatch.Watch(ctx, hostResolvConf, read)
@@ -144,7 +143,7 @@ func (e *everything) lookAs(client netip.Addr) *resolver.View {
 		return nil
 	}
 	var own, others []*resolver.Names
-	members := e.f.View().Members(id)
+	members := e.f.Core.View().Members(id)
 	for _, n := range m.box.surroundings.Load().networks {
 		if slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.NetworkID == n.id }) {
 			own = append(own, e.f.current(n, false))
@@ -158,7 +157,7 @@ func (e *everything) lookAs(client netip.Addr) *resolver.View {
 func (e *everything) moment() *moment {
 	m := e.now.Load()
 	if commits := e.f.commits.Load(); m == nil || m.commits != commits {
-		v := e.f.View()
+		v := e.f.Core.View()
 		m = &moment{commits: commits, box: box{f: e.f}, clients: make(map[netip.Addr]string)}
 		for _, sb := range v.Sandboxes() {
 			if sb.Runtime.Namespace == "" {
@@ -167,7 +166,7 @@ func (e *everything) moment() *moment {
 			sources := sb.Runtime.Uplink.Addresses()
 			for _, ep := range v.Members(sb.ID) {
 				if !ep.SeeksGateway {
-					sources = append(sources, core.Addresses(ep)...)
+					sources = append(sources, cnm.Addresses(ep)...)
 				}
 			}
 			for _, address := range sources {

@@ -117,7 +117,7 @@ func (b *box) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.Listene
 	if path := engineNamespace(sb); path != "" {
 		b.behind(path, &options)
 	} else {
-		b.f.Keep(core.Scope{Kind: kindRedirect, ID: sb.ID}, core.InSandbox(sb, redirect))
+		b.f.Core.Hold(core.Scope{Kind: kindRedirect, ID: sb.ID}, core.InSandbox(sb, redirect))
 		if sb.Access.Kind == "" {
 			options.Detained = b.detained(sb, netip.Addr{})
 		}
@@ -130,7 +130,7 @@ func (b *box) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.Listene
 func (b *box) detained(sb *cnm.Sandbox, server netip.Addr) func(context.Context) bool {
 	return func(ctx context.Context) bool {
 		// Under an egress policy the host always asks, and an audit would record the check's packet.
-		v := b.f.View()
+		v := b.f.Core.View()
 		if now := v.Sandbox(b.id); now != nil && cnm.EgressOf(v, now).Selected() {
 			return false
 		}
@@ -143,10 +143,7 @@ func (b *box) detained(sb *cnm.Sandbox, server netip.Addr) func(context.Context)
 }
 
 func (b *box) gate(netip.Addr) resolver.Gate {
-	if b.f.Gate == nil {
-		return nil
-	}
-	return b.f.Gate(b.id)
+	return b.f.Flows.Gate(b.id)
 }
 
 func (b *box) trustedServers() []resolver.Upstream {
@@ -173,7 +170,7 @@ func (f *Feature) ServerAddresses(sandboxID string) (udp, tcp netip.AddrPort) {
 func (f *Feature) Resume(ctx context.Context) {
 	f.readHostDomains()
 	f.takeOutside()
-	v := f.View()
+	v := f.Core.View()
 	sandboxes := v.Sandboxes()
 	parallel.Each(len(sandboxes), func(i int) {
 		sb := sandboxes[i]
@@ -184,7 +181,7 @@ func (f *Feature) Resume(ctx context.Context) {
 			b := f.box(sb.ID)
 			b.ahead.Store(sb)
 			b.resume(ctx, v, sb)
-			_ = b.steer(ctx, f.View) // it logs its errors
+			_ = b.steer(ctx, f.Core.View) // it logs its errors
 			return
 		}
 		// After a boot there is no namespace, and repair makes it again.
@@ -233,7 +230,7 @@ func (b *box) stop() bool {
 	if server == nil {
 		return false
 	}
-	b.f.Keep(core.Scope{Kind: kindRedirect, ID: b.id}, core.Kept{})
+	b.f.Core.Hold(core.Scope{Kind: kindRedirect, ID: b.id}, core.Kept{})
 	_ = server.Close() // the error is always nil
 	b.f.forwarder.Forget(b.id)
 	return true

@@ -31,7 +31,7 @@ var (
 	errForgeable = errors.New("the query was sent before the container's policy was enforced")
 )
 
-// container is what the feature knows of a sandbox. It implements resolver.Gate.
+// container is what the feature knows of a sandbox.
 type container struct {
 	f     *Feature
 	id    string
@@ -63,7 +63,7 @@ func (c *container) origins(r *rules, name string) holders {
 }
 
 // Answered implements resolver.Gate.
-func (c *container) Answered(a resolver.Answer) error {
+func (c gate) Answered(a resolver.Answer) error {
 	r := c.rules()
 	c.observe(r, a)
 	if !r.Selected() {
@@ -80,7 +80,7 @@ func (c *container) Answered(a resolver.Answer) error {
 	return err
 }
 
-func (c *container) observe(r *rules, a resolver.Answer) {
+func (c gate) observe(r *rules, a resolver.Answer) {
 	lookup := Lookup{SandboxID: c.id, Name: a.Name, Type: a.Type}
 	for _, record := range a.Records {
 		if record.Address.IsValid() {
@@ -94,7 +94,7 @@ func (c *container) observe(r *rules, a resolver.Answer) {
 		lookup.Refused, lookup.Audit = true, true
 	}
 	if len(lookup.Addresses) > 0 || a.Type != "" {
-		c.f.report(lookup)
+		c.observer.Observe(lookup)
 	}
 }
 
@@ -150,7 +150,7 @@ func (c *container) open(fresh map[netip.Addr]holders) error {
 	next, _ = c.renewed(r, fresh)
 	err := c.commit(context.Background(), r, next, false) // nothing waits but for the kernel
 	if err != nil && !errors.Is(err, cnm.NotFound) {
-		c.f.Queue.Add(kindGrants, "") // the firewall may have a part of it
+		c.f.Core.Queue.Add(kindGrants, "") // the firewall may have a part of it
 	}
 	return err
 }
@@ -201,7 +201,7 @@ func (f *Feature) isHost(address netip.Addr) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if time.Since(h.read) >= time.Second {
-		found, err := f.HostAddresses(context.Background()) // nothing waits but for the kernel
+		found, err := f.Links.HostAddresses(context.Background()) // nothing waits but for the kernel
 		if h.read = time.Now(); err == nil {
 			h.all = make(map[netip.Addr]bool, len(found))
 			for _, a := range found {

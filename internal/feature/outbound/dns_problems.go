@@ -10,7 +10,7 @@ import (
 
 // DNSProblems describes this host's Docker containers that a policy selects, and whose DNS queries bypass it.
 func (f *Feature) DNSProblems(ctx context.Context, networkID, policy string) []string {
-	v := f.View()
+	v := f.Core.View()
 	endpoints := v.EndpointsOf(networkID)
 	found := make([][]string, len(endpoints))
 	var group sync.WaitGroup

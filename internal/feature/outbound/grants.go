@@ -135,7 +135,7 @@ func (f *Feature) applyGrants(ctx context.Context, id string) error {
 	r, next := c.rules(), make(map[netip.Addr]grant)
 	c.reconsider(r, next)
 	err := c.commit(ctx, r, next, false)
-	if err == nil && f.View().Sandbox(id) == nil {
+	if err == nil && f.Core.View().Sandbox(id) == nil {
 		f.containers.Delete(id)
 	}
 	return err
@@ -155,7 +155,7 @@ func (f *Feature) adopt(ctx context.Context) error {
 		byLink[g.Link] = append(byLink[g.Link], g)
 	}
 	var errs []error
-	for _, sb := range f.View().Sandboxes() {
+	for _, sb := range f.Core.View().Sandboxes() {
 		if c := f.container(sb.ID); c != nil && c.rules().Selected() {
 			errs = append(errs, c.adopt(ctx, byLink, now))
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/faketime"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/resolver"
@@ -23,9 +24,9 @@ func (f *table) GrantsInUse(context.Context) (out []netstate.Grant, _ error) {
 }
 
 // replace gives the network another policy, and applies it to the grants.
-func replace(t *testing.T, f *Feature, records *cnm.Records, p cnm.Policy) {
+func replace(t *testing.T, f *Feature, records *core.Core, p cnm.Policy) {
 	t.Helper()
-	was := f.View().Network("n")
+	was := f.Core.View().Network("n")
 	is := *was
 	is.Policies = []cnm.Policy{p}
 	commit(t, f, records, &cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Was: was, Is: &is}}})
@@ -64,7 +65,7 @@ func TestUseKeepsAddressesOpen(t *testing.T) {
 func TestAnyAllowedNameHoldsAnAddress(t *testing.T) {
 	f, wall, records := newFeature(t, "a.example:443", "b.example:443")
 	address := netip.MustParseAddr("192.0.2.1")
-	if err := errors.Join(f.Gate("s").Answered(answerOf("a.example", address)), f.Gate("s").Answered(answerOf("b.example", address))); err != nil {
+	if err := errors.Join(f.Gate("s", unobserved{}).Answered(answerOf("a.example", address)), f.Gate("s", unobserved{}).Answered(answerOf("b.example", address))); err != nil {
 		t.Fatal(err)
 	}
 	if replace(t, f, records, policy(t, "a.example:443")); wall.lives[address] == 0 {
@@ -82,11 +83,11 @@ func TestForgeableAnswersCountOnlyInAudits(t *testing.T) {
 	replace(t, f, records, audit)
 	forged := answerOf("example.org", address)
 	forged.Forgeable = true
-	if err := f.Gate("s").Answered(forged); err != nil || wall.lives[address] == 0 {
+	if err := f.Gate("s", unobserved{}).Answered(forged); err != nil || wall.lives[address] == 0 {
 		t.Errorf("in an audit it is open for %s, error %v", wall.lives[address], err)
 	}
 	replace(t, f, records, policy(t, "example.org"))
-	if err := f.Gate("s").Answered(forged); !errors.Is(err, errForgeable) || wall.lives[address] != 0 {
+	if err := f.Gate("s", unobserved{}).Answered(forged); !errors.Is(err, errForgeable) || wall.lives[address] != 0 {
 		t.Errorf("when enforced it is open for %s, error %v", wall.lives[address], err)
 	}
 }

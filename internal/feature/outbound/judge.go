@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -19,7 +18,7 @@ func (f *Feature) Judge(sandboxID string, protocol netstate.Protocol, to netip.A
 	if c == nil || !c.rules().Selected() {
 		return cnm.EgressVerdict{Allowed: true}
 	}
-	r, v := c.rules(), f.View()
+	r, v := c.rules(), f.Core.View()
 	out := cnm.EgressVerdict{Confinement: r.Confinement, Allowed: true}
 	owners := sync.OnceValue(func() []peer { return peersAt(v, to.Addr()) })
 	for i, x := range r.indexes {
@@ -54,7 +53,7 @@ func peersAt(v *cnm.View, address netip.Addr) (out []peer) {
 			continue
 		}
 		for _, ep := range v.EndpointsOf(n.ID) {
-			if ep.SandboxID != "" && slices.Contains(core.Addresses(ep), address) {
+			if ep.SandboxID != "" && slices.Contains(cnm.Addresses(ep), address) {
 				out = append(out, peer{n, cnm.LabelsOf(ep, v.Sandbox(ep.SandboxID)), ep.MemberOf()})
 			}
 		}

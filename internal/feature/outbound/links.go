@@ -23,7 +23,7 @@ const dockerResolver = "127.0.0.11:53"
 
 // Problems describes the containers whose egress policies are not enforced as they are written. Advice follows a semicolon.
 func (f *Feature) Problems(ctx context.Context) []string {
-	v := f.View()
+	v := f.Core.View()
 	all := v.Sandboxes()
 	found := make([][]string, len(all))
 	var group sync.WaitGroup
@@ -88,7 +88,7 @@ func (f *Feature) foreign(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) (ou
 	if sb.Runtime.Namespace == "" && lacksGateway(sb, members) {
 		return []string{"the daemon cannot find its link to " + cnm.GatewayNetwork + "; give the daemon Docker's API socket and mount namespace"}
 	}
-	exits, err := f.Exits(ctx, path)
+	exits, err := f.Links.Exits(ctx, path)
 	if err != nil {
 		return nil // it has ended, or not begun
 	}
@@ -127,7 +127,7 @@ func (f *Feature) unresolved(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, 
 		return nil
 	}
 	// Docker's API does not say where its resolver forwards to.
-	conn, err := f.Dial(ctx, namespaceOf(sb), "udp", dockerResolver)
+	conn, err := f.Container.Dial(ctx, namespaceOf(sb), "udp", dockerResolver)
 	if err != nil {
 		return nil // it has ended
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/resolver"
 )
 
@@ -34,14 +33,14 @@ type moment struct {
 func (f *Feature) newMoment() *moment {
 	return &moment{
 		over:    make(chan struct{}),
-		used:    sync.OnceValue(func() bool { return slices.ContainsFunc(f.View().Networks(), (*cnm.Network).HasEgress) }),
-		clients: sync.OnceValue(func() map[netip.Addr]string { return clientsOf(f.View()) }),
+		used:    sync.OnceValue(func() bool { return slices.ContainsFunc(f.Core.View().Networks(), (*cnm.Network).HasEgress) }),
+		clients: sync.OnceValue(func() map[netip.Addr]string { return clientsOf(f.Core.View()) }),
 		starting: sync.OnceValue(func() []*cnm.Sandbox {
-			v := f.View()
+			v := f.Core.View()
 			return slices.DeleteFunc(v.Sandboxes(), func(sb *cnm.Sandbox) bool { return !AwaitsGateway(v, sb) })
 		}),
 		subnets: sync.OnceValue(func() (out []netip.Prefix) {
-			for _, n := range f.View().Networks() {
+			for _, n := range f.Core.View().Networks() {
 				for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
 					if subnet.Pool.Prefix.Bits() > 0 {
 						out = append(out, subnet.Pool.Prefix)
@@ -60,7 +59,7 @@ func clientsOf(v *cnm.View) map[netip.Addr]string {
 	for _, sb := range all {
 		addresses := sb.Runtime.Uplink.Addresses()
 		for _, ep := range v.Members(sb.ID) {
-			addresses = append(addresses, core.Addresses(ep)...)
+			addresses = append(addresses, cnm.Addresses(ep)...)
 		}
 		for _, address := range addresses {
 			out[address] = sb.ID
@@ -159,7 +158,7 @@ func (c *container) rules() *rules {
 	if r := c.known.Load(); r != nil && r.moment == m {
 		return r
 	}
-	v := c.f.View()
+	v := c.f.Core.View()
 	sb := v.Sandbox(c.id)
 	r := &rules{moment: m, Confinement: cnm.EgressOf(v, sb)}
 	for _, p := range inForce(r.Confinement) {
@@ -201,47 +200,29 @@ type Observer interface {
 	Records(sandboxID string) bool
 }
 
-// SetObserver sets the one observer.
-func (f *Feature) SetObserver(o Observer) { f.observer.Store(&o) }
-
-func (f *Feature) report(l Lookup) {
-	if o := f.observer.Load(); o != nil {
-		(*o).Observe(l)
-	}
-}
-
-// recorder returns the observer while it records, and otherwise nil.
-func (f *Feature) recorder() Observer {
-	if o := f.observer.Load(); o != nil && (*o).Recording() {
-		return *o
-	}
-	return nil
-}
-
 // Gate returns the gate for a sandbox's DNS queries; nil if it needs none.
-func (f *Feature) Gate(sandboxID string) resolver.Gate {
-	recorder := f.recorder()
-	observed := recorder != nil && recorder.Records(sandboxID)
+func (f *Feature) Gate(sandboxID string, o Observer) resolver.Gate {
+	observed := o.Recording() && o.Records(sandboxID)
 	if !observed && !f.now.Load().used() {
 		return nil
 	}
 	if c := f.container(sandboxID); c != nil && (observed || c.rules().Selected() || c.rules().unlabelled != nil) {
-		return c
+		return gate{c, o}
 	}
 	return nil
 }
 
 // GateAt is Gate for a client of the DNS server on the host.
-func (f *Feature) GateAt(client netip.Addr) resolver.Gate {
+func (f *Feature) GateAt(client netip.Addr, o Observer) resolver.Gate {
 	m := f.now.Load()
-	if !m.used() && f.recorder() == nil {
+	if !m.used() && !o.Recording() {
 		return nil
 	}
 	if id, known := m.clients()[client.Unmap()]; known {
-		return f.Gate(id)
+		return f.Gate(id, o)
 	}
-	if f.expects(m) && f.onGateway(m, client.Unmap()) {
-		return newcomer{f, client.Unmap()}
+	if f.expects(m, o) && f.onGateway(m, client.Unmap()) {
+		return newcomer{f, client.Unmap(), o}
 	}
 	return nil
 }
@@ -249,7 +230,7 @@ func (f *Feature) GateAt(client netip.Addr) resolver.Gate {
 // container returns nil if there is no such sandbox.
 func (f *Feature) container(id string) *container {
 	known, is := f.containers.Load(id)
-	if !is && f.View().Sandbox(id) == nil {
+	if !is && f.Core.View().Sandbox(id) == nil {
 		return nil
 	}
 	if !is {
@@ -258,9 +239,15 @@ func (f *Feature) container(id string) *container {
 	return known.(*container)
 }
 
+// gate implements resolver.Gate for a container.
+type gate struct {
+	*container
+	observer Observer
+}
+
 // Ask implements resolver.Gate. The upstream queries of a confined container are sent by the host: it could forge the answers in its own
 // namespace, and no other DNS server is reachable from there.
-func (c *container) Ask(name string) resolver.Verdict {
+func (c gate) Ask(name string) resolver.Verdict {
 	r := c.rules()
 	switch {
 	case !r.Selected() && r.unlabelled != nil && isNew(r.unlabelled):
@@ -274,7 +261,7 @@ func (c *container) Ask(name string) resolver.Verdict {
 	case r.Pending:
 		return resolver.Verdict{Undecided: r.over}
 	}
-	c.f.report(Lookup{SandboxID: c.id, Name: name, Refused: true, Audit: r.Audit})
+	c.observer.Observe(Lookup{SandboxID: c.id, Name: name, Refused: true, Audit: r.Audit})
 	return resolver.Verdict{Refused: !r.Audit}
 }
 

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -21,6 +20,8 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/feature/attach"
+	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/undo"
 )
@@ -36,19 +37,11 @@ type Firewall interface {
 
 // Options are what the feature works with.
 type Options struct {
-	View  func() *cnm.View
-	Queue *core.Queue
-	// Sandbox returns what a sandbox needs with its endpoints.
-	Sandbox func(*cnm.View, *cnm.Sandbox) ([]netstate.Part, error)
-	// Exits returns the interfaces that lead out of a namespace, each with its port of a host bridge if it has one.
-	Exits func(ctx context.Context, namespace string) (map[string]string, error)
-	// Subnets returns those of a link of the host.
-	Subnets func(ctx context.Context, link string) ([]netip.Prefix, error)
-	// HostAddresses returns those of all links of the host.
-	HostAddresses func(context.Context) ([]netip.Addr, error)
-	// Dial connects from a namespace.
-	Dial     func(ctx context.Context, namespace, network, address string) (net.Conn, error)
-	Firewall Firewall
+	Core      *core.Core
+	Attach    *attach.Feature
+	Links     sys.Links
+	Container sys.Container
+	Firewall  Firewall
 	// DNS is where the daemon serves DNS to Docker's containers; the zero Addr if it does not.
 	DNS netip.Addr
 	Log *slog.Logger
@@ -60,8 +53,7 @@ type Feature struct {
 	// editing admits one change of egress policies at a time: those of two networks may select one container.
 	editing *semaphore.Weighted
 	// now stands for the records since the last commit.
-	now      atomic.Pointer[moment]
-	observer atomic.Pointer[Observer]
+	now atomic.Pointer[moment]
 	// containers has a *container by sandbox ID, and indexes an *index for each *cnm.Egress.
 	containers, indexes sync.Map
 	host                hostAddresses
@@ -79,17 +71,17 @@ const (
 func New(options Options) *Feature {
 	f := &Feature{Options: options, editing: semaphore.NewWeighted(1)}
 	f.now.Store(f.newMoment())
-	f.Queue.Handle(kindGrants, f.applyGrants)
-	f.Queue.Handle(kindSweep, f.sweep)
-	f.Queue.Handle(kindHold, func(ctx context.Context, _ string) error { return f.Firewall.Hold(ctx, wantedHold(f.View())) })
+	f.Core.Queue.Handle(kindGrants, f.applyGrants)
+	f.Core.Queue.Handle(kindSweep, f.sweep)
+	f.Core.Queue.Handle(kindHold, func(ctx context.Context, _ string) error { return f.Firewall.Hold(ctx, wantedHold(f.Core.View())) })
 	f.Restore()
 	return f
 }
 
 // Restore compares the firewall's grants with the feature's, after a start or after the rules were lost. It does not wait.
 func (f *Feature) Restore() {
-	f.Queue.Add(kindGrants, "")
-	f.Queue.Add(kindHold, "")
+	f.Core.Queue.Add(kindGrants, "")
+	f.Core.Queue.Add(kindHold, "")
 }
 
 // edited returns the IDs of the networks with egress policies, before or after, whose policies a change alters.
@@ -194,13 +186,13 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	}
 	for _, id := range concerned(v, c) {
 		if known, is := f.containers.Load(id); is && known.(*container).learns.Load() {
-			c.Later(func(ctx context.Context) { f.Queue.Wait(ctx, kindGrants, id) })
+			c.Later(func(ctx context.Context) { f.Core.Queue.Wait(ctx, kindGrants, id) })
 		} else if v.Sandbox(id) == nil {
 			f.containers.Delete(id)
 		}
 	}
 	if holds || handsOver(v, c) && f.now.Load().used() {
-		c.Later(func(ctx context.Context) { f.Queue.Wait(ctx, kindHold, "") })
+		c.Later(func(ctx context.Context) { f.Core.Queue.Wait(ctx, kindHold, "") })
 	}
 	if c.Repair && slices.ContainsFunc(c.Applied, func(a netstate.Change) bool { i, _ := a.Object.(netstate.Intent); return i.IsEgress() }) {
 		f.Restore()

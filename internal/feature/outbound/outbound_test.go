@@ -13,7 +13,10 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/faketime"
+	"github.com/docker/libnetwork/internal/feature/attach"
+	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/providers"
 	"github.com/docker/libnetwork/internal/resolver"
 	"github.com/docker/libnetwork/internal/undo"
 )
@@ -50,25 +53,44 @@ func policy(t *testing.T, allow ...string) cnm.Policy {
 }
 
 // newFeature has the sandbox "s" on a network with a policy.
-func newFeature(t *testing.T, allow ...string) (*Feature, *table, *cnm.Records) {
-	records, wall, log := cnm.NewRecords(), &table{lives: make(map[netip.Addr]time.Duration), used: make(map[netip.Addr]time.Time)}, slog.New(slog.DiscardHandler)
+func newFeature(t *testing.T, allow ...string) (*Feature, *table, *core.Core) {
+	wall, log := &table{lives: make(map[netip.Addr]time.Duration), used: make(map[netip.Addr]time.Time)}, slog.New(slog.DiscardHandler)
+	records := core.New(nil, nil, log)
 	ep := &cnm.Endpoint{ID: "e", NetworkID: "n", SandboxID: "s", SeeksGateway: true}
 	n := &cnm.Network{ID: "n", Policies: []cnm.Policy{policy(t, allow...)}, Subnets6: []cnm.Subnet{{Pool: cnm.Pool{Prefix: netip.MustParsePrefix("2001:db8:5::/64")}}}}
-	records.Put(&cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: n}}, Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: ep}}, Sandboxes: []cnm.Pair[cnm.Sandbox]{{Is: &cnm.Sandbox{ID: "s"}}}})
-	records.Put(&cnm.Change{Cluster: &cnm.Cluster{Legacy: []string{"old"}}})
-	return New(Options{
-		View: records.View, Queue: core.NewQueue(log), Firewall: wall, Log: log,
-		HostAddresses: func(context.Context) ([]netip.Addr, error) {
-			return []netip.Addr{netip.MustParseAddr("203.0.113.1"), netip.MustParseAddr("2001:db8:7::1")}, nil
-		},
-		Sandbox: func(*cnm.View, *cnm.Sandbox) ([]netstate.Part, error) {
-			return []netstate.Part{{Owner: ep.Owner(), Links: []netstate.Link{{Name: "veth1", Master: "br"}}}}, nil
-		},
-	}), wall, records
+	records.Learn(&cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: n}}, Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: ep}}, Sandboxes: []cnm.Pair[cnm.Sandbox]{{Is: &cnm.Sandbox{ID: "s"}}}})
+	records.Learn(&cnm.Change{Cluster: &cnm.Cluster{Legacy: []string{"old"}}})
+	drivers := &providers.Set{Drivers: map[string]cnm.Driver{"": bridged{}}}
+	return New(Options{Core: records, Attach: attach.New(nil, nil, drivers, attach.Paths{}, log), Links: links{}, Firewall: wall, Log: log}), wall, records
 }
 
+// bridged is a driver that gives each endpoint a port of a bridge.
+type bridged struct{ cnm.Driver }
+
+func (bridged) Attach(_ *cnm.Self, _ *cnm.Network, ep *cnm.Endpoint, _ *cnm.Sandbox) ([]netstate.Part, error) {
+	return []netstate.Part{{Owner: ep.Owner(), Links: []netstate.Link{{Name: "veth1", Master: "br"}}}}, nil
+}
+
+// links is a host with two addresses and Docker's gateway bridge.
+type links struct{ sys.Links }
+
+func (links) HostAddresses(context.Context) ([]netip.Addr, error) {
+	return []netip.Addr{netip.MustParseAddr("203.0.113.1"), netip.MustParseAddr("2001:db8:7::1")}, nil
+}
+
+func (links) HostSubnets(context.Context, string) ([]netip.Prefix, error) {
+	return []netip.Prefix{netip.MustParsePrefix("172.18.0.0/16")}, nil
+}
+
+// unobserved records nothing.
+type unobserved struct{}
+
+func (unobserved) Observe(Lookup)      {}
+func (unobserved) Recording() bool     { return false }
+func (unobserved) Records(string) bool { return false }
+
 func answer(f *Feature, address netip.Addr, ttl time.Duration) error {
-	return f.Gate("s").Answered(resolver.Answer{Name: "example.org", Records: []resolver.Resolved{{Address: address, TTL: ttl}}})
+	return f.Gate("s", unobserved{}).Answered(resolver.Answer{Name: "example.org", Records: []resolver.Resolved{{Address: address, TTL: ttl}}})
 }
 
 func TestSubnetsDoNotOverlap(t *testing.T) {
@@ -137,7 +159,7 @@ func TestGrantsAreBounded(t *testing.T) {
 func TestOlderHostsAreNamed(t *testing.T) {
 	f, _, _ := newFeature(t)
 	n := &cnm.Network{ID: "other", Scope: cnm.Global, Policies: []cnm.Policy{policy(t)}}
-	err := f.Reserve(t.Context(), new(undo.Stack), f.View(), &cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: n}}})
+	err := f.Reserve(t.Context(), new(undo.Stack), f.Core.View(), &cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: n}}})
 	if !errors.Is(err, cnm.Unsupported) || !strings.Contains(err.Error(), "hosts old run") {
 		t.Errorf("got %v", err)
 	}
@@ -146,24 +168,24 @@ func TestOlderHostsAreNamed(t *testing.T) {
 // TestStartingContainer follows a Docker container whose labels and gateway port come later.
 func TestStartingContainer(t *testing.T) {
 	f, _, records := newFeature(t, "example.org")
-	v := f.View()
+	v := f.Core.View()
 	n, ep, sb := *v.Network("n"), *v.Endpoint("e"), *v.Sandbox("s")
 	n.Policies = []cnm.Policy{policy(t, "example.org")}
 	n.Policies[0].To, ep.Labels, sb.Namespace.Kind = map[string]string{"app": "build"}, map[string]string{cnm.LabelRuntimeLabels: cnm.LabelsPending}, cnm.Handover
 	commit := func(sb cnm.Sandbox) {
 		c := &cnm.Change{Networks: []cnm.Pair[cnm.Network]{{Is: &n}}, Endpoints: []cnm.Pair[cnm.Endpoint]{{Is: &ep}}, Sandboxes: []cnm.Pair[cnm.Sandbox]{{Is: &sb}}}
-		records.Put(c)
+		records.Learn(c)
 		f.Follow(t.Context(), v, c)
 	}
 	commit(sb)
-	waits := f.Gate("s").Ask("example.org").Undecided
+	waits := f.Gate("s", unobserved{}).Ask("example.org").Undecided
 	if waits == nil || wantedHold(v) == nil {
 		t.Fatalf("before the labels: the query waits: %t; hold %v", waits != nil, wantedHold(v))
 	}
 	sb.Runtime = cnm.Runtime{Name: "c", Labels: n.Policies[0].To}
 	commit(sb)
 	<-waits
-	if gate := f.Gate("s"); !gate.Ask("example.org").Trusted || !gate.Ask("example.net").Refused || wantedHold(v) == nil {
+	if gate := f.Gate("s", unobserved{}); !gate.Ask("example.org").Trusted || !gate.Ask("example.net").Refused || wantedHold(v) == nil {
 		t.Errorf("with the labels: %+v, %+v, hold %v", gate.Ask("example.org"), gate.Ask("example.net"), wantedHold(v))
 	}
 	sb.Runtime.Uplink.Gateway = "veth2"
@@ -173,7 +195,7 @@ func TestStartingContainer(t *testing.T) {
 }
 
 // starting adds a Docker container that has no labels and no gateway link yet, on a network whose policy audits.
-func starting(t *testing.T, f *Feature, records *cnm.Records) *cnm.Sandbox {
+func starting(t *testing.T, f *Feature, records *core.Core) *cnm.Sandbox {
 	p := policy(t, "example.org")
 	p.Egress.Audit, p.To = true, map[string]string{"app": "build"}
 	sb := &cnm.Sandbox{ID: "d", Created: time.Now(), Namespace: cnm.Namespace{Kind: cnm.Handover}}
@@ -185,25 +207,22 @@ func starting(t *testing.T, f *Feature, records *cnm.Records) *cnm.Sandbox {
 	return sb
 }
 
-func commit(t *testing.T, f *Feature, records *cnm.Records, c *cnm.Change) {
-	records.Put(c)
+func commit(t *testing.T, f *Feature, records *core.Core, c *cnm.Change) {
+	records.Learn(c)
 	f.Follow(t.Context(), records.View(), c)
 }
 
 func TestQueryWaitsForStartingContainer(t *testing.T) {
 	f, wall, records := newFeature(t, "example.org")
-	f.Subnets = func(context.Context, string) ([]netip.Prefix, error) {
-		return []netip.Prefix{netip.MustParsePrefix("172.18.0.0/16")}, nil
-	}
 	client, public := netip.MustParseAddr("172.18.0.2"), netip.MustParseAddr("192.0.2.1")
-	if f.GateAt(client) != nil {
+	if f.GateAt(client, unobserved{}) != nil {
 		t.Error("a query waits although no container starts")
 	}
 	sb := starting(t, f, records)
-	if f.GateAt(netip.MustParseAddr("172.17.0.2")) != nil {
+	if f.GateAt(netip.MustParseAddr("172.17.0.2"), unobserved{}) != nil {
 		t.Error("a client on another bridge waits")
 	}
-	gate := f.GateAt(client)
+	gate := f.GateAt(client, unobserved{})
 	for _, learn := range []func(*cnm.Runtime){
 		func(r *cnm.Runtime) { r.Uplink = cnm.Uplink{Gateway: "veth2", IPv4: client} },
 		func(r *cnm.Runtime) { r.Name, r.Labels = "builder", map[string]string{"app": "build"} },

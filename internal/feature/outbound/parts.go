@@ -8,7 +8,6 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/firewall"
 	"github.com/docker/libnetwork/internal/linkoption"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -46,7 +45,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ erro
 				into[n.ID] = v.EgressPoliciesInto(n)
 			}
 			if policies := into[ep.NetworkID]; len(policies) > 0 {
-				add(ep.Owner(), peer{n, cnm.LabelsOf(ep, sb), ep.MemberOf()}.reachable(policies, core.Addresses(ep)))
+				add(ep.Owner(), peer{n, cnm.LabelsOf(ep, sb), ep.MemberOf()}.reachable(policies, cnm.Addresses(ep)))
 			}
 		}
 		confinement := cnm.EgressOf(v, sb)
@@ -75,7 +74,7 @@ type port struct {
 
 // ports returns the bridge ports of a sandbox, and the endpoints whose interfaces have none.
 func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) (out []port, unbridged []*cnm.Endpoint, _ error) {
-	parts, err := f.Sandbox(v, sb)
+	parts, err := f.Attach.Sandbox(v, sb)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -84,7 +83,7 @@ func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) (out []port, unbridged []*
 		for _, part := range parts {
 			for _, link := range part.Links {
 				if part.Owner == ep.Owner() && part.Namespace == "" && link.Master != "" {
-					out = append(out, port{ep.Owner(), link.Name, core.Addresses(ep)})
+					out = append(out, port{ep.Owner(), link.Name, cnm.Addresses(ep)})
 				}
 			}
 		}
@@ -124,7 +123,7 @@ func sourceCheck(uplink cnm.Uplink, members []*cnm.Endpoint) []netstate.Intent {
 		p.Addresses = append(p.Addresses, linkoption.LinkLocal(uplink.MAC))
 	}
 	for _, ep := range members {
-		p.Addresses = append(p.Addresses, core.Addresses(ep)...)
+		p.Addresses = append(p.Addresses, cnm.Addresses(ep)...)
 	}
 	return p.Intents()
 }

@@ -38,10 +38,9 @@ func mayBeAudited(v *cnm.View, sb *cnm.Sandbox) bool {
 func isNew(sb *cnm.Sandbox) bool { return time.Since(sb.Created) < startTime }
 
 // expects reports whether an unknown DNS client may be a container that is recorded or audited.
-func (f *Feature) expects(m *moment) bool {
-	recorder := f.recorder()
+func (f *Feature) expects(m *moment, o Observer) bool {
 	return slices.ContainsFunc(m.starting(), func(sb *cnm.Sandbox) bool {
-		return isNew(sb) && (recorder != nil && recorder.Records(sb.ID) || mayBeAudited(f.View(), sb))
+		return isNew(sb) && (o.Recording() && o.Records(sb.ID) || mayBeAudited(f.Core.View(), sb))
 	})
 }
 
@@ -49,7 +48,7 @@ func (f *Feature) expects(m *moment) bool {
 func (f *Feature) onGateway(m *moment, client netip.Addr) bool {
 	subnets := m.gateway.Load()
 	if subnets == nil {
-		found, err := f.Subnets(context.Background(), cnm.GatewayNetwork) // nothing waits but for the kernel
+		found, err := f.Links.HostSubnets(context.Background(), cnm.GatewayNetwork) // nothing waits but for the kernel
 		if err != nil || len(found) == 0 {
 			return false
 		}
@@ -61,18 +60,19 @@ func (f *Feature) onGateway(m *moment, client netip.Addr) bool {
 
 // newcomer is the resolver.Gate of a client on Docker's gateway bridge that no sandbox had when its query came.
 type newcomer struct {
-	f      *Feature
-	client netip.Addr
+	f        *Feature
+	client   netip.Addr
+	observer Observer
 }
 
 // Ask implements resolver.Gate.
 func (n newcomer) Ask(name string) resolver.Verdict {
 	m := n.f.now.Load()
 	id, known := m.clients()[n.client]
-	if !known && n.f.expects(m) {
+	if !known && n.f.expects(m, n.observer) {
 		return resolver.Verdict{Undecided: m.over, Lenient: true}
 	}
-	if gate := n.f.Gate(id); gate != nil {
+	if gate := n.f.Gate(id, n.observer); gate != nil {
 		return gate.Ask(name)
 	}
 	return resolver.Verdict{}
@@ -80,7 +80,7 @@ func (n newcomer) Ask(name string) resolver.Verdict {
 
 // Answered implements resolver.Gate.
 func (n newcomer) Answered(a resolver.Answer) error {
-	if gate := n.f.Gate(n.f.now.Load().clients()[n.client]); gate != nil {
+	if gate := n.f.Gate(n.f.now.Load().clients()[n.client], n.observer); gate != nil {
 		return gate.Answered(a)
 	}
 	return nil

@@ -37,7 +37,7 @@ func (f *Feature) sweepBy(expiry time.Time) {
 	if s.timer != nil {
 		s.timer.Stop()
 	}
-	s.due, s.timer = due, time.AfterFunc(pause, func() { f.Queue.Add(kindSweep, "") })
+	s.due, s.timer = due, time.AfterFunc(pause, func() { f.Core.Queue.Add(kindSweep, "") })
 }
 
 // use is an address at a container's link.

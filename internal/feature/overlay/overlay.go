@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/event"
@@ -38,8 +39,6 @@ type Options struct {
 	Host    sys.Host
 	Drivers *providers.Set
 	Events  *event.Feature
-	// Applying returns a function to call when there are entries for all endpoints that the view has now, under the policies of a revision.
-	Applying func(networkID string) (applied func(policies int))
 	// RotateAfter is the age at which the WireGuard key is replaced; zero keeps it until a rotation is requested.
 	RotateAfter time.Duration
 	Log         *slog.Logger
@@ -48,6 +47,8 @@ type Options struct {
 // Feature implements cnm.Feature.
 type Feature struct {
 	Options
+	// table is nil without a cluster store. Start sets it.
+	table *store.Table
 	// created has the ids of networks whose tunnel this process has created.
 	created  sync.Map
 	rotation rotation
@@ -129,8 +130,11 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 // kind is that of a network's scope in the core's queue.
 const kind = "the entries for other hosts"
 
-// Start has the core's queue apply what other hosts change.
-func (f *Feature) Start() { f.Core.Queue.HandleTogether(kind, f.apply) }
+// Start has the core's queue apply the changes of other hosts, and acknowledge them in the table. That is nil in a Docker Swarm.
+func (f *Feature) Start(table *store.Table) {
+	f.table = table
+	f.Core.Queue.HandleTogether(kind, f.apply)
+}
 
 // Changed queues the entries of a network.
 func (f *Feature) Changed(networkID string) { f.Core.Queue.Add(kind, networkID) }
@@ -151,8 +155,7 @@ func (f *Feature) apply(ctx context.Context, ids []string) map[string]error {
 		if n == nil || n.TunnelID == 0 {
 			continue
 		}
-		acknowledge := f.Applying(id)
-		if applied[id] = func() { acknowledge(n.PolicyRevision) }; errs[id] == nil {
+		if applied[id] = f.acknowledgement(n); errs[id] == nil {
 			errs[id] = f.refresh(ctx, id)
 		}
 	}
@@ -162,6 +165,16 @@ func (f *Feature) apply(ctx context.Context, ids []string) map[string]error {
 		}
 	}
 	return errs
+}
+
+// acknowledgement returns a function that tells other hosts that the kernel has what the view has of a network now.
+func (f *Feature) acknowledgement(n *cnm.Network) func() {
+	remote := f.Core.View().Elsewhere(n.ID)
+	return func() {
+		if f.table != nil && remote != nil {
+			f.table.Acks.Applied(n.ID, remote.Cursor, n.PolicyRevision)
+		}
+	}
 }
 
 var errUnknown = fmt.Errorf("the endpoints of other hosts are not known yet: %w", core.ErrPending)

@@ -240,7 +240,7 @@ func (r *rotation) awaitDrain(ctx context.Context, hosts []cluster.Host) (string
 	if err != nil {
 		return "", err
 	}
-	behind, err := r.table.Behind(ctx, last.Address)
+	behind, err := r.table.Acks.Behind(ctx, last.Address)
 	if err != nil {
 		return "", err
 	}

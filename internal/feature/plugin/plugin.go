@@ -13,23 +13,21 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/drivers/remote"
+	"github.com/docker/libnetwork/internal/feature/attach"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/outbox"
 	"github.com/docker/libnetwork/internal/plugin"
+	"github.com/docker/libnetwork/internal/providers"
 	"github.com/docker/libnetwork/internal/undo"
 )
 
 // Options are what the feature works with.
 type Options struct {
-	// Driver returns the plugin of a network type; nil if the type is one of this build.
-	Driver func(networkType string) *remote.Driver
-	View   func() *cnm.View
-	// Lock holds an endpoint's lock while do runs, and gives up, with Conflict, if it is held.
-	Lock func(ctx context.Context, ep *cnm.Endpoint, do func() error) error
-	// Held returns all parts that records have but those of one endpoint.
-	Held   func(but string) iter.Seq[netstate.Part]
-	Outbox *outbox.Outbox
-	Log    *slog.Logger
+	Core    *core.Core
+	Drivers *providers.Set
+	Attach  *attach.Feature
+	Outbox  *outbox.Outbox
+	Log     *slog.Logger
 }
 
 // Feature implements cnm.Feature.
@@ -46,7 +44,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 	after := v.With(c)
 	for _, p := range c.Endpoints {
 		n := cmp.Or(after.Network(cmp.Or(p.Is, p.Was).NetworkID), v.Network(cmp.Or(p.Is, p.Was).NetworkID))
-		d := f.Driver(n.Driver)
+		d := f.Drivers.PluginDriver(n.Driver)
 		if d == nil {
 			continue
 		}
@@ -63,7 +61,7 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		}
 	}
 	for _, p := range c.Networks {
-		if d := f.Driver(cmp.Or(p.Is, p.Was).Driver); d == nil || p.Was != nil && p.Is != nil {
+		if d := f.Drivers.PluginDriver(cmp.Or(p.Is, p.Was).Driver); d == nil || p.Was != nil && p.Is != nil {
 			continue
 		} else if err := f.network(ctx, u, c, d, p); err != nil {
 			return err
@@ -148,7 +146,7 @@ func (f *Feature) endpoint(ctx context.Context, u *undo.Stack, v *cnm.View, c *c
 		if err := d.Join(ctx, n, &joined, v.Sandbox(p.Is.SandboxID)); err != nil {
 			return err
 		}
-		if err := remote.CheckLinks(joined.Answer, f.Held(p.Is.ID)); err != nil {
+		if err := remote.CheckLinks(joined.Answer, f.otherParts(p.Is.ID)); err != nil {
 			if back := d.Leave(context.WithoutCancel(ctx), n, &sent); back != nil {
 				return plugin.Uncertain(errors.Join(err, back))
 			}
@@ -212,22 +210,22 @@ func (f *Feature) Follow(ctx context.Context, _ *cnm.View, c *cnm.Change) {
 // Deliver makes the recorded calls for the end of something, unless a record contradicts that by
 // now.
 func (f *Feature) Deliver(ctx context.Context, m *cnm.Message) error {
-	d := f.Driver(m.Driver)
+	d := f.Drivers.PluginDriver(m.Driver)
 	if d == nil {
 		return nil // a driver of this build has the name now
 	}
 	if m.Endpoint == nil {
-		if f.View().Network(m.Network.ID) != nil {
+		if f.Core.View().Network(m.Network.ID) != nil {
 			return outbox.ErrKeep
 		}
 		return d.DeleteNetwork(ctx, m.Network)
 	}
-	if f.View().Endpoint(m.Endpoint.ID) == nil {
+	if f.Core.View().Endpoint(m.Endpoint.ID) == nil {
 		return f.endEndpoint(ctx, d, m, m.Ended)
 	}
 	// The endpoint must not join again during the call.
-	return f.Lock(ctx, m.Endpoint, func() error {
-		ep := f.View().Endpoint(m.Endpoint.ID)
+	return f.Core.WithEndpoint(ctx, m.Endpoint, func() error {
+		ep := f.Core.View().Endpoint(m.Endpoint.ID)
 		if ep != nil && ep.SandboxID != "" {
 			return nil
 		}
@@ -271,7 +269,7 @@ func (f Connectivity) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c
 		if from != nil {
 			// The plugin was already called for an endpoint that leaves.
 			n, still := v.Network(from.NetworkID), after.Endpoint(from.ID)
-			if d := f.Driver(n.Driver); d != nil && still != nil && still.SandboxID == id {
+			if d := f.Drivers.PluginDriver(n.Driver); d != nil && still != nil && still.SandboxID == id {
 				f.revoke(ctx, u, d, n, from, was)
 			}
 		}
@@ -279,7 +277,7 @@ func (f Connectivity) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c
 			continue
 		}
 		n := after.Network(to.NetworkID)
-		d := f.Driver(n.Driver)
+		d := f.Drivers.PluginDriver(n.Driver)
 		if d == nil {
 			continue
 		}
@@ -305,3 +303,19 @@ func samePorts(a, b *cnm.Sandbox) bool {
 
 // Follow implements cnm.Feature.
 func (Connectivity) Follow(context.Context, *cnm.View, *cnm.Change) {}
+
+// otherParts returns the parts of all networks and sandboxes, except those of one endpoint.
+func (f *Feature) otherParts(but string) iter.Seq[netstate.Part] {
+	return func(yield func(netstate.Part) bool) {
+		v := f.Core.View()
+		parts, err := f.Attach.Parts(v, core.All(v))
+		if err != nil {
+			f.Log.Error("look for links in use", "error", err)
+		}
+		for _, p := range parts {
+			if p.Owner != "endpoint/"+but && !yield(p) {
+				return
+			}
+		}
+	}
+}

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/linkoption"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -24,31 +23,11 @@ func ofNetwork(v *cnm.View, n *cnm.Network) (out []netstate.Intent) {
 				Kind: netstate.PermitPorts, Protocol: netstate.Protocol(ports.Protocol), Port: ports.Port, PortEnd: ports.PortEnd, PolicyNumber: p.Number,
 			})
 		}
-		for _, prefix := range disjoint(prefixes(v, n, p.From)) {
+		for _, prefix := range disjoint(cnm.Rules{{Policy: &p, Network: n}}.Prefixes(v)) {
 			out = append(out, netstate.Intent{Kind: netstate.Permit, Prefix: prefix, PolicyNumber: p.Number})
 		}
 	}
 	return out
-}
-
-// prefixes returns the addresses of those who are named by where they are.
-func prefixes(v *cnm.View, own *cnm.Network, peers []cnm.PolicyPeer) (all []netip.Prefix) {
-	for _, peer := range peers {
-		switch {
-		case peer.Everybody:
-			all = append(all, netip.PrefixFrom(netip.IPv4Unspecified(), 0), netip.PrefixFrom(netip.IPv6Unspecified(), 0))
-		case peer.Prefix.IsValid():
-			all = append(all, peer.Prefix)
-		case peer.Network != "":
-			// In the network itself it stands for containers only: the host has an address there, by which others come, too.
-			if n := v.NetworkByName(peer.Network); n != nil && n.ID != own.ID {
-				for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
-					all = append(all, subnet.Pool.Prefix.Masked())
-				}
-			}
-		}
-	}
-	return all
 }
 
 // disjoint sorts prefixes, and returns those that no other one contains.
@@ -87,7 +66,7 @@ type port struct {
 
 // ports returns those of a sandbox.
 func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) ([]port, error) {
-	parts, err := f.Sandbox(v, sb)
+	parts, err := f.Attach.Sandbox(v, sb)
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +79,7 @@ func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) ([]port, error) {
 		if n == nil || one.link == "" {
 			continue
 		}
-		one.policies, one.by = len(n.Policies), f.atBridge(v, ep).numbers()
+		one.policies, one.by = len(n.Policies), numbers(atBridge(v, ep))
 		networks := cnm.SharedNetworks(v, sb.ID, n)
 		for _, p := range n.Policies {
 			if p.Names(labels, networks) {
@@ -141,12 +120,12 @@ func onHost(ep *cnm.Endpoint, parts []netstate.Part) port {
 // dropOthers takes the addresses out that the container has in other networks, where it may send from them, too: here they
 // may be those of a neighbour.
 func (p *port) dropOthers(members []*cnm.Endpoint) {
-	own := core.Addresses(p.endpoint)
+	own := cnm.Addresses(p.endpoint)
 	for _, other := range members {
 		if other.ID == p.endpoint.ID {
 			continue
 		}
-		across := core.Addresses(other)
+		across := cnm.Addresses(other)
 		p.sources = slices.DeleteFunc(p.sources, func(a netip.Addr) bool { return slices.Contains(across, a) && !slices.Contains(own, a) })
 	}
 }

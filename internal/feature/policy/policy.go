@@ -14,6 +14,7 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/feature/attach"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/providers"
 	"github.com/docker/libnetwork/internal/undo"
@@ -22,11 +23,8 @@ import (
 // Options are what the feature works with.
 type Options struct {
 	Drivers *providers.Set
-	// Sandbox returns what a sandbox needs with its endpoints.
-	Sandbox func(*cnm.View, *cnm.Sandbox) ([]netstate.Part, error)
-	// IsGateway reports whether an endpoint is there to connect the sandbox's others with the outside.
-	IsGateway func(*cnm.View, *cnm.Endpoint) bool
-	Log       *slog.Logger
+	Attach  *attach.Feature
+	Log     *slog.Logger
 }
 
 // Feature implements cnm.Feature.
@@ -170,7 +168,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 			return nil, err
 		}
 		for _, port := range ports {
-			if intents := append(port.intents(), f.portFilter(v, port.endpoint)...); len(intents) > 0 {
+			if intents := append(port.intents(), portFilter(v, port.endpoint)...); len(intents) > 0 {
 				out = append(out, netstate.Part{Owner: port.endpoint.Owner(), Intents: intents})
 			}
 		}

@@ -7,58 +7,18 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/feature/egress"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // A published port enters a container by the endpoint that has its default route, and the bridge enforces that endpoint's
 // policies. This file adds those of the network that the port was published for, when that is another one.
 
-// rule is a policy that selects a container.
-type rule struct {
-	*cnm.Policy
-	network *cnm.Network
-}
-
-// rules allow what any of them allows. No rules allow everything.
-type rules []rule
-
-// selecting returns the policies that select the endpoints, each in its own network.
-func selecting(v *cnm.View, endpoints ...*cnm.Endpoint) (out rules) {
-	for _, ep := range endpoints {
-		n := v.Network(ep.NetworkID)
-		if n == nil || len(n.Policies) == 0 {
-			continue
-		}
-		for _, p := range cnm.Selecting(n, cnm.LabelsOf(ep, v.Sandbox(ep.SandboxID))) {
-			out = append(out, rule{p, n})
-		}
-	}
-	return out
-}
-
-// opening returns the rules that cover a port of the container.
-func (r rules) opening(protocol uint8, port uint16) rules {
-	return slices.DeleteFunc(slices.Clone(r), func(one rule) bool { return !cnm.Covers(one.Policy, protocol, port) })
-}
-
-// sources returns the addresses that the rules name.
-func (r rules) sources(v *cnm.View) (out []netip.Prefix) {
-	for _, one := range r {
-		out = append(out, prefixes(v, one.network, one.From)...)
-	}
-	return out
-}
-
-// allow reports whether a client from outside the network may connect.
-func (r rules) allow(v *cnm.View, protocol uint8, port uint16, client netip.Addr) bool {
-	return len(r) == 0 || slices.ContainsFunc(r.opening(protocol, port).sources(v), func(p netip.Prefix) bool { return p.Contains(client) })
-}
-
 // filter returns the intents that limit published ports to the sources of the rules.
-func (r rules) filter(v *cnm.View, first hostPort, last uint16) []netstate.Intent {
+func filter(v *cnm.View, r cnm.Rules, first hostPort, last uint16) []netstate.Intent {
 	i := netstate.Intent{Kind: netstate.FilterClients, Protocol: netstate.Protocol(first.protocol), Target: first.target, Port: first.port, PortEnd: last}
 	out := []netstate.Intent{i}
-	for _, prefix := range disjoint(r.sources(v)) {
+	for _, prefix := range disjoint(r.Prefixes(v)) {
 		if prefix.Addr().Is4() == first.target.Is4() {
 			i.Kind, i.Prefix = netstate.AllowClients, prefix
 			out = append(out, i)
@@ -81,41 +41,41 @@ func (p hostPort) compare(o hostPort) int {
 // ServiceFilter returns the intents that apply the policies of a backend's network to a published port of its service. Target is the
 // container address that the port is forwarded to.
 func ServiceFilter(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, b cnm.PortBinding) []netstate.Intent {
-	r := selecting(v, backend)
+	r := cnm.RulesOf(v, backend)
 	if len(r) == 0 || target == backend.IPv4.Addr() || target == backend.IPv6.Addr() {
 		return nil
 	}
-	return r.opening(b.Protocol, b.Port).filter(v, hostPort{b.Protocol, target, b.HostPort}, b.HostPort)
+	return filter(v, r.Covering(b.Protocol, b.Port), hostPort{b.Protocol, target, b.HostPort}, b.HostPort)
 }
 
 // atBridge returns the policies that the bridge enforces at an endpoint. A gateway endpoint has those of the networks that it serves.
-func (f *Feature) atBridge(v *cnm.View, ep *cnm.Endpoint) rules {
-	own := selecting(v, ep)
-	if !f.IsGateway(v, ep) {
+func atBridge(v *cnm.View, ep *cnm.Endpoint) cnm.Rules {
+	own := cnm.RulesOf(v, ep)
+	if !egress.IsGateway(v, ep) {
 		return own
 	}
-	return append(own, selecting(v, slices.DeleteFunc(v.Members(ep.SandboxID), func(other *cnm.Endpoint) bool { return !other.SeeksGateway })...)...)
+	return append(own, cnm.RulesOf(v, slices.DeleteFunc(v.Members(ep.SandboxID), func(other *cnm.Endpoint) bool { return !other.SeeksGateway })...)...)
 }
 
 // inherited returns the policies of other networks that apply to the container's own ports when these enter by an endpoint.
-func inherited(v *cnm.View, entry *cnm.Endpoint) rules {
-	return selecting(v, cnm.InheritedFrom(v.Members(entry.SandboxID), entry)...)
+func inherited(v *cnm.View, entry *cnm.Endpoint) cnm.Rules {
+	return cnm.RulesOf(v, cnm.InheritedFrom(v.Members(entry.SandboxID), entry)...)
 }
 
 // portFilter returns the intents that enforce the inherited policies of an endpoint.
-func (f *Feature) portFilter(v *cnm.View, entry *cnm.Endpoint) []netstate.Intent {
+func portFilter(v *cnm.View, entry *cnm.Endpoint) []netstate.Intent {
 	all := inherited(v, entry)
-	if len(all) == 0 || f.IsGateway(v, entry) { // where the bridge enforces them
+	if len(all) == 0 || egress.IsGateway(v, entry) { // where the bridge enforces them
 		return nil
 	}
-	return all.filterPorts(v, entry.Published)
+	return filterPorts(v, all, entry.Published)
 }
 
 // atUplink returns the intents that enforce a container's policies on the interface by which its runtime publishes its ports.
 func atUplink(v *cnm.View, sb *cnm.Sandbox) []netstate.Intent {
-	uplink, all := sb.Runtime.Uplink, selecting(v, v.Members(sb.ID)...)
+	uplink, all := sb.Runtime.Uplink, cnm.RulesOf(v, v.Members(sb.ID)...)
 	if uplink.Gateway != "" {
-		return port{link: uplink.Gateway, by: all.numbers()}.intents()
+		return port{link: uplink.Gateway, by: numbers(all)}.intents()
 	}
 	if len(all) == 0 {
 		return nil
@@ -128,12 +88,12 @@ func atUplink(v *cnm.View, sb *cnm.Sandbox) []netstate.Intent {
 			published = append(published, b)
 		}
 	}
-	return all.filterPorts(v, published)
+	return filterPorts(v, all, published)
 }
 
 // filterPorts returns the intents that limit a sandbox's published ports to the sources of the rules.
-func (r rules) filterPorts(v *cnm.View, published []cnm.PortBinding) (out []netstate.Intent) {
-	open := make(map[hostPort]rules)
+func filterPorts(v *cnm.View, r cnm.Rules, published []cnm.PortBinding) (out []netstate.Intent) {
+	open := make(map[hostPort]cnm.Rules)
 	for _, b := range published {
 		if !b.Sandbox || b.HostPort == 0 {
 			continue
@@ -145,7 +105,7 @@ func (r rules) filterPorts(v *cnm.View, published []cnm.PortBinding) (out []nets
 			if !twice {
 				left = r
 			}
-			open[key] = left.opening(b.Protocol, b.Port+i)
+			open[key] = left.Covering(b.Protocol, b.Port+i)
 		}
 	}
 	for keys := slices.SortedFunc(maps.Keys(open), hostPort.compare); len(keys) > 0; {
@@ -153,22 +113,23 @@ func (r rules) filterPorts(v *cnm.View, published []cnm.PortBinding) (out []nets
 		for count < len(keys) && keys[count] == (hostPort{first.protocol, first.target, first.port + uint16(count)}) && slices.Equal(open[keys[count]], open[first]) {
 			count++
 		}
-		out, keys = append(out, open[first].filter(v, first, keys[count-1].port)...), keys[count:]
+		out, keys = append(out, filter(v, open[first], first, keys[count-1].port)...), keys[count:]
 	}
 	return out
 }
 
 // Proxied applies policies to a client of the userland proxy, whose address the firewall cannot see. The binding has a single port.
 // Restricted reports whether any policy applies.
-func (f *Feature) Proxied(v *cnm.View, entry *cnm.Endpoint, b cnm.PortBinding, client netip.Addr) (allowed, restricted bool) {
-	own, others := f.atBridge(v, entry), rules(nil)
+func Proxied(v *cnm.View, entry *cnm.Endpoint, b cnm.PortBinding, client netip.Addr) (allowed, restricted bool) {
+	own, others := atBridge(v, entry), cnm.Rules(nil)
 	if b.Sandbox {
 		others = inherited(v, entry)
 	}
 	if client.IsLoopback() { // as after the firewall's SNAT
 		client = hostAddress(v.Network(entry.NetworkID), b.IP)
 	}
-	return own.allow(v, b.Protocol, b.Port, client) && others.allow(v, b.Protocol, b.Port, client), len(own)+len(others) > 0
+	packet := cnm.Packet{Protocol: b.Protocol, Port: b.Port, Source: client}
+	return own.Verdict(v, packet).Allowed() && others.Verdict(v, packet).Allowed(), len(own)+len(others) > 0
 }
 
 // hostAddress returns the bridge's address in the subnet of a container; the zero Addr if there is none.
@@ -184,7 +145,7 @@ func hostAddress(n *cnm.Network, container netip.Addr) netip.Addr {
 	return netip.Addr{}
 }
 
-func (r rules) numbers() (out []uint32) {
+func numbers(r cnm.Rules) (out []uint32) {
 	for _, one := range r {
 		out = append(out, one.Number)
 	}

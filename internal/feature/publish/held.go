@@ -23,7 +23,7 @@ func (f *Feature) leaveToRuntime(ctx context.Context, c *cnm.Change, n *cnm.Netw
 		if b.Held && b.Proxy {
 			alone := *ep
 			alone.Published = []cnm.PortBinding{b}
-			intents, err := f.driver(n.Driver).Publications(n, &alone)
+			intents, err := f.drivers.Driver(n.Driver).Publications(n, &alone)
 			if err != nil {
 				return nil, err
 			}

@@ -15,15 +15,16 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/portmap"
+	"github.com/docker/libnetwork/internal/providers"
 	"github.com/docker/libnetwork/internal/undo"
 )
 
 // Feature implements cnm.Feature.
 type Feature struct {
-	ports    *portmap.Mapper
-	driver   func(networkType string) cnm.Driver
-	policies Policies
-	log      *slog.Logger
+	ports   *portmap.Mapper
+	drivers *providers.Set
+	view    *cnm.View
+	log     *slog.Logger
 	// assume is true if no sockets hold the ports between operations.
 	assume bool
 
@@ -35,8 +36,8 @@ type Feature struct {
 
 // New returns the feature. A process that ends with one operation assumes ports instead of
 // holding them.
-func New(ports *portmap.Mapper, driver func(networkType string) cnm.Driver, policies Policies, assume bool, log *slog.Logger) *Feature {
-	return &Feature{ports: ports, driver: driver, policies: policies, assume: assume, log: log, held: make(map[string][]*portmap.Reservation)}
+func New(view *cnm.View, ports *portmap.Mapper, drivers *providers.Set, assume bool, log *slog.Logger) *Feature {
+	return &Feature{ports: ports, drivers: drivers, view: view, assume: assume, log: log, held: make(map[string][]*portmap.Reservation)}
 }
 
 // Reserve implements cnm.Feature.
@@ -176,7 +177,7 @@ func (f *Feature) take(ctx context.Context, u *undo.Stack, c *cnm.Change, holder
 	n := v.Network(ep.NetworkID)
 	groups := make([][]cnm.PortBinding, 0, len(asked))
 	for _, binding := range asked {
-		group, err := f.driver(n.Driver).PortBindings(n, ep, binding)
+		group, err := f.drivers.Driver(n.Driver).PortBindings(n, ep, binding)
 		if err == nil && binding.Held {
 			group, err = f.leaveToRuntime(ctx, c, n, ep, binding, group)
 		}
@@ -195,7 +196,7 @@ func (f *Feature) take(ctx context.Context, u *undo.Stack, c *cnm.Change, holder
 	if err != nil {
 		return nil, err
 	}
-	reservation.Check = f.policies.check(v, holder, ep)
+	reservation.Check = f.clientCheck(v, holder, ep)
 	u.Push("release ports", func(context.Context) error { reservation.Release(); return nil })
 	if v.Sandbox(ep.SandboxID).Namespace.Kind != cnm.Awaited {
 		c.Then(func(context.Context) error { return reservation.Serve() })
@@ -288,7 +289,7 @@ func (f *Feature) restore(ctx context.Context, v *cnm.View, sandboxID string) er
 			}
 		}
 		for holder, groups := range of {
-			check := f.policies.check(v, holder, ep)
+			check := f.clientCheck(v, holder, ep)
 			if f.reserveAgain(ctx, holder, check, groups) == nil {
 				continue
 			}
@@ -341,7 +342,7 @@ func (f *Feature) Parts(v *cnm.View, c *cnm.Change) ([]netstate.Part, error) {
 			if len(ep.Published) == 0 || n == nil {
 				continue
 			}
-			intents, err := f.driver(n.Driver).Publications(n, ep)
+			intents, err := f.drivers.Driver(n.Driver).Publications(n, ep)
 			if err != nil {
 				return nil, err
 			}

@@ -4,23 +4,20 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/feature/naming"
 )
 
-// catalog is what a network with services has, on all hosts, as it was when it was last looked at. A change of one endpoint costs no
-// more where there are thousands of services.
+// catalog is an incremental index of cnm.View.Names for a network with services, with the backends of each VIP. A change of one
+// endpoint costs the same among thousands of services.
 type catalog struct {
-	// named is what has names, by the ids of endpoints. Called are the ids of endpoints in sandboxes by each of the names, withheld ones
-	// too, and services are those of services.
-	named            map[string]naming.Named
+	// named is by endpoint ID. called indexes the containers by name, including withheld names, and services indexes the services.
+	named            map[string]cnm.Named
 	called, services index
-	// within has the ids of sandboxes that this host's endpoints are in, by the ids of endpoints, and sandboxes counts these.
+	// within maps the IDs of this host's endpoints to their sandbox IDs. sandboxes counts the endpoints of each sandbox.
 	within    map[string]string
 	sandboxes map[string]int
-	// holders counts those who have an address, and may keep the connections to it.
+	// holders counts the endpoints that have an address. Clients keep their connections to it while there is one.
 	holders map[netip.Addr]int
 	// groups have the backends behind each VIP; nil for those without any.
 	groups [groupCount]*group
@@ -28,7 +25,7 @@ type catalog struct {
 	down int
 }
 
-// index has ids of endpoints by their names.
+// index maps a name to a set of endpoint IDs.
 type index map[string]map[string]bool
 
 func (x index) add(name, id string) {
@@ -46,18 +43,18 @@ func (x index) remove(name, id string) {
 
 func newCatalog() *catalog {
 	return &catalog{
-		named: make(map[string]naming.Named), called: make(index), services: make(index), within: make(map[string]string),
+		named: make(map[string]cnm.Named), called: make(index), services: make(index), within: make(map[string]string),
 		sandboxes: make(map[string]int), holders: make(map[netip.Addr]int),
 	}
 }
 
-// update is a look at some endpoints of a catalog.
+// update collects one batch of changes to a catalog.
 type update struct {
 	*catalog
-	// names are those of endpoints that have changed, and addresses those of services that have gone or changed.
+	// names has the names of the changed endpoints, and addresses the VIPs of the changed or deleted services.
 	names     map[string]bool
 	addresses map[netip.Addr]bool
-	// left are addresses that an endpoint has no longer, and bypassed those of backends whose hosts have gone down.
+	// left has the addresses that endpoints have given up, and bypassed the addresses of backends whose hosts have gone down.
 	left, bypassed []netip.Addr
 }
 
@@ -65,7 +62,7 @@ func (c *catalog) update() *update {
 	return &update{catalog: c, names: make(map[string]bool), addresses: make(map[netip.Addr]bool)}
 }
 
-// place notes in which sandbox an endpoint is; empty for none.
+// place records an endpoint's sandbox, which may be empty.
 func (c *catalog) place(id, sandboxID string) {
 	was := c.within[id]
 	if was == sandboxID {
@@ -81,13 +78,13 @@ func (c *catalog) place(id, sandboxID string) {
 	c.sandboxes[sandboxID]++
 }
 
-// allNames are those that a thing has, withheld ones too.
-func allNames(one naming.Named) []string {
+// allNames returns an endpoint's names, including the withheld ones.
+func allNames(one cnm.Named) []string {
 	return slices.AppendSeq(slices.Clone(one.Names), maps.Keys(one.Withheld))
 }
 
-// put takes note of what an endpoint is called now; the zero Named stands for one that has gone.
-func (u *update) put(id string, is naming.Named) {
+// put replaces an endpoint's entry. The zero Named deletes it.
+func (u *update) put(id string, is cnm.Named) {
 	was, known := u.named[id]
 	if known && was.Equal(is) || !known && is.ID == "" {
 		return
@@ -129,16 +126,16 @@ func (u *update) put(id string, is naming.Named) {
 	}
 }
 
-// of returns the index that a thing is in.
-func (c *catalog) of(one naming.Named) index {
+// of returns the index for services or the one for containers.
+func (c *catalog) of(one cnm.Named) index {
 	if one.Service {
 		return c.services
 	}
 	return c.called
 }
 
-// finish computes where the services lead that the update is about. It returns the addresses that nobody has any more to whom
-// connections may go on, and whether a VIP leads elsewhere than before.
+// finish recomputes the backends of the affected VIPs, and reports whether any have changed. It also returns the addresses to which
+// clients must forget their connections.
 func (u *update) finish() (gone []netip.Addr, changed bool) {
 	drafts := make(map[int]bool)
 	set := func(vip netip.Addr, is behind) {
@@ -182,11 +179,11 @@ func (u *update) finish() (gone []netip.Addr, changed bool) {
 	return gone, len(drafts) > 0
 }
 
-// lead returns who is behind an address of a service.
-func (c *catalog) lead(service naming.Named, address netip.Addr) behind {
+// lead returns the addresses of the ready backends of a VIP.
+func (c *catalog) lead(service cnm.Named, address netip.Addr) behind {
 	out := behind{affinity: service.Affinity}
-	for _, member := range c.members(service) {
-		if _, withheld := service.ServedBy(member); withheld != "" {
+	for _, member := range c.backends(service) {
+		if member.Reason != "" {
 			continue
 		}
 		for _, its := range member.Addresses {
@@ -200,17 +197,16 @@ func (c *catalog) lead(service naming.Named, address netip.Addr) behind {
 	return out
 }
 
-// pending says what of a network is to be looked at.
+// pending has the endpoints of a network that have changed since its catalog was updated.
 type pending struct {
 	all       bool
 	endpoints map[string]bool // ids
 }
 
-// with calls do with the catalog of a network as it is now; nil if the network has no services. Containers that are to know of what has
-// changed are told later.
+// with updates a network's catalog and calls do with it, or with nil if the network has no services. Clients follow by the queue.
 func (f *Feature) with(networkID string, do func(*catalog)) {
-	f.looking.Lock()
-	defer f.looking.Unlock()
+	f.catalogMu.Lock()
+	defer f.catalogMu.Unlock()
 	f.mu.Lock()
 	due := f.due[networkID]
 	delete(f.due, networkID)
@@ -224,7 +220,7 @@ func (f *Feature) with(networkID string, do func(*catalog)) {
 // look brings a network's catalog up to date.
 func (f *Feature) look(networkID string, due *pending) {
 	v, c := f.Core.View(), f.catalogs[networkID]
-	var all []naming.Named
+	var all []cnm.Named
 	if c == nil {
 		f.hasServices(networkID, true) // what changes from now on is noted
 		if !anyService(v, networkID) {
@@ -233,7 +229,7 @@ func (f *Feature) look(networkID string, due *pending) {
 		}
 	}
 	if due.all || c == nil || c.down > 0 {
-		all = append([]naming.Named{}, f.Known(v, networkID)...) // not nil
+		all = append([]cnm.Named{}, v.Names(networkID)...) // not nil
 	}
 	if c == nil {
 		c = newCatalog()
@@ -248,7 +244,7 @@ func (f *Feature) look(networkID string, due *pending) {
 		}
 		for id := range c.named {
 			if !there[id] {
-				u.put(id, naming.Named{})
+				u.put(id, cnm.Named{})
 			}
 		}
 		clear(c.within)
@@ -261,7 +257,6 @@ func (f *Feature) look(networkID string, due *pending) {
 			f.again(u, v, id)
 		}
 	}
-	f.noteServices(u, v, networkID)
 	if gone, changed := u.finish(); changed || len(gone) > 0 {
 		f.wake(slices.Collect(maps.Keys(c.sandboxes)), gone, u.bypassed)
 	}
@@ -279,59 +274,19 @@ func (f *Feature) hasServices(networkID string, has bool) {
 	}
 }
 
-// again looks at one of this host's endpoints.
+// again reads one of this host's endpoints into the update.
 func (f *Feature) again(u *update, v *cnm.View, id string) {
-	var now naming.Named
+	var now cnm.Named
 	ep := v.Endpoint(id)
 	if ep == nil {
 		u.place(id, "")
 	} else {
 		u.place(id, ep.SandboxID)
-		if one, is := f.Named(v, ep); is {
+		if one, is := cnm.NamesOf(v, ep); is {
 			now = one
 		}
 	}
 	u.put(id, now)
-}
-
-// noteServices learns which names are those of services, and what members must pass. Those that are there already stay ready until
-// they fail.
-func (f *Feature) noteServices(u *update, v *cnm.View, networkID string) {
-	var fresh []string
-	f.mu.Lock()
-	for name := range u.names {
-		is, check := false, ""
-		for id := range u.services[name] {
-			one := u.named[id]
-			if is = true; one.Host == "" || !strings.HasPrefix(one.HealthCheck, cnm.CheckByProgram) { // no other host says what runs here
-				check = max(check, one.HealthCheck) // an implied service that is named like an alias must not turn the check off
-			}
-		}
-		k := key{networkID, name}
-		was, known := f.served[k]
-		if is {
-			f.served[k] = check
-		} else {
-			delete(f.served, k)
-		}
-		if is != known || check != was {
-			fresh = append(fresh, name)
-		}
-	}
-	f.mu.Unlock()
-	renamed := false
-	for _, name := range fresh {
-		for _, id := range slices.Collect(maps.Keys(u.called[name])) {
-			if ep := v.Endpoint(id); ep != nil {
-				f.awaitReady(ep, true)
-				f.again(u, v, id)
-				renamed = true
-			}
-		}
-	}
-	if renamed { // names are withheld only where they are those of services
-		f.learnHealth(networkID)
-	}
 }
 
 // anyService reports whether a network has a service, on any host.

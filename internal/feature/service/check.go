@@ -1,193 +1,132 @@
 package service
 
 import (
-	"bufio"
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"net/netip"
-	"strconv"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/core"
 )
 
 const (
-	// checkEach is how late others learn that a member is ill, and the longest that a check may take.
-	checkEach = time.Second
-	// readyPause is the time between two checks of a member that is ready. What else it takes until others know fits into the rest.
-	readyPause = 7 * checkEach / 10
-	// firstCheck is the time between the first two checks of a member: programs start. Each one after a failure is longer by
-	// half, up to checkEach.
-	firstCheck = 100 * time.Millisecond
+	// checkTimeout bounds one health check, and the pause between two checks of a failing backend.
+	checkTimeout = time.Second
+	// readyPause is the pause between two checks of a ready backend. It leaves time to tell all clients of a failure within a second.
+	readyPause = 7 * checkTimeout / 10
+	// firstPause follows the first failed check, while the backend's program starts. Each further pause is longer by half.
+	firstPause = 100 * time.Millisecond
 )
 
-var errClusterExec = errors.New("exec health checks are not allowed on cluster networks; use tcp:PORT or http:PORT/PATH")
-
-// member is an endpoint as a member of one service: each may have a check of its own.
-type member struct{ endpointID, service string }
-
-// health is what is known of a member that is checked.
-type health struct {
-	ready, checking bool
-	pause           time.Duration // before the next check
-	next            time.Time
-	cause           string // why it is not ready, which is logged once
+// runningCheck is the goroutine that checks one backend for one service.
+type runningCheck struct {
+	check  string
+	cancel context.CancelFunc
 }
 
-// Withheld returns why an endpoint is not to be found by one of its names now, as that is the name of a service and the endpoint gets
-// no new connections from it; empty if it is to be found.
-func (f *Feature) Withheld(ep *cnm.Endpoint, name string) string {
+// markUnchecked adds a Health record to a change for each backend that joins a service with a health check, so that the backend gets no
+// connection before it passes. A backend that is older than the check or this process stays ready until it fails.
+func (f *Feature) markUnchecked(v *cnm.View, c *cnm.Change) {
+	f.mu.Lock()
+	checking := f.running != nil
+	f.mu.Unlock()
+	for _, p := range c.Endpoints {
+		if !checking || p.Is == nil || p.Is.SandboxID == "" {
+			continue
+		}
+		for _, name := range p.Is.MemberOf() {
+			if check, _ := cnm.ServiceCheck(v, p.Is.NetworkID, name); check != "" && (cnm.Joins(p) || !slices.Contains(p.Was.MemberOf(), name)) {
+				c.Health = append(c.Health, cnm.Pair[cnm.Health]{Is: &cnm.Health{EndpointID: p.Is.ID, Service: name, Reason: cnm.BackendUnchecked}})
+			}
+		}
+	}
+}
+
+// syncChecks starts and stops the health checks of an endpoint to match the current records.
+func (f *Feature) syncChecks(endpointID string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	check, is := f.served[key{ep.NetworkID, name}]
-	if ep.Disabled && (is || ep.Service == name || ep.Task.Serves(name)) {
-		return stateOf(ep)
+	if f.running == nil {
+		return
 	}
-	if sb := f.Core.View().Sandbox(ep.SandboxID); sb != nil && sb.Runtime.Health != "" && (is || ep.Service == name) {
-		return "its runtime reports it as " + sb.Runtime.Health
+	wanted, running := wantedChecks(f.Core.View(), endpointID), f.checks[endpointID]
+	for service, r := range running {
+		if wanted[service] != r.check {
+			r.cancel()
+			delete(running, service)
+		}
 	}
-	if h := f.members[member{ep.ID, name}]; check != "" && h != nil && !h.ready {
-		return cmp.Or(h.cause, "it is not checked yet")
+	for service, check := range wanted {
+		if _, is := running[service]; is {
+			continue
+		}
+		if running == nil {
+			running = make(map[string]runningCheck)
+		}
+		ctx, cancel := context.WithCancel(f.running)
+		running[service] = runningCheck{check, cancel}
+		f.group.Go(func() { f.runCheck(ctx, endpointID, service, check) })
 	}
-	return ""
+	if f.checks[endpointID] = running; len(running) == 0 {
+		delete(f.checks, endpointID)
+	}
 }
 
-// checkMembers checks this host's members of services that have a check, until ctx is done.
-func (f *Feature) checkMembers(ctx context.Context) {
-	ticker := time.NewTicker(firstCheck)
-	defer ticker.Stop()
-	for {
+// wantedChecks returns the health checks that an endpoint must pass, by service name.
+func wantedChecks(v *cnm.View, endpointID string) map[string]string {
+	ep := v.Endpoint(endpointID)
+	if ep == nil || ep.SandboxID == "" {
+		return nil
+	}
+	out := make(map[string]string)
+	for _, name := range ep.MemberOf() {
+		if check, _ := cnm.ServiceCheck(v, ep.NetworkID, name); check != "" {
+			out[name] = check
+		}
+	}
+	return out
+}
+
+// runCheck checks a backend until ctx is done.
+func (f *Feature) runCheck(ctx context.Context, endpointID, service, check string) {
+	for pause := time.Duration(0); ; {
+		v := f.Core.View()
+		ep := v.Endpoint(endpointID)
+		if ep == nil {
+			return
+		}
+		if sb := v.Sandbox(ep.SandboxID); sb == nil || sb.NamespacePath() == "" {
+			pause = firstPause // the runtime has not reported the namespace yet
+		} else if f.checkOnce(ctx, ep, sb, service, check) {
+			pause = readyPause
+		} else {
+			pause = min(max(pause*3/2, firstPause), checkTimeout)
+		}
 		select {
 		case <-ctx.Done():
 			return
-		case now := <-ticker.C:
-			f.checkDue(ctx, now)
+		case <-time.After(pause):
 		}
 	}
 }
 
-// checkDue begins the checks that are due.
-func (f *Feature) checkDue(ctx context.Context, now time.Time) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	v := f.Core.View()
-	for m, h := range f.members {
-		if h.checking || now.Before(h.next) {
-			continue
-		}
-		ep := v.Endpoint(m.endpointID)
-		if ep == nil {
-			continue // it is just leaving
-		}
-		sb, check := v.Sandbox(ep.SandboxID), f.served[key{ep.NetworkID, m.service}]
-		if sb != nil && sb.NamespacePath() != "" && check != "" {
-			h.checking = true
-			n := v.Network(ep.NetworkID)
-			f.group.Go(func() { f.checkOne(ctx, n, ep, sb, m, check) })
-		}
-	}
-}
-
-// checkOne checks a member, and has all know if it is ready and was not, or the other way round.
-func (f *Feature) checkOne(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint, sb *cnm.Sandbox, m member, check string) {
-	limited, cancel := context.WithTimeout(ctx, checkEach)
-	err := f.ask(limited, n, sb.NamespacePath(), core.Addresses(ep), check)
+// checkOnce checks a backend, records a new result, and reports whether the backend is ready.
+func (f *Feature) checkOnce(ctx context.Context, ep *cnm.Endpoint, sb *cnm.Sandbox, service, check string) (ready bool) {
+	limited, cancel := context.WithTimeout(ctx, checkTimeout)
+	err := f.ask(limited, f.Core.View().Network(ep.NetworkID), sb.NamespacePath(), cnm.Addresses(ep), check)
 	cancel()
-	f.mu.Lock()
-	h := f.members[m]
-	if h == nil {
-		f.mu.Unlock()
-		return
-	}
-	changed, cause := h.ready != (err == nil), ""
-	if h.pause = min(max(h.pause*3/2, firstCheck), checkEach); err != nil {
-		cause = err.Error()
-	} else {
-		h.pause = readyPause
-	}
-	news := cause != h.cause
-	h.ready, h.checking, h.cause, h.next = err == nil, false, cause, time.Now().Add(h.pause)
-	f.mu.Unlock()
-	switch {
-	case ctx.Err() != nil:
-		return
-	case changed:
-		f.Log.Info("a service backend has changed", "service", m.service, "endpoint", ep.Name, "ready", err == nil, "check", check, "error", cause)
-		f.learnHealth(ep.NetworkID)
-		f.note(ep)
-	case news:
-		f.Log.Debug("a service backend is not ready", "endpoint", ep.Name, "check", check, "error", cause)
-	}
-}
-
-// ask does what the check says, in the container's namespace: see cnm.ParseHealthCheck. By HTTP it wants an answer with a status of 200
-// to 399.
-func (f *Feature) ask(ctx context.Context, n *cnm.Network, namespace string, addresses []netip.Addr, text string) error {
-	check, err := cnm.ParseHealthCheck(text)
+	pair, reason := cnm.Pair[cnm.Health]{Was: cnm.HealthOf(f.Core.View(), ep.ID, service)}, ""
 	if err != nil {
-		return err
+		reason = err.Error()
+		pair.Is = &cnm.Health{EndpointID: ep.ID, Service: service, Reason: reason}
 	}
-	if check.Protocol == "exec" {
-		if n == nil || n.Scope == cnm.Global { // any host of the cluster may have written the check
-			return errClusterExec
-		}
-		return f.Container.Run(ctx, namespace, check.Command)
+	switch {
+	case ctx.Err() != nil: // the check was stopped, so its failure says nothing
+	case (pair.Was == nil) != (pair.Is == nil):
+		f.Log.Info("a service backend has changed", "service", service, "endpoint", ep.Name, "ready", err == nil, "check", check, "error", reason)
+		f.Core.Learn(&cnm.Change{Health: []cnm.Pair[cnm.Health]{pair}})
+	case pair.Is != nil && pair.Was.Reason != reason:
+		f.Log.Debug("a service backend is not ready", "endpoint", ep.Name, "check", check, "error", reason)
+		f.Core.Learn(&cnm.Change{Health: []cnm.Pair[cnm.Health]{pair}})
 	}
-	if len(addresses) == 0 {
-		return errors.New("the backend has no address")
-	}
-	conn, err := f.Container.Dial(ctx, namespace, "tcp", netip.AddrPortFrom(addresses[0], check.Port).String())
-	if err != nil || check.Protocol == "tcp" {
-		if err == nil {
-			err = conn.Close()
-		}
-		return err
-	}
-	defer conn.Close() //nolint:errcheck // it was only read
-	deadline, _ := ctx.Deadline()
-	if err := conn.SetDeadline(deadline); err != nil {
-		return err
-	}
-	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.0\r\nHost: %s\r\nConnection: close\r\n\r\n", check.Path, addresses[0]); err != nil {
-		return err
-	}
-	const longest = 128 // of a status line that is any good
-	line, err := bufio.NewReaderSize(conn, longest).ReadSlice('\n')
-	if err != nil && !errors.Is(err, bufio.ErrBufferFull) && len(line) == 0 {
-		return err
-	}
-	fields := strings.Fields(string(line))
-	if err != nil || len(fields) < 2 || !strings.HasPrefix(fields[0], "HTTP/1.") {
-		return fmt.Errorf("its answer is not HTTP: %q", line)
-	}
-	if status, err := strconv.Atoi(fields[1]); err != nil || status < 200 || status > 399 {
-		return fmt.Errorf("it answers with status %s", fields[1])
-	}
-	return nil
-}
-
-// forget forgets what is known of an endpoint that leaves its sandbox.
-func (f *Feature) forget(ep *cnm.Endpoint) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	delete(f.ended, ep.ID)
-	for _, name := range ep.MemberOf() {
-		delete(f.members, member{ep.ID, name})
-	}
-}
-
-// awaitReady notes that an endpoint which joins a sandbox is a member that has to pass checks first. One that was there
-// before this process stays ready until it fails.
-func (f *Feature) awaitReady(ep *cnm.Endpoint, ready bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, name := range ep.MemberOf() {
-		if m := (member{ep.ID, name}); f.served[key{ep.NetworkID, name}] != "" && f.members[m] == nil {
-			f.members[m] = &health{ready: ready}
-		}
-	}
+	return err == nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// client is a sandbox that has been given services.
+// client is the state of a sandbox that has VIPs.
 type client struct {
 	// gone are the addresses to which it is to forget connections, and unreachable those to which it is to forget UDP flows. The
 	// feature's mu guards them.
@@ -21,11 +21,10 @@ type client struct {
 	sticky map[*group]*netstate.BalancerGroup
 }
 
-// tellers is how many containers are told at a time. A container can make that take long by what it does to its own packet filter, and
-// then keeps one of the places.
-const tellers = 32
+// maxWriters is the number of sandboxes whose VIPs are written at a time. A container can stall its own nftables, and then holds one slot.
+const maxWriters = 32
 
-// wake has sandboxes learn of changed services, and forget connections. It does not wait.
+// wake queues sandboxes for new VIP rules, and for deleting their conntrack entries to some addresses.
 func (f *Feature) wake(sandboxes []string, gone, unreachable []netip.Addr) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -40,14 +39,14 @@ func (f *Feature) wake(sandboxes []string, gone, unreachable []netip.Addr) {
 	}
 }
 
-// tellInTurn is tell, for no more than tellers sandboxes at a time.
+// tellInTurn is tell, for at most maxWriters sandboxes at a time.
 func (f *Feature) tellInTurn(ctx context.Context, sandboxID string) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case f.places <- struct{}{}:
+	case f.writers <- struct{}{}:
 	}
-	defer func() { <-f.places }()
+	defer func() { <-f.writers }()
 	return f.tell(ctx, sandboxID)
 }
 
@@ -95,16 +94,16 @@ func (f *Feature) client(id string, sb *cnm.Sandbox, own []*cnm.Endpoint, gone, 
 		f.clients[id] = c
 	}
 	*gone = slices.DeleteFunc(c.gone, func(a netip.Addr) bool {
-		return slices.ContainsFunc(own, func(ep *cnm.Endpoint) bool { return slices.Contains(core.Addresses(ep), a) })
+		return slices.ContainsFunc(own, func(ep *cnm.Endpoint) bool { return slices.Contains(cnm.Addresses(ep), a) })
 	})
 	*unreachable, c.gone, c.unreachable = c.unreachable, nil, nil
 	return c
 }
 
-// groupsOf returns those of the endpoints' networks.
+// groupsOf returns the VIP groups of the endpoints' networks.
 func (f *Feature) groupsOf(own []*cnm.Endpoint) (out []*group) {
-	f.looking.Lock()
-	defer f.looking.Unlock()
+	f.catalogMu.Lock()
+	defer f.catalogMu.Unlock()
 	for _, ep := range own {
 		if c := f.catalogs[ep.NetworkID]; c != nil {
 			out = append(out, c.groups[:]...)

@@ -8,26 +8,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/core"
 )
-
-// What a member is that its user has disabled, as the reason why it gets no new connections.
-const (
-	Disabled = "disabled"
-	Draining = "draining"
-	Drained  = "drained"
-)
-
-// stateOf returns what a disabled endpoint is.
-func stateOf(ep *cnm.Endpoint) string {
-	switch {
-	case ep.DrainUntil.IsZero():
-		return Disabled
-	case time.Now().Before(ep.DrainUntil):
-		return Draining
-	}
-	return Drained
-}
 
 const (
 	// drainLook is the time between two looks at the connections of a member that is drained.
@@ -37,15 +18,15 @@ const (
 	quietHere, quietElsewhere = 100 * time.Millisecond, time.Second
 )
 
-// followDrain drains a member that is to be drained by its record, if Run runs. Run begins with those that were drained before it.
+// followDrain starts the drain that a backend's record asks for. Start does so for the records that exist before it.
 func (f *Feature) followDrain(was, is *cnm.Endpoint) {
 	if is == nil || !is.Disabled || is.DrainUntil.IsZero() || was != nil && was.DrainUntil.Equal(is.DrainUntil) {
 		return
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.running != nil {
-		f.group.Go(func() { f.drain(f.running, is) })
+	if ctx := f.running; ctx != nil {
+		f.group.Go(func() { f.drain(ctx, is) })
 	}
 }
 
@@ -76,29 +57,14 @@ func (f *Feature) drain(ctx context.Context, drained *cnm.Endpoint) {
 	}
 	if ep := f.still(drained); ep != nil {
 		f.reset(ctx, ep)
-		f.mu.Lock()
-		f.ended[ep.ID] = ep.DrainUntil
-		f.mu.Unlock()
+		f.Core.Learn(&cnm.Change{Drained: []*cnm.Endpoint{ep}})
 	}
-	f.note(drained)
-	f.learnHealth(drained.NetworkID)
 	if ep := f.still(drained); ep != nil {
 		f.reset(ctx, ep) // those of clients that had not heard of the drain yet
 	}
 }
 
-// Ended reports whether clients are to forget their connections to an endpoint. That waits until these are reset: a client that has
-// forgotten the NAT of a connection does not recognize its RST.
-func (f *Feature) Ended(ep *cnm.Endpoint) bool {
-	if !ep.Disabled || stateOf(ep) != Drained {
-		return false
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.running == nil || f.ended[ep.ID].Equal(ep.DrainUntil)
-}
-
-// still returns the record of an endpoint that is drained, or nil if it is not any more, or by another request.
+// still returns the current record of a draining backend. It returns nil if the drain was cancelled or replaced.
 func (f *Feature) still(drained *cnm.Endpoint) *cnm.Endpoint {
 	ep := f.Core.View().Endpoint(drained.ID)
 	if ep == nil || ep.SandboxID == "" || !ep.Disabled || !ep.DrainUntil.Equal(drained.DrainUntil) {
@@ -107,7 +73,7 @@ func (f *Feature) still(drained *cnm.Endpoint) *cnm.Endpoint {
 	return ep
 }
 
-// endNow makes the record say that the time of a drain is over, which is followed by a drain that ends at once.
+// endNow moves the end of a drain to the present. The new record starts a drain that ends at once.
 func (f *Feature) endNow(ctx context.Context, drained *cnm.Endpoint) error {
 	return f.Edit(ctx, drained, func(draft *cnm.Endpoint) {
 		if draft.Disabled && draft.DrainUntil.Equal(drained.DrainUntil) {
@@ -131,13 +97,13 @@ func (f *Feature) Edit(ctx context.Context, ep *cnm.Endpoint, edit func(*cnm.End
 	})
 }
 
-// reset ends the connections that others have open to an endpoint.
+// reset ends the open inbound connections of an endpoint.
 func (f *Feature) reset(ctx context.Context, ep *cnm.Endpoint) {
 	sb := f.Core.View().Sandbox(ep.SandboxID)
 	if sb == nil || sb.NamespacePath() == "" {
 		return
 	}
-	if err := f.Container.Reset(ctx, sb.NamespacePath(), core.Addresses(ep)); err != nil && ctx.Err() == nil {
+	if err := f.Container.Reset(ctx, sb.NamespacePath(), cnm.Addresses(ep)); err != nil && ctx.Err() == nil {
 		f.Log.Warn("cannot reset the connections to a drained backend; they end with their next packet", "endpoint", ep.Name, "error", err)
 	}
 }
@@ -157,11 +123,11 @@ func (f *Feature) told(networkID string) (all bool) {
 	return all
 }
 
-// connections counts those that others have open to an endpoint.
+// connections counts the open inbound connections of an endpoint.
 func (f *Feature) connections(ctx context.Context, ep *cnm.Endpoint) (int, error) {
 	sb := f.Core.View().Sandbox(ep.SandboxID)
 	if sb == nil || sb.NamespacePath() == "" {
 		return 0, nil
 	}
-	return f.Container.Connections(ctx, sb.NamespacePath(), core.Addresses(ep))
+	return f.Container.Connections(ctx, sb.NamespacePath(), cnm.Addresses(ep))
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -53,13 +52,7 @@ func BenchmarkGoalChangeAmongMany(b *testing.B) {
 func changeAmong(t testing.TB, count int) time.Duration {
 	host, log := watched{kerneltest.NewHost(t), make(chan map[netip.Addr][]netip.Addr, 16)}, slog.New(slog.DiscardHandler)
 	c := core.New(host, nil, log)
-	var f *Feature
-	names := naming.New(naming.Options{
-		View: c.View, Log: log,
-		Withheld: func(ep *cnm.Endpoint, name string) string { return f.Withheld(ep, name) },
-		Ended:    func(ep *cnm.Endpoint) bool { return f.Ended(ep) },
-	})
-	f = New(Options{Core: c, Settled: func(*cnm.Network) bool { return true }, Known: names.Known, Named: names.Named, Container: host.Container(), Log: log})
+	f := New(Options{Core: c, Container: host.Container(), Log: log})
 	c.Use(f)
 	commit := func(change *cnm.Change) {
 		c.Learn(change)

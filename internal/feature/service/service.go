@@ -1,8 +1,7 @@
-// Package service is the feature that gives several containers of a network one name and one address. A service is an
-// endpoint that is in no sandbox: so its name and its addresses are its own like those of any other. What a
-// container sends there goes to one of the service's members, by the packet filter of the container's own namespace.
+// Package service load-balances between the containers of a network. A service is an endpoint without a sandbox, so its name and its
+// VIPs are allocated like those of any endpoint. The firewall in each client's namespace translates a VIP to one of the backends.
 //
-// A service that was not made by itself comes with its first member, and goes with its last.
+// The package also runs health checks and drains, and creates an implied service with its first backend and deletes it with its last.
 package service
 
 import (
@@ -14,28 +13,21 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
+	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/keylock"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/undo"
 )
 
-// Options are what the feature works with.
+// Options are the feature's dependencies.
 type Options struct {
 	Core *core.Core
-	// Settled reports whether services can be created and deleted in a network now. Without quorum they stay as they are, so that
-	// one whose last backend restarts keeps its VIP.
-	Settled func(*cnm.Network) bool
-	// Create makes an endpoint of a draft.
-	Create func(context.Context, cnm.Endpoint) error
-	// Known returns what has names in a network, on all hosts, and Named the same for one of this host's endpoints.
-	Known     func(v *cnm.View, networkID string) []naming.Named
-	Named     func(v *cnm.View, ep *cnm.Endpoint) (naming.Named, bool)
+	// Table tells whether the cluster has quorum. It is nil on a host that does not follow a cluster store.
+	Table     *store.Table
 	Container sys.Container
 	Log       *slog.Logger
 }
@@ -43,30 +35,24 @@ type Options struct {
 // Feature implements cnm.Feature.
 type Feature struct {
 	Options
-	settling keylock.Mutex // held while services come or go
-	places   chan struct{} // of those who tell containers
+	settling keylock.Mutex // held while an implied service is created or deleted
+	writers  chan struct{} // has one value for each sandbox whose VIPs are being written
 	group    sync.WaitGroup
 
-	looking  sync.Mutex // guards catalogs, and what is in them
-	catalogs map[string]*catalog
+	catalogMu sync.Mutex // guards catalogs and their contents
+	catalogs  map[string]*catalog
 
-	mu sync.Mutex // guards what follows; it may be taken while looking is held
-	// due are the networks to look at, by their ids.
+	mu sync.Mutex // guards what follows; it may be taken while catalogMu is held
+	// due has the changes that the catalogs have not seen yet, by network ID.
 	due map[string]*pending
-	// networks are the ids of those that have services, on whatever host: in others nothing is to be done when containers come
-	// and go. Served are the names of services, with what members must pass.
+	// networks has the IDs of the networks with a service on any host. Containers of other networks cost nothing here.
 	networks map[string]bool
-	served   map[key]string
-	// members is what is known of this host's that are checked.
-	members map[member]*health
-	clients map[string]*client // by the ids of sandboxes
-	// ended has the ends of drains whose connections have been reset, by the ids of endpoints.
-	ended map[string]time.Time
-	// running is the context of Run; nil before it.
+	clients  map[string]*client // by sandbox ID
+	// checks has the running health checks, by endpoint ID and service name.
+	checks map[string]map[string]runningCheck
+	// running is the context of Start. It is nil before, and after that context is done.
 	running context.Context
 }
-
-type key struct{ networkID, name string }
 
 // Kinds of scope in the core's queue: two for a network, and one for a sandbox.
 const (
@@ -75,12 +61,12 @@ const (
 	kindClient  = "the VIPs of a container"
 )
 
-// New returns the feature, and registers it with the core's queue. Run checks and drains backends.
+// New returns the feature, and registers it with the core's queue.
 func New(options Options) *Feature {
 	f := &Feature{
-		Options: options, places: make(chan struct{}, tellers), catalogs: make(map[string]*catalog),
-		due: make(map[string]*pending), networks: make(map[string]bool), served: make(map[key]string),
-		members: make(map[member]*health), clients: make(map[string]*client), ended: make(map[string]time.Time),
+		Options: options, writers: make(chan struct{}, maxWriters), catalogs: make(map[string]*catalog),
+		due: make(map[string]*pending), networks: make(map[string]bool), clients: make(map[string]*client),
+		checks: make(map[string]map[string]runningCheck),
 	}
 	f.Core.Queue.Handle(kindCatalog, func(_ context.Context, id string) error { f.with(id, func(*catalog) {}); return nil })
 	f.Core.Queue.Handle(kindImplied, f.settleAll)
@@ -88,7 +74,7 @@ func New(options Options) *Feature {
 	return f
 }
 
-// Reserve implements cnm.Feature: the names of services must not be those of containers.
+// Reserve implements cnm.Feature. It keeps the names of services and containers apart, and marks new backends as unchecked.
 func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if c.Repair {
 		return nil
@@ -100,29 +86,30 @@ func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.
 		case p.Is == nil:
 		case p.Is.Balanced:
 			if !c.Here && p.Is != p.Was {
-				err = f.check(after, p)
+				err = checkService(after, p)
 			}
-		case p.Was == nil && f.isService(p.Is.NetworkID, p.Is.Name):
+		case p.Was == nil && isService(v, p.Is.NetworkID, p.Is.Name):
 			err = cnm.E("", cnm.Exists, errors.New("a service of the network has the name; choose another, or connect with it as --service"))
-		case p.Is.Service != "" && (p.Was == nil || p.Was.Service != p.Is.Service) && !f.isService(p.Is.NetworkID, p.Is.Service):
+		case p.Is.Service != "" && (p.Was == nil || p.Was.Service != p.Is.Service) && !isService(v, p.Is.NetworkID, p.Is.Service):
 			err = notContainers(after, p.Is.NetworkID, p.Is.Service)
 		}
 		if err != nil {
 			return err
 		}
 	}
+	f.markUnchecked(v, c)
 	return nil
 }
 
-// check refuses a service that is created or changed, if it cannot be.
-func (f *Feature) check(after *cnm.View, p cnm.Pair[cnm.Endpoint]) error {
+// checkService validates a service that is created or changed.
+func checkService(after *cnm.View, p cnm.Pair[cnm.Endpoint]) error {
 	service, was := p.Is, cmp.Or(p.Was, &cnm.Endpoint{})
 	if service.HealthCheck != was.HealthCheck && strings.HasPrefix(service.HealthCheck, cnm.CheckByProgram) && after.Network(service.NetworkID).Scope == cnm.Global {
 		return cnm.E("", cnm.Unsupported, fmt.Errorf("health check %q: %w", service.HealthCheck, errClusterExec))
 	}
 	added := slices.DeleteFunc(slices.Clone(service.MyAliases), func(alias string) bool { return slices.Contains(was.MyAliases, alias) })
 	for _, alias := range added {
-		if f.isService(service.NetworkID, alias) {
+		if isService(after, service.NetworkID, alias) {
 			return cnm.E("", cnm.Exists, fmt.Errorf("alias %q: another service of the network has the name; choose another", alias))
 		}
 	}
@@ -142,11 +129,9 @@ func notContainers(v *cnm.View, networkID string, names ...string) error {
 	return nil
 }
 
-func (f *Feature) isService(networkID, name string) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	_, is := f.served[key{networkID, name}]
-	return is
+func isService(v *cnm.View, networkID, name string) bool {
+	_, exists := cnm.ServiceCheck(v, networkID, name)
+	return exists
 }
 
 // Parts implements cnm.Feature. A container can stall its own nftables, so its VIPs are in no commit: see tell.
@@ -157,15 +142,16 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 	for _, id := range c.Learned() {
 		f.changed(id)
 	}
-	told := f.followSandboxes(c) // those that are in other networks than before, or in another namespace
+	for _, ep := range c.Backends() {
+		f.syncChecks(ep.ID)
+		f.note(ep)
+	}
+	told := f.followSandboxes(c) // sandboxes whose VIPs must be written before the operation returns
 	for _, p := range c.Endpoints {
 		if cnm.Leaves(p) {
-			f.forget(p.Was)
 			told[p.Was.SandboxID] = true
 		}
-		if p.Is != nil && p.Is.SandboxID != "" {
-			f.awaitReady(p.Is, c.Repair) // it may have come, or have got another name
-		}
+		f.syncChecks(cmp.Or(p.Is, p.Was).ID)
 		if cnm.Joins(p) {
 			told[p.Is.SandboxID] = true
 		}
@@ -196,7 +182,7 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 	}
 }
 
-// followSandboxes forgets the deleted ones, and returns those that have another namespace.
+// followSandboxes forgets deleted sandboxes, and returns the IDs of those whose namespace has changed.
 func (f *Feature) followSandboxes(c *cnm.Change) map[string]bool {
 	told := make(map[string]bool)
 	for _, p := range c.Sandboxes {
@@ -212,7 +198,7 @@ func (f *Feature) followSandboxes(c *cnm.Change) map[string]bool {
 	return told
 }
 
-// note has an endpoint looked at that has changed, if that may matter to services.
+// note queues a changed endpoint for its network's catalog, if the network has services.
 func (f *Feature) note(ep *cnm.Endpoint) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -226,12 +212,7 @@ func (f *Feature) note(ep *cnm.Endpoint) {
 	f.Core.Queue.Add(kindCatalog, ep.NetworkID)
 }
 
-// learnHealth has the core, and by it all hosts, learn that Withheld or Ended says something else of a network's endpoints.
-func (f *Feature) learnHealth(networkID string) {
-	f.Core.Learn(&cnm.Change{Health: []string{networkID}})
-}
-
-// changed has all endpoints of a network looked at again, those of other hosts too. It does not wait.
+// changed queues all endpoints of a network for its catalog, including those of other hosts.
 func (f *Feature) changed(networkID string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -243,90 +224,20 @@ func (f *Feature) changed(networkID string) {
 	f.Core.Queue.Add(kindImplied, networkID)
 }
 
-// settle makes the service that has members, or deletes the one that has none and came with its first.
-func (f *Feature) settle(ctx context.Context, networkID, name string) error {
-	if n := f.Core.View().Network(networkID); n != nil && !f.Settled(n) {
-		return core.ErrPending
-	}
-	f.settling.Lock()
-	defer f.settling.Unlock()
-	v, there, members := f.Core.View(), false, false
-	var own *cnm.Endpoint
-	note := func(one naming.Named) {
-		if there, members = there || one.Service, members || !one.Service; one.Service && one.Host == "" {
-			own = v.Endpoint(one.ID)
-		}
-	}
-	known := false
-	f.with(networkID, func(c *catalog) {
-		if known = c != nil; known {
-			members = len(c.called[name]) > 0
-			for id := range c.services[name] {
-				note(c.named[id])
-			}
-		}
-	})
-	if !known {
-		for _, one := range f.Known(v, networkID) {
-			if slices.Contains(allNames(one), name) {
-				note(one)
-			}
-		}
-	}
-	var err error
-	switch {
-	case members && !there:
-		err = f.Create(ctx, cnm.Endpoint{Name: name, NetworkID: networkID, Balanced: true, Implied: true})
-	case !members && own != nil && own.Implied:
-		err = f.Core.DeleteEndpoint(ctx, own, false)
-	}
-	if errors.Is(err, cnm.Exists) {
-		f.Log.Debug("another host is creating the service", "service", name, "network", networkID, "error", err)
-		return nil
-	}
-	if errors.Is(err, cnm.NotFound) {
-		return nil
-	}
-	return cnm.Wrap(fmt.Sprintf("service %q", name), err)
-}
-
-// settleAll settles the services of a network that came with members and have none, and those that this host has members of but are
-// missing.
-func (f *Feature) settleAll(ctx context.Context, networkID string) (err error) {
-	there, wanted := make(map[string]bool), make(map[string]bool)
-	all := f.Core.View().EndpointsOf(networkID)
-	f.with(networkID, func(c *catalog) {
-		for _, ep := range all {
-			switch {
-			case ep.Implied:
-				wanted[ep.Name] = true
-			case ep.Service != "" && ep.SandboxID != "":
-				wanted[ep.Service] = true
-			}
-		}
-		for name := range wanted {
-			there[name] = c != nil && len(c.services[name]) > 0 && len(c.called[name]) > 0
-		}
-	})
-	for name := range wanted {
-		if !there[name] {
-			err = errors.Join(err, f.settle(ctx, networkID, name))
-		}
-	}
-	return err
-}
-
-// Run checks and drains backends until ctx is done.
-func (f *Feature) Run(ctx context.Context) {
+// Start begins health checks and drains, which go on until ctx is done. The returned function waits for their end.
+func (f *Feature) Start(ctx context.Context) (wait func()) {
 	f.mu.Lock()
 	f.running = ctx
 	f.mu.Unlock()
 	for _, ep := range f.Core.View().Endpoints() {
 		f.followDrain(nil, ep)
+		f.syncChecks(ep.ID)
 	}
-	f.checkMembers(ctx)
-	f.mu.Lock()
-	f.running = nil
-	f.mu.Unlock()
-	f.group.Wait()
+	return func() {
+		<-ctx.Done()
+		f.mu.Lock()
+		f.running = nil
+		f.mu.Unlock()
+		f.group.Wait()
+	}
 }

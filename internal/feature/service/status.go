@@ -1,7 +1,6 @@
 package service
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -9,25 +8,24 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/parallel"
 )
 
-// Status is a service as it is now.
+// Status is the current state of a service.
 type Status struct {
-	naming.Named
+	cnm.Named
 	// Members are sorted by name.
 	Members []Member
 }
 
-// Member is one of a service's.
+// Member is the current state of a backend.
 type Member struct {
-	naming.Named
+	cnm.Named
 	// Reason says why it gets no new connections; empty if it does.
 	Reason string
-	// Connections is how many are open to it. It is known of this host's members only, where Host is empty.
+	// Connections counts its open connections. It is known only for this host's backends, whose Host is empty.
 	Connections int
-	// Until is when open connections end; zero if they do not.
+	// Until is the end of its drain; zero without one.
 	Until time.Time
 }
 
@@ -35,7 +33,9 @@ type Member struct {
 func (s Status) Ready() int { return s.count(func(m Member) bool { return m.Reason == "" }) }
 
 // Draining counts the members that are being drained.
-func (s Status) Draining() int { return s.count(func(m Member) bool { return m.Reason == Draining }) }
+func (s Status) Draining() int {
+	return s.count(func(m Member) bool { return m.Reason == cnm.BackendDraining })
+}
 
 func (s Status) count(is func(Member) bool) (n int) {
 	for _, m := range s.Members {
@@ -46,7 +46,7 @@ func (s Status) count(is func(Member) bool) (n int) {
 	return n
 }
 
-// Connections counts those that are open to members on this host.
+// Connections counts the open connections to this host's backends.
 func (s Status) Connections() (n int) {
 	for _, m := range s.Members {
 		n += m.Connections
@@ -54,16 +54,16 @@ func (s Status) Connections() (n int) {
 	return n
 }
 
-// Services returns those of a network on all hosts, or the one that has the id, sorted by name.
+// Services returns a network's services on all hosts, sorted by name. A non-empty id selects one.
 func (f *Feature) Services(ctx context.Context, networkID, id string) (out []Status) {
 	f.with(networkID, func(c *catalog) {
 		if c == nil {
 			return
 		}
-		add := func(service naming.Named) {
+		add := func(service cnm.Named) {
 			one := Status{Named: service}
-			for _, member := range c.members(service) {
-				one.Members = append(one.Members, Member{Named: member})
+			for _, member := range c.backends(service) {
+				one.Members = append(one.Members, Member{Named: member.Named})
 			}
 			out = append(out, one)
 		}
@@ -86,7 +86,7 @@ func (f *Feature) Services(ctx context.Context, networkID, id string) (out []Sta
 	return out
 }
 
-// count adds to the members of services what only this host knows of them now.
+// count adds connection counts, drain times and current reasons to the backends.
 func (f *Feature) count(ctx context.Context, services []Status) {
 	v, known := f.Core.View(), make(map[string]*Member)
 	for _, s := range services {
@@ -110,7 +110,7 @@ func (f *Feature) count(ctx context.Context, services []Status) {
 			if m.Host == "" {
 				m.Until, m.Connections = known[m.ID].Until, known[m.ID].Connections
 				if ep := v.Endpoint(m.ID); ep != nil { // a check may have another reason than when it failed first
-					m.Named, _ = f.Named(v, ep)
+					m.Named, _ = cnm.NamesOf(v, ep)
 				}
 			}
 			_, m.Reason = s.ServedBy(m.Named)
@@ -121,27 +121,24 @@ func (f *Feature) count(ctx context.Context, services []Status) {
 // Member returns one of this host's endpoints as a member: Reason is empty unless it is disabled.
 func (f *Feature) Member(ctx context.Context, ep *cnm.Endpoint) Member {
 	out := Member{Until: ep.DrainUntil}
-	out.Named, _ = f.Named(f.Core.View(), ep)
+	out.Named, _ = cnm.NamesOf(f.Core.View(), ep)
 	if ep.Disabled {
-		out.Reason = stateOf(ep)
+		out.Reason = cnm.DisabledState(ep.Membership)
 	}
 	out.Connections, _ = f.connections(ctx, ep) // one that is just ending has none
 	return out
 }
 
-// members returns those of a service, with those that get no new connections, sorted by name.
-func (c *catalog) members(service naming.Named) (out []naming.Named) {
+// backends returns the backends of a service, ready or not, sorted by name.
+func (c *catalog) backends(service cnm.Named) []cnm.Backend {
+	var candidates cnm.Names
 	seen := make(map[string]bool)
 	for _, name := range service.Names {
 		for id := range c.called[name] {
 			if !seen[id] {
-				seen[id] = true
-				out = append(out, c.named[id])
+				seen[id], candidates = true, append(candidates, c.named[id])
 			}
 		}
 	}
-	slices.SortFunc(out, func(a, b naming.Named) int {
-		return cmp.Or(strings.Compare(a.Names[0], b.Names[0]), strings.Compare(a.ID, b.ID))
-	})
-	return out
+	return candidates.Backends(service)
 }

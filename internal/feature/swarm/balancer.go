@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -33,22 +34,18 @@ type task struct {
 	disabled bool
 }
 
-// Published returns the sandbox to which the host is to lead the published ports of an ingress network, and these by the
-// names of their services; false as long as they are not known.
-func (f *Feature) Published(networkID string) (sandboxID string, ports map[string][]cnm.TaskPort, known bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	b, known := f.balancers[networkID]
-	ports = make(map[string][]cnm.TaskPort)
+// record returns the ports that the host must forward to the load balancer.
+func (b balancer) record(networkID string) *cnm.RoutingMesh {
+	out := &cnm.RoutingMesh{NetworkID: networkID, SandboxID: b.sandboxID, Ports: make(map[string][]cnm.TaskPort)}
 	seen := make(map[cnm.Port]bool)
 	for _, t := range b.tasks {
 		for _, p := range t.Ports {
 			if key := (cnm.Port{Protocol: p.Protocol, Port: p.Published}); !seen[key] {
-				seen[key], ports[t.Service] = true, append(ports[t.Service], p)
+				seen[key], out.Ports[t.Service] = true, append(out.Ports[t.Service], p)
 			}
 		}
 	}
-	return b.sandboxID, ports, known
+	return out
 }
 
 // DeleteIngress deletes an ingress network with its load balancer. A network with tasks is refused, and keeps it.
@@ -117,7 +114,7 @@ func (f *Feature) balance(ctx context.Context, n *cnm.Network, places map[string
 	f.mu.Lock()
 	f.balancers[n.ID] = is
 	f.mu.Unlock()
-	f.PortsChanged(n.ID)
+	f.Core.Learn(&cnm.Change{RoutingMeshes: []cnm.Pair[cnm.RoutingMesh]{{Is: is.record(n.ID)}}})
 	return nil
 }
 
@@ -137,9 +134,17 @@ func (f *Feature) create(ctx context.Context, v *cnm.View, n *cnm.Network) error
 			}
 		}
 	}
-	ep := cnm.Endpoint{Name: BalancerEndpoint, NetworkID: n.ID, Anonymous: true, DisableResolution: true}
-	ep.SetAddresses(n.BalancerIP, netip.Addr{}, nil)
-	return f.Attach(ctx, cnm.Sandbox{ContainerID: balancerContainer, Ingress: true}, ep)
+	draft := cnm.Endpoint{Name: BalancerEndpoint, NetworkID: n.ID, Anonymous: true, DisableResolution: true}
+	draft.SetAddresses(n.BalancerIP, netip.Addr{}, nil)
+	ep, err := core.DraftEndpoint(draft)
+	if err != nil {
+		return err
+	}
+	sb, err := f.Attach.DraftSandbox(ctx, cnm.Sandbox{ContainerID: balancerContainer, Ingress: true})
+	if err != nil {
+		return err
+	}
+	return f.Core.Join(ctx, core.Attachment{Endpoint: ep, NewEndpoint: true, Sandbox: sb, NewSandbox: true})
 }
 
 // tasksOf returns the tasks of all hosts that have published ports.

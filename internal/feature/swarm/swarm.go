@@ -14,22 +14,20 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/feature/attach"
 	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/providers"
 	"github.com/docker/libnetwork/internal/undo"
 )
 
 // Options are what the feature works with.
 type Options struct {
-	Core *core.Core
-	// Plan is that of a network's driver.
-	Plan func(*cnm.Network) cnm.Plan
-	// Attach makes a sandbox with an endpoint, of drafts.
-	Attach func(context.Context, cnm.Sandbox, cnm.Endpoint) error
-	// PortsChanged is called when Published may return something else for a network. It must not block.
-	PortsChanged func(networkID string)
-	Container    sys.Container
-	Log          *slog.Logger
+	Core      *core.Core
+	Drivers   *providers.Set
+	Attach    *attach.Feature
+	Container sys.Container
+	Log       *slog.Logger
 }
 
 // Feature implements cnm.Feature.
@@ -105,7 +103,7 @@ func (f *Feature) ofTask(v *cnm.View, sandboxID string) (out netstate.Mesh) {
 					Protocol: netstate.Protocol(p.Protocol), Port: p.Published, Targets: []netip.AddrPort{netip.AddrPortFrom(ep.IPv4.Addr(), p.Target)},
 				})
 			}
-		} else if f.Plan(n).DirectReturn && ep.Task.VirtualIP.Is4() {
+		} else if f.Drivers.PlanOf(n).DirectReturn && ep.Task.VirtualIP.Is4() {
 			if out.Direct == nil {
 				out.Direct = make(map[netip.Addr]netip.Addr)
 			}

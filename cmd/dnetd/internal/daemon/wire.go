@@ -29,6 +29,7 @@ func (d *daemon) handler(s *session) *httpserver.Server {
 		State:   func() any { return diag.State(s.engine) },
 		Metrics: diag.Handler(o), Health: newHealth(s.engine).check,
 	})
-	diag.AnswerHosts(o, server.AnswerHost)
+	diag.AnswerHosts(o)
+	server.AnswerHosts()
 	return server
 }

@@ -1,4 +1,4 @@
-package node
+package agent
 
 import (
 	"context"
@@ -10,17 +10,17 @@ import (
 )
 
 // MayCreate returns an error if this host cannot create a network of its scope. Tunnel says that its driver leads to other hosts.
-func (n *Node) MayCreate(ctx context.Context, network *cnm.Network, tunnel bool) error {
+func (a *Agent) MayCreate(ctx context.Context, network *cnm.Network, tunnel bool) error {
 	switch {
-	case network.Scope == cnm.Global && n.Table == nil && (n.Member == nil || !n.Member.Clustered()):
+	case network.Scope == cnm.Global && a.Table == nil && (a.Member == nil || !a.Member.Clustered()):
 		return cnm.ErrDataStoreNotInitialized(network.Scope)
 	case !tunnel:
 		return nil
 	case network.Dynamic:
-		return n.awaitManaged(ctx, network)
-	case n.Table == nil && n.Member.Manages():
+		return a.awaitManaged(ctx, network)
+	case a.Table == nil && a.Member.Manages():
 		return cnm.ManagerRedirectError(network.Name)
-	case n.Table == nil:
+	case a.Table == nil:
 		return cnm.E("", cnm.Forbidden, errors.New("cluster networks are created by the cluster's managers: run this on a manager"))
 	}
 	return nil
@@ -30,13 +30,13 @@ func (n *Node) MayCreate(ctx context.Context, network *cnm.Network, tunnel bool)
 const clusterTime = 10 * time.Second
 
 // awaitManaged waits until this host takes part in the cluster whose manager has made the network.
-func (n *Node) awaitManaged(ctx context.Context, network *cnm.Network) error {
-	if n.Member != nil {
+func (a *Agent) awaitManaged(ctx context.Context, network *cnm.Network) error {
+	if a.Member != nil {
 		ctx, cancel := context.WithTimeout(ctx, clusterTime)
 		defer cancel()
-		n.Member.Wait(ctx)
+		a.Member.Wait(ctx)
 	}
-	if n.Member == nil || !n.Member.Address().IsValid() {
+	if a.Member == nil || !a.Member.Address().IsValid() {
 		return cnm.E("", cnm.Unavailable, fmt.Errorf("network %q was created by a cluster manager, and this host is not in a cluster: join one first", network.Name))
 	}
 	return nil

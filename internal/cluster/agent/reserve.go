@@ -1,4 +1,4 @@
-package cluster
+package agent
 
 import (
 	"context"
@@ -11,11 +11,11 @@ import (
 
 // Reserve implements cnm.Feature. The commit of this host's records decides: a message in the outbox makes the store follow if the
 // process is killed between the two.
-func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
-	if f.claims == nil || c.Repair || c.Here {
+func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
+	if a.Table == nil || c.Repair || c.Here {
 		return nil
 	}
-	if err := f.checkUnencrypted(v.With(c), c); err != nil {
+	if err := a.checkUnencrypted(v.With(c), c); err != nil {
 		return err
 	}
 	for _, p := range c.Networks {
@@ -23,53 +23,55 @@ func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cn
 		switch {
 		case p.Is != nil && p.Is.Scope != cnm.Global || p.Was != nil && p.Was.Scope != cnm.Global:
 		case p.Was == nil:
-			err = f.outbox.Make(ctx, u, c, outbox.Call{
-				Do:   func(ctx context.Context) error { return f.claims.ClaimNetwork(ctx, p.Is) },
-				Undo: func(ctx context.Context) error { return f.claims.ReleaseNetwork(ctx, p.Is) },
+			err = a.options.Outbox.Make(ctx, u, c, outbox.Call{
+				Do:   func(ctx context.Context) error { return a.Table.ClaimNetwork(ctx, p.Is) },
+				Undo: func(ctx context.Context) error { return a.Table.ReleaseNetwork(ctx, p.Is) },
 				Open: outbox.IsAway, Back: &cnm.Message{Claim: cnm.ClaimCreate, Network: p.Is},
 			})
 		case p.Is == nil:
-			err = f.outbox.Make(ctx, u, c, outbox.Call{
-				Do:   func(ctx context.Context) error { return f.claims.ReleaseNetwork(ctx, p.Was) },
-				Undo: func(ctx context.Context) error { defer f.claims.Look(); return f.claims.ClaimNetwork(ctx, p.Was) },
+			err = a.options.Outbox.Make(ctx, u, c, outbox.Call{
+				Do:   func(ctx context.Context) error { return a.Table.ReleaseNetwork(ctx, p.Was) },
+				Undo: func(ctx context.Context) error { defer a.Table.Look(); return a.Table.ClaimNetwork(ctx, p.Was) },
 				Open: func(error) bool { return false }, Back: &cnm.Message{Claim: cnm.ClaimDelete, Network: p.Was},
 			})
 		case p.Was.PolicyRevision != p.Is.PolicyRevision:
-			f.changePolicies(u, c, p)
+			a.changePolicies(u, c, p)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return f.reserveEndpoints(ctx, u, v.With(c), c)
+	return a.reserveEndpoints(ctx, u, v.With(c), c)
 }
 
 // checkUnencrypted refuses unencrypted overlay networks, and containers in them, where their tunnels cannot work.
-func (f *Feature) checkUnencrypted(after *cnm.View, c *cnm.Change) (err error) {
-	unencrypted := func(n *cnm.Network) bool { return isGlobal(n) && n.TunnelID != 0 && !f.Drivers.PlanOf(n).Encrypted }
+func (a *Agent) checkUnencrypted(after *cnm.View, c *cnm.Change) (err error) {
+	unencrypted := func(n *cnm.Network) bool {
+		return isGlobal(n) && n.TunnelID != 0 && !a.options.Drivers.PlanOf(n).Encrypted
+	}
 	for _, p := range c.Networks {
 		if err == nil && p.Was == nil && unencrypted(p.Is) {
-			err = f.claims.CheckUnencrypted("")
+			err = a.Table.CheckUnencrypted("")
 		}
 	}
 	for _, p := range c.Endpoints {
 		if err == nil && cnm.Joins(p) && unencrypted(after.Network(p.Is.NetworkID)) {
-			err = f.claims.CheckUnencrypted(p.Is.NetworkID)
+			err = a.Table.CheckUnencrypted(p.Is.NetworkID)
 		}
 	}
 	return err
 }
 
 // changePolicies writes them to the store last: other features number them, and refuse some.
-func (f *Feature) changePolicies(u *undo.Stack, c *cnm.Change, p cnm.Pair[cnm.Network]) {
+func (a *Agent) changePolicies(u *undo.Stack, c *cnm.Change, p cnm.Pair[cnm.Network]) {
 	m := &cnm.Message{Claim: cnm.ClaimPolicies, Network: &cnm.Network{ID: p.Is.ID, Name: p.Is.Name, PolicyRevision: p.Is.PolicyRevision}}
 	c.Messages = append(c.Messages, cnm.Pair[cnm.Message]{Is: m})
 	c.Then(func(ctx context.Context) error {
-		if err := f.claims.ChangePolicies(ctx, p.Was.PolicyRevision, p.Is); err != nil {
+		if err := a.Table.ChangePolicies(ctx, p.Was.PolicyRevision, p.Is); err != nil {
 			return err
 		}
-		u.Push("roll back the policies on other hosts", func(ctx context.Context) error { return f.claims.ChangePolicies(ctx, p.Is.PolicyRevision, p.Was) })
-		c.Done(func() { f.outbox.Drop(ctx, m) })
+		u.Push("roll back the policies on other hosts", func(ctx context.Context) error { return a.Table.ChangePolicies(ctx, p.Is.PolicyRevision, p.Was) })
+		c.Done(func() { a.options.Outbox.Drop(ctx, m) })
 		return nil
 	})
 }
@@ -79,15 +81,15 @@ func gainsAlias(p cnm.Pair[cnm.Endpoint]) bool {
 }
 
 // mayEditService returns an error if another host has taken the service over, or if the change needs an administrator.
-func (f *Feature) mayEditService(ctx context.Context, p cnm.Pair[cnm.Endpoint]) error {
-	err := f.claims.KeepsService(ctx, p.Is.ID)
+func (a *Agent) mayEditService(ctx context.Context, p cnm.Pair[cnm.Endpoint]) error {
+	err := a.Table.KeepsService(ctx, p.Is.ID)
 	if err == nil && (p.Was.Implied && !p.Is.Implied || gainsAlias(p)) {
-		err = f.claims.MayDeclare(ctx)
+		err = a.Table.MayDeclare(ctx)
 	}
 	return err
 }
 
-func (f *Feature) reserveEndpoints(ctx context.Context, u *undo.Stack, after *cnm.View, c *cnm.Change) error {
+func (a *Agent) reserveEndpoints(ctx context.Context, u *undo.Stack, after *cnm.View, c *cnm.Change) error {
 	var gone []*cnm.Endpoint
 	edited := false
 	for _, p := range c.Endpoints {
@@ -102,11 +104,11 @@ func (f *Feature) reserveEndpoints(ctx context.Context, u *undo.Stack, after *cn
 		switch n := after.Network(p.Is.NetworkID); {
 		case n.Scope != cnm.Global:
 		case p.Was == nil:
-			release, err = f.claims.ClaimEndpoint(ctx, u, n, p.Is)
+			release, err = a.Table.ClaimEndpoint(ctx, u, n, p.Is)
 		case p.Was.Name != p.Is.Name:
-			release, err = f.claims.Rename(ctx, u, n.ID, p.Is.ID, p.Was.Name, p.Is.Name)
+			release, err = a.Table.Rename(ctx, u, n.ID, p.Is.ID, p.Was.Name, p.Is.Name)
 		case p.Is.Balanced && p.Is != p.Was:
-			edited, err = true, f.mayEditService(ctx, p)
+			edited, err = true, a.mayEditService(ctx, p)
 		}
 		if err != nil {
 			return err
@@ -117,10 +119,10 @@ func (f *Feature) reserveEndpoints(ctx context.Context, u *undo.Stack, after *cn
 		edited = edited || p.Was == nil && p.Is.Balanced && !p.Is.Implied && release != nil
 	}
 	if len(gone) > 0 {
-		c.Later(func(ctx context.Context) { f.claims.ReleaseEndpoints(ctx, gone) })
+		c.Later(func(ctx context.Context) { a.Table.ReleaseEndpoints(ctx, gone) })
 	}
 	if edited { // a service must outlive this host from when its command returns; after an error, the table tries again
-		c.Later(func(ctx context.Context) { _ = f.claims.Flush(ctx) })
+		c.Later(func(ctx context.Context) { _ = a.Table.Flush(ctx) })
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package publish
+package providers
 
 import (
 	"net/netip"
@@ -8,9 +8,12 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Reached returns the addresses by which the host leads packets from outside to a sandbox; the zero Addr for a family that it
-// cannot.
-func (f *Feature) Reached(v *cnm.View, sandboxID string) (four, six netip.Addr) {
+// Reached returns the addresses to which the host forwards a sandbox's published ports, or the zero Addr for an IP family in which it
+// cannot. The uplink of the container's runtime takes precedence, because replies leave by it.
+func (p *Set) Reached(v *cnm.View, sandboxID string) (four, six netip.Addr) {
+	if sb := v.Sandbox(sandboxID); sb != nil && len(sb.Runtime.Uplink.Addresses()) > 0 {
+		return sb.Runtime.Uplink.IPv4, sb.Runtime.Uplink.IPv6
+	}
 	publishes := func(ep *cnm.Endpoint) bool {
 		if ep == nil {
 			return false
@@ -20,7 +23,7 @@ func (f *Feature) Reached(v *cnm.View, sandboxID string) (four, six netip.Addr) 
 			return false
 		}
 		sample := cnm.PortBinding{Protocol: uint8(netstate.TCP), Port: 1, HostPort: 1}
-		bindings, err := f.driver(n.Driver).PortBindings(n, ep, sample)
+		bindings, err := p.Driver(n.Driver).PortBindings(n, ep, sample)
 		return err == nil && len(bindings) > 0
 	}
 	by4, by6 := core.Reached(v, sandboxID)

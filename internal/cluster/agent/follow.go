@@ -1,0 +1,91 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Parts implements cnm.Feature.
+func (*Agent) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
+
+// Follow implements cnm.Feature.
+func (a *Agent) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
+	if a.Table != nil {
+		a.followSelf(c.Self)
+		a.awaitOthers(v, c)
+	}
+	for _, p := range c.Networks { // the record of a network's remote endpoints comes and goes with it
+		if n := cmp.Or(p.Is, p.Was); (p.Was == nil || p.Is == nil) && isGlobal(n) {
+			a.learn(false, []*cnm.Network{n})
+		}
+	}
+	a.publish(v, c)
+}
+
+// followSelf publishes a change of this host's own record.
+func (a *Agent) followSelf(p cnm.Pair[cnm.Self]) {
+	switch was, is := p.Was, p.Is; {
+	case is == nil:
+	case was.Underlay != is.Underlay || !slices.Equal(was.WireGuard, is.WireGuard) || was.Rotation != is.Rotation:
+		a.selfChanged()
+	case was.RotationWaits != is.RotationWaits || !slices.Equal(was.Subnets, is.Subnets):
+		a.Table.Report()
+	}
+}
+
+// selfChanged publishes this host's new address or keys, on which its paths to the others depend.
+func (a *Agent) selfChanged() {
+	a.Table.Report()
+	a.learnHosts()
+}
+
+// publish tells the tables which of this host's endpoints a change concerns.
+func (a *Agent) publish(v *cnm.View, c *cnm.Change) {
+	if slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool { return isGlobal(p.Is) || isGlobal(p.Was) }) {
+		for _, table := range a.tables {
+			table.Look()
+		}
+		return
+	}
+	concerned := slices.Clone(c.Backends())
+	for _, p := range c.Endpoints {
+		concerned = append(concerned, p.Was, p.Is)
+	}
+	// Other hosts also learn a container's labels, and the families in which its other networks reach it.
+	for _, id := range c.SandboxIDs() {
+		concerned = append(concerned, v.Members(id)...)
+	}
+	concerned = slices.DeleteFunc(concerned, func(ep *cnm.Endpoint) bool { return ep == nil || !isGlobal(v.Network(ep.NetworkID)) })
+	if len(concerned) == 0 {
+		return
+	}
+	for _, table := range a.tables {
+		if table == cluster.Table(a.Table) {
+			a.Table.LookAt(concerned)
+		} else {
+			table.Look()
+		}
+	}
+}
+
+func isGlobal(n *cnm.Network) bool { return n != nil && n.Scope == cnm.Global }
+
+// awaitOthers has an operation wait a little until other hosts know its policies and containers.
+func (a *Agent) awaitOthers(v *cnm.View, c *cnm.Change) {
+	for _, p := range c.Networks {
+		if !c.Here && isGlobal(p.Was) && p.Is != nil && p.Was.PolicyRevision != p.Is.PolicyRevision {
+			c.Later(func(ctx context.Context) { a.Table.Acks.AwaitPolicies(ctx, p.Is) })
+		}
+	}
+	for _, p := range c.Endpoints {
+		joins := p.Is != nil && p.Is.SandboxID != "" && (p.Was == nil || p.Was.SandboxID != p.Is.SandboxID)
+		if joins && !c.Repair && v.Network(p.Is.NetworkID).TunnelID != 0 {
+			c.Later(func(ctx context.Context) { a.Table.Acks.Await(ctx, p.Is.NetworkID, p.Is.ID) })
+		}
+	}
+}

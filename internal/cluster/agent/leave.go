@@ -1,0 +1,83 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// common returns the networks that all hosts have, and this host's endpoints there, but for those of host access.
+func (a *Agent) common() (networks []*cnm.Network, endpoints []*cnm.Endpoint) {
+	v := a.core.View()
+	for _, n := range v.Networks() {
+		if n.Scope == cnm.Global {
+			networks, endpoints = append(networks, n), append(endpoints, v.EndpointsOf(n.ID)...)
+		}
+	}
+	return networks, slices.DeleteFunc(endpoints, v.IsHostAccess)
+}
+
+// Leave hands this host's services to another, and deletes its other endpoints on the networks of all hosts and its copies of these.
+func (a *Agent) Leave(ctx context.Context) (err error) {
+	a.following.Lock()
+	defer a.following.Unlock()
+	defer func() { a.left = err == nil }()
+	if err := a.bequeath(ctx); err != nil {
+		return err
+	}
+	networks, endpoints := a.common()
+	for _, ep := range endpoints {
+		if err := a.core.DeleteEndpoint(ctx, ep, true); err != nil && !errors.Is(err, cnm.NotFound) {
+			return cnm.Wrap(fmt.Sprintf("delete endpoint %q", ep.Name), err)
+		}
+	}
+	for _, n := range networks {
+		if err := a.core.DeleteNetwork(ctx, n.ID, true); err != nil && !errors.Is(err, cnm.NotFound) {
+			return cnm.Wrap(fmt.Sprintf("forget network %q", n.Name), err)
+		}
+	}
+	return errors.Join(a.Table.Discard(ctx), a.claims.Discard(ctx))
+}
+
+// MayLeave returns an error while this host has endpoints on the networks of all hosts that no other host can take over.
+func (a *Agent) MayLeave() error {
+	_, all := a.common()
+	var left []*cnm.Endpoint
+	for _, ep := range all {
+		if !ep.Balanced || a.heir() == "" {
+			left = append(left, ep)
+		}
+	}
+	if len(left) > 0 {
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("%d endpoints of this host are on cluster networks, such as %q; delete them first", len(left), left[0].Name))
+	}
+	return nil
+}
+
+// RemoveHost shuts a host out first, and then frees its names and addresses. Its services become this host's. With force, a service
+// whose record is bad is deleted.
+func (a *Agent) RemoveHost(ctx context.Context, h cluster.Host, force bool) error {
+	if err := a.Table.Revoke(ctx, h, force); err != nil {
+		return err
+	}
+	networks, _ := a.common()
+	for _, n := range networks {
+		for id, p := range a.Table.Places(n.ID) {
+			if own := a.core.View().Endpoint(id); !p.Service || p.Node != h.ID || own != nil && (!own.Balanced || own.NetworkID != n.ID) {
+				continue // it is no service of that host, or has the ID of another endpoint
+			}
+			switch err := a.takeService(ctx, n, id, true); {
+			case err == nil, errors.Is(err, cnm.NotFound):
+			case force && (errors.Is(err, cnm.Invalid) || errors.Is(err, cnm.Unsupported) || errors.Is(err, cnm.Internal)):
+				a.options.Log.Warn("cannot take over a service of a removed host", "service", p.Name, "network", n.Name, "error", err)
+			default:
+				return cnm.Wrap(fmt.Sprintf("take over its service %q", p.Name), err)
+			}
+		}
+	}
+	return a.Table.ForgetHost(ctx, h.ID, a.pools.ReleaseNode)
+}

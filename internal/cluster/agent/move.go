@@ -1,0 +1,81 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+)
+
+// An endpoint without a container can move to another host. Its host deletes it and sends its record to the other one, which creates it.
+// A message in the outbox creates it here again if that does not happen, also after a restart.
+
+// moveTimeout is how long the other host has to create the endpoint and to confirm that.
+const moveTimeout = 20 * time.Second
+
+// BeginMove deletes an endpoint that another host has asked for. The endpoint comes back unless that host creates it in time.
+func (a *Agent) BeginMove(ctx context.Context, ep *cnm.Endpoint) error {
+	m := moveMessage(ep)
+	m.NotBefore = time.Now().Add(moveTimeout)
+	if err := a.options.Outbox.Record(ctx, m); err != nil {
+		return err
+	}
+	if err := a.core.DeleteEndpoint(ctx, ep, false); err != nil {
+		a.options.Outbox.Drop(ctx, m)
+		return err
+	}
+	a.options.Outbox.Load([]*cnm.Message{m})
+	return nil
+}
+
+// EndMove records that the other host has created the endpoint.
+func (a *Agent) EndMove(ctx context.Context, endpointID string) {
+	a.options.Outbox.Drop(ctx, moveMessage(&cnm.Endpoint{ID: endpointID}))
+}
+
+func moveMessage(ep *cnm.Endpoint) *cnm.Message {
+	return &cnm.Message{Claim: cnm.ClaimMove, Network: &cnm.Network{ID: ep.NetworkID}, Endpoint: ep}
+}
+
+// takeBack creates an endpoint again whose move was not confirmed, unless a host has it.
+func (a *Agent) takeBack(ctx context.Context, m *cnm.Message) error {
+	if left := time.Until(m.NotBefore); left > 0 && left <= moveTimeout || !a.Table.Live() || a.Table.Away() { // the clock may have been set back
+		return cnm.E("", cnm.Conflict, errors.New("the other host may still create the endpoint"))
+	}
+	was, v := m.Endpoint, a.core.View()
+	if v.Network(was.NetworkID) == nil || v.Endpoint(was.ID) != nil || a.Places(was.NetworkID)[was.ID] != nil {
+		return nil
+	}
+	a.options.Log.Warn("another host requested an endpoint but did not take it over; it stays here", "endpoint", was.Name)
+	ep, err := DraftMoved(*was)
+	if err != nil {
+		return err
+	}
+	return a.core.CreateEndpoint(ctx, ep)
+}
+
+// DraftMoved returns the draft for an endpoint that moves to this host. It keeps its ID and its addresses.
+func DraftMoved(was cnm.Endpoint) (*cnm.Endpoint, error) {
+	if err := cnm.CheckID(was.ID); err != nil {
+		return nil, err
+	}
+	draft := cnm.Endpoint{
+		Name: was.Name, NetworkID: was.NetworkID, Labels: was.Labels, MAC: was.MAC, MACFromIP: was.MACFromIP, Options: was.Options,
+		IPAMOptions: was.IPAMOptions, Anonymous: was.Anonymous, DisableResolution: was.DisableResolution, Aliases: was.Aliases,
+		MyAliases: was.MyAliases, Service: was.Service, DNS: was.DNS, ExposedPorts: was.ExposedPorts, PortBindings: was.PortBindings,
+	}
+	var linkLocal []netip.Addr
+	for _, prefix := range was.LinkLocal {
+		linkLocal = append(linkLocal, prefix.Addr())
+	}
+	draft.SetAddresses(was.IPv4.Addr(), was.IPv6.Addr(), linkLocal)
+	ep, err := core.DraftEndpoint(draft)
+	if err != nil {
+		return nil, err
+	}
+	ep.ID, ep.Created = was.ID, was.Created
+	return ep, nil
+}

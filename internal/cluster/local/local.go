@@ -1,0 +1,124 @@
+// Package local is this host's side of the tables that hosts share. It derives the host's own shared records from the core's view, and
+// queues the cluster agent's work when a table has changed. The tables therefore need no reference to the agent.
+package local
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/providers"
+)
+
+// Kinds of scope in the core's queue that the tables add and the agent handles.
+const (
+	// KindLearn turns the tables into records. Its ID is a network ID, or empty if hosts or their liveness have changed.
+	KindLearn = "the records of other hosts"
+	// KindNetworks makes this host's copies of networks match the store.
+	KindNetworks = "the cluster's networks"
+	// KindClaims releases and prefetches addresses.
+	KindClaims = "address claims"
+	// KindResync compares all claims with a store that may have lost some.
+	KindResync = "the comparison with the cluster store"
+	// KindAdopt records a service that was transferred to this host. Its ID is NETWORK/SERVICE, by their IDs.
+	KindAdopt = "a service from another host"
+)
+
+// Host describes this host to the others.
+type Host struct {
+	Core    *core.Core
+	Drivers *providers.Set
+	// Site adds what other hosts need to find a path through NAT. It may be nil.
+	Site cluster.Site
+}
+
+// ID returns the engine ID, which identifies the host in the cluster.
+func (h *Host) ID() string { return h.Core.View().Self().ID }
+
+// EndpointsChanged queues a network whose endpoints on other hosts have changed.
+func (h *Host) EndpointsChanged(networkID string) { h.Core.Queue.Add(KindLearn, networkID) }
+
+// HostsChanged queues a change of other hosts or their liveness, which concerns all cluster networks.
+func (h *Host) HostsChanged() { h.Core.Queue.Add(KindLearn, "") }
+
+// AwaitLearned waits until the view has a network's remote endpoints as the tables have them now.
+func (h *Host) AwaitLearned(ctx context.Context, networkID string) error {
+	if h.Core.Queue.Wait(ctx, KindLearn, networkID); ctx.Err() != nil {
+		return cnm.E("", cnm.Timeout, context.Cause(ctx))
+	}
+	return nil
+}
+
+// Record returns this host's address, MTU, subnets and keys as the others are to know them.
+func (h *Host) Record() cluster.Host { return h.RecordOf(h.Core.View().Self()) }
+
+// RecordOf is Record for a Self that may not be committed yet.
+func (h *Host) RecordOf(self *cnm.Self) cluster.Host {
+	out := cluster.Host{Address: self.Address, MTU: min(self.LinkMTU, cmp.Or(self.PathMTU, self.LinkMTU)), Subnets: self.Subnets}
+	if self.Address.IsValid() {
+		out.Rotation, out.Waits = self.Rotation, self.RotationWaits
+		for _, link := range self.WireGuard {
+			out.Keys = append(out.Keys, cluster.Peer{Key: link.PublicKey, Endpoint: netip.AddrPortFrom(self.Address, link.Port)})
+		}
+	}
+	if h.Site != nil {
+		h.Site.Advertise(&out)
+	}
+	return out
+}
+
+// Endpoints returns the shared records of this host's endpoints in all cluster networks.
+func (h *Host) Endpoints() cluster.Places {
+	v, out := h.Core.View(), make(cluster.Places)
+	for _, n := range v.Networks() {
+		if n.Scope != cnm.Global {
+			continue
+		}
+		out[n.ID] = make(map[string]*cnm.Remote)
+		for _, ep := range v.EndpointsOf(n.ID) {
+			out[n.ID][ep.ID] = h.remote(v, n, ep)
+		}
+	}
+	return out
+}
+
+// Endpoint returns one record of Endpoints, or nil.
+func (h *Host) Endpoint(networkID, id string) *cnm.Remote {
+	v := h.Core.View()
+	n, ep := v.Network(networkID), v.Endpoint(id)
+	if n == nil || n.Scope != cnm.Global || ep == nil || ep.NetworkID != networkID {
+		return nil
+	}
+	return h.remote(v, n, ep)
+}
+
+// remote returns an endpoint's shared record. The agent's Follow must notice every change of its inputs.
+func (h *Host) remote(v *cnm.View, n *cnm.Network, ep *cnm.Endpoint) *cnm.Remote {
+	r := &cnm.Remote{Schema: cluster.RecordVersion, Node: v.Self().ID, NetworkID: n.ID, Name: ep.Name}
+	if ep.Yielded {
+		r.Name = cnm.YieldedName(ep.Name, ep.ID)
+	}
+	if ep.Balanced {
+		r.Declared = cnm.Declaration{Created: ep.Created, Labels: ep.Labels, Source: ep.Source}
+	}
+	sb := v.Sandbox(ep.SandboxID)
+	if one, is := cnm.NamesOf(v, ep); is {
+		r.Backend, r.Rights = !one.Service && len(ep.MemberOf()) > 0, cnm.RightsOf(ep, sb)
+		r.Names, r.Addresses, r.Service, r.ServiceOptions, r.Withheld, r.Ended = one.Names, one.Addresses, one.Service, one.ServiceOptions, one.Withheld, one.Ended
+		r.Implied, r.Task = ep.Implied, ep.Task
+		if n.TunnelID != 0 && !one.Service {
+			r.MAC, r.Host, r.Bits = ep.MAC, v.Self().VTEP(n, h.Drivers.PlanOf(n).Encrypted), ep.IPv4.Bits()
+			r.Labels, r.Networks = cnm.LabelsOf(ep, sb), cnm.SharedNetworks(v, ep.SandboxID, n)
+		}
+		r.IngressPorts, r.MemberOf = ep.IngressPorts, ep.Service
+		four, six := h.Drivers.Reached(v, ep.SandboxID)
+		r.Reached4, r.Reached6 = four.IsValid(), six.IsValid()
+	}
+	if sb != nil {
+		r.Container, r.HostAccess = sb.ContainerID, sb.Access.Kind == cnm.AccessHost
+	}
+	return r
+}

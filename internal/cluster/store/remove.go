@@ -1,0 +1,83 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/local"
+	"github.com/docker/libnetwork/internal/cluster/record"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+)
+
+// MayRemove returns an error for this host, and without force for one that has reported lately.
+func (t *Table) MayRemove(h cluster.Host, force bool) error {
+	if quiet := time.Since(h.Seen); h.ID == t.Node {
+		return cnm.E("", cnm.Forbidden, errors.New("it is this host; delete its endpoints instead"))
+	} else if quiet < quietAfter && !force {
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("its daemon was last seen %s ago; stop it permanently and try again in %s, or use --force",
+			max(quiet, 0).Round(time.Second), (quietAfter-quiet).Round(time.Second)))
+	}
+	return nil
+}
+
+// Revoke shuts a host out of the store and of the encrypted tunnels, if MayRemove allows that. It reads nothing that the host has
+// written. The host stays in the list until ForgetHost has freed all that it had, so that a removal that has failed can be repeated.
+func (t *Table) Revoke(ctx context.Context, h cluster.Host, force bool) error {
+	if err := t.MayRemove(h, force); err != nil {
+		return err
+	}
+	// Without its keys, nobody encrypts for the host any more, or reads what it sends.
+	h.Schema, h.Keys, h.Questions = cluster.RecordVersion, nil, nil
+	if h.Restricted { // it would seem to be of an earlier release if it had no record
+		h.Reads, h.Receipts = max(h.Reads, cluster.Reads), true
+	}
+	return t.store.Update(ctx, func(tx cnm.Tx) error {
+		return errors.Join(tx.Delete(cluster.Admissions+h.ID), put(tx, keyHost+h.ID, &h))
+	})
+}
+
+// ForgetHost frees the names of a host that leaves or was revoked, and takes its endpoints from the others. Free frees what else the
+// host has claimed.
+func (t *Table) ForgetHost(ctx context.Context, id string, free func(ctx context.Context, id string) error) error {
+	places, err := t.list(ctx, keyPlace)
+	if err != nil {
+		return err
+	}
+	gone := make(map[string]*cluster.Place)
+	for _, entry := range places {
+		if p := record.Outline(entry.Key, entry.Value); p.Node == id {
+			gone[entry.Key] = p
+		}
+	}
+	if err := t.remove(ctx, gone); err != nil {
+		return err
+	}
+	acknowledged, err := t.Acks.acknowledgedBy(ctx, id)
+	if err != nil {
+		return err
+	}
+	for network := range acknowledged {
+		acknowledged[network] = nil
+	}
+	if err := errors.Join(t.Acks.writeKnown(ctx, id, acknowledged), t.Acks.forgetReceipts(ctx, id), t.Requests.deleteAnswers(ctx, id), free(ctx, id)); err != nil {
+		return err
+	}
+	// What it was told of its services stays: a host that returns must not publish them again.
+	if err := t.deleteAll(ctx, keyReleased, "/"+id); err != nil {
+		return err
+	}
+	return t.store.Update(ctx, func(tx cnm.Tx) error {
+		return errors.Join(tx.Delete(keyHost+id), tx.Delete(cluster.Admissions+id))
+	})
+}
+
+// ForgetHost is Table.ForgetHost for a host whose engine is closed.
+func ForgetHost(ctx context.Context, shared cnm.Store, id string, free func(ctx context.Context, id string) error) error {
+	empty := core.New(nil, nil, slog.Default())
+	return New(Options{Store: shared, Local: &local.Host{Core: empty}, Log: slog.Default()}).ForgetHost(ctx, id, free)
+}

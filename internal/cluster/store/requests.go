@@ -1,0 +1,303 @@
+package store
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+const (
+	// keyAnswer starts the keys of answers. The IDs of the asking and of the answering host follow.
+	keyAnswer = "global/answer/"
+	// answersAtOnce is how many requests a host answers at a time. It leaves the others unanswered.
+	answersAtOnce = 64
+	// longestAnswer bounds an answer, in bytes.
+	longestAnswer = 256 << 10
+	// firstLook and lastLook bound the pause between two reads of the answers.
+	firstLook = 10 * time.Millisecond
+	lastLook  = 250 * time.Millisecond
+)
+
+// reply is a host's answer in the store.
+type reply struct {
+	// Version is that of the record; the first, 0, omits it.
+	Version int             `json:"version,omitempty"`
+	Serial  int64           `json:"serial"`
+	Text    json.RawMessage `json:"text,omitempty"`
+}
+
+// Requests carries requests between hosts through the store. A request is part of its sender's host record, and each answer has a key
+// of its own.
+type Requests struct {
+	table *Table
+
+	mu     sync.Mutex // guards what follows
+	own    []cluster.Question
+	serial int64
+	// silent has the request that each host has left unanswered. The host is not waited for until it answers that or a later one.
+	silent map[string]int64
+	// handlers are by the top-level JSON field that selects them.
+	handlers map[string]handler
+
+	// answered has the serial of each host's last request, by host ID. Only the watcher of hosts uses it.
+	answered map[string]int64
+	// busy has one value for each request that is being answered.
+	busy chan struct{}
+	// swept is the last serial before this host's answers were deleted; -1 before the first time. Only the table's Run uses it.
+	swept int64
+}
+
+// handler returns the JSON of an answer to the JSON of a request.
+type handler func(ctx context.Context, from string, request json.RawMessage) (json.RawMessage, error)
+
+func newRequests(t *Table) *Requests {
+	return &Requests{
+		table: t, silent: make(map[string]int64), handlers: make(map[string]handler), answered: make(map[string]int64),
+		busy: make(chan struct{}, answersAtOnce), swept: -1,
+	}
+}
+
+// Handle registers the handler for requests with a top-level JSON field, whose value it gets. The handler for the empty field gets the
+// requests that no other one matches. From is the ID of the sending host, which is untrusted. Handlers run concurrently.
+func Handle[Request, Answer any](q *Requests, field string, handle func(ctx context.Context, from string, request Request) Answer) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.handlers[field] = func(ctx context.Context, from string, text json.RawMessage) (json.RawMessage, error) {
+		var request Request
+		if err := json.Unmarshal(text, &request); err != nil {
+			return json.RawMessage("null"), nil //nolint:nilerr // the sender runs a later release, and reports that this host does not
+		}
+		return json.Marshal(handle(ctx, from, request))
+	}
+}
+
+// handlerFor returns the handler for a request, or nil, and the part of the request that it gets.
+func (q *Requests) handlerFor(request json.RawMessage) (handler, json.RawMessage) {
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(request, &fields) // what is no object has no fields
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, field := range slices.Sorted(maps.Keys(q.handlers)) {
+		if value := fields[field]; field != "" && value != nil && string(value) != "null" {
+			return q.handlers[field], value
+		}
+	}
+	return q.handlers[""], request
+}
+
+// pending returns the requests that wait for answers.
+func (q *Requests) pending() []cluster.Question {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.Clone(q.own)
+}
+
+// readTime bounds one read of the answers. It outlasts an election in the store.
+const readTime = 5 * time.Second
+
+// Ask returns the answers of hosts to a question, by their ids, when all that are expected have answered, or ctx is done.
+// With to empty it asks all hosts. A host that has left a question unanswered is not waited for until it answers one.
+func (q *Requests) Ask(ctx context.Context, to []string, text any, expected []string) (map[string]json.RawMessage, error) {
+	return q.ask(ctx, &cluster.Question{To: to}, text, expected)
+}
+
+// ask completes the question, and asks it.
+func (q *Requests) ask(ctx context.Context, own *cluster.Question, text any, expected []string) (map[string]json.RawMessage, error) {
+	if q.table.Away() {
+		return nil, cnm.E("", cnm.Unavailable, errors.New("the cluster store, which carries requests between hosts, does not answer; try again when it does"))
+	}
+	body, err := json.Marshal(text)
+	if err != nil {
+		return nil, cnm.E("", cnm.Internal, err)
+	}
+	q.mu.Lock()
+	q.serial = max(q.serial+1, time.Now().UnixNano())
+	own.Serial, own.Text = q.serial, body
+	q.own = append(q.own, *own)
+	q.mu.Unlock()
+	defer func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.own = slices.DeleteFunc(q.own, func(other cluster.Question) bool { return other.Serial == own.Serial })
+	}()
+	if err := q.table.report(ctx); err != nil {
+		return nil, err
+	}
+	for pause := firstLook; ; pause = min(pause*3/2, lastLook) {
+		select {
+		case <-ctx.Done():
+			if errors.Is(ctx.Err(), context.Canceled) {
+				return nil, ctx.Err() // the hosts had no time
+			}
+		case <-time.After(pause):
+		}
+		// Read once more after the deadline, to collect the answers that arrived just before it.
+		look, cancel := context.WithTimeout(context.WithoutCancel(ctx), readTime)
+		answers, err := q.answers(look, own.Serial)
+		cancel()
+		if err != nil {
+			return nil, err
+		}
+		if !q.awaits(own.Serial, answers, expected, ctx.Err() != nil) || ctx.Err() != nil {
+			return answers, nil
+		}
+	}
+}
+
+// AskOne asks a host for a change, and waits for it also if the host was silent before. It returns nil if there is no answer when ctx
+// is done: the question is withdrawn then, and the host never acts on it. An error says if that is not certain.
+func (q *Requests) AskOne(ctx context.Context, host string, text any) (json.RawMessage, error) {
+	q.mu.Lock()
+	delete(q.silent, host)
+	q.mu.Unlock()
+	own := &cluster.Question{To: []string{host}, Once: true}
+	answers, err := q.ask(ctx, own, text, own.To)
+	if answers[host] != nil || own.Serial == 0 {
+		return answers[host], err
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readTime)
+	defer cancel()
+	accepted := errors.New("its host has accepted the request and not answered; check whether it was carried out")
+	unsure := q.table.report(ctx)
+	if unsure == nil {
+		unsure = q.table.store.View(ctx, func(tx cnm.Tx) error { return absent(tx, acceptedKey(q.table.Node, host, own.Serial), accepted) })
+	} else {
+		q.table.Report()
+		unsure = fmt.Errorf("the request could not be withdrawn, and may still be carried out: %w", unsure)
+	}
+	if unsure != nil {
+		return nil, cnm.E("", cnm.Unavailable, unsure)
+	}
+	return nil, err
+}
+
+// acceptedKey is written by a host before it acts on a question that may be withdrawn.
+func acceptedKey(asker, host string, serial int64) string {
+	return fmt.Sprintf("%s%s/%s/%d", keyAnswer, asker, host, serial)
+}
+
+// accept reports whether a question is still asked, and tells the asker so in the same commit. A watch also delivers records that
+// have long been replaced.
+func (q *Requests) accept(ctx context.Context, asker string, serial int64) (asked bool, err error) {
+	err = q.table.store.Update(ctx, func(tx cnm.Tx) error {
+		value, err := get(tx, keyHost+asker)
+		var h cluster.Host
+		asked = json.Unmarshal(value, &h) == nil && slices.ContainsFunc(h.Questions, func(one cluster.Question) bool { return one.Serial == serial })
+		if !asked {
+			return err
+		}
+		return put(tx, acceptedKey(asker, q.table.Node, serial), reply{})
+	})
+	return asked && err == nil, err
+}
+
+// awaits reports whether answers are missing that are worth waiting for. In the end, those that are missing are noted.
+func (q *Requests) awaits(serial int64, answers map[string]json.RawMessage, expected []string, end bool) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	missing := false
+	for _, id := range expected {
+		if _, silent := q.silent[id]; answers[id] == nil && !silent {
+			missing = true
+			if end {
+				q.silent[id] = serial
+			}
+		}
+	}
+	return missing
+}
+
+// answers returns what hosts have answered to a question of this one, by their ids.
+func (q *Requests) answers(ctx context.Context, serial int64) (map[string]json.RawMessage, error) {
+	prefix, out := keyAnswer+q.table.Node+"/", make(map[string]json.RawMessage)
+	var there []cnm.KeyValue
+	err := q.table.store.View(ctx, func(tx cnm.Tx) (err error) {
+		there, err = tx.List(prefix)
+		return err
+	})
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, entry := range there {
+		var r reply
+		if len(entry.Value) > longestAnswer || json.Unmarshal(entry.Value, &r) != nil || r.Version != 0 {
+			continue // a host that writes that has not answered
+		}
+		id := strings.TrimPrefix(entry.Key, prefix)
+		if unanswered, silent := q.silent[id]; silent && r.Serial >= unanswered {
+			delete(q.silent, id)
+		}
+		if r.Serial == serial {
+			out[id] = r.Text
+		}
+	}
+	return out, err
+}
+
+// answer starts the handlers for a host's new requests. Requests from before this host began to watch are ignored.
+func (q *Requests) answer(ctx context.Context, first bool, h cluster.Host, run func(func())) {
+	last := q.answered[h.ID]
+	for _, question := range h.Questions {
+		if question.Serial <= last {
+			continue
+		}
+		q.answered[h.ID] = max(q.answered[h.ID], question.Serial)
+		if first || len(question.To) > 0 && !slices.Contains(question.To, q.table.Node) {
+			continue
+		}
+		handle, request := q.handlerFor(question.Text)
+		if handle == nil {
+			continue
+		}
+		select {
+		case q.busy <- struct{}{}:
+		default:
+			continue // a host that asks so much can ask again
+		}
+		run(func() {
+			defer func() { <-q.busy }()
+			if question.Once {
+				if asked, _ := q.accept(ctx, h.ID, question.Serial); !asked {
+					return
+				}
+			}
+			text, err := handle(ctx, h.ID, request)
+			if err == nil {
+				err = q.table.store.Update(ctx, func(tx cnm.Tx) error {
+					return put(tx, keyAnswer+h.ID+"/"+q.table.Node, reply{Serial: question.Serial, Text: text})
+				})
+			}
+			if err != nil && ctx.Err() == nil {
+				q.table.log.Warn("answer another host's request", "host", h.ID, "error", err)
+			}
+		})
+	}
+}
+
+// sweepAnswers deletes the answers that this host got when it has not asked for a while.
+func (q *Requests) sweepAnswers(ctx context.Context) error {
+	q.mu.Lock()
+	serial, asking := q.serial, len(q.own) > 0
+	q.mu.Unlock()
+	if asking || q.swept == serial || time.Since(time.Unix(0, serial)) < compareEach {
+		return nil
+	}
+	err := q.deleteAnswers(ctx, q.table.Node)
+	if err == nil {
+		q.swept = serial
+	}
+	return err
+}
+
+// deleteAnswers deletes the answers to a host's requests.
+func (q *Requests) deleteAnswers(ctx context.Context, node string) error {
+	return cnm.Wrap("delete answers", q.table.deleteAll(ctx, keyAnswer+node+"/", ""))
+}

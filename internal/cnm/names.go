@@ -1,0 +1,234 @@
+package cnm
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file lists the containers and services of a network on all hosts. DNS, VIPs, published services and diagnosis all use this list.
+
+// Reasons why a backend gets no new connections. A failed health check and a runtime's report have texts of their own.
+const (
+	BackendDisabled  = "disabled"
+	BackendDraining  = "draining"
+	BackendDrained   = "drained"
+	BackendHostDown  = "its host does not answer"
+	BackendUnchecked = "it is not checked yet"
+)
+
+// Named is a connected endpoint or a service, with its DNS names. A service's backends are the endpoints that share one of its names.
+type Named struct {
+	// ID is the endpoint ID. Host is the engine ID of the endpoint's host, and empty for this host.
+	ID, Host string
+	// Names resolve to Addresses. Reverse lookups return the first name.
+	Names     []string
+	Addresses []netip.Addr
+	Service   bool
+	ServiceOptions
+	// Withheld maps the services that send the endpoint no new connections to the reason. These names are not in Names.
+	Withheld map[string]string
+	// Ended is true once a drain is over, so clients must forget their connections to the endpoint.
+	Ended bool
+	// Down is true if the endpoint's host is unreachable, and Bypassed if names are withheld for that reason.
+	Down, Bypassed bool
+}
+
+// Equal reports whether all fields are equal.
+func (n Named) Equal(o Named) bool {
+	return n.ID == o.ID && n.Host == o.Host && n.Service == o.Service && n.Ended == o.Ended && n.Down == o.Down && n.Bypassed == o.Bypassed && slices.Equal(n.Names, o.Names) &&
+		slices.Equal(n.Addresses, o.Addresses) && n.ServiceOptions.Equal(o.ServiceOptions) && maps.Equal(n.Withheld, o.Withheld)
+}
+
+// ServedBy reports whether member is a backend of the service n. Withheld is the reason why it gets no new connections, if any.
+func (n Named) ServedBy(member Named) (is bool, withheld string) {
+	for _, name := range n.Names {
+		if !member.Service && slices.Contains(member.Names, name) {
+			return true, ""
+		}
+		if reason, is := member.Withheld[name]; is {
+			return true, reason
+		}
+	}
+	return false, ""
+}
+
+// Backend is an endpoint in its role as the backend of one service.
+type Backend struct {
+	Named
+	// Reason says why the backend gets no new connections. It is empty for a ready one.
+	Reason string
+}
+
+// Names lists the connected endpoints and the services of one network.
+type Names []Named
+
+// Service returns the service with a name or alias. If there is none, it returns a stand-in whose backends are the endpoints
+// with that name.
+func (all Names) Service(name string) Named {
+	out := Named{Names: []string{name}}
+	for _, one := range all {
+		if one.Service && one.Names[0] == name {
+			return one
+		}
+		if one.Service && slices.Contains(one.Names, name) {
+			out = one
+		}
+	}
+	return out
+}
+
+// Backends returns the backends of a service, ready or not, sorted by name.
+func (all Names) Backends(service Named) (out []Backend) {
+	for _, one := range all {
+		if is, reason := service.ServedBy(one); is {
+			out = append(out, Backend{one, reason})
+		}
+	}
+	slices.SortFunc(out, func(a, b Backend) int {
+		return cmp.Or(strings.Compare(a.Names[0], b.Names[0]), strings.Compare(a.ID, b.ID))
+	})
+	return out
+}
+
+// Backends returns the backends of a network's service on all hosts, ready or not, sorted by name.
+func (v *View) Backends(networkID, service string) []Backend {
+	all := v.Names(networkID)
+	return all.Backends(all.Service(service))
+}
+
+// Names returns the connected endpoints and the services of a network, on all hosts.
+func (v *View) Names(networkID string) (out Names) {
+	for _, ep := range v.EndpointsOf(networkID) {
+		if one, is := NamesOf(v, ep); is {
+			out = append(out, one)
+		}
+	}
+	remote := v.Elsewhere(networkID)
+	if remote == nil {
+		return out
+	}
+	for id, r := range remote.Endpoints {
+		if len(r.Names) == 0 || r.Service && v.Endpoint(id) != nil {
+			continue // it is not connected, or is a service that is moving to this host
+		}
+		out = append(out, Named{
+			ID: id, Host: r.Node, Names: r.Names, Addresses: r.Addresses, Service: r.Service, ServiceOptions: r.ServiceOptions, Withheld: r.Withheld, Ended: r.Ended,
+			Down: !r.Service && remote.Down[r.Node],
+		})
+	}
+	out.bypassDownHosts()
+	return out
+}
+
+// bypassDownHosts withholds the aliases and services of endpoints whose hosts are down. A name that no other endpoint has stays: if
+// probes would remove every backend, they are more likely wrong than right, and there is nothing to gain.
+func (all Names) bypassDownHosts() {
+	if !slices.ContainsFunc(all, func(one Named) bool { return one.Down }) {
+		return
+	}
+	served := make(map[string]bool)
+	for _, one := range all {
+		for _, name := range one.Names {
+			served[name] = served[name] || !one.Down && !one.Service
+		}
+	}
+	for i := range all {
+		one := &all[i]
+		if !one.Down || !slices.ContainsFunc(one.Names[1:], func(name string) bool { return served[name] }) {
+			continue
+		}
+		names, withheld := one.Names[:1:1], make(map[string]string)
+		maps.Copy(withheld, one.Withheld)
+		for _, name := range one.Names[1:] {
+			if served[name] {
+				withheld[name] = BackendHostDown
+			} else {
+				names = append(names, name)
+			}
+		}
+		one.Names, one.Withheld, one.Bypassed = names, withheld, true
+	}
+}
+
+// NamesOf returns the entry of Names for one of this host's endpoints. It returns false for one that is neither connected nor a service.
+func NamesOf(v *View, ep *Endpoint) (out Named, is bool) {
+	out = Named{ID: ep.ID, Addresses: Addresses(ep)}
+	if ep.Balanced {
+		out.Service, out.Names, out.ServiceOptions = true, serviceNames(ep), ep.ServiceOptions
+		return out, true
+	}
+	sb := v.Sandbox(ep.SandboxID)
+	if sb == nil {
+		return out, false
+	}
+	if ep.Yielded {
+		out.Names = append(out.Names, YieldedName(ep.Name, ep.ID))
+	} else if !ep.Anonymous {
+		out.Names = append(out.Names, ep.Name)
+	}
+	for _, name := range ep.MemberOf() {
+		reason := withheld(v, ep, sb, name)
+		if reason == "" {
+			out.Names = append(out.Names, name)
+			continue
+		}
+		if out.Withheld == nil {
+			out.Withheld = make(map[string]string)
+		}
+		out.Withheld[name] = reason
+	}
+	if name := NameOfContainer(sb.ContainerID); !ep.Yielded || name != ep.Name {
+		out.Names = append(out.Names, name)
+	}
+	out.Ended = ep.Disabled && v.drainEnded(ep)
+	return out, true
+}
+
+func serviceNames(service *Endpoint) []string {
+	return append([]string{service.Name}, service.MyAliases...)
+}
+
+// withheld returns why a backend gets no new connections of a service. An alias that names no service is never withheld.
+func withheld(v *View, ep *Endpoint, sb *Sandbox, service string) string {
+	if ep.Disabled || sb.Runtime.Health != "" {
+		_, exists := ServiceCheck(v, ep.NetworkID, service)
+		switch exists = exists || ep.Service == service; {
+		case ep.Disabled && (exists || ep.Task.Serves(service)):
+			return DisabledState(ep.Membership)
+		case sb.Runtime.Health != "" && exists:
+			return "its runtime reports it as " + sb.Runtime.Health
+		}
+	}
+	if h := HealthOf(v, ep.ID, service); h != nil {
+		return h.Reason
+	}
+	return ""
+}
+
+// DisabledState returns BackendDisabled, BackendDraining or BackendDrained for a backend that its user has disabled.
+func DisabledState(m Membership) string {
+	switch {
+	case m.DrainUntil.IsZero():
+		return BackendDisabled
+	case time.Now().Before(m.DrainUntil):
+		return BackendDraining
+	}
+	return BackendDrained
+}
+
+// YieldedName returns the name under which an endpoint is listed after another host's endpoint has taken its own.
+func YieldedName(name, id string) string { return name + "-" + id[:min(12, len(id))] }
+
+// Addresses returns an endpoint's IP addresses, IPv4 first.
+func Addresses(ep *Endpoint) (out []netip.Addr) {
+	for _, prefix := range []netip.Prefix{ep.IPv4, ep.IPv6} {
+		if prefix.IsValid() {
+			out = append(out, prefix.Addr())
+		}
+	}
+	return out
+}

@@ -1,0 +1,17 @@
+package cnm
+
+// RoutingMesh is the record of the ports that a Docker Swarm publishes through its ingress network. It is learned, and not stored.
+type RoutingMesh struct {
+	NetworkID string
+	// SandboxID identifies this host's load balancer. It is empty until the swarm publishes its first port.
+	SandboxID string
+	// Ports are by service name.
+	Ports map[string][]TaskPort
+}
+
+// RoutingMeshOf returns nil until this process has configured the load balancer of the ingress network.
+func RoutingMeshOf(v *View, networkID string) *RoutingMesh {
+	v.records.mu.RLock()
+	defer v.records.mu.RUnlock()
+	return v.records.meshes[networkID]
+}

@@ -1,0 +1,118 @@
+package attach
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/atomicfile"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+)
+
+// Paths are the locations of an engine's namespaces and container files, none of which outlive a reboot. No other engine uses them, so
+// whatever has no record there is garbage.
+type Paths struct {
+	// Namespaces is the directory of namespaces. Prefix starts the names of this engine's.
+	Namespaces, Prefix string
+	// Files has one directory for each sandbox.
+	Files string
+	// NoNamespaces is true on a system without network namespaces, where a sandbox is only a record with files.
+	NoNamespaces bool
+}
+
+// Namespace returns the path at which a sandbox's namespace is pinned.
+func (p Paths) Namespace(sandboxID string) string {
+	return filepath.Join(p.Namespaces, p.Prefix+sandboxID[:min(12, len(sandboxID))])
+}
+
+// Fill sets the paths that the caller left empty. A sandbox in the host's namespace uses the host's files, and a runtime that owns the
+// namespace also owns the files.
+func (p Paths) Fill(sb *cnm.Sandbox) {
+	if sb.Namespace.Kind == cnm.Given || sb.Namespace.Kind == cnm.HostNamespace {
+		return
+	}
+	if sb.Namespace.Path = p.Namespace(sb.ID); sb.Namespace.Kind == cnm.Handover {
+		return
+	}
+	directory := filepath.Join(p.Files, sb.ID)
+	sb.HostsPath = cmp.Or(sb.HostsPath, filepath.Join(directory, "hosts"))
+	sb.ResolvConfPath = cmp.Or(sb.ResolvConfPath, filepath.Join(directory, "resolv.conf"))
+}
+
+// DraftSandbox validates a draft, and gives it an ID and the paths of its namespace and files.
+func (f *Feature) DraftSandbox(ctx context.Context, draft cnm.Sandbox) (*cnm.Sandbox, error) {
+	if strings.TrimSpace(draft.ContainerID) == "" {
+		return nil, cnm.InvalidContainerIDError(draft.ContainerID)
+	}
+	if err := draft.Check(); err != nil {
+		return nil, err
+	}
+	draft.Schema, draft.ID, draft.Created = cnm.SchemaVersion, core.NewID(), core.Now()
+	f.paths.Fill(&draft)
+	if kind := draft.Namespace.Kind; f.paths.NoNamespaces && (kind == cnm.Own || kind == cnm.Awaited) {
+		draft.Namespace = cnm.Namespace{Kind: cnm.NoNamespace, Path: draft.ContainerID}
+	}
+	if err := ResolvePaths(&draft); err != nil {
+		return nil, err
+	}
+	if draft.Namespace.Kind == cnm.Given {
+		return &draft, f.identify(ctx, &draft.Namespace)
+	}
+	return &draft, nil
+}
+
+// ResolvePaths takes the symbolic links out of the paths that the caller named. From then on none
+// is followed: the folders may belong to the container. Known paths were resolved before.
+func ResolvePaths(sb *cnm.Sandbox, known ...string) error {
+	for _, path := range []struct {
+		at      *string
+		resolve func(string) (string, error)
+	}{
+		{&sb.HostsPath, atomicfile.Resolve}, {&sb.ResolvConfPath, atomicfile.Resolve},
+		{&sb.OriginHostsPath, atomicfile.ResolveLinked},
+	} {
+		if *path.at == "" || slices.Contains(known, filepath.Clean(*path.at)) {
+			continue
+		}
+		var err error
+		if *path.at, err = path.resolve(*path.at); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// identify records the identity of a given namespace. It refuses the host's own, which would get the container's links and default route.
+func (f *Feature) identify(ctx context.Context, n *cnm.Namespace) (err error) {
+	namespaces := f.host.Namespaces()
+	if n.Identity, err = namespaces.Identity(ctx, n.Path); core.IsNoNamespace(err) {
+		return cnm.E("", cnm.Invalid, fmt.Errorf("namespace %q: does not exist, or is not a network namespace", n.Path))
+	} else if err != nil {
+		return err
+	}
+	own, err := namespaces.Identity(ctx, namespaces.HostPath())
+	if err == nil && n.Identity == own {
+		err = cnm.E("", cnm.Invalid, fmt.Errorf("namespace %q: is the host's own; the container needs one of its own", n.Path))
+	}
+	return err
+}
+
+// Sweep removes this engine's namespaces that have no record.
+func (f *Feature) Sweep(ctx context.Context, known func(path string) bool, r *core.Repair) error {
+	pinned, err := f.host.Namespaces().List(ctx, f.paths.Namespaces, f.paths.Prefix)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, path := range pinned {
+		if !known(path) && r.Note("namespace without a record", "unpin "+path) {
+			errs = append(errs, f.host.Namespaces().Delete(ctx, path))
+		}
+	}
+	return errors.Join(slices.DeleteFunc(errs, func(err error) bool { return err == nil })...)
+}

@@ -1,0 +1,97 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+)
+
+// canSettle reports whether implied services can be created and deleted in a network now. Without quorum they stay as they are, so
+// that a service whose last backend restarts keeps its VIP.
+func (f *Feature) canSettle(n *cnm.Network) bool {
+	return n.Scope != cnm.Global || n.Dynamic || f.Table == nil || f.Core.View().Cluster().Live && !f.Table.Away()
+}
+
+func (f *Feature) createImplied(ctx context.Context, networkID, name string) error {
+	service, err := core.DraftEndpoint(cnm.Endpoint{Name: name, NetworkID: networkID, Balanced: true, Implied: true})
+	if err != nil {
+		return err
+	}
+	return f.Core.CreateEndpoint(ctx, service)
+}
+
+// settle creates the implied service of a name that has backends, or deletes one that has none.
+func (f *Feature) settle(ctx context.Context, networkID, name string) error {
+	if n := f.Core.View().Network(networkID); n != nil && !f.canSettle(n) {
+		return core.ErrPending
+	}
+	f.settling.Lock()
+	defer f.settling.Unlock()
+	v, there, members := f.Core.View(), false, false
+	var own *cnm.Endpoint
+	note := func(one cnm.Named) {
+		if there, members = there || one.Service, members || !one.Service; one.Service && one.Host == "" {
+			own = v.Endpoint(one.ID)
+		}
+	}
+	known := false
+	f.with(networkID, func(c *catalog) {
+		if known = c != nil; known {
+			members = len(c.called[name]) > 0
+			for id := range c.services[name] {
+				note(c.named[id])
+			}
+		}
+	})
+	if !known {
+		for _, one := range v.Names(networkID) {
+			if slices.Contains(allNames(one), name) {
+				note(one)
+			}
+		}
+	}
+	var err error
+	switch {
+	case members && !there:
+		err = f.createImplied(ctx, networkID, name)
+	case !members && own != nil && own.Implied:
+		err = f.Core.DeleteEndpoint(ctx, own, false)
+	}
+	if errors.Is(err, cnm.Exists) {
+		f.Log.Debug("another host is creating the service", "service", name, "network", networkID, "error", err)
+		return nil
+	}
+	if errors.Is(err, cnm.NotFound) {
+		return nil
+	}
+	return cnm.Wrap(fmt.Sprintf("service %q", name), err)
+}
+
+// settleAll settles this host's implied services in a network, and the services that its backends name.
+func (f *Feature) settleAll(ctx context.Context, networkID string) (err error) {
+	there, wanted := make(map[string]bool), make(map[string]bool)
+	all := f.Core.View().EndpointsOf(networkID)
+	f.with(networkID, func(c *catalog) {
+		for _, ep := range all {
+			switch {
+			case ep.Implied:
+				wanted[ep.Name] = true
+			case ep.Service != "" && ep.SandboxID != "":
+				wanted[ep.Service] = true
+			}
+		}
+		for name := range wanted {
+			there[name] = c != nil && len(c.services[name]) > 0 && len(c.called[name]) > 0
+		}
+	})
+	for name := range wanted {
+		if !there[name] {
+			err = errors.Join(err, f.settle(ctx, networkID, name))
+		}
+	}
+	return err
+}
