@@ -66,6 +66,7 @@ func (e opening) setFeatures(ctx context.Context) error {
 	})
 	e.calls = plugin.New(plugin.Options{Core: e.core, Drivers: e.providers, Attach: e.attach, Outbox: e.outbox, Log: e.log})
 	e.ports = portmap.New(e.host.Ports(), e.log)
+	e.ports.UseStandby(e.config.Proxies)
 	e.publish = publish.New(e.View(), e.ports, e.providers, e.config.Transient, e.log)
 	e.outbound = outbound.New(outbound.Options{
 		Core: e.core, Attach: e.attach, Links: survey.Links(e.HostNamespace()), Container: e.host.Container(), Firewall: e.host.Firewall(),

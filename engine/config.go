@@ -12,6 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/discovery"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/plugin"
+	"github.com/docker/libnetwork/internal/portmap"
 )
 
 // Defaults of Config: /var/lib/libnetwork and /run/libnetwork on Linux.
@@ -102,6 +103,8 @@ type Config struct {
 	// Sockets keeps those of containers' DNS servers for the next engine on the same records; nil does
 	// not, and containers are refused an answer until there is one.
 	Sockets SocketStore
+	// Proxies keeps userland proxies running for the next engine of this process. It is the daemon's, and nil in other programs.
+	Proxies *portmap.Standby
 	// Log nil means slog.Default.
 	Log *slog.Logger
 

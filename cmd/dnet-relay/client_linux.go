@@ -31,7 +31,7 @@ const (
 // client keeps this host connected to one server.
 type client struct {
 	node       string
-	membership membership.Folder
+	membership membership.Directory
 	server     atomic.Pointer[relay.Server]
 	queue      chan frame
 	deliver    func(*client, frame)
@@ -39,7 +39,7 @@ type client struct {
 }
 
 func startClient(config *relay.Config, server relay.Server, deliver func(*client, frame)) *client {
-	c := &client{node: config.Node, membership: membership.Folder(config.Membership), queue: make(chan frame, queued), deliver: deliver}
+	c := &client{node: config.Node, membership: membership.Directory(config.Membership), queue: make(chan frame, queued), deliver: deliver}
 	c.server.Store(&server)
 	var ctx context.Context
 	ctx, c.stop = context.WithCancel(context.Background())

@@ -40,7 +40,7 @@ func (s *server) configure(c *relay.Config) (first error) {
 		if s.at[address] != nil {
 			continue
 		}
-		one, err := s.listen(netip.AddrPortFrom(address, relay.Port).String(), membership.Folder(c.Membership))
+		one, err := s.listen(netip.AddrPortFrom(address, relay.Port).String(), membership.Directory(c.Membership))
 		if first = cmp.Or(first, err); err == nil {
 			s.at[address] = one
 		}
@@ -48,7 +48,7 @@ func (s *server) configure(c *relay.Config) (first error) {
 	return first
 }
 
-func (s *server) listen(at string, folder membership.Folder) (*turn.Server, error) {
+func (s *server) listen(at string, folder membership.Directory) (*turn.Server, error) {
 	config, err := folder.ServerTLS()
 	if err != nil {
 		return nil, err

@@ -39,7 +39,7 @@ type peerDoor struct {
 }
 
 // openPeerDoor listens at the address of this host until the returned function is called.
-func openPeerDoor(folder membership.Folder, address netip.Addr, member *etcdserver.EtcdServer) (stop func(), err error) {
+func openPeerDoor(folder membership.Directory, address netip.Addr, member *etcdserver.EtcdServer) (stop func(), err error) {
 	configuration, err := folder.ServerTLS()
 	if err != nil {
 		return nil, err

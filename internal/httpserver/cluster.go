@@ -29,7 +29,7 @@ type Membership interface {
 	// Expel takes the cluster's data from the host at that address, and has it removed.
 	Expel(ctx context.Context, host netip.Addr, remove func(context.Context) error) error
 	// Keepers returns the addresses of the hosts that keep the cluster's data; none outside of one.
-	Keepers() []netip.Addr
+	Members() []netip.Addr
 }
 
 func clusterRoutes() []route {

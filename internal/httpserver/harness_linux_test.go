@@ -130,7 +130,7 @@ func (membership) Expel(ctx context.Context, _ netip.Addr, remove func(context.C
 	return remove(ctx)
 }
 
-func (membership) Keepers() []netip.Addr { return nil }
+func (membership) Members() []netip.Addr { return nil }
 
 func (membership) Leave(_ context.Context, force bool) (httpapi.ClusterLeft, error) {
 	if !force {

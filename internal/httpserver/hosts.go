@@ -94,7 +94,7 @@ func (s *Server) reachHosts(r *request, lastView bool) ([]httpapi.ReachHost, err
 	status := s.statusOfHosts(stale)
 	var keepers []netip.Addr
 	if s.Membership != nil {
-		keepers = s.Membership.Keepers()
+		keepers = s.Membership.Members()
 	}
 	v, out := s.engine.View(), []httpapi.ReachHost{}
 	for _, h := range hosts {

@@ -60,7 +60,8 @@ type Mapper struct {
 	sockets Sockets
 	log     *slog.Logger
 	// budget is that of all proxies.
-	budget *proxy.Budget
+	budget  *proxy.Budget
+	standby *Standby
 
 	mu     sync.Mutex // guards what follows
 	claims table
@@ -90,7 +91,7 @@ type Reservation struct {
 	bindings []cnm.PortBinding
 	assumed  bool
 	held     []held
-	proxies  []*proxy.Proxy
+	proxies  map[proxyKey]*proxy.Proxy
 	quota    *proxy.Quota // of the proxies
 }
 
@@ -275,6 +276,10 @@ func (m *Mapper) bind(ctx context.Context, c *claim) error {
 	}
 	for port := int(c.ports.First); port <= int(c.ports.Last); port++ {
 		address := netip.AddrPortFrom(c.address, uint16(port))
+		if socket := m.standby.socket(proxyKey{c.holder.ID, c.protocol, address}); socket != nil {
+			c.sockets = append(c.sockets, socket)
+			continue
+		}
 		socket, err := m.bindOne(ctx, c, address)
 		// Without IPv6 no client can reach all of its addresses.
 		if errors.Is(err, cnm.Unsupported) && (!c.proxied || c.address == netip.IPv6Unspecified()) {
@@ -312,7 +317,10 @@ func (m *Mapper) checkFree(ctx context.Context, c *claim) error {
 // Release ends the proxies and gives the ports back. What another reservation of the
 // same holder has too stays. Calling it again does nothing.
 func (r *Reservation) Release() {
-	for _, p := range r.proxies {
+	for key, p := range r.proxies {
+		if r.mapper.standby.park(key, p) {
+			continue
+		}
 		if err := p.Close(); err != nil {
 			r.mapper.log.Warn("end userland proxy", "holder", r.holder.Name, "error", err)
 		}

@@ -18,7 +18,7 @@ type ClientCheck func(port cnm.PortBinding, client netip.Addr) (allowed, restric
 // route returns the proxy's Route for one port of the container.
 func (r *Reservation) route(protocol netstate.Protocol, target netip.AddrPort) func(netip.Addr) proxy.Dialer {
 	if r.Check == nil {
-		return nil
+		return func(netip.Addr) proxy.Dialer { return r.mapper.sockets.Dial }
 	}
 	port := cnm.PortBinding{Protocol: uint8(protocol), IP: target.Addr(), Port: target.Port()}
 	return func(client netip.Addr) proxy.Dialer {
@@ -38,14 +38,15 @@ func (r *Reservation) Serve() error {
 	if r.quota != nil {
 		return nil
 	}
-	r.quota = r.mapper.budget.Quota()
+	r.quota, r.proxies = r.mapper.budget.Quota(), make(map[proxyKey]*proxy.Proxy)
 	for _, h := range r.held {
 		if !h.claim.proxied {
 			continue
 		}
 		for i, socket := range h.claim.sockets {
 			target := netip.AddrPortFrom(h.target.Addr(), h.target.Port()+uint16(i))
-			if err := r.serve(h.claim.protocol, socket, target); err != nil {
+			key := proxyKey{r.holder.ID, h.claim.protocol, netip.AddrPortFrom(h.claim.address, h.claim.ports.First+uint16(i))}
+			if err := r.serve(key, socket, target); err != nil {
 				return cnm.Wrap("start userland proxy for "+h.claim.subject(), err)
 			}
 		}
@@ -53,7 +54,19 @@ func (r *Reservation) Serve() error {
 	return nil
 }
 
-func (r *Reservation) serve(protocol netstate.Protocol, socket *os.File, target netip.AddrPort) error {
+func (r *Reservation) serve(key proxyKey, socket *os.File, target netip.AddrPort) error {
+	if r.proxies[key] != nil { // two bindings of the reservation are the same
+		return nil
+	}
+	protocol := key.protocol
+	route := r.route(protocol, target)
+	if p := r.mapper.standby.take(key); p != nil && p.Target() == target {
+		p.SetRoute(route)
+		r.proxies[key] = p
+		return nil
+	} else if p != nil {
+		_ = p.Close() // always nil
+	}
 	if err := r.mapper.sockets.Admit(protocol, socket); err != nil {
 		return err
 	}
@@ -61,11 +74,11 @@ func (r *Reservation) serve(protocol netstate.Protocol, socket *os.File, target 
 	if err != nil {
 		return err
 	}
-	r.proxies = append(r.proxies, proxy.Start(listener, target, proxy.Options{
-		Dial: r.mapper.sockets.Dial, Route: r.route(protocol, target), Log: r.mapper.log,
+	r.proxies[key] = proxy.Start(listener, target, proxy.Options{
+		Route: route, Log: r.mapper.log,
 		// One port alone leaves places free, so that others seldom have to end its connections.
 		Quota: r.quota, MaxConnections: max(1, r.mapper.budget.Size()/2),
-	}))
+	})
 	return nil
 }
 

@@ -16,7 +16,7 @@ func TestNewerMembershipIsRefused(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "host.json"), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := membership.Folder(dir).Load(); !errors.Is(err, want) {
+		if _, err := membership.Directory(dir).Load(); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", content, err, want)
 		}
 	}

@@ -22,8 +22,8 @@ import (
 // directLead is how long a direct connection to an etcd member may take before one through another host is tried too.
 const directLead = 500 * time.Millisecond
 
-// mostTunnels bounds the connections to etcd that a host carries for others.
-const mostTunnels = 1024
+// maxTunnels bounds the connections to etcd that a host carries for others.
+const maxTunnels = 1024
 
 // Access is how a host connects to the etcd members.
 type Access struct {
@@ -32,10 +32,10 @@ type Access struct {
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
-// Access returns that of a host. One behind 1:1 NAT may not reach its own public address. One behind NAT, or one that reached no
+// Access returns how a host connects to etcd. One behind 1:1 NAT may not reach its own public address. One behind NAT, or one that reached no
 // member's address when it joined, falls back to a tunnel through a host that it reaches.
-func (f Folder) Access(host *Host) (Access, error) {
-	configuration, err := f.TLS()
+func (c Client) Access(host *Host) (Access, error) {
+	configuration, err := c.TLS()
 	if err != nil {
 		return Access{}, err
 	}
@@ -45,17 +45,17 @@ func (f Folder) Access(host *Host) (Access, error) {
 		case err != nil:
 			return nil, err
 		case host.Translated() && at.Addr() == host.Address:
-			return new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort("127.0.0.1", fmt.Sprint(at.Port())))
+			return c.Network.Dial(ctx, net.JoinHostPort("127.0.0.1", fmt.Sprint(at.Port())))
 		case host.NAT || host.Detour:
-			return f.dialOrTunnel(ctx, at)
+			return c.dialOrTunnel(ctx, at)
 		}
-		return new(net.Dialer).DialContext(ctx, "tcp", address)
+		return c.Network.Dial(ctx, address)
 	}}, nil
 }
 
-// dialOrTunnel returns the first connection that succeeds: the direct one, or one through a door.
-func (f Folder) dialOrTunnel(ctx context.Context, member netip.AddrPort) (net.Conn, error) {
-	host, err := f.Load() // the members change
+// dialOrTunnel returns the first connection that succeeds: the direct one, or one through a join server.
+func (c Client) dialOrTunnel(ctx context.Context, member netip.AddrPort) (net.Conn, error) {
+	host, err := c.Load() // the members change
 	if err != nil {
 		return nil, err
 	}
@@ -76,14 +76,14 @@ func (f Folder) dialOrTunnel(ctx context.Context, member netip.AddrPort) (net.Co
 		}
 	}
 	go func() {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", member.String())
+		conn, err := c.Network.Dial(ctx, member.String())
 		if err != nil {
 			close(failed)
 		}
 		report(conn, err)
 	}()
-	doors := host.doors()
-	for _, door := range doors {
+	servers := host.joinServers()
+	for _, server := range servers {
 		go func() {
 			select {
 			case <-ctx.Done():
@@ -91,10 +91,10 @@ func (f Folder) dialOrTunnel(ctx context.Context, member netip.AddrPort) (net.Co
 			case <-failed:
 			case <-time.After(directLead):
 			}
-			report(f.tunnel(ctx, door, member))
+			report(c.tunnel(ctx, server, member))
 		}()
 	}
-	for range len(doors) + 1 {
+	for range len(servers) + 1 {
 		select {
 		case <-ctx.Done():
 			return nil, cmp.Or(err, ctx.Err())
@@ -108,19 +108,19 @@ func (f Folder) dialOrTunnel(ctx context.Context, member netip.AddrPort) (net.Co
 	return nil, err
 }
 
-// doors returns those of the other hosts that may have the CA key.
-func (h *Host) doors() []netip.AddrPort {
-	doors := []netip.AddrPort{h.Door}
+// joinServers returns the join servers of the other hosts that may have the CA key.
+func (h *Host) joinServers() []netip.AddrPort {
+	servers := []netip.AddrPort{h.JoinServer}
 	for _, store := range h.Stores {
-		if at := netip.AddrPortFrom(store.Addr(), DoorPort); !slices.Contains(doors, at) {
-			doors = append(doors, at)
+		if at := netip.AddrPortFrom(store.Addr(), JoinPort); !slices.Contains(servers, at) {
+			servers = append(servers, at)
 		}
 	}
-	return slices.DeleteFunc(doors, func(at netip.AddrPort) bool { return at.Addr() == h.Address })
+	return slices.DeleteFunc(servers, func(at netip.AddrPort) bool { return at.Addr() == h.Address })
 }
 
-// doorTLS is for a host of the cluster that talks to a door.
-func (f Folder) doorTLS() (*tls.Config, error) {
+// joinServerTLS is for a host of the cluster that talks to a join server.
+func (f Directory) joinServerTLS() (*tls.Config, error) {
 	trusted, err := f.trusted()
 	if err != nil {
 		return nil, err
@@ -134,13 +134,13 @@ func (f Folder) doorTLS() (*tls.Config, error) {
 	return configuration, nil
 }
 
-// tunnel returns a connection to a member through a door, by HTTP CONNECT.
-func (f Folder) tunnel(ctx context.Context, door, member netip.AddrPort) (net.Conn, error) {
-	configuration, err := f.doorTLS()
+// tunnel returns a connection to a member through a join server, by HTTP CONNECT.
+func (c Client) tunnel(ctx context.Context, server, member netip.AddrPort) (net.Conn, error) {
+	configuration, err := c.joinServerTLS()
 	if err != nil {
 		return nil, err
 	}
-	conn, err := reach(ctx, door.String(), configuration)
+	conn, err := dialTLS(ctx, c.Network, server.String(), configuration)
 	if err != nil {
 		return nil, err
 	}
@@ -148,10 +148,10 @@ func (f Folder) tunnel(ctx context.Context, door, member netip.AddrPort) (net.Co
 	var answer *http.Response
 	if _, err = fmt.Fprintf(conn, "CONNECT %s HTTP/1.1\r\nHost: %[1]s\r\n\r\n", member); err == nil {
 		// Nothing follows the answer before the client has spoken.
-		answer, err = http.ReadResponse(bufio.NewReader(io.LimitReader(conn, mostHead)), &http.Request{Method: http.MethodConnect}) //nolint:bodyclose // it is the connection
+		answer, err = http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxHeaderSize)), &http.Request{Method: http.MethodConnect}) //nolint:bodyclose // it is the connection
 	}
 	if err == nil && answer.StatusCode != http.StatusOK {
-		err = fmt.Errorf("the host at %s does not reach the etcd member at %s", door.Addr(), member.Addr())
+		err = fmt.Errorf("the host at %s does not reach the etcd member at %s", server.Addr(), member.Addr())
 	}
 	if !stop() || err != nil {
 		_ = conn.Close()
@@ -161,7 +161,7 @@ func (f Folder) tunnel(ctx context.Context, door, member netip.AddrPort) (net.Co
 }
 
 // serveTunnel connects a host of the cluster to an etcd member, and to nothing else. The member checks the host's rights.
-func (d *Door) serveTunnel(w http.ResponseWriter, r *http.Request) {
+func (d *JoinServer) serveTunnel(w http.ResponseWriter, r *http.Request) {
 	member, err := d.dialMember(r)
 	if err != nil {
 		refuse(w, err)
@@ -180,7 +180,7 @@ func (d *Door) serveTunnel(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer place.Leave()
-	leaveKnocks(conn)
+	releaseJoinSlot(conn)
 	_ = conn.SetDeadline(time.Time{})
 	defer context.AfterFunc(r.Context(), end)()
 	if _, err := io.WriteString(conn, "HTTP/1.1 200 OK\r\n\r\n"); err != nil {
@@ -197,19 +197,19 @@ func (d *Door) serveTunnel(w http.ResponseWriter, r *http.Request) {
 	<-done
 }
 
-func (d *Door) dialMember(r *http.Request) (net.Conn, error) {
-	host, err := d.folder.Load()
+func (d *JoinServer) dialMember(r *http.Request) (net.Conn, error) {
+	host, err := d.client.Load()
 	if err != nil {
 		return nil, err
 	}
 	if at, err := netip.ParseAddrPort(r.Host); !certified(r) || err != nil || !slices.Contains(host.Stores, at) {
 		return nil, cnm.E("", cnm.Forbidden, errors.New("only hosts of the cluster may connect, and only to its etcd members"))
 	}
-	access, err := d.folder.Access(host)
+	access, err := d.client.Access(host)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), callTime)
+	ctx, cancel := context.WithTimeout(r.Context(), callbackTimeout)
 	defer cancel()
 	conn, err := access.Dial(ctx, r.Host)
 	if err != nil {
@@ -218,8 +218,8 @@ func (d *Door) dialMember(r *http.Request) (net.Conn, error) {
 	return conn, nil
 }
 
-// leaveKnocks takes a connection out of the count of those at the door, which are meant to be short.
-func leaveKnocks(conn net.Conn) {
+// releaseJoinSlot stops counting a tunnel against the join server's connection limit, which is meant for short requests.
+func releaseJoinSlot(conn net.Conn) {
 	if secured, is := conn.(*tls.Conn); is {
 		if bounded, is := secured.NetConn().(*boundedConn); is {
 			bounded.place.Leave()

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -21,10 +20,10 @@ import (
 	"github.com/docker/libnetwork/internal/shellcmd"
 )
 
-// How long the store may take to answer the door, and a host that is called back.
+// How long the store may take to answer the join server, and a host that is called back.
 const (
-	storeTime = 5 * time.Second
-	callTime  = 3 * time.Second
+	storeTime       = 5 * time.Second
+	callbackTimeout = 3 * time.Second
 )
 
 // ErrRemoved is what a host is told that has a certificate, and is not in the cluster any more.
@@ -168,7 +167,7 @@ func collision(own, other *Admission) error {
 
 // admitted returns the owner of a certificate, with its role, and its address as the cluster has it. The error is Forbidden if it
 // is not in the cluster any more. After any other, the owner is what the certificate says.
-func (d *Door) admitted(ctx context.Context, certificate *x509.Certificate) (owner authority.Host, at netip.Addr, err error) {
+func (d *JoinServer) admitted(ctx context.Context, certificate *x509.Certificate) (owner authority.Host, at netip.Addr, err error) {
 	if owner, err = authority.Owner(certificate); err != nil {
 		return owner, at, cnm.E("", cnm.Forbidden, err)
 	}
@@ -190,7 +189,7 @@ func (d *Door) admitted(ctx context.Context, certificate *x509.Certificate) (own
 	return owner, stored.Address, err
 }
 
-func (d *Door) withStore(ctx context.Context, do func(context.Context, cnm.Store) error) error {
+func (d *JoinServer) withStore(ctx context.Context, do func(context.Context, cnm.Store) error) error {
 	store, err := d.store()
 	if err != nil {
 		return err
@@ -200,21 +199,21 @@ func (d *Door) withStore(ctx context.Context, do func(context.Context, cnm.Store
 	return errors.Join(do(ctx, store), store.Close())
 }
 
-// answerCalls has this host say a text to those who connect to its address, until the returned function is called: so it proves
+// serveProof has this host say a text to those who connect to its address, until the returned function is called: so it proves
 // that the address is its own, although it sends from another one.
-func answerCalls(address netip.Addr) (proof string, stop func(), err error) {
-	if !IsLocal(address) { // behind 1:1 NAT
+func serveProof(n Network, address netip.Addr) (proof string, stop func(), err error) {
+	if !IsLocal(n, address) { // behind 1:1 NAT
 		address = netip.IPv4Unspecified()
 	}
-	at := netip.AddrPortFrom(address, DoorPort).String()
-	listener, err := net.Listen("tcp", at)
+	at := netip.AddrPortFrom(address, JoinPort).String()
+	listener, err := n.Listen("tcp", at)
 	if err != nil {
 		return "", nil, cnm.E("listen at "+at, cnm.Invalid, fmt.Errorf("%w: the port must be free", err))
 	}
 	proof = rand.Text()
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
-			_ = conn.SetDeadline(time.Now().Add(callTime))
+			_ = conn.SetDeadline(time.Now().Add(callbackTimeout))
 			_, _ = io.WriteString(conn, proof)
 			_ = conn.Close()
 		}
@@ -222,21 +221,21 @@ func answerCalls(address netip.Addr) (proof string, stop func(), err error) {
 	return proof, func() { _ = listener.Close() }, nil
 }
 
-// call makes sure that a host has the address that it names: it sends from there, or says its proof there.
-func call(ctx context.Context, from string, k *knock) error {
+// verifyAddress checks that a host has the address that it names: it sends from there, or says its proof there.
+func (d *JoinServer) verifyAddress(ctx context.Context, from string, k *joinRequest) error {
 	if source, err := netip.ParseAddrPort(from); err == nil && source.Addr().Unmap() == k.Address {
 		return nil
 	}
 	op := fmt.Sprintf("address %s of the host", k.Address)
-	ctx, cancel := context.WithTimeout(ctx, callTime)
+	ctx, cancel := context.WithTimeout(ctx, callbackTimeout)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", netip.AddrPortFrom(k.Address, DoorPort).String())
+	conn, err := d.client.Network.Dial(ctx, netip.AddrPortFrom(k.Address, JoinPort).String())
 	if err != nil {
 		return cnm.E(op, cnm.Invalid, fmt.Errorf("it sends from %s, and cannot be reached at the address that it names: %w; "+
-			"open TCP port %d there, or join without --address if the host is behind NAT", from, err, DoorPort))
+			"open TCP port %d there, or join without --address if the host is behind NAT", from, err, JoinPort))
 	}
 	defer conn.Close() //nolint:errcheck // read only
-	_ = conn.SetDeadline(time.Now().Add(callTime))
+	_ = conn.SetDeadline(time.Now().Add(callbackTimeout))
 	said, err := io.ReadAll(io.LimitReader(conn, int64(len(k.Proof)+1)))
 	if k.Proof == "" || string(said) != k.Proof {
 		return cnm.E(op, cnm.Forbidden, errors.Join(fmt.Errorf("it sends from %s, and another host answers there; name the host's own address", from), err))

@@ -30,7 +30,7 @@ type Backup struct {
 }
 
 // Backup writes the authority and all records of the store.
-func (d *Door) Backup(ctx context.Context, store cnm.Store, to io.Writer) (err error) {
+func (d *JoinServer) Backup(ctx context.Context, store cnm.Store, to io.Writer) (err error) {
 	const op = "back up the cluster"
 	b := Backup{Version: backupVersion}
 	if b.Authority, b.AuthorityKey, err = d.authority.PEM(); err != nil {

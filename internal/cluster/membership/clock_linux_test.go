@@ -24,19 +24,19 @@ func TestExpiredCertificateIsRenewed(t *testing.T) {
 	}
 	folder := membership.In(t.TempDir())
 	a, err := f.folder.Authority()
-	request, requestErr := authority.RequestAgain(in.Papers.Key)
+	request, requestErr := authority.RequestAgain(in.Credentials.Key)
 	faketime.Test(t, func(t *testing.T) { // in the year 2000
 		if err = errors.Join(err, requestErr); err == nil {
-			in.Papers.Certificate, err = a.Issue(request, authority.Host{ID: in.Host.ID, Address: in.Host.Address})
+			in.Credentials.Certificate, err = a.Issue(request, authority.Host{ID: in.Host.ID, Address: in.Host.Address})
 		}
 	})
-	if err := errors.Join(err, folder.Create(in.Host, in.Papers)); err != nil {
+	if err := errors.Join(err, folder.Create(in.Host, in.Credentials)); err != nil {
 		t.Fatal(err)
 	}
-	if err := folder.TakeKey(t.Context()); err == nil || !strings.Contains(err.Error(), "only hosts of the cluster") {
+	if err := folder.Client().TakeKey(t.Context()); err == nil || !strings.Contains(err.Error(), "only hosts of the cluster") {
 		t.Errorf("the CA key for an expired certificate: %v", err)
 	}
-	if err := folder.Renew(t.Context(), false); err != nil {
+	if err := folder.Client().Renew(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
 	if due, err := folder.Due(time.Now()); due || err != nil {
@@ -44,10 +44,10 @@ func TestExpiredCertificateIsRenewed(t *testing.T) {
 	}
 
 	err = f.store.Update(t.Context(), func(tx cnm.Tx) error { return tx.Delete(cluster.Admissions + in.Host.ID) })
-	if err := errors.Join(err, os.WriteFile(folder.CertificateFile(), in.Papers.Certificate, 0o600)); err != nil {
+	if err := errors.Join(err, os.WriteFile(folder.CertificateFile(), in.Credentials.Certificate, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if err := folder.Renew(t.Context(), false); !errors.Is(err, cnm.Forbidden) {
+	if err := folder.Client().Renew(t.Context(), false); !errors.Is(err, cnm.Forbidden) {
 		t.Errorf("a removed host renews: %v", err)
 	}
 }

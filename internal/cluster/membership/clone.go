@@ -17,21 +17,21 @@ import (
 
 // A host that boots at another address has either moved or is a copy of a disk. This file finds out which.
 
-// identityName is the TLS server name for which every host presents its own certificate at DoorPort. Older releases do not.
+// identityName is the TLS server name for which every host presents its own certificate at JoinPort. Older releases do not.
 const identityName = "host.dnet.invalid"
 
 // probeTime bounds the search for another instance of a host.
 const probeTime = 30 * time.Second
 
-// sighting is the answer to a host that asks whether another instance of it is running.
-type sighting struct {
+// probeReply is the answer to a host that asks whether another instance of it is running.
+type probeReply struct {
 	// Address is the host's in the cluster, and Alive says that it answers there.
 	Address netip.Addr `json:"address"`
 	Alive   bool       `json:"alive"`
 }
 
 // identify is a tls.Config.GetCertificate.
-func (f Folder) identify(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+func (f Directory) identify(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if hello.ServerName != identityName {
 		return nil, nil
 	}
@@ -39,8 +39,8 @@ func (f Folder) identify(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return &pair, err
 }
 
-// ServeIdentity takes the place of a door on a host without one: it only proves who the host is. It closes the listener when ctx is done.
-func (f Folder) ServeIdentity(ctx context.Context, listener net.Listener, log *slog.Logger) error {
+// ServeIdentity takes the place of a join server on a host without one: it only proves who the host is. It closes the listener when ctx is done.
+func (f Directory) ServeIdentity(ctx context.Context, listener net.Listener, log *slog.Logger) error {
 	identify := func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		return f.identify(&tls.ClientHelloInfo{ServerName: identityName})
 	}
@@ -48,14 +48,14 @@ func (f Folder) ServeIdentity(ctx context.Context, listener net.Listener, log *s
 }
 
 // Answers reports whether the daemon of a host proves its identity at an address.
-func (f Folder) Answers(ctx context.Context, h authority.Host) bool {
-	trusted, err := f.TLS()
+func (c Client) Answers(ctx context.Context, h authority.Host) bool {
+	trusted, err := c.TLS()
 	if err != nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTime)
+	ctx, cancel := context.WithTimeout(ctx, callbackTimeout)
 	defer cancel()
-	conn, err := (&tls.Dialer{Config: &tls.Config{
+	conn, err := dialTLS(ctx, c.Network, netip.AddrPortFrom(h.Address, JoinPort).String(), &tls.Config{
 		MinVersion: tls.VersionTLS13, ServerName: identityName,
 		InsecureSkipVerify: true, //nolint:gosec // VerifyConnection checks the chain, and the ID in place of the name
 		VerifyConnection: func(state tls.ConnectionState) error {
@@ -66,7 +66,7 @@ func (f Folder) Answers(ctx context.Context, h authority.Host) bool {
 			_, err := leaf.Verify(x509.VerifyOptions{Roots: trusted.RootCAs, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 			return err
 		},
-	}}).DialContext(ctx, "tcp", netip.AddrPortFrom(h.Address, DoorPort).String())
+	})
 	if err == nil {
 		_ = conn.Close() // the handshake was all
 	}
@@ -75,15 +75,15 @@ func (f Folder) Answers(ctx context.Context, h authority.Host) bool {
 
 // FindOriginal asks a peer whether another instance of this host is running, and returns its address; the zero Addr if it is
 // silent. An error means that no peer could tell.
-func (f Folder) FindOriginal(ctx context.Context, host *Host) (netip.Addr, error) {
-	var seen sighting
-	err := f.ask(ctx, probePath, probeTime, renewal{}, &seen)
+func (c Client) FindOriginal(ctx context.Context, host *Host) (netip.Addr, error) {
+	var seen probeReply
+	err := c.ask(ctx, probePath, probeTime, renewRequest{}, &seen)
 	switch {
 	case err == nil && seen.Alive:
 		return seen.Address, nil
 	case err == nil:
 		return netip.Addr{}, nil
-	case f.Answers(ctx, authority.Host{ID: host.ID, Address: host.Address}):
+	case c.Answers(ctx, authority.Host{ID: host.ID, Address: host.Address}):
 		return host.Address, nil
 	case errors.Is(err, cnm.Unsupported): // a peer of an older release was reached, so the silence is not that of this host's link
 		return netip.Addr{}, ctx.Err()
@@ -93,14 +93,14 @@ func (f Folder) FindOriginal(ctx context.Context, host *Host) (netip.Addr, error
 
 // probe looks for another instance of the host that asks. A stopped daemon is not a dead host, and another machine may have got
 // the address, so both the daemon and the tunnel are asked to prove the host's keys.
-func (d *Door) probe(w http.ResponseWriter, r *http.Request, owner authority.Host) {
+func (d *JoinServer) probe(w http.ResponseWriter, r *http.Request, owner authority.Host) {
 	control := http.NewResponseController(w)
 	_, _ = control.SetReadDeadline(time.Time{}), control.SetWriteDeadline(time.Now().Add(probeTime))
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	tunnel := make(chan bool, 1)
 	go func() { tunnel <- d.Tunnel != nil && d.Tunnel(ctx, owner.ID) }()
-	alive := d.folder.Answers(ctx, owner)
+	alive := d.client.Answers(ctx, owner)
 	if alive {
 		cancel()
 	}
@@ -112,5 +112,5 @@ func (d *Door) probe(w http.ResponseWriter, r *http.Request, owner authority.Hos
 	if alive {
 		d.log.Debug("a clone of a host has started, and is kept out of the cluster", "host", owner.Address, "clone", r.RemoteAddr)
 	}
-	reply(w, sighting{Address: owner.Address, Alive: alive})
+	reply(w, probeReply{Address: owner.Address, Alive: alive})
 }

@@ -24,15 +24,15 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// reachTime is how long another host may take to answer.
-const reachTime = 10 * time.Second
+// requestTimeout is how long another host may take to answer.
+const requestTimeout = 10 * time.Second
 
-// mostAnswer bounds what is read of an answer, in bytes.
-const mostAnswer = 64 << 10
+// maxReplySize bounds what is read of an answer, in bytes.
+const maxReplySize = 64 << 10
 
-// Asking is who asks to be let into a cluster, and where.
-type Asking struct {
-	// At is the other host: a name or an address, with a port if that is not DoorPort.
+// JoinOptions describe the joining host and the join server.
+type JoinOptions struct {
+	// At is the other host: a name or an address, with a port if that is not JoinPort.
 	At    string
 	Token authority.Token
 	ID    string
@@ -41,17 +41,17 @@ type Asking struct {
 	Address netip.Addr
 }
 
-// Admitted is what a host is let in with.
-type Admitted struct {
-	Host   Host
-	Papers Papers
-	// By is the name of the host that let it in.
+// Joined is the result of a successful join.
+type Joined struct {
+	Host        Host
+	Credentials Credentials
+	// By is the host name of the join server.
 	By string
 }
 
-// Join asks a host to be let into its cluster, and makes sure that the cluster's store can be reached.
-func Join(ctx context.Context, a Asking) (*Admitted, error) {
-	at, err := place(a.At)
+// Join joins a cluster, and checks that its etcd members can be reached.
+func Join(ctx context.Context, n Network, a JoinOptions) (*Joined, error) {
+	at, err := withJoinPort(a.At)
 	if err != nil {
 		return nil, err
 	}
@@ -60,9 +60,9 @@ func Join(ctx context.Context, a Asking) (*Admitted, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, 3*reachTime)
+	ctx, cancel := context.WithTimeout(ctx, 3*requestTimeout)
 	defer cancel()
-	conn, err := reach(ctx, at, authority.ClientTLS(a.Token.Authority))
+	conn, err := dialTLS(ctx, n, at, authority.ClientTLS(a.Token.Authority))
 	if err != nil {
 		return nil, cnm.Wrap(op, err)
 	}
@@ -73,67 +73,67 @@ func Join(ctx context.Context, a Asking) (*Admitted, error) {
 	if !named {
 		a.Address = own.Addr().Unmap()
 	}
-	k := knock{Secret: a.Token.Secret.String(), ID: a.ID, Name: a.Name, Address: a.Address, Request: request, Roles: true, NAT: !named, Reads: cluster.Reads}
+	k := joinRequest{Secret: a.Token.Secret.String(), ID: a.ID, Name: a.Name, Address: a.Address, Request: request, Roles: true, NAT: !named, Reads: cluster.Reads}
 	if err := k.check(); err != nil {
 		return nil, cnm.Wrap(op, err)
 	}
 	// Its packets may seem to come from another address on the way.
-	proof, stop, err := answerCalls(a.Address)
+	proof, stop, err := serveProof(n, a.Address)
 	if err == nil {
 		defer stop()
 		k.Proof = proof
 	} else if a.Address != own.Addr().Unmap() {
 		return nil, cnm.Wrap(op, err)
 	}
-	w := new(welcome)
-	if err := ask(ctx, conn, joinPath, reachTime, &k, w); err != nil {
+	w := new(joinReply)
+	if err := ask(ctx, conn, joinPath, requestTimeout, &k, w); err != nil {
 		return nil, cnm.Wrap(op, err)
 	}
 	if len(w.Stores) == 0 {
 		return nil, cnm.Wrap(op, errGarbled)
 	}
-	out := &Admitted{
-		By: w.Name, Papers: Papers{Authority: w.Authority, Certificate: w.Certificate, Key: key},
+	out := &Joined{
+		By: w.Name, Credentials: Credentials{Authority: w.Authority, Certificate: w.Certificate, Key: key},
 		Host: Host{
 			ID: a.ID, Name: a.Name, Address: a.Address, Named: named, Worker: w.Worker, Stores: w.Stores,
-			Door: netip.AddrPortFrom(other.Addr().Unmap(), other.Port()),
+			JoinServer: netip.AddrPortFrom(other.Addr().Unmap(), other.Port()),
 		},
 	}
 	if w.StandIn.IsValid() {
 		out.Host.Address, out.Host.Local, out.Host.NAT = w.StandIn, a.Address, true
-	} else if !IsLocal(a.Address) {
+	} else if !IsLocal(n, a.Address) {
 		out.Host.Local = own.Addr().Unmap()
 	}
 	if issued, err := authority.ParseCertificate(w.Certificate); err == nil && time.Until(issued.NotAfter) > authority.HostLife+authority.ClockSkew {
 		return out, cnm.Wrap(op, errClocksApart()) // it would renew its certificate too late
 	}
-	return out, cnm.Wrap(op, out.reachStore(ctx))
+	return out, cnm.Wrap(op, out.reachStore(ctx, n))
 }
 
 func errClocksApart() error {
 	return cnm.E("", cnm.Invalid, fmt.Errorf("the clocks of the hosts are days apart: this one's says %s; correct them, and try again", time.Now().Format(time.DateTime)))
 }
 
-// place completes the address of a door.
-func place(text string) (string, error) {
+// withJoinPort adds the default port to an address that has none.
+func withJoinPort(text string) (string, error) {
 	host, port, err := net.SplitHostPort(text)
 	if err != nil {
-		host, port = strings.Trim(text, "[]"), strconv.Itoa(DoorPort)
+		host, port = strings.Trim(text, "[]"), strconv.Itoa(JoinPort)
 	}
 	number, err := strconv.ParseUint(port, 10, 16)
 	if host == "" || err != nil || number == 0 || strings.ContainsAny(host, "/ ") {
-		return "", cnm.E(fmt.Sprintf("host %q", text), cnm.Invalid, errors.New("want a name or an address with an optional port, such as 192.0.2.1:"+strconv.Itoa(DoorPort)))
+		return "", cnm.E(fmt.Sprintf("host %q", text), cnm.Invalid, errors.New("want a name or an address with an optional port, such as 192.0.2.1:"+strconv.Itoa(JoinPort)))
 	}
 	return net.JoinHostPort(host, port), nil
 }
 
-// reach connects, or says why that cannot be.
-func reach(ctx context.Context, at string, configuration *tls.Config) (*tls.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, reachTime)
+// dialTLS opens a TLS connection. Its errors tell the operator what to check.
+func dialTLS(ctx context.Context, n Network, at string, configuration *tls.Config) (*tls.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	conn, err := (&tls.Dialer{Config: configuration}).DialContext(ctx, "tcp", at)
+	conn, err := handshake(ctx, n, at, configuration)
 	if err == nil {
-		return conn.(*tls.Conn), nil //nolint:forcetypeassert // the dialer's documentation says so
+		return conn, nil
 	}
 	var garbled tls.RecordHeaderError
 	var invalid x509.CertificateInvalidError
@@ -144,12 +144,12 @@ func reach(ctx context.Context, at string, configuration *tls.Config) (*tls.Conn
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return nil, errClocksApart()
 	case errors.As(err, &garbled):
-		return nil, cnm.E("", cnm.Invalid, fmt.Errorf("the server at port %s does not accept join requests; the default port is %d", port, DoorPort))
+		return nil, cnm.E("", cnm.Invalid, fmt.Errorf("the server at port %s does not accept join requests; the default port is %d", port, JoinPort))
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return nil, cnm.E("", cnm.Unavailable, fmt.Errorf("nothing listens on port %s: check that the daemon of %s is running and in the cluster", port, host))
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.DeadlineExceeded), isTimeout(err):
 		return nil, cnm.E("", cnm.Timeout, fmt.Errorf("no answer from port %s of %s within %s: a firewall may be blocking it; allow TCP ports %d to %d, and UDP ports 4786 and 4787",
-			port, host, reachTime, DoorPort, PeerPort))
+			port, host, requestTimeout, JoinPort, PeerPort))
 	}
 	return nil, cnm.E("", cnm.Unavailable, err)
 }
@@ -180,7 +180,7 @@ func ask(ctx context.Context, conn *tls.Conn, path string, limit time.Duration, 
 		return cnm.E("", cnm.Unavailable, err)
 	}
 	defer answer.Body.Close() //nolint:errcheck // read only
-	text, err := io.ReadAll(io.LimitReader(answer.Body, mostAnswer))
+	text, err := io.ReadAll(io.LimitReader(answer.Body, maxReplySize))
 	reason := strings.TrimSpace(string(text))
 	switch {
 	case err != nil:
@@ -201,27 +201,29 @@ func ask(ctx context.Context, conn *tls.Conn, path string, limit time.Duration, 
 	return nil
 }
 
-// reachStore connects to the store as its clients will. A host that has reached the door at another address than a member's, as
-// through NAT or by the other IP family, may need the door to reach them.
-func (a *Admitted) reachStore(ctx context.Context) error {
+// reachStore connects to the store as its clients will. A host that has reached the join server at another address than a member's, as
+// through NAT or by the other IP family, may need the join server to reach them.
+func (a *Joined) reachStore(ctx context.Context, n Network) error {
 	if h := &a.Host; h.NAT {
 		return nil
-	} else if !slices.ContainsFunc(h.Stores, func(at netip.AddrPort) bool { return at.Addr() == h.Door.Addr() }) {
+	} else if !slices.ContainsFunc(h.Stores, func(at netip.AddrPort) bool { return at.Addr() == h.JoinServer.Addr() }) {
 		h.Detour = !slices.ContainsFunc(h.Stores, func(at netip.AddrPort) bool {
-			conn, err := (&net.Dialer{Timeout: callTime}).DialContext(ctx, "tcp", at.String())
+			ctx, cancel := context.WithTimeout(ctx, callbackTimeout)
+			defer cancel()
+			conn, err := n.Dial(ctx, at.String())
 			return err == nil && conn.Close() == nil
 		})
 		if h.Detour {
 			return nil
 		}
 	}
-	configuration, err := a.Papers.TLS()
+	configuration, err := a.Credentials.TLS()
 	if err != nil {
 		return err
 	}
 	var errs []error
 	for _, at := range a.Host.Stores {
-		conn, err := reach(ctx, at.String(), configuration)
+		conn, err := dialTLS(ctx, n, at.String(), configuration)
 		if err == nil {
 			_ = conn.Close() // a member that ends may have closed it
 			return nil

@@ -30,8 +30,8 @@ import (
 
 // founder is a host that lets others in, and the place where it does.
 type founder struct {
-	door   *membership.Door
-	folder membership.Folder
+	door   *membership.JoinServer
+	folder membership.Directory
 	store  lasting
 	at     string
 }
@@ -56,7 +56,7 @@ func found(t *testing.T) founder {
 		t.Fatal(err)
 	}
 	loopback := netip.MustParseAddr("127.0.0.1")
-	var p membership.Papers
+	var p membership.Credentials
 	request, key, err := authority.Request()
 	if err == nil {
 		p.Key = key
@@ -98,9 +98,9 @@ type lasting struct{ *memory.Store }
 
 func (lasting) Close() error { return nil }
 
-func open(t *testing.T, folder membership.Folder, records lasting, prepare ...func(*membership.Door)) founder {
+func open(t *testing.T, folder membership.Directory, records lasting, prepare ...func(*membership.JoinServer)) founder {
 	t.Helper()
-	door, err := membership.OpenDoor(folder, func() (cnm.Store, error) { return records, nil }, slog.New(slog.DiscardHandler))
+	door, err := membership.NewJoinServer(folder.Client(), func() (cnm.Store, error) { return records, nil }, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,9 +132,9 @@ func (f founder) invite(t *testing.T, life time.Duration) authority.Token {
 	return token
 }
 
-func join(t *testing.T, at string, token authority.Token) (*membership.Admitted, error) {
+func join(t *testing.T, at string, token authority.Token) (*membership.Joined, error) {
 	t.Helper()
-	return membership.Join(t.Context(), membership.Asking{At: at, Token: token, ID: "two", Name: "host2", Address: netip.MustParseAddr("192.0.2.2")})
+	return membership.Join(t.Context(), membership.HostNetwork{}, membership.JoinOptions{At: at, Token: token, ID: "two", Name: "host2", Address: netip.MustParseAddr("192.0.2.2")})
 }
 
 func TestJoin(t *testing.T) {
@@ -145,14 +145,14 @@ func TestJoin(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if in.By != "host1" || in.Host.Member || in.Papers.AuthorityKey != nil {
+		if in.By != "host1" || in.Host.Member || in.Credentials.AuthorityKey != nil {
 			t.Errorf("was let in with %+v", in)
 		}
 		folder := membership.In(t.TempDir())
-		if err := folder.Create(in.Host, in.Papers); err != nil {
+		if err := folder.Create(in.Host, in.Credentials); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := membership.OpenDoor(folder, nil, slog.Default()); !errors.Is(err, cnm.NotFound) {
+		if _, err := membership.NewJoinServer(folder.Client(), nil, slog.Default()); !errors.Is(err, cnm.NotFound) {
 			t.Errorf("a host without the authority's key lets hosts in: %v", err)
 		}
 	}
@@ -170,7 +170,7 @@ func TestJoin(t *testing.T) {
 func TestFullCluster(t *testing.T) {
 	f := found(t)
 	token := f.invite(t, time.Hour)
-	full := open(t, f.folder, f.store, func(d *membership.Door) { d.MostHosts = 1 })
+	full := open(t, f.folder, f.store, func(d *membership.JoinServer) { d.MostHosts = 1 })
 	_, err := join(t, full.at, token)
 	hosts, listErr := membership.Admissions(t.Context(), f.store)
 	if !errors.Is(err, cnm.Forbidden) || !strings.Contains(err.Error(), "its limit is 1") || !strings.Contains(err.Error(), "servicemask") || len(hosts) != 1 {
@@ -186,21 +186,21 @@ func TestFullCluster(t *testing.T) {
 // Hosts that are in the cluster renew their certificates, and those that keep the store can let others in.
 func TestMembersAreServed(t *testing.T) {
 	f := found(t)
-	enter := func(address string) membership.Folder {
+	enter := func(address string) membership.Directory {
 		t.Helper()
-		in, err := membership.Join(t.Context(), membership.Asking{
+		in, err := membership.Join(t.Context(), membership.HostNetwork{}, membership.JoinOptions{
 			At: f.at, Token: f.invite(t, time.Hour), ID: address, Name: "host", Address: netip.MustParseAddr(address),
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		folder := membership.In(t.TempDir())
-		if err := folder.Create(in.Host, in.Papers); err != nil {
+		if err := folder.Create(in.Host, in.Credentials); err != nil {
 			t.Fatal(err)
 		}
 		return folder
 	}
-	for _, folder := range []membership.Folder{f.folder, enter("192.0.2.2")} {
+	for _, folder := range []membership.Directory{f.folder, enter("192.0.2.2")} {
 		before, err := os.ReadFile(folder.CertificateFile())
 		if err != nil {
 			t.Fatal(err)
@@ -211,7 +211,7 @@ func TestMembersAreServed(t *testing.T) {
 		if due, err := folder.Due(time.Now().Add(250 * 24 * time.Hour)); !due || err != nil {
 			t.Errorf("an old certificate is not due: %v, %v", due, err)
 		}
-		if err := folder.Renew(t.Context(), false); err != nil {
+		if err := folder.Client().Renew(t.Context(), false); err != nil {
 			t.Fatal(err)
 		}
 		after, err := os.ReadFile(folder.CertificateFile())
@@ -232,13 +232,13 @@ func TestMembersAreServed(t *testing.T) {
 		t.Fatal(err)
 	}
 	keeper, other := enter("192.0.2.3"), enter("192.0.2.4")
-	if err := keeper.TakeKey(t.Context()); err != nil {
+	if err := keeper.Client().TakeKey(t.Context()); err != nil {
 		t.Error(err)
 	}
 	if a, err := keeper.Authority(); err != nil || a.Fingerprint() != f.invite(t, time.Hour).Authority {
 		t.Errorf("the key: %v", err)
 	}
-	if err := other.TakeKey(t.Context()); !errors.Is(err, cnm.Forbidden) || !strings.Contains(err.Error(), "only etcd members get the CA key") {
+	if err := other.Client().TakeKey(t.Context()); !errors.Is(err, cnm.Forbidden) || !strings.Contains(err.Error(), "only etcd members get the CA key") {
 		t.Errorf("the key for a host without the store: %v", err)
 	}
 }
@@ -352,7 +352,7 @@ func TestFolderIsWholeOrAbsent(t *testing.T) {
 	if _, err := folder.Load(); !errors.Is(err, cnm.NotFound) {
 		t.Errorf("half a folder is read: %v", err)
 	}
-	papers := membership.Papers{Authority: []byte("a"), Certificate: []byte("b"), Key: []byte("c")}
+	papers := membership.Credentials{Authority: []byte("a"), Certificate: []byte("b"), Key: []byte("c")}
 	if err := folder.Create(*h, papers); err != nil {
 		t.Fatal(err)
 	}
@@ -376,8 +376,8 @@ func TestFolderIsWholeOrAbsent(t *testing.T) {
 // A host may not take the place of another one, and one that was removed is shut out until it joins again.
 func TestOnePlaceForEachHost(t *testing.T) {
 	f := found(t)
-	ask := func(id, address string) (*membership.Admitted, error) {
-		return membership.Join(t.Context(), membership.Asking{
+	ask := func(id, address string) (*membership.Joined, error) {
+		return membership.Join(t.Context(), membership.HostNetwork{}, membership.JoinOptions{
 			At: f.at, Token: f.invite(t, time.Hour), ID: id, Name: "host", Address: netip.MustParseAddr(address),
 		})
 	}
@@ -395,22 +395,22 @@ func TestOnePlaceForEachHost(t *testing.T) {
 		}
 	}
 	folder := membership.In(t.TempDir())
-	if err := folder.Create(in.Host, in.Papers); err != nil {
+	if err := folder.Create(in.Host, in.Credentials); err != nil {
 		t.Fatal(err)
 	}
-	if err := folder.Renew(t.Context(), false); err != nil {
+	if err := folder.Client().Renew(t.Context(), false); err != nil {
 		t.Error(err)
 	}
 	if err := f.store.Update(t.Context(), func(tx cnm.Tx) error { return tx.Delete("global/admission/two") }); err != nil {
 		t.Fatal(err)
 	}
-	if err := folder.Renew(t.Context(), false); !errors.Is(err, cnm.Forbidden) || !strings.Contains(err.Error(), "was removed from the cluster") {
+	if err := folder.Client().Renew(t.Context(), false); !errors.Is(err, cnm.Forbidden) || !strings.Contains(err.Error(), "was removed from the cluster") {
 		t.Errorf("a host that was removed gets a certificate: %v", err)
 	}
 	if _, err := ask("two", "192.0.2.2"); err != nil {
 		t.Errorf("a host that was removed joins again: %v", err)
 	}
-	if err := folder.Renew(t.Context(), false); !errors.Is(err, cnm.Forbidden) {
+	if err := folder.Client().Renew(t.Context(), false); !errors.Is(err, cnm.Forbidden) {
 		t.Errorf("the certificate of a host that has joined again is still good: %v", err)
 	}
 }
@@ -472,7 +472,7 @@ func TestClocksApart(t *testing.T) {
 		faketime.Test(t, func(t *testing.T) {
 			time.Sleep(time.Until(now.Add(c.apart))) // in here that changes the clock, and takes no time
 			address := netip.AddrFrom4([4]byte{192, 0, 2, byte(10 + i)})
-			_, err := membership.Join(t.Context(), membership.Asking{At: f.at, Token: token, ID: address.String(), Name: "host", Address: address})
+			_, err := membership.Join(t.Context(), membership.HostNetwork{}, membership.JoinOptions{At: f.at, Token: token, ID: address.String(), Name: "host", Address: address})
 			if (err == nil) != (c.says == "") || err != nil && !strings.Contains(err.Error(), c.says) {
 				t.Errorf("a clock that is %s off: %v", c.apart, err)
 			}

@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"slices"
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
@@ -31,24 +30,6 @@ func (h *Host) ListenAddress() netip.Addr {
 		return netip.IPv4Unspecified()
 	}
 	return h.Address
-}
-
-// IsLocal reports whether an address is on a link of this host.
-func IsLocal(address netip.Addr) bool {
-	return anySubnet(func(own *net.IPNet) bool { return own.IP.Equal(address.AsSlice()) })
-}
-
-// IsOnLink reports whether an address is in the subnet of a link of this host.
-func IsOnLink(address netip.Addr) bool {
-	return anySubnet(func(own *net.IPNet) bool { return own.Contains(address.AsSlice()) })
-}
-
-func anySubnet(fits func(*net.IPNet) bool) bool {
-	all, err := net.InterfaceAddrs()
-	return err == nil && slices.ContainsFunc(all, func(own net.Addr) bool {
-		subnet, ok := own.(*net.IPNet)
-		return ok && fits(subnet)
-	})
 }
 
 // Resolve returns the address of an interface, or else of a DNS name. It prefers IPv4.
@@ -80,9 +61,9 @@ func Resolve(ctx context.Context, name string) (netip.Addr, error) {
 	return found, nil
 }
 
-// standIn returns the address in the certificate of a host that cannot be called. Its private address may be another host's, at
+// placeholderAddress returns the address in the certificate of a host that cannot be called. Its private address may be another host's, at
 // another site or as an etcd member, and its public one may be shared. The prefix is a unique local one (RFC 4193) without routes.
-func standIn(k *knock, from string) netip.Addr {
+func placeholderAddress(k *joinRequest, from string) netip.Addr {
 	source, _ := netip.ParseAddrPort(from)
 	address, sum := netip.MustParseAddr("fd48:abaf:7439::").As16(), sha256.Sum256(fmt.Append(nil, k.ID, k.Address, source.Addr()))
 	copy(address[6:], sum[:])
@@ -90,7 +71,7 @@ func standIn(k *knock, from string) netip.Addr {
 }
 
 // ReachKey derives the private half of cluster.Reach.Key from the key of this host's certificate, which renewal keeps.
-func (f Folder) ReachKey() (cluster.PrivateKey, error) {
+func (f Directory) ReachKey() (cluster.PrivateKey, error) {
 	key, err := os.ReadFile(f.KeyFile())
 	if err != nil {
 		return cluster.PrivateKey{}, cnm.E("key of this host", cnm.Forbidden, err)
@@ -99,13 +80,13 @@ func (f Folder) ReachKey() (cluster.PrivateKey, error) {
 }
 
 // Blocked returns what SetBlocked stored last.
-func (f Folder) Blocked() bool {
+func (f Directory) Blocked() bool {
 	_, err := os.Stat(f.file(blockedFile))
 	return err == nil
 }
 
 // SetBlocked stores whether UDP to the other hosts is blocked.
-func (f Folder) SetBlocked(blocked bool) error {
+func (f Directory) SetBlocked(blocked bool) error {
 	if blocked {
 		return f.write(blockedFile, nil)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // Due reports whether it is time to renew the host's certificate.
-func (f Folder) Due(at time.Time) (bool, error) {
+func (f Directory) Due(at time.Time) (bool, error) {
 	certificate, err := f.Certificate()
 	if err != nil {
 		return false, err
@@ -19,11 +19,11 @@ func (f Folder) Due(at time.Time) (bool, error) {
 	return authority.Due(certificate, at), nil
 }
 
-// Renew gets another certificate for the host's key, from itself or from a host that has the authority's key. Clients
+// Renew gets another certificate for the host's key, from itself or from a host that has the CA key. Clients
 // and servers take it from its file. A host that has moved gets one for its new address.
-func (f Folder) Renew(ctx context.Context, moved bool) error {
+func (c Client) Renew(ctx context.Context, moved bool) error {
 	const op = "renew the certificate of this host"
-	key, err := os.ReadFile(f.KeyFile())
+	key, err := os.ReadFile(c.KeyFile())
 	if err != nil {
 		return cnm.E(op, cnm.Forbidden, err)
 	}
@@ -31,31 +31,31 @@ func (f Folder) Renew(ctx context.Context, moved bool) error {
 	if err != nil {
 		return cnm.Wrap(op, err)
 	}
-	own, err := f.Authority()
+	own, err := c.Authority()
 	var certificate []byte
 	if err == nil {
-		host, loadErr := f.Load()
+		host, loadErr := c.Load()
 		if loadErr != nil {
 			return cnm.Wrap(op, loadErr)
 		}
 		certificate, err = own.Issue(request, authority.Host{ID: host.ID, Address: host.Address})
 	} else if errors.Is(err, cnm.NotFound) {
-		var answer papers
-		if err = f.ask(ctx, renewPath, reachTime, renewal{Request: request, Moved: moved}, &answer); err == nil {
+		var answer credentialsReply
+		if err = c.ask(ctx, renewPath, requestTimeout, renewRequest{Request: request, Moved: moved}, &answer); err == nil {
 			certificate = answer.Certificate
 		}
 	}
 	if err == nil {
-		err = f.checkRenewed(certificate)
+		err = c.checkRenewed(certificate)
 	}
 	if err != nil {
 		return cnm.Wrap(op, err)
 	}
-	return cnm.Wrap(op, f.write(certificateFile, certificate))
+	return cnm.Wrap(op, c.write(certificateFile, certificate))
 }
 
 // checkRenewed refuses to replace a valid certificate with one that is not, as from a host whose clock is far behind.
-func (f Folder) checkRenewed(certificate []byte) error {
+func (f Directory) checkRenewed(certificate []byte) error {
 	is, err := authority.ParseCertificate(certificate)
 	if err != nil {
 		return err
@@ -66,40 +66,40 @@ func (f Folder) checkRenewed(certificate []byte) error {
 	return nil
 }
 
-// TakeKey gets the authority's key, so that this host can let others in. Only hosts that keep the store get it.
-func (f Folder) TakeKey(ctx context.Context) error {
+// TakeKey gets the CA key, so that this host can let others in. Only hosts that keep the store get it.
+func (c Client) TakeKey(ctx context.Context) error {
 	const op = "get the cluster CA key"
-	var answer papers
-	if err := f.ask(ctx, keyPath, reachTime, renewal{}, &answer); err != nil {
+	var answer credentialsReply
+	if err := c.ask(ctx, keyPath, requestTimeout, renewRequest{}, &answer); err != nil {
 		return cnm.Wrap(op, err)
 	}
-	certificate, err := os.ReadFile(f.AuthorityFile())
+	certificate, err := os.ReadFile(c.AuthorityFile())
 	if err != nil {
 		return cnm.E(op, cnm.Forbidden, err)
 	}
 	if _, err := authority.Load(certificate, answer.AuthorityKey); err != nil {
 		return cnm.Wrap(op, err)
 	}
-	return cnm.Wrap(op, f.write(authorityKeyFile, answer.AuthorityKey))
+	return cnm.Wrap(op, c.write(authorityKeyFile, answer.AuthorityKey))
 }
 
-// ask asks the other hosts that may have the authority's key, until one answers within the limit.
-func (f Folder) ask(ctx context.Context, path string, limit time.Duration, in renewal, out any) error {
-	host, err := f.Load()
+// ask asks the other hosts that may have the CA key, until one answers within the limit.
+func (c Client) ask(ctx context.Context, path string, limit time.Duration, in renewRequest, out any) error {
+	host, err := c.Load()
 	if err != nil {
 		return err
 	}
-	configuration, err := f.doorTLS()
+	configuration, err := c.joinServerTLS()
 	if err != nil {
 		return err
 	}
-	doors := host.doors()
-	if len(doors) == 0 {
+	servers := host.joinServers()
+	if len(servers) == 0 {
 		return cnm.E("", cnm.Unavailable, errors.New("no other host is an etcd member"))
 	}
 	var errs []error
-	for _, door := range doors {
-		conn, err := reach(ctx, door.String(), configuration)
+	for _, server := range servers {
+		conn, err := dialTLS(ctx, c.Network, server.String(), configuration)
 		if err == nil {
 			err = ask(ctx, conn, path, limit, in, out)
 			_ = conn.Close()
@@ -107,7 +107,7 @@ func (f Folder) ask(ctx context.Context, path string, limit time.Duration, in re
 				return nil
 			}
 		}
-		errs = append(errs, cnm.Wrap("ask "+door.String(), err))
+		errs = append(errs, cnm.Wrap("ask "+server.String(), err))
 	}
 	return errors.Join(errs...)
 }

@@ -15,7 +15,7 @@ import (
 const beforeFile = "host.before-restore.json"
 
 // Owns returns an error unless a backup is of this host's cluster.
-func (f Folder) Owns(b *Backup) error {
+func (f Directory) Owns(b *Backup) error {
 	a, err := authority.Load(b.Authority, b.AuthorityKey)
 	if err != nil {
 		return err
@@ -29,7 +29,7 @@ func (f Folder) Owns(b *Backup) error {
 
 // BeginRestore makes a host without an etcd member the only member of a new, empty store. Until EndRestore, Tidy undoes that: an
 // empty store would tell the host that all networks were deleted.
-func (f Folder) BeginRestore(host Host, b *Backup) error {
+func (f Directory) BeginRestore(host Host, b *Backup) error {
 	before, err := os.ReadFile(f.file(hostFile))
 	if err == nil {
 		err = os.RemoveAll(f.Store())
@@ -41,7 +41,7 @@ func (f Folder) BeginRestore(host Host, b *Backup) error {
 		return err
 	}
 	host.Member, host.MemberID, host.Peers, host.StoreToken = true, 0, nil, rand.Text()
-	host.Door, host.Stores = netip.AddrPortFrom(host.Address, DoorPort), []netip.AddrPort{netip.AddrPortFrom(host.Address, StorePort)}
+	host.JoinServer, host.Stores = netip.AddrPortFrom(host.Address, JoinPort), []netip.AddrPort{netip.AddrPortFrom(host.Address, StorePort)}
 	if err := f.Update(host); err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func (f Folder) BeginRestore(host Host, b *Backup) error {
 }
 
 // EndRestore makes the new store the host's for good.
-func (f Folder) EndRestore() error {
+func (f Directory) EndRestore() error {
 	if err := errors.Join(os.Remove(f.file(beforeFile)), syncFile(string(f))); err != nil {
 		return cnm.E("complete the restore", cnm.Forbidden, err)
 	}
@@ -57,7 +57,7 @@ func (f Folder) EndRestore() error {
 }
 
 // undoRestore rolls back a restore that is not complete.
-func (f Folder) undoRestore() error {
+func (f Directory) undoRestore() error {
 	if _, err := os.Lstat(f.file(beforeFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

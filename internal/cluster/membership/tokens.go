@@ -20,8 +20,8 @@ const (
 	// DefaultLife is how long a token lets hosts in, unless the user says otherwise.
 	DefaultLife = time.Hour
 	longestLife = 30 * 24 * time.Hour
-	// mostTokens bounds what a forgotten script leaves behind.
-	mostTokens = 100
+	// maxTokens bounds what a forgotten script leaves behind.
+	maxTokens = 100
 )
 
 // invitation is what is kept of a token.
@@ -33,7 +33,7 @@ type invitation struct {
 }
 
 // invitations returns those that are still good.
-func (f Folder) invitations() ([]invitation, error) {
+func (f Directory) invitations() ([]invitation, error) {
 	text, err := os.ReadFile(f.file(tokenFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -48,7 +48,7 @@ func (f Folder) invitations() ([]invitation, error) {
 	return slices.DeleteFunc(out, func(i invitation) bool { return !time.Now().Before(i.Expires) }), nil
 }
 
-func (f Folder) keep(all []invitation) error {
+func (f Directory) saveInvitations(all []invitation) error {
 	text, err := json.Marshal(all)
 	if err != nil {
 		return cnm.E("save the cluster's tokens", cnm.Internal, err)
@@ -57,37 +57,37 @@ func (f Folder) keep(all []invitation) error {
 }
 
 // Invite makes a token that lets hosts in as administrators for some time.
-func (d *Door) Invite(life time.Duration) (authority.Token, time.Time, error) {
+func (d *JoinServer) Invite(life time.Duration) (authority.Token, time.Time, error) {
 	return d.invite(life, false)
 }
 
 // InviteWorkers is Invite for workers.
-func (d *Door) InviteWorkers(ctx context.Context, life time.Duration) (authority.Token, time.Time, error) {
+func (d *JoinServer) InviteWorkers(ctx context.Context, life time.Duration) (authority.Token, time.Time, error) {
 	if err := d.enforced(ctx); err != nil {
 		return authority.Token{}, time.Time{}, err
 	}
 	return d.invite(life, true)
 }
 
-func (d *Door) enforced(ctx context.Context) error {
+func (d *JoinServer) enforced(ctx context.Context) error {
 	if d.Enforced == nil {
 		return cnm.E("", cnm.Forbidden, errors.New("this store does not enforce roles"))
 	}
 	return d.Enforced(ctx)
 }
 
-func (d *Door) invite(life time.Duration, worker bool) (token authority.Token, expires time.Time, err error) {
+func (d *JoinServer) invite(life time.Duration, worker bool) (token authority.Token, expires time.Time, err error) {
 	const op = "create a token"
 	if life <= 0 || life > longestLife {
 		return token, expires, cnm.E(op, cnm.Invalid, fmt.Errorf("time %s: want more than 0 and at most %s", life, longestLife))
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	all, err := d.folder.invitations()
+	all, err := d.client.invitations()
 	if err != nil {
 		return token, expires, err
 	}
-	if len(all) >= mostTokens {
+	if len(all) >= maxTokens {
 		return token, expires, cnm.E(op, cnm.Exhausted, fmt.Errorf("%d are valid already; revoke them, or wait", len(all)))
 	}
 	token, expires = d.authority.Invite(), time.Now().Add(life).UTC()
@@ -96,22 +96,22 @@ func (d *Door) invite(life time.Duration, worker bool) (token authority.Token, e
 	if worker {
 		made.Sum, made.WorkerSum = nil, made.Sum
 	}
-	return token, expires, d.folder.keep(append(all, made))
+	return token, expires, d.client.saveInvitations(append(all, made))
 }
 
 // Revoke makes all tokens worthless. Hosts that are in the cluster stay.
-func (d *Door) Revoke() error {
+func (d *JoinServer) Revoke() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.folder.keep([]invitation{})
+	return d.client.saveInvitations([]invitation{})
 }
 
 // admits reports whether a secret is that of a valid token, and of one for workers. How long it takes tells nothing of the others.
-func (d *Door) admits(text string) (valid, worker bool, err error) {
+func (d *JoinServer) admits(text string) (valid, worker bool, err error) {
 	secret, ok := authority.ParseSecret(text)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	all, err := d.folder.invitations()
+	all, err := d.client.invitations()
 	sum, found, forWorkers := secret.Sum(), 0, 0
 	for _, i := range all {
 		found |= subtle.ConstantTimeCompare(i.Sum, sum[:])

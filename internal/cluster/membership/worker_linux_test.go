@@ -23,7 +23,7 @@ func TestWorkerStaysWorker(t *testing.T) {
 	for _, verdict := range []error{old, nil, old, nil} {
 		verdicts <- verdict
 	}
-	f = open(t, f.folder, f.store, func(d *membership.Door) { d.Enforced = func(context.Context) error { return <-verdicts } })
+	f = open(t, f.folder, f.store, func(d *membership.JoinServer) { d.Enforced = func(context.Context) error { return <-verdicts } })
 	if _, _, err := f.door.InviteWorkers(t.Context(), time.Hour); !errors.Is(err, old) {
 		t.Fatalf("a token beside an old member: %v", err)
 	}
@@ -42,7 +42,7 @@ func TestWorkerStaysWorker(t *testing.T) {
 		t.Fatal(err)
 	}
 	folder := membership.In(t.TempDir())
-	if err := errors.Join(folder.Create(in.Host, in.Papers), folder.Renew(t.Context(), false)); err != nil {
+	if err := errors.Join(folder.Create(in.Host, in.Credentials), folder.Client().Renew(t.Context(), false)); err != nil {
 		t.Fatal(err)
 	}
 	certificate, err := folder.Certificate()
@@ -60,7 +60,7 @@ func TestWorkerStaysWorker(t *testing.T) {
 	if err := f.folder.Update(*host); err != nil {
 		t.Fatal(err)
 	}
-	if err := folder.TakeKey(t.Context()); !errors.Is(err, cnm.Forbidden) {
+	if err := folder.Client().TakeKey(t.Context()); !errors.Is(err, cnm.Forbidden) {
 		t.Errorf("the CA key for a worker: %v", err)
 	}
 }
@@ -87,7 +87,7 @@ func TestInterruptedRestoreIsRolledBack(t *testing.T) {
 		return backup
 	}
 	folder, backup := membership.In(t.TempDir()), backupOf(f)
-	if err := errors.Join(folder.Create(in.Host, in.Papers), folder.Owns(backup)); err != nil {
+	if err := errors.Join(folder.Create(in.Host, in.Credentials), folder.Owns(backup)); err != nil {
 		t.Fatal(err)
 	}
 	if err := folder.Owns(backupOf(found(t))); !errors.Is(err, cnm.Invalid) {

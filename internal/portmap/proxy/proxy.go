@@ -21,6 +21,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -110,10 +111,12 @@ type Statistics struct {
 
 // Proxy relays one port.
 type Proxy struct {
-	target  netip.AddrPort
-	options Options
-	port    *places.Level // in the budget
-	buffers sync.Pool     // of *[]byte
+	target   netip.AddrPort
+	listener Listener
+	route    atomic.Pointer[func(netip.Addr) Dialer]
+	options  Options
+	port     *places.Level // in the budget
+	buffers  sync.Pool     // of *[]byte
 
 	ctx    context.Context // done when the proxy is to end
 	cancel context.CancelFunc
@@ -141,7 +144,8 @@ func Start(l Listener, target netip.AddrPort, o Options) *Proxy {
 	o.IdleHalfClosed = cmp.Or(o.IdleHalfClosed, defaultIdleHalfClosed)
 	o.MaxUDPClients = cmp.Or(o.MaxUDPClients, defaultMaxUDPClients)
 	o.DialTimeout = cmp.Or(o.DialTimeout, defaultDialTimeout)
-	p := &Proxy{target: target, options: o}
+	p := &Proxy{target: target, listener: l, options: o}
+	p.SetRoute(o.Route)
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	if l.TCP != nil {
 		p.options.Log = o.Log.With("port", l.TCP.Addr(), "protocol", "tcp", "target", target)
@@ -155,6 +159,22 @@ func Start(l Listener, target netip.AddrPort, o Options) *Proxy {
 	context.AfterFunc(p.ctx, func() { _ = l.UDP.Close() })
 	p.group.Go(func() { newRelay(p, l.UDP).serve() })
 	return p
+}
+
+// SetRoute replaces Options.Route.
+func (p *Proxy) SetRoute(route func(client netip.Addr) Dialer) { p.route.Store(&route) }
+
+func (p *Proxy) dialerFor(client netip.Addr) Dialer { return (*p.route.Load())(client) }
+
+// Target returns the address that the proxy relays to.
+func (p *Proxy) Target() netip.AddrPort { return p.target }
+
+// Socket returns a new descriptor of the socket that the proxy listens on.
+func (p *Proxy) Socket() (*os.File, error) {
+	if p.listener.TCP != nil {
+		return p.listener.TCP.File()
+	}
+	return p.listener.UDP.File()
 }
 
 func newBuffer(size int) func() any {

@@ -30,7 +30,7 @@ func (p *Proxy) admit(client *net.TCPConn) {
 	if address, ok := client.RemoteAddr().(*net.TCPAddr); ok { // nil if it has gone already
 		from = *address
 	}
-	dialer := p.options.Route(from.AddrPort().Addr())
+	dialer := p.dialerFor(from.AddrPort().Addr())
 	if dialer == nil {
 		reset(client)
 		return

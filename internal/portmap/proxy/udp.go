@@ -102,7 +102,7 @@ func (r *relay) flow(from client) *flow {
 		f.place.Use()
 		return f
 	}
-	dialer := r.proxy.options.Route(from.from.Addr())
+	dialer := r.proxy.dialerFor(from.from.Addr())
 	switch {
 	case dialer == nil && f != nil:
 		r.end(f)

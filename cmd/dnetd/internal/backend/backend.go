@@ -12,51 +12,18 @@ import (
 	"net/netip"
 	"os"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/docker/libnetwork/engine"
-	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/configfile"
 	"github.com/docker/libnetwork/internal/kernel/nokernel"
 	"github.com/docker/libnetwork/internal/kernel/process"
 )
 
-// Cluster is one whose store the daemons run themselves.
-type Cluster struct {
-	// Address is where other hosts reach this one, if the user has named it. Otherwise it is the one by which this host reaches
-	// Toward, another one; the zero Addr if there is none.
-	Address netip.Addr
-	Toward  func() netip.Addr
-	// Stores returns where the store answers at the moment, as host:port.
-	Stores func() []string
-	Access membership.Access
-	// Site finds paths to the other hosts. BehindNAT says that an address in the settings is on no link.
-	Site      cluster.Site
-	BehindNAT bool
-	// ID is that of this host.
-	ID string
-	// Held is nil unless this host may be a clone, and must keep away from the others. It returns the reason.
-	Held func() error
-}
-
-// OpenStore opens the store that the hosts of the cluster share.
-func (c *Cluster) OpenStore() (engine.Store, error) {
-	if c.Held != nil {
-		return heldStore{c.Held}, nil
-	}
-	s, err := engine.OpenStore("etcd", strings.Join(c.Stores(), ","), engine.StoreOptions{
-		Log: slog.Default(), TLS: c.Access.TLS, Dial: c.Access.Dial, Servers: c.Stores, Client: c.ID,
-	})
-	return s, cnm.Wrap("cluster store", err)
-}
-
-// Open opens the engine on the data dir, which no other process may have open. The sockets of containers'
-// DNS servers are kept in the store, if it is not nil. Without a cluster, the hosts have a store in common only if the
-// settings name one.
-func Open(ctx context.Context, f *configfile.File, sockets engine.SocketStore, c *Cluster) (*engine.Engine, error) {
+// Open opens the engine on the data directory, which no other process may have open. Configure, unless it is nil, adds to the
+// configuration from the settings.
+func Open(ctx context.Context, f *configfile.File, configure func(*engine.Config) error) (*engine.Engine, error) {
 	if nokernel.Selected(nil) {
 		return nil, nokernel.Unsupported("the daemon")
 	}
@@ -67,12 +34,8 @@ func Open(ctx context.Context, f *configfile.File, sockets engine.SocketStore, c
 	if err != nil {
 		return nil, err
 	}
-	config.Sockets = sockets
-	if c != nil {
-		if config.Site = c.Site; !config.Address.IsValid() || c.Held != nil || c.BehindNAT {
-			config.Address, config.Toward = c.Address, c.Toward
-		}
-		if config.Shared, err = c.OpenStore(); err != nil {
+	if configure != nil {
+		if err := configure(&config); err != nil {
 			return nil, err
 		}
 	}

@@ -37,7 +37,7 @@ func openConfigured(t *testing.T, table string) *configuredHost {
 	ok(t, os.WriteFile(path, text, 0o600))
 	file, err := configfile.Read(path)
 	ok(t, err)
-	e, err := Open(t.Context(), file, nil, nil)
+	e, err := Open(t.Context(), file, nil)
 	ok(t, err)
 	t.Cleanup(func() { e.Close() })
 	n, err := e.EnsureNetwork(t.Context(), "web", engine.WithIPv6())

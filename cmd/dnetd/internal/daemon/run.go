@@ -18,13 +18,15 @@ import (
 
 	"github.com/docker/libnetwork/cmd/dnetd/internal/backend"
 	"github.com/docker/libnetwork/cmd/internal/settings"
+	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/atomicfile"
-	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/manager"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/configfile"
 	"github.com/docker/libnetwork/internal/fdstore"
 	"github.com/docker/libnetwork/internal/kernel/process"
 	"github.com/docker/libnetwork/internal/places"
+	"github.com/docker/libnetwork/internal/portmap"
 )
 
 // daemon is one run.
@@ -41,8 +43,10 @@ type daemon struct {
 	labels atomic.Pointer[[]string]
 	// sockets are those of containers' DNS servers.
 	sockets *fdstore.Store
+	// proxies keeps the userland proxies running while the engine is reopened.
+	proxies portmap.Standby
 	gate    gate
-	part    part
+	cluster *manager.Manager
 	// broken gets an error if there is no engine any more.
 	broken chan error
 	// signals are those that the process has got and that nobody has looked at.
@@ -87,7 +91,6 @@ func Run(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	defer closeListeners(listeners)
-	d.part.daemon, d.part.folder = d, membership.In(d.config.Daemon.DataDir)
 	if err := d.start(ctx); err != nil {
 		return err
 	}
@@ -105,18 +108,19 @@ func Run(ctx context.Context, o Options) (err error) {
 	return d.serve(ctx, listeners)
 }
 
-// start resumes the membership and opens the first session, which nothing may replace before it is complete.
+// start resumes the cluster membership, and opens the first session.
 func (d *daemon) start(ctx context.Context) error {
-	d.part.changing.Lock()
-	defer d.part.changing.Unlock()
-	if err := d.part.resume(); err != nil {
-		return err
+	dirs, store := &d.config.Daemon, d.config.Scopes.Global.Client
+	var chosen engine.Config
+	chosen.SetAddress(d.config.Cluster.Address)
+	o := manager.Options{Daemon: d, DataDir: dirs.DataDir, ExecRoot: dirs.ExecRoot, Address: chosen.Address, Log: d.log}
+	o.ServiceMask, _ = configfile.ParseServiceMask(d.config.Dnet.ServiceMask) // it was checked
+	if store.Provider != "" {
+		o.ExternalStore = store.Provider + "://" + store.Address
 	}
-	err := d.open(ctx)
-	if err != nil {
-		d.part.end()
-	}
-	return err
+	_ = backend.MakeFolder(dirs.ExecRoot) // opening the engine reports a failure
+	d.cluster = manager.New(o)
+	return d.cluster.Start(func() error { return d.open(ctx) })
 }
 
 // close closes the engine. What it has made stays.
@@ -126,7 +130,7 @@ func (d *daemon) close() error {
 	}
 	return d.unlessHurried(func() {
 		d.gate.close()
-		d.part.end() // after the engine, which needs the store
+		d.cluster.Stop() // after the engine, which needs the store
 	})
 }
 

@@ -116,7 +116,7 @@ func (d *daemon) shutDown(servers []*http.Server) {
 	if d.config.Dnet.ShutdownClean {
 		// However long it takes: a second signal ends it.
 		d.clean(context.Background())
-		if err := d.part.relayDirectory().Stop(); err != nil {
+		if err := d.cluster.StopRelay(); err != nil {
 			d.log.Warn("dnet-relay keeps running", "error", err)
 		}
 	}

@@ -26,7 +26,21 @@ type session struct {
 	stopGoingBack func()
 }
 
-// engine returns that of the moment.
+// Engine implements manager.Daemon.
+func (d *daemon) Engine() *engine.Engine {
+	if s := d.gate.current.Load(); s != nil {
+		return s.engine
+	}
+	return nil
+}
+
+// configure adds what outlives an engine to the configuration of the next one.
+func (d *daemon) configure(c *engine.Config) error {
+	c.Sockets, c.Proxies = d.sockets, &d.proxies
+	return d.cluster.Configure(c)
+}
+
+// engine returns the current engine.
 func (d *daemon) engine() engine.Inside { return d.gate.current.Load().engine.Inside() }
 
 // open opens the engine on the data dir, which no other daemon may have, and lets requests at it.
@@ -34,7 +48,7 @@ func (d *daemon) open(ctx context.Context) error {
 	s := &session{started: time.Now(), stopPlugin: func() {}}
 	d.log.Info("opening the data dir", "data", d.config.Daemon.DataDir, "version", d.options.Version)
 	var err error
-	if s.engine, err = backend.Open(ctx, d.config, d.sockets, d.part.shared()); err != nil {
+	if s.engine, err = backend.Open(ctx, d.config, d.configure); err != nil {
 		return err
 	}
 	d.labels.Store(&d.config.Daemon.Labels)
@@ -115,10 +129,9 @@ func (g *gate) close() {
 	}
 }
 
-// replace opens another session on what change leaves behind, which runs while there is none. The context is that of a
-// request, which is not waited for; its client may go without that anything stops half way. If there is no session
-// afterwards, the daemon ends.
-func (d *daemon) replace(ctx context.Context, change func(context.Context) error) error {
+// Reopen implements manager.Daemon. It waits for all requests but the one of ctx, and completes even if that request's client has
+// gone. If the new engine does not open, the daemon exits.
+func (d *daemon) Reopen(ctx context.Context, change func(context.Context) error) error {
 	if leave, ok := ctx.Value(passKey{}).(func()); ok {
 		leave()
 	}
@@ -133,8 +146,12 @@ func (d *daemon) replace(ctx context.Context, change func(context.Context) error
 		return errEnding
 	}
 	d.sockets.Hold()
+	defer d.proxies.Hold()()
 	g.current.Load().close()
-	changeErr := change(ctx)
+	var changeErr error
+	if change != nil {
+		changeErr = change(ctx)
+	}
 	if err := d.open(ctx); err != nil {
 		g.closed = true
 		d.broken <- cnm.Wrap("reopen the data dir", err)

@@ -12,10 +12,10 @@ import (
 
 // handler makes what answers requests by a session's engine.
 func (d *daemon) handler(s *session) *httpserver.Server {
-	o := diag.Options{Engine: s.engine, Version: d.options.Version, DefaultNetwork: d.config.Daemon.DefaultNetwork, Settings: d.config, Cluster: d.part.health}
+	o := diag.Options{Engine: s.engine, Version: d.options.Version, DefaultNetwork: d.config.Daemon.DefaultNetwork, Settings: d.config, Cluster: d.cluster.Health}
 	server := httpserver.New(httpserver.Options{
 		Engine: s.engine, Version: d.options.Version, Started: s.started, Kernel: kernel.Release(),
-		DefaultNetwork: d.config.Daemon.DefaultNetwork, Labels: func() []string { return *d.labels.Load() }, Lifetimes: s.life, Membership: &d.part, Log: d.log,
+		DefaultNetwork: d.config.Daemon.DefaultNetwork, Labels: func() []string { return *d.labels.Load() }, Lifetimes: s.life, Membership: d.cluster, Log: d.log,
 		Describe:      d.containerd().Describe,
 		Doctor:        func(ctx context.Context) ([]httpapi.Finding, error) { return diag.Doctor(ctx, o) },
 		CheckFirewall: func(ctx context.Context) ([]httpapi.Finding, error) { return diag.CheckFirewall(ctx, o) },

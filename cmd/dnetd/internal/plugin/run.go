@@ -69,7 +69,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		level = slog.LevelDebug
 	}
 	log := backend.SetLog(cfg, o.LogOutput, level)
-	e, err := backend.Open(ctx, cfg, nil, nil)
+	e, err := backend.Open(ctx, cfg, nil)
 	if err != nil {
 		return err
 	}

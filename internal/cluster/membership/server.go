@@ -23,19 +23,18 @@ import (
 	"github.com/docker/libnetwork/internal/places"
 )
 
-// Limits of the door: who asks is a host that nobody knows.
+// Limits of the join server, whose clients are not authenticated yet.
 const (
-	// mostKnocks is how many connections there may be at once. Of more, those that come from one host give way.
-	mostKnocks = 32
-	knockTime  = 10 * time.Second
-	mostHead   = 8 << 10
-	mostBody   = 16 << 10
+	// maxJoinConnections bounds concurrent connections. At the limit, the client with the most loses one.
+	maxJoinConnections = 32
+	joinTimeout        = 10 * time.Second
+	maxHeaderSize      = 8 << 10
+	maxBodySize        = 16 << 10
 	// longestName bounds names and ids, in bytes.
 	longestName = 255
 )
 
-// What hosts ask for: to be let in; and those that are in, for another certificate, for the authority's key, and whether
-// they are clones.
+// Request paths: to join, and for members to renew a certificate, fetch the CA key, and look for a clone.
 const (
 	joinPath  = "/join"
 	renewPath = "/renew"
@@ -43,9 +42,9 @@ const (
 	probePath = "/probe"
 )
 
-// knock is what a host sends that wants to be let in.
-type knock struct {
-	// Secret is that of a token.
+// joinRequest is the body of a request to join.
+type joinRequest struct {
+	// Secret is the join token's secret.
 	Secret string `json:"secret"`
 	// ID, Name and Address are as in Host.
 	ID      string     `json:"id"`
@@ -64,16 +63,16 @@ type knock struct {
 }
 
 // format returns the highest version of shared records that the host reads.
-func (k *knock) format() int {
+func (k *joinRequest) format() int {
 	if k.Roles {
 		return max(k.Reads, cluster.EgressVersion)
 	}
 	return cluster.RecordVersion
 }
 
-// welcome is the answer.
-type welcome struct {
-	// Name is that of the host that answers.
+// joinReply is the reply to a joinRequest.
+type joinReply struct {
+	// Name is the host name of the join server.
 	Name        string           `json:"name"`
 	Authority   []byte           `json:"authority"`
 	Certificate []byte           `json:"certificate"`
@@ -83,23 +82,23 @@ type welcome struct {
 	StandIn netip.Addr `json:"stand_in,omitzero"`
 }
 
-// renewal asks for another certificate. Whose it is, the one that the host has says.
-type renewal struct {
+// renewRequest asks for a new certificate for the owner of the client certificate.
+type renewRequest struct {
 	Request []byte `json:"request"`
 	// Moved asks for one with the address that the request comes from.
 	Moved bool `json:"moved,omitempty"`
 }
 
-// papers is the answer to a host that is in the cluster.
-type papers struct {
+// credentialsReply is the reply to a member's request.
+type credentialsReply struct {
 	Certificate  []byte `json:"certificate,omitempty"`
 	AuthorityKey []byte `json:"authority_key,omitempty"`
 }
 
-// Door lets hosts into the cluster. It is safe for concurrent use.
-type Door struct {
+// JoinServer admits hosts to the cluster and renews their certificates. It is safe for concurrent use.
+type JoinServer struct {
 	// Tunnel reports whether the WireGuard link of a host answers, by the host's ID; nil means that none does. Enforced returns an
-	// error unless all etcd members enforce roles; nil admits no workers. Both are set before the door is used.
+	// error unless all etcd members enforce roles; nil admits no workers. Both are set before the join server is used.
 	Tunnel   func(ctx context.Context, id string) bool
 	Enforced func(context.Context) error
 	// Traverses returns an error unless all hosts find paths through NAT; nil admits no host that cannot be called.
@@ -109,7 +108,7 @@ type Door struct {
 	// MostHosts is the size at which the cluster admits no new host; zero is no limit.
 	MostHosts int
 
-	folder    Folder
+	client    Client
 	authority *authority.Authority
 	// store opens the cluster's, which says which hosts are in.
 	store func() (cnm.Store, error)
@@ -120,20 +119,20 @@ type Door struct {
 	mu sync.Mutex // guards the file with the tokens
 }
 
-// OpenDoor returns the door of a host that has the authority's key; elsewhere the error is NotFound. Store opens the
-// cluster's; the door closes it again.
-func OpenDoor(f Folder, store func() (cnm.Store, error), log *slog.Logger) (*Door, error) {
-	a, err := f.Authority()
+// NewJoinServer returns the join server of a host that has the CA key; elsewhere the error is NotFound. Store opens the
+// cluster's; the join server closes it again.
+func NewJoinServer(c Client, store func() (cnm.Store, error), log *slog.Logger) (*JoinServer, error) {
+	a, err := c.Authority()
 	if err != nil {
 		return nil, err
 	}
-	return &Door{folder: f, authority: a, store: store, log: log, tunnels: places.New(mostTunnels)}, nil
+	return &JoinServer{client: c, authority: a, store: store, log: log, tunnels: places.New(maxTunnels)}, nil
 }
 
 // Serve answers at the listener, which it closes, until ctx is done.
-func (d *Door) Serve(ctx context.Context, listener net.Listener) error {
+func (d *JoinServer) Serve(ctx context.Context, listener net.Listener) error {
 	configuration := d.authority.ServerTLS()
-	configuration.GetCertificate = d.folder.identify
+	configuration.GetCertificate = d.client.identify
 	return serve(ctx, listener, d, configuration, d.log)
 }
 
@@ -143,11 +142,11 @@ func serve(ctx context.Context, listener net.Listener, handler http.Handler, con
 	protocols.SetHTTP1(true) // the other one has more to attack, and nobody needs it
 	s := &http.Server{
 		Handler: handler, Protocols: protocols, TLSConfig: configuration, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
-		ReadHeaderTimeout: knockTime, ReadTimeout: knockTime, WriteTimeout: knockTime, IdleTimeout: knockTime, MaxHeaderBytes: mostHead,
+		ReadHeaderTimeout: joinTimeout, ReadTimeout: joinTimeout, WriteTimeout: joinTimeout, IdleTimeout: joinTimeout, MaxHeaderBytes: maxHeaderSize,
 		BaseContext: func(net.Listener) context.Context { return ctx }, // ends tunnels, which Close does not
 	}
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
-	err := s.ServeTLS(Bound(listener, mostKnocks), "", "")
+	err := s.ServeTLS(Bound(listener, maxJoinConnections), "", "")
 	if errors.Is(err, http.ErrServerClosed) {
 		return nil
 	}
@@ -155,7 +154,7 @@ func serve(ctx context.Context, listener net.Listener, handler http.Handler, con
 }
 
 // ServeHTTP implements http.Handler.
-func (d *Door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (d *JoinServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.Method + r.URL.Path {
 	case http.MethodPost + joinPath:
 		d.join(w, r)
@@ -168,9 +167,9 @@ func (d *Door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (d *Door) join(w http.ResponseWriter, r *http.Request) {
-	var k knock
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, mostBody)).Decode(&k); err != nil {
+func (d *JoinServer) join(w http.ResponseWriter, r *http.Request) {
+	var k joinRequest
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBodySize)).Decode(&k); err != nil {
 		http.Error(w, "the request cannot be read", http.StatusBadRequest)
 		return
 	}
@@ -221,13 +220,13 @@ func certified(r *http.Request) bool {
 }
 
 // serveMember answers a host that has a certificate of the cluster.
-func (d *Door) serveMember(w http.ResponseWriter, r *http.Request) {
+func (d *JoinServer) serveMember(w http.ResponseWriter, r *http.Request) {
 	if !certified(r) {
 		refuse(w, cnm.E("", cnm.Forbidden, errors.New("only hosts of the cluster get an answer")))
 		return
 	}
-	var asked renewal
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, mostBody)).Decode(&asked); err != nil {
+	var asked renewRequest
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBodySize)).Decode(&asked); err != nil {
 		http.Error(w, "the request cannot be read", http.StatusBadRequest)
 		return
 	}
@@ -240,7 +239,7 @@ func (d *Door) serveMember(w http.ResponseWriter, r *http.Request) {
 		refuse(w, err)
 		return
 	}
-	var out papers
+	var out credentialsReply
 	switch {
 	case r.URL.Path == keyPath:
 		out.AuthorityKey, err = d.share(owner)
@@ -259,10 +258,10 @@ func (d *Door) serveMember(w http.ResponseWriter, r *http.Request) {
 	reply(w, out)
 }
 
-// share returns the authority's key for a host that keeps the store. It has all that the cluster knows anyway, and can let
+// share returns the CA key for a host that keeps the store. It has all that the cluster knows anyway, and can let
 // hosts in when this one is gone.
-func (d *Door) share(with authority.Host) ([]byte, error) {
-	host, err := d.folder.Load()
+func (d *JoinServer) share(with authority.Host) ([]byte, error) {
+	host, err := d.client.Load()
 	if err != nil {
 		return nil, err
 	}
@@ -273,8 +272,8 @@ func (d *Door) share(with authority.Host) ([]byte, error) {
 	return key, err
 }
 
-// admit makes the papers of a host whose token is valid.
-func (d *Door) admit(ctx context.Context, from string, k *knock, worker bool) (*welcome, error) {
+// admit issues the credentials of a host whose token is valid.
+func (d *JoinServer) admit(ctx context.Context, from string, k *joinRequest, worker bool) (*joinReply, error) {
 	if err := k.check(); err != nil {
 		return nil, err
 	}
@@ -289,14 +288,14 @@ func (d *Door) admit(ctx context.Context, from string, k *knock, worker bool) (*
 		}
 	}
 	var instead netip.Addr
-	if err := call(ctx, from, k); err != nil {
+	if err := d.verifyAddress(ctx, from, k); err != nil {
 		if !k.NAT || d.Traverses == nil {
 			return nil, err
 		}
 		if err := d.Traverses(); err != nil {
 			return nil, err
 		}
-		instead = standIn(k, from)
+		instead = placeholderAddress(k, from)
 	}
 	certificate, err := d.authority.Issue(k.Request, authority.Host{ID: k.ID, Address: cmp.Or(instead, k.Address), Worker: worker})
 	if err != nil {
@@ -306,7 +305,7 @@ func (d *Door) admit(ctx context.Context, from string, k *knock, worker bool) (*
 	if err != nil {
 		return nil, err
 	}
-	host, err := d.folder.Load() // the store's members change
+	host, err := d.client.Load() // the store's members change
 	if err != nil {
 		return nil, err
 	}
@@ -316,11 +315,11 @@ func (d *Door) admit(ctx context.Context, from string, k *knock, worker bool) (*
 	if err != nil {
 		return nil, err
 	}
-	return &welcome{Name: host.Name, Authority: own, Certificate: certificate, Stores: host.Stores, Worker: worker, StandIn: instead}, nil
+	return &joinReply{Name: host.Name, Authority: own, Certificate: certificate, Stores: host.Stores, Worker: worker, StandIn: instead}, nil
 }
 
 // checkWorker refuses a host that could not be held to the rights of a worker.
-func (d *Door) checkWorker(ctx context.Context, k *knock) error {
+func (d *JoinServer) checkWorker(ctx context.Context, k *joinRequest) error {
 	if !k.Roles {
 		return cnm.E("", cnm.Forbidden, errors.New("the token is for workers, which the release of the joining host cannot be; upgrade it"))
 	}
@@ -331,7 +330,7 @@ func (d *Door) checkWorker(ctx context.Context, k *knock) error {
 	return d.enforced(ctx)
 }
 
-func (k *knock) check() error {
+func (k *joinRequest) check() error {
 	printable := func(r rune) bool { return r > ' ' && r <= unicode.MaxASCII && unicode.IsPrint(r) }
 	for what, text := range map[string]string{"id": k.ID, "name": k.Name} {
 		if text == "" || len(text) > longestName || strings.ContainsFunc(text, func(r rune) bool { return !printable(r) }) {
@@ -392,12 +391,12 @@ func (c *boundedConn) Close() error {
 
 // moved returns the address that a host has now. It must not be one at which others look for the store: a host that took
 // such an address from another one could then pretend to keep the data.
-func (d *Door) moved(owner authority.Host, from string) (netip.Addr, error) {
+func (d *JoinServer) moved(owner authority.Host, from string) (netip.Addr, error) {
 	at, err := netip.ParseAddrPort(from)
 	if err != nil {
 		return owner.Address, err
 	}
-	host, err := d.folder.Load()
+	host, err := d.client.Load()
 	if err != nil {
 		return owner.Address, err
 	}

@@ -1,11 +1,11 @@
 //go:build unix
 
-package daemon
+package manager
 
 import (
 	"os/exec"
 	"syscall"
 )
 
-// detach keeps signals of a terminal from a program: it ends after the daemon, which still needs it.
+// detach puts a program into its own process group, so that a terminal's signals do not end it while the daemon needs it.
 func detach(command *exec.Cmd) { command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }

@@ -1,5 +1,5 @@
-// Package membership is a host's part in a cluster whose store the daemons run themselves: what the host keeps of
-// it, how it lets others in, and how it is let in.
+// Package membership stores a host's cluster credentials, and implements both sides of the join protocol. It is for clusters with
+// the built-in etcd; package manager drives it.
 package membership
 
 import (
@@ -20,20 +20,20 @@ import (
 
 // Ports of a cluster's hosts. Those that etcd has by default belong to Kubernetes, which may be on the same host.
 const (
-	// DoorPort is where hosts are let in.
-	DoorPort = 2386
+	// JoinPort is the port of the join server.
+	JoinPort = 2386
 	// StorePort is where a member of the store answers all hosts, and PeerPort where it answers the other members.
 	StorePort = 2387
 	PeerPort  = 2388
 )
 
-// RecoverFlag follows the folder in the arguments of dnet-store to make its member the only one.
+// RecoverFlag follows the directory in the arguments of dnet-store to make its member the only one.
 const RecoverFlag = "--recover"
 
-// Folder is where a host keeps its membership. It is complete, or it is not there.
-type Folder string
+// Directory holds a host's membership and credentials. It is created and removed atomically.
+type Directory string
 
-// Names of files in the folder.
+// Names of files in the directory.
 const (
 	hostFile         = "host.json"
 	authorityFile    = "authority.pem"
@@ -43,17 +43,17 @@ const (
 	tokenFile        = "tokens.json"
 )
 
-// Endings of folders that are being made or removed.
+// Suffixes of a directory that is being created or removed.
 const (
-	coming = ".new"
-	going  = ".old"
+	suffixNew = ".new"
+	suffixOld = ".old"
 )
 
 // Host is what a host knows of itself and of the cluster.
 type Host struct {
 	// Version is the format of the whole directory. The first format, 0, omits it.
 	Version int `json:"version,omitempty"`
-	// ID is that of the daemon's controller, and Name what people call the host.
+	// ID is the engine's ID, and Name the host name.
 	ID   string `json:"id"`
 	Name string `json:"name"`
 	// Address is where the other hosts reach this one.
@@ -68,9 +68,9 @@ type Host struct {
 	Detour bool `json:"detour,omitempty"`
 	// Worker says that the host joined with that role. The members of the store enforce it, whatever this says.
 	Worker bool `json:"worker,omitempty"`
-	// Door is where hosts are let in, and Stores where members of the store answer.
-	Door   netip.AddrPort   `json:"door"`
-	Stores []netip.AddrPort `json:"stores"`
+	// JoinServer is the join server that this host knows best, and Stores are the client endpoints of the voting etcd members.
+	JoinServer netip.AddrPort   `json:"door"`
+	Stores     []netip.AddrPort `json:"stores"`
 	// StoreToken distinguishes a store that this host has begun from earlier ones at the same addresses.
 	StoreToken string `json:"store_token,omitempty"`
 	// Member says that the daemon runs a member of the store, and MemberID which one; 0 is one that has only begun.
@@ -81,33 +81,33 @@ type Host struct {
 	Peers []netip.Addr `json:"peers,omitempty"`
 }
 
-// Papers prove who a host is, in PEM form.
-type Papers struct {
+// Credentials prove who a host is, in PEM form.
+type Credentials struct {
 	Authority, Certificate, Key []byte
-	// AuthorityKey is nil on hosts that let nobody in.
+	// AuthorityKey is the CA key; nil on hosts without a join server.
 	AuthorityKey []byte
 }
 
-// In returns the folder of a daemon with that data dir.
-func In(dataDir string) Folder { return Folder(filepath.Join(dataDir, "cluster")) }
+// In returns the directory of a daemon with that data dir.
+func In(dataDir string) Directory { return Directory(filepath.Join(dataDir, "cluster")) }
 
-func (f Folder) file(name string) string { return filepath.Join(string(f), name) }
+func (f Directory) file(name string) string { return filepath.Join(string(f), name) }
 
 // AuthorityFile is the certificate of the cluster's authority, in PEM form like the others: for programs that read them
 // by themselves.
-func (f Folder) AuthorityFile() string { return f.file(authorityFile) }
+func (f Directory) AuthorityFile() string { return f.file(authorityFile) }
 
-// CertificateFile is the host's.
-func (f Folder) CertificateFile() string { return f.file(certificateFile) }
+// CertificateFile returns the path of the host's certificate.
+func (f Directory) CertificateFile() string { return f.file(certificateFile) }
 
-// KeyFile is that of the host's certificate.
-func (f Folder) KeyFile() string { return f.file(keyFile) }
+// KeyFile returns the path of the host's private key.
+func (f Directory) KeyFile() string { return f.file(keyFile) }
 
 // Store is where a member of the store keeps its data.
-func (f Folder) Store() string { return f.file("store") }
+func (f Directory) Store() string { return f.file("store") }
 
-// Create makes the folder, at once: a host that is killed meanwhile is in the cluster or is not.
-func (f Folder) Create(h Host, p Papers) error {
+// Create makes the directory, at once: a host that is killed meanwhile is in the cluster or is not.
+func (f Directory) Create(h Host, p Credentials) error {
 	const op = "save the membership"
 	if _, err := os.Stat(string(f)); !errors.Is(err, fs.ErrNotExist) {
 		return cnm.E(op, cnm.Exists, fmt.Errorf("directory %q already exists", string(f)))
@@ -116,7 +116,7 @@ func (f Folder) Create(h Host, p Papers) error {
 	if err != nil {
 		return cnm.E(op, cnm.Internal, err)
 	}
-	hidden := f + coming
+	hidden := f + suffixNew
 	if err := os.RemoveAll(string(hidden)); err != nil {
 		return cnm.E(op, cnm.Forbidden, err)
 	}
@@ -136,8 +136,8 @@ func (f Folder) Create(h Host, p Papers) error {
 	return cnm.Wrap(op, f.replace(hidden, f))
 }
 
-// Update replaces what the folder says of the host.
-func (f Folder) Update(h Host) error {
+// Update replaces what the directory says of the host.
+func (f Directory) Update(h Host) error {
 	text, err := json.MarshalIndent(h, "", "  ")
 	if err != nil {
 		return cnm.E("save the membership", cnm.Internal, err)
@@ -145,8 +145,8 @@ func (f Folder) Update(h Host) error {
 	return cnm.Wrap("save the membership", f.write(hostFile, text))
 }
 
-// replace renames a folder, so that it lasts.
-func (f Folder) replace(from, to Folder) error {
+// replace renames a directory, so that it lasts.
+func (f Directory) replace(from, to Directory) error {
 	err := os.Rename(string(from), string(to))
 	if err == nil {
 		err = syncFile(filepath.Dir(string(f)))
@@ -158,7 +158,7 @@ func (f Folder) replace(from, to Folder) error {
 }
 
 // write writes a private file, which is on the disk then.
-func (f Folder) write(name string, content []byte) error {
+func (f Directory) write(name string, content []byte) error {
 	if err := atomicfile.Write(f.file(name), content, 0o600); err != nil {
 		return err
 	}
@@ -177,20 +177,20 @@ func syncFile(path string) error {
 }
 
 // Remove forgets the membership, and the data of a member of the store.
-func (f Folder) Remove() error {
+func (f Directory) Remove() error {
 	const op = "delete the membership"
-	if err := os.RemoveAll(string(f + going)); err != nil {
+	if err := os.RemoveAll(string(f + suffixOld)); err != nil {
 		return cnm.E(op, cnm.Forbidden, err)
 	}
-	if err := f.replace(f, f+going); err != nil {
+	if err := f.replace(f, f+suffixOld); err != nil {
 		return cnm.Wrap(op, err)
 	}
 	return f.Tidy()
 }
 
 // Tidy removes what a host has left that was killed while it joined, left or restored.
-func (f Folder) Tidy() error {
-	for _, left := range []Folder{f + coming, f + going} {
+func (f Directory) Tidy() error {
+	for _, left := range []Directory{f + suffixNew, f + suffixOld} {
 		// On a disk that is read-only even what is not there cannot be removed.
 		if _, err := os.Lstat(string(left)); errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -202,8 +202,8 @@ func (f Folder) Tidy() error {
 	return f.undoRestore()
 }
 
-// Load returns what the folder says; the error is NotFound if there is none.
-func (f Folder) Load() (*Host, error) {
+// Load returns what the directory says; the error is NotFound if there is none.
+func (f Directory) Load() (*Host, error) {
 	op := fmt.Sprintf("membership in %q", string(f))
 	text, err := os.ReadFile(f.file(hostFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -225,8 +225,8 @@ func (f Folder) Load() (*Host, error) {
 	return h, nil
 }
 
-// Authority returns that of the cluster; the error is NotFound on a host that lets nobody in.
-func (f Folder) Authority() (*authority.Authority, error) {
+// Authority returns the cluster's CA. The error is NotFound on a host without the CA key.
+func (f Directory) Authority() (*authority.Authority, error) {
 	key, err := os.ReadFile(f.file(authorityKeyFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, cnm.E("cluster CA key", cnm.NotFound, errors.New("another host has it"))
@@ -239,7 +239,7 @@ func (f Folder) Authority() (*authority.Authority, error) {
 }
 
 // AuthorityCertificate returns the certificate of the cluster's CA.
-func (f Folder) AuthorityCertificate() (*x509.Certificate, error) {
+func (f Directory) AuthorityCertificate() (*x509.Certificate, error) {
 	text, err := os.ReadFile(f.AuthorityFile())
 	if err != nil {
 		return nil, cnm.E("", cnm.Forbidden, err)
@@ -248,7 +248,7 @@ func (f Folder) AuthorityCertificate() (*x509.Certificate, error) {
 }
 
 // trusted returns the fingerprint of the cluster's authority.
-func (f Folder) trusted() (authority.Fingerprint, error) {
+func (f Directory) trusted() (authority.Fingerprint, error) {
 	certificate, err := f.AuthorityCertificate()
 	if err != nil {
 		return authority.Fingerprint{}, err
@@ -257,8 +257,8 @@ func (f Folder) trusted() (authority.Fingerprint, error) {
 }
 
 // TLS is for clients of the store.
-func (f Folder) TLS() (*tls.Config, error) {
-	var p Papers
+func (f Directory) TLS() (*tls.Config, error) {
+	var p Credentials
 	var errs [3]error
 	p.Authority, errs[0] = os.ReadFile(f.AuthorityFile())
 	p.Certificate, errs[1] = os.ReadFile(f.CertificateFile())
@@ -278,8 +278,8 @@ func (f Folder) TLS() (*tls.Config, error) {
 	return out, nil
 }
 
-// Certificate is that of this host.
-func (f Folder) Certificate() (*x509.Certificate, error) {
+// Certificate returns the host's certificate.
+func (f Directory) Certificate() (*x509.Certificate, error) {
 	text, err := os.ReadFile(f.CertificateFile())
 	if err != nil {
 		return nil, cnm.E("certificate of this host", cnm.Forbidden, err)
@@ -288,7 +288,7 @@ func (f Folder) Certificate() (*x509.Certificate, error) {
 }
 
 // ServerTLS is for a server that only hosts with a certificate of the cluster connect to.
-func (f Folder) ServerTLS() (*tls.Config, error) {
+func (f Directory) ServerTLS() (*tls.Config, error) {
 	client, err := f.TLS()
 	if err != nil {
 		return nil, err
@@ -300,7 +300,7 @@ func (f Folder) ServerTLS() (*tls.Config, error) {
 }
 
 // TLS is for clients of the store, and of other hosts' servers.
-func (p Papers) TLS() (*tls.Config, error) {
+func (p Credentials) TLS() (*tls.Config, error) {
 	pair, err := tls.X509KeyPair(p.Certificate, p.Key)
 	if err != nil {
 		return nil, cnm.E("certificate of this host", cnm.Invalid, err)

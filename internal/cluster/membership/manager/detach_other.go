@@ -1,6 +1,6 @@
 //go:build !unix
 
-package daemon
+package manager
 
 import "os/exec"
 

@@ -1,0 +1,130 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/members"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// chosenAddress returns the cluster address from a request, or else from the settings; the zero Addr if neither has one.
+func (m *Manager) chosenAddress(ctx context.Context, asked netip.Addr, name string) (netip.Addr, error) {
+	switch {
+	case asked.IsValid() && name != "":
+		return asked, cnm.E("", cnm.Invalid, errors.New("give an address or the name of one, not both"))
+	case asked.IsValid():
+		return asked.Unmap(), nil
+	case name != "":
+		return membership.Resolve(ctx, name)
+	}
+	return m.Address, nil
+}
+
+// sourceAddress returns the address from which this host now reaches the others; the zero Addr if it is not known.
+func (m *Manager) sourceAddress(ctx context.Context) netip.Addr {
+	host, _ := m.state()
+	switch e := m.Daemon.Engine(); {
+	case e == nil || host == nil:
+		return netip.Addr{}
+	case host.NAT:
+		return e.Inside().Source(ctx, host.JoinServer.Addr())
+	case host.Translated():
+		return e.Inside().Address(ctx)
+	default:
+		return e.Inside().Self().Address
+	}
+}
+
+// reconnect replaces the etcd client when the host's address changes. Its old connections would take half a minute to fail.
+func (r *reconciler) reconnect(ctx context.Context) error {
+	address := r.sourceAddress(ctx)
+	if !r.address.IsValid() || address == r.address {
+		r.address = address
+		return nil
+	}
+	client, err := members.Open(r.credentials())
+	if err != nil {
+		return err
+	}
+	r.client.Close()
+	r.client, r.address = client, address
+	return nil
+}
+
+// followAddress moves this host to its new address in the cluster. All is the member list; nil if etcd does not answer. A member
+// can move only if there are others: they remove it, and add it again at the new address.
+func (r *reconciler) followAddress(ctx context.Context, all []members.Member) error {
+	was, server := r.state()
+	address := r.sourceAddress(ctx)
+	if was.Local.IsValid() {
+		return r.savePrivateAddress(address)
+	}
+	if was.Named || !address.IsValid() || address == was.Address {
+		return nil
+	}
+	others := slices.ContainsFunc(all, func(member members.Member) bool {
+		return member.Address != was.Address && member.Started && !member.Learner
+	})
+	if was.Member && !others {
+		if r.refused != address {
+			r.refused = address
+			r.Log.Error("this host is an etcd member and its address has changed: the other hosts still use the old one; "+
+				"give it the old address back, in your network settings or as a secondary address", "address", address, "old", was.Address)
+		}
+		return nil
+	}
+	is := *was
+	is.Address = address
+	if server != nil {
+		is.JoinServer = netip.AddrPortFrom(address, membership.JoinPort)
+	}
+	if err := r.dir.Update(is); err != nil {
+		return err
+	}
+	err := r.dir.Renew(ctx, true)
+	if err == nil {
+		err = r.publishAddress(ctx)
+	}
+	if err != nil {
+		return errors.Join(err, r.dir.Update(*was))
+	}
+	r.mu.Lock()
+	r.setHost(&is)
+	r.mu.Unlock()
+	r.Log.Info("this host's cluster address has changed", "address", address, "before", was.Address)
+	r.listen(ctx, server, &is)
+	return nil
+}
+
+// publishAddress writes the address of this host's certificate into its admission record.
+func (m *Manager) publishAddress(ctx context.Context) error {
+	certificate, err := m.dir.Certificate()
+	if err != nil {
+		return err
+	}
+	store, err := m.openStore()
+	if err != nil {
+		return err
+	}
+	return errors.Join(membership.Move(ctx, store, certificate, m.hostName()), store.Close())
+}
+
+// savePrivateAddress stores the new link address of a host behind NAT. Its cluster address stays.
+func (m *Manager) savePrivateAddress(address netip.Addr) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.host == nil || !address.IsValid() || address == m.host.Local {
+		return nil
+	}
+	is := *m.host
+	is.Local = address
+	if err := m.dir.Update(is); err != nil {
+		return err
+	}
+	m.setHost(&is)
+	return nil
+}

@@ -1,0 +1,190 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/backoff"
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/intervals"
+)
+
+const (
+	// bootFile exists in ExecRoot once this host has taken part in its cluster since it booted.
+	bootFile = "cluster-boot"
+	// tunnelTimeout is how long a live WireGuard peer may take to answer a packet: it sends a keepalive after 10 s (KEEPALIVE_TIMEOUT).
+	tunnelTimeout = 15 * time.Second
+	// originalGrace is how long an original that was seen alive must be silent before its clone takes over. It outlasts a reboot.
+	originalGrace = 5 * time.Minute
+	// bootReadTimeout is how long a boot waits to read this host's address from the store.
+	bootReadTimeout = time.Second
+	// addressCheck is how often a held host checks whether its address has appeared, as it does late in a boot.
+	addressCheck = 250 * time.Millisecond
+)
+
+// recordBoot keeps a restart of the daemon from being taken for a boot.
+func (m *Manager) recordBoot() {
+	if err := os.WriteFile(filepath.Join(m.ExecRoot, bootFile), nil, 0o600); err != nil {
+		m.Log.Warn("cannot record this boot; after a change of address, the next daemon first checks that it is not a clone", "error", err)
+	}
+}
+
+// displaced reports whether this host has booted without its cluster address: it has another one, or a copy at successor has
+// replaced it. The second is noticed only if the store answers at once, since a boot must not wait for it.
+func (m *Manager) displaced(host *membership.Host) (displaced bool, successor netip.Addr) {
+	if _, err := os.Stat(filepath.Join(m.ExecRoot, bootFile)); err == nil {
+		return false, successor
+	}
+	others := otherStores(host)
+	if !membership.IsLocal(m.Network, host.LinkAddress()) {
+		// The only member has no peer to ask, and NAT decides which copy the others reach.
+		return !host.Translated() || len(others) > 0, successor
+	}
+	access, err := m.dir.Access(host)
+	if err != nil || len(others) == 0 {
+		return false, successor
+	}
+	store, err := m.Etcd.Open(host.ID, access, func() []string { return others })
+	if err != nil {
+		return false, successor
+	}
+	defer store.Close() //nolint:errcheck // read only
+	ctx, cancel := context.WithTimeout(context.Background(), bootReadTimeout)
+	defer cancel()
+	admitted, err := membership.Admissions(ctx, store)
+	if own, found := admitted[host.ID]; err == nil && found && own.Address != host.Address {
+		return true, own.Address
+	}
+	return false, successor
+}
+
+// hold keeps this host away from the store and from other hosts until it is known not to be a clone.
+func (m *Manager) hold(host *membership.Host, successor netip.Addr) {
+	superseded := successor.IsValid()
+	m.setHeld(errors.New("this host has booted at another address than it has in the cluster, and waits until a peer finds that one silent"))
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.setHost(host)
+	m.successor = successor
+	m.stops = append(m.stops, background(context.Background(), func(ctx context.Context) {
+		done := make(chan struct{})
+		stopSeeking := background(ctx, func(ctx context.Context) { m.seekOriginal(ctx, host, done) })
+		defer stopSeeking()
+		for moved, cleared := false, done; ; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-cleared:
+				moved, cleared = true, nil
+			case <-time.After(addressCheck):
+			}
+			if (moved || !superseded && membership.IsLocal(m.Network, host.LinkAddress())) && m.release(ctx, stopSeeking) {
+				break
+			}
+		}
+		if !superseded {
+			return // the reconciler publishes the new address
+		}
+		if err := m.publishAddress(ctx); err != nil {
+			m.Log.Warn("the cluster keeps an earlier address of this host", "error", err)
+		}
+	}))
+}
+
+// setHeld records why this host is held, and logs a new reason.
+func (m *Manager) setHeld(why error) {
+	if before := m.held.Swap(&why); before == nil || (*before).Error() != why.Error() {
+		m.Log.Warn("this host starts no tunnel and publishes nothing", "reason", why)
+	}
+}
+
+// whyHeld returns the error for requests that need the cluster while this host is held.
+func (m *Manager) whyHeld() error {
+	if why := m.held.Load(); why != nil {
+		return cnm.E("", cnm.Unavailable, *why)
+	}
+	return errChanging
+}
+
+// seekOriginal closes cleared once a peer has found no other instance of this host.
+func (m *Manager) seekOriginal(ctx context.Context, host *membership.Host, cleared chan<- struct{}) {
+	var seen time.Time
+	for {
+		original, err := m.dir.FindOriginal(ctx, host)
+		switch {
+		case ctx.Err() != nil:
+			return
+		case original.IsValid():
+			seen = time.Now()
+			m.setHeld(fmt.Errorf("this host is a clone of the running host at %s; to use both, stop the daemon here, empty its data directory, and join again", original))
+		case !seen.IsZero() && (err != nil || time.Since(seen) < originalGrace):
+		case err == nil:
+			close(cleared)
+			return
+		case host.Member && len(host.Stores) == 1:
+			m.setHeld(fmt.Errorf("this host is the only etcd member, or a clone of it, and has booted without its address %s; give it the old address back", host.Address))
+		default:
+			m.setHeld(fmt.Errorf("this host has booted at another address than it has in the cluster, and no peer can tell whether it is a clone: %w", err))
+		}
+		if backoff.Sleep(ctx, intervals.Get().Members) != nil {
+			return
+		}
+	}
+}
+
+// release lets a held host take part in the cluster. It returns false if another change is under way.
+func (m *Manager) release(ctx context.Context, stopSeeking func()) bool {
+	if !m.changing.TryLock() {
+		return false
+	}
+	defer m.changing.Unlock()
+	stopSeeking()
+	err := m.Daemon.Reopen(ctx, func(context.Context) error {
+		if _, err := m.startServices(); err != nil {
+			m.setHeld(err)
+			return err
+		}
+		m.held.Store(nil)
+		return nil
+	})
+	if err == nil {
+		m.Log.Info("this host is not a clone, and takes part in the cluster")
+	}
+	return true
+}
+
+// tunnelAnswers reports whether another host's WireGuard link answers, which it does without that host's daemon.
+func (m *Manager) tunnelAnswers(ctx context.Context, id string) bool {
+	table, err := m.table()
+	if err != nil {
+		return false
+	}
+	e := m.engine()
+	before := e.Received(ctx)
+	var keys []cluster.PublicKey
+	var addresses []netip.Addr
+	for address, peer := range table.Peers() {
+		if _, linked := before[peer.Key]; linked && peer.Node == id {
+			keys, addresses = append(keys, peer.Key), append(addresses, address)
+		}
+	}
+	for end := time.Now().Add(tunnelTimeout); len(keys) > 0 && time.Now().Before(end); {
+		_ = e.Discard(ctx, addresses) // a datagram that cannot be sent gets no answer
+		if backoff.Sleep(ctx, time.Second) != nil {
+			return false
+		}
+		now := e.Received(ctx)
+		if slices.ContainsFunc(keys, func(key cluster.PublicKey) bool { return now[key] > before[key] }) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,162 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Create implements httpserver.Membership.
+func (m *Manager) Create(ctx context.Context, asked httpapi.ClusterCreate) (out httpapi.ClusterInvitation, err error) {
+	const op = "create a cluster"
+	if !m.changing.TryLock() {
+		return out, cnm.Wrap(op, errChanging)
+	}
+	defer m.changing.Unlock()
+	if host, _ := m.state(); host != nil && asked.Backup != "" {
+		if err := m.restoreHere(ctx, host, asked); err != nil {
+			return out, cnm.Wrap("restore the cluster", err)
+		}
+		m.awaitNetworks(ctx)
+		return m.Invite(ctx, 0, false)
+	}
+	if err := m.checkOutside(); err != nil {
+		return out, cnm.Wrap(op, err)
+	}
+	host, err := m.firstHost(ctx, asked)
+	if err != nil {
+		return out, cnm.Wrap(op, err)
+	}
+	var backup *membership.Backup
+	if asked.Backup != "" {
+		if backup, err = membership.ReadBackup(asked.Backup); err != nil {
+			return out, cnm.Wrap(op, err)
+		}
+	}
+	if err := m.bootstrap(ctx, host, backup); err != nil {
+		return out, cnm.Wrap(op, err)
+	}
+	m.Log.Info("created a cluster", "address", host.Address)
+	if err := m.Daemon.Reopen(ctx, nil); err != nil {
+		return out, cnm.Wrap(op, err)
+	}
+	if backup != nil {
+		m.awaitNetworks(ctx)
+	}
+	out, err = m.Invite(ctx, 0, false)
+	if host.Translated() {
+		out.Warning = fmt.Sprintf("%s is on no interface of this host; other hosts can join only if NAT forwards it here", host.Address)
+	}
+	return out, err
+}
+
+// checkOutside returns an error if this host has a cluster store already.
+func (m *Manager) checkOutside() error {
+	if m.ExternalStore != "" {
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("this host shares the store %s, which the daemon's configuration or --cluster-store names; remove it there, and restart the daemon", m.ExternalStore))
+	}
+	if host, _ := m.state(); host != nil {
+		return cnm.E("", cnm.Exists, errors.New("this host is in a cluster already; to leave it, run: dnet cluster leave"))
+	}
+	return nil
+}
+
+// firstHost returns the addresses of a new cluster's first host, and checks that etcd can run there.
+func (m *Manager) firstHost(ctx context.Context, asked httpapi.ClusterCreate) (host membership.Host, err error) {
+	address, err := m.chosenAddress(ctx, asked.Address, asked.AddressName)
+	if err != nil {
+		return host, err
+	}
+	own := m.engine().Address(ctx)
+	host = membership.Host{Address: cmp.Or(address, own), Named: address.IsValid()}
+	if !membership.IsLocal(m.Network, host.Address) {
+		host.Local = own
+	}
+	if host.Translated() && membership.IsOnLink(m.Network, host.Address) {
+		return host, cnm.E("", cnm.Invalid, fmt.Errorf("address %s belongs to another machine on this host's subnet; the address must be this host's, or its public one", host.Address))
+	}
+	if !host.Address.IsValid() {
+		return host, cnm.E("", cnm.Invalid, errors.New("this host has no default route to detect its address from; set the address that other hosts reach it at with --address"))
+	}
+	return host, cmp.Or(m.Etcd.Installed(), membership.CheckAddress(host.Address), m.checkPorts(host.ListenAddress()))
+}
+
+// checkPorts returns an error if one of the cluster's TCP ports cannot be bound at an address.
+func (m *Manager) checkPorts(address netip.Addr) error {
+	for _, port := range []uint16{membership.JoinPort, membership.StorePort, membership.PeerPort} {
+		at := netip.AddrPortFrom(address, port).String()
+		listener, err := m.Network.Listen("tcp", at)
+		if err != nil {
+			return cnm.E("listen at "+at, cnm.Exists, fmt.Errorf("%w: the address must be this host's, and the port free", err))
+		}
+		_ = listener.Close()
+	}
+	return nil
+}
+
+// bootstrap creates the CA and the first etcd member, from a backup unless that is nil. It leaves nothing behind if it fails.
+func (m *Manager) bootstrap(ctx context.Context, host membership.Host, backup *membership.Backup) error {
+	ca, err := authority.New()
+	if backup != nil {
+		ca, err = authority.Load(backup.Authority, backup.AuthorityKey)
+	}
+	if err != nil {
+		return err
+	}
+	host.ID, host.Name, host.Member, host.StoreToken = m.engine().ID(), m.hostName(), true, rand.Text()
+	host.JoinServer, host.Stores = netip.AddrPortFrom(host.Address, membership.JoinPort), []netip.AddrPort{storeEndpoint(host.Address)}
+	request, key, err := authority.Request()
+	if err != nil {
+		return err
+	}
+	credentials := membership.Credentials{Key: key}
+	if credentials.Certificate, err = ca.Issue(request, authority.Host{ID: host.ID, Address: host.Address}); err != nil {
+		return err
+	}
+	if credentials.Authority, credentials.AuthorityKey, err = ca.PEM(); err != nil {
+		return err
+	}
+	if err := m.dir.Create(host, credentials); err != nil {
+		return err
+	}
+	if err := m.startEmpty(ctx, backup); err != nil {
+		m.Stop()
+		return errors.Join(err, m.dir.Remove())
+	}
+	return nil
+}
+
+// startEmpty starts an etcd member without data, and writes the first records: the backup's unless that is nil, and this host's admission.
+func (m *Manager) startEmpty(ctx context.Context, backup *membership.Backup) error {
+	member, err := m.startServices()
+	if err == nil {
+		err = member.await(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	certificate, err := os.ReadFile(m.dir.CertificateFile())
+	if err != nil {
+		return cnm.E("certificate of this host", cnm.Forbidden, err)
+	}
+	store, err := m.openStore()
+	if err != nil {
+		return err
+	}
+	if backup != nil {
+		err = backup.Restore(ctx, store)
+	}
+	if err == nil {
+		err = membership.Admit(ctx, store, certificate, m.hostName(), true)
+	}
+	return errors.Join(err, store.Close())
+}

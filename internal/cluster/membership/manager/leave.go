@@ -1,0 +1,136 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/members"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/shellcmd"
+)
+
+// Leave implements httpserver.Membership.
+func (m *Manager) Leave(ctx context.Context, force bool) (out httpapi.ClusterLeft, err error) {
+	const op = "leave the cluster"
+	if !m.changing.TryLock() {
+		return out, cnm.Wrap(op, errChanging)
+	}
+	defer m.changing.Unlock()
+	host, _ := m.state()
+	if host == nil {
+		return out, cnm.Wrap(op, errOutside)
+	}
+	if out.Ended, err = m.retire(ctx, force); err != nil && !force {
+		return out, cnm.Wrap(op, fmt.Errorf("%w; use --force to leave anyway", err))
+	}
+	if err := m.engine().Cluster().Leave(ctx); err != nil {
+		return out, cnm.Wrap(op, err)
+	}
+	err = m.Daemon.Reopen(ctx, func(ctx context.Context) error {
+		if !out.Ended {
+			out.Warning = m.deleteRecords(ctx, host)
+		}
+		m.Stop()
+		return errors.Join(m.StopRelay(), m.dir.Remove())
+	})
+	m.Log.Info("left the cluster", "ended", out.Ended)
+	return out, cnm.Wrap(op, err)
+}
+
+// retire removes this host's etcd member, if it has one. Last reports that there is no other, so that the cluster ends. Without force
+// it changes nothing while the cluster needs this host.
+func (m *Manager) retire(ctx context.Context, force bool) (last bool, err error) {
+	e := m.engine().Cluster()
+	if !force {
+		if err := e.MayLeave(); err != nil {
+			return false, err
+		}
+	}
+	if m.held.Load() != nil { // the member in the list may be the original's
+		return false, m.whyHeld()
+	}
+	host, access := m.credentials()
+	if !host.Member {
+		return false, nil
+	}
+	client, err := members.Open(host, access)
+	if err != nil {
+		return false, err
+	}
+	defer client.Close()
+	if last, err = client.Alone(ctx, host.Address); err != nil {
+		return len(host.Stores) < 2, err
+	}
+	if !last {
+		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+		defer cancel()
+		return false, client.Retire(ctx, host.Address)
+	}
+	hosts, err := e.Hosts(ctx)
+	if len(hosts) > 1 {
+		err = cnm.E("", cnm.Forbidden, fmt.Errorf("the cluster store runs on this host, and %d others use it: leaving would destroy the cluster; have them leave first", len(hosts)-1))
+	}
+	return true, err
+}
+
+// deleteRecords deletes this host's records from the store. If it cannot, the warning says how to do that from another host.
+func (m *Manager) deleteRecords(ctx context.Context, host *membership.Host) (warning string) {
+	remove := shellcmd.Line("dnet cluster rm", engine.ShortID(host.ID))
+	if m.held.Load() != nil {
+		return "this host may be a clone, so nothing was removed from the cluster; if it is the original, run on another host: " + remove
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	endpoints := otherStores(host) // this host's member may have been removed
+	if len(endpoints) == 0 {
+		endpoints = *m.stores.Load()
+	}
+	_, access := m.credentials()
+	store, err := m.Etcd.Open(host.ID, access, func() []string { return endpoints })
+	if err == nil {
+		err = errors.Join(engine.ForgetHost(ctx, store, host.ID), store.Close())
+	}
+	if err == nil || errors.Is(err, cnm.Forbidden) { // a host that was removed has no records
+		return ""
+	}
+	m.Log.Warn("cannot remove this host's records from the cluster store", "error", err)
+	return "the cluster store does not answer, and keeps this host's names and addresses; to free them, run on another host: " + remove
+}
+
+// Expel implements httpserver.Membership. The leader would remove the host's etcd member too, but some seconds later, and until then
+// that member would receive every write.
+func (m *Manager) Expel(ctx context.Context, address netip.Addr, remove func(context.Context) error) error {
+	op := "remove host at " + address.String()
+	host, access := m.credentials()
+	if host != nil && host.Worker {
+		return cnm.E(op, cnm.Forbidden, errWorker)
+	}
+	if host == nil || !address.IsValid() || address == host.Address {
+		return remove(ctx)
+	}
+	if len(host.Stores) == 1 && host.Stores[0] == storeEndpoint(address) {
+		return cnm.E(op, cnm.Forbidden, errors.New("it is the only etcd member, so removing it would destroy the cluster; run on that host: dnet cluster leave"))
+	}
+	client, err := members.Open(host, access)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	retire := func() error {
+		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+		defer cancel()
+		return client.Retire(ctx, address)
+	}
+	if err := retire(); err != nil {
+		return cnm.E(op, cnm.Unavailable, fmt.Errorf("without it, the cluster would lose quorum: start the etcd members that are down, or remove them first: %w", err))
+	}
+	if err := remove(ctx); err != nil {
+		return err
+	}
+	return retire() // the leader may have added it again in between
+}

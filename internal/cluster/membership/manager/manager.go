@@ -1,0 +1,257 @@
+// Package manager runs a host's membership of a cluster with the built-in etcd. It creates, joins, leaves and recovers clusters, runs
+// the join server and the local etcd member, and keeps both in step with the member list.
+package manager
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/members"
+	"github.com/docker/libnetwork/internal/cluster/paths"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+const (
+	// storeTimeout bounds a change of the member list, and the removal of a leaving host's records.
+	storeTimeout = 15 * time.Second
+	// networksTimeout is how long a join or a restore waits for the cluster's networks.
+	networksTimeout = 15 * time.Second
+)
+
+var (
+	errChanging = cnm.E("", cnm.Conflict, errors.New("another command is changing this host's membership; try again when it has finished"))
+	errOutside  = cnm.E("", cnm.NotFound, errors.New("this host is in no cluster; create one with: dnet cluster init"))
+	errWorker   = errors.New("this host is a worker; do this on an administrator host")
+)
+
+// Daemon is the program that owns the engine.
+type Daemon interface {
+	// Engine returns the running engine; nil before the first one is open.
+	Engine() *engine.Engine
+	// Reopen closes the engine, runs change unless that is nil, and opens a new engine with [Manager.Configure].
+	Reopen(ctx context.Context, change func(context.Context) error) error
+}
+
+// Options are a manager's settings and dependencies.
+type Options struct {
+	Daemon Daemon
+	// DataDir and ExecRoot are as in engine.Config. ExecRoot must exist.
+	DataDir, ExecRoot string
+	// Address is the cluster address from the settings; the zero Addr if they have none.
+	Address netip.Addr
+	// ExternalStore is the URL of a cluster store from the settings. With one, the manager neither creates nor joins a cluster.
+	ExternalStore string
+	// ServiceMask is as in engine.Config. It limits the number of hosts.
+	ServiceMask uint32
+	Log         *slog.Logger
+
+	// HostName, Network and Etcd default to this machine's host name, its TCP stack, and the program dnet-store.
+	HostName string
+	Network  membership.Network
+	Etcd     Etcd
+	// NoNATTraversal turns off the search for paths, which needs real UDP sockets.
+	NoNATTraversal bool
+}
+
+// Manager implements httpserver.Membership.
+type Manager struct {
+	Options
+	dir membership.Client
+	// changing is held during a change of the membership. Only Start waits for it, because a change waits for all other requests.
+	changing sync.Mutex
+	// joining is true while Join starts the host's services. It is guarded by changing.
+	joining bool
+	// stores are the current client endpoints of etcd, as host:port.
+	stores atomic.Pointer[[]string]
+	// held is why this host stays out of the cluster as a possible clone; nil if it takes part.
+	held atomic.Pointer[error]
+
+	mu sync.Mutex // guards what follows
+	// host is nil outside a cluster, server on a host without the CA key, and member on a host without an etcd member.
+	host   *membership.Host
+	server *membership.JoinServer
+	member *localMember
+	access membership.Access
+	finder *paths.Finder
+	// successor is the address of a copy that has replaced this host, if that is why it is held.
+	successor netip.Addr
+	// stops end the manager's goroutines.
+	stops []func()
+}
+
+// New returns a manager that does nothing until Start.
+func New(o Options) *Manager {
+	if o.Network == nil {
+		o.Network = membership.HostNetwork{}
+	}
+	if o.Etcd == nil {
+		o.Etcd = storeProgram{o.Log}
+	}
+	return &Manager{Options: o, dir: membership.Client{Directory: membership.In(o.DataDir), Network: o.Network}}
+}
+
+// Start resumes the stored membership, and calls open to open the first engine. The membership does not change until that returns.
+func (m *Manager) Start(open func() error) error {
+	m.changing.Lock()
+	defer m.changing.Unlock()
+	if err := m.resume(); err != nil {
+		return err
+	}
+	err := open()
+	if err != nil {
+		m.Stop()
+	}
+	return err
+}
+
+func (m *Manager) resume() error {
+	if err := m.dir.Tidy(); err != nil {
+		m.Log.Warn("cannot remove the leftovers of an earlier cluster membership", "error", err)
+	}
+	host, err := m.dir.Load()
+	switch {
+	case errors.Is(err, cnm.NotFound):
+		return nil
+	case err != nil:
+		return err
+	case m.ExternalStore != "":
+		m.Log.Warn("this host is in a cluster, but uses the configured store; remove one of the two", "store", m.ExternalStore, "folder", string(m.dir.Directory))
+		return nil
+	}
+	if displaced, successor := m.displaced(host); displaced {
+		m.hold(host, successor)
+		return nil
+	}
+	_, err = m.startServices()
+	return err
+}
+
+// startServices starts the join server, the reconciler and, on a member, etcd with the flags. It returns nil on other hosts.
+func (m *Manager) startServices(flags ...string) (*localMember, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	host, err := m.dir.Load()
+	if err != nil {
+		return nil, err
+	}
+	access, err := m.dir.Access(host)
+	if err != nil {
+		return nil, err
+	}
+	server, err := m.newJoinServer()
+	if err != nil && !errors.Is(err, cnm.NotFound) {
+		return nil, err
+	}
+	finder, err := m.newFinder(host)
+	if err != nil {
+		return nil, err
+	}
+	client, err := members.Open(host, access)
+	if err != nil {
+		return nil, err
+	}
+	m.recordBoot()
+	if host.Member {
+		m.member = m.startMember(flags...)
+	}
+	r := &reconciler{Manager: m, client: client, heartbeats: make(map[string]heartbeat), stopListening: func() {}}
+	m.stops = append(m.stops, background(context.Background(), func(ctx context.Context) {
+		r.listen(ctx, server, host)
+		r.run(ctx)
+	}))
+	m.setHost(host)
+	m.server, m.access, m.finder = server, access, finder
+	return m.member, nil
+}
+
+// Stop stops the join server, the reconciler and the etcd member. The stored membership stays.
+func (m *Manager) Stop() {
+	m.mu.Lock()
+	stops := m.stops
+	m.stops = nil
+	m.mu.Unlock()
+	for _, stop := range stops {
+		stop() // the goroutine may be waiting for mu
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.stopMember()
+	m.host, m.server = nil, nil
+	m.held.Store(nil)
+}
+
+// background runs a function in a goroutine. Stop cancels its context, and waits for it.
+func background(ctx context.Context, run func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var group sync.WaitGroup
+	group.Go(func() { run(ctx) })
+	return func() { cancel(); group.Wait() }
+}
+
+// setHost replaces the membership in memory. The caller holds mu.
+func (m *Manager) setHost(host *membership.Host) {
+	m.host = host
+	var stores []string
+	for _, at := range host.Stores {
+		stores = append(stores, at.String())
+	}
+	m.stores.Store(&stores)
+}
+
+func (m *Manager) state() (*membership.Host, *membership.JoinServer) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.host, m.server
+}
+
+// credentials returns the host, nil outside a cluster, and how it connects to etcd.
+func (m *Manager) credentials() (*membership.Host, membership.Access) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.host, m.access
+}
+
+func (m *Manager) hostName() string {
+	name, _ := os.Hostname() // empty after an error
+	return cmp.Or(m.HostName, name, "unnamed")
+}
+
+// Members implements httpserver.Membership.
+func (m *Manager) Members() (out []netip.Addr) {
+	if host, _ := m.state(); host != nil {
+		for _, at := range host.Stores {
+			out = append(out, at.Addr())
+		}
+	}
+	return out
+}
+
+// Health returns the state of etcd and of this host's certificates; nil outside a cluster.
+func (m *Manager) Health(ctx context.Context) *membership.Health {
+	host, access := m.credentials()
+	if host == nil {
+		return nil
+	}
+	out := new(membership.Health)
+	if certificate, err := m.dir.Certificate(); err == nil {
+		out.Starts, out.Expires = certificate.NotBefore, certificate.NotAfter
+	}
+	if certificate, err := m.dir.AuthorityCertificate(); err == nil {
+		out.CAStarts, out.CAExpires = certificate.NotBefore, certificate.NotAfter
+	}
+	if why := m.held.Load(); why != nil {
+		out.Held = *why
+	} else {
+		out.Members = members.Survey(ctx, host, access)
+	}
+	return out
+}

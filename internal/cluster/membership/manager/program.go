@@ -1,0 +1,114 @@
+package manager
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+const (
+	// programName is the program that runs an etcd member. It is installed beside the daemon.
+	programName = "dnet-store"
+	// killTimeout is how long the program may take to exit before it is killed.
+	killTimeout = 10 * time.Second
+	// maxLine bounds a line of its log, in bytes.
+	maxLine = 64 << 10
+)
+
+// storeProgram implements Etcd with the program dnet-store.
+type storeProgram struct{ log *slog.Logger }
+
+func findProgram() (string, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return "", cnm.E("find "+programName, cnm.Unavailable, err)
+	}
+	path := filepath.Join(filepath.Dir(self), programName)
+	if _, err := exec.LookPath(path); err != nil {
+		return "", cnm.E("find "+programName, cnm.Unavailable, fmt.Errorf("it runs the cluster store, and is not in %s; install it beside dnetd", filepath.Dir(self)))
+	}
+	return path, nil
+}
+
+// Installed implements Etcd.
+func (storeProgram) Installed() error {
+	_, err := findProgram()
+	return err
+}
+
+// Open implements Etcd.
+func (s storeProgram) Open(hostID string, access membership.Access, endpoints func() []string) (cnm.Store, error) {
+	store, err := engine.OpenStore("etcd", strings.Join(endpoints(), ","), engine.StoreOptions{
+		Log: s.log, TLS: access.TLS, Dial: access.Dial, Servers: endpoints, Client: hostID,
+	})
+	return store, cnm.Wrap("cluster store", err)
+}
+
+// Run implements Etcd. The program runs until its standard input closes, so it also exits when the daemon is killed.
+func (s storeProgram) Run(ctx context.Context, dir membership.Directory, flags []string, ready func()) error {
+	path, err := findProgram()
+	if err != nil {
+		return err
+	}
+	command := exec.Command(path, append([]string{string(dir)}, flags...)...)
+	detach(command)
+	input, err := command.StdinPipe()
+	if err != nil {
+		return err
+	}
+	defer input.Close() //nolint:errcheck // nothing is written
+	output, outputErr := command.StdoutPipe()
+	messages, err := command.StderrPipe()
+	if err := errors.Join(outputErr, err); err != nil {
+		return err
+	}
+	if err := command.Start(); err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() {
+		_ = input.Close()
+		time.AfterFunc(killTimeout, func() { _ = command.Process.Kill() })
+	})()
+	var group sync.WaitGroup
+	group.Go(func() {
+		if line, err := bufio.NewReader(io.LimitReader(output, maxLine)).ReadString('\n'); err == nil && line == "ready\n" {
+			ready()
+		}
+		_, _ = io.Copy(io.Discard, output)
+	})
+	last := s.copyLog(ctx, messages)
+	group.Wait()
+	err = command.Wait()
+	return errors.New(cmp.Or(last, fmt.Sprint(err)))
+}
+
+// copyLog logs the program's messages, and returns the last one.
+func (s storeProgram) copyLog(ctx context.Context, messages io.Reader) (last string) {
+	lines := bufio.NewReaderSize(messages, maxLine)
+	for {
+		line, _, err := lines.ReadLine() // a longer one comes in pieces
+		if err != nil {
+			return last
+		}
+		last = string(line)
+		level := slog.LevelWarn
+		if ctx.Err() != nil { // etcd reports each connection that it closes
+			level = slog.LevelDebug
+		}
+		s.log.Log(ctx, level, "etcd output", "message", last)
+	}
+}

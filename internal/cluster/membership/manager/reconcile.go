@@ -1,0 +1,255 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/backoff"
+	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/members"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/intervals"
+)
+
+const (
+	// heartbeatTimeout is how long a host may send no heartbeat and still become an etcd member.
+	heartbeatTimeout = 100 * time.Second
+	// certificateInterval is how often the host checks whether its certificate is due for renewal.
+	certificateInterval = time.Hour
+	// failuresToWarn is how many rounds must fail in a row before a warning. Hosts learn of a change at different times.
+	failuresToWarn = 4
+)
+
+// reconciler keeps this host's etcd member, join server, address and certificate in step with the cluster. On the host of the etcd
+// leader it also changes the member list.
+type reconciler struct {
+	*Manager
+	client *members.Client
+	// stopListening closes the join port.
+	stopListening func()
+	// heartbeats has the last heartbeat of each host, by ID.
+	heartbeats         map[string]heartbeat
+	certificateChecked time.Time
+	// address is the source address of the client's connections.
+	address netip.Addr
+	// refused is a new address that this host cannot take in the cluster. It has been logged.
+	refused netip.Addr
+	// wait is the pause before the next round.
+	wait time.Duration
+	// clusterID is the etcd cluster ID of the store that the engine uses; 0 until it is known.
+	clusterID uint64
+}
+
+// heartbeat is the time of a host's last report by its own clock, and when this host saw it.
+type heartbeat struct{ reported, seen time.Time }
+
+func (r *reconciler) run(ctx context.Context) {
+	defer func() { r.client.Close(); r.stopListening() }()
+	for failed := 0; ; {
+		r.wait = intervals.Get().Members
+		err := r.reconcile(ctx)
+		if failed++; err == nil {
+			failed = 0
+		}
+		if failed == failuresToWarn && ctx.Err() == nil {
+			r.Log.Warn("cannot maintain this host's cluster membership; retrying", "error", err)
+		}
+		if backoff.Sleep(ctx, r.wait) != nil {
+			return
+		}
+	}
+}
+
+// reconcile runs one round.
+func (r *reconciler) reconcile(ctx context.Context) error {
+	if time.Since(r.certificateChecked).Abs() > certificateInterval {
+		r.certificateChecked = time.Now().Round(0) // by the wall clock, so that setting the clock triggers a check
+		if err := r.renew(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.reconnect(ctx); err != nil {
+		return err
+	}
+	all, err := r.client.List(ctx)
+	if errors.Is(err, cnm.Forbidden) { // this host was removed
+		r.mu.Lock()
+		r.stopMember()
+		r.mu.Unlock()
+	}
+	if moved := r.followAddress(ctx, all); moved != nil || err != nil {
+		return errors.Join(moved, err)
+	}
+	if err := r.followRestore(ctx); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(all, func(member members.Member) bool { return member.Learner }) {
+		r.wait = intervals.Get().MembersChanging
+	}
+	host, err := r.syncMember(all)
+	if err != nil {
+		return err
+	}
+	r.client.Use(host.Stores)
+	if !host.Member {
+		return nil
+	}
+	changed, err := r.client.Lead(ctx, host.Address, r.candidates)
+	if err != nil {
+		return err
+	}
+	if changed {
+		r.wait = intervals.Get().MembersChanging
+	}
+	if _, server := r.state(); server == nil && slices.Contains(host.Stores, storeEndpoint(host.Address)) {
+		return r.startJoinServer(ctx)
+	}
+	return nil
+}
+
+// followRestore reopens the engine after the store was restored from a backup. Its watches wait for revisions that may never come.
+func (r *reconciler) followRestore(ctx context.Context) error {
+	is := r.client.Store
+	if r.clusterID == 0 || r.clusterID == is {
+		r.clusterID = is
+		return nil
+	}
+	if !r.changing.TryLock() {
+		return errChanging
+	}
+	defer r.changing.Unlock()
+	r.Log.Info("the cluster store has changed")
+	if err := r.Daemon.Reopen(ctx, nil); err != nil {
+		return err
+	}
+	r.clusterID = is
+	return nil
+}
+
+// renew renews the host's certificate if that is due.
+func (r *reconciler) renew(ctx context.Context) error {
+	due, err := r.dir.Due(time.Now())
+	if err != nil || !due {
+		return err
+	}
+	if err := r.dir.Renew(ctx, false); err != nil {
+		if own, readErr := r.dir.Certificate(); readErr == nil && !authority.Current(own, time.Now()) && !errors.Is(err, cnm.Forbidden) {
+			r.certificateChecked = time.Time{} // nothing works without it, so the next round tries again
+		}
+		return err
+	}
+	r.Log.Info("renewed this host's cluster certificate")
+	return nil
+}
+
+// syncMember stores the member list, and starts, replaces or stops the local etcd member to match it.
+func (m *Manager) syncMember(all []members.Member) (*membership.Host, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	was, is := m.host, *m.host
+	is.Stores, is.Member, is.MemberID = nil, false, 0
+	var peers []netip.Addr
+	started := false
+	for _, member := range all {
+		peers = append(peers, member.Address)
+		if member.Started && !member.Learner {
+			is.Stores = append(is.Stores, storeEndpoint(member.Address))
+		}
+		if member.Address == is.Address && !is.Worker {
+			is.Member, is.MemberID, started = true, member.ID, member.Started
+		}
+	}
+	if len(is.Stores) == 0 {
+		return was, nil // the first member is still starting
+	}
+	slices.SortFunc(is.Stores, netip.AddrPort.Compare)
+	slices.SortFunc(peers, netip.Addr.Compare)
+	// A member must know all its peers at its first start. The cluster's first member only learns its ID here.
+	replace := is.Member != was.Member || was.MemberID != 0 && is.MemberID != was.MemberID ||
+		is.Member && !started && was.Peers != nil && !slices.Equal(peers, was.Peers)
+	if !replace && is.MemberID == was.MemberID && slices.Equal(is.Stores, was.Stores) {
+		return was, nil
+	}
+	if !replace {
+		m.setHost(&is)
+		return m.host, m.dir.Update(is)
+	}
+	if is.Peers = nil; is.Member {
+		is.Peers = peers
+		if err := m.Etcd.Installed(); err != nil {
+			return nil, err
+		}
+	}
+	return m.replaceMember(&is)
+}
+
+// replaceMember stops the local etcd member and deletes its data. If the host is to be a member, it starts a new one, which gets its
+// data from the others. The caller holds mu.
+func (m *Manager) replaceMember(host *membership.Host) (*membership.Host, error) {
+	m.Log.Info("this host's etcd membership is changing", "keeps it", host.Member)
+	m.stopMember()
+	if err := os.RemoveAll(m.dir.Store()); err != nil {
+		return nil, cnm.E("remove old etcd data", cnm.Forbidden, err)
+	}
+	if err := m.dir.Update(*host); err != nil {
+		return nil, err
+	}
+	m.setHost(host)
+	if host.Member {
+		m.member = m.startMember()
+	}
+	return host, nil
+}
+
+// candidates returns the hosts that are or could be etcd members. A host is alive while its heartbeat changes: clocks are not compared.
+func (r *reconciler) candidates(ctx context.Context) (out []members.Host, err error) {
+	e := r.Daemon.Engine()
+	if e == nil {
+		return nil, cnm.E("list hosts", cnm.Unavailable, errors.New("the daemon is starting"))
+	}
+	all, err := e.Cluster().Hosts(ctx)
+	if err != nil {
+		return nil, err
+	}
+	admitted, err := membership.Admissions(ctx, e.Inside().Config.Shared)
+	if err != nil {
+		return nil, err
+	}
+	workers := 0
+	for _, a := range admitted {
+		if a.Worker {
+			workers++
+		}
+	}
+	voters := r.Members()
+	own, _ := r.state()
+	choosing := len(voters) < members.Enough && len(admitted)-workers >= members.Enough
+	for _, h := range all {
+		if a, ok := admitted[h.ID]; !ok || a.Worker || !canBeMember(h, own.Address) && !slices.Contains(voters, h.Address) {
+			continue
+		}
+		last, known := r.heartbeats[h.ID]
+		if !known || !last.reported.Equal(h.Seen) {
+			last = heartbeat{h.Seen, time.Now()}
+			r.heartbeats[h.ID] = last
+		}
+		alive := time.Since(last.seen) < heartbeatTimeout
+		// A host that proves its identity is alive without heartbeats. One of an older release cannot, and would give workers all rights.
+		if choosing && (!alive || workers > 0) && !slices.Contains(voters, h.Address) {
+			alive = r.dir.Answers(ctx, authority.Host{ID: h.ID, Address: h.Address})
+		}
+		out = append(out, members.Host{Address: h.Address, Alive: alive})
+	}
+	return out, nil
+}
+
+// canBeMember reports whether a host can be an etcd member beside the one at own. Members must connect to each other directly.
+func canBeMember(h engine.ClusterHost, own netip.Addr) bool {
+	return h.Address.IsValid() && h.Address.Is4() == own.Is4() && (h.Reach == nil || !h.Reach.Detour)
+}

@@ -1,0 +1,202 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/backoff"
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/members"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// listenRetry is the pause between attempts to open the join port.
+const listenRetry = 3 * time.Second
+
+// Invite implements httpserver.Membership.
+func (m *Manager) Invite(ctx context.Context, life time.Duration, worker bool) (out httpapi.ClusterInvitation, err error) {
+	const op = "invite hosts"
+	life = cmp.Or(life, membership.DefaultLife)
+	host, server, err := m.joinServer()
+	if err != nil {
+		return out, cnm.Wrap(op, err)
+	}
+	var token authority.Token
+	if worker {
+		out.Role = httpapi.RoleWorker
+		token, out.Expires, err = server.InviteWorkers(ctx, life)
+	} else {
+		token, out.Expires, err = server.Invite(life)
+	}
+	if err != nil {
+		return httpapi.ClusterInvitation{}, cnm.Wrap(op, err)
+	}
+	out.Host, out.Token = host.JoinServer.String(), token.String()
+	return out, nil
+}
+
+// Revoke implements httpserver.Membership.
+func (m *Manager) Revoke() error {
+	_, server, err := m.joinServer()
+	if err == nil {
+		err = server.Revoke()
+	}
+	return cnm.Wrap("revoke tokens", err)
+}
+
+// Backup implements httpserver.Membership.
+func (m *Manager) Backup(ctx context.Context, to io.Writer) error {
+	_, server, err := m.joinServer()
+	if err != nil {
+		return cnm.Wrap("back up the cluster", err)
+	}
+	store, err := m.openStore()
+	if err != nil {
+		return err
+	}
+	return errors.Join(server.Backup(ctx, store, to), store.Close())
+}
+
+// joinServer returns this host's join server, or an error that says where to find one.
+func (m *Manager) joinServer() (*membership.Host, *membership.JoinServer, error) {
+	host, server := m.state()
+	switch {
+	case host == nil:
+		return nil, nil, errOutside
+	case m.held.Load() != nil:
+		return nil, nil, m.whyHeld()
+	case server == nil:
+		return nil, nil, cnm.E("", cnm.Forbidden, fmt.Errorf("only etcd members issue join tokens; run this command on %s", host.Stores[0].Addr()))
+	}
+	return host, server, nil
+}
+
+// newJoinServer returns a join server. The error is NotFound on a host without the CA key.
+func (m *Manager) newJoinServer() (*membership.JoinServer, error) {
+	server, err := membership.NewJoinServer(m.dir, m.openStore, m.Log)
+	if err == nil {
+		server.Tunnel, server.Enforced, server.Traverses = m.tunnelAnswers, m.checkRolesEnforced, m.checkNATSupported
+		server.AdmitsOlder, server.MostHosts = m.checkFormat, cluster.MostHosts(m.ServiceMask)
+	}
+	return server, err
+}
+
+// checkRolesEnforced returns an error unless all voting etcd members enforce roles. Learners serve no writes, and the leader removes
+// those of an older release once there is a worker.
+func (m *Manager) checkRolesEnforced(ctx context.Context) error {
+	host, access := m.credentials()
+	if host == nil {
+		return errOutside
+	}
+	client, err := members.Open(host, access)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	all, err := client.List(ctx)
+	if err != nil {
+		return err
+	}
+	var voters []netip.AddrPort
+	for _, member := range all {
+		if !member.Learner {
+			voters = append(voters, storeEndpoint(member.Address))
+		}
+	}
+	return members.Enforced(ctx, voters, access)
+}
+
+// checkNATSupported returns an error unless all hosts run a release with NAT traversal.
+func (m *Manager) checkNATSupported() error {
+	t, err := m.table()
+	if err != nil {
+		return err
+	}
+	if old := t.Legacy(); len(old) > 0 {
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("this host is behind NAT, which hosts of an older release cannot reach; upgrade %s", strings.Join(old, ", ")))
+	}
+	return nil
+}
+
+// checkFormat returns an error if the cluster uses options that a host of that record format would misread.
+func (m *Manager) checkFormat(format int) error {
+	t, err := m.table()
+	if err != nil {
+		return err
+	}
+	return t.AdmitsFormat(format)
+}
+
+// listen opens the join port again, for the server or, if that is nil, only to prove the host's identity. Unless the user has chosen
+// the host's address, the server also listens in the other IP family, for hosts that have only that.
+func (r *reconciler) listen(ctx context.Context, server *membership.JoinServer, host *membership.Host) {
+	r.stopListening()
+	if host.NAT {
+		return
+	}
+	at := netip.AddrPortFrom(host.ListenAddress(), membership.JoinPort).String()
+	r.stopListening = background(ctx, func(ctx context.Context) {
+		if server != nil && !host.Named {
+			defer background(ctx, func(ctx context.Context) { r.serveOtherFamily(ctx, server, host.Address) })()
+		}
+		for logged := false; ; logged = true { // while the host boots, the address may not exist yet
+			listener, err := r.Network.Listen("tcp", at)
+			if err == nil && server != nil {
+				err = server.Serve(ctx, listener)
+			} else if err == nil {
+				err = r.dir.ServeIdentity(ctx, listener, r.Log)
+			}
+			if ctx.Err() == nil && server != nil {
+				r.Log.Error("cannot accept join requests on this host; retrying", "at", at, "error", err)
+			} else if ctx.Err() == nil && !logged {
+				r.Log.Warn("cannot prove this host's identity to other hosts; retrying", "at", at, "error", err)
+			}
+			if backoff.Sleep(ctx, listenRetry) != nil {
+				return
+			}
+		}
+	})
+}
+
+// serveOtherFamily serves join requests on all IPv6 addresses if own is IPv4, and the reverse.
+func (m *Manager) serveOtherFamily(ctx context.Context, server *membership.JoinServer, own netip.Addr) {
+	network := "tcp6"
+	if own.Is6() {
+		network = "tcp4"
+	}
+	if listener, err := m.Network.Listen(network, fmt.Sprint(":", membership.JoinPort)); err == nil {
+		_ = server.Serve(ctx, listener) // only the host's own address must work
+	}
+}
+
+// startJoinServer fetches the CA key and starts a join server, so that the cluster outlives its first host.
+func (r *reconciler) startJoinServer(ctx context.Context) error {
+	if err := r.dir.TakeKey(ctx); err != nil {
+		return err
+	}
+	server, err := r.newJoinServer()
+	if err != nil {
+		return err
+	}
+	was, _ := r.state()
+	host := *was
+	host.JoinServer = netip.AddrPortFrom(host.Address, membership.JoinPort)
+	if err := r.dir.Update(host); err != nil {
+		return err
+	}
+	r.listen(ctx, server, &host)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.setHost(&host)
+	r.server = server
+	return nil
+}
