@@ -33,6 +33,9 @@ func (u *Uplink) SetSide(side int) { u.side.Store(int64(side)) }
 // Revoke makes the store refuse the host from now on, as the built-in etcd does once a host is removed.
 func (u *Uplink) Revoke() { u.revoked.Store(true) }
 
+// Revoked reports whether the store refuses the host.
+func (u *Uplink) Revoked() bool { return u.revoked.Load() }
+
 func (u *Uplink) reaches(other *Uplink) bool {
 	return !u.Cut() && !other.Cut() && u.side.Load() == other.side.Load()
 }

@@ -198,6 +198,17 @@ func (h *Host) Reaches(to *Container) error {
 	return err
 }
 
+// Admits reports whether this host's firewall accepts the frames of a VNI from another host, encrypted or not.
+func (h *Host) Admits(from *Host, vni int) bool {
+	own, theirs := h.machine.Load(), from.machine.Load()
+	if own == nil || theirs == nil {
+		return false
+	}
+	return slices.ContainsFunc([]netip.Addr{from.Address(), theirs.state().source}, func(source netip.Addr) bool {
+		return own.state().admitted[netstate.Intent{Kind: netstate.Admit, Source: source, TunnelID: vni}]
+	})
+}
+
 // Connected returns nil if all containers that share a network reach each other.
 func Connected(containers ...*Container) error {
 	for _, from := range containers {

@@ -19,6 +19,8 @@ import (
 type machine struct {
 	*kerneltest.Fake
 	host *Host
+	// watcher is the running daemon's.
+	watcher atomic.Pointer[func(owners []string)]
 
 	mu sync.Mutex // guards what follows
 	// tunnels caches the kernel's state; nil after a change.
@@ -57,14 +59,45 @@ func (p *process) Apply(ctx context.Context, changes netstate.Changes) error {
 	}
 	err := p.Fake.Apply(ctx, changes)
 	p.changed()
+	p.report(changes)
 	if applied := p.host.cluster.applied.Load(); applied != nil {
 		(*applied)(p.host, changes)
 	}
 	return err
 }
 
-// Close implements kernel.Host. The kernel outlives the process.
-func (*process) Close() error { return nil }
+// report tells the daemon's watch of the removals that Linux would report. Unlike the fake kernel, it leaves out rules and forwarding
+// entries, so that no repair follows them which would hide a fault.
+func (m *machine) report(changes netstate.Changes) {
+	var owners []string
+	for _, c := range changes {
+		if c.Namespace != "" || c.Verb != netstate.Delete && c.Verb != netstate.Remove {
+			continue
+		}
+		switch c.Object.(type) {
+		case netstate.Link:
+			owners = append(owners, c.Owner)
+		case netstate.Addr, netstate.Route:
+			owners = append(owners, "")
+		}
+	}
+	if watcher := m.watcher.Load(); watcher != nil && len(owners) > 0 {
+		(*watcher)(owners)
+	}
+}
+
+// Watch implements kernel.Host.
+func (p *process) Watch(ctx context.Context, notify func(owners []string)) error {
+	p.watcher.Store(&notify)
+	context.AfterFunc(ctx, func() { p.watcher.CompareAndSwap(&notify, nil) })
+	return nil
+}
+
+// Close implements kernel.Host. It ends the process, with the operations that are still under way. The kernel outlives it.
+func (p *process) Close() error {
+	p.killed.Store(true)
+	return nil
+}
 
 // WireGuard implements kernel.Host.
 func (p *process) WireGuard(string) (sys.WireGuard, error) { return wireGuard{p.machine}, nil }

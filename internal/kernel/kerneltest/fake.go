@@ -166,14 +166,14 @@ func (f *Fake) apply(c netstate.Change) error {
 	case netstate.Neighbor:
 		s.neighbors = slices.DeleteFunc(s.neighbors, func(n netstate.Neighbor) bool { return n.Link == o.Link && n.IP == o.IP })
 		if c.Verb == netstate.Add {
-			s.neighbors = append(s.neighbors, o)
+			s.neighbors = insertSorted(s.neighbors, o)
 		}
 	case netstate.Forward:
 		s.forwards = slices.DeleteFunc(s.forwards, func(n netstate.Forward) bool {
 			return n.Link == o.Link && n.MAC == o.MAC && (!o.MAC.IsZero() || n.Host == o.Host)
 		})
 		if c.Verb == netstate.Add {
-			s.forwards = append(s.forwards, o)
+			s.forwards = insertSorted(s.forwards, o)
 		}
 	case netstate.Limit:
 		return f.applyLimit(s, c.Verb, o)
@@ -442,12 +442,10 @@ func (s *fakeSpace) parts(namespace string) []netstate.Part {
 		p := part(s.links[r.Link].owner)
 		p.Routes = append(p.Routes, r)
 	}
-	slices.SortFunc(s.neighbors, func(a, b netstate.Neighbor) int { return cmp.Compare(a.String(), b.String()) })
 	for _, n := range s.neighbors {
 		p := part(s.links[n.Link].owner)
 		p.Neighbors = append(p.Neighbors, n)
 	}
-	slices.SortFunc(s.forwards, func(a, b netstate.Forward) int { return cmp.Compare(a.String(), b.String()) })
 	for _, n := range s.forwards {
 		p := part(s.links[n.Link].owner)
 		p.Forwards = append(p.Forwards, n)

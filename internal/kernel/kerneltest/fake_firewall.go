@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel"
@@ -22,7 +23,7 @@ func (f *Fake) applyIntent(c netstate.Change, intent netstate.Intent) error {
 	for _, intents := range []map[string][]netstate.Intent{f.intents, f.wanted} {
 		own := slices.DeleteFunc(slices.Clone(intents[c.Owner]), func(i netstate.Intent) bool { return i == intent })
 		if c.Verb == netstate.Add {
-			own = append(own, intent)
+			own = insertSorted(own, intent)
 		}
 		if intents[c.Owner] = own; len(own) == 0 {
 			delete(intents, c.Owner)
@@ -31,16 +32,16 @@ func (f *Fake) applyIntent(c netstate.Change, intent netstate.Intent) error {
 	return nil
 }
 
+// insertSorted adds an object to a list that is sorted by text, so that Observe need not sort it.
+func insertSorted[T fmt.Stringer](list []T, object T) []T {
+	i, _ := slices.BinarySearchFunc(list, object.String(), func(o T, text string) int { return strings.Compare(o.String(), text) })
+	return slices.Insert(list, i, object)
+}
+
 func (f *Fake) filtered() []netstate.Part {
 	var out []netstate.Part
 	for _, owner := range slices.Sorted(maps.Keys(f.intents)) {
-		intents := slices.SortedFunc(slices.Values(f.intents[owner]), func(a, b netstate.Intent) int {
-			if a.String() < b.String() {
-				return -1
-			}
-			return 1
-		})
-		out = append(out, netstate.Part{Owner: owner, Intents: intents})
+		out = append(out, netstate.Part{Owner: owner, Intents: slices.Clone(f.intents[owner])})
 	}
 	return out
 }
