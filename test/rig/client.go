@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/remotestore"
 )
@@ -69,7 +70,7 @@ func (c *client) answers() bool {
 // travel waits for half a round trip. If the store does not answer, it waits until ctx is done and fails.
 func (c *client) travel(ctx context.Context) error {
 	if d := time.Duration(c.uplink.latency.Load()); d > 0 {
-		_ = remotestore.Sleep(ctx, d/2) // ctx is checked below
+		_ = backoff.Sleep(ctx, d/2) // ctx is checked below
 	}
 	if ctx.Err() == nil && c.answers() {
 		if c.uplink.revoked.Load() {
@@ -164,13 +165,13 @@ func (c *client) follow(ctx context.Context, prefix string, yield func([]cnm.Sto
 					return false
 				}
 				if errors.Is(err, cnm.Forbidden) {
-					_ = remotestore.Sleep(ctx, time.Second) // the loop checks ctx
+					_ = backoff.Sleep(ctx, time.Second) // the loop checks ctx
 				}
 				continue
 			}
 		}
 		changes := c.server.changes(w, known)
-		if delay := time.Duration(c.uplink.lag.Load() + c.uplink.latency.Load()/2); delay > 0 && remotestore.Sleep(ctx, delay) != nil {
+		if delay := time.Duration(c.uplink.lag.Load() + c.uplink.latency.Load()/2); delay > 0 && backoff.Sleep(ctx, delay) != nil {
 			break
 		}
 		if (reconnects || len(changes) > 0) && !yield(changes, nil) {

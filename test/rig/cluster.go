@@ -26,6 +26,9 @@ type Cluster struct {
 	hosts    atomic.Pointer[[]*Host]
 	applied  atomic.Pointer[func(*Host, netstate.Changes)]
 	trace    trace
+	lan      lan
+	// etcd is nil except in RunDaemons.
+	etcd *etcd
 	// namespaces counts the container namespaces of all hosts, which names them.
 	namespaces atomic.Int64
 }
@@ -37,6 +40,7 @@ func Run(t *testing.T, hosts int, test func(*Cluster)) {
 	execRoot := t.TempDir()
 	faketime.Test(t, func(t *testing.T) {
 		c := &Cluster{T: t, Store: NewStore(), execRoot: execRoot, trace: trace{start: time.Now()}}
+		c.lan.listeners = make(map[netip.AddrPort]*listener)
 		c.hosts.Store(new([]*Host))
 		defer func() {
 			if t.Failed() {

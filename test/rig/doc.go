@@ -1,5 +1,6 @@
 // Package rig runs whole clusters in one process, in virtual time. Each host is an engine with the product's own wiring, on a fake
-// kernel. The hosts share a store in memory that can lose quorum, lag and be restored.
+// kernel. The hosts share a store in memory that can lose quorum, lag and be restored. With [RunDaemons] they also create, join,
+// leave and recover their cluster.
 //
 // No packet is sent. Liveness probes, WireGuard handshakes and [Host.Reaches] follow the links, forwarding entries, peers and
 // firewall intents that the fake kernels hold.

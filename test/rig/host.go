@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"slices"
 	"sync/atomic"
 
@@ -30,6 +31,8 @@ type Host struct {
 	// machine is nil while the power is off, and process while the daemon is stopped.
 	machine atomic.Pointer[machine]
 	process *process
+	// daemon is nil except in RunDaemons.
+	daemon *daemon
 }
 
 type inside = engine.Inside
@@ -70,34 +73,56 @@ func (h *Host) Start() {
 	t := h.cluster.T
 	t.Helper()
 	h.machine.CompareAndSwap(nil, newMachine(h))
+	var err error
+	if h.cluster.etcd != nil {
+		err = h.startDaemon()
+	} else {
+		_, err = h.openEngine(func(c *engine.Config) error { c.Shared = h.cluster.Store.Client(&h.Uplink); return nil })
+	}
+	if err != nil {
+		t.Fatalf("start %s: %v", h, err)
+	}
+}
+
+// openEngine opens an engine on the host's kernel and disk. AddCluster gives it the cluster's store.
+func (h *Host) openEngine(addCluster func(*engine.Config) error) (*engine.Engine, error) {
 	p := &process{machine: h.machine.Load()}
 	config := engine.Config{
-		Machine: p, ID: fmt.Sprintf("%04x%060x", h.number, h.number), Store: disk{h.disk, p}, Shared: h.cluster.Store.Client(&h.Uplink),
+		Machine: p, ID: fmt.Sprintf("%04x%060x", h.number, h.number), Store: disk{h.disk, p},
 		ExecRoot: h.cluster.execRoot, Log: h.cluster.trace.logger(h.String()),
+	}
+	if err := addCluster(&config); err != nil {
+		return nil, err
 	}
 	if h.Configure != nil {
 		h.Configure(&config)
 	}
-	e, err := engine.Open(t.Context(), config)
-	if err != nil {
-		t.Fatalf("start %s: %v", h, err)
+	e, err := engine.Open(h.cluster.T.Context(), config)
+	if err == nil {
+		h.inside, h.process = e.Inside(), p
 	}
-	h.inside, h.process = e.Inside(), p
+	return e, err
 }
 
 // Stop stops the daemon cleanly. Containers keep running.
 func (h *Host) Stop() {
-	if h.process != nil {
+	switch {
+	case h.process == nil:
+	case h.daemon != nil:
+		h.daemon.stop()
+	default:
 		h.Close()
-		h.process = nil
 	}
+	h.process = nil
 }
 
 // Kill stops the daemon as SIGKILL would: operations under way are neither completed nor rolled back.
 func (h *Host) Kill() {
 	if h.process != nil {
 		h.process.killed.Store(true)
-		_ = h.Config.Shared.Close() // the rig's client never fails to close
+		if shared := h.Config.Shared; shared != nil {
+			_ = shared.Close() // the rig's client never fails to close
+		}
 		h.Stop()
 	}
 }
@@ -106,6 +131,9 @@ func (h *Host) Kill() {
 func (h *Host) PowerOff() {
 	h.Kill()
 	h.machine.Store(nil)
+	if err := os.RemoveAll(h.directory("run")); err != nil {
+		h.cluster.T.Error(err)
+	}
 }
 
 // ResetKernel kills the daemon, and replaces the kernel with an empty one. Unlike a reboot, it keeps the namespaces of the containers,

@@ -1,0 +1,197 @@
+package rig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+
+	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// etcd is the member list of the built-in etcd. It has no Raft: the cluster's Store answers while most voters run, and the first
+// of those is the leader. It enforces no roles.
+type etcd struct {
+	store *Store
+
+	mu      sync.Mutex // guards what follows
+	members []*pb.Member
+	running map[uint64]bool
+	lastID  uint64
+}
+
+// leader returns the ID of the leader; 0 without quorum. The caller holds mu.
+func (e *etcd) leader() uint64 {
+	voters := slices.DeleteFunc(slices.Clone(e.members), func(m *pb.Member) bool { return m.IsLearner })
+	up := slices.DeleteFunc(slices.Clone(voters), func(m *pb.Member) bool { return !e.running[m.ID] })
+	if 2*len(up) <= len(voters) {
+		return 0
+	}
+	return up[0].ID
+}
+
+// edit changes the members under the lock, and updates the store's quorum.
+func (e *etcd) edit(change func()) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	change()
+	e.store.SetQuorum(e.leader() != 0)
+}
+
+func (e *etcd) add(peerURL string, learner bool) *pb.Member {
+	e.lastID++
+	m := &pb.Member{ID: e.lastID, PeerURLs: []string{peerURL}, IsLearner: learner}
+	e.members = append(e.members, m)
+	return m
+}
+
+func (e *etcd) find(id uint64) *pb.Member {
+	if i := slices.IndexFunc(e.members, func(m *pb.Member) bool { return m.ID == id }); i >= 0 {
+		return e.members[i]
+	}
+	return nil
+}
+
+// start marks a host's member as running, and returns its ID; 0 if it was removed.
+func (e *etcd) start(host *membership.Host, alone bool) (id uint64) {
+	peerURL := "https://" + netip.AddrPortFrom(host.Address, membership.PeerPort).String()
+	e.edit(func() {
+		if len(e.members) == 0 {
+			e.add(peerURL, false)
+		}
+		i := slices.IndexFunc(e.members, func(m *pb.Member) bool { return m.PeerURLs[0] == peerURL })
+		if i < 0 || host.MemberID != 0 && host.MemberID != e.members[i].ID {
+			return
+		}
+		own := e.members[i]
+		if alone {
+			e.members = []*pb.Member{own}
+		}
+		id, own.Name, e.running[own.ID] = own.ID, host.Name, true
+	})
+	return id
+}
+
+// hostEtcd implements manager.Etcd for one host.
+type hostEtcd struct{ host *Host }
+
+// Installed implements manager.Etcd.
+func (hostEtcd) Installed() error { return nil }
+
+// Open implements manager.Etcd.
+func (h hostEtcd) Open(string, membership.Access, func() []string) (cnm.Store, error) {
+	return h.host.cluster.Store.Client(&h.host.Uplink), nil
+}
+
+// Run implements manager.Etcd. It serves the member list over gRPC, with the host's certificate.
+func (h hostEtcd) Run(ctx context.Context, dir membership.Directory, flags []string, ready func()) error {
+	host, err := dir.Load()
+	if err != nil {
+		return err
+	}
+	tls, err := dir.ServerTLS()
+	if err := errors.Join(err, os.MkdirAll(filepath.Join(dir.Store(), "member", "wal", "0.wal"), 0o700)); err != nil {
+		return err
+	}
+	l, err := stack(h).Listen("tcp", netip.AddrPortFrom(host.Address, membership.StorePort).String())
+	if err != nil {
+		return err
+	}
+	defer l.Close() //nolint:errcheck // it never fails
+	e := h.host.cluster.etcd
+	m := &memberServer{etcd: e, id: e.start(host, slices.Contains(flags, membership.RecoverFlag))}
+	if m.id == 0 {
+		return fmt.Errorf("member %d was removed", host.MemberID)
+	}
+	defer e.edit(func() { delete(e.running, m.id) })
+	server := grpc.NewServer(grpc.Creds(credentials.NewTLS(tls)))
+	pb.RegisterClusterServer(server, m)
+	pb.RegisterMaintenanceServer(server, m)
+	defer server.Stop()
+	defer context.AfterFunc(ctx, server.Stop)()
+	ready()
+	return server.Serve(l)
+}
+
+// memberServer is the gRPC API of one member.
+type memberServer struct {
+	pb.UnimplementedClusterServer
+	pb.UnimplementedMaintenanceServer
+	etcd *etcd
+	id   uint64
+}
+
+func (s *memberServer) header() *pb.ResponseHeader {
+	return &pb.ResponseHeader{ClusterId: 1, MemberId: s.id}
+}
+
+// propose runs a request that needs quorum.
+func (s *memberServer) propose(request func(*etcd) error) (err error) {
+	e := s.etcd
+	e.edit(func() {
+		if err = rpctypes.ErrGRPCNoLeader; e.leader() != 0 && e.find(s.id) != nil {
+			err = request(e)
+		}
+	})
+	return err
+}
+
+func (s *memberServer) MemberList(context.Context, *pb.MemberListRequest) (*pb.MemberListResponse, error) {
+	out := &pb.MemberListResponse{Header: s.header()}
+	return out, s.propose(func(e *etcd) error {
+		for _, m := range e.members {
+			out.Members = append(out.Members, &pb.Member{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, IsLearner: m.IsLearner})
+		}
+		return nil
+	})
+}
+
+func (s *memberServer) MemberAdd(_ context.Context, in *pb.MemberAddRequest) (*pb.MemberAddResponse, error) {
+	return &pb.MemberAddResponse{Header: s.header()}, s.propose(func(e *etcd) error {
+		e.add(strings.Join(in.PeerURLs, ","), in.IsLearner)
+		return nil
+	})
+}
+
+func (s *memberServer) MemberPromote(_ context.Context, in *pb.MemberPromoteRequest) (*pb.MemberPromoteResponse, error) {
+	return &pb.MemberPromoteResponse{Header: s.header()}, s.propose(func(e *etcd) error {
+		if e.find(in.ID) == nil || !e.running[in.ID] {
+			return rpctypes.ErrGRPCLearnerNotReady
+		}
+		e.find(in.ID).IsLearner = false
+		return nil
+	})
+}
+
+// MemberRemove refuses, as etcd does, to remove a member that the quorum needs.
+func (s *memberServer) MemberRemove(_ context.Context, in *pb.MemberRemoveRequest) (*pb.MemberRemoveResponse, error) {
+	return &pb.MemberRemoveResponse{Header: s.header()}, s.propose(func(e *etcd) error {
+		before := e.members
+		e.members = slices.DeleteFunc(slices.Clone(before), func(m *pb.Member) bool { return m.ID == in.ID })
+		switch {
+		case len(e.members) == len(before):
+			return rpctypes.ErrGRPCMemberNotFound
+		case e.leader() == 0:
+			e.members = before
+			return rpctypes.ErrGRPCUnhealthy
+		}
+		return nil
+	})
+}
+
+func (s *memberServer) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
+	s.etcd.mu.Lock()
+	defer s.etcd.mu.Unlock()
+	return &pb.StatusResponse{Header: s.header(), Leader: s.etcd.leader(), RaftAppliedIndex: 1}, nil
+}
