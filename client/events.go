@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -49,7 +50,7 @@ type EventOptions struct {
 func (c *Client) Events(ctx context.Context, options EventOptions) iter.Seq2[httpapi.Event, error] {
 	return func(yield func(httpapi.Event, error) bool) {
 		started, err := c.started(ctx)
-		wait := firstWait
+		retry := backoff.Backoff{First: firstWait, Max: longWait}
 		for first := true; ; first = false {
 			if err == nil {
 				var seen bool
@@ -58,7 +59,8 @@ func (c *Client) Events(ctx context.Context, options EventOptions) iter.Seq2[htt
 					return
 				}
 				if seen {
-					wait, first = firstWait, false
+					retry.Reset()
+					first = false
 				}
 			}
 			if ctx.Err() != nil {
@@ -71,12 +73,9 @@ func (c *Client) Events(ctx context.Context, options EventOptions) iter.Seq2[htt
 			if options.Lost != nil {
 				options.Lost(err)
 			}
-			select {
-			case <-ctx.Done():
+			if retry.Wait(ctx) != nil {
 				return
-			case <-time.After(wait):
 			}
-			wait = min(2*wait, longWait)
 			var now time.Time
 			if now, err = c.started(ctx); err == nil && !now.Equal(started) {
 				started, options.After = now, 0

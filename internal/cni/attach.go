@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/netns"
 	"github.com/docker/libnetwork/internal/undo"
@@ -27,28 +28,19 @@ const (
 // patience waits for a daemon, longer each time.
 type patience struct {
 	end   time.Time
-	pause time.Duration
+	pause backoff.Backoff
 }
 
 func (b *backend) patience(longest time.Duration) *patience {
 	if b.own != nil {
 		longest = 0 // no other process uses the engine
 	}
-	return &patience{time.Now().Add(longest), firstPause}
+	return &patience{time.Now().Add(longest), backoff.Backoff{First: firstPause, Max: longestPause}}
 }
 
 // wait returns false when there is no more to wait for.
 func (p *patience) wait(ctx context.Context) bool {
-	if time.Now().After(p.end) {
-		return false
-	}
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(p.pause):
-		p.pause = min(2*p.pause, longestPause)
-		return true
-	}
+	return !time.Now().After(p.end) && p.pause.Wait(ctx) == nil
 }
 
 // add asks for what is usual, in one request: the network is as this configuration made it,

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/docker/libnetwork/internal/backoff"
 )
 
 // Scope names work that follows from what the host has learned, such as the forwarding entries of one network.
@@ -66,7 +68,7 @@ type lane struct {
 type retry struct {
 	err   error
 	since time.Time
-	pause time.Duration
+	pause backoff.Backoff
 	timer *time.Timer
 }
 
@@ -210,8 +212,8 @@ func (q *Queue) note(s Scope, err error) {
 	if !errors.Is(err, ErrPending) && (r.err == nil || r.err.Error() != err.Error()) {
 		q.log.Error("apply "+s.Kind+"; retrying", "id", s.ID, "error", err)
 	}
-	r.err, r.pause = err, min(max(2*r.pause, firstRetry), lastRetry)
-	r.timer = time.AfterFunc(r.pause, func() { q.add(s) })
+	r.err, r.pause.First, r.pause.Max = err, firstRetry, lastRetry
+	r.timer = time.AfterFunc(r.pause.Next(), func() { q.add(s) })
 }
 
 // Err returns the error of a scope's last attempt; nil if that succeeded or is pending.

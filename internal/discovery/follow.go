@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -65,16 +66,14 @@ func (m *Membership) register(ctx context.Context) {
 	if m.Self.Host == "" {
 		return
 	}
-	for wait := firstRetry; ; wait = min(2*wait, lastRetry) {
+	for retry := (backoff.Backoff{First: firstRetry, Max: lastRetry}); ; {
 		err := m.Registry.Register(ctx, m.Self)
 		if err == nil || ctx.Err() != nil {
 			return
 		}
 		m.Log.Warn("node discovery: cannot register this node; retrying", "error", err)
-		select {
-		case <-ctx.Done():
+		if retry.Wait(ctx) != nil {
 			return
-		case <-time.After(wait):
 		}
 	}
 }

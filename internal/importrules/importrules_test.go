@@ -52,7 +52,7 @@ var contracts = []string{"internal/drivers", "internal/ipams", "internal/datasto
 var suites = []string{"internal/faketime", "internal/datastore/storetest", "datastore/storetest", "testutils", "internal/kernel/kerneltest", "internal/plugin/plugintest", "plugin/plugintest", "test/storeserver", "test/binaries", "test/fixture", "test/fixture/testhost"}
 
 // everywhere are the packages that count as part of the standard library: any package may import them.
-var everywhere = []string{"internal/shellcmd", "internal/defaultpath"}
+var everywhere = []string{"internal/backoff", "internal/shellcmd", "internal/defaultpath"}
 
 // rules are checked for each file of the packages in of that are not in except. An
 // import must match one of only, if there are any, and none of never.

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 )
 
@@ -157,13 +158,12 @@ func (r *reaper) conn(s *space) (conn *rtnl.Conn, err error) {
 // wait returns when the links are no longer listed, or could not be deleted. Asking for
 // a link waits for the lock that its removal holds, so few questions are needed.
 func (d *deletion) wait(ctx context.Context) error {
-	const longest = time.Millisecond
 	left := d.indexes
-	for pause := 50 * time.Microsecond; len(left) > 0; pause = min(2*pause, longest) {
+	for pause := (backoff.Backoff{First: 50 * time.Microsecond, Max: time.Millisecond}); len(left) > 0; {
 		select {
 		case err := <-d.result:
 			return err
-		case <-time.After(pause):
+		case <-time.After(pause.Next()):
 		}
 		found := make([]rtnl.Link, len(left))
 		requests := make([]rtnl.Request, len(left))

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/undo"
 )
@@ -163,15 +164,14 @@ func (o *Outbox) add(m *cnm.Message) {
 
 // Run sends the open messages, until ctx is done.
 func (o *Outbox) Run(ctx context.Context) {
-	wait := firstRetry
+	retry := backoff.Backoff{First: firstRetry, Max: lastRetry}
 	for {
 		left := o.Try(ctx)
 		var again <-chan time.Time
 		if left {
-			again = time.After(wait)
-			wait = min(2*wait, lastRetry)
+			again = time.After(retry.Next())
 		} else {
-			wait = firstRetry
+			retry.Reset()
 		}
 		select {
 		case <-ctx.Done():

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -210,7 +211,7 @@ const (
 func (p *Plugin) retry(ctx context.Context, missing, repeat bool, attempt func() error) error {
 	limit := p.registry.options.RetryFor
 	until := time.Now().Add(limit)
-	for wait := firstWait; ; wait = min(2*wait, longestWait) {
+	for pause := (backoff.Backoff{First: firstWait, Max: longestWait}); ; {
 		err := attempt()
 		var early unsent
 		again := errors.As(err, &early) && (errors.Is(err, cnm.Unavailable) || errors.Is(err, errRestarted) || missing && errors.Is(err, cnm.NotFound)) ||
@@ -225,11 +226,7 @@ func (p *Plugin) retry(ctx context.Context, missing, repeat bool, attempt func()
 		if left <= 0 {
 			return unsent{cnm.E("", cnm.Unavailable, fmt.Errorf("cannot be reached for %s; is it running? %w", limit, err))}
 		}
-		timer := time.NewTimer(min(wait, left))
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if backoff.Sleep(ctx, min(pause.Next(), left)) != nil {
 			if errors.Is(err, context.Cause(ctx)) {
 				return err
 			}

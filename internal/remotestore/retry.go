@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -33,19 +34,7 @@ func pause(ctx context.Context, n int, first, last time.Duration) error {
 	if n < 16 {
 		d = min(first<<(n-1), last)
 	}
-	return Sleep(ctx, d/2+rand.N(d/2+1))
-}
-
-// Sleep waits, or returns the cause when ctx is done.
-func Sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return backoff.Sleep(ctx, d/2+rand.N(d/2+1))
 }
 
 // Ask calls request, again while it is Unavailable, for as long as Options.Timeout

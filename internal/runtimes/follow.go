@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/netns"
 	"github.com/docker/libnetwork/internal/plugin/server"
@@ -159,7 +160,8 @@ func (f *follower) wake(ctx context.Context, id string) {
 }
 
 func (f *follower) work(ctx context.Context, r *runtime, id string) {
-	for pause := firstPause; ctx.Err() == nil; {
+	retry := backoff.Backoff{First: firstPause, Max: longestPause}
+	for pause := retry.Next(); ctx.Err() == nil; {
 		if sb := f.Engine.View().Sandbox(id); sb != nil {
 			err := f.update(ctx, r, sb)
 			// The first failures are usual: a start that fails, or a container that ends at once.
@@ -167,8 +169,8 @@ func (f *follower) work(ctx context.Context, r *runtime, id string) {
 				f.failed(ctx, r, sb, err)
 			}
 			if err != nil && !absent(r) { // if it is, watch wakes the sandbox when the socket appears
-				sleep(ctx, pause)
-				pause = min(2*pause, longestPause)
+				_ = backoff.Sleep(ctx, pause)
+				pause = retry.Next()
 				continue
 			}
 		}
@@ -235,13 +237,6 @@ func (f *follower) watch(ctx context.Context, r *runtime) {
 			err := events(ctx, l)
 			f.Log.Debug("the events of a runtime have ended", "runtime", r.name, "error", err)
 		}
-		sleep(ctx, longestPause)
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
+		_ = backoff.Sleep(ctx, longestPause)
 	}
 }

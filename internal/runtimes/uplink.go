@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/netns"
 	"github.com/docker/libnetwork/internal/kernel/survey"
@@ -104,7 +105,7 @@ func (f *follower) awaitGateway(ctx context.Context, sb *cnm.Sandbox) {
 	if addressed {
 		patience = 200
 	}
-	for began := time.Now(); ctx.Err() == nil; sleep(ctx, gatewayPoll+time.Since(began)/patience) {
+	for began := time.Now(); ctx.Err() == nil; _ = backoff.Sleep(ctx, gatewayPoll+time.Since(began)/patience) {
 		uplink, err := f.uplink(ctx, sb)
 		if err != nil || uplink.Gateway == "" || addressed && !uplink.IPv4.IsValid() {
 			continue

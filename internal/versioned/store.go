@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/remotestore"
 )
@@ -318,7 +319,7 @@ func (s *Store) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreC
 				}
 				return
 			}
-			if err != nil && remotestore.Sleep(ctx, time.Second/10) != nil {
+			if err != nil && backoff.Sleep(ctx, time.Second/10) != nil {
 				continue
 			}
 		}

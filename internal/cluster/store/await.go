@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -27,7 +28,8 @@ const (
 func (a *Acks) Await(ctx context.Context, networkID, id string) {
 	var left known
 	var sample []string
-	for pause, end := firstPause, time.Now().Add(awaitTime); ; pause = min(pause*3/2, lastPause) {
+	pause := backoff.Backoff{First: firstPause, Max: lastPause, Factor: 1.5}
+	for end := time.Now().Add(awaitTime); ; {
 		if a.table.Away() {
 			return
 		}
@@ -42,7 +44,7 @@ func (a *Acks) Await(ctx context.Context, networkID, id string) {
 		if late {
 			break
 		}
-		time.Sleep(pause)
+		time.Sleep(pause.Next())
 	}
 	a.table.mu.Lock()
 	maps.Copy(a.silent, left)

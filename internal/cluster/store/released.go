@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -108,15 +109,13 @@ const policiesTime = 3 * time.Second
 func (a *Acks) AwaitPolicies(ctx context.Context, n *cnm.Network) {
 	ctx, cancel := context.WithTimeout(ctx, policiesTime)
 	defer cancel()
-	for pause := firstPause; ; pause = min(2*pause, lastLook) {
+	for retry := (backoff.Backoff{First: firstPause, Max: lastLook}); ; {
 		left, err := a.Lagging(ctx, n)
 		if err != nil || len(slices.DeleteFunc(left, a.table.Down)) == 0 {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Wait(ctx) != nil {
 			return
-		case <-time.After(pause):
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -132,13 +133,9 @@ func (q *Requests) ask(ctx context.Context, own *cluster.Question, text any, exp
 	if err := q.table.report(ctx); err != nil {
 		return nil, err
 	}
-	for pause := firstLook; ; pause = min(pause*3/2, lastLook) {
-		select {
-		case <-ctx.Done():
-			if errors.Is(ctx.Err(), context.Canceled) {
-				return nil, ctx.Err() // the hosts had no time
-			}
-		case <-time.After(pause):
+	for pause := (backoff.Backoff{First: firstLook, Max: lastLook, Factor: 1.5}); ; {
+		if pause.Wait(ctx) != nil && errors.Is(ctx.Err(), context.Canceled) {
+			return nil, ctx.Err() // the hosts had no time
 		}
 		// Read once more after the deadline, to collect the answers that arrived just before it.
 		look, cancel := context.WithTimeout(context.WithoutCancel(ctx), readTime)

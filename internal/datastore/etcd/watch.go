@@ -17,6 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
+	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/remotestore"
 )
@@ -57,7 +58,7 @@ func (s *Store) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.StoreC
 			if errors.Is(err, cnm.Forbidden) {
 				pause = forbiddenPause
 			}
-			_ = remotestore.Sleep(ctx, pause)
+			_ = backoff.Sleep(ctx, pause)
 		}
 		if errors.Is(context.Cause(ctx), remotestore.ErrClosed) {
 			yield(nil, cnm.Wrap("watch", remotestore.Interrupted(ctx, s.name)))

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/godbus/dbus/v5"
+
+	"github.com/docker/libnetwork/internal/backoff"
 )
 
 // Waits between attempts to set firewalld up: each doubles the last.
@@ -24,7 +26,7 @@ const (
 
 // follow acts on the bus's signals until it is gone or the client is closed.
 func (c *Client) follow(signals <-chan *dbus.Signal) {
-	wait := firstWait
+	retry := backoff.Backoff{First: firstWait, Max: longestWait}
 	var again <-chan time.Time
 	for {
 		select {
@@ -44,16 +46,16 @@ func (c *Client) follow(signals <-chan *dbus.Signal) {
 				c.signal()
 				continue
 			case fresh:
-				wait = firstWait
+				retry.Reset()
 			}
 		case <-again:
 		}
 		again = nil
 		err := c.restore(c.closing)
 		if temporary(err) {
+			wait := retry.Next()
 			c.log.Warn("firewalld is not set up; retrying", "wait", wait, "error", err)
 			again = time.After(wait)
-			wait = min(2*wait, longestWait)
 			continue
 		}
 		if err == nil && !c.Running() {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/httpserver"
 	"github.com/docker/libnetwork/internal/kernel/process"
@@ -143,7 +144,7 @@ func (l *lifetimes) Follow(sandboxID string, owner httpserver.Owner) error {
 // delete takes the sandbox away. What cannot be done now, as with a full disk, is tried
 // again until the daemon ends; then the next start does it.
 func (l *lifetimes) delete(sandboxID string, owner httpserver.Owner) {
-	for wait := firstRetry; ; wait = min(2*wait, lastRetry) {
+	for retry := (backoff.Backoff{First: firstRetry, Max: lastRetry}); ; {
 		sb := l.engine.View().Sandbox(sandboxID)
 		if sb == nil {
 			return
@@ -153,11 +154,10 @@ func (l *lifetimes) delete(sandboxID string, owner httpserver.Owner) {
 		if err == nil || errors.Is(err, cnm.NotFound) {
 			return
 		}
+		wait := retry.Next()
 		l.log.Error("delete the sandbox of an exited process", "sandbox", sandboxID, "error", err, "again", wait)
-		select {
-		case <-l.ctx.Done():
+		if backoff.Sleep(l.ctx, wait) != nil {
 			return
-		case <-time.After(wait):
 		}
 	}
 }
