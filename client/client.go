@@ -11,22 +11,22 @@ import (
 	"net/url"
 	"os"
 
+	"github.com/docker/libnetwork/internal/apiconn"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/reach"
 )
 
 // Where a daemon listens by default: DefaultAddress, and the host and port that an
 // address such as "tcp://" leaves out.
 const (
-	DefaultAddress = reach.DefaultAddress
-	DefaultHost    = reach.DefaultHost
-	DefaultPort    = reach.DefaultPort
+	DefaultAddress = apiconn.DefaultAddress
+	DefaultHost    = apiconn.DefaultHost
+	DefaultPort    = apiconn.DefaultPort
 )
 
 // Client asks one daemon. It is safe for concurrent use, and keeps connections between
 // requests; Close closes them.
 type Client struct {
-	place     reach.Place
+	place     apiconn.Place
 	base      url.URL
 	token     string
 	http      *http.Client
@@ -98,7 +98,7 @@ func WithTransport(wrap func(http.RoundTripper) http.RoundTripper) Option {
 // where host and port may be left out. An empty address is DefaultAddress. It does not
 // connect yet.
 func New(address string, options ...Option) (*Client, error) {
-	place, err := reach.Parse(address)
+	place, err := apiconn.Parse(address)
 	if err != nil {
 		return nil, err
 	}

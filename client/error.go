@@ -8,14 +8,14 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/apiconn"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/reach"
 )
 
 // reported reads an error that the daemon answers.
 func reported(answer *http.Response) error {
 	text, err := io.ReadAll(io.LimitReader(answer.Body, errorLimit))
-	return reach.Answer{
+	return apiconn.Answer{
 		Status: answer.Status, Code: answer.StatusCode, Type: answer.Header.Get("Content-Type"), Text: text, Err: err,
 	}.Error()
 }
@@ -25,7 +25,7 @@ func (c *Client) garbled(ctx context.Context, r request, err error) error {
 	if ctx.Err() != nil {
 		return c.place.Unreachable(ctx, err)
 	}
-	return reach.Failure(&httpapi.Error{
+	return apiconn.Failure(&httpapi.Error{
 		Kind:    cnm.Internal,
 		Message: fmt.Sprintf("%s /%s: cannot read the response from %s: %v", r.method, strings.Join(r.path, "/"), c.place.Address, err),
 		Detail:  "is it a dnet daemon, and is it still running?",

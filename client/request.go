@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/apiconn"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/reach"
 )
 
 // What is read of an error, and of an answer that is thrown away.
@@ -43,7 +43,7 @@ func (c *Client) send(ctx context.Context, r request, also ...int) (*http.Respon
 		if element == "" {
 			return nil, &httpapi.Error{Kind: cnm.Invalid, Message: fmt.Sprintf("%s %s: empty ID or name", r.method, strings.Join(r.path, "/"))}
 		}
-		escaped[i] = reach.Escape(element)
+		escaped[i] = apiconn.Escape(element)
 	}
 	address.Path = "/" + strings.Join(r.path, "/")
 	address.RawPath = "/" + strings.Join(escaped, "/")

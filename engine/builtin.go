@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/docker/libnetwork/internal/cluster/addresses"
 	"github.com/docker/libnetwork/internal/cluster/agent"
+	"github.com/docker/libnetwork/internal/cluster/ipam"
 	"github.com/docker/libnetwork/internal/cluster/managed"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/drivers/bridge"
@@ -18,18 +18,18 @@ import (
 	"github.com/docker/libnetwork/internal/feature/address"
 	"github.com/docker/libnetwork/internal/feature/announce"
 	"github.com/docker/libnetwork/internal/feature/attach"
-	"github.com/docker/libnetwork/internal/feature/egress"
+	"github.com/docker/libnetwork/internal/feature/dns"
 	"github.com/docker/libnetwork/internal/feature/event"
-	"github.com/docker/libnetwork/internal/feature/flows"
+	"github.com/docker/libnetwork/internal/feature/gateway"
 	"github.com/docker/libnetwork/internal/feature/identity"
-	"github.com/docker/libnetwork/internal/feature/ingress"
-	"github.com/docker/libnetwork/internal/feature/naming"
-	"github.com/docker/libnetwork/internal/feature/outbound"
 	"github.com/docker/libnetwork/internal/feature/overlay"
 	"github.com/docker/libnetwork/internal/feature/plugin"
 	"github.com/docker/libnetwork/internal/feature/policy"
+	"github.com/docker/libnetwork/internal/feature/policy/egress"
+	"github.com/docker/libnetwork/internal/feature/policy/flows"
 	"github.com/docker/libnetwork/internal/feature/publish"
 	"github.com/docker/libnetwork/internal/feature/service"
+	"github.com/docker/libnetwork/internal/feature/service/nodeport"
 	"github.com/docker/libnetwork/internal/feature/swarm"
 	"github.com/docker/libnetwork/internal/ipams/builtin"
 	"github.com/docker/libnetwork/internal/ipams/null"
@@ -68,16 +68,16 @@ func (e opening) setFeatures(ctx context.Context) error {
 	e.ports = portmap.New(e.host.Ports(), e.log)
 	e.ports.UseStandby(e.config.Proxies)
 	e.publish = publish.New(e.View(), e.ports, e.providers, e.config.Transient, e.log)
-	e.outbound = outbound.New(outbound.Options{
+	e.egress = egress.New(egress.Options{
 		Core: e.core, Attach: e.attach, Links: survey.Links(e.HostNamespace()), Container: e.host.Container(), Firewall: e.host.Firewall(),
 		DNS: e.config.DNS.Unmap(), Log: e.log,
 	})
-	e.flows = flows.New(flows.Options{Node: e.id, Core: e.core, Log: e.host.PacketLog(), Attach: e.attach, Egress: e.outbound})
-	e.naming = naming.New(naming.Options{
+	e.flows = flows.New(flows.Options{Node: e.id, Core: e.core, Log: e.host.PacketLog(), Attach: e.attach, Egress: e.egress})
+	e.dns = dns.New(dns.Options{
 		Core: e.core, Host: e.host, Attach: e.attach, Flows: e.flows, Files: e.paths.Files,
 		Silent: e.config.Transient || e.portable(), Outside: e.config.DNS, Sockets: e.config.Sockets, Log: e.log,
 	})
-	e.access = access.New(access.Options{Core: e.core, Host: e.host, Disk: e.store, Node: e.id, Attach: e.attach, DNS: e.naming})
+	e.access = access.New(access.Options{Core: e.core, Host: e.host, Disk: e.store, Node: e.id, Attach: e.attach, DNS: e.dns})
 	e.setServiceFeatures(ctx)
 	e.core.Use(
 		systemCheck(e),
@@ -89,16 +89,16 @@ func (e opening) setFeatures(ctx context.Context) error {
 		e.agent,
 		e.calls,
 		e.attach,
-		&egress.Feature{Core: e.core, Log: e.log},
+		&gateway.Feature{Core: e.core, Log: e.log},
 		policy.New(policy.Options{Drivers: e.providers, Attach: e.attach, Log: e.log}),
-		e.outbound,
+		e.egress,
 		e.flows,
 		plugin.Connectivity{Feature: e.calls},
 		e.publish,
-		e.naming,
+		e.dns,
 		e.service,
 		e.swarm,
-		e.ingress,
+		e.nodeport,
 		announce.New(e.host.Container(), announce.Settings{
 			Count: e.config.AnnounceCount, Interval: e.config.AnnounceInterval, AtOnce: e.config.Transient,
 		}, e.background.run, e.log),
@@ -117,12 +117,12 @@ func (e opening) setServiceFeatures(ctx context.Context) {
 	}
 	e.service = service.New(services)
 	e.swarm = swarm.New(swarm.Options{Core: e.core, Drivers: e.providers, Attach: e.attach, Container: e.host.Container(), Log: e.log})
-	e.ingress = ingress.New(ingress.Options{
+	e.nodeport = nodeport.New(nodeport.Options{
 		Core: e.core, Drivers: e.providers, Ports: e.ports, Sockets: e.host.Ports(), Underlay: e.agent.Underlay, Rootless: rootless.Active(),
 		Mask: cmp.Or(e.config.ServiceMask, defaultServiceMask), Log: e.log,
 	})
 	if e.shared != nil {
-		e.ingress.LoadTunnels(ctx, e.store)
+		e.nodeport.LoadTunnels(ctx, e.store)
 	}
 }
 
@@ -154,6 +154,6 @@ func (e opening) setAgent(ctx context.Context) error {
 	}
 	e.overlay.LoadKeys(ctx, e.store)
 	_, space, err := local.AddressSpaces(ctx)
-	e.providers.Clustered, e.providers.IPAMs[address.Default] = true, &addresses.Scoped{IPAM: local, Shared: e.agent.IPAM, Space: space}
+	e.providers.Clustered, e.providers.IPAMs[address.Default] = true, &ipam.Scoped{IPAM: local, Shared: e.agent.IPAM, Space: space}
 	return err
 }

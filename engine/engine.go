@@ -31,16 +31,16 @@ import (
 	"github.com/docker/libnetwork/internal/feature/access"
 	"github.com/docker/libnetwork/internal/feature/address"
 	"github.com/docker/libnetwork/internal/feature/attach"
+	"github.com/docker/libnetwork/internal/feature/dns"
 	"github.com/docker/libnetwork/internal/feature/event"
-	"github.com/docker/libnetwork/internal/feature/flows"
 	"github.com/docker/libnetwork/internal/feature/identity"
-	"github.com/docker/libnetwork/internal/feature/ingress"
-	"github.com/docker/libnetwork/internal/feature/naming"
-	"github.com/docker/libnetwork/internal/feature/outbound"
 	"github.com/docker/libnetwork/internal/feature/overlay"
 	"github.com/docker/libnetwork/internal/feature/plugin"
+	"github.com/docker/libnetwork/internal/feature/policy/egress"
+	"github.com/docker/libnetwork/internal/feature/policy/flows"
 	"github.com/docker/libnetwork/internal/feature/publish"
 	"github.com/docker/libnetwork/internal/feature/service"
+	"github.com/docker/libnetwork/internal/feature/service/nodeport"
 	"github.com/docker/libnetwork/internal/feature/swarm"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/opstats"
@@ -111,11 +111,11 @@ type Engine struct {
 	providers *providers.Set
 	agent     *agent.Agent
 	// shared and member are the agent's tables: the first is nil without a cluster store, the second without gossip.
-	shared  *store.Table
-	member  cluster.Member
-	managed managed.Cluster
-	ingress *ingress.Feature
-	swarm   *swarm.Feature
+	shared   *store.Table
+	member   cluster.Member
+	managed  managed.Cluster
+	nodeport *nodeport.Feature
+	swarm    *swarm.Feature
 
 	// What the features have to tell besides.
 	claims    *identity.Claims
@@ -125,11 +125,11 @@ type Engine struct {
 	calls     *plugin.Feature
 	ports     *portmap.Mapper
 	publish   *publish.Feature
-	naming    *naming.Feature
+	dns       *dns.Feature
 	service   *service.Feature
 	overlay   *overlay.Feature
 	access    *access.Feature
-	outbound  *outbound.Feature
+	egress    *egress.Feature
 	events    *event.Feature
 	flows     *flows.Feature
 
@@ -188,10 +188,10 @@ func (e *Engine) Close() {
 	}
 	closing("the plugin connections", e.providers.Registry.Close)
 	e.events.Close()
-	if e.ingress != nil { // or Open has failed before it had all features
+	if e.nodeport != nil { // or Open has failed before it had all features
 		e.publish.Stop()
-		e.ingress.Stop()
-		e.naming.Stop()
+		e.nodeport.Stop()
+		e.dns.Stop()
 	}
 	closing("the kernel's sockets", e.host.Close)
 	closing("the store", e.store.Close)

@@ -6,17 +6,17 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/feature/ingress"
+	"github.com/docker/libnetwork/internal/feature/service/nodeport"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // IngressPorts returns the ports that all hosts publish for a service.
 func (e Inside) IngressPorts(networkID, service string) []PortBinding {
-	return e.ingress.Published(networkID, service)
+	return e.nodeport.Published(networkID, service)
 }
 
 // IngressTrouble returns why ports of services are not published here as they should be; nil if they are.
-func (e Inside) IngressTrouble() error { return e.core.Queue.Err(ingress.Kind, "") }
+func (e Inside) IngressTrouble() error { return e.core.Queue.Err(nodeport.Kind, "") }
 
 // HandsOver reports whether this host hands connections to published services over to other hosts.
 func (e Inside) HandsOver() bool {
@@ -24,16 +24,16 @@ func (e Inside) HandsOver() bool {
 }
 
 // PublishedService is what this host does with connections to a port of its own that is published for a service.
-type PublishedService = ingress.Answer
+type PublishedService = nodeport.Answer
 
 // PublishedAt returns what this host does with connections to a port of its own that is published for a service.
 func (e Inside) PublishedAt(protocol netstate.Protocol, port uint16, ipv6 bool) (PublishedService, bool) {
-	return e.ingress.At(protocol, port, ipv6)
+	return e.nodeport.At(protocol, port, ipv6)
 }
 
 // ServicePorts returns the ports of a protocol that are published for services, in order.
 func (e Inside) ServicePorts(protocol netstate.Protocol) []uint16 {
-	return e.ingress.HostPorts(protocol)
+	return e.nodeport.HostPorts(protocol)
 }
 
 // Connect opens a TCP connection from the host's namespace, and closes it without sending data.

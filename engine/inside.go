@@ -14,11 +14,11 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/access"
-	"github.com/docker/libnetwork/internal/feature/flows"
+	"github.com/docker/libnetwork/internal/feature/dns"
 	"github.com/docker/libnetwork/internal/feature/identity"
-	"github.com/docker/libnetwork/internal/feature/ingress"
-	"github.com/docker/libnetwork/internal/feature/naming"
-	"github.com/docker/libnetwork/internal/feature/outbound"
+	"github.com/docker/libnetwork/internal/feature/policy/egress"
+	"github.com/docker/libnetwork/internal/feature/policy/flows"
+	"github.com/docker/libnetwork/internal/feature/service/nodeport"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/outbox"
 	"github.com/docker/libnetwork/internal/resolver"
@@ -30,9 +30,9 @@ type Inside struct {
 
 	Claims *identity.Claims
 	Outbox *outbox.Outbox
-	Naming *naming.Feature
+	Naming *dns.Feature
 	Access *access.Feature
-	Egress *outbound.Feature
+	Egress *egress.Feature
 	Flows  *flows.Feature
 	Shared *store.Table // nil without a store in common
 	Agent  *agent.Agent
@@ -43,7 +43,7 @@ type Inside struct {
 
 // Inside returns what the engine consists of. It is for this module alone, and may change any day.
 func (e *Engine) Inside() Inside {
-	return Inside{Engine: e, Claims: e.claims, Outbox: e.outbox, Naming: e.naming, Access: e.access, Egress: e.outbound, Flows: e.flows, Shared: e.shared, Agent: e.agent, Store: e.store, Config: e.config}
+	return Inside{Engine: e, Claims: e.claims, Outbox: e.outbox, Naming: e.dns, Access: e.access, Egress: e.egress, Flows: e.flows, Shared: e.shared, Agent: e.agent, Store: e.store, Config: e.config}
 }
 
 // Records are all that an engine has at one moment, each list sorted by id. They are shared, and must not
@@ -75,11 +75,11 @@ func (e Inside) Records() Records {
 }
 
 // Sees returns what a sandbox's DNS server answers from.
-func (e Inside) Sees(sandboxID string) *resolver.View { return e.naming.Sees(sandboxID) }
+func (e Inside) Sees(sandboxID string) *resolver.View { return e.dns.Sees(sandboxID) }
 
 // ResolverStatistics returns what a sandbox's DNS server has counted.
 func (e Inside) ResolverStatistics(sandboxID string) resolver.Statistics {
-	return e.naming.Served(sandboxID)
+	return e.dns.Served(sandboxID)
 }
 
 // Address returns that of the host which packets to the outside have; the zero Addr without a default route.
@@ -92,7 +92,7 @@ func (e Inside) Source(ctx context.Context, to netip.Addr) netip.Addr {
 
 // Failures returns the background work whose last attempt failed, but for what IngressTrouble and Statistics report.
 func (e Inside) Failures() []core.Failure {
-	return slices.DeleteFunc(e.core.Queue.Failures(), func(f core.Failure) bool { return f.Kind == ingress.Kind || f.Kind == core.KindFirewall })
+	return slices.DeleteFunc(e.core.Queue.Failures(), func(f core.Failure) bool { return f.Kind == nodeport.Kind || f.Kind == core.KindFirewall })
 }
 
 // WaitIdle waits until the queue of background work is empty. Tests call it before they compare the kernel with the records.

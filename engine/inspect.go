@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/address"
+	"github.com/docker/libnetwork/internal/feature/dns"
 	"github.com/docker/libnetwork/internal/feature/event"
-	"github.com/docker/libnetwork/internal/feature/naming"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/opstats"
 	"github.com/docker/libnetwork/internal/portmap/proxy"
@@ -25,7 +25,7 @@ type (
 	// Event tells of a change that has been recorded and realised.
 	Event = event.Event
 	// Resolution is what answers for a name.
-	Resolution = naming.Resolution
+	Resolution = dns.Resolution
 	// Difference is what the machine held otherwise than the records say.
 	Difference = core.Difference
 	// Part is what one owner has in one network namespace.
@@ -66,7 +66,7 @@ func (e *Engine) Resolve(sandboxID, name string) (Resolution, error) {
 	if e.View().Sandbox(sandboxID) == nil {
 		return Resolution{}, cnm.E("", cnm.NotFound, fmt.Errorf("sandbox %q: not found", sandboxID))
 	}
-	return e.naming.Resolve(sandboxID, name), nil
+	return e.dns.Resolve(sandboxID, name), nil
 }
 
 // The state of addresses.
@@ -129,7 +129,7 @@ func (e *Engine) repair(ctx context.Context, r *core.Repair) error {
 			e.attach.Sweep(ctx, func(path string) bool {
 				return before[path] || e.core.UnderWay(strings.TrimPrefix(path, e.paths.Namespace(""))) || pinned(e.View())[path]
 			}, r),
-			e.naming.Sweep(func(id string) bool { return e.core.UnderWay(id) || e.View().Sandbox(id) != nil }, r))
+			e.dns.Sweep(func(id string) bool { return e.core.UnderWay(id) || e.View().Sandbox(id) != nil }, r))
 	}
 	if len(r.Differences) > 0 && !r.DryRun {
 		e.noteRepair(fmt.Sprintf("%d differences", len(r.Differences)))
@@ -139,7 +139,7 @@ func (e *Engine) repair(ctx context.Context, r *core.Repair) error {
 
 // noteRepair counts a repair, and makes an event of each detail. Grants of egress policies are lost with the firewall's rules.
 func (e *Engine) noteRepair(details ...string) {
-	e.outbound.Restore()
+	e.egress.Restore()
 	e.repaired.Add(1)
 	for _, detail := range details {
 		e.events.Add(Event{Type: event.Controller, Action: event.Repair, Detail: detail})
@@ -201,7 +201,7 @@ type Histogram struct {
 
 // Statistics returns what the engine has counted.
 func (e *Engine) Statistics() Statistics {
-	out := Statistics{Forwarder: e.naming.Statistics(), Proxies: e.ports.Proxies(), Repaired: e.repaired.Load()}
+	out := Statistics{Forwarder: e.dns.Statistics(), Proxies: e.ports.Proxies(), Repaired: e.repaired.Load()}
 	for _, count := range e.statistics.Counts() {
 		out.Operations = append(out.Operations, OperationStatistics{
 			Name: count.Name, Failures: count.Failures,

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/defaultpath"
 	"github.com/docker/libnetwork/internal/discovery"
 	"github.com/docker/libnetwork/internal/drivers/bridge"
-	"github.com/docker/libnetwork/internal/feature/naming"
+	"github.com/docker/libnetwork/internal/feature/dns"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/nokernel"
 	"github.com/docker/libnetwork/internal/kernel/rootless"
@@ -123,7 +123,7 @@ func (e opening) assemble(ctx context.Context) error {
 		return err
 	}
 	e.agent.Load(ctx, messages)
-	e.naming.Resume(ctx) // programs in containers wait for answers
+	e.dns.Resume(ctx) // programs in containers wait for answers
 	e.outbox.Load(messages)
 	e.identity.Load(e.View())
 	e.attach.Load(e.View())
@@ -153,15 +153,15 @@ func (e opening) start(ctx context.Context) {
 		e.log.Error("restore: cannot remove the rules of another firewall backend", "error", err)
 	}
 	if e.config.Machine == nil && defaultpath.ResolvConf != "" { // a test's machine has neither runtime hooks nor this one's resolv.conf
-		names := naming.HostNames()
+		names := dns.HostNames()
 		e.takeKeys()
-		e.background.run(func(ctx context.Context) { e.naming.FollowHost(ctx, names) })
+		e.background.run(func(ctx context.Context) { e.dns.FollowHost(ctx, names) })
 	}
 	if e.config.Store == nil && !e.portable() {
 		lost(e).closeLostPorts(ctx)
 	}
 	if e.config.DNS.IsValid() {
-		e.background.run(e.naming.ServeOutside)
+		e.background.run(e.dns.ServeOutside)
 	}
 	e.background.await(e.service.Start(e.background.ctx))
 	e.core.Watch(e.background.ctx, e.background.run)
@@ -182,7 +182,7 @@ func (e opening) start(ctx context.Context) {
 		e.background.run(func(ctx context.Context) { e.overlay.RunRotation(ctx, e.shared) })
 	}
 	e.background.await(e.core.Queue.Start(e.background.ctx))
-	e.ingress.Await(ctx)
+	e.nodeport.Await(ctx)
 	if nodes := e.config.Nodes; nodes != nil {
 		e.background.run(func(ctx context.Context) {
 			nodes.Follow(ctx, func(change discovery.Change) { e.providers.NodesChanged(ctx, nodes.Self, change) })

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cluster/membership/worker"
 )
 
@@ -55,7 +55,7 @@ func (g *gate) options() []grpc.ServerOption {
 }
 
 // check returns the host that a request is of, or an error if it was removed.
-func (g *gate) check(ctx context.Context) (host authority.Host, err error) {
+func (g *gate) check(ctx context.Context) (host ca.Host, err error) {
 	from, ok := peer.FromContext(ctx)
 	if !ok {
 		return host, status.Error(codes.Unauthenticated, "the connection has no certificate")

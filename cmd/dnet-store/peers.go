@@ -15,8 +15,8 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/server/v3/etcdserver"
 
-	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 )
 
 // peerSocket is where etcd takes what other members send, in the folder of the membership, which only root enters.
@@ -72,7 +72,7 @@ func (d *peerDoor) serve(raw net.Conn) {
 	if err := conn.HandshakeContext(context.Background()); err != nil {
 		return
 	}
-	host, err := authority.Owner(conn.ConnectionState().PeerCertificates[0])
+	host, err := ca.Owner(conn.ConnectionState().PeerCertificates[0])
 	if err != nil {
 		return
 	}

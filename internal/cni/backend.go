@@ -13,10 +13,10 @@ import (
 
 	"github.com/containernetworking/cni/pkg/types"
 
+	"github.com/docker/libnetwork/internal/apiconn"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/filelock"
 	"github.com/docker/libnetwork/internal/kernel/process"
-	"github.com/docker/libnetwork/internal/reach"
 )
 
 // Engine is the library's engine in this process, open for one operation. It answers the requests
@@ -64,7 +64,7 @@ func (p Process) openBackend(ctx context.Context, command string, c *configurati
 	if strings.HasPrefix(address, "/") {
 		address = "unix://" + address
 	}
-	place, err := reach.Parse(address)
+	place, err := apiconn.Parse(address)
 	if err != nil {
 		return nil, invalid("key \"socket\" with value %q: %s", c.socket, err)
 	}

@@ -7,14 +7,14 @@ import (
 	"net/url"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/apiconn"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/reach"
 )
 
 // calls are those of the HTTP interface that the plugin needs, to a daemon or to an engine in this
 // process. Package client has them too, and takes longer to start than a daemon to answer.
 type calls struct {
-	place reach.Place
+	place apiconn.Place
 	// own is the engine in this process; nil means that the daemon at the place is asked.
 	own Engine
 }
@@ -30,7 +30,7 @@ func call[T any](ctx context.Context, c calls, method string, query url.Values, 
 	}
 	target := ""
 	for _, element := range path {
-		target += "/" + reach.Escape(element)
+		target += "/" + apiconn.Escape(element)
 	}
 	if len(query) > 0 {
 		target += "?" + query.Encode()

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/apiconn"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/reach"
 	"github.com/docker/libnetwork/internal/shellcmd"
 	"github.com/docker/libnetwork/internal/subnets"
 )
@@ -54,7 +54,7 @@ const netavarkIPAM = "dnet"
 func (in *netavarkNetwork) place() *configuration {
 	c := &configuration{name: in.Name, socket: in.Options[netavarkSocket], execRoot: DefaultExecRoot, lockTimeout: defaultLockTimeout}
 	if c.socket == "" {
-		c.socket = reach.DefaultAddress
+		c.socket = apiconn.DefaultAddress
 	}
 	return c
 }

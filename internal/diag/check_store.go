@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 )
 
 const (
@@ -126,7 +126,7 @@ func (x *examination) checkIdentity() (out []complaint) {
 	switch left, day := time.Until(h.Expires), h.Expires.Format(time.DateOnly); {
 	case h.Expires.IsZero():
 		return append(out, wrong(`run "dnet cluster leave --force", and join again`, "the cluster certificate cannot be read"))
-	case left > authority.HostLife+authority.ClockSkew:
+	case left > ca.HostLife+ca.ClockSkew:
 		return append(out, inform("check this host's clock", "the cluster certificate is valid until %s, for more than a year: this host's clock is behind, or its issuer's was ahead", day))
 	case left < renewalOverdue:
 		return append(out, warn("check that TCP port 2386 of the etcd members is reachable", "the cluster certificate expires on %s, and its renewal is overdue", day))

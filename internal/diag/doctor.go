@@ -10,12 +10,12 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/apiconn"
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/reach"
 )
 
 // examination is all that checks look at. They are pure functions of it.
@@ -191,8 +191,8 @@ func CheckFirewall(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 
 func (x *examination) placeInCluster(ctx context.Context, o Options) {
 	x.cluster, x.underlay = healthOf(o.Engine.Inside()), underlayOf(ctx, o.Engine)
-	if reach.InNamespace(o.Engine.HostNamespace()) {
-		x.namespace = reach.Namespace()
+	if apiconn.InNamespace(o.Engine.HostNamespace()) {
+		x.namespace = apiconn.Namespace()
 	}
 }
 

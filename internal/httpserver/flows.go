@@ -14,7 +14,7 @@ import (
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/feature/flows"
+	"github.com/docker/libnetwork/internal/feature/policy/flows"
 )
 
 func flowRoutes() []route {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/feature/flows"
+	"github.com/docker/libnetwork/internal/feature/policy/flows"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 

@@ -139,7 +139,7 @@ var rules = []rule{
 		why: "the cluster reads the view, and only waits for the overlay feature",
 	},
 	{
-		of: []string{"internal/httpserver"}, never: []string{"internal/feature/..."}, allow: []string{"internal/feature/flows"},
+		of: []string{"internal/httpserver"}, never: []string{"internal/feature/..."}, allow: []string{"internal/feature/policy/flows"},
 		why: "the REST API uses features through the engine; only flows have no Go API there",
 	},
 	{
@@ -181,7 +181,7 @@ var linked = []struct {
 }{
 	{
 		program: "cmd/dnet", only: []string{
-			"std", "cmd/dnet/internal/handover", "internal/kernel/rootless", "cmd/internal/...", "client", "httpapi", "internal/reach", "internal/cnm", "internal/netstate", "internal/undo", "internal/fileowner", "internal/spelling", "internal/subnets", "internal/plugin/manage", "internal/plugin/protocol",
+			"std", "cmd/dnet/internal/handover", "internal/kernel/rootless", "cmd/internal/...", "client", "httpapi", "internal/apiconn", "internal/cnm", "internal/netstate", "internal/undo", "internal/fileowner", "internal/spelling", "internal/subnets", "internal/plugin/manage", "internal/plugin/protocol",
 			"internal/kernel/enter", "internal/kernel/errno", "internal/kernel/netns", "internal/kernel/plainfile", "internal/kernel/process", "golang.org/x/sys/unix", "golang.org/x/term",
 			"github.com/spf13/cobra", "github.com/spf13/pflag", "go.yaml.in/yaml/v3",
 			// These are for Windows.
@@ -191,7 +191,7 @@ var linked = []struct {
 	},
 	{
 		program: "cmd/dnet-cni-client", only: []string{
-			"std", "internal/cni", "internal/reach", "httpapi", "netlabel", "internal/cnm", "internal/netstate", "internal/undo", "internal/fileowner", "internal/subnets",
+			"std", "internal/cni", "internal/apiconn", "httpapi", "netlabel", "internal/cnm", "internal/netstate", "internal/undo", "internal/fileowner", "internal/subnets",
 			"internal/kernel/errno", "internal/kernel/filelock", "internal/kernel/netns", "internal/kernel/process", "golang.org/x/sys/unix",
 			"github.com/containernetworking/cni/pkg/...",
 		},
@@ -200,7 +200,7 @@ var linked = []struct {
 	},
 	{
 		program: "cmd/dnet-netavark", only: []string{
-			"std", "internal/cni", "cmd/internal/version", "internal/reach", "httpapi", "netlabel", "internal/cnm", "internal/netstate", "internal/undo", "internal/fileowner", "internal/subnets",
+			"std", "internal/cni", "cmd/internal/version", "internal/apiconn", "httpapi", "netlabel", "internal/cnm", "internal/netstate", "internal/undo", "internal/fileowner", "internal/subnets",
 			"internal/kernel/errno", "internal/kernel/filelock", "internal/kernel/netns", "internal/kernel/process", "golang.org/x/sys/unix",
 			"github.com/containernetworking/cni/pkg/...",
 		},

@@ -11,7 +11,7 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/reach"
+	"github.com/docker/libnetwork/internal/apiconn"
 )
 
 // needsOpening reports whether a finding says that the host's firewall drops traffic of containers or of the cluster.
@@ -27,7 +27,7 @@ func (a *app) fixFirewall(ctx context.Context, c *client.Client, findings []http
 		if !needsOpening(f) || slices.Contains(commands, f.Fix) { // ufw has one command for both families
 			continue
 		}
-		if !strings.HasPrefix(c.Address(), "unix://") || f.RunIn == "" || f.RunIn != reach.Namespace() {
+		if !strings.HasPrefix(c.Address(), "unix://") || f.RunIn == "" || f.RunIn != apiconn.Namespace() {
 			return nil, errors.New("fix the firewall: the daemon is remote, in another network namespace or of an earlier release; " +
 				`run the commands that "dnet doctor" prints on its host`)
 		}

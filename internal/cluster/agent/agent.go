@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/addresses"
+	"github.com/docker/libnetwork/internal/cluster/ipam"
 	"github.com/docker/libnetwork/internal/cluster/liveness"
 	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cluster/store"
@@ -64,7 +64,7 @@ type Agent struct {
 	core    *core.Core
 	tables  []cluster.Table
 	pools   *shared.IPAM
-	claims  *addresses.Keeper
+	claims  *ipam.Keeper
 	monitor *liveness.Monitor
 
 	learning sync.Mutex    // held from reading the tables until the core has learned their contents
@@ -102,7 +102,7 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 func (a *Agent) openStore(ctx context.Context) (err error) {
 	o := a.options
 	a.Local.Site, a.monitor = o.Site, liveness.New(a.core.View(), o.Host.Ports(), o.Log)
-	ledger := addresses.NewLedger(a.core, o.Disk)
+	ledger := ipam.NewLedger(a.core, o.Disk)
 	table := store.Options{Store: o.Shared, Local: a.Local, Liveness: a.monitor, Log: o.Log}
 	if !o.Transient {
 		table.Spares = ledger
@@ -116,7 +116,7 @@ func (a *Agent) openStore(ctx context.Context) (err error) {
 	if a.pools, err = shared.New(a.Table.Store(), replica, shared.Options{Node: a.Table.Node, Log: o.Log, NoReplay: !o.Transient}); err != nil {
 		return err
 	}
-	a.claims = addresses.New(a.pools, ledger, addresses.Options{Local: a.Local, Table: a.Table, Overlay: o.Overlay, Log: o.Log})
+	a.claims = ipam.New(a.pools, ledger, ipam.Options{Local: a.Local, Table: a.Table, Overlay: o.Overlay, Log: o.Log})
 	if a.IPAM = a.claims; o.Transient {
 		a.IPAM = a.pools
 	}

@@ -14,9 +14,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/places"
+	"github.com/docker/libnetwork/internal/connlimit"
 )
 
 // directLead is how long a direct connection to an etcd member may take before one through another host is tried too.
@@ -129,7 +129,7 @@ func (f Directory) joinServerTLS() (*tls.Config, error) {
 	if err != nil {
 		return nil, cnm.E("", cnm.Invalid, err)
 	}
-	configuration := authority.ClientTLS(trusted)
+	configuration := ca.ClientTLS(trusted)
 	configuration.Certificates = []tls.Certificate{pair}
 	return configuration, nil
 }
@@ -175,7 +175,7 @@ func (d *JoinServer) serveTunnel(w http.ResponseWriter, r *http.Request) {
 	defer conn.Close() //nolint:errcheck // as above
 	end := func() { _, _ = member.Close(), conn.SetDeadline(time.Now()) }
 	from, _ := netip.ParseAddrPort(r.RemoteAddr)
-	place, _ := d.tunnels.Enter(from.Addr(), places.NewestFirst, end)
+	place, _ := d.tunnels.Enter(from.Addr(), connlimit.NewestFirst, end)
 	if place == nil {
 		return
 	}

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -34,7 +34,7 @@ func TestTunnelLeadsHostsToMembersOnly(t *testing.T) {
 		{nil, host.Stores[0].String(), "403"},
 		{[]tls.Certificate{own}, f.at, "403"},
 	} {
-		configuration := authority.ClientTLS(f.invite(t, time.Minute).Authority)
+		configuration := ca.ClientTLS(f.invite(t, time.Minute).Authority)
 		configuration.Certificates = c.certificates
 		conn, err := tls.Dial("tcp", f.at, configuration)
 		if err != nil {

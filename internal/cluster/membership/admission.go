@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/shellcmd"
@@ -45,7 +45,7 @@ func listedAdmission(entry cnm.KeyValue) (Admission, error) {
 
 // admissionOf is the record of a certificate's owner.
 func admissionOf(certificate *x509.Certificate, name string) (*Admission, error) {
-	owner, err := authority.Owner(certificate)
+	owner, err := ca.Owner(certificate)
 	if err != nil {
 		return nil, err
 	}
@@ -54,13 +54,13 @@ func admissionOf(certificate *x509.Certificate, name string) (*Admission, error)
 }
 
 // Identify returns the owner of a certificate, if its record in the store is of the same key. The value is empty if there is none.
-func Identify(certificate *x509.Certificate, value []byte) (owner authority.Host, admitted bool) {
+func Identify(certificate *x509.Certificate, value []byte) (owner ca.Host, admitted bool) {
 	own, err := admissionOf(certificate, "")
 	there, decodeErr := record.DecodeAdmission(value)
 	if err != nil || decodeErr != nil || there.ID != own.ID || !slices.Equal(there.KeySum, own.KeySum) {
 		return owner, false
 	}
-	return authority.Host{ID: own.ID, Address: own.Address, Worker: own.Worker || there.Worker}, true
+	return ca.Host{ID: own.ID, Address: own.Address, Worker: own.Worker || there.Worker}, true
 }
 
 // Admissions returns the records of all hosts, by ID.
@@ -88,7 +88,7 @@ func Admit(ctx context.Context, store cnm.Store, certificate []byte, name string
 
 // admitAmong is Admit for a cluster with at most so many hosts; zero is no limit.
 func admitAmong(ctx context.Context, store cnm.Store, certificate []byte, name string, begins bool, most int) error {
-	parsed, err := authority.ParseCertificate(certificate)
+	parsed, err := ca.ParseCertificate(certificate)
 	if err != nil {
 		return err
 	}
@@ -167,8 +167,8 @@ func collision(own, other *Admission) error {
 
 // admitted returns the owner of a certificate, with its role, and its address as the cluster has it. The error is Forbidden if it
 // is not in the cluster any more. After any other, the owner is what the certificate says.
-func (d *JoinServer) admitted(ctx context.Context, certificate *x509.Certificate) (owner authority.Host, at netip.Addr, err error) {
-	if owner, err = authority.Owner(certificate); err != nil {
+func (d *JoinServer) admitted(ctx context.Context, certificate *x509.Certificate) (owner ca.Host, at netip.Addr, err error) {
+	if owner, err = ca.Owner(certificate); err != nil {
 		return owner, at, cnm.E("", cnm.Forbidden, err)
 	}
 	stored := Admission{Admission: cluster.Admission{Address: owner.Address}}

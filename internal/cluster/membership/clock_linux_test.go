@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/faketime"
 )
@@ -24,10 +24,10 @@ func TestExpiredCertificateIsRenewed(t *testing.T) {
 	}
 	folder := membership.In(t.TempDir())
 	a, err := f.folder.Authority()
-	request, requestErr := authority.RequestAgain(in.Credentials.Key)
+	request, requestErr := ca.RequestAgain(in.Credentials.Key)
 	faketime.Test(t, func(t *testing.T) { // in the year 2000
 		if err = errors.Join(err, requestErr); err == nil {
-			in.Credentials.Certificate, err = a.Issue(request, authority.Host{ID: in.Host.ID, Address: in.Host.Address})
+			in.Credentials.Certificate, err = a.Issue(request, ca.Host{ID: in.Host.ID, Address: in.Host.Address})
 		}
 	})
 	if err := errors.Join(err, folder.Create(in.Host, in.Credentials)); err != nil {

@@ -11,7 +11,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -48,7 +48,7 @@ func (f Directory) ServeIdentity(ctx context.Context, listener net.Listener, log
 }
 
 // Answers reports whether the daemon of a host proves its identity at an address.
-func (c Client) Answers(ctx context.Context, h authority.Host) bool {
+func (c Client) Answers(ctx context.Context, h ca.Host) bool {
 	trusted, err := c.TLS()
 	if err != nil {
 		return false
@@ -61,7 +61,7 @@ func (c Client) Answers(ctx context.Context, h authority.Host) bool {
 		VerifyConnection: func(state tls.ConnectionState) error {
 			leaf := state.PeerCertificates[0]
 			if leaf.Subject.CommonName != h.ID {
-				return authority.ErrStranger
+				return ca.ErrStranger
 			}
 			_, err := leaf.Verify(x509.VerifyOptions{Roots: trusted.RootCAs, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 			return err
@@ -83,7 +83,7 @@ func (c Client) FindOriginal(ctx context.Context, host *Host) (netip.Addr, error
 		return seen.Address, nil
 	case err == nil:
 		return netip.Addr{}, nil
-	case c.Answers(ctx, authority.Host{ID: host.ID, Address: host.Address}):
+	case c.Answers(ctx, ca.Host{ID: host.ID, Address: host.Address}):
 		return host.Address, nil
 	case errors.Is(err, cnm.Unsupported): // a peer of an older release was reached, so the silence is not that of this host's link
 		return netip.Addr{}, ctx.Err()
@@ -93,7 +93,7 @@ func (c Client) FindOriginal(ctx context.Context, host *Host) (netip.Addr, error
 
 // probe looks for another instance of the host that asks. A stopped daemon is not a dead host, and another machine may have got
 // the address, so both the daemon and the tunnel are asked to prove the host's keys.
-func (d *JoinServer) probe(w http.ResponseWriter, r *http.Request, owner authority.Host) {
+func (d *JoinServer) probe(w http.ResponseWriter, r *http.Request, owner ca.Host) {
 	control := http.NewResponseController(w)
 	_, _ = control.SetReadDeadline(time.Time{}), control.SetWriteDeadline(time.Now().Add(probeTime))
 	ctx, cancel := context.WithCancel(r.Context())

@@ -14,7 +14,7 @@ import (
 	"path/filepath"
 
 	"github.com/docker/libnetwork/internal/atomicfile"
-	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -226,7 +226,7 @@ func (f Directory) Load() (*Host, error) {
 }
 
 // Authority returns the cluster's CA. The error is NotFound on a host without the CA key.
-func (f Directory) Authority() (*authority.Authority, error) {
+func (f Directory) Authority() (*ca.Authority, error) {
 	key, err := os.ReadFile(f.file(authorityKeyFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, cnm.E("cluster CA key", cnm.NotFound, errors.New("another host has it"))
@@ -235,7 +235,7 @@ func (f Directory) Authority() (*authority.Authority, error) {
 	if err := errors.Join(err, certificateErr); err != nil {
 		return nil, cnm.E("cluster CA", cnm.Forbidden, err)
 	}
-	return authority.Load(certificate, key)
+	return ca.Load(certificate, key)
 }
 
 // AuthorityCertificate returns the certificate of the cluster's CA.
@@ -244,16 +244,16 @@ func (f Directory) AuthorityCertificate() (*x509.Certificate, error) {
 	if err != nil {
 		return nil, cnm.E("", cnm.Forbidden, err)
 	}
-	return authority.ParseCertificate(text)
+	return ca.ParseCertificate(text)
 }
 
 // trusted returns the fingerprint of the cluster's authority.
-func (f Directory) trusted() (authority.Fingerprint, error) {
+func (f Directory) trusted() (ca.Fingerprint, error) {
 	certificate, err := f.AuthorityCertificate()
 	if err != nil {
-		return authority.Fingerprint{}, err
+		return ca.Fingerprint{}, err
 	}
-	return authority.FingerprintOf(certificate), nil
+	return ca.FingerprintOf(certificate), nil
 }
 
 // TLS is for clients of the store.
@@ -284,7 +284,7 @@ func (f Directory) Certificate() (*x509.Certificate, error) {
 	if err != nil {
 		return nil, cnm.E("certificate of this host", cnm.Forbidden, err)
 	}
-	return authority.ParseCertificate(text)
+	return ca.ParseCertificate(text)
 }
 
 // ServerTLS is for a server that only hosts with a certificate of the cluster connect to.
@@ -305,7 +305,7 @@ func (p Credentials) TLS() (*tls.Config, error) {
 	if err != nil {
 		return nil, cnm.E("certificate of this host", cnm.Invalid, err)
 	}
-	trusted, err := authority.ParseCertificate(p.Authority)
+	trusted, err := ca.ParseCertificate(p.Authority)
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -34,7 +34,7 @@ const maxReplySize = 64 << 10
 type JoinOptions struct {
 	// At is the other host: a name or an address, with a port if that is not JoinPort.
 	At    string
-	Token authority.Token
+	Token ca.Token
 	ID    string
 	Name  string
 	// Address is where other hosts reach this one. The zero Addr means the one from which it reaches the other host.
@@ -56,13 +56,13 @@ func Join(ctx context.Context, n Network, a JoinOptions) (*Joined, error) {
 		return nil, err
 	}
 	op := "join the cluster at " + at
-	request, key, err := authority.Request()
+	request, key, err := ca.Request()
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*requestTimeout)
 	defer cancel()
-	conn, err := dialTLS(ctx, n, at, authority.ClientTLS(a.Token.Authority))
+	conn, err := dialTLS(ctx, n, at, ca.ClientTLS(a.Token.Authority))
 	if err != nil {
 		return nil, cnm.Wrap(op, err)
 	}
@@ -104,7 +104,7 @@ func Join(ctx context.Context, n Network, a JoinOptions) (*Joined, error) {
 	} else if !IsLocal(n, a.Address) {
 		out.Host.Local = own.Addr().Unmap()
 	}
-	if issued, err := authority.ParseCertificate(w.Certificate); err == nil && time.Until(issued.NotAfter) > authority.HostLife+authority.ClockSkew {
+	if issued, err := ca.ParseCertificate(w.Certificate); err == nil && time.Until(issued.NotAfter) > ca.HostLife+ca.ClockSkew {
 		return out, cnm.Wrap(op, errClocksApart()) // it would renew its certificate too late
 	}
 	return out, cnm.Wrap(op, out.reachStore(ctx, n))
@@ -139,7 +139,7 @@ func dialTLS(ctx context.Context, n Network, at string, configuration *tls.Confi
 	var invalid x509.CertificateInvalidError
 	host, port, _ := net.SplitHostPort(at)
 	switch {
-	case errors.Is(err, authority.ErrStranger):
+	case errors.Is(err, ca.ErrStranger):
 		return nil, cnm.E("", cnm.Forbidden, errors.New("the token is for another cluster; take the host and the token from the same join line"))
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return nil, errClocksApart()

@@ -20,8 +20,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
 	"github.com/docker/libnetwork/internal/faketime"
@@ -51,16 +51,16 @@ func found(t *testing.T) founder {
 		t.Fatalf("%v: %s", err, out)
 	}
 	folder := membership.In(t.TempDir())
-	a, err := authority.New()
+	a, err := ca.New()
 	if err != nil {
 		t.Fatal(err)
 	}
 	loopback := netip.MustParseAddr("127.0.0.1")
 	var p membership.Credentials
-	request, key, err := authority.Request()
+	request, key, err := ca.Request()
 	if err == nil {
 		p.Key = key
-		p.Certificate, err = a.Issue(request, authority.Host{ID: "one", Address: loopback})
+		p.Certificate, err = a.Issue(request, ca.Host{ID: "one", Address: loopback})
 	}
 	if err == nil {
 		p.Authority, p.AuthorityKey, err = a.PEM()
@@ -123,7 +123,7 @@ func open(t *testing.T, folder membership.Directory, records lasting, prepare ..
 	return founder{door, folder, records, listener.Addr().String()}
 }
 
-func (f founder) invite(t *testing.T, life time.Duration) authority.Token {
+func (f founder) invite(t *testing.T, life time.Duration) ca.Token {
 	t.Helper()
 	token, _, err := f.door.Invite(life)
 	if err != nil {
@@ -132,7 +132,7 @@ func (f founder) invite(t *testing.T, life time.Duration) authority.Token {
 	return token
 }
 
-func join(t *testing.T, at string, token authority.Token) (*membership.Joined, error) {
+func join(t *testing.T, at string, token ca.Token) (*membership.Joined, error) {
 	t.Helper()
 	return membership.Join(t.Context(), membership.HostNetwork{}, membership.JoinOptions{At: at, Token: token, ID: "two", Name: "host2", Address: netip.MustParseAddr("192.0.2.2")})
 }
@@ -271,7 +271,7 @@ func TestRefusals(t *testing.T) {
 	_ = closed.Close()
 	for _, c := range []struct {
 		name, at string
-		token    authority.Token
+		token    ca.Token
 		kind     cnm.Kind
 		says     string
 	}{
@@ -314,7 +314,7 @@ func TestDoorIsFlooded(t *testing.T) {
 	}
 	// Inside of TLS, as whoever has seen a token's fingerprint can.
 	for _, text := range []string{"POST /join HTTP/1.1\r\nHost: x\r\nContent-Length: 9999999\r\n\r\n{\"secret\":\"" + strings.Repeat("a", 1<<20), "GET / HTTP/1.1\r\n\r\n", "\x00\x01"} {
-		conn, err := tls.Dial("tcp", f.at, authority.ClientTLS(token.Authority))
+		conn, err := tls.Dial("tcp", f.at, ca.ClientTLS(token.Authority))
 		if err != nil {
 			continue // the flood has the place
 		}
@@ -331,7 +331,7 @@ func TestDoorIsFlooded(t *testing.T) {
 	}
 	defer conn.Close() //nolint:errcheck // nothing is sent
 	_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
-	if err := tls.Client(conn, authority.ClientTLS(token.Authority)).Handshake(); err != nil {
+	if err := tls.Client(conn, ca.ClientTLS(token.Authority)).Handshake(); err != nil {
 		t.Errorf("another host is kept out: %v", err)
 	}
 }
@@ -437,7 +437,7 @@ func TestAddressOfAnother(t *testing.T) {
 				_ = other.Close()
 			}()
 		}
-		request, _, err := authority.Request()
+		request, _, err := ca.Request()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -447,7 +447,7 @@ func TestAddressOfAnother(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		web := http.Client{Transport: &http.Transport{TLSClientConfig: authority.ClientTLS(f.invite(t, time.Hour).Authority), DisableKeepAlives: true}}
+		web := http.Client{Transport: &http.Transport{TLSClientConfig: ca.ClientTLS(f.invite(t, time.Hour).Authority), DisableKeepAlives: true}}
 		answer, err := web.Post("https://"+f.at+"/join", "application/json", bytes.NewReader(body))
 		if err != nil {
 			t.Fatal(err)

@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -16,7 +16,7 @@ func (f Directory) Due(at time.Time) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return authority.Due(certificate, at), nil
+	return ca.Due(certificate, at), nil
 }
 
 // Renew gets another certificate for the host's key, from itself or from a host that has the CA key. Clients
@@ -27,7 +27,7 @@ func (c Client) Renew(ctx context.Context, moved bool) error {
 	if err != nil {
 		return cnm.E(op, cnm.Forbidden, err)
 	}
-	request, err := authority.RequestAgain(key)
+	request, err := ca.RequestAgain(key)
 	if err != nil {
 		return cnm.Wrap(op, err)
 	}
@@ -38,7 +38,7 @@ func (c Client) Renew(ctx context.Context, moved bool) error {
 		if loadErr != nil {
 			return cnm.Wrap(op, loadErr)
 		}
-		certificate, err = own.Issue(request, authority.Host{ID: host.ID, Address: host.Address})
+		certificate, err = own.Issue(request, ca.Host{ID: host.ID, Address: host.Address})
 	} else if errors.Is(err, cnm.NotFound) {
 		var answer credentialsReply
 		if err = c.ask(ctx, renewPath, requestTimeout, renewRequest{Request: request, Moved: moved}, &answer); err == nil {
@@ -56,11 +56,11 @@ func (c Client) Renew(ctx context.Context, moved bool) error {
 
 // checkRenewed refuses to replace a valid certificate with one that is not, as from a host whose clock is far behind.
 func (f Directory) checkRenewed(certificate []byte) error {
-	is, err := authority.ParseCertificate(certificate)
+	is, err := ca.ParseCertificate(certificate)
 	if err != nil {
 		return err
 	}
-	if was, err := f.Certificate(); err == nil && authority.Current(was, time.Now()) && !authority.Current(is, time.Now()) {
+	if was, err := f.Certificate(); err == nil && ca.Current(was, time.Now()) && !ca.Current(is, time.Now()) {
 		return cnm.E("", cnm.Invalid, errors.New("the new one is not valid now; check the clocks of this host and of the etcd members"))
 	}
 	return nil
@@ -77,7 +77,7 @@ func (c Client) TakeKey(ctx context.Context) error {
 	if err != nil {
 		return cnm.E(op, cnm.Forbidden, err)
 	}
-	if _, err := authority.Load(certificate, answer.AuthorityKey); err != nil {
+	if _, err := ca.Load(certificate, answer.AuthorityKey); err != nil {
 		return cnm.Wrap(op, err)
 	}
 	return cnm.Wrap(op, c.write(authorityKeyFile, answer.AuthorityKey))

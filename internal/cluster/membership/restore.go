@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"os"
 
-	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -16,7 +16,7 @@ const beforeFile = "host.before-restore.json"
 
 // Owns returns an error unless a backup is of this host's cluster.
 func (f Directory) Owns(b *Backup) error {
-	a, err := authority.Load(b.Authority, b.AuthorityKey)
+	a, err := ca.Load(b.Authority, b.AuthorityKey)
 	if err != nil {
 		return err
 	}

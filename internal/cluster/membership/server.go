@@ -18,9 +18,9 @@ import (
 	"unicode"
 
 	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/places"
+	"github.com/docker/libnetwork/internal/connlimit"
 )
 
 // Limits of the join server, whose clients are not authenticated yet.
@@ -109,12 +109,12 @@ type JoinServer struct {
 	MostHosts int
 
 	client    Client
-	authority *authority.Authority
+	authority *ca.Authority
 	// store opens the cluster's, which says which hosts are in.
 	store func() (cnm.Store, error)
 	log   *slog.Logger
 	// tunnels counts the connections to etcd that are carried for other hosts.
-	tunnels *places.Level
+	tunnels *connlimit.Level
 
 	mu sync.Mutex // guards the file with the tokens
 }
@@ -126,7 +126,7 @@ func NewJoinServer(c Client, store func() (cnm.Store, error), log *slog.Logger) 
 	if err != nil {
 		return nil, err
 	}
-	return &JoinServer{client: c, authority: a, store: store, log: log, tunnels: places.New(maxTunnels)}, nil
+	return &JoinServer{client: c, authority: a, store: store, log: log, tunnels: connlimit.New(maxTunnels)}, nil
 }
 
 // Serve answers at the listener, which it closes, until ctx is done.
@@ -216,7 +216,7 @@ func reply(w http.ResponseWriter, answer any) {
 // certified reports whether a request comes with a certificate of the cluster, whose signature the connection has verified. One that
 // is out of date is good only for its renewal, which the host's admission decides.
 func certified(r *http.Request) bool {
-	return len(r.TLS.PeerCertificates) > 0 && (r.URL.Path == renewPath && r.Method == http.MethodPost || authority.Current(r.TLS.PeerCertificates[0], time.Now()))
+	return len(r.TLS.PeerCertificates) > 0 && (r.URL.Path == renewPath && r.Method == http.MethodPost || ca.Current(r.TLS.PeerCertificates[0], time.Now()))
 }
 
 // serveMember answers a host that has a certificate of the cluster.
@@ -232,7 +232,7 @@ func (d *JoinServer) serveMember(w http.ResponseWriter, r *http.Request) {
 	}
 	owner, at, err := d.admitted(r.Context(), r.TLS.PeerCertificates[0])
 	if r.URL.Path == probePath && !errors.Is(err, cnm.Forbidden) { // it needs no quorum
-		d.probe(w, r, authority.Host{ID: owner.ID, Address: at})
+		d.probe(w, r, ca.Host{ID: owner.ID, Address: at})
 		return
 	}
 	if err != nil {
@@ -260,7 +260,7 @@ func (d *JoinServer) serveMember(w http.ResponseWriter, r *http.Request) {
 
 // share returns the CA key for a host that keeps the store. It has all that the cluster knows anyway, and can let
 // hosts in when this one is gone.
-func (d *JoinServer) share(with authority.Host) ([]byte, error) {
+func (d *JoinServer) share(with ca.Host) ([]byte, error) {
 	host, err := d.client.Load()
 	if err != nil {
 		return nil, err
@@ -297,7 +297,7 @@ func (d *JoinServer) admit(ctx context.Context, from string, k *joinRequest, wor
 		}
 		instead = placeholderAddress(k, from)
 	}
-	certificate, err := d.authority.Issue(k.Request, authority.Host{ID: k.ID, Address: cmp.Or(instead, k.Address), Worker: worker})
+	certificate, err := d.authority.Issue(k.Request, ca.Host{ID: k.ID, Address: cmp.Or(instead, k.Address), Worker: worker})
 	if err != nil {
 		return nil, err
 	}
@@ -350,13 +350,13 @@ func CheckAddress(a netip.Addr) error {
 
 // Bound returns a listener with at most so many connections at once. Of more, those of the client give way that has the most.
 func Bound(l net.Listener, most int) net.Listener {
-	return &boundedListener{Listener: l, level: places.New(most)}
+	return &boundedListener{Listener: l, level: connlimit.New(most)}
 }
 
 // boundedListener is what Bound returns.
 type boundedListener struct {
 	net.Listener
-	level *places.Level
+	level *connlimit.Level
 }
 
 // Accept implements net.Listener.
@@ -370,7 +370,7 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 		if address, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
 			from = address.AddrPort().Addr()
 		}
-		if place, _ := l.level.Enter(from, places.NewestFirst, func() { _ = conn.Close() }); place != nil {
+		if place, _ := l.level.Enter(from, connlimit.NewestFirst, func() { _ = conn.Close() }); place != nil {
 			return &boundedConn{Conn: conn, place: place}, nil
 		}
 		_ = conn.Close()
@@ -380,7 +380,7 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 // boundedConn gives its place back once it is closed.
 type boundedConn struct {
 	net.Conn
-	place *places.Place
+	place *connlimit.Place
 }
 
 // Close implements net.Conn.
@@ -391,7 +391,7 @@ func (c *boundedConn) Close() error {
 
 // moved returns the address that a host has now. It must not be one at which others look for the store: a host that took
 // such an address from another one could then pretend to keep the data.
-func (d *JoinServer) moved(owner authority.Host, from string) (netip.Addr, error) {
+func (d *JoinServer) moved(owner ca.Host, from string) (netip.Addr, error) {
 	at, err := netip.ParseAddrPort(from)
 	if err != nil {
 		return owner.Address, err

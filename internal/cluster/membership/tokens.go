@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/libnetwork/internal/cluster/authority"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -57,14 +57,14 @@ func (f Directory) saveInvitations(all []invitation) error {
 }
 
 // Invite makes a token that lets hosts in as administrators for some time.
-func (d *JoinServer) Invite(life time.Duration) (authority.Token, time.Time, error) {
+func (d *JoinServer) Invite(life time.Duration) (ca.Token, time.Time, error) {
 	return d.invite(life, false)
 }
 
 // InviteWorkers is Invite for workers.
-func (d *JoinServer) InviteWorkers(ctx context.Context, life time.Duration) (authority.Token, time.Time, error) {
+func (d *JoinServer) InviteWorkers(ctx context.Context, life time.Duration) (ca.Token, time.Time, error) {
 	if err := d.enforced(ctx); err != nil {
-		return authority.Token{}, time.Time{}, err
+		return ca.Token{}, time.Time{}, err
 	}
 	return d.invite(life, true)
 }
@@ -76,7 +76,7 @@ func (d *JoinServer) enforced(ctx context.Context) error {
 	return d.Enforced(ctx)
 }
 
-func (d *JoinServer) invite(life time.Duration, worker bool) (token authority.Token, expires time.Time, err error) {
+func (d *JoinServer) invite(life time.Duration, worker bool) (token ca.Token, expires time.Time, err error) {
 	const op = "create a token"
 	if life <= 0 || life > longestLife {
 		return token, expires, cnm.E(op, cnm.Invalid, fmt.Errorf("time %s: want more than 0 and at most %s", life, longestLife))
@@ -108,7 +108,7 @@ func (d *JoinServer) Revoke() error {
 
 // admits reports whether a secret is that of a valid token, and of one for workers. How long it takes tells nothing of the others.
 func (d *JoinServer) admits(text string) (valid, worker bool, err error) {
-	secret, ok := authority.ParseSecret(text)
+	secret, ok := ca.ParseSecret(text)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	all, err := d.client.invitations()

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -49,7 +49,7 @@ func TestWorkerStaysWorker(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if owner, err := authority.Owner(certificate); err != nil || !owner.Worker || !in.Host.Worker {
+	if owner, err := ca.Owner(certificate); err != nil || !owner.Worker || !in.Host.Worker {
 		t.Errorf("the renewed certificate is of %+v: %v", owner, err)
 	}
 	host, err := f.folder.Load()

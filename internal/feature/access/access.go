@@ -16,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/feature/attach"
-	"github.com/docker/libnetwork/internal/feature/naming"
+	"github.com/docker/libnetwork/internal/feature/dns"
 	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 )
@@ -29,7 +29,7 @@ type Options struct {
 	Disk   cnm.Store
 	Node   string
 	Attach *attach.Feature
-	DNS    *naming.Feature
+	DNS    *dns.Feature
 }
 
 // Feature implements cnm.Feature.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/feature/outbound"
 	"github.com/docker/libnetwork/internal/feature/policy"
+	"github.com/docker/libnetwork/internal/feature/policy/egress"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -120,7 +120,7 @@ func (f *Feature) entries(v *cnm.View, n *cnm.Network, forwarding *cnm.Forwardin
 			part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Admit, Source: host, TunnelID: link.Tunnel.ID})
 		}
 	}
-	part.Intents = slices.Concat(part.Intents, policy.Elsewhere(n, endpoints), outbound.Elsewhere(v, n, endpoints))
+	part.Intents = slices.Concat(part.Intents, policy.Elsewhere(n, endpoints), egress.Elsewhere(v, n, endpoints))
 	slices.SortFunc(part.Forwards, func(a, b netstate.Forward) int {
 		return cmp.Or(slices.Compare(a.MAC[:], b.MAC[:]), a.Host.Compare(b.Host))
 	})

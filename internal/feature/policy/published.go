@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/feature/egress"
+	"github.com/docker/libnetwork/internal/feature/gateway"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -51,7 +51,7 @@ func ServiceFilter(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, b cnm.
 // atBridge returns the policies that the bridge enforces at an endpoint. A gateway endpoint has those of the networks that it serves.
 func atBridge(v *cnm.View, ep *cnm.Endpoint) cnm.Rules {
 	own := cnm.RulesOf(v, ep)
-	if !egress.IsGateway(v, ep) {
+	if !gateway.IsGateway(v, ep) {
 		return own
 	}
 	return append(own, cnm.RulesOf(v, slices.DeleteFunc(v.Members(ep.SandboxID), func(other *cnm.Endpoint) bool { return !other.SeeksGateway })...)...)
@@ -65,7 +65,7 @@ func inherited(v *cnm.View, entry *cnm.Endpoint) cnm.Rules {
 // portFilter returns the intents that enforce the inherited policies of an endpoint.
 func portFilter(v *cnm.View, entry *cnm.Endpoint) []netstate.Intent {
 	all := inherited(v, entry)
-	if len(all) == 0 || egress.IsGateway(v, entry) { // where the bridge enforces them
+	if len(all) == 0 || gateway.IsGateway(v, entry) { // where the bridge enforces them
 		return nil
 	}
 	return filterPorts(v, all, entry.Published)

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/docker/libnetwork/internal/places"
+	"github.com/docker/libnetwork/internal/connlimit"
 )
 
 // Bounds of a [Budget]. Half of the process's descriptors are kept back for what serves
@@ -26,7 +26,7 @@ const logInterval = time.Minute
 // container, then among the clients of a port.
 type Budget struct {
 	size int
-	all  *places.Level
+	all  *connlimit.Level
 	// logged is when a refusal was logged last, in nanoseconds since 1970.
 	logged atomic.Int64
 
@@ -54,7 +54,7 @@ func NewBudget(descriptors int) *Budget {
 	if descriptors > 0 {
 		size = min(maxClients, max(1, descriptors/keptBack/perClient))
 	}
-	return &Budget{size: size, all: places.New(size)}
+	return &Budget{size: size, all: connlimit.New(size)}
 }
 
 // Size returns how many clients there may be at a time.
@@ -62,7 +62,7 @@ func (b *Budget) Size() int { return b.size }
 
 // enter takes a place for a client of the proxy, and counts what that comes to; nil is a
 // refusal. The function end is called when the place goes to another client.
-func (p *Proxy) enter(from netip.Addr, order places.Order, end func()) (place *places.Place, crowded bool) {
+func (p *Proxy) enter(from netip.Addr, order connlimit.Order, end func()) (place *connlimit.Place, crowded bool) {
 	budget := p.options.Quota.budget
 	place, displaced := p.port.Enter(from, order, end)
 	if displaced {
@@ -86,7 +86,7 @@ func (b *Budget) mayLog() bool {
 // Quota is the part of a budget that the proxies of one container may use.
 type Quota struct {
 	budget *Budget
-	level  *places.Level
+	level  *connlimit.Level
 }
 
 // Quota returns the quota of another container.

@@ -26,7 +26,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/docker/libnetwork/internal/places"
+	"github.com/docker/libnetwork/internal/connlimit"
 )
 
 // What zero values of [Options] stand for. Times are those of nf_conntrack
@@ -115,8 +115,8 @@ type Proxy struct {
 	listener Listener
 	route    atomic.Pointer[func(netip.Addr) Dialer]
 	options  Options
-	port     *places.Level // in the budget
-	buffers  sync.Pool     // of *[]byte
+	port     *connlimit.Level // in the budget
+	buffers  sync.Pool        // of *[]byte
 
 	ctx    context.Context // done when the proxy is to end
 	cancel context.CancelFunc

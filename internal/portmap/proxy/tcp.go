@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/docker/libnetwork/internal/places"
+	"github.com/docker/libnetwork/internal/connlimit"
 )
 
 func (p *Proxy) serveTCP(l *net.TCPListener) {
@@ -37,7 +37,7 @@ func (p *Proxy) admit(client *net.TCPConn) {
 	}
 	ctx, cancel := context.WithCancel(p.ctx)
 	ended := make(chan struct{})
-	place, crowded := p.enter(from.AddrPort().Addr(), places.NewestFirst, func() { cancel(); <-ended })
+	place, crowded := p.enter(from.AddrPort().Addr(), connlimit.NewestFirst, func() { cancel(); <-ended })
 	if crowded && p.options.Quota.budget.mayLog() {
 		p.options.Log.Warn("userland proxy reached its connection limit, and refuses the clients with the most connections", "client", from.IP)
 	}

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
 
-	"github.com/docker/libnetwork/internal/places"
+	"github.com/docker/libnetwork/internal/connlimit"
 )
 
 // relay is the UDP side of a proxy.
@@ -35,7 +35,7 @@ type client struct {
 type flow struct {
 	client client
 	server *net.UDPConn
-	place  *places.Place
+	place  *connlimit.Place
 	ended  bool // guarded by the relay
 	// active is when something was sent last, in nanoseconds since 1970.
 	active atomic.Int64
@@ -128,7 +128,7 @@ func (r *relay) flow(from client) *flow {
 	r.proxy.total.Add(1)
 	f = &flow{client: from, server: server, routed: time.Now()}
 	f.active.Store(time.Now().UnixNano())
-	f.place, _ = r.proxy.enter(from.from.Addr(), places.SilentFirst, func() { r.end(f) })
+	f.place, _ = r.proxy.enter(from.from.Addr(), connlimit.SilentFirst, func() { r.end(f) })
 	r.mu.Lock()
 	if !f.ended { // or another client has taken its place already
 		r.flows[from] = f

@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/docker/libnetwork/internal/places"
+	"github.com/docker/libnetwork/internal/connlimit"
 )
 
 // refusalTime bounds the telling of the reason to a client that is one too many.
@@ -29,7 +29,7 @@ func mostClients(configured, descriptors int) int {
 // one by TLS is closed.
 type limitedListener struct {
 	net.Listener
-	level *places.Level
+	level *connlimit.Level
 	most  int
 	plain bool
 }
@@ -45,7 +45,7 @@ func (l limitedListener) Accept() (net.Conn, error) {
 		if address, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
 			from = *address
 		}
-		if place, _ := l.level.Enter(from.AddrPort().Addr(), places.NewestFirst, func() { _ = conn.Close() }); place != nil {
+		if place, _ := l.level.Enter(from.AddrPort().Addr(), connlimit.NewestFirst, func() { _ = conn.Close() }); place != nil {
 			return &limitedConn{Conn: conn, place: place}, nil
 		}
 		if l.plain {
@@ -65,7 +65,7 @@ func (l limitedListener) refuse(conn net.Conn) {
 // limitedConn gives its place back once it is closed.
 type limitedConn struct {
 	net.Conn
-	place *places.Place
+	place *connlimit.Place
 }
 
 // Close implements net.Conn.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/internal/places"
+	"github.com/docker/libnetwork/internal/connlimit"
 )
 
 func TestMostClients(t *testing.T) {
@@ -23,7 +23,7 @@ func TestMostClients(t *testing.T) {
 // next one, and clients of the Unix socket get theirs.
 func TestTCPDoesNotKeepOthersOut(t *testing.T) {
 	const most = 8
-	clients := places.New(most)
+	clients := connlimit.New(most)
 	serve := func(network, address string) (string, <-chan net.Conn) {
 		l, err := net.Listen(network, address)
 		if err != nil {

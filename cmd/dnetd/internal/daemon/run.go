@@ -23,9 +23,9 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership/manager"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/configfile"
+	"github.com/docker/libnetwork/internal/connlimit"
 	"github.com/docker/libnetwork/internal/fdstore"
 	"github.com/docker/libnetwork/internal/kernel/process"
-	"github.com/docker/libnetwork/internal/places"
 	"github.com/docker/libnetwork/internal/portmap"
 )
 
@@ -200,7 +200,7 @@ func (d *daemon) listen(ctx context.Context, files []*os.File) (_ []listener, er
 		return nil, err
 	}
 	most := mostClients(d.config.Dnet.MaxConnections, process.Descriptors())
-	clients := places.New(most)
+	clients := connlimit.New(most)
 	var all []listener
 	add := func(l net.Listener, name string) {
 		local := l.Addr().Network() == string(unixNetwork)

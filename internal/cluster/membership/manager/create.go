@@ -10,8 +10,8 @@ import (
 	"os"
 
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -105,24 +105,24 @@ func (m *Manager) checkPorts(address netip.Addr) error {
 
 // bootstrap creates the CA and the first etcd member, from a backup unless that is nil. It leaves nothing behind if it fails.
 func (m *Manager) bootstrap(ctx context.Context, host membership.Host, backup *membership.Backup) error {
-	ca, err := authority.New()
+	authority, err := ca.New()
 	if backup != nil {
-		ca, err = authority.Load(backup.Authority, backup.AuthorityKey)
+		authority, err = ca.Load(backup.Authority, backup.AuthorityKey)
 	}
 	if err != nil {
 		return err
 	}
 	host.ID, host.Name, host.Member, host.StoreToken = m.engine().ID(), m.hostName(), true, rand.Text()
 	host.JoinServer, host.Stores = netip.AddrPortFrom(host.Address, membership.JoinPort), []netip.AddrPort{storeEndpoint(host.Address)}
-	request, key, err := authority.Request()
+	request, key, err := ca.Request()
 	if err != nil {
 		return err
 	}
 	credentials := membership.Credentials{Key: key}
-	if credentials.Certificate, err = ca.Issue(request, authority.Host{ID: host.ID, Address: host.Address}); err != nil {
+	if credentials.Certificate, err = authority.Issue(request, ca.Host{ID: host.ID, Address: host.Address}); err != nil {
 		return err
 	}
-	if credentials.Authority, credentials.AuthorityKey, err = ca.PEM(); err != nil {
+	if credentials.Authority, credentials.AuthorityKey, err = authority.PEM(); err != nil {
 		return err
 	}
 	if err := m.dir.Create(host, credentials); err != nil {

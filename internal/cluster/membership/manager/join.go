@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
@@ -23,7 +23,7 @@ func (m *Manager) Join(ctx context.Context, asked httpapi.ClusterJoin) (out http
 	if err := m.checkOutside(); err != nil {
 		return out, cnm.Wrap(op, err)
 	}
-	token, err := authority.ParseToken(asked.Token)
+	token, err := ca.ParseToken(asked.Token)
 	if err != nil {
 		return out, cnm.Wrap(op, err)
 	}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/backoff"
-	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cluster/membership/members"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/intervals"
@@ -139,7 +139,7 @@ func (r *reconciler) renew(ctx context.Context) error {
 		return err
 	}
 	if err := r.dir.Renew(ctx, false); err != nil {
-		if own, readErr := r.dir.Certificate(); readErr == nil && !authority.Current(own, time.Now()) && !errors.Is(err, cnm.Forbidden) {
+		if own, readErr := r.dir.Certificate(); readErr == nil && !ca.Current(own, time.Now()) && !errors.Is(err, cnm.Forbidden) {
 			r.certificateChecked = time.Time{} // nothing works without it, so the next round tries again
 		}
 		return err
@@ -242,7 +242,7 @@ func (r *reconciler) candidates(ctx context.Context) (out []members.Host, err er
 		alive := time.Since(last.seen) < heartbeatTimeout
 		// A host that proves its identity is alive without heartbeats. One of an older release cannot, and would give workers all rights.
 		if choosing && (!alive || workers > 0) && !slices.Contains(voters, h.Address) {
-			alive = r.dir.Answers(ctx, authority.Host{ID: h.ID, Address: h.Address})
+			alive = r.dir.Answers(ctx, ca.Host{ID: h.ID, Address: h.Address})
 		}
 		out = append(out, members.Host{Address: h.Address, Alive: alive})
 	}

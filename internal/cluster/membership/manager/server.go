@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/authority"
 	"github.com/docker/libnetwork/internal/cluster/membership"
+	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cluster/membership/members"
 	"github.com/docker/libnetwork/internal/cnm"
 )
@@ -30,7 +30,7 @@ func (m *Manager) Invite(ctx context.Context, life time.Duration, worker bool) (
 	if err != nil {
 		return out, cnm.Wrap(op, err)
 	}
-	var token authority.Token
+	var token ca.Token
 	if worker {
 		out.Role = httpapi.RoleWorker
 		token, out.Expires, err = server.InviteWorkers(ctx, life)

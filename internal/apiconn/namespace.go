@@ -1,0 +1,25 @@
+package apiconn
+
+import (
+	"os"
+	"strings"
+)
+
+const ownNamespace = "/proc/thread-self/ns/net"
+
+// Namespace identifies the caller's network namespace among those of all machines. It is empty on systems other than Linux.
+func Namespace() string {
+	boot, bootErr := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	namespace, err := os.Readlink(ownNamespace)
+	if bootErr != nil || err != nil {
+		return ""
+	}
+	return strings.TrimSpace(string(boot)) + "/" + namespace
+}
+
+// InNamespace reports whether the caller is in the network namespace at a path; empty stands for its own.
+func InNamespace(path string) bool {
+	own, ownErr := os.Stat(ownNamespace)
+	other, err := os.Stat(path)
+	return path == "" || ownErr == nil && err == nil && os.SameFile(own, other)
+}

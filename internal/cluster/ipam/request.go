@@ -1,0 +1,293 @@
+package ipam
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster/store"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/ipams/shared"
+)
+
+const (
+	// markTime is how long another host may take to mark an address that it has just released, and restTime how long a request
+	// waits for acknowledgements.
+	markTime = 2 * time.Second
+	restTime = 6 * time.Second
+	// contendPause is between two looks at the claims of a pool.
+	contendPause = 100 * time.Millisecond
+)
+
+// RequestAddress implements cnm.IPAM.
+func (k *Keeper) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
+	r.Address = r.Address.Unmap()
+	k.mu.Lock()
+	k.requests, k.pending = k.requests+1, k.pending+1
+	k.mu.Unlock()
+	defer func() {
+		k.mu.Lock()
+		k.pending--
+		k.mu.Unlock()
+	}()
+	n := k.networkOf(r.PoolID)
+	if n == nil || r.Endpoint == "" {
+		return k.allocate(ctx, r)
+	}
+	if address, err := k.takeBack(ctx, n, r); address.IsValid() || err != nil {
+		return prefixed(n, address), err
+	}
+	var allocated cnm.Address
+	var err error
+	if !k.Table.Offline() {
+		allocated, err = k.allocate(ctx, r)
+	}
+	if !allocated.Prefix.IsValid() && (err == nil || errors.Is(err, cnm.Unavailable)) {
+		if address := k.takeSpare(n, r); address.IsValid() {
+			return prefixed(n, address), nil
+		}
+		if err == nil { // the store may be back
+			allocated, err = k.allocate(ctx, r)
+		}
+		if errors.Is(err, cnm.Unavailable) {
+			return allocated, fmt.Errorf("this host has no spare address for it, and cannot claim one without quorum: %w", err)
+		}
+	}
+	if errors.Is(err, cnm.Exists) && r.Address.IsValid() || errors.Is(err, cnm.Exhausted) && isLast(n, r.PoolID) {
+		return k.contend(ctx, n, r, err)
+	}
+	return allocated, err
+}
+
+func prefixed(n *cnm.Network, address netip.Addr) cnm.Address {
+	return cnm.Address{Prefix: netip.PrefixFrom(address, cnm.PoolOf(n, address).Prefix.Bits())}
+}
+
+// isLast reports whether no other pool of the network is tried after this one.
+func isLast(n *cnm.Network, poolID string) bool {
+	return slices.ContainsFunc([][]cnm.Subnet{n.Subnets4, n.Subnets6}, func(s []cnm.Subnet) bool { return len(s) > 0 && s[len(s)-1].Pool.ID == poolID })
+}
+
+// allocate claims a free address in the store. Gateways and auxiliary addresses belong to the network, and are not kept here.
+func (k *Keeper) allocate(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
+	allocated, err := k.IPAM.RequestAddress(ctx, r)
+	if err == nil && !r.Gateway && (r.Endpoint != "" || !r.Address.IsValid()) {
+		k.claimed(key{r.PoolID, allocated.Prefix.Addr()}, r)
+	}
+	return allocated, err
+}
+
+func (k *Keeper) claimed(at key, r cnm.AddressRequest) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.claims[at] = &claim{endpoint: r.Endpoint, stored: &shared.Idle{}}
+}
+
+// take marks the lowest address of a pool that fits as used, and returns it. Busy says that one which fits is being changed.
+func (k *Keeper) take(n *cnm.Network, r cnm.AddressRequest, fits func(*claim) bool) (address netip.Addr, busy bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	var best *claim
+	for at, c := range k.claims {
+		if at.Pool != r.PoolID || !fits(c) || r.Address.IsValid() && at.Address != r.Address {
+			continue
+		}
+		if p := k.Table.Holder(n.ID, at.Address); p != nil && p.Node != k.Node {
+			continue
+		}
+		if c.busy {
+			busy = true
+		} else if best == nil || at.Address.Less(address) {
+			best, address = c, at.Address
+		}
+	}
+	if best != nil {
+		if best.state == spare {
+			best.stored, best.private = &shared.Idle{Spare: true}, true
+		}
+		best.state, best.endpoint, best.release = used, r.Endpoint, nil
+	}
+	return address, busy && best == nil
+}
+
+// takeBack returns the address that an endpoint with the same rights has had on this host, if that still rests.
+func (k *Keeper) takeBack(ctx context.Context, n *cnm.Network, r cnm.AddressRequest) (netip.Addr, error) {
+	same := func(c *claim) bool { return c.state == resting && r.Rights != "" && c.rights == r.Rights }
+	address, busy := k.take(n, r, same)
+	for end := time.Now().Add(markTime); busy && time.Now().Before(end); address, busy = k.take(n, r, same) {
+		time.Sleep(contendPause / 20)
+	}
+	if !address.IsValid() || k.Table.Offline() {
+		return address, nil
+	}
+	at := key{r.PoolID, address}
+	_, own, err := k.Swap(ctx, at.Pool, address, func(c *shared.Claim) bool { return k.write(c, shared.Idle{}) })
+	switch {
+	case own:
+		k.claimed(at, r)
+		return address, nil
+	case errors.Is(err, cnm.Unavailable):
+		return address, nil
+	case err != nil:
+		return netip.Addr{}, errors.Join(err, k.ReleaseAddress(ctx, at.Pool, address))
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	delete(k.claims, at)
+	return netip.Addr{}, nil
+}
+
+// write makes a claim this host's, unless it is another's.
+func (k *Keeper) write(c *shared.Claim, idle shared.Idle) bool {
+	if c.Node != "" && c.Node != k.Node {
+		return false
+	}
+	c.Node, c.Idle = k.Node, idle
+	return true
+}
+
+func (k *Keeper) takeSpare(n *cnm.Network, r cnm.AddressRequest) netip.Addr {
+	address, _ := k.take(n, r, func(c *claim) bool { return c.state == spare })
+	return address
+}
+
+// contend gets an address that a host has claimed and no endpoint has, when it was asked for or the pool has no other. Refusal is
+// what is returned if there is none.
+func (k *Keeper) contend(ctx context.Context, n *cnm.Network, r cnm.AddressRequest, refusal error) (cnm.Address, error) {
+	for start := time.Now(); ; {
+		if k.inUse(key{r.PoolID, r.Address}) {
+			return cnm.Address{}, refusal
+		}
+		claims, err := k.Claims(ctx, r.PoolID)
+		if err != nil {
+			return cnm.Address{}, err
+		}
+		address, unaware, err := k.takeIdle(ctx, n, r, claims, start)
+		if address.IsValid() || err != nil {
+			return prefixed(n, address), err
+		}
+		if allocated, err := k.allocate(ctx, r); !errors.Is(err, cnm.Exists) && !errors.Is(err, cnm.Exhausted) {
+			return allocated, err
+		}
+		switch waited := time.Since(start); {
+		case unaware == nil && waited > markTime, ctx.Err() != nil:
+			return cnm.Address{}, refusal
+		case waited > restTime:
+			for i, node := range unaware {
+				unaware[i] = k.Table.NameOf(node)
+			}
+			return cnm.Address{}, fmt.Errorf("%w; a released address is held back until the daemons of hosts %q acknowledge its release", refusal, unaware)
+		}
+		time.Sleep(contendPause)
+	}
+}
+
+func (k *Keeper) inUse(at key) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.claims[at] != nil && k.claims[at].state == used
+}
+
+// takeIdle takes a spare or resting address, or else returns the hosts that one is held back for. The request began at start.
+func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequest, claims []shared.Claim, start time.Time) (_ netip.Addr, unaware []string, _ error) {
+	claims = slices.DeleteFunc(claims, func(c shared.Claim) bool {
+		wanted := r.Address == c.Address || !r.Address.IsValid() && automatic(n, r.PoolID).Contains(c.Address)
+		// A host without quorum may be using its spares, so only an address that was asked for is taken from a host that is up.
+		spare := c.Spare && (c.Node == k.Node || r.Address.IsValid() && !k.Table.Down(c.Node))
+		return !wanted || !spare && !c.Resting || k.inUse(key{c.Pool, c.Address})
+	})
+	slices.SortFunc(claims, func(a, b shared.Claim) int { return int(a.Count - b.Count) })
+	tried := make(map[string]bool) // a host's later releases are not acknowledged sooner
+	for _, c := range claims {
+		release := store.Release{NetworkID: n.ID, Node: c.Node, Count: c.Count, At: start}
+		if c.Resting && (r.Rights == "" || c.Rights != r.Rights) {
+			if tried[c.Node] {
+				continue
+			}
+			tried[c.Node] = true
+			hosts, err := k.Table.Acks.Unaware(ctx, release, true)
+			if err == nil && slices.ContainsFunc(hosts, func(node string) bool { return !k.Table.Down(node) }) {
+				unaware = hosts
+				continue
+			}
+			if err = errors.Join(err, k.fence(ctx, release, hosts)); err != nil {
+				return netip.Addr{}, nil, err
+			}
+		}
+		if taken, err := k.seize(ctx, c, r); taken || err != nil {
+			return c.Address, nil, err
+		}
+	}
+	return netip.Addr{}, unaware, nil
+}
+
+// seize takes an idle claim, unless it has changed.
+func (k *Keeper) seize(ctx context.Context, idle shared.Claim, r cnm.AddressRequest) (bool, error) {
+	at := key{idle.Pool, idle.Address}
+	k.mu.Lock()
+	own := k.claims[at]
+	if own != nil && (own.busy || own.state == used) {
+		k.mu.Unlock()
+		return false, nil
+	}
+	delete(k.claims, at) // if the commit fails, Verify finds what is still this host's
+	k.mu.Unlock()
+	_, taken, err := k.Swap(ctx, at.Pool, at.Address, func(c *shared.Claim) bool {
+		if *c != idle {
+			return false
+		}
+		c.Node, c.Idle = k.Node, shared.Idle{}
+		return true
+	})
+	if taken {
+		k.claimed(at, r)
+		k.Changed() // a spare may be missing now
+	} else if own != nil {
+		k.Verify()
+	}
+	return taken, err
+}
+
+// fence keeps hosts that are down away from a network, so that an address can be used again before they know of its release.
+func (k *Keeper) fence(ctx context.Context, release store.Release, hosts []string) error {
+	if len(hosts) == 0 {
+		return nil
+	}
+	k.mu.Lock()
+	for _, host := range hosts {
+		i := slices.IndexFunc(k.fences, func(f fence) bool {
+			return f.Host == host && f.NetworkID == release.NetworkID && f.Node == release.Node
+		})
+		if i < 0 {
+			k.fences = append(k.fences, fence{host, release})
+			k.Log.Warn("a host that is down is cut off from a network until its daemon is back, because addresses that it knows are being reused",
+				"host", k.Table.NameOf(host), "network", release.NetworkID)
+		} else if k.fences[i].Count < release.Count {
+			k.fences[i].Release = release
+		}
+	}
+	k.mu.Unlock()
+	k.Changed()
+	if err := k.save(ctx); err != nil {
+		return err
+	}
+	return k.applyFences(ctx, release.NetworkID)
+}
+
+// automatic returns the part of a pool that addresses come from which are not asked for.
+func automatic(n *cnm.Network, poolID string) (prefix netip.Prefix) {
+	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
+		if subnet.Pool.ID == poolID {
+			prefix = subnet.Pool.Prefix
+		}
+	}
+	for _, conf := range slices.Concat(n.IPAM.IPv4, n.IPAM.IPv6) {
+		if conf.Pool == prefix && conf.SubPool.IsValid() {
+			return conf.SubPool
+		}
+	}
+	return prefix
+}

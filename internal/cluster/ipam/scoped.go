@@ -1,0 +1,49 @@
+package ipam
+
+import (
+	"context"
+	"net/netip"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/ipams/builtin"
+)
+
+// Scoped serves the address space of this host by itself, and that of all hosts by the store that
+// they share.
+type Scoped struct {
+	*builtin.IPAM
+	Shared cnm.IPAM
+	// Space is the address space of all hosts; ids of pools begin with that of theirs.
+	Space string
+}
+
+func (m *Scoped) of(poolID string) cnm.IPAM {
+	if strings.HasPrefix(poolID, m.Space+"/") {
+		return m.Shared
+	}
+	return m.IPAM
+}
+
+// RequestPool implements cnm.IPAM.
+func (m *Scoped) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, error) {
+	if r.AddressSpace == m.Space {
+		return m.Shared.RequestPool(ctx, r)
+	}
+	return m.IPAM.RequestPool(ctx, r)
+}
+
+// ReleasePool implements cnm.IPAM.
+func (m *Scoped) ReleasePool(ctx context.Context, poolID string) error {
+	return m.of(poolID).ReleasePool(ctx, poolID)
+}
+
+// RequestAddress implements cnm.IPAM.
+func (m *Scoped) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
+	return m.of(r.PoolID).RequestAddress(ctx, r)
+}
+
+// ReleaseAddress implements cnm.IPAM.
+func (m *Scoped) ReleaseAddress(ctx context.Context, poolID string, address netip.Addr) error {
+	return m.of(poolID).ReleaseAddress(ctx, poolID, address)
+}

@@ -1,0 +1,284 @@
+package ipam
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/ipams/shared"
+)
+
+// settle makes the store say of each claim what this host knows, and releases those that have rested. It is pending while
+// something waits for other hosts.
+func (k *Keeper) settle(ctx context.Context) error {
+	if k.Table.Away() || !k.Table.Live() {
+		return nil // Verify is called when the store answers
+	}
+	var errs []error
+	pending := false
+	for _, step := range []func(context.Context) error{k.verify, k.settleClaims, k.liftFences, k.stock} {
+		if err := step(ctx); errors.Is(err, core.ErrPending) || k.Table.Away() {
+			pending = true
+		} else {
+			errs = append(errs, err)
+		}
+		if k.Table.Away() {
+			break
+		}
+	}
+	// What was claimed just before an outage must outlast a restart during it.
+	if err := errors.Join(append(errs, k.save(ctx))...); err != nil || !pending {
+		return err
+	}
+	return core.ErrPending
+}
+
+// sharedPools returns the networks by the ids of their pools in the shared address space.
+func (k *Keeper) sharedPools(ctx context.Context) map[string]*cnm.Network {
+	_, space, _ := k.AddressSpaces(ctx) // it has no error
+	out := make(map[string]*cnm.Network)
+	for _, n := range k.Core.View().Networks() {
+		for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
+			if strings.HasPrefix(subnet.Pool.ID, space+"/") && n.Scope == cnm.Global && n.IPAM.Driver == "default" {
+				out[subnet.Pool.ID] = n
+			}
+		}
+	}
+	return out
+}
+
+// verify reads what the store says of this host's claims. Those that it does not know of are left from a crash, and rest.
+func (k *Keeper) verify(ctx context.Context) (err error) {
+	k.mu.Lock()
+	verified, swept := k.verified, k.swept
+	k.verified, k.swept = true, true
+	k.mu.Unlock()
+	if verified {
+		return nil
+	}
+	if !swept {
+		err = k.SweepPools(ctx)
+	}
+	for poolID, n := range k.sharedPools(ctx) {
+		if poolErr := k.verifyPool(ctx, n, poolID); err == nil && !errors.Is(poolErr, cnm.NotFound) { // the network is deleted, or claimed again
+			err = poolErr
+		}
+	}
+	if err != nil {
+		k.mu.Lock()
+		k.verified = false
+		k.mu.Unlock()
+	}
+	return err
+}
+
+func (k *Keeper) verifyPool(ctx context.Context, n *cnm.Network, poolID string) error {
+	k.mu.Lock()
+	requests, idle := k.requests, k.pending == 0
+	k.mu.Unlock()
+	claims, err := k.Claims(ctx, poolID)
+	if err != nil {
+		return err
+	}
+	own := make(map[netip.Addr]*shared.Idle)
+	for _, c := range claims {
+		if c.Node == k.Node {
+			own[c.Address] = &c.Idle
+		}
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for at, c := range k.claims {
+		if at.Pool == poolID {
+			c.stored = own[at.Address]
+			delete(own, at.Address)
+		}
+	}
+	if len(own) > 0 && (!idle || requests != k.requests) {
+		return core.ErrPending // one of them may be that of a request
+	}
+	for address, stored := range own {
+		switch p := k.Table.Holder(n.ID, address); {
+		case isAuxiliary(n, address), p != nil && p.HandedOver:
+		case stored.Spare:
+			k.claims[key{poolID, address}] = &claim{state: spare, stored: stored}
+		default:
+			k.claims[key{poolID, address}] = &claim{state: resting, rights: stored.Rights, stored: stored}
+		}
+	}
+	return nil
+}
+
+func isAuxiliary(n *cnm.Network, address netip.Addr) bool {
+	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
+		for _, aux := range subnet.Aux {
+			if aux == address {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// settleClaims settles each claim that the store does not have as it is.
+func (k *Keeper) settleClaims(ctx context.Context) error {
+	k.mu.Lock()
+	due := make(map[key]claim)
+	for at, c := range k.claims {
+		if c.state == resting || !c.lost && (c.stored == nil || *c.stored != shared.Idle{Spare: c.state == spare}) {
+			due[at] = *c
+		}
+	}
+	k.mu.Unlock()
+	if len(due) == 0 {
+		return nil
+	}
+	pools, acks := k.sharedPools(ctx), acknowledged{}
+	var errs []error
+	pending := false
+	for at, c := range due {
+		var err error
+		switch n := pools[at.Pool]; {
+		case n == nil && c.state == used: // its network is being created
+		case n == nil:
+			err = k.update(ctx, at, c, nil)
+		case c.state == resting:
+			err = k.rest(ctx, n, at, c, acks)
+		default:
+			err = k.update(ctx, at, c, &shared.Idle{Spare: c.state == spare})
+		}
+		if errors.Is(err, core.ErrPending) {
+			pending = true
+		} else if errs = append(errs, err); k.Table.Away() {
+			break
+		}
+	}
+	if err := errors.Join(errs...); err != nil || !pending {
+		return err
+	}
+	return core.ErrPending
+}
+
+// acknowledged has, by network, the lowest count of releases that was found unacknowledged in one pass.
+type acknowledged map[string]int64
+
+// rest releases an address when all hosts know that it has no endpoint, and until then marks it for those who may need it.
+func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks acknowledged) error {
+	if c.release == nil {
+		release, done, err := k.Table.Acks.Released(ctx, n.ID, c.endpoint, at.Address)
+		if !done {
+			return cmp.Or(err, core.ErrPending)
+		}
+		c.release = &release
+		k.mu.Lock()
+		if now := k.claims[at]; now != nil && now.state == resting && now.endpoint == c.endpoint {
+			now.release = c.release
+		}
+		k.mu.Unlock()
+	}
+	// After a restart, an endpoint in the saved view stands for an address that is still this host's.
+	if err := k.Table.Save(ctx); err != nil {
+		return err
+	}
+	if waiting, known := acks[n.ID]; !known || c.release.Count < waiting {
+		unaware, err := k.Table.Acks.Unaware(ctx, *c.release, false)
+		if err != nil {
+			return err
+		}
+		if len(unaware) == 0 {
+			return k.update(ctx, at, c, nil)
+		}
+		acks[n.ID] = c.release.Count
+	}
+	if mark := (shared.Idle{Resting: true, Count: c.release.Count, Rights: c.rights}); c.stored == nil || *c.stored != mark {
+		if err := k.update(ctx, at, c, &mark); err != nil {
+			return err
+		}
+	}
+	return core.ErrPending
+}
+
+// update writes a claim, or with nil releases it, if it is still as it was seen.
+func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Idle) error {
+	k.mu.Lock()
+	c := k.claims[at]
+	if c == nil || c.state != seen.state || c.endpoint != seen.endpoint {
+		k.mu.Unlock()
+		return nil
+	}
+	c.busy = true
+	k.mu.Unlock()
+	var err error
+	if idle == nil || seen.stored != nil && seen.stored.Spare {
+		err = k.save(ctx) // a restart must not take it for a spare
+	}
+	own := false
+	if err == nil {
+		_, own, err = k.Swap(ctx, at.Pool, at.Address, func(stored *shared.Claim) bool { return k.rewrite(stored, idle) })
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	c.busy = false
+	switch {
+	case errors.Is(err, cnm.NotFound) && c.state == used:
+		return nil // the pool is claimed again with its network
+	case err != nil && !errors.Is(err, cnm.NotFound):
+		if idle == nil { // the release may have been committed
+			c.state, c.rights = resting, ""
+		}
+		return err
+	case own && idle != nil:
+		c.stored = idle
+	case c.state == used:
+		c.lost = true
+		if ep := k.Core.View().Endpoint(c.endpoint); ep != nil && !ep.Balanced { // a VIP moves with its service
+			k.Log.Error("another host uses the address of a local container, which loses traffic; disconnect the container from the network, and reconnect it",
+				"endpoint", ep.Name, "address", at.Address)
+		}
+	case k.claims[at] == c:
+		delete(k.claims, at)
+	}
+	return nil
+}
+
+// rewrite changes a stored claim, or with nil releases it, unless it is another host's.
+func (k *Keeper) rewrite(stored *shared.Claim, idle *shared.Idle) bool {
+	if idle != nil {
+		return k.write(stored, *idle)
+	}
+	mine := stored.Node == k.Node
+	if mine {
+		stored.Node = ""
+	}
+	return mine
+}
+
+// liftFences lets the hosts back that have acknowledged what they were kept away for.
+func (k *Keeper) liftFences(ctx context.Context) error {
+	k.mu.Lock()
+	fences := slices.Clone(k.fences)
+	k.mu.Unlock()
+	var result error
+	for _, f := range fences {
+		unaware, err := k.Table.Acks.Unaware(ctx, f.Release, false)
+		if err != nil {
+			return err
+		}
+		if slices.Contains(unaware, f.Host) {
+			result = core.ErrPending
+			continue
+		}
+		k.mu.Lock()
+		k.fences = slices.DeleteFunc(k.fences, func(other fence) bool { return other == f })
+		k.mu.Unlock()
+		if err := k.applyFences(ctx, f.NetworkID); err != nil {
+			return err
+		}
+	}
+	return result
+}

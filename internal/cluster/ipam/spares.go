@@ -1,0 +1,164 @@
+package ipam
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cluster/store"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/ipams/shared"
+)
+
+const (
+	// baseSpares is how many new containers can start on a network without quorum. Each container of Docker, podman or CNI
+	// adds one, since it may not be recognised when it restarts.
+	baseSpares = 4
+	// Spares come from the end of a range, below the topGap addresses that people like to choose. Ranges count as having at most
+	// 2^mostBits addresses, and need 2^leastBits for spares.
+	topGap              = 16
+	mostBits, leastBits = 16, 6
+)
+
+// stock keeps spare addresses in the first pool of each network and family. All hosts together take a quarter of a pool at most, and
+// none once it is half full. Hosts of earlier releases could not get such an address by asking for it, so they keep none with them.
+func (k *Keeper) stock(ctx context.Context) error {
+	hosts := len(k.Table.Others()) + 1
+	wanted := hosts > 1 && len(k.Table.Legacy()) == 0
+	var errs []error
+	for poolID, n := range k.sharedPools(ctx) {
+		if !slices.ContainsFunc([][]cnm.Subnet{n.Subnets4, n.Subnets6}, func(s []cnm.Subnet) bool { return len(s) > 0 && s[0].Pool.ID == poolID }) {
+			continue
+		}
+		within := automatic(n, poolID)
+		bits, target := min(within.Addr().BitLen()-within.Bits(), mostBits), 0
+		if size := 1 << bits; wanted && !n.Dynamic && bits >= leastBits && k.Table.Count(n.ID) < size/2 {
+			target = min(baseSpares+k.ofRuntimes(n), size/4/hosts)
+		}
+		var err error
+		switch spares := k.spares(n, poolID); {
+		case len(spares) < target:
+			err = k.claimSpares(ctx, n, poolID, bits, target-len(spares))
+		case len(spares) > 2*target:
+			for _, at := range spares[target:] {
+				err = errors.Join(err, k.update(ctx, at, claim{state: spare}, nil))
+			}
+		}
+		if !errors.Is(err, cnm.NotFound) && !errors.Is(err, cnm.Forbidden) { // the network is being deleted, or this host removed
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Withdraw is called before endpoints are written to the store. Other hosts will give rights to their addresses, so these are no
+// longer spares after their release, even if this host crashes now. It fails without quorum if one has a spare address.
+func (l *Ledger) Withdraw(ctx context.Context, places map[string]*cnm.Remote, outage *store.Outage) error {
+	v := l.Core.View()
+	var keys []key
+	for _, p := range places {
+		if n := v.Network(p.NetworkID); n != nil {
+			for _, address := range p.Addresses {
+				keys = append(keys, key{cnm.PoolOf(n, address).ID, address})
+			}
+		}
+	}
+	l.mu.Lock()
+	for _, at := range keys {
+		c := l.claims[at]
+		if c == nil || !c.private && c.state != spare {
+			continue
+		}
+		if outage != nil {
+			l.mu.Unlock()
+			return outage.Err
+		}
+		if c.private, l.exposed = false, true; c.state == spare { // released a moment ago
+			c.state, c.rights, c.release = resting, "", nil
+		}
+	}
+	exposed := l.exposed
+	l.mu.Unlock()
+	if !exposed {
+		return nil
+	}
+	l.Changed()
+	err := l.save(ctx)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.exposed = err != nil
+	return err
+}
+
+// ofRuntimes counts this host's containers in a network that came by Docker or by a CNI or netavark plugin.
+func (k *Keeper) ofRuntimes(n *cnm.Network) (count int) {
+	v := k.Core.View()
+	ofDocker := make(map[string]bool)
+	for _, sb := range v.Sandboxes() {
+		if sb.Namespace.Kind == cnm.Handover {
+			ofDocker[sb.ID] = true
+		}
+	}
+	for _, ep := range v.EndpointsOf(n.ID) {
+		if ofDocker[ep.SandboxID] || ep.SandboxID != "" && ep.Labels[cnm.LabelCNIContainer] != "" {
+			count++
+		}
+	}
+	return count
+}
+
+// spares returns those of a pool, and forgets those that another host has taken.
+func (k *Keeper) spares(n *cnm.Network, poolID string) (out []key) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for at, c := range k.claims {
+		if at.Pool != poolID || c.state != spare {
+			continue
+		}
+		if p := k.Table.Holder(n.ID, at.Address); p != nil && p.Node != k.Node {
+			delete(k.claims, at)
+			continue
+		}
+		out = append(out, at)
+	}
+	return out
+}
+
+func (k *Keeper) claimSpares(ctx context.Context, n *cnm.Network, poolID string, bits, count int) error {
+	claims, err := k.Claims(ctx, poolID)
+	if err != nil {
+		return err
+	}
+	taken := make(map[netip.Addr]bool)
+	for _, c := range claims {
+		taken[c.Address] = true
+	}
+	for offset := 1<<bits - topGap; count > 0 && offset > 1<<(bits-1); offset-- {
+		address := nth(automatic(n, poolID), uint16(offset))
+		if taken[address] {
+			continue
+		}
+		_, claimed, err := k.Swap(ctx, poolID, address, func(c *shared.Claim) bool { return c.Node == "" && k.write(c, shared.Idle{Spare: true}) })
+		if err != nil {
+			return err
+		}
+		if claimed {
+			count--
+			k.mu.Lock()
+			k.claims[key{poolID, address}] = &claim{state: spare, stored: &shared.Idle{Spare: true}}
+			k.mu.Unlock()
+		}
+	}
+	return nil
+}
+
+// nth returns an address of a range that has more than offset.
+func nth(within netip.Prefix, offset uint16) netip.Addr {
+	bytes := within.Masked().Addr().AsSlice()
+	last := bytes[len(bytes)-2:]
+	binary.BigEndian.PutUint16(last, binary.BigEndian.Uint16(last)|offset)
+	address, _ := netip.AddrFromSlice(bytes) // of the length that it had
+	return address
+}

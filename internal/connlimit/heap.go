@@ -1,0 +1,32 @@
+package connlimit
+
+// byUse is a heap of levels, for container/heap. The first has most places.
+type byUse []*Level
+
+// Len implements heap.Interface.
+func (h byUse) Len() int { return len(h) }
+
+// Less implements heap.Interface.
+func (h byUse) Less(i, j int) bool { return h[i].used > h[j].used }
+
+// Swap implements heap.Interface.
+func (h byUse) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].index, h[j].index = i, j
+}
+
+// Push implements heap.Interface.
+func (h *byUse) Push(x any) {
+	l := x.(*Level)
+	l.index = len(*h)
+	*h = append(*h, l)
+}
+
+// Pop implements heap.Interface.
+func (h *byUse) Pop() any {
+	last := len(*h) - 1
+	l := (*h)[last]
+	(*h)[last] = nil
+	*h = (*h)[:last]
+	return l
+}

@@ -1,0 +1,72 @@
+package dns
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/files/resolvconf"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/resolver"
+)
+
+// readUpstreams are the host's upstream servers as they were at one time.
+type readUpstreams struct {
+	servers []resolver.Upstream
+	at      time.Time
+}
+
+// hostUpstreams returns the servers that access sandboxes forward to, from the host. They are never systemd-resolved or a
+// server of ours, which would send the query back or answer for other networks.
+func (f *Feature) hostUpstreams() []resolver.Upstream {
+	if known := f.upstreams.Load(); known != nil && time.Since(known.at) < ownFor {
+		return known.servers
+	}
+	servers := HostNames().Servers
+	if slices.ContainsFunc(servers, resolvconf.IsResolvedStub) {
+		servers = resolvedUpstreams()
+	}
+	fresh := &readUpstreams{at: time.Now()}
+	for _, server := range servers {
+		if !f.servesHost(server) {
+			fresh.servers = append(fresh.servers, resolver.Upstream{Address: netip.AddrPortFrom(server, dnsPort), Dial: f.Host.Ports().Dial})
+		}
+	}
+	f.upstreams.Store(fresh)
+	return fresh.servers
+}
+
+// servesHost reports whether an address is that of a DNS server that we run for the host. Such a server has names of networks
+// that a container is not on, and forwards the rest to the host's other servers, so a container loses nothing by skipping it.
+func (f *Feature) servesHost(server netip.Addr) bool {
+	gateway, _ := netstate.HostGateway()
+	return server.Unmap() == gateway.Addr() || server.Unmap() == f.Outside.Unmap()
+}
+
+func hasHostAccess(p cnm.Pair[cnm.Network]) bool {
+	return p.Was != nil && p.Was.HostAccess || p.Is != nil && p.Is.HostAccess
+}
+
+// readHostDomains updates hostDomains from the records.
+func (f *Feature) readHostDomains() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var domains []string
+	for _, n := range f.Core.View().Networks() {
+		if n.HostAccess {
+			domains = append(domains, strings.ToLower(n.Name))
+		}
+	}
+	f.hostDomains.Store(&domains)
+}
+
+// splitDomains returns the domains that the sandbox must not ask its upstream servers for. systemd-resolved routes the names of
+// networks with host access to the host's access sandbox, which answers whatever networks the container is on.
+func (b *box) splitDomains() []string {
+	if domains := b.f.hostDomains.Load(); domains != nil && b.asksResolved.Load() {
+		return *domains
+	}
+	return nil
+}

@@ -1,0 +1,173 @@
+package dns
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/parallel"
+	"github.com/docker/libnetwork/internal/resolver"
+	"github.com/docker/libnetwork/internal/undo"
+)
+
+// A Docker container has Docker's DNS server at 127.0.0.11. Ours runs ahead of it, and passes it the names that are not ours. Docker
+// forwards from the host, past any egress policy, so a confined container is cut off from it and we forward from the host instead.
+
+// engineNamespace returns the path of a Docker container's namespace; empty for other sandboxes.
+func engineNamespace(sb *cnm.Sandbox) string {
+	if sb == nil || sb.Namespace.Kind != cnm.Handover {
+		return ""
+	}
+	path, _ := sb.Labels[cnm.LabelEngineNamespace].(string)
+	return path
+}
+
+// redirectMode returns how a Docker container's queries are to be divided between the two servers.
+func redirectMode(v *cnm.View, sandboxID string) netstate.RedirectMode {
+	sb := v.Sandbox(sandboxID)
+	if engineNamespace(sb) == "" || !asksForServer(v, sb) {
+		return netstate.RedirectOff
+	}
+	if c := cnm.EgressOf(v, sb); c.Selected() && !c.Audit {
+		return netstate.RedirectExclusive
+	}
+	return netstate.RedirectAhead
+}
+
+// dockerNames returns the names that Docker's server has on a local network; nil if there are none.
+func dockerNames(v *cnm.View, networkID string) *resolver.Names {
+	var all []resolver.Record
+	for _, ep := range v.EndpointsOf(networkID) {
+		if ep.SandboxID == "" {
+			continue
+		}
+		for i, name := range strings.Fields(ep.Labels[cnm.LabelLocalNames]) {
+			all = append(all, resolver.Record{Name: name, Addrs: cnm.Addresses(ep), Reverse: i == 0})
+		}
+	}
+	if all == nil {
+		return nil
+	}
+	return resolver.NewNames(all, nil, nil)
+}
+
+// runsAhead reports whether a sandbox is a running Docker container that is to have our server.
+func (f *Feature) runsAhead(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) bool {
+	if engineNamespace(sb) == "" || !asksForServer(v, sb) {
+		return false
+	}
+	alive, err := f.Host.Namespaces().Alive(ctx, engineNamespace(sb))
+	return alive && err == nil
+}
+
+// steered returns the Docker containers with a server whose redirect a change may alter.
+func (f *Feature) steered(v *cnm.View, c *cnm.Change) (out []*box) {
+	ids := c.SandboxIDs()
+	for _, p := range c.Networks {
+		if p.Was != nil && p.Is != nil && (p.Was.HasEgress() || p.Is.HasEgress()) {
+			for _, ep := range v.EndpointsOf(p.Is.ID) {
+				ids = append(ids, ep.SandboxID)
+			}
+		}
+	}
+	slices.Sort(ids)
+	for _, id := range slices.Compact(ids) {
+		if b := f.known(id); b != nil && b.ahead.Load() != nil {
+			out = append(out, b)
+		}
+	}
+	return out
+}
+
+// reserveRedirects has the redirects written before the change is published, so that no query is judged by newer records than its
+// redirect. A change fails if it would leave a confined container with Docker's server, unless the change is a fact.
+func (f *Feature) reserveRedirects(u *undo.Stack, before, after *cnm.View, c *cnm.Change) {
+	boxes := f.steered(after, c)
+	if len(boxes) == 0 {
+		return
+	}
+	u.Push("restore the DNS redirects", func(ctx context.Context) error {
+		return steerAll(ctx, boxes, func() *cnm.View { return before })
+	})
+	c.Then(func(ctx context.Context) error {
+		if err := steerAll(ctx, boxes, func() *cnm.View { return after }); !c.Repair && !c.Here {
+			return err
+		}
+		return nil
+	})
+}
+
+// followRedirects writes the redirects again from the newest records: a policy and a container's labels can change at the same time.
+func (f *Feature) followRedirects(v *cnm.View, c *cnm.Change) {
+	if boxes := f.steered(v, c); len(boxes) > 0 {
+		c.Later(func(ctx context.Context) { _ = steerAll(ctx, boxes, f.Core.View) }) // steer logs its errors
+	}
+}
+
+func steerAll(ctx context.Context, boxes []*box, view func() *cnm.View) error {
+	errs := make([]error, len(boxes))
+	parallel.Each(len(boxes), func(i int) { errs[i] = boxes[i].steer(ctx, view) })
+	return errors.Join(errs...)
+}
+
+// steer writes the redirect of a Docker container. It logs all errors, and returns those that concern a confined container.
+func (b *box) steer(ctx context.Context, view func() *cnm.View) error {
+	sb, mode := b.ahead.Load(), netstate.RedirectOff
+	err := b.f.Core.Keep(ctx, core.Scope{Kind: kindRedirect, ID: b.id}, func(*cnm.View) (core.Kept, error) {
+		v := view()
+		mode = redirectMode(v, b.id)
+		if b.server.Load() == nil {
+			if mode == netstate.RedirectExclusive && b.f.runsAhead(ctx, v, sb) {
+				return core.Kept{}, errors.New("the DNS server is not running")
+			}
+			return core.Kept{}, nil
+		}
+		b.see(v)
+		redirect := *b.redirect.Load()
+		redirect.Mode = mode
+		b.exclusive.Store(mode == netstate.RedirectExclusive)
+		return core.Kept{Parts: []netstate.Part{{Owner: sb.Owner(), Namespace: engineNamespace(sb), Tables: []netstate.Table{redirect}}}}, nil
+	})
+	if err == nil {
+		return nil
+	}
+	if alive, failed := b.f.Host.Namespaces().Alive(ctx, engineNamespace(sb)); !alive && failed == nil {
+		return nil
+	}
+	b.f.Log.Error("redirect the DNS queries of a container", "container", sb.ContainerID, "error", err)
+	if mode != netstate.RedirectExclusive {
+		return nil
+	}
+	return cnm.Wrap("confine the DNS queries of container "+sb.ContainerID, err)
+}
+
+// behind changes a server's options so that it forwards to Docker's server. Queries that an egress policy allows still go to the
+// trusted upstreams.
+func (b *box) behind(path string, o *resolver.Options) {
+	docker := []resolver.Upstream{{
+		Address: netip.AddrPortFrom(resolverAddress(), dnsPort), Key: b.id,
+		Uncached: true, // Docker gives its containers' names a TTL of ten minutes
+		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+			return b.f.Host.Container().DialBehind(ctx, path, network, address)
+		},
+	}}
+	o.Upstreams = func() []resolver.Upstream { return docker }
+	o.TrustedUpstreams = func() []resolver.Upstream {
+		if len(b.nameServers()) == 0 { // as on internal networks
+			return nil
+		}
+		return b.trustedServers()
+	}
+	o.SplitDomains = func() []string {
+		if !b.exclusive.Load() || len(b.nameServers()) == 0 {
+			return nil
+		}
+		return b.splitDomains()
+	}
+}

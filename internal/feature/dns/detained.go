@@ -1,0 +1,28 @@
+package dns
+
+import (
+	"context"
+	"net/netip"
+
+	"github.com/docker/libnetwork/internal/resolver"
+)
+
+// Detention makes the checks that the sandbox's DNS server makes on a cache miss. They send empty datagrams with a TTL of 1.
+func (f *Feature) Detention(ctx context.Context, sandboxID string) resolver.Detention {
+	b, sb := f.known(sandboxID), f.Core.View().Sandbox(sandboxID)
+	if b == nil || sb == nil || !b.serves() || engineNamespace(sb) != "" || sb.Access.Kind != "" {
+		return resolver.NotDetained
+	}
+	hostOnly, own, barred := false, false, false
+	for _, u := range b.nameServers() {
+		hostOnly, own = hostOnly || u.Key == "", own || u.Key != ""
+		barred = barred || u.Fallback != nil && u.Fallback.Barred(ctx)
+	}
+	switch detained := hostOnly && b.detained(sb, netip.Addr{})(ctx); {
+	case detained && !own:
+		return resolver.Detained
+	case detained, barred:
+		return resolver.PartlyDetained
+	}
+	return resolver.NotDetained
+}

@@ -1,0 +1,272 @@
+// Package dns is the feature that lets containers find each other, and what is outside, by
+// name: a DNS server for each container, its hosts file and its resolv.conf.
+package dns
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/docker/libnetwork/internal/atomicfile"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/feature/attach"
+	"github.com/docker/libnetwork/internal/feature/policy/flows"
+	"github.com/docker/libnetwork/internal/kernel/sys"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/resolver"
+	"github.com/docker/libnetwork/internal/undo"
+)
+
+// Options are what the feature works with.
+type Options struct {
+	Core *core.Core
+	Host sys.Host
+	// Attach tells which networks have a parent link, whose gateway is another machine.
+	Attach *attach.Feature
+	// Flows supplies the gates that restrict and record queries.
+	Flows *flows.Feature
+	// Outside is the host address at which ServeOutside listens; zero for none.
+	Outside netip.Addr
+	// Files is the folder with one folder for each sandbox's files.
+	Files string
+	// Silent starts no DNS servers: the process ends with one operation.
+	Silent bool
+	// Sockets keeps those of the DNS servers for the next process; nil does not.
+	Sockets cnm.SocketStore
+	Log     *slog.Logger
+}
+
+// Feature implements cnm.Feature.
+type Feature struct {
+	Options
+	// forwarder asks name servers outside for the DNS servers of all sandboxes.
+	forwarder *resolver.Forwarder
+	upstreams atomic.Pointer[readUpstreams]
+	// hostDomains are the names of the networks with host access. Writers hold mu.
+	hostDomains atomic.Pointer[[]string]
+	// commits counts those that have changed this host's records.
+	commits atomic.Uint64
+	// keptPackets and keptStreams are an earlier process's sockets at the address Outside. Resume sets them.
+	keptPackets  net.PacketConn
+	keptStreams  net.Listener
+	outsideError atomic.Pointer[error]
+
+	mu       sync.Mutex // guards the maps
+	networks map[string]*networkNames
+	boxes    map[string]*box
+	// children are the ids of sandboxes that have lines in other containers' hosts files.
+	children map[string]bool
+
+	asking sync.Mutex // guards what follows
+	// own says of addresses whether they are the host's, as it was at askedAt.
+	own     map[netip.Addr]bool
+	askedAt time.Time
+}
+
+// New returns the feature.
+func New(options Options) *Feature {
+	return &Feature{
+		Options: options, forwarder: resolver.NewForwarder(resolver.ForwarderOptions{Log: options.Log}),
+		networks: make(map[string]*networkNames), boxes: make(map[string]*box), children: make(map[string]bool),
+	}
+}
+
+// network returns the names of a network, made when they are asked for.
+func (f *Feature) network(id string) *networkNames {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	n := f.networks[id]
+	if n == nil {
+		n = &networkNames{id: id}
+		f.networks[id] = n
+	}
+	return n
+}
+
+// changed outdates the names of a network.
+func (f *Feature) changed(networkID string) { f.network(networkID).version.Add(1) }
+
+// box returns what the feature has of a sandbox, made if it is missing.
+func (f *Feature) box(id string) *box {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	b := f.boxes[id]
+	if b == nil {
+		b = &box{f: f, id: id}
+		f.boxes[id] = b
+	}
+	return b
+}
+
+// known returns what the feature has of a sandbox, or nil.
+func (f *Feature) known(id string) *box {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.boxes[id]
+}
+
+// Reserve implements cnm.Feature. A DNS server begins to listen while the rest of the change is
+// under way.
+func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
+	if c.Repair && c.Found == nil {
+		return nil // the machine is not looked at yet
+	}
+	after, listening := v.With(c), make(map[string]<-chan struct{})
+	for _, id := range c.SandboxIDs() {
+		if sb := after.Sandbox(id); sb != nil && f.wantsServer(ctx, after, sb) {
+			listening[id] = f.box(id).listen(ctx, u, c, sb)
+		}
+	}
+	f.reserveRedirects(u, v, after, c)
+	for _, p := range c.Sandboxes {
+		if p.Is == nil || p.Is == p.Was || c.Repair {
+			continue
+		}
+		b := f.box(p.Is.ID)
+		switch {
+		case p.Was == nil:
+			u.Push("remove the files", func(context.Context) error { f.forget(p.Is.ID); return nil })
+			c.Beside(func(ctx context.Context) error {
+				if server := listening[p.Is.ID]; server != nil {
+					<-server // resolv.conf names it
+				}
+				err := b.write(ctx, v.With(c), p.Is)
+				if err == nil && p.Is.Namespace.Pinned() && len(p.Is.ParentUpdates) == 0 {
+					b.written.Store(c)
+				}
+				return err
+			})
+		case p.Was.Namespace.Kind == p.Is.Namespace.Kind:
+			u.Push("roll back the files", func(ctx context.Context) error { return b.write(ctx, v, p.Was) })
+			c.Then(func(ctx context.Context) error {
+				// A file that is too large was made so by the container: the log says it when the
+				// file is written again.
+				err := b.write(ctx, v.With(c), p.Is)
+				if errors.Is(err, atomicfile.ErrTooLarge) {
+					return nil
+				}
+				return err
+			})
+		}
+	}
+	return nil
+}
+
+// wantsServer reports whether a sandbox is to have a DNS server.
+func (f *Feature) wantsServer(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) bool {
+	return !f.Silent && (sb.Namespace.Entered() && asksForServer(v, sb) || f.runsAhead(ctx, v, sb))
+}
+
+// asksForServer reports whether an endpoint of the sandbox asks for the embedded DNS server.
+func asksForServer(v *cnm.View, sb *cnm.Sandbox) bool {
+	return slices.ContainsFunc(v.Members(sb.ID), func(ep *cnm.Endpoint) bool {
+		return !ep.DisableResolution && (ep.IPv4.IsValid() || ep.IPv6.IsValid())
+	})
+}
+
+// Parts implements cnm.Feature: names need nothing of the kernel but sockets.
+func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
+
+// Follow implements cnm.Feature.
+func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
+	if len(c.Networks)+len(c.Endpoints)+len(c.Sandboxes) > 0 {
+		f.commits.Add(1)
+	}
+	for _, id := range c.Learned() {
+		f.changed(id)
+	}
+	for _, ep := range c.Backends() {
+		f.changed(ep.NetworkID)
+	}
+	for _, p := range c.Endpoints {
+		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
+			if ep != nil && p.Is != p.Was && (ep.SandboxID != "" || ep.Balanced) {
+				f.changed(ep.NetworkID)
+			}
+		}
+	}
+	for _, p := range c.Sandboxes {
+		if p.Is == nil {
+			f.forget(p.Was.ID)
+			continue
+		}
+		f.mu.Lock()
+		if len(p.Is.ParentUpdates) > 0 {
+			f.children[p.Is.ID] = true
+		} else {
+			delete(f.children, p.Is.ID)
+		}
+		f.mu.Unlock()
+	}
+	for _, id := range c.SandboxIDs() {
+		if v.Sandbox(id) == nil {
+			continue
+		}
+		b := f.box(id)
+		b.see(v)
+		if b.written.Swap(nil) == c {
+			continue
+		}
+		b.due.Store(true)
+		c.Later(b.writeDue)
+	}
+	f.followRedirects(v, c)
+	if slices.ContainsFunc(c.Networks, hasHostAccess) {
+		f.readHostDomains()
+	}
+	for _, p := range c.Networks {
+		if p.Is == nil {
+			f.mu.Lock()
+			delete(f.networks, p.Was.ID)
+			f.mu.Unlock()
+		}
+	}
+}
+
+// forget ends what a deleted sandbox has here.
+func (f *Feature) forget(id string) {
+	f.mu.Lock()
+	b := f.boxes[id]
+	delete(f.boxes, id)
+	delete(f.children, id)
+	f.mu.Unlock()
+	if b != nil {
+		b.gone.Store(true)
+		b.end()
+		b.removeFiles()
+	}
+}
+
+// Stop ends all DNS servers. Sockets that are kept stay so.
+func (f *Feature) Stop() {
+	f.mu.Lock()
+	boxes := make([]*box, 0, len(f.boxes))
+	for _, b := range f.boxes {
+		boxes = append(boxes, b)
+	}
+	f.mu.Unlock()
+	for _, b := range boxes {
+		b.stop()
+	}
+	_ = f.forwarder.Close() // it is always nil
+}
+
+// Statistics returns what name servers outside were asked.
+func (f *Feature) Statistics() resolver.ForwarderStatistics { return f.forwarder.Statistics() }
+
+// Served returns what a sandbox's DNS server has counted; nothing without one.
+func (f *Feature) Served(sandboxID string) resolver.Statistics {
+	if b := f.known(sandboxID); b != nil {
+		if server := b.server.Load(); server != nil {
+			return server.Statistics()
+		}
+	}
+	return resolver.Statistics{}
+}

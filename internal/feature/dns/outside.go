@@ -1,0 +1,184 @@
+package dns
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/filewatch"
+	"github.com/docker/libnetwork/internal/kernel/datagram"
+	"github.com/docker/libnetwork/internal/resolver"
+)
+
+// bindAgain is how long to wait for an address that the host has not yet: a container engine makes its bridge
+// when it starts.
+const bindAgain = time.Second
+
+// ServeOutside answers at the address Outside for the names of containers in all networks, until ctx is done:
+// for programs of the host, and for containers of an engine that has DNS servers of its own. The host's name
+// servers are asked for everything else.
+func (f *Feature) ServeOutside(ctx context.Context) {
+	address := f.Outside
+	packets, streams := f.keptPackets, f.keptStreams
+	if packets == nil {
+		packets, streams = f.listenOutside(ctx, netip.AddrPortFrom(address, dnsPort))
+	}
+	if packets == nil {
+		return
+	}
+	var servers atomic.Pointer[[]resolver.Upstream]
+	read := func() {
+		var upstreams []resolver.Upstream
+		for _, server := range HostNames().Servers {
+			if server != address { // the host asks here itself
+				upstreams = append(upstreams, resolver.Upstream{Address: netip.AddrPortFrom(server, dnsPort), Dial: f.Host.Ports().Dial})
+			}
+		}
+		servers.Store(&upstreams)
+	}
+	read()
+	all := &everything{f: f}
+	server := resolver.Serve(datagram.New(packets), streams, resolver.Options{
+		View: all.look, ViewOf: all.lookAs, Gate: f.Flows.GateAt, Upstreams: func() []resolver.Upstream { return *servers.Load() }, Forwarder: f.forwarder, Log: f.Log.With("address", address),
+	})
+	f.Log.Info("serving DNS for container names", "address", address)
+	filewatch.Watch(ctx, hostResolvConf, read)
+	_ = server.Close() // the error is always nil
+}
+
+// outsideID stands for a sandbox's ID in the socket store.
+const outsideID = "host"
+
+// takeOutside takes the sockets that an earlier process has kept for ServeOutside, unless the address has changed.
+func (f *Feature) takeOutside() {
+	if f.Sockets == nil || f.Silent || !f.Outside.IsValid() {
+		return
+	}
+	packets, streams := f.Sockets.Take(outsideID)
+	if packets == nil {
+		return
+	}
+	if packets.LocalAddr().String() == netip.AddrPortFrom(f.Outside.Unmap(), dnsPort).String() {
+		f.keptPackets, f.keptStreams = packets, streams
+	} else if err := errors.Join(packets.Close(), streams.Close(), f.Sockets.Remove(outsideID)); err != nil {
+		f.Log.Warn("release the previous address of the DNS server", "error", err)
+	}
+}
+
+func (f *Feature) keepOutside(packets net.PacketConn, streams net.Listener) {
+	if f.Sockets == nil {
+		return
+	}
+	if err := f.Sockets.Keep(outsideID, packets, streams); err != nil {
+		f.Log.Warn("DNS on the host's address will fail while this program restarts", "error", err)
+	}
+}
+
+// OutsideError returns why ServeOutside cannot listen; nil if it does.
+func (f *Feature) OutsideError() error {
+	if err := f.outsideError.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// listenOutside returns no sockets if ctx is done before the address can be listened at.
+func (f *Feature) listenOutside(ctx context.Context, at netip.AddrPort) (packets net.PacketConn, streams net.Listener) {
+	var config net.ListenConfig
+	said := ""
+	for {
+		err := f.Host.Ports().Do(func() (err error) {
+			if packets, err = config.ListenPacket(ctx, "udp", at.String()); err != nil {
+				return err
+			}
+			if streams, err = config.Listen(ctx, "tcp", at.String()); err != nil {
+				_ = packets.Close() // nothing was asked yet
+			}
+			return err
+		})
+		f.outsideError.Store(&err)
+		if err == nil {
+			f.keepOutside(packets, streams)
+			return packets, streams
+		}
+		if ctx.Err() == nil && err.Error() != said {
+			said = err.Error()
+			f.Log.Warn("cannot serve DNS for container names; retrying every second", "address", at, "error", err)
+		}
+		select {
+		case <-ctx.Done():
+			return nil, nil
+		case <-time.After(bindAgain):
+		}
+	}
+}
+
+// everything sees all networks.
+type everything struct {
+	f   *Feature
+	now atomic.Pointer[moment]
+}
+
+// moment is what there was after a number of commits.
+type moment struct {
+	commits uint64
+	box     box
+	// clients are the IDs of Docker containers' sandboxes, by the addresses that their queries come from.
+	clients map[netip.Addr]string
+}
+
+func (e *everything) look() *resolver.View { return e.moment().box.look() }
+
+// lookAs returns nil unless the client is a Docker container that can use VIPs. Its own networks come first.
+func (e *everything) lookAs(client netip.Addr) *resolver.View {
+	m := e.moment()
+	id, is := m.clients[client]
+	if !is {
+		return nil
+	}
+	var own, others []*resolver.Names
+	members := e.f.Core.View().Members(id)
+	for _, n := range m.box.surroundings.Load().networks {
+		if slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.NetworkID == n.id }) {
+			own = append(own, e.f.current(n, false))
+		} else {
+			others = append(others, e.f.current(n, true))
+		}
+	}
+	return resolver.NewView(nil, append(own, others...)...)
+}
+
+func (e *everything) moment() *moment {
+	m := e.now.Load()
+	if commits := e.f.commits.Load(); m == nil || m.commits != commits {
+		v := e.f.Core.View()
+		m = &moment{commits: commits, box: box{f: e.f}, clients: make(map[netip.Addr]string)}
+		for _, sb := range v.Sandboxes() {
+			if sb.Runtime.Namespace == "" {
+				continue
+			}
+			sources := sb.Runtime.Uplink.Addresses()
+			for _, ep := range v.Members(sb.ID) {
+				if !ep.SeeksGateway {
+					sources = append(sources, cnm.Addresses(ep)...)
+				}
+			}
+			for _, address := range sources {
+				m.clients[address] = sb.ID
+			}
+		}
+		s := &surroundings{outside: true}
+		for _, n := range slices.SortedFunc(slices.Values(v.Networks()), func(a, b *cnm.Network) int { return strings.Compare(a.Name, b.Name) }) {
+			s.networks = append(s.networks, e.f.network(n.ID))
+		}
+		m.box.surroundings.Store(s)
+		e.now.Store(m) // another question may store an older one, which the next question notices
+	}
+	return m
+}

@@ -1,0 +1,338 @@
+package dns
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/files/resolvconf"
+	"github.com/docker/libnetwork/internal/kernel/datagram"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/parallel"
+	"github.com/docker/libnetwork/internal/resolver"
+	"github.com/docker/libnetwork/internal/undo"
+)
+
+// dnsPort is that of the domain name system (RFC 1035 section 4.2).
+const dnsPort = 53
+
+// resolverAddress is where the DNS server of each container is: there, and not in any network, so
+// that no other container reaches it.
+func resolverAddress() netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 0, 11}) }
+
+// box is what the feature has of a sandbox.
+type box struct {
+	f  *Feature
+	id string
+	// ahead is a record of the sandbox, if our server runs ahead of Docker's. exclusive says that Docker's is unreachable.
+	ahead     atomic.Pointer[cnm.Sandbox]
+	exclusive atomic.Bool
+	// gone is set when the sandbox is deleted.
+	gone atomic.Bool
+	// server is the DNS server, or nil; operations that hold the sandbox's lock change it.
+	server atomic.Pointer[resolver.Server]
+	// redirect leads to the server's sockets.
+	redirect atomic.Pointer[netstate.Redirect]
+	// provisional is set while the change that starts the server may still be rolled back.
+	provisional atomic.Bool
+	// surroundings is what the server answers from, and upstreams are the servers that it asks.
+	surroundings atomic.Pointer[surroundings]
+	upstreams    atomic.Pointer[[]resolver.Upstream]
+	// trusted are the same servers, asked from the host.
+	trusted atomic.Pointer[[]resolver.Upstream]
+	// asksResolved says that the host's systemd-resolved is one of them.
+	asksResolved atomic.Bool
+	containerFiles
+}
+
+// listen makes the sandbox's DNS server listen, if it has none, while the change goes on. The channel is closed when it
+// does, or cannot; it is nil for one that listened before.
+func (b *box) listen(ctx context.Context, u *undo.Stack, c *cnm.Change, sb *cnm.Sandbox) <-chan struct{} {
+	if b.server.Load() != nil {
+		return nil
+	}
+	ctx = context.WithoutCancel(ctx)
+	done := make(chan struct{})
+	if engineNamespace(sb) != "" {
+		b.ahead.Store(sb)
+	}
+	b.provisional.Store(true)
+	c.Done(func() { b.provisional.Store(false) })
+	go func() { // the change waits for it, or what takes the change back
+		defer close(done)
+		if packets, streams := b.open(ctx, sb); packets != nil {
+			b.serve(sb, packets, streams)
+		}
+	}()
+	u.Push("stop the DNS server", func(context.Context) error { <-done; b.end(); b.provisional.Store(false); return nil })
+	c.Then(func(context.Context) error { <-done; return nil })
+	return done
+}
+
+// serves reports whether the sandbox has a DNS server that no rollback will stop. Writers outside a change ask this, or
+// resolv.conf could name a server that is gone.
+func (b *box) serves() bool {
+	server := b.server.Load()
+	return server != nil && !b.provisional.Load() && b.server.Load() == server
+}
+
+// open makes the sockets of the sandbox's DNS server. Without them, which the log says, the container has its
+// networks all the same, and the name servers that are in its resolv.conf without us.
+func (b *box) open(ctx context.Context, sb *cnm.Sandbox) (packets net.PacketConn, streams net.Listener) {
+	var err error
+	if path := engineNamespace(sb); path != "" {
+		packets, streams, err = b.f.Host.Container().ListenAhead(ctx, path, resolverAddress())
+	} else {
+		packets, streams, err = b.f.Host.Container().Listen(ctx, sb.Namespace.Path, netip.AddrPortFrom(resolverAddress(), dnsPort))
+	}
+	if err != nil {
+		b.f.Log.Error("start the embedded DNS server", "container", sb.ContainerID, "error", err)
+		return nil, nil
+	}
+	if b.f.Sockets != nil {
+		if err := b.f.Sockets.Keep(b.id, packets, streams); err != nil {
+			b.f.Log.Warn("the container's DNS will fail while this program restarts", "container", sb.ContainerID, "error", err)
+		}
+	}
+	return packets, streams
+}
+
+func (b *box) serve(sb *cnm.Sandbox, packets net.PacketConn, streams net.Listener) {
+	upstreams := b.nameServers
+	if sb.Access.Kind != "" {
+		upstreams = b.f.hostUpstreams
+	}
+	redirect := netstate.RedirectTo(netip.AddrPortFrom(resolverAddress(), dnsPort), packets.LocalAddr(), streams.Addr())
+	b.redirect.Store(&redirect)
+	options := resolver.Options{
+		View: b.look, Upstreams: upstreams, Forwarder: b.f.forwarder, Log: b.f.Log.With("container", sb.ContainerID),
+		Gate: b.gate, TrustedUpstreams: b.trustedServers, SplitDomains: b.splitDomains, SplitUpstreams: b.f.hostUpstreams,
+	}
+	if path := engineNamespace(sb); path != "" {
+		b.behind(path, &options)
+	} else {
+		b.f.Core.Hold(core.Scope{Kind: kindRedirect, ID: sb.ID}, core.InSandbox(sb, redirect))
+		if sb.Access.Kind == "" {
+			options.Detained = b.detained(sb, netip.Addr{})
+		}
+	}
+	b.server.Store(resolver.Serve(datagram.New(packets), streams, options))
+}
+
+// detained returns a check of whether the sandbox's own firewall or VPN route stops queries to a server, so that the host must not
+// send them in its place. The zero address stands for any server outside. If the check fails, the host sends nothing.
+func (b *box) detained(sb *cnm.Sandbox, server netip.Addr) func(context.Context) bool {
+	return func(ctx context.Context) bool {
+		// Under an egress policy the host always asks, and an audit would record the check's packet.
+		v := b.f.Core.View()
+		if now := v.Sandbox(b.id); now != nil && cnm.EgressOf(v, now).Selected() {
+			return false
+		}
+		detains, err := b.f.Host.Container().Detains(ctx, sb.Namespace.Path, netip.AddrPortFrom(server, dnsPort))
+		if err != nil {
+			b.f.Log.Debug("check a container's route to its name server", "container", sb.ContainerID, "error", err)
+		}
+		return detains || err != nil
+	}
+}
+
+func (b *box) gate(netip.Addr) resolver.Gate {
+	return b.f.Flows.Gate(b.id)
+}
+
+func (b *box) trustedServers() []resolver.Upstream {
+	if upstreams := b.trusted.Load(); upstreams != nil {
+		return *upstreams
+	}
+	return nil
+}
+
+// kindRedirect is that of a sandbox's scope in the core.
+const kindRedirect = "the DNS redirect of a container"
+
+// ServerAddresses returns where a sandbox's DNS server listens; zero without one.
+func (f *Feature) ServerAddresses(sandboxID string) (udp, tcp netip.AddrPort) {
+	if b := f.known(sandboxID); b != nil && b.serves() {
+		r := b.redirect.Load()
+		return netip.AddrPortFrom(r.Address.Addr(), r.UDP), netip.AddrPortFrom(r.Address.Addr(), r.TCP)
+	}
+	return udp, tcp
+}
+
+// Resume starts the DNS servers of sandboxes that an earlier process had, before the first change: programs
+// in containers wait for answers. One that cannot be started is started when its sandbox is repaired.
+func (f *Feature) Resume(ctx context.Context) {
+	f.readHostDomains()
+	f.takeOutside()
+	v := f.Core.View()
+	sandboxes := v.Sandboxes()
+	parallel.Each(len(sandboxes), func(i int) {
+		sb := sandboxes[i]
+		if !f.wantsServer(ctx, v, sb) {
+			return
+		}
+		if engineNamespace(sb) != "" {
+			b := f.box(sb.ID)
+			b.ahead.Store(sb)
+			b.resume(ctx, v, sb)
+			_ = b.steer(ctx, f.Core.View) // it logs its errors
+			return
+		}
+		// After a boot there is no namespace, and repair makes it again.
+		if alive, err := core.Alive(ctx, f.Host.Namespaces(), sb.Namespace); err == nil && alive {
+			f.box(sb.ID).resume(ctx, v, sb)
+		}
+	})
+}
+
+func (b *box) resume(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) {
+	packets, streams := b.takeSockets(ctx, sb)
+	if packets == nil {
+		if packets, streams = b.open(ctx, sb); packets == nil {
+			return
+		}
+	}
+	b.see(v)
+	if _, file, err := b.origin(v, sb); err == nil { // else the files say so when they are written
+		b.setNameServers(v, sb, file.Internal(resolverAddress(), resolverNdots, b.place(v)))
+	}
+	b.serve(sb, packets, streams)
+}
+
+// takeSockets returns the sockets that an earlier process has kept, in which questions may be waiting; nil if
+// there are none that can be used.
+func (b *box) takeSockets(ctx context.Context, sb *cnm.Sandbox) (net.PacketConn, net.Listener) {
+	if b.f.Sockets == nil {
+		return nil, nil
+	}
+	packets, streams := b.f.Sockets.Take(sb.ID)
+	if packets == nil || engineNamespace(sb) != "" { // Docker never reuses the path of a namespace
+		return packets, streams
+	}
+	err := b.f.Host.Container().Resume(ctx, sb.Namespace.Path, netip.AddrPortFrom(resolverAddress(), dnsPort), packets, streams)
+	if err == nil {
+		return packets, streams
+	}
+	b.f.Log.Warn("cannot reuse the sockets of a container's DNS server", "container", sb.ContainerID,
+		"error", errors.Join(err, packets.Close(), streams.Close(), b.f.Sockets.Remove(sb.ID)))
+	return nil, nil
+}
+
+// stop ends the sandbox's DNS server, and reports whether there was one.
+func (b *box) stop() bool {
+	server := b.server.Swap(nil)
+	if server == nil {
+		return false
+	}
+	b.f.Core.Hold(core.Scope{Kind: kindRedirect, ID: b.id}, core.Kept{})
+	_ = server.Close() // the error is always nil
+	b.f.forwarder.Forget(b.id)
+	return true
+}
+
+// end is stop for good: no later process is to serve the sandbox.
+func (b *box) end() {
+	if b.stop() && b.f.Sockets != nil {
+		if err := b.f.Sockets.Remove(b.id); err != nil {
+			b.f.Log.Warn("the sockets of a stopped DNS server are still kept, and the container's namespace with them", "sandbox", b.id, "error", err)
+		}
+	}
+}
+
+// nameServers are those to ask for what no container is called. Internal networks have no way
+// out, not for questions either.
+func (b *box) nameServers() []resolver.Upstream {
+	if upstreams := b.upstreams.Load(); upstreams != nil {
+		return *upstreams
+	}
+	return nil
+}
+
+// place is what the container reaches, as its records say.
+func (b *box) place(v *cnm.View) resolvconf.Container {
+	place := resolvconf.Container{Local: b.f.hasAddress, Ours: b.f.servesHost}
+	for _, ep := range v.Members(b.id) {
+		place.IPv4 = place.IPv4 || ep.IPv4.IsValid()
+		place.IPv6 = place.IPv6 || ep.IPv6.IsValid()
+	}
+	return place
+}
+
+// ownFor is how long it counts as known which addresses are the host's own: a thousand containers that start
+// at once have the same name servers.
+const ownFor = time.Second
+
+// hasAddress reports whether an address is the host's own.
+func (f *Feature) hasAddress(address netip.Addr) bool {
+	f.asking.Lock()
+	defer f.asking.Unlock()
+	if time.Since(f.askedAt) > ownFor {
+		f.own, f.askedAt = make(map[netip.Addr]bool), time.Now()
+	}
+	own, known := f.own[address]
+	if !known {
+		own = f.askAddress(address)
+		f.own[address] = own
+	}
+	return own
+}
+
+// askAddress asks the kernel: the host uses an address of its own for packets that go there, too. Nothing is
+// sent.
+func (f *Feature) askAddress(address netip.Addr) bool {
+	conn, err := f.Host.Ports().Dial(context.Background(), "udp", netip.AddrPortFrom(address, dnsPort).String())
+	if err != nil {
+		return false
+	}
+	defer conn.Close() //nolint:errcheck // nothing was sent
+	from, err := netip.ParseAddrPort(conn.LocalAddr().String())
+	return err == nil && from.Addr().Unmap() == address.Unmap()
+}
+
+// setNameServers takes those that the sandbox's resolv.conf would name without us. Answers that
+// come in by a container's namespace, where it may forge them, are kept for that container only;
+// those that the host gets are for all.
+func (b *box) setNameServers(v *cnm.View, sb *cnm.Sandbox, outside resolvconf.Outside) {
+	if sb.Access.Kind != "" {
+		return
+	}
+	inside := !slices.ContainsFunc(v.Members(b.id), func(ep *cnm.Endpoint) bool {
+		n := v.Network(ep.NetworkID)
+		return n != nil && !n.Internal
+	})
+	upstreams := make([]resolver.Upstream, 0, len(outside.Servers))
+	var trusted []resolver.Upstream
+	path, container, ports := sb.Namespace.Path, b.f.Host.Container(), b.f.Host.Ports()
+	for _, server := range outside.Servers {
+		host := resolver.Upstream{
+			Address: netip.AddrPortFrom(server.Addr, dnsPort), Dial: ports.Dial,
+			Stream: outside.Stream, Timeout: outside.Timeout,
+		}
+		if server.Host || server.Addr.IsGlobalUnicast() { // the container's loopback and links are not the host's
+			trusted = append(trusted, host)
+		}
+		u := host
+		if !server.Host {
+			u.Key, u.Dial = b.id, func(ctx context.Context, network, address string) (net.Conn, error) {
+				return container.Dial(ctx, path, network, address)
+			}
+		}
+		if server.Fallback {
+			host.Barred = b.detained(sb, server.Addr)
+			u.Fallback = &host
+		}
+		upstreams = append(upstreams, u)
+	}
+	if inside {
+		upstreams = nil
+	}
+	b.asksResolved.Store(slices.ContainsFunc(outside.Servers, func(s resolvconf.External) bool { return s.Host && resolvconf.IsResolvedStub(s.Addr) }))
+	b.trusted.Store(&trusted)
+	b.upstreams.Store(&upstreams)
+}

@@ -1,0 +1,213 @@
+package egress
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/resolver"
+)
+
+// This file turns DNS answers into grants.
+
+const (
+	// portsEach bounds the pairs of address and port that one answer opens.
+	portsEach = 1 << 11
+	// mostQueued bounds the pairs in a container's answers that wait for the firewall, and so how long a change of its policies waits
+	// behind them. An answer counts as at least leastQueued.
+	mostQueued, leastQueued = 4 * portsEach, 8
+	// mostAliases bounds the aliases of a container. Beyond it, the eighth that expires first is dropped.
+	mostAliases = 1 << 12
+)
+
+var (
+	errBacklog   = errors.New("too many of the container's answers wait for the firewall")
+	errForgeable = errors.New("the query was sent before the container's policy was enforced")
+)
+
+// container is what the feature knows of a sandbox.
+type container struct {
+	f     *Feature
+	id    string
+	known atomic.Pointer[rules]
+	// learns is set before the first grant, so that changes of the records wait for the grants to follow.
+	learns atomic.Bool
+	// queued is the size of the answers that wait for writing or hold it.
+	queued atomic.Int64
+
+	// writing is held while the firewall changes, and is taken before mu. Changing links, grants or size takes both.
+	writing sync.Mutex
+	mu      sync.Mutex // guards what follows; nothing waits under it
+	// links are the ports that have the grants.
+	links  []string
+	grants map[netip.Addr]grant
+	// size counts the ports of all grants.
+	size int
+	// aliases are the targets of CNAME records, which some clients ask for themselves.
+	aliases map[string]holders
+}
+
+// origins returns a name, and the allowed names whose CNAME chains have led to it.
+func (c *container) origins(r *rules, name string) holders {
+	c.mu.Lock()
+	known := c.aliases[name]
+	c.mu.Unlock()
+	now := time.Now()
+	return append(holders{{name: name}}, known.without(func(h holder) bool { return !r.until(h).After(now) })...)
+}
+
+// Answered implements resolver.Gate.
+func (c gate) Answered(a resolver.Answer) error {
+	r := c.rules()
+	c.observe(r, a)
+	if !r.Selected() {
+		return nil
+	}
+	if a.Forgeable && !r.Audit {
+		return errForgeable
+	}
+	c.learns.Store(true)
+	err := c.open(c.learn(r, a))
+	if r.Audit {
+		return nil // an audit withholds no answer
+	}
+	return err
+}
+
+func (c gate) observe(r *rules, a resolver.Answer) {
+	lookup := Lookup{SandboxID: c.id, Name: a.Name, Type: a.Type}
+	for _, record := range a.Records {
+		if record.Address.IsValid() {
+			lookup.Addresses = append(lookup.Addresses, record.Address)
+			if c.f.isHost(record.Address) {
+				lookup.Host = append(lookup.Host, record.Address)
+			}
+		}
+	}
+	if a.Type != "" && r.Audit && !c.resolves(r, a.Name) {
+		lookup.Refused, lookup.Audit = true, true
+	}
+	if len(lookup.Addresses) > 0 || a.Type != "" {
+		c.observer.Observe(lookup)
+	}
+}
+
+// learn notes the aliases of an answer, and returns the holders that it gives to addresses.
+func (c *container) learn(r *rules, a resolver.Answer) map[netip.Addr]holders {
+	out, now := make(map[netip.Addr]holders), time.Now()
+	for _, origin := range c.origins(r, a.Name) {
+		if !r.resolves(origin.name) {
+			continue
+		}
+		opens := len(r.ports(origin.name)) > 0
+		for _, record := range a.Records {
+			h := holder{name: origin.name, used: now, valid: now.Add(min(record.TTL, longestTTL)), forgeable: a.Forgeable || origin.forgeable}
+			if record.Alias != "" {
+				c.addAlias(r, record.Alias, h)
+			} else if opens && c.f.opens(r.moment, record.Address) {
+				out[record.Address] = append(out[record.Address], h)
+			}
+		}
+	}
+	return out
+}
+
+func (c *container) addAlias(r *rules, alias string, h holder) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.aliases[alias] == nil && len(c.aliases) >= mostAliases {
+		until := make(map[string]time.Time, len(c.aliases))
+		for name, all := range c.aliases {
+			until[name] = r.lastOf(all)
+		}
+		for _, name := range slices.SortedFunc(maps.Keys(until), func(a, b string) int { return until[a].Compare(until[b]) })[:mostAliases/8] {
+			delete(c.aliases, name)
+		}
+	}
+	c.aliases[alias] = c.aliases[alias].with(h)
+}
+
+// open returns when the firewall has the addresses. It waits for nothing if it has them already.
+func (c *container) open(fresh map[netip.Addr]holders) error {
+	next, size := c.renewed(c.rules(), fresh)
+	if len(next) == 0 {
+		return nil
+	}
+	cost := int64(max(size, leastQueued))
+	defer c.queued.Add(-cost)
+	if c.queued.Add(cost) > mostQueued {
+		return errBacklog
+	}
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	r := c.rules()
+	next, _ = c.renewed(r, fresh)
+	err := c.commit(context.Background(), r, next, false) // nothing waits but for the kernel
+	if err != nil && !errors.Is(err, cnm.NotFound) {
+		c.f.Core.Queue.Add(kindGrants, "") // the firewall may have a part of it
+	}
+	return err
+}
+
+// renewed returns the grants that new holders change, and how many ports they have.
+func (c *container) renewed(r *rules, fresh map[netip.Addr]holders) (next map[netip.Addr]grant, size int) {
+	next = make(map[netip.Addr]grant)
+	for _, address := range slices.SortedFunc(maps.Keys(fresh), netip.Addr.Compare) {
+		c.mu.Lock()
+		was, moved := c.grants[address], !slices.Equal(c.links, r.links)
+		c.mu.Unlock()
+		all := was.holders
+		for _, h := range fresh[address] {
+			if !all.covers(h) {
+				all = all.with(h)
+			}
+		}
+		is := r.grantOf(all)
+		if !moved && slices.Equal(all, was.holders) && slices.Equal(is.ports, was.ports) {
+			continue
+		}
+		if size+len(is.ports) > portsEach {
+			break
+		}
+		next[address], size = is, size+len(is.ports)
+	}
+	return next, size
+}
+
+// opens reports whether a DNS answer may open an address. Whoever controls a name could otherwise point it at the host, its
+// neighbours, a cloud's metadata service or another container.
+func (f *Feature) opens(m *moment, address netip.Addr) bool {
+	address, public := cnm.PublicAddress(address)
+	return public && !slices.ContainsFunc(m.subnets(), func(p netip.Prefix) bool { return p.Contains(address) }) && !f.isHost(address)
+}
+
+// hostAddresses caches the addresses of the host.
+type hostAddresses struct {
+	mu   sync.Mutex
+	read time.Time
+	all  map[netip.Addr]bool
+}
+
+// isHost reports whether the host had an address within the last second. The firewall keeps a grant from reaching the host whatever
+// this returns; it is for flows and explanations to agree with the firewall.
+func (f *Feature) isHost(address netip.Addr) bool {
+	h := &f.host
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if time.Since(h.read) >= time.Second {
+		found, err := f.Links.HostAddresses(context.Background()) // nothing waits but for the kernel
+		if h.read = time.Now(); err == nil {
+			h.all = make(map[netip.Addr]bool, len(found))
+			for _, a := range found {
+				h.all[a] = true
+			}
+		}
+	}
+	return h.all[address]
+}

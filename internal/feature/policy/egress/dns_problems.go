@@ -1,0 +1,30 @@
+package egress
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// DNSProblems describes this host's Docker containers that a policy selects, and whose DNS queries bypass it.
+func (f *Feature) DNSProblems(ctx context.Context, networkID, policy string) []string {
+	v := f.Core.View()
+	endpoints := v.EndpointsOf(networkID)
+	found := make([][]string, len(endpoints))
+	var group sync.WaitGroup
+	for i, ep := range endpoints {
+		sb := v.Sandbox(ep.SandboxID)
+		if sb == nil || sb.Namespace.Kind != cnm.Handover {
+			continue
+		}
+		c := cnm.EgressOf(v, sb)
+		c.Policies = slices.DeleteFunc(c.Policies, func(p cnm.EgressPolicy) bool { return p.Name != policy || p.Network.ID != networkID })
+		if len(c.Policies) > 0 {
+			group.Go(func() { found[i] = f.unresolved(ctx, v, sb, c) }) // it may wait for an answer
+		}
+	}
+	group.Wait()
+	return slices.Concat(found...)
+}

@@ -1,0 +1,200 @@
+// Package egress is the feature that enforces egress policies: where a container may connect to.
+//
+// Addresses, subnets and containers that a policy allows follow from the records, and are parts. The addresses of DNS names follow from
+// the answers that a container gets. They are grants, which the firewall has before the answer is delivered, and which expire there.
+package egress
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/feature/attach"
+	"github.com/docker/libnetwork/internal/kernel/sys"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/undo"
+)
+
+// Firewall has the state that follows from no record. See kernel.Firewall.
+type Firewall interface {
+	Grant(context.Context, []netstate.Grant) error
+	Granted(context.Context) ([]netstate.Grant, error)
+	GrantsInUse(context.Context) ([]netstate.Grant, error)
+	Hold(context.Context, *netstate.Hold) error
+	Track(ctx context.Context, namespace string, addresses []netip.Addr, isNeighbour func(netip.Addr) bool) error
+}
+
+// Options are what the feature works with.
+type Options struct {
+	Core      *core.Core
+	Attach    *attach.Feature
+	Links     sys.Links
+	Container sys.Container
+	Firewall  Firewall
+	// DNS is where the daemon serves DNS to Docker's containers; the zero Addr if it does not.
+	DNS netip.Addr
+	Log *slog.Logger
+}
+
+// Feature implements cnm.Feature.
+type Feature struct {
+	Options
+	// editing admits one change of egress policies at a time: those of two networks may select one container.
+	editing *semaphore.Weighted
+	// now stands for the records since the last commit.
+	now atomic.Pointer[moment]
+	// containers has a *container by sandbox ID, and indexes an *index for each *cnm.Egress.
+	containers, indexes sync.Map
+	host                hostAddresses
+	sweeper             sweeper
+}
+
+// Kinds of scope in the core's queue. The ID of kindGrants is a sandbox's, or empty for the whole firewall.
+const (
+	kindGrants = "the addresses of allowed DNS names"
+	kindSweep  = "the expiry of allowed addresses"
+	kindHold   = "the hold on starting Docker containers"
+)
+
+// New returns the feature, and registers it with the core's queue.
+func New(options Options) *Feature {
+	f := &Feature{Options: options, editing: semaphore.NewWeighted(1)}
+	f.now.Store(f.newMoment())
+	f.Core.Queue.Handle(kindGrants, f.applyGrants)
+	f.Core.Queue.Handle(kindSweep, f.sweep)
+	f.Core.Queue.Handle(kindHold, func(ctx context.Context, _ string) error { return f.Firewall.Hold(ctx, wantedHold(f.Core.View())) })
+	f.Restore()
+	return f
+}
+
+// Restore compares the firewall's grants with the feature's, after a start or after the rules were lost. It does not wait.
+func (f *Feature) Restore() {
+	f.Core.Queue.Add(kindGrants, "")
+	f.Core.Queue.Add(kindHold, "")
+}
+
+// edited returns the IDs of the networks with egress policies, before or after, whose policies a change alters.
+func edited(c *cnm.Change) (ids []string) {
+	for _, p := range c.Networks {
+		if p.Was != nil && p.Is != nil && (p.Was.HasEgress() || p.Is.HasEgress()) && !reflect.DeepEqual(p.Was.Policies, p.Is.Policies) {
+			ids = append(ids, p.Is.ID)
+		}
+	}
+	return ids
+}
+
+// concerned returns the IDs of the sandboxes whose egress a change may alter.
+func concerned(v *cnm.View, c *cnm.Change) []string { return sandboxesOf(v, c, edited(c)) }
+
+// sandboxesOf returns the IDs of a change's sandboxes, and of those in some networks.
+func sandboxesOf(v *cnm.View, c *cnm.Change, networkIDs []string) []string {
+	ids := c.SandboxIDs()
+	for _, id := range networkIDs {
+		for _, ep := range v.EndpointsOf(id) {
+			if ep.SandboxID != "" {
+				ids = append(ids, ep.SandboxID)
+			}
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+// Reserve implements cnm.Feature. It relies on the feature policy, which lets no container join or leave a network meanwhile.
+func (f *Feature) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
+	if len(edited(c)) > 0 {
+		if err := f.editing.Acquire(ctx, 1); err != nil {
+			return cnm.E("", cnm.Timeout, fmt.Errorf("other egress policies are being changed: %w", err))
+		}
+		release := sync.OnceFunc(func() { f.editing.Release(1) })
+		u.Push("unblock changes of egress policies", func(context.Context) error { release(); return nil })
+		c.Done(release)
+	}
+	if c.Repair || c.Here { // what another host has decided is a fact; doctor reports its problems
+		return nil
+	}
+	for _, p := range c.Networks {
+		if err := checkHosts(v, p); err != nil {
+			return err
+		}
+	}
+	after := v.With(c)
+	for _, id := range concerned(after, c) {
+		if err := f.check(ctx, v, after, c, id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkHosts refuses policies of a cluster network that another host's release does not implement.
+func checkHosts(v *cnm.View, p cnm.Pair[cnm.Network]) error {
+	if !p.Is.HasEgress() || p.Is.Scope != cnm.Global {
+		return nil
+	}
+	if hosts := v.Legacy(); len(hosts) > 0 && !p.Was.HasEgress() {
+		return cnm.E("", cnm.Unsupported, fmt.Errorf("hosts %s run an earlier release, which has no egress policies; upgrade or remove them", strings.Join(hosts, ", ")))
+	}
+	return v.Require(p.Is.Requirements(), p.Was.Requirements())
+}
+
+// check refuses a change that gives a container a policy or a network, if its policies could not be enforced then. What its runtime
+// reports is never refused.
+func (f *Feature) check(ctx context.Context, before, after *cnm.View, c *cnm.Change, id string) error {
+	sb := after.Sandbox(id)
+	is := cnm.EgressOf(after, sb)
+	if len(is.Policies) == 0 {
+		return nil
+	}
+	joins := slices.ContainsFunc(c.Endpoints, func(p cnm.Pair[cnm.Endpoint]) bool { return cnm.Joins(p) && p.Is.SandboxID == id })
+	was := cnm.EgressOf(before, before.Sandbox(id))
+	gains := len(edited(c)) > 0 && (len(is.Policies) > len(was.Policies) || was.Audit && !is.Audit)
+	if !joins && !gains {
+		return nil
+	}
+	problems, err := f.unfiltered(after, sb, is)
+	if err != nil {
+		return err
+	}
+	if len(problems) == 0 && gains {
+		problems = f.foreign(ctx, after, sb)
+	}
+	if len(problems) > 0 {
+		return cnm.E("", cnm.Unsupported, errors.New(describe(sb, is, problems[0])))
+	}
+	return nil
+}
+
+// Follow implements cnm.Feature.
+func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
+	close(f.now.Swap(f.newMoment()).over)
+	f.trackOpenConnections(v, c)
+	holds := len(edited(c)) > 0 || slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool { return p.Is == nil && p.Was.HasEgress() })
+	if holds {
+		f.indexes.Clear()
+	}
+	for _, id := range concerned(v, c) {
+		if known, is := f.containers.Load(id); is && known.(*container).learns.Load() {
+			c.Later(func(ctx context.Context) { f.Core.Queue.Wait(ctx, kindGrants, id) })
+		} else if v.Sandbox(id) == nil {
+			f.containers.Delete(id)
+		}
+	}
+	if holds || handsOver(v, c) && f.now.Load().used() {
+		c.Later(func(ctx context.Context) { f.Core.Queue.Wait(ctx, kindHold, "") })
+	}
+	if c.Repair && slices.ContainsFunc(c.Applied, func(a netstate.Change) bool { i, _ := a.Object.(netstate.Intent); return i.IsEgress() }) {
+		f.Restore()
+	}
+}

@@ -1,0 +1,204 @@
+package egress
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// This file keeps the firewall's grants equal to those of each container.
+
+// mostGrants bounds the pairs of address and port of one container. Beyond it, the eighth that expires first is dropped.
+const mostGrants = 1 << 15
+
+// commit gives addresses new grants, and moves all to the container's current links. With rewrite, it does not rely on what the firewall
+// had. It may add to next. The caller holds writing.
+func (c *container) commit(ctx context.Context, r *rules, next map[netip.Addr]grant, rewrite bool) error {
+	if !slices.Equal(c.links, r.links) {
+		c.reconsider(r, next)
+	}
+	c.evict(next)
+	var changes []netstate.Grant
+	now := time.Now()
+	for address, is := range next {
+		was := c.grants[address]
+		for _, link := range c.links {
+			if len(was.ports) > 0 && (len(is.ports) == 0 || !slices.Contains(r.links, link)) {
+				changes = append(changes, netstate.Grant{Link: link, Address: address, Close: was.ports})
+			}
+		}
+		for _, link := range r.links {
+			if g, differs := is.after(was, rewrite || !slices.Contains(c.links, link), now); differs {
+				g.Link, g.Address = link, address
+				changes = append(changes, g)
+			}
+		}
+	}
+	if len(changes) > 0 {
+		if err := c.f.Firewall.Grant(ctx, changes); err != nil {
+			return err
+		}
+	}
+	c.store(r, next)
+	return nil
+}
+
+// after returns what takes the firewall from an earlier grant to this one, unless this one is closed.
+func (g grant) after(was grant, rewrite bool, now time.Time) (out netstate.Grant, differs bool) {
+	if len(g.ports) == 0 {
+		return out, false
+	}
+	out = netstate.Grant{Close: was.lacking(g), Names: g.holders.trusted(), Life: max(g.until.Sub(now), 0) + slack}
+	sameNames := slices.Equal(slices.Sorted(slices.Values(out.Names)), slices.Sorted(slices.Values(was.holders.trusted())))
+	if rewrite || !slices.Equal(g.ports, was.ports) {
+		out.Open = g.ports
+	} else if !sameNames {
+		out.Open = g.ports[:1] // the names of all ports count
+	}
+	return out, len(out.Open) > 0 || !g.until.Equal(was.until)
+}
+
+func (c *container) store(r *rules, next map[netip.Addr]grant) {
+	var first time.Time
+	c.mu.Lock()
+	for address, is := range next {
+		if c.size += len(is.ports) - len(c.grants[address].ports); len(is.ports) == 0 {
+			delete(c.grants, address)
+			continue
+		}
+		if c.grants[address] = is; first.IsZero() || is.until.Before(first) {
+			first = is.until
+		}
+	}
+	c.links = r.links
+	c.mu.Unlock()
+	if !first.IsZero() {
+		c.f.sweepBy(first)
+	}
+}
+
+// reconsider adds to next what the rules make of all other grants.
+func (c *container) reconsider(r *rules, next map[netip.Addr]grant) {
+	for address, was := range c.grants {
+		if _, decided := next[address]; !decided {
+			next[address] = c.decide(r, address, was.holders)
+		}
+	}
+}
+
+// decide returns the grant of an address that has these holders.
+func (c *container) decide(r *rules, address netip.Addr, all holders) grant {
+	if !c.f.opens(r.moment, address) {
+		return grant{}
+	}
+	return r.grantOf(all)
+}
+
+// evict closes the grants that expire first, if next would take the container beyond its limit. Those in next go last.
+func (c *container) evict(next map[netip.Addr]grant) {
+	size := c.size
+	for address, is := range next {
+		size += len(is.ports) - len(c.grants[address].ports)
+	}
+	if size <= mostGrants {
+		return
+	}
+	others := maps.Clone(c.grants)
+	maps.DeleteFunc(others, func(address netip.Addr, _ grant) bool { _, decided := next[address]; return decided })
+	for _, some := range []map[netip.Addr]grant{others, maps.Clone(next)} {
+		for _, address := range slices.SortedFunc(maps.Keys(some), func(a, b netip.Addr) int { return some[a].until.Compare(some[b].until) }) {
+			if size <= mostGrants-mostGrants/8 {
+				return
+			}
+			next[address], size = grant{}, size-len(some[address].ports)
+		}
+	}
+}
+
+// applyGrants is the handler of kindGrants. It revokes what the rules no longer allow.
+func (f *Feature) applyGrants(ctx context.Context, id string) error {
+	if id == "" {
+		return f.adopt(ctx)
+	}
+	known, is := f.containers.Load(id)
+	if !is {
+		return nil
+	}
+	c := known.(*container)
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	r, next := c.rules(), make(map[netip.Addr]grant)
+	c.reconsider(r, next)
+	err := c.commit(ctx, r, next, false)
+	if err == nil && f.Core.View().Sandbox(id) == nil {
+		f.containers.Delete(id)
+	}
+	return err
+}
+
+// adopt takes over the grants of an earlier process, revokes those that no policy allows, and adds those that the firewall has lost.
+func (f *Feature) adopt(ctx context.Context) error {
+	if !f.now.Load().used() {
+		return nil
+	}
+	found, err := f.Firewall.Granted(ctx)
+	if err != nil {
+		return err
+	}
+	byLink, now := make(map[string][]netstate.Grant), time.Now()
+	for _, g := range found {
+		byLink[g.Link] = append(byLink[g.Link], g)
+	}
+	var errs []error
+	for _, sb := range f.Core.View().Sandboxes() {
+		if c := f.container(sb.ID); c != nil && c.rules().Selected() {
+			errs = append(errs, c.adopt(ctx, byLink, now))
+		}
+	}
+	orphans := slices.Concat(slices.Collect(maps.Values(byLink))...)
+	for i, g := range orphans {
+		orphans[i] = netstate.Grant{Link: g.Link, Address: g.Address, Close: g.Open}
+	}
+	return errors.Join(append(errs, f.Firewall.Grant(ctx, orphans))...)
+}
+
+// adopt takes the grants of the container's links out of those that were found.
+func (c *container) adopt(ctx context.Context, found map[string][]netstate.Grant, then time.Time) error {
+	c.learns.Store(true)
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	r := c.rules()
+	c.mu.Lock()
+	for _, link := range r.links {
+		for _, g := range found[link] {
+			was := c.grants[g.Address]
+			is := was.merged(g, then)
+			c.grants[g.Address], c.size = is, c.size+len(is.ports)-len(was.ports)
+		}
+		if delete(found, link); !slices.Contains(c.links, link) {
+			c.links = append(slices.Clip(c.links), link)
+		}
+	}
+	c.mu.Unlock()
+	next := make(map[netip.Addr]grant)
+	c.reconsider(r, next)
+	return c.commit(ctx, r, next, true)
+}
+
+// merged returns the grant with the ports and names that the firewall had at some time.
+func (g grant) merged(found netstate.Grant, then time.Time) grant {
+	g.ports = slices.Concat(g.ports, found.Open)
+	slices.SortFunc(g.ports, comparePorts)
+	g.ports = slices.Compact(g.ports)
+	for _, name := range found.Names {
+		if found.Life > 0 && !slices.Contains(g.holders.trusted(), name) {
+			g.holders = g.holders.with(holder{name: name, valid: then.Add(found.Life - slack)})
+		}
+	}
+	return g
+}

@@ -1,0 +1,148 @@
+package egress
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+const (
+	// longestTTL bounds how long an answer alone keeps an address open.
+	longestTTL = 24 * time.Hour
+	// slack is added to each time, so that answers within it need no change of the firewall.
+	slack = 10 * time.Second
+	// mostHolders bounds the names that are remembered for one address or alias.
+	mostHolders = 16
+)
+
+// holder is an allowed name whose answer had an address or an alias.
+type holder struct {
+	name string
+	// used is the time of the last answer or packet; zero if an earlier process saw it. valid is when the answer's TTL ends.
+	used, valid time.Time
+	// forgeable says that the container could have made up the answer. It counts only during an audit.
+	forgeable bool
+}
+
+// holders are sorted by their last answer, the latest first. The slice is replaced, never changed.
+type holders []holder
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// until returns when a holder expires. That is the zero Time if the rules do not allow its name or do not trust its answer.
+func (r *rules) until(h holder) time.Time {
+	if h.forgeable && !r.Audit || !r.resolves(h.name) {
+		return time.Time{}
+	}
+	return later(h.valid, h.used.Add(r.keepOpen(h.name)))
+}
+
+// lastOf returns when the last of the holders expires.
+func (r *rules) lastOf(all holders) (until time.Time) {
+	for _, h := range all {
+		until = later(until, r.until(h))
+	}
+	return until
+}
+
+// keepOpen returns the longest time of the policies that allow a name.
+func (r *rules) keepOpen(name string) time.Duration {
+	longest := netstate.GrantIdleTime
+	for _, x := range r.indexes {
+		if x.keepOpen > longest && x.resolves(name) {
+			longest = x.keepOpen
+		}
+	}
+	return longest
+}
+
+// covers reports whether adding a holder would gain no more than the slack.
+func (all holders) covers(h holder) bool {
+	return slices.ContainsFunc(all, func(has holder) bool {
+		return has.name == h.name && has.forgeable == h.forgeable && !has.used.Add(slack).Before(h.used) && !has.valid.Add(slack).Before(h.valid)
+	})
+}
+
+// with returns the holders with one added or renewed. At the limit, the oldest name of the same domain makes room, so that the names
+// below a wildcard displace only each other.
+func (all holders) with(h holder) holders {
+	out := holders{h}
+	for _, has := range all {
+		if has.name == h.name && has.forgeable == h.forgeable {
+			out[0].used, out[0].valid = later(has.used, h.used), later(has.valid, h.valid)
+		} else {
+			out = append(out, has)
+		}
+	}
+	if len(out) <= mostHolders {
+		return out
+	}
+	_, domain, _ := strings.Cut(h.name, ".")
+	for i := len(out) - 1; i > 0; i-- {
+		if strings.HasSuffix(out[i].name, "."+domain) {
+			return slices.Delete(out, i, i+1)
+		}
+	}
+	return out[:mostHolders]
+}
+
+// without returns the holders for which gone is false.
+func (all holders) without(gone func(holder) bool) holders {
+	return slices.DeleteFunc(slices.Clone(all), gone)
+}
+
+// trusted returns the names that a later process may adopt.
+func (all holders) trusted() (names []string) {
+	for _, h := range all {
+		if !h.forgeable {
+			names = append(names, h.name)
+		}
+	}
+	return names
+}
+
+// grant is an open address of a container. The zero grant is closed.
+type grant struct {
+	holders holders
+	// ports are sorted.
+	ports []netstate.GrantPort
+	until time.Time
+}
+
+// grantOf returns what the rules allow at an address of these names.
+func (r *rules) grantOf(all holders) (g grant) {
+	var ranges []cnm.PolicyPorts
+	for _, h := range all {
+		if ports, until := r.ports(h.name), r.until(h); len(ports) > 0 && !until.IsZero() {
+			g.holders, g.until, ranges = append(g.holders, h), later(g.until, until), append(ranges, ports...)
+		}
+	}
+	for _, p := range merged(ranges) {
+		for port := int(p.Port); port <= int(p.PortEnd) && len(g.ports) < portsEach; port++ {
+			g.ports = append(g.ports, netstate.GrantPort{Protocol: netstate.Protocol(p.Protocol), Port: uint16(port)})
+		}
+	}
+	slices.SortFunc(g.ports, comparePorts)
+	return g
+}
+
+func comparePorts(a, b netstate.GrantPort) int {
+	return cmp.Or(cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port))
+}
+
+// lacking returns the ports that another grant does not have.
+func (g grant) lacking(other grant) []netstate.GrantPort {
+	return slices.DeleteFunc(slices.Clone(g.ports), func(p netstate.GrantPort) bool {
+		_, has := slices.BinarySearchFunc(other.ports, p, comparePorts)
+		return has
+	})
+}

@@ -1,0 +1,80 @@
+package egress
+
+import (
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// dnsPort is that of RFC 1035 section 4.2.
+const dnsPort = 53
+
+// Judge returns what the firewall does now with a new connection of a container. The port of ICMP is zero.
+func (f *Feature) Judge(sandboxID string, protocol netstate.Protocol, to netip.AddrPort) cnm.EgressVerdict {
+	c := f.container(sandboxID)
+	if c == nil || !c.rules().Selected() {
+		return cnm.EgressVerdict{Allowed: true}
+	}
+	r, v := c.rules(), f.Core.View()
+	out := cnm.EgressVerdict{Confinement: r.Confinement, Allowed: true}
+	owners := sync.OnceValue(func() []peer { return peersAt(v, to.Addr()) })
+	for i, x := range r.indexes {
+		if slices.ContainsFunc(x.others, func(d cnm.Destination) bool {
+			selects := func(p peer) bool { return r.Policies[i].SelectsIn(&d, p.network) && d.Selects(p.labels, p.names) }
+			return d.Ports.Cover(uint8(protocol), to.Port()) &&
+				(d.Everything || d.Prefix.Contains(to.Addr()) || !d.Prefix.IsValid() && slices.ContainsFunc(owners(), selects))
+		}) {
+			out.By = r.Policies[i].Title()
+			return out
+		}
+	}
+	if out.Name, out.By = c.grantedBy(r, protocol, to); out.Name != "" {
+		return out
+	}
+	sb := v.Sandbox(sandboxID)
+	out.Allowed = sb != nil && sb.Namespace.Kind == cnm.Handover && to == netip.AddrPortFrom(f.DNS, dnsPort) && protocol != netstate.SCTP
+	return out
+}
+
+// peer is a container as the destinations of policies see it in one network.
+type peer struct {
+	network *cnm.Network
+	labels  map[string]string
+	names   []string
+}
+
+// peersAt returns the containers of all hosts that have an address.
+func peersAt(v *cnm.View, address netip.Addr) (out []peer) {
+	for _, n := range v.Networks() {
+		if !slices.ContainsFunc(slices.Concat(n.Subnets4, n.Subnets6), func(s cnm.Subnet) bool { return s.Pool.Prefix.Contains(address) }) {
+			continue
+		}
+		for _, ep := range v.EndpointsOf(n.ID) {
+			if ep.SandboxID != "" && slices.Contains(cnm.Addresses(ep), address) {
+				out = append(out, peer{n, cnm.LabelsOf(ep, v.Sandbox(ep.SandboxID)), ep.MemberOf()})
+			}
+		}
+		for _, place := range v.Remotes(n.ID) {
+			if !place.MAC.IsZero() && slices.Contains(place.Addresses, address) {
+				out = append(out, peer{n, place.Labels, backendNames(place)})
+			}
+		}
+	}
+	return out
+}
+
+// grantedBy returns the DNS name for which a destination is open, and the title of its policy; both are empty if it is not.
+func (c *container) grantedBy(r *rules, protocol netstate.Protocol, to netip.AddrPort) (name, policy string) {
+	c.mu.Lock()
+	g := c.grants[to.Addr()]
+	c.mu.Unlock()
+	for _, h := range g.holders {
+		if by := r.byName(h.name, uint8(protocol), to.Port()); by != "" && !r.until(h).IsZero() && !c.f.isHost(to.Addr()) {
+			return h.name, by
+		}
+	}
+	return "", ""
+}

@@ -1,0 +1,191 @@
+package egress
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/resolver"
+)
+
+// This file finds the ways out of a container that its policies do not cover.
+
+// startTime is how long Docker may take to start a container before its hold is a problem.
+const startTime = 30 * time.Second
+
+// dockerResolver is the DNS server in each of Docker's containers.
+const dockerResolver = "127.0.0.11:53"
+
+// Problems describes the containers whose egress policies are not enforced as they are written. Advice follows a semicolon.
+func (f *Feature) Problems(ctx context.Context) []string {
+	v := f.Core.View()
+	all := v.Sandboxes()
+	found := make([][]string, len(all))
+	var group sync.WaitGroup
+	for i, sb := range all {
+		if c := cnm.EgressOf(v, sb); held(v, sb) && time.Since(sb.Created) > startTime {
+			found[i] = []string{fmt.Sprintf("container %q: egress policies may select it and its link to %s is not known, so new containers there reach nothing; "+
+				"give the daemon Docker's API socket, or remove the container", sb.Called(), cnm.GatewayNetwork)}
+		} else if len(c.Policies) > 0 {
+			found[i] = f.problems(ctx, v, sb, c)
+			group.Go(func() { found[i] = append(found[i], f.unresolved(ctx, v, sb, c)...) }) // it may wait for an answer
+		}
+	}
+	group.Wait()
+	return slices.Concat(found...)
+}
+
+func (f *Feature) problems(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) []string {
+	out, err := f.unfiltered(v, sb, c)
+	if err != nil {
+		out = []string{err.Error()}
+	}
+	if len(out) == 0 {
+		out = f.foreign(ctx, v, sb)
+	}
+	for i := range out {
+		out[i] = describe(sb, c, out[i])
+	}
+	return out
+}
+
+func describe(sb *cnm.Sandbox, c cnm.Confinement, problem string) string {
+	return fmt.Sprintf("container %q: egress policy %q selects it, but %s", sb.Called(), c.Policies[0].Title(), problem)
+}
+
+// unfiltered returns the problems that the records show.
+func (f *Feature) unfiltered(v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) (out []string, _ error) {
+	if len(c.Policies) > netstate.MostPolicies {
+		out = append(out, fmt.Sprintf("so do %d more, and the limit is %d; list several destinations in one policy", len(c.Policies)-1, netstate.MostPolicies))
+	}
+	_, unbridged, err := f.ports(v, sb)
+	for _, ep := range unbridged {
+		n := v.Network(ep.NetworkID)
+		out = append(out, fmt.Sprintf("its link to network %q of driver %q passes no bridge of the host and cannot be filtered; use bridge or overlay networks only", n.Name, n.Driver))
+	}
+	return out, err
+}
+
+// namespaceOf returns the path of a container's namespace, also before Docker has described the container.
+func namespaceOf(sb *cnm.Sandbox) string {
+	if key, is := sb.Labels[cnm.LabelEngineNamespace].(string); is {
+		return key
+	}
+	return sb.NamespacePath()
+}
+
+// foreign returns the problems with the interfaces that other programs have given a container.
+func (f *Feature) foreign(ctx context.Context, v *cnm.View, sb *cnm.Sandbox) (out []string) {
+	path, members := namespaceOf(sb), v.Members(sb.ID)
+	if path == "" || slices.ContainsFunc(members, labelled(cnm.LabelsPending)) {
+		return nil
+	}
+	if sb.Runtime.Namespace == "" && lacksGateway(sb, members) {
+		return []string{"the daemon cannot find its link to " + cnm.GatewayNetwork + "; give the daemon Docker's API socket and mount namespace"}
+	}
+	exits, err := f.Links.Exits(ctx, path)
+	if err != nil {
+		return nil // it has ended, or not begun
+	}
+	filtered := make(map[string]bool)     // by port; false for one of ours without policies
+	for _, other := range v.Sandboxes() { // earlier releases gave a Docker container one for each local network
+		if namespaceOf(other) == path {
+			ports, _, _ := f.ports(v, other) // without them the interface is reported
+			for _, p := range ports {
+				filtered[p.link] = cnm.EgressOf(v, other).Selected()
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(exits)) {
+		switch is, ours := filtered[exits[name]]; {
+		case !ours:
+			out = append(out, fmt.Sprintf("its interface %q belongs to another program's network and cannot be filtered; disconnect it from that network", name))
+		case !is:
+			out = append(out, fmt.Sprintf("its interface %q was connected by an earlier release and is not filtered; restart the container", name))
+		}
+	}
+	return out
+}
+
+// unresolved describes a container whose DNS queries do not pass the daemon, if that matters.
+func (f *Feature) unresolved(ctx context.Context, v *cnm.View, sb *cnm.Sandbox, c cnm.Confinement) []string {
+	const setup = "; with Docker 28 or later, restart it; otherwise run dnet setup docker --restart, and start it again without --dns"
+	names := slices.ContainsFunc(c.Policies, func(p cnm.EgressPolicy) bool { return len(f.indexOf(p.Egress).names) > 0 })
+	members := v.Members(sb.ID)
+	if sb.Namespace.Kind != cnm.Handover {
+		if names && !slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return !ep.DisableResolution }) {
+			return []string{describe(sb, c, "it has no embedded DNS server, so allowed names open nothing; enable DNS for it, or allow subnets")}
+		}
+		return nil
+	}
+	if namespaceOf(sb) == "" || slices.ContainsFunc(members, labelled(cnm.LabelsPending)) {
+		return nil
+	}
+	// Docker's API does not say where its resolver forwards to.
+	conn, err := f.Container.Dial(ctx, namespaceOf(sb), "udp", dockerResolver)
+	if err != nil {
+		return nil // it has ended
+	}
+	defer conn.Close() //nolint:errcheck // only a probe
+	external := slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { n := v.Network(ep.NetworkID); return n != nil && !n.Internal })
+	switch gated, err := resolver.Probe(ctx, conn); {
+	case !gated && err == nil:
+		return []string{describe(sb, c, "Docker forwards its DNS queries to another server than the daemon, so every name resolves and none opens an address"+setup)}
+	case !gated && names && external:
+		return []string{describe(sb, c, "its DNS queries do not reach the daemon, so allowed names open nothing"+setup)}
+	}
+	return nil
+}
+
+func labelled(value string) func(*cnm.Endpoint) bool {
+	return func(ep *cnm.Endpoint) bool { return ep.Labels[cnm.LabelRuntimeLabels] == value }
+}
+
+// lacksGateway reports whether Docker connects a container to its gateway bridge by a port that is not known.
+func lacksGateway(sb *cnm.Sandbox, members []*cnm.Endpoint) bool {
+	return sb.Namespace.Kind == cnm.Handover && sb.Runtime.Uplink.Gateway == "" &&
+		slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.SeeksGateway }) &&
+		!slices.ContainsFunc(members, func(ep *cnm.Endpoint) bool { return ep.Gateway4.IsValid() || ep.Gateway6.IsValid() })
+}
+
+// wantedHold returns a hold as long as a container with enforced policies is starting in Docker. Docker adds the gateway port after its
+// last call to the plugin, so the container could send by it before the daemon has found it.
+func wantedHold(v *cnm.View) *netstate.Hold {
+	hold, wanted := &netstate.Hold{Bridge: cnm.GatewayNetwork}, false
+	for _, sb := range v.Sandboxes() {
+		if sb.Namespace.Kind != cnm.Handover {
+			continue
+		}
+		if gateway := sb.Runtime.Uplink.Gateway; gateway != "" {
+			hold.Known = append(hold.Known, gateway)
+		}
+		wanted = wanted || held(v, sb)
+	}
+	if !wanted {
+		return nil
+	}
+	return hold
+}
+
+// held reports whether a container needs the hold.
+func held(v *cnm.View, sb *cnm.Sandbox) bool {
+	members := v.Members(sb.ID)
+	undescribed := slices.ContainsFunc(members, labelled(cnm.LabelsPending)) || slices.ContainsFunc(members, labelled(cnm.LabelsUnavailable))
+	if !undescribed || !lacksGateway(sb, members) {
+		return false
+	}
+	c := cnm.EgressOf(v, sb)
+	return c.Selected() && !c.Audit
+}
+
+// handsOver reports whether a change concerns a Docker container.
+func handsOver(v *cnm.View, c *cnm.Change) bool {
+	handover := func(sb *cnm.Sandbox) bool { return sb != nil && sb.Namespace.Kind == cnm.Handover }
+	return slices.ContainsFunc(c.Sandboxes, func(p cnm.Pair[cnm.Sandbox]) bool { return handover(p.Was) }) ||
+		slices.ContainsFunc(c.SandboxIDs(), func(id string) bool { return handover(v.Sandbox(id)) })
+}

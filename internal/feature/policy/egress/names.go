@@ -1,0 +1,309 @@
+package egress
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/resolver"
+)
+
+// This file decides which DNS names are forwarded.
+
+// moment has what follows from the records between two commits. It is computed when a query needs it.
+type moment struct {
+	// over is closed by the next commit.
+	over chan struct{}
+	// used reports whether any network has an egress policy.
+	used func() bool
+	// clients returns sandbox IDs by the addresses that their queries come from.
+	clients func() map[netip.Addr]string
+	// subnets returns those of all networks.
+	subnets func() []netip.Prefix
+	// starting returns the sandboxes that AwaitsGateway is true for.
+	starting func() []*cnm.Sandbox
+	// gateway has the subnets of Docker's gateway bridge, once they were needed and found.
+	gateway atomic.Pointer[[]netip.Prefix]
+}
+
+func (f *Feature) newMoment() *moment {
+	return &moment{
+		over:    make(chan struct{}),
+		used:    sync.OnceValue(func() bool { return slices.ContainsFunc(f.Core.View().Networks(), (*cnm.Network).HasEgress) }),
+		clients: sync.OnceValue(func() map[netip.Addr]string { return clientsOf(f.Core.View()) }),
+		starting: sync.OnceValue(func() []*cnm.Sandbox {
+			v := f.Core.View()
+			return slices.DeleteFunc(v.Sandboxes(), func(sb *cnm.Sandbox) bool { return !AwaitsGateway(v, sb) })
+		}),
+		subnets: sync.OnceValue(func() (out []netip.Prefix) {
+			for _, n := range f.Core.View().Networks() {
+				for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
+					if subnet.Pool.Prefix.Bits() > 0 {
+						out = append(out, subnet.Pool.Prefix)
+					}
+				}
+			}
+			return out
+		}),
+	}
+}
+
+// clientsOf prefers the newest sandbox for an address: a crashed Docker leaves records behind.
+func clientsOf(v *cnm.View) map[netip.Addr]string {
+	out, all := make(map[netip.Addr]string), v.Sandboxes()
+	slices.SortFunc(all, func(a, b *cnm.Sandbox) int { return a.Created.Compare(b.Created) })
+	for _, sb := range all {
+		addresses := sb.Runtime.Uplink.Addresses()
+		for _, ep := range v.Members(sb.ID) {
+			addresses = append(addresses, cnm.Addresses(ep)...)
+		}
+		for _, address := range addresses {
+			out[address] = sb.ID
+		}
+	}
+	return out
+}
+
+// index has the destinations of a policy, so that a query costs the same however many names there are.
+type index struct {
+	// names has the ports of each name, as it is written in the policy. A name that may only be looked up has none.
+	names  map[string][]cnm.PolicyPorts
+	others []cnm.Destination
+	// everything says that any name may be resolved, because some port of any address is allowed.
+	everything bool
+	keepOpen   time.Duration
+}
+
+func (f *Feature) indexOf(e *cnm.Egress) *index {
+	if known, is := f.indexes.Load(e); is {
+		return known.(*index)
+	}
+	x := &index{names: make(map[string][]cnm.PolicyPorts), keepOpen: e.KeepOpen}
+	for _, d := range e.Allow {
+		switch x.everything = x.everything || d.Everything; {
+		case d.Lookup:
+			x.names[d.Name] = slices.Clip(x.names[d.Name])
+		case d.Name != "":
+			x.names[d.Name] = append(x.names[d.Name], d.Ports)
+		default:
+			x.others = append(x.others, d)
+		}
+	}
+	f.indexes.Store(e, x)
+	return x
+}
+
+// match reports whether the policy lists a name, and returns the ports that it allows at the name's addresses.
+func (x *index) match(name string) (ports []cnm.PolicyPorts, listed bool) {
+	if len(x.names) == 0 || !cnm.PlainDomain(name) {
+		return nil, false
+	}
+	try := func(pattern string) {
+		some, is := x.names[pattern]
+		ports, listed = append(ports, some...), listed || is
+	}
+	try(name)
+	try("*")
+	for i := range len(name) {
+		if name[i] == '.' {
+			try("*" + name[i:])
+		}
+	}
+	return ports, listed
+}
+
+func (x *index) ports(name string) []cnm.PolicyPorts {
+	ports, _ := x.match(name)
+	return ports
+}
+
+func (x *index) resolves(name string) bool {
+	_, listed := x.match(name)
+	return listed || x.everything
+}
+
+// rules are what a container may do at one moment.
+type rules struct {
+	*moment
+	cnm.Confinement
+	// indexes are those of the policies in force, and links the container's bridge ports.
+	indexes []*index
+	links   []string
+	// unlabelled is the sandbox as long as its labels may yet bring an audit; otherwise nil.
+	unlabelled *cnm.Sandbox
+}
+
+func (r *rules) ports(name string) (out []cnm.PolicyPorts) {
+	for _, x := range r.indexes {
+		out = append(out, x.ports(name)...)
+	}
+	return out
+}
+
+func (r *rules) resolves(name string) bool {
+	return slices.ContainsFunc(r.indexes, func(x *index) bool { return x.resolves(name) })
+}
+
+// resolves reports whether the rules allow a name, or one that has led to it.
+func (c *container) resolves(r *rules, name string) bool {
+	return r.resolves(name) || len(c.origins(r, name)) > 1
+}
+
+func (c *container) rules() *rules {
+	m := c.f.now.Load() // before the records, which may be newer then
+	if r := c.known.Load(); r != nil && r.moment == m {
+		return r
+	}
+	v := c.f.Core.View()
+	sb := v.Sandbox(c.id)
+	r := &rules{moment: m, Confinement: cnm.EgressOf(v, sb)}
+	for _, p := range inForce(r.Confinement) {
+		r.indexes = append(r.indexes, c.f.indexOf(p.Egress))
+	}
+	if sb != nil && awaitsLabels(v, sb) && mayBeAudited(v, sb) {
+		r.unlabelled = sb
+	}
+	if r.Selected() {
+		ports, _, err := c.f.ports(v, sb)
+		if err != nil {
+			c.f.Log.Error("allowed DNS names open nothing for a container", "container", sb.Called(), "error", err)
+		}
+		for _, p := range ports {
+			r.links = append(r.links, p.link)
+		}
+	}
+	c.known.Store(r)
+	return r
+}
+
+// Lookup is a container's query for a name that no container has.
+type Lookup struct {
+	SandboxID, Name string
+	// Addresses are those of the answer, and Host those of them that are the host's.
+	Addresses, Host []netip.Addr
+	// Type is the record type of an answer, unless that is A or AAAA.
+	Type string
+	// Refused says that no policy allows the name. With Audit it is forwarded all the same, and another Lookup has the answer.
+	Refused, Audit bool
+}
+
+// Observer gets lookups before the containers get their answers. Its methods must not block.
+type Observer interface {
+	// Observe gets those of the containers that policies select, and of those that it records.
+	Observe(Lookup)
+	// Recording reports whether Records may be true for any sandbox.
+	Recording() bool
+	Records(sandboxID string) bool
+}
+
+// Gate returns the gate for a sandbox's DNS queries; nil if it needs none.
+func (f *Feature) Gate(sandboxID string, o Observer) resolver.Gate {
+	observed := o.Recording() && o.Records(sandboxID)
+	if !observed && !f.now.Load().used() {
+		return nil
+	}
+	if c := f.container(sandboxID); c != nil && (observed || c.rules().Selected() || c.rules().unlabelled != nil) {
+		return gate{c, o}
+	}
+	return nil
+}
+
+// GateAt is Gate for a client of the DNS server on the host.
+func (f *Feature) GateAt(client netip.Addr, o Observer) resolver.Gate {
+	m := f.now.Load()
+	if !m.used() && !o.Recording() {
+		return nil
+	}
+	if id, known := m.clients()[client.Unmap()]; known {
+		return f.Gate(id, o)
+	}
+	if f.expects(m, o) && f.onGateway(m, client.Unmap()) {
+		return newcomer{f, client.Unmap(), o}
+	}
+	return nil
+}
+
+// container returns nil if there is no such sandbox.
+func (f *Feature) container(id string) *container {
+	known, is := f.containers.Load(id)
+	if !is && f.Core.View().Sandbox(id) == nil {
+		return nil
+	}
+	if !is {
+		known, _ = f.containers.LoadOrStore(id, &container{f: f, id: id, grants: make(map[netip.Addr]grant), aliases: make(map[string]holders)})
+	}
+	return known.(*container)
+}
+
+// gate implements resolver.Gate for a container.
+type gate struct {
+	*container
+	observer Observer
+}
+
+// Ask implements resolver.Gate. The upstream queries of a confined container are sent by the host: it could forge the answers in its own
+// namespace, and no other DNS server is reachable from there.
+func (c gate) Ask(name string) resolver.Verdict {
+	r := c.rules()
+	switch {
+	case !r.Selected() && r.unlabelled != nil && isNew(r.unlabelled):
+		return resolver.Verdict{Undecided: r.over, Lenient: true}
+	case !r.Selected():
+		return resolver.Verdict{}
+	case r.Audit && c.resolves(r, name):
+		return resolver.Verdict{PreferTrusted: true}
+	case c.resolves(r, name):
+		return resolver.Verdict{Trusted: true, Bare: !slices.ContainsFunc(r.indexes, func(x *index) bool { return x.everything })}
+	case r.Pending:
+		return resolver.Verdict{Undecided: r.over}
+	}
+	c.observer.Observe(Lookup{SandboxID: c.id, Name: name, Refused: true, Audit: r.Audit})
+	return resolver.Verdict{Refused: !r.Audit}
+}
+
+// JudgeName returns whether a container may resolve a name, and whether it may then connect to a port of it.
+func (f *Feature) JudgeName(sandboxID, name string, protocol uint8, port uint16) (resolves bool, connects cnm.EgressVerdict) {
+	c := f.container(sandboxID)
+	if c == nil {
+		return true, cnm.EgressVerdict{Allowed: true}
+	}
+	r, name := c.rules(), strings.ToLower(strings.TrimSuffix(name, "."))
+	connects = cnm.EgressVerdict{Confinement: r.Confinement, Allowed: !r.Selected()}
+	for _, origin := range c.origins(r, name) {
+		resolves = resolves || r.resolves(origin.name)
+		if by := r.byName(origin.name, protocol, port); by != "" {
+			connects.Allowed, connects.By, connects.Name = true, by, origin.name
+		}
+	}
+	return resolves || !r.Selected(), connects
+}
+
+// Resolving returns the titles of a container's policies that let it resolve a name.
+func (f *Feature) Resolving(sandboxID, name string) (titles []string) {
+	c := f.container(sandboxID)
+	if c == nil {
+		return nil
+	}
+	r := c.rules()
+	origins := c.origins(r, name)
+	for i, x := range r.indexes {
+		if slices.ContainsFunc(origins, func(h holder) bool { return x.resolves(h.name) }) {
+			titles = append(titles, r.Policies[i].Title())
+		}
+	}
+	return titles
+}
+
+// byName returns the title of a policy that allows a port of a name; empty if none does.
+func (r *rules) byName(name string, protocol uint8, port uint16) string {
+	for i, x := range r.indexes {
+		if slices.ContainsFunc(x.ports(name), func(p cnm.PolicyPorts) bool { return p.Cover(protocol, port) }) {
+			return r.Policies[i].Title()
+		}
+	}
+	return ""
+}

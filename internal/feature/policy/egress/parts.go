@@ -1,0 +1,262 @@
+package egress
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/firewall"
+	"github.com/docker/libnetwork/internal/linkoption"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// Parts implements cnm.Feature. A network has the subnets that its policies allow. An endpoint has the policies of its port, and those
+// by which others may reach it, so that no container's start changes the parts of another.
+func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, _ error) {
+	add := func(owner string, intents []netstate.Intent) {
+		if len(intents) > 0 {
+			out = append(out, netstate.Part{Owner: owner, Intents: intents})
+		}
+	}
+	for _, id := range c.NetworkIDs() {
+		if n := v.Network(id); n != nil {
+			add(n.Owner(), ofNetwork(n))
+		}
+	}
+	targets := c.EgressTargets(v)
+	for _, id := range targets {
+		// The overlay feature has these for the networks of the change.
+		if n, forwarding := v.Network(id), v.Forwarding(id); forwarding != nil && !slices.Contains(c.NetworkIDs(), id) {
+			add(n.Owner(), Elsewhere(v, n, forwarding.Endpoints))
+		}
+	}
+	into := make(map[string][]cnm.EgressPolicy) // by network ID
+	for _, id := range sandboxesOf(v, c, append(edited(c), targets...)) {
+		sb := v.Sandbox(id)
+		if sb == nil {
+			continue
+		}
+		for _, ep := range v.Members(id) {
+			n := v.Network(ep.NetworkID)
+			if _, known := into[ep.NetworkID]; !known && n != nil {
+				into[n.ID] = v.EgressPoliciesInto(n)
+			}
+			if policies := into[ep.NetworkID]; len(policies) > 0 {
+				add(ep.Owner(), peer{n, cnm.LabelsOf(ep, sb), ep.MemberOf()}.reachable(policies, cnm.Addresses(ep)))
+			}
+		}
+		confinement := cnm.EgressOf(v, sb)
+		if !confinement.Selected() {
+			continue
+		}
+		ports, _, err := f.ports(v, sb)
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range ports {
+			add(p.owner, append(p.policies(confinement), f.resolving(sb, p)...))
+		}
+		if !confinement.Audit {
+			add(sb.Owner(), sourceCheck(sb.Runtime.Uplink, v.Members(id)))
+		}
+	}
+	return out, nil
+}
+
+// port is the host's end of one of a container's interfaces.
+type port struct {
+	owner, link string
+	addresses   []netip.Addr
+}
+
+// ports returns the bridge ports of a sandbox, and the endpoints whose interfaces have none.
+func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) (out []port, unbridged []*cnm.Endpoint, _ error) {
+	parts, err := f.Attach.Sandbox(v, sb)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, ep := range v.Members(sb.ID) {
+		before := len(out)
+		for _, part := range parts {
+			for _, link := range part.Links {
+				if part.Owner == ep.Owner() && part.Namespace == "" && link.Master != "" {
+					out = append(out, port{ep.Owner(), link.Name, cnm.Addresses(ep)})
+				}
+			}
+		}
+		if len(out) == before && ep.Interface != "" {
+			unbridged = append(unbridged, ep)
+		}
+	}
+	if uplink := sb.Runtime.Uplink; uplink.Gateway != "" {
+		out = append(out, port{sb.Owner(), uplink.Gateway, uplink.Addresses()})
+	}
+	return out, unbridged, nil
+}
+
+// policies returns the intents that confine the port. Policies beyond the limit allow nothing.
+func (p port) policies(c cnm.Confinement) (out []netstate.Intent) {
+	if len(c.Policies) == 0 {
+		return []netstate.Intent{{Kind: netstate.Egress, Link: p.link, PolicyNumber: netstate.PendingPolicy}}
+	}
+	for place, policy := range inForce(c) {
+		out = append(out, netstate.Intent{Kind: netstate.Egress, Link: p.link, Place: place, PolicyNumber: policy.Number})
+	}
+	return out
+}
+
+func inForce(c cnm.Confinement) []cnm.EgressPolicy {
+	return c.Policies[:min(len(c.Policies), netstate.MostPolicies)]
+}
+
+// sourceCheck binds Docker's gateway port to the container's addresses, as the drivers do for ours. With a neighbour's address it could
+// use that one's open connections.
+func sourceCheck(uplink cnm.Uplink, members []*cnm.Endpoint) []netstate.Intent {
+	if uplink.Gateway == "" || uplink.MAC.IsZero() {
+		return nil
+	}
+	p := firewall.Port{Link: uplink.Gateway, MAC: uplink.MAC, Addresses: uplink.Addresses()}
+	if uplink.IPv6.IsValid() {
+		p.Addresses = append(p.Addresses, linkoption.LinkLocal(uplink.MAC))
+	}
+	for _, ep := range members {
+		p.Addresses = append(p.Addresses, cnm.Addresses(ep)...)
+	}
+	return p.Intents()
+}
+
+// resolving lets Docker's resolver, which asks from inside the container, reach the daemon's DNS server.
+func (f *Feature) resolving(sb *cnm.Sandbox, p port) (out []netstate.Intent) {
+	for _, source := range p.addresses {
+		if sb.Namespace.Kind == cnm.Handover && f.DNS.IsValid() && source.Is4() == f.DNS.Is4() {
+			out = append(out, netstate.Intent{Kind: netstate.Resolve, Link: p.link, Source: source, Target: f.DNS})
+		}
+	}
+	return out
+}
+
+// ofNetwork returns the modes of a network's policies, and their subnets.
+func ofNetwork(n *cnm.Network) (out []netstate.Intent) {
+	for _, p := range n.Policies {
+		if p.Egress == nil {
+			continue
+		}
+		mode := netstate.Intent{Kind: netstate.Enforce, PolicyNumber: p.Number}
+		if p.Egress.Audit {
+			mode.Kind = netstate.Audit
+		}
+		out = append(append(out, mode), subnets(&p)...)
+	}
+	return out
+}
+
+// subnets returns the intents for a policy's subnets. They may not overlap, so a subnet gets only the ports that those around it lack.
+func subnets(p *cnm.Policy) (out []netstate.Intent) {
+	ports := make(map[netip.Prefix][]cnm.PolicyPorts)
+	for _, d := range p.Egress.Allow {
+		if d.Everything {
+			for _, zero := range []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()} {
+				ports[netip.PrefixFrom(zero, 0)] = append(ports[netip.PrefixFrom(zero, 0)], d.Ports)
+			}
+		} else if d.Prefix.IsValid() {
+			ports[d.Prefix] = append(ports[d.Prefix], d.Ports)
+		}
+	}
+	var around []netip.Prefix
+	for _, prefix := range slices.SortedFunc(maps.Keys(ports), func(a, b netip.Prefix) int { return cmp.Or(a.Addr().Compare(b.Addr()), a.Bits()-b.Bits()) }) {
+		around = slices.DeleteFunc(around, func(outer netip.Prefix) bool { return !outer.Overlaps(prefix) })
+		own := merged(ports[prefix])
+		for _, outer := range around {
+			own = without(own, ports[outer])
+		}
+		for _, r := range own {
+			i := reach(p, r)
+			i.Prefix = prefix
+			out = append(out, i)
+		}
+		around = append(around, prefix)
+	}
+	return out
+}
+
+func reach(p *cnm.Policy, r cnm.PolicyPorts) netstate.Intent {
+	return netstate.Intent{Kind: netstate.Reach, Protocol: netstate.Protocol(r.Protocol), Port: r.Port, PortEnd: r.PortEnd, PolicyNumber: p.Number}
+}
+
+// merged returns ports as ranges that have none in common within a protocol.
+func merged(ports []cnm.PolicyPorts) []cnm.PolicyPorts {
+	if len(ports) == 0 {
+		return nil
+	}
+	return cnm.MergePorts(ports)
+}
+
+// without returns what is left of ranges when others are taken out.
+func without(ranges, taken []cnm.PolicyPorts) []cnm.PolicyPorts {
+	for _, t := range taken {
+		var left []cnm.PolicyPorts
+		for _, r := range ranges {
+			if r.Protocol != t.Protocol || r.PortEnd < t.Port || r.Port > t.PortEnd {
+				left = append(left, r)
+				continue
+			}
+			if r.Port < t.Port {
+				left = append(left, cnm.PolicyPorts{Protocol: r.Protocol, Port: r.Port, PortEnd: t.Port - 1})
+			}
+			if r.PortEnd > t.PortEnd {
+				left = append(left, cnm.PolicyPorts{Protocol: r.Protocol, Port: t.PortEnd + 1, PortEnd: r.PortEnd})
+			}
+		}
+		ranges = left
+	}
+	return ranges
+}
+
+// reachable returns the intents by which egress policies allow a container.
+func (c peer) reachable(policies []cnm.EgressPolicy, addresses []netip.Addr) (out []netstate.Intent) {
+	for _, p := range policies {
+		var ports []cnm.PolicyPorts
+		for i := range p.Egress.Allow {
+			if d := &p.Egress.Allow[i]; p.SelectsIn(d, c.network) && d.Selects(c.labels, c.names) {
+				ports = append(ports, d.Ports)
+			}
+		}
+		for _, r := range merged(ports) {
+			for _, address := range addresses {
+				i := reach(p.Policy, r)
+				i.Target = address
+				out = append(out, i)
+			}
+		}
+	}
+	return out
+}
+
+// Elsewhere returns the intents by which egress policies allow a network's containers on other hosts.
+func Elsewhere(v *cnm.View, n *cnm.Network, places map[string]*cluster.Place) (out []netstate.Intent) {
+	policies := v.EgressPoliciesInto(n)
+	if len(policies) == 0 {
+		return nil
+	}
+	taken := make(map[netip.Addr]bool) // two places have one address while it moves
+	for _, id := range slices.Sorted(maps.Keys(places)) {
+		place := places[id]
+		if place.MAC.IsZero() || slices.ContainsFunc(place.Addresses, func(a netip.Addr) bool { return taken[a] }) {
+			continue
+		}
+		for _, address := range place.Addresses {
+			taken[address] = true
+		}
+		out = append(out, peer{n, place.Labels, backendNames(place)}.reachable(policies, place.Addresses)...)
+	}
+	return out
+}
+
+// backendNames is Endpoint.MemberOf for a container of another host, with or without its health.
+func backendNames(p *cluster.Place) []string {
+	names := slices.DeleteFunc(slices.Clone(p.Names), func(name string) bool { return name == p.Name || name == cnm.NameOfContainer(p.Container) })
+	return slices.AppendSeq(append(names, p.MemberOf), maps.Keys(p.Withheld))
+}

@@ -1,0 +1,87 @@
+package egress
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/resolver"
+)
+
+// A container can send its first DNS query before its runtime has reported its labels, or Docker's gateway link is found. An enforced
+// policy drops its packets until then. A recording or an audit must drop nothing, so the query waits briefly instead.
+
+// AwaitsGateway reports whether Docker is starting a container whose gateway link is not known yet.
+func AwaitsGateway(v *cnm.View, sb *cnm.Sandbox) bool {
+	if sb.Namespace.Kind != cnm.Handover {
+		return false
+	}
+	members := v.Members(sb.ID)
+	return slices.ContainsFunc(members, labelled(cnm.LabelsPending)) && lacksGateway(sb, members)
+}
+
+func awaitsLabels(v *cnm.View, sb *cnm.Sandbox) bool {
+	return sb.Runtime.Name == "" && slices.ContainsFunc(v.Members(sb.ID), labelled(cnm.LabelsPending))
+}
+
+// mayBeAudited reports whether a network of a container has a policy that audits.
+func mayBeAudited(v *cnm.View, sb *cnm.Sandbox) bool {
+	return slices.ContainsFunc(v.Members(sb.ID), func(ep *cnm.Endpoint) bool {
+		n := v.Network(ep.NetworkID)
+		return n != nil && slices.ContainsFunc(n.Policies, func(p cnm.Policy) bool { return p.Egress != nil && p.Egress.Audit })
+	})
+}
+
+// isNew is false for a container whose start has taken too long. A crashed runtime leaves such records behind.
+func isNew(sb *cnm.Sandbox) bool { return time.Since(sb.Created) < startTime }
+
+// expects reports whether an unknown DNS client may be a container that is recorded or audited.
+func (f *Feature) expects(m *moment, o Observer) bool {
+	return slices.ContainsFunc(m.starting(), func(sb *cnm.Sandbox) bool {
+		return isNew(sb) && (o.Recording() && o.Records(sb.ID) || mayBeAudited(f.Core.View(), sb))
+	})
+}
+
+// onGateway reports whether a client is on Docker's gateway bridge, which Docker creates with its first container.
+func (f *Feature) onGateway(m *moment, client netip.Addr) bool {
+	subnets := m.gateway.Load()
+	if subnets == nil {
+		found, err := f.Links.HostSubnets(context.Background(), cnm.GatewayNetwork) // nothing waits but for the kernel
+		if err != nil || len(found) == 0 {
+			return false
+		}
+		subnets = &found
+		m.gateway.Store(subnets)
+	}
+	return slices.ContainsFunc(*subnets, func(p netip.Prefix) bool { return p.Contains(client) })
+}
+
+// newcomer is the resolver.Gate of a client on Docker's gateway bridge that no sandbox had when its query came.
+type newcomer struct {
+	f        *Feature
+	client   netip.Addr
+	observer Observer
+}
+
+// Ask implements resolver.Gate.
+func (n newcomer) Ask(name string) resolver.Verdict {
+	m := n.f.now.Load()
+	id, known := m.clients()[n.client]
+	if !known && n.f.expects(m, n.observer) {
+		return resolver.Verdict{Undecided: m.over, Lenient: true}
+	}
+	if gate := n.f.Gate(id, n.observer); gate != nil {
+		return gate.Ask(name)
+	}
+	return resolver.Verdict{}
+}
+
+// Answered implements resolver.Gate.
+func (n newcomer) Answered(a resolver.Answer) error {
+	if gate := n.f.Gate(n.f.now.Load().clients()[n.client], n.observer); gate != nil {
+		return gate.Answered(a)
+	}
+	return nil
+}

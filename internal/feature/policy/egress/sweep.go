@@ -1,0 +1,87 @@
+package egress
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// The firewall closes an idle address by itself, also while the daemon is stopped. A sweep then removes what is left of the grant. It
+// also extends the grants that are in use by their policies' time, which the firewall does not know. Without grants there are no sweeps.
+
+// longestPause is the most time between two sweeps. It is less than the firewall remembers a packet.
+const longestPause = netstate.GrantIdleTime - time.Minute
+
+// sweeper schedules sweeps.
+type sweeper struct {
+	mu sync.Mutex
+	// due is zero while none is scheduled.
+	due   time.Time
+	timer *time.Timer
+}
+
+// sweepBy schedules a sweep for a grant that expires at a time.
+func (f *Feature) sweepBy(expiry time.Time) {
+	s, pause := &f.sweeper, min(max(time.Until(expiry), 0)+slack, longestPause)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	due := time.Now().Add(pause)
+	if !s.due.IsZero() && s.due.Before(due) {
+		return
+	}
+	if s.timer != nil {
+		s.timer.Stop()
+	}
+	s.due, s.timer = due, time.AfterFunc(pause, func() { f.Core.Queue.Add(kindSweep, "") })
+}
+
+// use is an address at a container's link.
+type use struct {
+	link    string
+	address netip.Addr
+}
+
+// sweep is the handler of kindSweep.
+func (f *Feature) sweep(ctx context.Context, _ string) error {
+	f.sweeper.mu.Lock()
+	f.sweeper.due = time.Time{}
+	f.sweeper.mu.Unlock()
+	now := time.Now()
+	found, err := f.Firewall.GrantsInUse(ctx)
+	if err != nil {
+		return err
+	}
+	used := make(map[use]time.Time, len(found))
+	for _, g := range found {
+		used[use{g.Link, g.Address}] = now.Add(g.Life - netstate.GrantIdleTime)
+	}
+	for _, known := range f.containers.Range {
+		err = errors.Join(err, known.(*container).sweep(ctx, used, now))
+	}
+	return err
+}
+
+// sweep notes when addresses were used last, and drops the holders that had expired at that time.
+func (c *container) sweep(ctx context.Context, used map[use]time.Time, then time.Time) error {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	if len(c.grants) == 0 {
+		return nil
+	}
+	r, next := c.rules(), make(map[netip.Addr]grant, len(c.grants))
+	for address, was := range c.grants {
+		all := slices.Clone(was.holders)
+		for i := range all {
+			for _, link := range c.links {
+				all[i].used = later(all[i].used, used[use{link, address}])
+			}
+		}
+		next[address] = c.decide(r, address, all.without(func(h holder) bool { return r.until(h).Add(slack).Compare(then) <= 0 }))
+	}
+	return c.commit(ctx, r, next, false)
+}

@@ -1,0 +1,59 @@
+package egress
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// trackOpenConnections has conntrack learn the open connections of the containers that a change has taken off the fast path. Conntrack
+// has seen only their handshakes, and an egress policy drops segments that it neither allows nor finds there.
+//
+// A container's sockets are trusted only at this moment. It was on the fast path, so no egress policy selected it, and it could have
+// opened any of these connections. The reason for leaving does not matter, because a policy may come later.
+func (f *Feature) trackOpenConnections(v *cnm.View, c *cnm.Change) {
+	for _, owner := range leftFastPath(c.Applied) {
+		ep := v.Endpoint(core.OwnerID("endpoint", owner))
+		if ep == nil {
+			continue
+		}
+		sb, n := v.Sandbox(ep.SandboxID), v.Network(ep.NetworkID)
+		if sb == nil || n == nil || namespaceOf(sb) == "" {
+			continue
+		}
+		c.Later(func(ctx context.Context) {
+			err := f.Firewall.Track(ctx, namespaceOf(sb), cnm.Addresses(ep), func(a netip.Addr) bool { return isNeighbour(n, a) })
+			if err != nil && !errors.Is(err, cnm.NotFound) { // NotFound: the container has exited
+				f.Log.Warn("cannot track open connections; under an egress policy, those that it does not allow stall until the peer sends",
+					"container", sb.Called(), "network", n.Name, "error", err)
+			}
+		})
+	}
+}
+
+// leftFastPath returns the owners whose fast path the changes remove and do not add again.
+func leftFastPath(applied netstate.Changes) (owners []string) {
+	for _, change := range applied {
+		if _, is := change.Object.(netstate.FastPath); !is {
+			continue
+		}
+		if change.Verb == netstate.Remove {
+			owners = append(owners, change.Owner)
+		} else {
+			owners = slices.DeleteFunc(owners, func(owner string) bool { return owner == change.Owner })
+		}
+	}
+	return owners
+}
+
+// isNeighbour reports whether an address is on a network and is not its gateway. Connections to the host never take the fast path.
+func isNeighbour(n *cnm.Network, address netip.Addr) bool {
+	return slices.ContainsFunc(slices.Concat(n.Subnets4, n.Subnets6), func(s cnm.Subnet) bool {
+		return s.Pool.Prefix.Contains(address) && address != s.Gateway.Addr()
+	})
+}

@@ -1,0 +1,238 @@
+// Package flows is the feature that shows where containers connect, and what policies drop.
+//
+// The rules of policies always log their drops, so the log is read while a network has policies. Connections are logged only for
+// the containers that a Recording selects, whose ports have a netstate.Trace. With neither, the feature does nothing.
+package flows
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/feature/attach"
+	"github.com/docker/libnetwork/internal/feature/policy/egress"
+	"github.com/docker/libnetwork/internal/kernel/sys"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/undo"
+)
+
+// Options are what the feature works with.
+type Options struct {
+	// Node is this host's ID.
+	Node   string
+	Core   *core.Core
+	Log    sys.PacketLog
+	Attach *attach.Feature
+	// Egress sees the containers' lookups, and knows which names have opened an address.
+	Egress *egress.Feature
+}
+
+// kind is the feature's one scope: the reader of the log, and the traced ports.
+const kind = "flow recording"
+
+// Feature implements cnm.Feature.
+type Feature struct {
+	Options
+	enabled atomic.Bool
+	// recordings are the current ones. The slice is replaced, never changed.
+	recordings atomic.Pointer[[]Recording]
+	// applied has, by sandbox ID, the recordings that its parts follow. An entry changes only under the sandbox's lock, so that
+	// the parts before a change are what the kernel has.
+	applied sync.Map
+	// stop ends the reader; nil without one. Only the queue's handler uses it.
+	stop func()
+	// broken is why the reader has ended by itself.
+	broken atomic.Pointer[error]
+	// generation counts the changes; what was derived from the records in an earlier one may be outdated.
+	generation atomic.Uint64
+
+	editing sync.Mutex // held while recordings are replaced
+	expiry  *time.Timer
+
+	mu sync.Mutex // guards what follows; nothing waits under it
+	// directory is nil while the log is not read.
+	directory *directory
+	table     table
+	repeats   repeats
+	unclaimed unclaimed
+	// lost counts packets that the kernel could not deliver.
+	lost uint64
+	// denied counts the verdicts that the kernel does not.
+	denied map[denial]uint64
+}
+
+type denial struct {
+	policy  string // NAME.NETWORK
+	verdict Verdict
+}
+
+// New returns the feature. It reads no log before Enable.
+func New(options Options) *Feature {
+	f := &Feature{Options: options, denied: make(map[denial]uint64)}
+	f.recordings.Store(new([]Recording))
+	f.Core.Queue.Handle(kind, f.apply)
+	return f
+}
+
+// Enable is for programs that can be asked for flows.
+func (f *Feature) Enable() {
+	f.enabled.Store(true)
+	f.Core.Queue.Add(kind, "")
+}
+
+func (f *Feature) current() []Recording { return *f.recordings.Load() }
+
+func (f *Feature) appliedTo(sandboxID string) []Recording {
+	stored, _ := f.applied.Load(sandboxID)
+	out, _ := stored.([]Recording)
+	return out
+}
+
+func (f *Feature) setApplied(sandboxID string, recordings []Recording) {
+	if len(recordings) == 0 {
+		f.applied.Delete(sandboxID)
+	} else {
+		f.applied.Store(sandboxID, recordings)
+	}
+}
+
+// outdated reports whether a sandbox is traced and should not be, or the reverse.
+func (f *Feature) outdated(v *cnm.View, sandboxID string, current []Recording) bool {
+	return selects(f.appliedTo(sandboxID), v, sandboxID) != selects(current, v, sandboxID)
+}
+
+// Reserve implements cnm.Feature. A container that starts during a recording is traced from its first packet.
+func (f *Feature) Reserve(_ context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
+	if !f.enabled.Load() {
+		return nil
+	}
+	current := f.current()
+	for _, id := range c.SandboxIDs() {
+		// A repair starts from what the kernel has, and any other change from the parts.
+		if was := f.appliedTo(id); len(was)+len(current) > 0 && (c.Found != nil && c.Repair || !f.outdated(v, id, current)) {
+			f.setApplied(id, current)
+			u.Push("roll back the flow recording", func(context.Context) error { f.setApplied(id, was); return nil })
+		}
+	}
+	return nil
+}
+
+// Parts implements cnm.Feature.
+func (f *Feature) Parts(v *cnm.View, c *cnm.Change) (out []netstate.Part, err error) {
+	if !f.enabled.Load() {
+		return nil, nil
+	}
+	for _, id := range c.SandboxIDs() {
+		if !selects(f.appliedTo(id), v, id) {
+			continue
+		}
+		sb := v.Sandbox(id)
+		ports, err := f.ports(v, sb)
+		if err != nil {
+			return nil, err
+		}
+		if egress.AwaitsGateway(v, sb) {
+			ports = append(ports, port{sb.Owner(), netstate.OtherPorts})
+		}
+		for _, p := range ports {
+			out = append(out, netstate.Part{Owner: p.owner, Intents: []netstate.Intent{{Kind: netstate.Trace, Link: p.link}}})
+		}
+	}
+	return out, nil
+}
+
+// port is a sandbox's link on a bridge of the host.
+type port struct{ owner, link string }
+
+func (f *Feature) ports(v *cnm.View, sb *cnm.Sandbox) (out []port, err error) {
+	parts, err := f.Attach.Sandbox(v, sb)
+	for _, part := range parts {
+		for _, link := range part.Links {
+			if part.Namespace == "" && link.Master != "" {
+				out = append(out, port{part.Owner, link.Name})
+			}
+		}
+	}
+	if link := sb.Runtime.Uplink.Gateway; link != "" {
+		out = append(out, port{sb.Owner(), link})
+	}
+	return out, err
+}
+
+// Follow implements cnm.Feature.
+func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
+	if !f.enabled.Load() {
+		return
+	}
+	ids, current := c.SandboxIDs(), f.current()
+	due := slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool { return hasPolicies(p.Was) != hasPolicies(p.Is) })
+	for _, id := range ids {
+		if v.Sandbox(id) == nil {
+			f.applied.Delete(id)
+		}
+		due = due || f.outdated(v, id, current)
+	}
+	if due {
+		f.Core.Queue.Add(kind, "")
+	}
+	defer f.generation.Add(1)
+	if len(ids) == 0 {
+		return // what is learned of other hosts waits for no reader
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.directory != nil {
+		f.directory.update(v, ids)
+	}
+	if len(f.unclaimed) > 0 {
+		c.Later(func(context.Context) { f.claim() }) // when the egress feature has followed too
+	}
+}
+
+func hasPolicies(n *cnm.Network) bool { return n != nil && len(n.Policies) > 0 }
+
+// apply starts or stops the reader, and traces the sandboxes that recordings select.
+func (f *Feature) apply(ctx context.Context, _ string) error {
+	v, current := f.Core.View(), f.current()
+	err := f.setReading(ctx, len(current) > 0 || slices.ContainsFunc(v.Networks(), hasPolicies))
+	if outdated := slices.DeleteFunc(v.Sandboxes(), func(sb *cnm.Sandbox) bool { return !f.outdated(v, sb.ID, current) }); len(outdated) > 0 {
+		err = errors.Join(err, f.Core.RepairSome(ctx, &core.Repair{}, nil, outdated))
+	}
+	return err
+}
+
+func (f *Feature) setReading(ctx context.Context, wanted bool) (err error) {
+	broken := f.broken.Swap(nil)
+	if f.stop != nil && (!wanted || broken != nil) {
+		f.stop()
+		f.stop = nil
+	}
+	f.setDirectory(wanted)
+	if broken != nil {
+		return *broken // the queue opens the next reader after a pause
+	}
+	if wanted && f.stop == nil {
+		f.stop, err = f.Log.Read(ctx, f.deliver, func(err error) {
+			f.broken.Store(&err)
+			f.Core.Queue.Add(kind, "")
+		})
+	}
+	return err
+}
+
+func (f *Feature) setDirectory(wanted bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case !wanted:
+		f.directory, f.repeats, f.unclaimed = nil, nil, nil
+		clear(f.denied)
+	case f.directory == nil:
+		f.directory, f.repeats, f.unclaimed = newDirectory(f), make(repeats), make(unclaimed)
+	}
+}

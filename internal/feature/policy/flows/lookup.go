@@ -1,0 +1,61 @@
+package flows
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/feature/policy/egress"
+	"github.com/docker/libnetwork/internal/resolver"
+)
+
+// Gate returns the gate for a sandbox's DNS queries, which enforces its egress policies and records its lookups. It returns nil if
+// there is nothing to do.
+func (f *Feature) Gate(sandboxID string) resolver.Gate { return f.Egress.Gate(sandboxID, f) }
+
+// GateAt is Gate for a client of the DNS server on the host.
+func (f *Feature) GateAt(client netip.Addr) resolver.Gate { return f.Egress.GateAt(client, f) }
+
+// Recording implements egress.Observer.
+func (f *Feature) Recording() bool { return len(f.current()) > 0 }
+
+// Records implements egress.Observer.
+func (f *Feature) Records(sandboxID string) bool {
+	return selects(f.appliedTo(sandboxID), f.Core.View(), sandboxID)
+}
+
+// Observe implements egress.Observer. An answer names the addresses of later flows. A refusal is a flow itself, and so is an
+// answer with other records than addresses, since no connection shows that the container needs its name.
+func (f *Feature) Observe(l egress.Lookup) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.directory == nil {
+		return
+	}
+	r, now := f.directory.residents[l.SandboxID], time.Now()
+	if r == nil || len(r.memberships) == 0 {
+		return
+	}
+	for _, address := range l.Addresses[:min(len(l.Addresses), mostAddresses)] {
+		r.names.add(l.Name, address)
+		r.names.setHost(address, slices.Contains(l.Host, address))
+	}
+	if !l.Refused && (l.Type == "" || !f.Records(l.SandboxID)) {
+		return
+	}
+	// A client asks for both address families.
+	if f.repeats.has(connection{sender: l.SandboxID, name: l.Name + " " + l.Type, dropped: l.Refused && !l.Audit}, now) {
+		return
+	}
+	s := sighting{at: attachment{resident: r, membership: r.memberships[0]}, uncounted: l.Type == ""}
+	s.From, s.To, s.RecordType = s.at.end(netip.Addr{}), End{Names: []string{l.Name}}, l.Type
+	switch {
+	case !l.Refused:
+		s.Verdict = Allowed
+	case l.Audit:
+		s.Verdict = Audited
+	default:
+		s.Verdict = Dropped
+	}
+	f.count(s, now)
+}

@@ -1,0 +1,44 @@
+package nodeport
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// addressesOf returns the addresses at which the service publishes a binding's ports; nil if one binding is for all addresses.
+func (s service) addressesOf(b cnm.PortBinding) (out []netip.Addr) {
+	for _, p := range s.ports {
+		if p.Protocol != b.Protocol || p.HostPort != b.HostPort || p.Port != b.Port {
+			continue
+		}
+		if !p.HostIP.IsValid() {
+			return nil
+		}
+		out = append(out, p.HostIP)
+	}
+	return out
+}
+
+// Serves reports whether the port is published at an address of the host, for one of its own processes or for others.
+func (a Answer) Serves(address netip.Addr, fromHost bool) bool {
+	byProxy := fromHost && address.Is4() && slices.ContainsFunc(a.Addresses, netip.Addr.IsLoopback)
+	return !a.Closed && (len(a.Addresses) == 0 || slices.Contains(a.Addresses, address) || byProxy)
+}
+
+// checkAddresses returns an error if one of the ports is for a single address, and hosts of an earlier release ignore that.
+func checkAddresses(v *cnm.View, n *cnm.Network, ports []cnm.PortBinding) error {
+	i := slices.IndexFunc(ports, func(b cnm.PortBinding) bool { return b.HostIP.IsValid() })
+	if i < 0 || n == nil || n.Scope != cnm.Global {
+		return nil
+	}
+	hosts := v.Legacy()
+	if len(hosts) == 0 {
+		return nil
+	}
+	return cnm.E("", cnm.Unsupported, fmt.Errorf("port %s: hosts %s run an earlier release, which publishes on all addresses; upgrade or remove them",
+		netip.AddrPortFrom(ports[i].HostIP, ports[i].HostPort), strings.Join(hosts, ", ")))
+}

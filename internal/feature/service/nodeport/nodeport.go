@@ -1,0 +1,289 @@
+// Package nodeport is the feature that publishes ports of services on all hosts of a cluster, on those too that have no
+// member. A host that is asked hands the packets over to one with a member, which sees the client's address.
+//
+// Nothing of this is recorded: which member takes a connection follows from the endpoints that all hosts know.
+package nodeport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster/underlay"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/feature/policy"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/portmap"
+	"github.com/docker/libnetwork/internal/providers"
+	"github.com/docker/libnetwork/internal/undo"
+)
+
+// Options are what the feature works with.
+type Options struct {
+	Core *core.Core
+	// Rootless says that nothing from outside would reach a published service.
+	Rootless bool
+	Drivers  *providers.Set
+	Ports    *portmap.Mapper
+	// Sockets tells who has a port of the host.
+	Sockets portmap.Sockets
+	// Underlay knows the address of the host's outbound packets.
+	Underlay *underlay.Underlay
+	// Mask has the bits of connections' marks that this may use.
+	Mask uint32
+	Log  *slog.Logger
+}
+
+// Feature implements cnm.Feature.
+type Feature struct {
+	Options
+
+	mu sync.Mutex // guards what follows
+	// due are the ids of networks whose services have changed.
+	due map[string]bool
+	// services are those with published ports, by network, and published is what is behind each port.
+	services  map[string][]service
+	published map[portKey]publication
+
+	// held are the ports of this host that are reserved; only refresh uses them, and what follows.
+	held map[portKey]*heldPort
+	// open says that this process has published ports, and not closed them.
+	open bool
+}
+
+// Kind is that of the feature's one scope in the core's queue.
+const Kind = "the published ports of services"
+
+// New returns the feature, and registers it with the core's queue.
+func New(options Options) *Feature {
+	f := &Feature{Options: options, due: make(map[string]bool), services: make(map[string][]service), held: make(map[portKey]*heldPort)}
+	f.Core.Queue.Handle(Kind, func(ctx context.Context, _ string) error { return f.refresh(ctx) })
+	return f
+}
+
+// Reserve implements cnm.Feature.
+func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.Change) error {
+	for _, p := range c.Endpoints {
+		if f.Rootless && p.Is != nil && len(p.Is.IngressPorts) > 0 && (p.Was == nil || len(p.Was.IngressPorts) == 0) {
+			return cnm.E("", cnm.Unsupported, errors.New("a rootless daemon cannot publish services; publish the container's port with --publish"))
+		}
+		if p.Is == nil || len(p.Is.IngressPorts) == 0 || c.Repair || c.Here || p.Was != nil && slices.Equal(p.Was.IngressPorts, p.Is.IngressPorts) {
+			continue
+		}
+		if err := checkAddresses(v, v.With(c).Network(p.Is.NetworkID), p.Is.IngressPorts); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Parts implements cnm.Feature. The table follows from other hosts too, and is in no commit: see refresh.
+func (f *Feature) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { return nil, nil }
+
+// Follow implements cnm.Feature.
+func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
+	for _, id := range c.Learned() {
+		f.changed(id)
+	}
+	for _, p := range c.RoutingMeshes {
+		f.changed(p.Is.NetworkID)
+	}
+	for _, ep := range c.Backends() {
+		if f.publishes(ep.NetworkID) {
+			f.changed(ep.NetworkID)
+		}
+	}
+	if c.Cluster != nil {
+		f.Core.Queue.Add(Kind, "")
+	}
+	// When a command returns, its policy is in force, and no port is forwarded to an address that a remaining backend has given up.
+	if f.followBackends(v, c) && slices.ContainsFunc(c.Endpoints, cnm.Leaves) || slices.ContainsFunc(policy.Changed(v, c), f.publishes) {
+		c.Later(f.Await)
+	}
+	for _, p := range c.Endpoints {
+		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
+			if ep != nil && p.Was != p.Is && (len(ep.IngressPorts) > 0 || len(ep.MemberOf()) > 0 && f.publishes(ep.NetworkID)) {
+				f.changed(ep.NetworkID)
+			}
+		}
+	}
+	for _, p := range c.Networks {
+		if p.Is == nil && f.publishes(p.Was.ID) {
+			f.changed(p.Was.ID)
+		}
+		// The tunnels come with the first overlay network, and go with the last.
+		if (p.Was == nil || p.Is == nil) && needsTunnel(cmp.Or(p.Was, p.Is)) {
+			c.Later(f.Await)
+		}
+	}
+}
+
+// followBackends looks again at the services of a change's containers, and reports whether there are any. A backend's other networks
+// decide which address the port is forwarded to, and its labels which policies apply.
+func (f *Feature) followBackends(v *cnm.View, c *cnm.Change) (found bool) {
+	for _, id := range c.SandboxIDs() {
+		for _, ep := range v.Members(id) {
+			if !c.Repair && len(ep.MemberOf()) > 0 && f.publishes(ep.NetworkID) {
+				f.changed(ep.NetworkID)
+				found = true
+			}
+		}
+	}
+	return found
+}
+
+// awaitTime bounds the wait for a refresh.
+const awaitTime = 10 * time.Second
+
+// Await waits for a refresh that starts after the call.
+func (f *Feature) Await(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, awaitTime)
+	defer cancel()
+	f.Core.Queue.Wait(ctx, Kind, "")
+}
+
+func (f *Feature) publishes(networkID string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return len(f.services[networkID]) > 0
+}
+
+// Published returns the ports of a network's service.
+func (f *Feature) Published(networkID, name string) []cnm.PortBinding {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, s := range f.services[networkID] {
+		if s.name == name {
+			return slices.Clone(s.ports)
+		}
+	}
+	return nil
+}
+
+// Answer is what this host does with connections to a port of its own that is published for a service.
+type Answer struct {
+	Network *cnm.Network
+	Service string
+	// Port is the port of the members.
+	Port uint16
+	// Ready counts the members that can take them, by the ids of their hosts' engines; that of this host is empty.
+	Ready map[string]int
+	// Own are the addresses of this host's members, with their port.
+	Own []netip.AddrPort
+	// Closed says that another program has the port here.
+	Closed bool
+	// Addresses are the only ones at which it is published; none means all.
+	Addresses []netip.Addr
+}
+
+// At returns what is published at a port; false if nothing is.
+func (f *Feature) At(protocol netstate.Protocol, port uint16, ipv6 bool) (Answer, bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p, is := f.published[portKey{uint8(protocol), port}]
+	if !is {
+		return Answer{}, false
+	}
+	out, family := Answer{Network: p.network, Service: p.name, Port: p.port, Ready: make(map[string]int), Closed: p.closed, Addresses: p.addresses}, four
+	if ipv6 {
+		family = six
+	}
+	for _, m := range p.members {
+		if !m.reached[family] {
+			continue
+		}
+		if out.Ready[m.host]++; m.host == "" {
+			out.Own = append(out.Own, netip.AddrPortFrom(m.targets[family], p.port))
+		}
+	}
+	return out, true
+}
+
+// HostPorts returns the ports of a protocol that are published for services, in order.
+func (f *Feature) HostPorts(protocol netstate.Protocol) (out []uint16) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for key := range f.published {
+		if key.protocol == uint8(protocol) {
+			out = append(out, key.port)
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// changed queues a refresh that reads a network's services again.
+func (f *Feature) changed(networkID string) {
+	f.mu.Lock()
+	f.due[networkID] = true
+	f.mu.Unlock()
+	f.Core.Queue.Add(Kind, "")
+}
+
+// Stop releases the ports, when the queue has ended. What the packet filter does goes on.
+func (f *Feature) Stop() {
+	for _, reservation := range f.held {
+		reservation.Release()
+	}
+}
+
+// refresh makes true what follows from the services and hosts that there are now.
+func (f *Feature) refresh(ctx context.Context) error {
+	all, complete := f.look()
+	if len(all) == 0 && !f.open && !complete {
+		return nil // what an earlier process has published goes on until the services of other hosts are known
+	}
+	tunnels, err := f.tunnels(all, cmp.Or(f.Core.View().Cluster(), &cnm.Cluster{}).Nodes)
+	if err == nil {
+		err = f.commitTunnels(ctx, tunnels)
+	}
+	if err != nil { // backends and policies must still follow their changes
+		tunnels = f.currentTunnels()
+	}
+	ports, doubled := published(all)
+	taken := errors.Join(err, doubled, f.reserve(ctx, ports))
+	for _, s := range all { // such a host may have joined since
+		taken = errors.Join(taken, checkAddresses(f.Core.View(), s.network, s.ports))
+	}
+	f.mu.Lock()
+	f.published = ports
+	f.mu.Unlock()
+	err = f.Core.Keep(ctx, core.Scope{Kind: Kind}, func(v *cnm.View) (core.Kept, error) { return core.OnHost(f.plan(v, ports, tunnels)), nil })
+	if err != nil && len(ports) == 0 && !f.open { // as in a kernel without nftables
+		f.Log.Debug("close the ports of services that ended while no process ran", "error", err)
+		return taken
+	}
+	f.open = len(ports) > 0 || err != nil
+	return errors.Join(taken, err)
+}
+
+// look reads the services of those networks that have changed, and returns all, in an order that is the same on all hosts.
+// They are not complete while the endpoints of a network are unknown.
+func (f *Feature) look() (all []service, complete bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	v := f.Core.View()
+	for id := range f.due {
+		n := v.Network(id)
+		if n == nil {
+			delete(f.services, id)
+			delete(f.due, id)
+			continue
+		}
+		if services, known := f.read(v, n); known {
+			f.services[id] = services
+			delete(f.due, id)
+		}
+	}
+	for _, services := range f.services {
+		all = append(all, services...)
+	}
+	slices.SortFunc(all, service.compare)
+	return all, len(f.due) == 0
+}

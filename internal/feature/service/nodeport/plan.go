@@ -1,0 +1,210 @@
+package nodeport
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"math/bits"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	overlaydriver "github.com/docker/libnetwork/internal/drivers/overlay"
+	"github.com/docker/libnetwork/internal/feature/policy"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// needsTunnel reports whether a network's hosts hand over packets and probe each other. Those of a swarm do neither.
+func needsTunnel(n *cnm.Network) bool { return n.TunnelID != 0 && !n.Dynamic }
+
+// tunnels returns those by which this host hands packets over, or gets some. One that no published service needs is there for probes.
+func (f *Feature) tunnels(all []service, others []cnm.Node) ([]cnm.IngressTunnel, error) {
+	var out []cnm.IngressTunnel
+	numbers, networks := f.numbers(), f.Core.View().Networks()
+	for _, encrypted := range []bool{false, true} {
+		h := cnm.IngressTunnel{Encrypted: encrypted, Idle: true}
+		for _, s := range all {
+			if s.network.TunnelID != 0 && f.Drivers.PlanOf(s.network).Encrypted == encrypted {
+				h.Idle = false
+				h.IPv6 = h.IPv6 || slices.ContainsFunc(slices.Concat(s.members, s.withheld, s.down), func(m member) bool { return m.reached[six] })
+			}
+		}
+		if h.Idle && !slices.ContainsFunc(networks, func(n *cnm.Network) bool { return needsTunnel(n) && f.Drivers.PlanOf(n).Encrypted == encrypted }) {
+			continue
+		}
+		if others == nil {
+			return f.currentTunnels(), nil // they come
+		}
+		for _, o := range others {
+			host, takes := ingressPeer(o, encrypted)
+			if !takes {
+				continue
+			}
+			if !h.Idle {
+				var err error
+				if host.Number, err = numbers.of(end{encrypted, o.ID}); err != nil {
+					return nil, err
+				}
+			}
+			h.Hosts = append(h.Hosts, host)
+		}
+		if !h.Idle || len(h.Hosts) > 0 {
+			out = append(out, h)
+		}
+	}
+	return out, nil
+}
+
+// ingressPeer returns a host as the end of a tunnel, if it takes frames.
+func ingressPeer(o cnm.Node, encrypted bool) (host cnm.IngressPeer, takes bool) {
+	host = cnm.IngressPeer{ID: o.ID, Address: o.Address, Sources: []netip.Addr{o.Address}}
+	if encrypted {
+		host.Address, host.Sources = netip.Addr{}, o.Sources()
+		if len(host.Sources) > 0 {
+			host.Address = host.Sources[0] // by which it sends
+		}
+	}
+	return host, host.Address.IsValid()
+}
+
+// end is the other end of a tunnel.
+type end struct {
+	encrypted bool
+	host      string
+}
+
+// numbers are those of ends, which keep theirs: connections are marked with them.
+type numbers struct {
+	known map[end]int
+	taken map[int]bool
+	mask  uint32
+}
+
+func (f *Feature) numbers() *numbers {
+	n := &numbers{known: make(map[end]int), taken: make(map[int]bool), mask: f.Mask}
+	for _, h := range f.currentTunnels() {
+		for _, host := range h.Hosts {
+			n.known[end{h.Encrypted, host.ID}], n.taken[host.Number] = host.Number, true
+		}
+	}
+	return n
+}
+
+func (n *numbers) of(e end) (int, error) {
+	if number := n.known[e]; number != 0 {
+		return number, nil
+	}
+	last := 1<<(bits.OnesCount32(n.mask)-1) - 1
+	for next := 1; next <= last; next++ {
+		if !n.taken[next] {
+			n.known[e], n.taken[next] = next, true
+			return next, nil
+		}
+	}
+	return 0, fmt.Errorf("the connection mark mask %#x has room for %d other hosts: give it more bits", n.mask, last)
+}
+
+func (k portKey) compare(o portKey) int {
+	return cmp.Or(cmp.Compare(k.port, o.port), cmp.Compare(k.protocol, o.protocol))
+}
+
+// plan says what the firewall does.
+func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cnm.IngressTunnel) netstate.Ingress {
+	if len(wanted) == 0 {
+		return netstate.Ingress{}
+	}
+	out := netstate.Ingress{MTU: overlaydriver.IngressMTU(v.Self()), Mask: f.Mask}
+	numbers := make(map[end]int)
+	for _, h := range tunnels {
+		if h.Idle {
+			continue
+		}
+		out.Links = append(out.Links, h.Link())
+		for _, host := range h.Hosts {
+			four, six := h.Addresses(host)
+			out.Hosts = append(out.Hosts, netstate.IngressHost{Number: host.Number, MAC: h.MAC(host.ID), IPv4: four, IPv6: six})
+			numbers[end{h.Encrypted, host.ID}] = host.Number
+		}
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(wanted), portKey.compare) {
+		p := wanted[key]
+		encrypted := f.Drivers.PlanOf(p.network).Encrypted
+		number := func(host string) int { return numbers[end{encrypted, host}] }
+		port := netstate.IngressPort{Protocol: netstate.Protocol(key.protocol), Port: key.port, Closed: p.closed, Addresses: p.addresses}
+		port.IPv4, port.IPv6 = slots(p.members, four, p.port, number), slots(p.members, six, p.port, number)
+		if port.Protocol == netstate.UDP {
+			port.Backends = p.backends(number)
+		}
+		out.Ports = append(out.Ports, port)
+		out.Filters = append(out.Filters, p.filters(v, key)...)
+	}
+	return out
+}
+
+// backends returns where the port's flows may go.
+func (p publication) backends(number func(host string) int) (out []netstate.IngressBackend) {
+	for _, m := range slices.Concat(p.members, p.withheld) {
+		for family, reached := range m.reached {
+			if reached {
+				out = append(out, netstate.IngressBackend{IPv6: family == six, Host: number(m.host), Target: netip.AddrPortFrom(m.targets[family], p.port)})
+			}
+		}
+	}
+	return out
+}
+
+// filters apply the policies of the service's network to this host's backends, whichever network the port enters them by.
+func (p publication) filters(v *cnm.View, key portKey) (out []netstate.Intent) {
+	port := cnm.PortBinding{Protocol: key.protocol, HostPort: key.port, Port: p.port}
+	for _, m := range p.members {
+		for _, target := range m.targets {
+			if m.endpoint != nil && target.IsValid() {
+				out = append(out, policy.ServiceFilter(v, m.endpoint, target, port)...)
+			}
+		}
+	}
+	return out
+}
+
+// slots divides those of a port among the members that a family reaches. Each member has a weight for each slot, and the
+// heaviest takes it: so all hosts agree without asking each other, and when a member goes, only its slots change. This host
+// does the same among its own members for what others hand over.
+func slots(members []member, family int, port uint16, number func(host string) int) []netstate.IngressSlot {
+	out := make([]netstate.IngressSlot, netstate.IngressSlots)
+	weights, own := make([]uint64, len(out)), make([]uint64, len(out))
+	any := false
+	for _, m := range members {
+		if !m.reached[family] || m.host != "" && number(m.host) == 0 {
+			continue
+		}
+		any = true
+		sum := sha256.Sum256([]byte(m.id))
+		seed := binary.BigEndian.Uint64(sum[:])
+		for i := range out {
+			weight := mix(seed + uint64(i))
+			if weight > weights[i] {
+				weights[i], out[i].Host = weight, 0
+				if m.host != "" {
+					out[i].Host = number(m.host)
+				}
+			}
+			if m.host == "" && weight > own[i] {
+				own[i], out[i].Target = weight, netip.AddrPortFrom(m.targets[family], port)
+			}
+		}
+	}
+	if !any {
+		return nil
+	}
+	return out
+}
+
+// mix has each bit of the number change half of the others: it is the last step of splitmix64 (Steele, Lea and Flood, OOPSLA
+// 2014).
+func mix(x uint64) uint64 {
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}

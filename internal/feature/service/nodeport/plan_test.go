@@ -1,0 +1,106 @@
+package nodeport
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"testing"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// onHosts returns members, each on one of some hosts in turn, as one of the hosts sees them.
+func onHosts(count, hosts, self int) (out []member) {
+	for i := range count {
+		m := member{id: fmt.Sprint("member", i), reached: [2]bool{true, false}}
+		if host := i % hosts; host != self {
+			m.host = fmt.Sprint(host + 1)
+		} else {
+			m.targets[four] = netip.AddrFrom4([4]byte{172, 18, 0, byte(i + 1)})
+		}
+		out = append(out, m)
+	}
+	return out
+}
+
+func numberOf(host string) (n int) {
+	_, _ = fmt.Sscan(host, &n)
+	return n
+}
+
+// TestSlots: all hosts agree who takes a slot, a host that gets a slot's connections has the same member for them, and when a
+// member goes, nobody else's slots change.
+func TestSlots(t *testing.T) {
+	const count, hosts = 6, 3
+	views := make([][]netstate.IngressSlot, hosts)
+	for self := range hosts {
+		views[self] = slots(onHosts(count, hosts, self), four, 80, numberOf)
+	}
+	taken := make(map[netip.AddrPort]int)
+	for i := range netstate.IngressSlots {
+		taker := views[0][i].Host // as the first host sees it
+		if taker == 0 {
+			taker = 1
+		}
+		for self, view := range views {
+			if is := view[i].Host; is != taker && (is != 0 || self+1 != taker) {
+				t.Fatalf("slot %d is taken by host %d, and host %d gives it to %d", i, taker, self+1, is)
+			}
+		}
+		taken[views[taker-1][i].Target]++
+	}
+	for target, n := range taken {
+		if fair := netstate.IngressSlots / count; n < fair/2 || n > 2*fair {
+			t.Errorf("%s takes %d slots of %d", target, n, netstate.IngressSlots)
+		}
+	}
+	all := onHosts(count, 1, 0)
+	before, left := slots(all, four, 80, numberOf), all[2].targets[four]
+	after := slots(slices.Delete(all, 2, 3), four, 80, numberOf)
+	for i := range before {
+		if before[i].Target.Addr() != left && after[i] != before[i] {
+			t.Fatalf("slot %d went from %s to %s, and neither has left", i, before[i].Target, after[i].Target)
+		}
+	}
+	if got := slots(all, six, 80, numberOf); got != nil {
+		t.Errorf("members without IPv6 take %v", got[0])
+	}
+}
+
+// TestNumbers: a host keeps its number as long as it is there, and the mark has room for so many.
+func TestNumbers(t *testing.T) {
+	n := &numbers{known: map[end]int{{false, "b"}: 2}, taken: map[int]bool{2: true}, mask: 0x700}
+	for _, want := range []struct {
+		host   string
+		number int
+	}{{"a", 1}, {"b", 2}, {"c", 3}, {"a", 1}} {
+		if got, err := n.of(end{false, want.host}); got != want.number || err != nil {
+			t.Errorf("host %s has the number %d, want %d: %v", want.host, got, want.number, err)
+		}
+	}
+	if number, err := n.of(end{false, "d"}); err == nil {
+		t.Errorf("a mark of three bits has room for number %d", number)
+	}
+}
+
+// TestPublished: of two services that publish one port, all hosts choose the same, and say so.
+func TestPublished(t *testing.T) {
+	port := cnm.PortBinding{Protocol: uint8(netstate.TCP), HostPort: 80, Port: 8080}
+	one, two := &cnm.Network{ID: "1", Name: "one"}, &cnm.Network{ID: "2", Name: "two"}
+	all := []service{{network: one, name: "web", ports: []cnm.PortBinding{port}}, {network: two, name: "web", ports: []cnm.PortBinding{port}}}
+	ports, err := published(all)
+	if got := ports[portKey{port.Protocol, 80}]; got.network != one || got.port != 8080 || err == nil {
+		t.Errorf("port 80 is that of network %v, %v", got.network, err)
+	}
+}
+
+func TestHandoverHost(t *testing.T) {
+	inClear := cnm.Node{ID: "a", Address: netip.MustParseAddr("192.0.2.1")}
+	if _, takes := ingressPeer(inClear, true); takes {
+		t.Error("a host without keys takes encrypted frames")
+	}
+	if host, takes := ingressPeer(inClear, false); !takes || host.Address != inClear.Address {
+		t.Errorf("it takes frames at %s, %t", host.Address, takes)
+	}
+}

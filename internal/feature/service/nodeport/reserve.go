@@ -1,0 +1,122 @@
+package nodeport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/portmap"
+)
+
+// heldPort is a port of this host that is reserved for the addresses of a publication.
+type heldPort struct {
+	*portmap.Reservation
+	addresses []netip.Addr
+}
+
+// reserve takes this host's ports, and notes which it cannot have, so that no program of the host waits for connections there that it never gets.
+func (f *Feature) reserve(ctx context.Context, wanted map[portKey]publication) (err error) {
+	for key, held := range f.held {
+		if p, still := wanted[key]; !still || !isNamed(p.hosts) || !slices.Equal(p.addresses, held.addresses) {
+			held.Release()
+			delete(f.held, key)
+		}
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(wanted), portKey.compare) {
+		p := wanted[key]
+		if f.held[key] != nil || !isNamed(p.hosts) {
+			continue
+		}
+		holder := portmap.Holder{ID: "ingress", Name: fmt.Sprintf("service %q", p.name)}
+		reservation, reserveErr := f.hold(ctx, holder, key, p.addresses)
+		if reserveErr != nil {
+			err = errors.Join(err, cnm.Wrap("other hosts publish "+holder.Name+", and this one does not", reserveErr))
+			continue
+		}
+		f.held[key] = &heldPort{reservation, p.addresses}
+	}
+	for key, p := range wanted {
+		p.closed = f.held[key] == nil
+		wanted[key] = p
+	}
+	return err
+}
+
+// isNamed reports whether this host is among those that are to publish something; none stands for all.
+func isNamed(hosts []string) bool {
+	name, err := os.Hostname()
+	return len(hosts) == 0 || err == nil && slices.Contains(hosts, name)
+}
+
+// hold takes a port at those of the addresses that the host has now; none means all. An address that comes later, as with
+// keepalived, is served without a reservation.
+func (f *Feature) hold(ctx context.Context, holder portmap.Holder, key portKey, addresses []netip.Addr) (*portmap.Reservation, error) {
+	var bindings []cnm.PortBinding
+	if len(addresses) == 0 || slices.ContainsFunc(addresses, netip.Addr.IsLoopback) {
+		binding, err := f.loopbackBinding(ctx, key)
+		if err != nil {
+			return nil, err
+		}
+		bindings = append(bindings, binding)
+	}
+	for _, address := range addresses {
+		if !address.IsLoopback() && f.has(ctx, address) {
+			bindings = append(bindings, cnm.PortBinding{Protocol: key.protocol, HostIP: address, HostPort: key.port, Port: key.port})
+		}
+	}
+	reservation, err := f.Ports.Reserve(ctx, holder, slices.Collect(slices.Chunk(bindings, 1)))
+	if err != nil {
+		return nil, err
+	}
+	if err := reservation.Serve(); err != nil {
+		reservation.Release()
+		return nil, err
+	}
+	return reservation, nil
+}
+
+// loopbackBinding needs a port that is free on all addresses, and keeps other programs from binding it. The userland proxy serves
+// 127.0.0.1, because a backend on another host cannot reply to a loopback source.
+func (f *Feature) loopbackBinding(ctx context.Context, key portKey) (cnm.PortBinding, error) {
+	protocol := netstate.Protocol(key.protocol)
+	binding := cnm.PortBinding{Protocol: key.protocol, HostIP: netip.IPv4Unspecified(), HostPort: key.port, Port: key.port}
+	used, err := f.Sockets.InUse(ctx, protocol, netstate.PortRange{First: key.port, Last: key.port})
+	if err == nil && len(used) > 0 {
+		err = cnm.E("", cnm.Exists, fmt.Errorf("port %d is in use by %s", key.port, cmp.Or(f.publisherOf(key), used[0].Holder)))
+	}
+	if own := f.Underlay.Outside(ctx); own.Is4() && protocol != netstate.SCTP {
+		binding.HostIP, binding.IP, binding.Proxy = netip.AddrFrom4([4]byte{127, 0, 0, 1}), own, true
+	}
+	return binding, err
+}
+
+// publisherOf names the container that publishes a port on this host, whose socket is the daemon's; empty if none does.
+func (f *Feature) publisherOf(key portKey) string {
+	v := f.Core.View()
+	for _, sb := range v.Sandboxes() {
+		for _, ep := range v.Members(sb.ID) {
+			if slices.ContainsFunc(ep.Published, func(b cnm.PortBinding) bool {
+				return b.Protocol == key.protocol && b.HostPort <= key.port && key.port <= max(b.HostPort, b.HostPortEnd)
+			}) {
+				return fmt.Sprintf("container %q", sb.Called())
+			}
+		}
+	}
+	return ""
+}
+
+// has reports whether the host has an address. In doubt it has, so that the reservation reports the error.
+func (f *Feature) has(ctx context.Context, address netip.Addr) bool {
+	socket, err := f.Sockets.Bind(ctx, netstate.UDP, netip.AddrPortFrom(address, 0), false)
+	if err == nil {
+		_ = socket.Close() // nothing was sent
+	}
+	return !errors.Is(err, cnm.Invalid) && !errors.Is(err, cnm.Unsupported)
+}

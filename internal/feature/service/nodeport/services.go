@@ -1,0 +1,179 @@
+package nodeport
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// service is one with published ports.
+type service struct {
+	network *cnm.Network
+	name    string
+	ports   []cnm.PortBinding
+	// hosts are the names of those that publish the ports; none stands for all.
+	hosts   []string
+	members []member
+	// withheld are backends that get no new connections, and keep those that they have.
+	withheld []member
+	// down are those that get neither, since their hosts cannot be reached.
+	down []member
+}
+
+func (s service) compare(o service) int {
+	return cmp.Or(cmp.Compare(s.network.ID, o.network.ID), cmp.Compare(s.name, o.name))
+}
+
+// member is one that is ready.
+type member struct {
+	id string
+	// host is the id of the other host's engine that has it; empty for this one.
+	host string
+	// reached says which families reach it from outside. On this host it is by these addresses.
+	reached [2]bool
+	targets [2]netip.Addr
+	// endpoint is that of a backend on this host.
+	endpoint *cnm.Endpoint
+}
+
+// Places of the two families in what has both.
+const four, six = 0, 1
+
+// publishedPorts returns the ports that services and their backends publish, by the name of the service.
+func publishedPorts(endpoints []*cnm.Endpoint, places map[string]*cnm.Remote) map[string][]cnm.PortBinding {
+	ports := make(map[string][]cnm.PortBinding)
+	publish := func(service string, more []cnm.PortBinding) {
+		for _, p := range more {
+			if !slices.Contains(ports[service], p) {
+				ports[service] = append(ports[service], p)
+			}
+		}
+	}
+	for _, ep := range endpoints {
+		if ep.Balanced {
+			publish(ep.Name, ep.IngressPorts)
+		} else if ep.SandboxID != "" {
+			publish(ep.Service, ep.IngressPorts)
+		}
+	}
+	for _, p := range places {
+		if p.Service {
+			publish(p.Name, p.IngressPorts)
+		} else {
+			publish(p.MemberOf, p.IngressPorts)
+		}
+	}
+	return ports
+}
+
+// read returns a network's services with published ports, unless endpoints of other hosts are not known yet.
+func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) {
+	if n.Ingress {
+		return f.readSwarm(v, n)
+	}
+	places := v.Remotes(n.ID)
+	if n.Scope == cnm.Global && places == nil {
+		return nil, false
+	}
+	ports := publishedPorts(v.EndpointsOf(n.ID), places)
+	if len(ports) == 0 {
+		return nil, true
+	}
+	all := v.Names(n.ID)
+	for name := range ports {
+		called := cnm.Named{Names: []string{name}} // a backend may publish a port before its service exists
+		if found := all.Service(name); found.Names[0] == name {
+			called = found
+		}
+		s := service{network: n, name: name, ports: ports[name], hosts: called.IngressHosts}
+		for _, backend := range all.Backends(called) {
+			switch m := f.member(v, backend.Named, places[backend.ID]); {
+			case backend.Reason == "":
+				s.members = append(s.members, m)
+			case backend.Down:
+				s.down = append(s.down, m)
+			default:
+				s.withheld = append(s.withheld, m)
+			}
+		}
+		slices.SortFunc(s.members, func(a, b member) int { return cmp.Compare(a.id, b.id) })
+		slices.SortFunc(s.ports, func(a, b cnm.PortBinding) int {
+			return cmp.Or(cmp.Compare(a.HostPort, b.HostPort), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Port, b.Port), a.HostIP.Compare(b.HostIP))
+		})
+		out = append(out, s)
+	}
+	return out, true
+}
+
+// readSwarm returns the services of a swarm's ingress network. Their one member is this host's load balancer.
+func (f *Feature) readSwarm(v *cnm.View, n *cnm.Network) (out []service, known bool) {
+	mesh := cnm.RoutingMeshOf(v, n.ID)
+	if mesh == nil {
+		return nil, false
+	}
+	balancer := member{id: mesh.SandboxID}
+	balancer.targets[four], _ = f.Drivers.Reached(v, mesh.SandboxID)
+	balancer.reached[four] = balancer.targets[four].IsValid()
+	for name, ports := range mesh.Ports {
+		s := service{network: n, name: name, members: []member{balancer}}
+		for _, p := range ports {
+			s.ports = append(s.ports, cnm.PortBinding{Protocol: p.Protocol, Port: p.Target, HostPort: p.Published})
+		}
+		out = append(out, s)
+	}
+	return out, true
+}
+
+// member returns who is a member, on this host or at a place of another one.
+func (f *Feature) member(v *cnm.View, one cnm.Named, elsewhere *cnm.Remote) member {
+	m := member{id: one.ID, host: one.Host}
+	if elsewhere != nil {
+		m.reached = [2]bool{elsewhere.Reached4, elsewhere.Reached6}
+	} else if ep := v.Endpoint(one.ID); ep != nil {
+		m.endpoint = ep
+		m.targets[four], m.targets[six] = f.Drivers.Reached(v, ep.SandboxID)
+		m.reached = [2]bool{m.targets[four].IsValid(), m.targets[six].IsValid()}
+	}
+	return m
+}
+
+// portKey is a port that hosts publish.
+type portKey struct {
+	protocol uint8
+	port     uint16
+}
+
+// published returns what is behind each port. Of two services that publish the same one, the first has it.
+func published(all []service) (out map[portKey]publication, doubled error) {
+	out = make(map[portKey]publication)
+	for i := range all {
+		for _, p := range all[i].ports {
+			key := portKey{p.Protocol, p.HostPort}
+			if all[i].network.Ingress { // tasks of a swarm translate the port themselves
+				p.Port = p.HostPort
+			}
+			there, taken := out[key]
+			if !taken {
+				out[key] = publication{service: &all[i], port: p.Port, addresses: all[i].addressesOf(p)}
+			} else if there.service != &all[i] || there.port != p.Port {
+				doubled = errors.Join(doubled, fmt.Errorf("port %d is published for service %q of network %q, and not for %q of %q: choose another",
+					p.HostPort, there.name, there.network.Name, all[i].name, all[i].network.Name))
+			}
+		}
+	}
+	return out, doubled
+}
+
+// publication is what is behind a port: a port of a service's members.
+type publication struct {
+	*service
+	port uint16
+	// addresses are the only ones at which it is published; none means all.
+	addresses []netip.Addr
+	// closed says that this host does not publish it: another program has the port, or the service names other hosts.
+	closed bool
+}

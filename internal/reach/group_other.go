@@ -1,6 +1,0 @@
-//go:build !unix
-
-package reach
-
-// socketGroup returns an empty name: there are no groups of files.
-func socketGroup(string) string { return "" }
