@@ -1,5 +1,5 @@
 # Written for golangci-lint 2.15.0; scripts/lint runs that version and no other. The
-# import rules are in full in internal/importrules; depguard shows the most common of
+# import rules are in full in test/importrules; depguard shows the most common of
 # them in an editor.
 version: "2"
 
@@ -46,7 +46,7 @@ linters:
         vocabulary:
           list-mode: strict
           files: ["${config-path}/internal/cnm/*.go", "${config-path}/internal/netstate/*.go", "!$test"]
-          allow: [$gostd, github.com/docker/libnetwork/internal/netstate$, github.com/docker/libnetwork/internal/undo$, github.com/docker/libnetwork/internal/shellcmd$]
+          allow: [$gostd, github.com/docker/libnetwork/internal/netstate$, github.com/docker/libnetwork/internal/util/undo$, github.com/docker/libnetwork/internal/util/shellcmd$]
         kernel libraries:
           files:
             - "!${config-path}/internal/kernel/**"
@@ -68,7 +68,7 @@ linters:
             - "${config-path}/cmd/dnet*/**"
             - "${config-path}/internal/**"
             # It uses the library as programs of 2017 do.
-            - "!${config-path}/internal/cni/**"
+            - "!${config-path}/internal/runtimes/cni/**"
           deny:
             - {pkg: github.com/docker/libnetwork$, desc: "only programs of 2017 import the root"}
             - {pkg: github.com/docker/libnetwork/config$, desc: "decode it at the boundary"}
@@ -82,7 +82,7 @@ linters:
             - {pkg: github.com/docker/libnetwork/datastore$, desc: "decode it at the boundary"}
   exclusions:
     rules:
-      # internal/importrules holds functions of tests to 120 lines.
+      # test/importrules holds functions of tests to 120 lines.
       - path: _test\.go
         linters: [funlen, cyclop]
       # Its aliases are documented by group.

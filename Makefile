@@ -96,7 +96,7 @@ engine-suite: ## the same as make long ONLY=engine-suite
 
 lint: ## check format, style and the import rules
 	@./scripts/lint
-	$(GO) test -count=1 ./internal/importrules ./internal/programs
+	$(GO) test -count=1 ./test/importrules ./test/programs
 
 bench: ## measure, for benchstat (BENCH=regexp, COUNT=5, BENCHTIME=1s)
 	@./scripts/bench

@@ -3,7 +3,7 @@ package libnetwork
 import (
 	"context"
 
-	"github.com/docker/libnetwork/internal/resolver"
+	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
 // The interfaces below have methods that those of 2021 lack. The values that New and its controller return implement them:

@@ -7,7 +7,7 @@ import (
 
 	"github.com/docker/libnetwork/config"
 	"github.com/docker/libnetwork/engine"
-	"github.com/docker/libnetwork/internal/setkey"
+	"github.com/docker/libnetwork/internal/legacy/setkey"
 )
 
 // ExternalKey is the namespace of a container whose sandbox, made with OptionUseExternalKey, belongs to

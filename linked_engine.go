@@ -8,9 +8,9 @@ import (
 	"log/slog"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	_ "github.com/docker/libnetwork/internal/dockerd" // what an engine has beside what it calls
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/iptables"
+	_ "github.com/docker/libnetwork/internal/legacy/dockerd" // what an engine has beside what it calls
 )
 
 // inEngine says that this is a part of a Docker Engine: the MAC addresses of endpoints follow from their IP addresses, by which users of

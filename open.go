@@ -16,12 +16,12 @@ import (
 	hosts "github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/configfile"
-	"github.com/docker/libnetwork/internal/discovery"
+	"github.com/docker/libnetwork/internal/datastore/discovery"
 	"github.com/docker/libnetwork/internal/kernel/nokernel"
-	"github.com/docker/libnetwork/internal/label"
+	"github.com/docker/libnetwork/internal/legacy/substitute"
+	"github.com/docker/libnetwork/internal/legacy/testns"
 	"github.com/docker/libnetwork/internal/plugin"
-	"github.com/docker/libnetwork/internal/substitute"
-	"github.com/docker/libnetwork/internal/testns"
+	"github.com/docker/libnetwork/internal/util/label"
 	"github.com/docker/libnetwork/types"
 )
 

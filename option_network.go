@@ -8,7 +8,7 @@ import (
 
 	"github.com/docker/libnetwork/datastore"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/label"
+	"github.com/docker/libnetwork/internal/util/label"
 )
 
 // NetworkOption changes how NewNetwork makes a network.

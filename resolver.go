@@ -12,8 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/kernel/datagram"
-	"github.com/docker/libnetwork/internal/resolver"
 )
 
 const dnsPort = 53

@@ -25,7 +25,7 @@ import (
 	"github.com/docker/libnetwork/config"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/internal/setkey"
+	"github.com/docker/libnetwork/internal/legacy/setkey"
 	"github.com/docker/libnetwork/test/fixture"
 )
 

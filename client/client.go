@@ -11,8 +11,8 @@ import (
 	"net/url"
 	"os"
 
-	"github.com/docker/libnetwork/internal/apiconn"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/apiconn"
 )
 
 // Where a daemon listens by default: DefaultAddress, and the host and port that an

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/apiconn"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/apiconn"
 )
 
 // reported reads an error that the daemon answers.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // FromNow as EventOptions.After begins with the next event that happens.

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/apiconn"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/apiconn"
 )
 
 // What is read of an error, and of an answer that is thrown away.

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/datastore"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/configfile"
-	"github.com/docker/libnetwork/internal/defaultpath"
+	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
 // Defaults, which ParseConfig and ParseConfigOptions start from.

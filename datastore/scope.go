@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/docker/libnetwork/internal/defaultpath"
+	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
 // Scopes of data.

@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/bolt"
 	"github.com/docker/libnetwork/internal/datastore/memory"
+	"github.com/docker/libnetwork/internal/datastore/remotestore"
 	"github.com/docker/libnetwork/internal/registry"
-	"github.com/docker/libnetwork/internal/remotestore"
 	"github.com/docker/libnetwork/types"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/diag"
-	"github.com/docker/libnetwork/internal/unwrap"
+	"github.com/docker/libnetwork/internal/legacy/unwrap"
 )
 
 // Options select the controller.

@@ -5,7 +5,7 @@ package discovery
 
 import (
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/discovery"
+	"github.com/docker/libnetwork/internal/datastore/discovery"
 )
 
 // Defaults of Options and Source.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cluster/ipam"
-	"github.com/docker/libnetwork/internal/cluster/managed"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/drivers/bridge"
 	"github.com/docker/libnetwork/internal/drivers/host"
@@ -37,6 +36,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/portmap"
 	"github.com/docker/libnetwork/internal/registry"
+	"github.com/docker/libnetwork/internal/swarm/managed"
 )
 
 // This file has the tables of what this build consists of: drivers, address managers and features.

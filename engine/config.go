@@ -8,11 +8,11 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/defaultpath"
-	"github.com/docker/libnetwork/internal/discovery"
+	"github.com/docker/libnetwork/internal/datastore/discovery"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/plugin"
 	"github.com/docker/libnetwork/internal/portmap"
+	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
 // Defaults of Config: /var/lib/libnetwork and /run/libnetwork on Linux.

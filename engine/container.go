@@ -7,7 +7,7 @@ import (
 	"net/netip"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // Container is a container as an engine has it: a network stack, which is called a sandbox, and places in networks,

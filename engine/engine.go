@@ -24,10 +24,10 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/agent"
-	"github.com/docker/libnetwork/internal/cluster/managed"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/core/outbox"
 	"github.com/docker/libnetwork/internal/feature/access"
 	"github.com/docker/libnetwork/internal/feature/address"
 	"github.com/docker/libnetwork/internal/feature/attach"
@@ -43,10 +43,10 @@ import (
 	"github.com/docker/libnetwork/internal/feature/service/nodeport"
 	"github.com/docker/libnetwork/internal/feature/swarm"
 	"github.com/docker/libnetwork/internal/kernel"
-	"github.com/docker/libnetwork/internal/opstats"
-	"github.com/docker/libnetwork/internal/outbox"
 	"github.com/docker/libnetwork/internal/portmap"
-	"github.com/docker/libnetwork/internal/providers"
+	"github.com/docker/libnetwork/internal/registry/providers"
+	"github.com/docker/libnetwork/internal/swarm/managed"
+	"github.com/docker/libnetwork/internal/util/opstats"
 )
 
 // Records and what is in them.

@@ -13,6 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/core/outbox"
+	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/feature/access"
 	"github.com/docker/libnetwork/internal/feature/dns"
 	"github.com/docker/libnetwork/internal/feature/identity"
@@ -20,8 +22,6 @@ import (
 	"github.com/docker/libnetwork/internal/feature/policy/flows"
 	"github.com/docker/libnetwork/internal/feature/service/nodeport"
 	"github.com/docker/libnetwork/internal/kernel"
-	"github.com/docker/libnetwork/internal/outbox"
-	"github.com/docker/libnetwork/internal/resolver"
 )
 
 // Inside is what the rest of this module needs of an engine, beyond what programs do.

@@ -10,12 +10,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/internal/atomicfile"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
+	"github.com/docker/libnetwork/internal/legacy/setkey"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/setkey"
-	"github.com/docker/libnetwork/internal/shellcmd"
+	"github.com/docker/libnetwork/internal/util/atomicfile"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // This file is about controllers whose records are lost, for instance because a damaged file was moved

@@ -3,7 +3,7 @@ package engine
 import (
 	"context"
 
-	"github.com/docker/libnetwork/internal/cluster/managed"
+	"github.com/docker/libnetwork/internal/swarm/managed"
 )
 
 // Clusters that have managers of their own.

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/docker/libnetwork/internal/discovery"
+	"github.com/docker/libnetwork/internal/datastore/discovery"
 )
 
 // NodeOptions say how this host takes part in the list of nodes.

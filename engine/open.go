@@ -9,19 +9,19 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/core/outbox"
 	"github.com/docker/libnetwork/internal/datastore/bolt"
-	"github.com/docker/libnetwork/internal/defaultpath"
-	"github.com/docker/libnetwork/internal/discovery"
+	"github.com/docker/libnetwork/internal/datastore/discovery"
 	"github.com/docker/libnetwork/internal/drivers/bridge"
 	"github.com/docker/libnetwork/internal/feature/dns"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/nokernel"
 	"github.com/docker/libnetwork/internal/kernel/rootless"
-	"github.com/docker/libnetwork/internal/outbox"
+	"github.com/docker/libnetwork/internal/legacy/setkey"
 	"github.com/docker/libnetwork/internal/plugin"
-	"github.com/docker/libnetwork/internal/providers"
 	"github.com/docker/libnetwork/internal/registry"
-	"github.com/docker/libnetwork/internal/setkey"
+	"github.com/docker/libnetwork/internal/registry/providers"
+	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
 // readyNamespaces are enough for containers that are started one after the other; each takes the kernel some

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/nokernel"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // This file refuses what needs Linux, on other systems.

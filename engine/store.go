@@ -7,8 +7,8 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
+	"github.com/docker/libnetwork/internal/datastore/remotestore"
 	"github.com/docker/libnetwork/internal/registry"
-	"github.com/docker/libnetwork/internal/remotestore"
 )
 
 // StoreOptions say how to reach the servers of a store. Zero is a plain connection without login.

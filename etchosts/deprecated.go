@@ -2,7 +2,7 @@ package etchosts
 
 import (
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/files/etchosts"
+	"github.com/docker/libnetwork/internal/dns/etchosts"
 )
 
 // Entry is one line of a hosts file.

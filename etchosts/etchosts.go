@@ -16,9 +16,9 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/docker/libnetwork/internal/atomicfile"
-	"github.com/docker/libnetwork/internal/files/etchosts"
-	"github.com/docker/libnetwork/internal/keylock"
+	"github.com/docker/libnetwork/internal/dns/etchosts"
+	"github.com/docker/libnetwork/internal/util/atomicfile"
+	"github.com/docker/libnetwork/internal/util/keylock"
 	"github.com/docker/libnetwork/types"
 )
 

@@ -8,9 +8,9 @@ import (
 	"log/slog"
 
 	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/gossip"
 	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/registry"
+	"github.com/docker/libnetwork/internal/swarm/gossip"
 )
 
 func init() {

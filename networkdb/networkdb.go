@@ -3,7 +3,7 @@
 // node that owns it leaves or fails.
 package networkdb
 
-import "github.com/docker/libnetwork/internal/networkdb"
+import "github.com/docker/libnetwork/internal/swarm/networkdb"
 
 // The default TCP and UDP port, and size limits in bytes.
 const (

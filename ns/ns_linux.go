@@ -11,7 +11,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/docker/libnetwork/internal/testns"
+	"github.com/docker/libnetwork/internal/legacy/testns"
 )
 
 // NetlinkSocketsTimeout is how long the sockets of NlHandle wait for the kernel. It counts if it is set before Init.

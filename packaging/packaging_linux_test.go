@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/docker/libnetwork/internal/fdstore"
+	"github.com/docker/libnetwork/internal/dns/fdstore"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 )
 

@@ -3,7 +3,7 @@ package resolvconf
 import (
 	"net/netip"
 
-	"github.com/docker/libnetwork/internal/files/resolvconf"
+	"github.com/docker/libnetwork/internal/dns/resolvconf"
 )
 
 // Parse parses the content of a resolv.conf.

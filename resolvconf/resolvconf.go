@@ -16,8 +16,8 @@ import (
 	"sync"
 	"unicode"
 
-	"github.com/docker/libnetwork/internal/atomicfile"
-	"github.com/docker/libnetwork/internal/files/resolvconf"
+	"github.com/docker/libnetwork/internal/dns/resolvconf"
+	"github.com/docker/libnetwork/internal/util/atomicfile"
 	"github.com/docker/libnetwork/resolvconf/dns"
 	"github.com/docker/libnetwork/types"
 )

@@ -10,8 +10,8 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/kernel/datagram"
-	"github.com/docker/libnetwork/internal/resolver"
 )
 
 // A Server answers from a View, which layers Names, and passes the rest to a Forwarder.

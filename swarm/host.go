@@ -22,7 +22,7 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/plugin/socket"
+	"github.com/docker/libnetwork/internal/runtimes/docker/socket"
 )
 
 // host is this host's part in a swarm.

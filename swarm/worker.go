@@ -18,8 +18,8 @@ import (
 	"github.com/moby/swarmkit/v2/remotes"
 	"go.etcd.io/bbolt"
 
-	"github.com/docker/libnetwork/internal/atomicfile"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
 // This file is the way into a swarm: certificates, managers, and the agent of swarmkit. The package node of swarmkit does the same, but

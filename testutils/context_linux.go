@@ -8,7 +8,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/docker/libnetwork/internal/testns"
+	"github.com/docker/libnetwork/internal/legacy/testns"
 )
 
 // SetupTestOSContext moves the calling goroutine into a new network namespace, which needs root:

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/httpserver"
-	"github.com/docker/libnetwork/internal/unwrap"
+	"github.com/docker/libnetwork/internal/legacy/unwrap"
 )
 
 // Options configure a Server. Routes whose function or handler is nil return an error.

@@ -11,9 +11,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/docker/libnetwork/internal/cni"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/process"
+	"github.com/docker/libnetwork/internal/runtimes/cni"
 )
 
 // whole is the program with an engine. It is beside this one, or in the folder where packages put it

@@ -7,8 +7,8 @@ import (
 	"runtime"
 	"runtime/debug"
 
-	"github.com/docker/libnetwork/internal/cni"
-	"github.com/docker/libnetwork/internal/cni/daemonless"
+	"github.com/docker/libnetwork/internal/runtimes/cni"
+	"github.com/docker/libnetwork/internal/runtimes/cni/daemonless"
 )
 
 // garbageLimit is from how much memory on, in bytes, there is garbage collection.

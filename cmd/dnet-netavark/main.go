@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/docker/libnetwork/cmd/internal/version"
-	"github.com/docker/libnetwork/internal/cni"
+	"github.com/docker/libnetwork/internal/runtimes/cni"
 )
 
 func main() {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/pion/turn/v5"
 
-	"github.com/docker/libnetwork/internal/cluster/relay"
+	"github.com/docker/libnetwork/internal/cluster/nat/relay"
 )
 
 // hub switches frames between the allocations of hosts. They are in memory only, so the server needs no further port and forwards

@@ -6,7 +6,7 @@ import (
 
 	"github.com/pion/turn/v5"
 
-	"github.com/docker/libnetwork/internal/cluster/relay"
+	"github.com/docker/libnetwork/internal/cluster/nat/relay"
 )
 
 func allocate(t *testing.T, h *hub, node string) *port {

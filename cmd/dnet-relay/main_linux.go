@@ -12,7 +12,7 @@ import (
 
 	"github.com/pion/logging"
 
-	"github.com/docker/libnetwork/internal/cluster/relay"
+	"github.com/docker/libnetwork/internal/cluster/nat/relay"
 )
 
 // lookEach is how often the configuration is checked for changes.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/relay"
+	"github.com/docker/libnetwork/internal/cluster/nat/relay"
 	"github.com/docker/libnetwork/internal/kernel/udpbatch"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/pion/turn/v5"
 
 	"github.com/docker/libnetwork/internal/cluster/membership"
-	"github.com/docker/libnetwork/internal/cluster/relay"
+	"github.com/docker/libnetwork/internal/cluster/nat/relay"
 	"github.com/docker/libnetwork/internal/kernel/udpbatch"
 )
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // Driver turns records into the parts that namespaces must hold. Its methods are functions of

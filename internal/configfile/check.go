@@ -13,7 +13,7 @@ import (
 	"unicode"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/subnets"
+	"github.com/docker/libnetwork/internal/util/subnets"
 )
 
 // Bounds of announcements, those of the labels netlabel.AdvertiseAddrNMsgs and

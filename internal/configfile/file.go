@@ -18,7 +18,7 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/defaultpath"
+	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
 // Defaults.

@@ -16,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/storetest"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // feature gives each network a bridge, and writes down what it is asked.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/spelling"
+	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
 // Draft checks what is declared, and gives each record an ID, its time of creation and its owner. Complete adds to a valid network

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/docker/libnetwork/internal/backoff"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // Scope names work that follows from what the host has learned, such as the forwarding entries of one network.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/faketime"
+	"github.com/docker/libnetwork/internal/util/faketime"
 )
 
 func startQueue(t *testing.T, q *core.Queue) (stop func()) {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/parallel"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/util/parallel"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // Repair is one comparison of the machine with the records. Each network and each sandbox is a

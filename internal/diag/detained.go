@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/docker/libnetwork/engine"
-	"github.com/docker/libnetwork/internal/resolver"
+	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
 const (

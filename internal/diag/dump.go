@@ -19,9 +19,9 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/engine"
-	"github.com/docker/libnetwork/internal/atomicfile"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
 // Times that sources of a bundle may take.

@@ -9,10 +9,10 @@ import (
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/resolver"
-	"github.com/docker/libnetwork/internal/shellcmd"
-	"github.com/docker/libnetwork/internal/spelling"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
+	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
 // Verdicts of steps.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/kernel/survey"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/shellcmd"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // opening is what a host firewall must accept: the traffic of links, that to ports of the host, or that of links to such ports.

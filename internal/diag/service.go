@@ -7,7 +7,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/shellcmd"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // toService reports whether the packet goes on, which may be for the address of a service: a container in the service's

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/spelling"
+	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
 // balancedRoutes are those of services with several containers behind them, and of these.

@@ -18,7 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/shellcmd"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // This file is about endpoints that other hosts have in networks of all hosts. Each host is the master of its own: what is

@@ -9,7 +9,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/spelling"
+	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
 // This file finds records by what people call them.

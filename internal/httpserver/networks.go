@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 func (s *Server) listNetworks(r *request) (any, error) {

@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/spelling"
+	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
 // policyRoutes are those of who may reach whom. Egress policies are listed and created at a path of their own, because clients and daemons

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/keylock"
+	"github.com/docker/libnetwork/internal/util/keylock"
 )
 
 // Options say what is behind the interface. Functions that are nil are answered as

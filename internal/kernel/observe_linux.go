@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/parallel"
+	"github.com/docker/libnetwork/internal/util/parallel"
 )
 
 func (h *host) Observe(ctx context.Context, names ...string) ([]netstate.Part, error) {

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // reaperWorkers bounds how many deletions wait in the kernel at a time, each in a

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/internal/shellcmd"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // Names and name prefixes of the links that the library creates on a host.

@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // activateMethod starts the conversation with a plugin.

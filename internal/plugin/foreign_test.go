@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/faketime"
 	"github.com/docker/libnetwork/internal/plugin"
+	"github.com/docker/libnetwork/internal/util/faketime"
 )
 
 // engine finds plugins for us, and is their client.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/faketime"
 	"github.com/docker/libnetwork/internal/plugin"
+	"github.com/docker/libnetwork/internal/util/faketime"
 )
 
 // Docker Engine keeps trying the old address of a plugin for as long as lookups overlap. Callers

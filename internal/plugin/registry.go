@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/defaultpath"
+	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
 // Defaults of Options.

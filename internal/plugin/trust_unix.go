@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/fileowner"
+	"github.com/docker/libnetwork/internal/util/fileowner"
 )
 
 // Modes of files.

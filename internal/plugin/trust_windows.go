@@ -5,7 +5,7 @@ import (
 	"io/fs"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/fileowner"
+	"github.com/docker/libnetwork/internal/util/fileowner"
 )
 
 // notFolder is not distinguished here from a missing file.

@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/datastore/remotestore"
 	"github.com/docker/libnetwork/internal/kernel"
-	"github.com/docker/libnetwork/internal/remotestore"
 )
 
 // OpenStore opens a store. The servers are not asked yet.

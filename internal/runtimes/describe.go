@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/plugin/server"
+	"github.com/docker/libnetwork/internal/runtimes/docker/server"
 )
 
 // largestLabels bounds the labels of a container, in bytes. Every host of a cluster stores them.

@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/engine"
-	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/netns"
-	"github.com/docker/libnetwork/internal/plugin/server"
+	"github.com/docker/libnetwork/internal/runtimes/docker/server"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/docker/libnetwork/internal/atomicfile"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
 // verdicts is a directory with a file for each container, named by its ID, that lists the labels which it has from its image. A

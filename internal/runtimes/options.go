@@ -9,7 +9,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/survey"
-	"github.com/docker/libnetwork/internal/plugin/server"
+	"github.com/docker/libnetwork/internal/runtimes/docker/server"
 )
 
 // This file applies the settings of a container that no plugin protocol carries, and reports those that have no effect.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/plugin/server"
+	"github.com/docker/libnetwork/internal/runtimes/docker/server"
 )
 
 // Container labels that declare a service.

@@ -19,9 +19,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/internal/plugin/lease"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
-	"github.com/docker/libnetwork/internal/plugin/server"
+	"github.com/docker/libnetwork/internal/runtimes/docker/lease"
+	"github.com/docker/libnetwork/internal/runtimes/docker/server"
 )
 
 // fakeAPI serves replies by path, as Docker and podman do. Other paths get a 404, and the reply "broken" a 500.

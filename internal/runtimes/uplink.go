@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/netns"
 	"github.com/docker/libnetwork/internal/kernel/survey"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // gatewayBridge is where Docker connects containers whose networks have no default route.

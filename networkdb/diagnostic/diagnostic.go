@@ -6,7 +6,7 @@ package diagnostic
 import (
 	"net/http"
 
-	"github.com/docker/libnetwork/internal/networkdb/diagnostic"
+	"github.com/docker/libnetwork/internal/swarm/networkdb/diagnostic"
 	"github.com/docker/libnetwork/networkdb"
 )
 

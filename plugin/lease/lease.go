@@ -8,7 +8,7 @@ import (
 	"net/netip"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/plugin/lease"
+	"github.com/docker/libnetwork/internal/runtimes/docker/lease"
 )
 
 const (

@@ -6,7 +6,7 @@ package manage
 import (
 	"context"
 
-	"github.com/docker/libnetwork/internal/plugin/manage"
+	"github.com/docker/libnetwork/internal/runtimes/docker/manage"
 )
 
 // The methods for Ask, and the directory of plugin sockets.

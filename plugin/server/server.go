@@ -13,10 +13,10 @@ import (
 
 	"github.com/docker/libnetwork"
 	"github.com/docker/libnetwork/internal/cnm"
-	leases "github.com/docker/libnetwork/internal/plugin/lease"
-	"github.com/docker/libnetwork/internal/plugin/server"
-	"github.com/docker/libnetwork/internal/plugin/socket"
-	"github.com/docker/libnetwork/internal/unwrap"
+	"github.com/docker/libnetwork/internal/legacy/unwrap"
+	leases "github.com/docker/libnetwork/internal/runtimes/docker/lease"
+	"github.com/docker/libnetwork/internal/runtimes/docker/server"
+	"github.com/docker/libnetwork/internal/runtimes/docker/socket"
 	"github.com/docker/libnetwork/plugin/lease" //nolint:staticcheck // it is deprecated together with this package
 )
 

@@ -7,8 +7,8 @@ package consul
 import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/consul"
+	"github.com/docker/libnetwork/internal/datastore/remotestore"
 	"github.com/docker/libnetwork/internal/registry"
-	"github.com/docker/libnetwork/internal/remotestore"
 )
 
 func init() {

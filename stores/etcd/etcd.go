@@ -7,8 +7,8 @@ package etcd
 import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/etcd"
+	"github.com/docker/libnetwork/internal/datastore/remotestore"
 	"github.com/docker/libnetwork/internal/registry"
-	"github.com/docker/libnetwork/internal/remotestore"
 )
 
 func init() {

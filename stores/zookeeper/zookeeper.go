@@ -6,9 +6,9 @@ package zookeeper
 
 import (
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/datastore/remotestore"
 	"github.com/docker/libnetwork/internal/datastore/zookeeper"
 	"github.com/docker/libnetwork/internal/registry"
-	"github.com/docker/libnetwork/internal/remotestore"
 )
 
 func init() {

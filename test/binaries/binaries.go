@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/docker/libnetwork/internal/intervals"
+	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
 // Variable is the environment variable that names a directory of programs that are already built.

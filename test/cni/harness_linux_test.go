@@ -13,10 +13,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/docker/libnetwork/internal/cni"
-	"github.com/docker/libnetwork/internal/cni/daemonless"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/kernel/netns"
+	"github.com/docker/libnetwork/internal/runtimes/cni"
+	"github.com/docker/libnetwork/internal/runtimes/cni/daemonless"
 	"github.com/docker/libnetwork/test/binaries"
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )

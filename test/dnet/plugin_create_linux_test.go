@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/docker/libnetwork/internal/plugin/manage"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
+	"github.com/docker/libnetwork/internal/runtimes/docker/manage"
 )
 
 // Three hosts bring up one Compose file at once. The test sends the requests that Docker sends for its networks.

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/internal/plugin/manage"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
+	"github.com/docker/libnetwork/internal/runtimes/docker/manage"
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )
 

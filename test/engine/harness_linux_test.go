@@ -22,8 +22,8 @@ import (
 
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/internal/plugin/manage"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
+	"github.com/docker/libnetwork/internal/runtimes/docker/manage"
 	"github.com/docker/libnetwork/test/binaries"
 	"github.com/docker/libnetwork/test/fixture/testhost"
 )

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/docker/libnetwork/internal/networkdb"
+	"github.com/docker/libnetwork/internal/swarm/networkdb"
 )
 
 const table, network = "table", "network"

@@ -20,7 +20,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/internal/parallel"
+	"github.com/docker/libnetwork/internal/util/parallel"
 	_ "github.com/docker/libnetwork/stores/etcd"
 	"github.com/docker/libnetwork/test/storeserver"
 )

@@ -21,12 +21,12 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/datastore/etcd"
 	"github.com/docker/libnetwork/internal/datastore/memory"
-	"github.com/docker/libnetwork/internal/intervals"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/providers"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/registry/providers"
+	"github.com/docker/libnetwork/internal/util/intervals"
+	"github.com/docker/libnetwork/internal/util/undo"
 	"github.com/docker/libnetwork/test/storeserver"
 )
 

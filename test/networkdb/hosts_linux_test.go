@@ -21,7 +21,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/networkdb/diagnostic"
+	"github.com/docker/libnetwork/internal/swarm/networkdb/diagnostic"
 )
 
 // hosts are machines at a switch.

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/internal/networkdb"
-	"github.com/docker/libnetwork/internal/networkdb/diagnostic"
+	"github.com/docker/libnetwork/internal/swarm/networkdb"
+	"github.com/docker/libnetwork/internal/swarm/networkdb/diagnostic"
 )
 
 // nodeSettings, in the environment, makes the test program a node.

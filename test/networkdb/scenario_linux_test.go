@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/docker/libnetwork/internal/networkdb"
+	"github.com/docker/libnetwork/internal/swarm/networkdb"
 )
 
 var cutFor = flag.Duration("cut", 12*time.Second, "how long hosts are cut off from each other")

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork"
-	"github.com/docker/libnetwork/internal/cluster/gossip"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/internal/swarm/gossip"
 	"github.com/docker/libnetwork/test/fixture"
 )
 

@@ -18,8 +18,8 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/nokernel"
+	"github.com/docker/libnetwork/internal/legacy/substitute"
 	"github.com/docker/libnetwork/internal/plugin/plugintest"
-	"github.com/docker/libnetwork/internal/substitute"
 )
 
 // injected returns the host to inject on Linux. Other systems must choose it by themselves.

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/remotestore"
+	"github.com/docker/libnetwork/internal/datastore/remotestore"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // Uplink is a host's connection to the store and to other hosts. The zero Uplink works, without delay.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/datastore/memory"
-	"github.com/docker/libnetwork/internal/faketime"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/faketime"
 )
 
 // Cluster is a store and the hosts that share it.

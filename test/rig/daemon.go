@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster/membership/manager"
-	"github.com/docker/libnetwork/internal/keylock"
+	"github.com/docker/libnetwork/internal/util/keylock"
 )
 
 // RunDaemons is Run for hosts that are in no cluster yet. Each has the daemon's membership manager, with real certificates and the

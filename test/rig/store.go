@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/remotestore"
+	"github.com/docker/libnetwork/internal/datastore/remotestore"
 )
 
 // Store is the server side of the cluster store. Like etcd, it commits a transaction unless a key or prefix that it read has changed.

@@ -1,8 +1,8 @@
 package rules
 
 import (
-	"github.com/docker/libnetwork/internal/firewall"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/netstate/firewall"
 )
 
 func natUnprotected() scenario {

@@ -3,8 +3,8 @@ package rules
 import (
 	"net/netip"
 
-	"github.com/docker/libnetwork/internal/firewall"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/netstate/firewall"
 )
 
 // scenario is one page. In its texts, what stands in backticks is the name of a chain, set

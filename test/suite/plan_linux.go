@@ -46,16 +46,16 @@ func kernelTests() []selection {
 		{dir: "internal/kernel/firewalld", skip: []string{
 			"TestTrafficThroughTheRealOne", "TestPublishedPortBesideTheRealOne", "TestDormantUntilItStarts", "TestOperator",
 		}},
-		{dir: "internal/oldapi", skip: []string{"TestProgramBuildsWithOneMoreLine"}},
+		{dir: "test/oldapi", skip: []string{"TestProgramBuildsWithOneMoreLine"}},
 		{dir: "cmd/readme_test", skip: []string{"TestNewModule"}},
-		{dir: "internal/discovery", skip: []string{"TestZooKeeper", "TestConsul"}},
+		{dir: "internal/datastore/discovery", skip: []string{"TestZooKeeper", "TestConsul"}},
 	}
 }
 
 // sourceTests read the tree or run the go command. Go's test cache cannot see what they depend on,
 // and the race detector makes them ten times slower.
 func sourceTests() []selection {
-	return whole("internal/programs", "internal/importrules", "cmd/dnet-cni", "test/docs", "test/suite")
+	return whole("test/programs", "test/importrules", "cmd/dnet-cni", "test/docs", "test/suite")
 }
 
 // fullOnly are the packages that `make test` leaves out.
@@ -117,7 +117,7 @@ func shortForm(tree testTree) form {
 
 // fullForm is `make long ONLY=full`.
 func fullForm(tree testTree) form {
-	source := append(sourceTests(), whole("internal/oldapi", "cmd/readme_test", "packaging")...)
+	source := append(sourceTests(), whole("test/oldapi", "cmd/readme_test", "packaging")...)
 	// The packages with real daemons start first. They mostly wait for hosts, so they get jobs of their own. Then come those
 	// that have tests for the guest, which runs beside the rest. test/egress is idle for ten minutes, and has a job of its own too.
 	first := whole("test/egress", "test/dnet", "test/cni", "test/scenario", "test/engine", "test/overlay", "engine", "test/macvlan", "test/bridge", "test/crash")

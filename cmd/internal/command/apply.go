@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/declaration"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/shellcmd"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 func (a *app) confirmDeclaration(ctx context.Context, c *client.Client, f declarationFlags) error {

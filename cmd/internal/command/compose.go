@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/declaration"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/shellcmd"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // wantContainers says which containers of a project are not there: a compose file does not make them here.

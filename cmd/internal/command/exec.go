@@ -18,7 +18,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/enter"
-	"github.com/docker/libnetwork/internal/shellcmd"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // Exit codes of shells for a program that cannot be started.

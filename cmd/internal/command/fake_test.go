@@ -14,8 +14,8 @@ import (
 
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/plugin/manage"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
+	"github.com/docker/libnetwork/internal/runtimes/docker/manage"
 )
 
 // fake is a daemon that answers what a script wants to see, and remembers what it was

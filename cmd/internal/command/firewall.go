@@ -11,7 +11,7 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/apiconn"
+	"github.com/docker/libnetwork/internal/util/apiconn"
 )
 
 // needsOpening reports whether a finding says that the host's firewall drops traffic of containers or of the cluster.

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/spelling"
+	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
 // notCommand is the error for a word that is no command.

@@ -15,9 +15,9 @@ import (
 
 	"github.com/docker/libnetwork/cmd/internal/settings"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/plugin/manage"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
-	"github.com/docker/libnetwork/internal/shellcmd"
+	"github.com/docker/libnetwork/internal/runtimes/docker/manage"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // Plugin is what runs behind `dnet plugin serve`.

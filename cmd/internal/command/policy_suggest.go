@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/suggest"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/shellcmd"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 func (a *app) policySuggestCommand() *cobra.Command {

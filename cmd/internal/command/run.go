@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/shellcmd"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // cleanWait is how long removing the sandbox may take at the end. The daemon removes what

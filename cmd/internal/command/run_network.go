@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/shellcmd"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // bridgeNetwork is what container engines call their default network.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/shellcmd"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // stopWait is how long a program may take to end, in seconds, as elsewhere.

@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/inputfile"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/subnets"
+	"github.com/docker/libnetwork/internal/util/subnets"
 )
 
 // Options of drivers here that others have under other names.

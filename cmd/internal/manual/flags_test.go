@@ -47,7 +47,7 @@ func loadPrograms(t *testing.T) programs {
 	p.dnet.InitDefaultCompletionCmd()
 	p.dnet.InitDefaultHelpCmd()
 	p.dnet.InitDefaultVersionFlag()
-	for program, pattern := range map[string]string{"dnet-hook": "internal/hook/*.go", "dnet-swarm": "swarm/*.go"} {
+	for program, pattern := range map[string]string{"dnet-hook": "internal/runtimes/hook/*.go", "dnet-swarm": "swarm/*.go"} {
 		files, err := fs.Glob(repository(), pattern)
 		if err != nil {
 			t.Fatal(err)

@@ -3,7 +3,7 @@ package settings
 import (
 	"github.com/spf13/pflag"
 
-	"github.com/docker/libnetwork/internal/plugin/manage"
+	"github.com/docker/libnetwork/internal/runtimes/docker/manage"
 )
 
 // DefaultPlugin is what the plugin is called unless the user says otherwise.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/docker/libnetwork/internal/defaultpath"
-	"github.com/docker/libnetwork/internal/plugin/manage"
+	"github.com/docker/libnetwork/internal/runtimes/docker/manage"
+	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
 // Environment variables and defaults.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/fileowner"
+	"github.com/docker/libnetwork/internal/util/fileowner"
 )
 
 // Lengths of a token, in characters: fewer can be guessed by trying.

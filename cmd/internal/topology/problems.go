@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/httpapi"
-	"github.com/docker/libnetwork/internal/shellcmd"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // Problem is something that an operator should see first.

@@ -17,14 +17,14 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/underlay"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/core/outbox"
 	"github.com/docker/libnetwork/internal/feature/overlay"
 	"github.com/docker/libnetwork/internal/ipams/builtin"
 	"github.com/docker/libnetwork/internal/ipams/shared"
 	"github.com/docker/libnetwork/internal/kernel"
-	"github.com/docker/libnetwork/internal/keylock"
-	"github.com/docker/libnetwork/internal/outbox"
-	"github.com/docker/libnetwork/internal/providers"
 	"github.com/docker/libnetwork/internal/registry"
+	"github.com/docker/libnetwork/internal/registry/providers"
+	"github.com/docker/libnetwork/internal/util/keylock"
 )
 
 // Options are the agent's dependencies and settings.

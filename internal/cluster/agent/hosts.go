@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/liveness"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/intervals"
+	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
 // probe probes the other hosts until ctx is done.

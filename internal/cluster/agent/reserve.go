@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/outbox"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/core/outbox"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // Reserve implements cnm.Feature. The commit of this host's records decides: a message in the outbox makes the store follow if the

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/intervals"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
 // wire is a tunnel to one host, which answers a probe by the next tick unless lose says otherwise.

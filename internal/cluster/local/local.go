@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/providers"
+	"github.com/docker/libnetwork/internal/registry/providers"
 )
 
 // Kinds of scope in the core's queue that the tables add and the agent handles.

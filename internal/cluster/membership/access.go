@@ -16,7 +16,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/connlimit"
+	"github.com/docker/libnetwork/internal/util/connlimit"
 )
 
 // directLead is how long a direct connection to an etcd member may take before one through another host is tried too.

@@ -17,7 +17,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/shellcmd"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
 // How long the store may take to answer the join server, and a host that is called back.

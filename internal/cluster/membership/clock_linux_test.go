@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/faketime"
+	"github.com/docker/libnetwork/internal/util/faketime"
 )
 
 // A host without the CA key renews a certificate that has expired, as one does that a clock in the past has dated. That gives it

@@ -13,9 +13,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/docker/libnetwork/internal/atomicfile"
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
 // Ports of a cluster's hosts. Those that etcd has by default belong to Kubernetes, which may be on the same host.

@@ -20,7 +20,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/connlimit"
+	"github.com/docker/libnetwork/internal/util/connlimit"
 )
 
 // Limits of the join server, whose clients are not authenticated yet.

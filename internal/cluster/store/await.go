@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 func placeKey(networkID, id string) string { return keyPlace + networkID + "/" + id }

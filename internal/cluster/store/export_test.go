@@ -7,7 +7,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/providers"
+	"github.com/docker/libnetwork/internal/registry/providers"
 )
 
 // NewBare returns the table of a host without features or probes. Disk may be nil.

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
-	"github.com/docker/libnetwork/internal/faketime"
+	"github.com/docker/libnetwork/internal/util/faketime"
 )
 
 // TestRemoveHostCanBeRepeated: a host whose addresses could not be freed stays in the list.

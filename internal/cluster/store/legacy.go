@@ -8,7 +8,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/intervals"
+	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
 // This file has what is needed only while hosts of releases bd2ecaa and 5e3af66 are members. They answer no probes, acknowledge no

@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/memory"
-	"github.com/docker/libnetwork/internal/faketime"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/faketime"
 )
 
 // member is a host with a running table, whose records are containers in the network app. It acknowledges changes at once.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/intervals"
+	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
 // AwaitRoom waits until the store has this host's record or fewer than most others, or ctx is done. It is called before Run. Meanwhile

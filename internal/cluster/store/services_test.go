@@ -6,7 +6,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/faketime"
+	"github.com/docker/libnetwork/internal/util/faketime"
 )
 
 // A forged exec health check is not shown, not adopted and not passed on. Other checks are.

@@ -20,7 +20,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/local"
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/keylock"
+	"github.com/docker/libnetwork/internal/util/keylock"
 )
 
 // Keys of the store. The manager of shared addresses has its own beside them.

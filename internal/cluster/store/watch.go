@@ -8,7 +8,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/intervals"
+	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
 const (

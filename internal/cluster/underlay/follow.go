@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/intervals"
+	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
 // keyUnderlay is the local store's key for storedMTU.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/faketime"
+	"github.com/docker/libnetwork/internal/util/faketime"
 )
 
 func TestPathsAreMeasuredAfterAMove(t *testing.T) {

@@ -21,8 +21,8 @@ import (
 	"github.com/hashicorp/consul/api"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/remotestore"
-	"github.com/docker/libnetwork/internal/versioned"
+	"github.com/docker/libnetwork/internal/datastore/remotestore"
+	"github.com/docker/libnetwork/internal/datastore/versioned"
 )
 
 // DefaultPort is the one that Consul serves HTTP on.

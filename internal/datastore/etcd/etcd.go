@@ -29,7 +29,7 @@ import (
 	"google.golang.org/grpc/backoff"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/remotestore"
+	"github.com/docker/libnetwork/internal/datastore/remotestore"
 )
 
 // DefaultPort is the one that servers of etcd listen on for clients.

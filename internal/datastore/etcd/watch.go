@@ -17,9 +17,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
-	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/remotestore"
+	"github.com/docker/libnetwork/internal/datastore/remotestore"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // How long a watch waits after a break, and after an error that needs the operator.

@@ -19,8 +19,8 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/remotestore"
-	"github.com/docker/libnetwork/internal/versioned"
+	"github.com/docker/libnetwork/internal/datastore/remotestore"
+	"github.com/docker/libnetwork/internal/datastore/versioned"
 )
 
 // DefaultPort is the one that ZooKeeper listens on for clients.

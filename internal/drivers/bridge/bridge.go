@@ -13,10 +13,10 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/firewall"
-	"github.com/docker/libnetwork/internal/label"
-	"github.com/docker/libnetwork/internal/linkoption"
+	"github.com/docker/libnetwork/internal/drivers/linkoption"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/netstate/firewall"
+	"github.com/docker/libnetwork/internal/util/label"
 )
 
 // Driver implements cnm.Driver.

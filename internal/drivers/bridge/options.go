@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/firewall"
-	"github.com/docker/libnetwork/internal/label"
-	"github.com/docker/libnetwork/internal/linkoption"
+	"github.com/docker/libnetwork/internal/drivers/linkoption"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/netstate/firewall"
+	"github.com/docker/libnetwork/internal/util/label"
 )
 
 // Names of the options, as labels. The second spelling in the tables below, if any,

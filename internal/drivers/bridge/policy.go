@@ -4,9 +4,9 @@ import (
 	"net/netip"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/firewall"
-	"github.com/docker/libnetwork/internal/linkoption"
+	"github.com/docker/libnetwork/internal/drivers/linkoption"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/netstate/firewall"
 )
 
 // policy is what package firewall must know of the network.

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/firewall"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/netstate/firewall"
 )
 
 // PortBindings returns what a binding that was asked for comes to: one for each address

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/firewall"
-	"github.com/docker/libnetwork/internal/label"
-	"github.com/docker/libnetwork/internal/linkoption"
+	"github.com/docker/libnetwork/internal/drivers/linkoption"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/netstate/firewall"
+	"github.com/docker/libnetwork/internal/util/label"
 )
 
 // Options of an endpoint that only a bridge can carry out: its port is on the host.

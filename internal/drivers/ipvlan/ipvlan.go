@@ -10,8 +10,8 @@ import (
 	"net/netip"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/drivers/parentlink"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/parentlink"
 )
 
 // Names of the options of ipvlan networks alone.

@@ -7,9 +7,9 @@ package macvlan
 
 import (
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/linkoption"
+	"github.com/docker/libnetwork/internal/drivers/linkoption"
+	"github.com/docker/libnetwork/internal/drivers/parentlink"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/parentlink"
 )
 
 // Names of the options of macvlan networks alone.

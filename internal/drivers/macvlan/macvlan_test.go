@@ -10,8 +10,8 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/drivers/macvlan"
-	"github.com/docker/libnetwork/internal/golden"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/golden"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")

@@ -12,9 +12,9 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/drivers/remote"
-	"github.com/docker/libnetwork/internal/golden"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/plugin"
+	"github.com/docker/libnetwork/internal/util/golden"
 )
 
 // bare is an endpoint with nothing that the plugin could not choose.

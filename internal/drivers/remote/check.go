@@ -5,7 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/linkoption"
+	"github.com/docker/libnetwork/internal/drivers/linkoption"
 	"github.com/docker/libnetwork/internal/plugin"
 )
 

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/linkoption"
+	"github.com/docker/libnetwork/internal/drivers/linkoption"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )

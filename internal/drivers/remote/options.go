@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/label"
 	"github.com/docker/libnetwork/internal/plugin/protocol"
+	"github.com/docker/libnetwork/internal/util/label"
 )
 
 // Options of a network that we look after, for all drivers. The plugin gets them along

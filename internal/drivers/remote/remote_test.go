@@ -17,10 +17,10 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/drivers/remote"
-	"github.com/docker/libnetwork/internal/golden"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/plugin"
 	"github.com/docker/libnetwork/internal/plugin/plugintest"
+	"github.com/docker/libnetwork/internal/util/golden"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // hostContainer is the name of the host's access sandbox.

@@ -11,9 +11,9 @@ import (
 	"strconv"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/outbox"
-	"github.com/docker/libnetwork/internal/subnets"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/core/outbox"
+	"github.com/docker/libnetwork/internal/util/subnets"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // Default is the address manager of networks that name none.

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/drivers/linkoption"
 	"github.com/docker/libnetwork/internal/feature/event"
-	"github.com/docker/libnetwork/internal/linkoption"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // longestClientID is what fits into the option, in bytes, behind its type (RFC 2132 section 9.14).

@@ -14,11 +14,11 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/datastore/memory"
-	"github.com/docker/libnetwork/internal/faketime"
 	"github.com/docker/libnetwork/internal/feature/event"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
-	"github.com/docker/libnetwork/internal/providers"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/registry/providers"
+	"github.com/docker/libnetwork/internal/util/faketime"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // lender grants leases of 100 seconds, and says what it was asked.

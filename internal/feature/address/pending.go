@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // pendingSubnets are those of networks that have no record yet. Automatic subnets avoid them: an IPAM driver keeps only those of

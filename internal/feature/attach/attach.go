@@ -15,8 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/feature/identity"
 	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/providers"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/registry/providers"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // Feature implements cnm.Feature.

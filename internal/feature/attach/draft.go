@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/docker/libnetwork/internal/atomicfile"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
 // Paths are the locations of an engine's namespaces and container files, none of which outlive a reboot. No other engine uses them, so

@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/subnets"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/util/subnets"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // Networks may hang on the same link of the host, their parent. One part of such a network is

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/files/resolvconf"
+	"github.com/docker/libnetwork/internal/dns/resolvconf"
+	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/resolver"
 )
 
 // readUpstreams are the host's upstream servers as they were at one time.

@@ -10,10 +10,10 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/parallel"
-	"github.com/docker/libnetwork/internal/resolver"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/util/parallel"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // A Docker container has Docker's DNS server at 127.0.0.11. Ours runs ahead of it, and passes it the names that are not ours. Docker

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/netip"
 
-	"github.com/docker/libnetwork/internal/resolver"
+	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
 // Detention makes the checks that the sandbox's DNS server makes on a cache miss. They send empty datagrams with a TTL of 1.

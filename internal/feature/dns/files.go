@@ -13,12 +13,12 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/docker/libnetwork/internal/atomicfile"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/defaultpath"
-	"github.com/docker/libnetwork/internal/files/etchosts"
-	"github.com/docker/libnetwork/internal/files/resolvconf"
+	"github.com/docker/libnetwork/internal/dns/etchosts"
+	"github.com/docker/libnetwork/internal/dns/resolvconf"
+	"github.com/docker/libnetwork/internal/util/atomicfile"
+	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
 // The host's own file, which a sandbox's starts from unless it names another.

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/files/resolvconf"
-	"github.com/docker/libnetwork/internal/filewatch"
+	"github.com/docker/libnetwork/internal/dns/resolvconf"
+	"github.com/docker/libnetwork/internal/util/filewatch"
 )
 
 // HostNames is the host's resolv.conf. What cannot be read is an empty one, as libc has it.

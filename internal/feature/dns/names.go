@@ -9,8 +9,8 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/resolver"
 )
 
 // networkNames are what the containers of a network are called. They are made of the records

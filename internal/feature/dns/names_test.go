@@ -9,7 +9,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/resolver"
+	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
 // TestNamesOfServices: containers find a service by its name, and those who cannot reach it find its members.

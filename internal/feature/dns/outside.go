@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/filewatch"
+	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/kernel/datagram"
-	"github.com/docker/libnetwork/internal/resolver"
+	"github.com/docker/libnetwork/internal/util/filewatch"
 )
 
 // bindAgain is how long to wait for an address that the host has not yet: a container engine makes its bridge

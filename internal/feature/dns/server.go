@@ -11,12 +11,12 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/files/resolvconf"
+	"github.com/docker/libnetwork/internal/dns/resolvconf"
+	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/kernel/datagram"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/parallel"
-	"github.com/docker/libnetwork/internal/resolver"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/util/parallel"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // dnsPort is that of the domain name system (RFC 1035 section 4.2).

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/journal"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/util/journal"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // Event is a change that has been recorded and realised.

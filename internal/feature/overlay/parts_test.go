@@ -10,7 +10,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/providers"
+	"github.com/docker/libnetwork/internal/registry/providers"
 )
 
 // flooding is a driver whose networks have a tunnel that carries multicast.

@@ -12,13 +12,13 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/core/outbox"
 	"github.com/docker/libnetwork/internal/drivers/remote"
 	"github.com/docker/libnetwork/internal/feature/attach"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/outbox"
 	"github.com/docker/libnetwork/internal/plugin"
-	"github.com/docker/libnetwork/internal/providers"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/registry/providers"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // Options are what the feature works with.

@@ -18,9 +18,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
 	"github.com/docker/libnetwork/internal/kernel/sys"
-	"github.com/docker/libnetwork/internal/keylock"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/util/keylock"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // Options are the feature's dependencies.

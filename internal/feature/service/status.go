@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/parallel"
+	"github.com/docker/libnetwork/internal/util/parallel"
 )
 
 // Status is the current state of a service.

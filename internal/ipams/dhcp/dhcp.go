@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/linkoption"
+	"github.com/docker/libnetwork/internal/drivers/linkoption"
 )
 
 // Space is the address space of networks of one host. There is none for several hosts: each asks the server for itself.

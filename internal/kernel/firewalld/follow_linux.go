@@ -5,7 +5,7 @@ import (
 
 	"github.com/godbus/dbus/v5"
 
-	"github.com/docker/libnetwork/internal/backoff"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // Waits between attempts to set firewalld up: each doubles the last.

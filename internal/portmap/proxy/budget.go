@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/docker/libnetwork/internal/connlimit"
+	"github.com/docker/libnetwork/internal/util/connlimit"
 )
 
 // Bounds of a [Budget]. Half of the process's descriptors are kept back for what serves

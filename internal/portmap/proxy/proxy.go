@@ -26,7 +26,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/docker/libnetwork/internal/connlimit"
+	"github.com/docker/libnetwork/internal/util/connlimit"
 )
 
 // What zero values of [Options] stand for. Times are those of nf_conntrack

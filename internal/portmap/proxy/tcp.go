@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/docker/libnetwork/internal/connlimit"
+	"github.com/docker/libnetwork/internal/util/connlimit"
 )
 
 func (p *Proxy) serveTCP(l *net.TCPListener) {

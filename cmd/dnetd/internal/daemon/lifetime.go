@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/engine"
-	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/httpserver"
 	"github.com/docker/libnetwork/internal/kernel/process"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // How long to wait before a sandbox that could not be deleted is tried again, at first and

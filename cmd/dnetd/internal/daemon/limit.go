@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/docker/libnetwork/internal/connlimit"
+	"github.com/docker/libnetwork/internal/util/connlimit"
 )
 
 // refusalTime bounds the telling of the reason to a client that is one too many.

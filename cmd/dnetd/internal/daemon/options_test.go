@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/client"
 	"github.com/docker/libnetwork/cmd/internal/settings"
 	"github.com/docker/libnetwork/internal/configfile"
-	"github.com/docker/libnetwork/internal/resolver"
+	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
 func parseFlags(t *testing.T, arguments ...string) *Options {

@@ -8,9 +8,9 @@ import (
 	"runtime/pprof"
 	"strings"
 
-	"github.com/docker/libnetwork/internal/atomicfile"
 	"github.com/docker/libnetwork/internal/configfile"
 	"github.com/docker/libnetwork/internal/diag"
+	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
 // reload takes over what may change while the daemon runs: the level of the log, labels,

@@ -18,10 +18,10 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/bolt"
 	"github.com/docker/libnetwork/internal/ipams/builtin"
 	"github.com/docker/libnetwork/internal/kernel"
-	"github.com/docker/libnetwork/internal/plugin/lease"
-	"github.com/docker/libnetwork/internal/plugin/manage"
-	"github.com/docker/libnetwork/internal/plugin/server"
-	"github.com/docker/libnetwork/internal/plugin/socket"
+	"github.com/docker/libnetwork/internal/runtimes/docker/lease"
+	"github.com/docker/libnetwork/internal/runtimes/docker/manage"
+	"github.com/docker/libnetwork/internal/runtimes/docker/server"
+	"github.com/docker/libnetwork/internal/runtimes/docker/socket"
 )
 
 // Setup says what a plugin is made of.

@@ -16,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/cmd/dnetd/internal/backend"
 	"github.com/docker/libnetwork/cmd/internal/settings"
 	"github.com/docker/libnetwork/internal/configfile"
-	"github.com/docker/libnetwork/internal/plugin/manage"
+	"github.com/docker/libnetwork/internal/runtimes/docker/manage"
 )
 
 // grace is how long requests under way may take at the end.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
-	"github.com/docker/libnetwork/internal/faketime"
+	"github.com/docker/libnetwork/internal/util/faketime"
 )
 
 // A CA that a clock far behind or ahead has dated works with the right time, and so does a certificate from a clock that was ahead.

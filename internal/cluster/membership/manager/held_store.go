@@ -5,8 +5,8 @@ import (
 	"iter"
 	"time"
 
-	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 // heldStore stands in for the cluster's store on a host that may be a clone. It fails every request with the reason.

@@ -16,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/membership/members"
-	"github.com/docker/libnetwork/internal/cluster/paths"
+	"github.com/docker/libnetwork/internal/cluster/nat/paths"
 	"github.com/docker/libnetwork/internal/cnm"
 )
 

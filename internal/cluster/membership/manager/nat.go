@@ -8,8 +8,8 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cluster/membership"
-	"github.com/docker/libnetwork/internal/cluster/paths"
-	"github.com/docker/libnetwork/internal/cluster/relay"
+	"github.com/docker/libnetwork/internal/cluster/nat/paths"
+	"github.com/docker/libnetwork/internal/cluster/nat/relay"
 )
 
 // pathTimeout is how long a join waits for a path to another host.

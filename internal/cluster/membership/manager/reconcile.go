@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/engine"
-	"github.com/docker/libnetwork/internal/backoff"
 	"github.com/docker/libnetwork/internal/cluster/membership"
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 	"github.com/docker/libnetwork/internal/cluster/membership/members"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/intervals"
+	"github.com/docker/libnetwork/internal/util/backoff"
+	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/docker/libnetwork/internal/datastore/remotestore"
 	"github.com/docker/libnetwork/internal/ipams/shared"
-	"github.com/docker/libnetwork/internal/remotestore"
 )
 
 // pool and claim are the records of package ipams/shared.

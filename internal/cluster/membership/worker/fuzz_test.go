@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership/worker"
 	"github.com/docker/libnetwork/internal/cluster/record"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/remotestore"
+	"github.com/docker/libnetwork/internal/datastore/remotestore"
 )
 
 // FuzzMay: any write is allowed or Forbidden, and an endpoint that is allowed can be found again as the worker's.

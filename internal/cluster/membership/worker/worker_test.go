@@ -8,7 +8,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster/membership/worker"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/remotestore"
+	"github.com/docker/libnetwork/internal/datastore/remotestore"
 )
 
 type state map[string]string

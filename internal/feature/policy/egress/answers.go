@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/resolver"
+	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
 // This file turns DNS answers into grants.

@@ -23,7 +23,7 @@ import (
 	"github.com/docker/libnetwork/internal/feature/attach"
 	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // Firewall has the state that follows from no record. See kernel.Firewall.

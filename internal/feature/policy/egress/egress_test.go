@@ -12,13 +12,13 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
-	"github.com/docker/libnetwork/internal/faketime"
+	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/feature/attach"
 	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/providers"
-	"github.com/docker/libnetwork/internal/resolver"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/registry/providers"
+	"github.com/docker/libnetwork/internal/util/faketime"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // table has the lives of grants, by address.

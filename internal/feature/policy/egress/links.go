@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/resolver"
 )
 
 // This file finds the ways out of a container that its policies do not cover.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/resolver"
+	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
 // This file decides which DNS names are forwarded.

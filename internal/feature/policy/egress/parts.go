@@ -8,9 +8,9 @@ import (
 
 	"github.com/docker/libnetwork/internal/cluster"
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/firewall"
-	"github.com/docker/libnetwork/internal/linkoption"
+	"github.com/docker/libnetwork/internal/drivers/linkoption"
 	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/netstate/firewall"
 )
 
 // Parts implements cnm.Feature. A network has the subnets that its policies allow. An endpoint has the policies of its port, and those

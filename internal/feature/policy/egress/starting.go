@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
-	"github.com/docker/libnetwork/internal/resolver"
+	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
 // A container can send its first DNS query before its runtime has reported its labels, or Docker's gateway link is found. An enforced

@@ -18,7 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/feature/policy/egress"
 	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // Options are what the feature works with.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/docker/libnetwork/internal/dns/resolver"
 	"github.com/docker/libnetwork/internal/feature/policy/egress"
-	"github.com/docker/libnetwork/internal/resolver"
 )
 
 // Gate returns the gate for a sandbox's DNS queries, which enforces its egress policies and records its lookups. It returns nil if

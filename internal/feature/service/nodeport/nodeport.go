@@ -20,8 +20,8 @@ import (
 	"github.com/docker/libnetwork/internal/feature/policy"
 	"github.com/docker/libnetwork/internal/netstate"
 	"github.com/docker/libnetwork/internal/portmap"
-	"github.com/docker/libnetwork/internal/providers"
-	"github.com/docker/libnetwork/internal/undo"
+	"github.com/docker/libnetwork/internal/registry/providers"
+	"github.com/docker/libnetwork/internal/util/undo"
 )
 
 // Options are what the feature works with.

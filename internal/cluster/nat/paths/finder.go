@@ -1,0 +1,150 @@
+// Package paths finds the path to each host that is behind NAT or a firewall, and makes it the endpoint of the host's WireGuard peer.
+//
+// A host pings a peer's candidate endpoints from its WireGuard ports: LAN addresses, public endpoints that other hosts have observed,
+// and loopback addresses that lead through a relay. Both hosts do so, which opens their NAT mappings. The best candidate that answers
+// is used. Hosts that reach each other at their recorded addresses send nothing, and open no socket.
+package paths
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/nat/relay"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// relayRoom is what a relay may add to a packet, in bytes. It is rounded up to WireGuard's padding of 16, so that a full packet needs none.
+const relayRoom = (relay.Overhead + cluster.IPv6Room + 15) / 16 * 16
+
+// Options say what is known of this host from when it joined.
+type Options struct {
+	// Node is its id, and Key the private half of Reach.Key.
+	Node string
+	Key  cluster.PrivateKey
+	// Address is its own in the cluster, if it is Translated. The flags are those of cluster.Reach.
+	Address                                          netip.Addr
+	NAT, Translated, Detour, Relay, Testing, Blocked bool
+	// Entry is the address at which it reached the cluster. That may be the public one of a member that does not know it.
+	Entry netip.Addr
+	// Members returns the addresses of the etcd members.
+	Members func() []netip.Addr
+	// SetBlocked stores a change of Blocked.
+	SetBlocked func(bool) error
+	// Membership is the directory with its certificate, and Directory that of dnet-relay.
+	Membership string
+	Directory  relay.Directory
+	Log        *slog.Logger
+}
+
+// Finder implements cluster.Site. New makes one.
+type Finder struct {
+	Options
+	wake chan struct{}
+
+	mu    sync.Mutex // guards what follows
+	reach cluster.Reach
+	// mixed says that another host has an endpoint in the other IP family.
+	mixed bool
+	// alone says that no other host answers pings: all are of an earlier release.
+	alone   bool
+	paths   map[string]cluster.Path
+	trouble error
+}
+
+// New returns a finder.
+func New(o Options) *Finder {
+	return &Finder{Options: o, wake: make(chan struct{}, 1), reach: cluster.Reach{
+		Key: o.Key.Public(), NAT: o.NAT, Translated: o.Translated, Detour: o.Detour, Relay: o.Relay, Testing: o.Testing, Blocked: o.Blocked,
+	}}
+}
+
+// Advertise implements cluster.Site. A host that may be relayed over UDP leaves room for that in its MTU, and so in that of all networks.
+func (f *Finder) Advertise(h *cluster.Host) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	reach := f.reach
+	h.Reach = &reach
+	if f.NAT || f.mixed && h.Address.Is6() {
+		h.MTU = min(h.MTU, netstate.DefaultMTU) - relayRoom
+	}
+	if f.NAT {
+		h.Address = netip.Addr{}
+	} else if f.Translated {
+		h.Address = f.Address
+		for i, k := range h.Keys {
+			h.Keys[i].Endpoint = netip.AddrPortFrom(f.Address, k.Endpoint.Port())
+		}
+	}
+}
+
+// Look implements cluster.Site.
+func (f *Finder) Look() {
+	select {
+	case f.wake <- struct{}{}:
+	default: // it is due already
+	}
+}
+
+// Paths implements cluster.Site.
+func (f *Finder) Paths() map[string]cluster.Path {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return maps.Clone(f.paths)
+}
+
+// Trouble implements cluster.Site.
+func (f *Finder) Trouble() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.trouble
+}
+
+// Verdict is the result of a new host's test.
+type Verdict int
+
+// Verdicts, the worst first.
+const (
+	Unreached Verdict = iota
+	Relayed
+	Direct
+)
+
+// Await returns the best path from this host to any other, once it has one and its test has ended, or when ctx is done.
+func (f *Finder) Await(ctx context.Context) Verdict {
+	var since time.Time
+	for {
+		verdict := f.verdict()
+		if verdict == Relayed && since.IsZero() {
+			since = time.Now()
+		}
+		if verdict == Direct || verdict == Relayed && time.Since(since) > seekTicks*tickTime {
+			return verdict
+		}
+		select {
+		case <-ctx.Done():
+			return verdict
+		case <-time.After(tickTime / 10):
+		}
+	}
+}
+
+func (f *Finder) verdict() (best Verdict) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if r := f.reach; f.alone || !r.Testing && !r.Blocked && !r.NAT && !r.Translated {
+		return Direct
+	}
+	for _, p := range f.paths {
+		if p.Endpoint.IsValid() {
+			return Direct
+		} else if p.Relay != "" {
+			best = Relayed
+		}
+	}
+	return best
+}

@@ -1,0 +1,92 @@
+package paths
+
+import (
+	"crypto/ecdh"
+	"crypto/hkdf"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"net/netip"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/nat/relay"
+)
+
+// magic starts a ping, with the version of its format. No WireGuard message starts like it.
+const magic = 'd'<<24 | 'n'<<16 | 'p'<<8 | 1
+
+// tagBytes is the length of the HMAC that ends a ping.
+const tagBytes = 16
+
+// ping is a request or its answer, as on the wire. Both have one length, so that a replayed request is not amplified.
+type ping struct {
+	Magic  uint32
+	Answer bool
+	// From is the sender, and Port the WireGuard port that it sends from, before any NAT.
+	From relay.HostID
+	Port uint16
+	// Run, Tick and Target are repeated in the answer: which process asked when, and where it sent the request.
+	Run    uint64
+	Tick   int64
+	Target endpoint
+	// Seen, in an answer, is where the request came from.
+	Seen endpoint
+}
+
+type endpoint struct {
+	Address [16]byte
+	Port    uint16
+}
+
+func pack(at netip.AddrPort) endpoint { return endpoint{at.Addr().As16(), at.Port()} }
+
+func (e endpoint) unpack() netip.AddrPort {
+	return netip.AddrPortFrom(netip.AddrFrom16(e.Address).Unmap(), e.Port)
+}
+
+// secret is what two hosts derive from their keys.
+type secret struct {
+	ping []byte
+	// password is that of either host at the other's relay.
+	password string
+}
+
+func agree(own cluster.PrivateKey, other cluster.PublicKey) (s secret, err error) {
+	// Every text of this length is a key.
+	private, _ := ecdh.X25519().NewPrivateKey(own[:])
+	public, _ := ecdh.X25519().NewPublicKey(other[:])
+	shared, err := private.ECDH(public)
+	if err != nil {
+		return s, err
+	}
+	both, err := hkdf.Key(sha256.New, shared, nil, "dnet paths", 2*sha256.Size)
+	if err != nil {
+		return s, err
+	}
+	return secret{both[:sha256.Size], hex.EncodeToString(both[sha256.Size:])}, nil
+}
+
+func (s secret) tag(body []byte) []byte {
+	mac := hmac.New(sha256.New, s.ping)
+	_, _ = mac.Write(body) // a hash takes whatever is written
+	return mac.Sum(nil)[:tagBytes]
+}
+
+func (s secret) seal(p ping) []byte {
+	p.Magic = magic
+	body, _ := binary.Append(nil, binary.BigEndian, p) // its size is fixed
+	return append(body, s.tag(body)...)
+}
+
+// parse does not authenticate: the ping says whose secret does.
+func parse(packet []byte) (p ping, ok bool) {
+	n, err := binary.Decode(packet, binary.BigEndian, &p)
+	return p, err == nil && len(packet) == n+tagBytes && p.Magic == magic
+}
+
+// sealed reports whether a packet that parse has accepted was sealed with the secret.
+func (s secret) sealed(packet []byte) bool {
+	end := len(packet) - tagBytes
+	return hmac.Equal(packet[end:], s.tag(packet[:end]))
+}

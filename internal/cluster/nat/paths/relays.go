@@ -1,0 +1,87 @@
+package paths
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/nat/relay"
+)
+
+// mostRelays is how many hosts of a cluster relay.
+const mostRelays = 4
+
+// relaysOf returns the hosts that relay, which are the same for all hosts. etcd members come first: every host reaches one.
+func relaysOf(hosts []cluster.Host, members []netip.Addr) []cluster.Host {
+	out := slices.DeleteFunc(slices.Clone(hosts), func(h cluster.Host) bool { return h.Reach == nil || !h.Reach.Relay || !h.Address.IsValid() })
+	order := func(h cluster.Host) int {
+		switch {
+		case slices.Contains(members, h.Address):
+			return 0
+		case h.Reach.Blocked:
+			return 2
+		}
+		return 1
+	}
+	slices.SortFunc(out, func(a, b cluster.Host) int { return cmp.Or(order(a)-order(b), cmp.Compare(a.ID, b.ID)) })
+	return out[:min(len(out), mostRelays)]
+}
+
+// relayConfig returns what dnet-relay is to do; nil if this host steers no peer.
+func (s *search) relayConfig() *relay.Config {
+	var steered []string
+	for _, p := range s.peers {
+		if p.steered {
+			steered = append(steered, p.ID)
+		}
+	}
+	if len(steered) == 0 {
+		return nil
+	}
+	slices.Sort(steered)
+	c := &relay.Config{Node: s.self.ID, Membership: s.Membership, Servers: make(map[string]relay.Server), Routes: make(map[netip.Addr]relay.Route)}
+	for _, h := range relaysOf(append(slices.Clone(s.others), s.self), s.members) {
+		if h.ID == s.self.ID {
+			s.serve(c)
+		} else if p := s.peers[relay.IDOf(h.ID)]; p != nil {
+			c.Servers[h.ID] = relay.Server{Name: h.Address, Addresses: s.addressesOf(h), Password: p.secret.password}
+		}
+	}
+	for _, server := range slices.Sorted(maps.Keys(c.Servers)) {
+		for _, node := range steered {
+			for _, port := range []uint16{cluster.OtherPort, cluster.EncryptedPort} {
+				addRoute(c.Routes, relay.Route{Server: server, Node: node, Port: port})
+			}
+		}
+	}
+	return c
+}
+
+// serve makes this host a relay for all others, and a client of itself.
+func (s *search) serve(c *relay.Config) {
+	loopback := netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	own, _ := agree(s.Key, s.Key.Public()) // its own key is valid
+	c.Listen, c.Passwords = append(s.links.addresses(), loopback), map[string]string{s.self.ID: own.password}
+	if address := s.self.Address; !s.Translated && !slices.Contains(c.Listen, address) {
+		c.Listen = append(c.Listen, address)
+	}
+	for _, p := range s.peers {
+		c.Passwords[p.ID] = p.secret.password
+	}
+	c.Servers[s.self.ID] = relay.Server{Name: s.self.Address, Addresses: []netip.Addr{loopback}, Password: own.password}
+}
+
+// addRoute gives a route its loopback address. That follows from the route, so that it is the same for the next daemon.
+func addRoute(routes map[netip.Addr]relay.Route, r relay.Route) {
+	for sum := sha256.Sum256(fmt.Append(nil, r)); ; sum = sha256.Sum256(sum[:]) {
+		address := netip.AddrFrom4([4]byte{127, 128 | sum[0]&0x3f, sum[1], sum[2]})
+		if _, taken := routes[address]; !taken {
+			routes[address] = r
+			return
+		}
+	}
+}

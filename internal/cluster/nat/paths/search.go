@@ -1,0 +1,328 @@
+package paths
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/nat/relay"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/rawudp"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+const (
+	tickTime = 250 * time.Millisecond
+	// steerTicks is how often WireGuard's endpoints are compared, and linkTicks how often this host's addresses are read.
+	steerTicks, linkTicks = 4, 20
+)
+
+// peer is another host that answers pings.
+type peer struct {
+	cluster.Host
+	secret secret
+	// steered says that this host chooses its endpoint. Otherwise it is pinged only by a host that tests itself.
+	steered bool
+	pairs   map[ports]*pair
+}
+
+// search is the state of one Run, which only its goroutine uses.
+type search struct {
+	*Finder
+	mesh cluster.Mesh
+	// run tells answers to this process from those to an earlier one, and now counts ticks.
+	run uint64
+	now int64
+	// socket is nil while no host needs pings.
+	socket *rawudp.Conn
+
+	self    cluster.Host
+	others  []cluster.Host
+	members []netip.Addr
+	links   links
+	peers   map[relay.HostID]*peer
+	// relaying says that dnet-relay is to run.
+	relaying bool
+	// tested is the tick at which this host's test began.
+	tested int64
+}
+
+// Run implements cluster.Site.
+func (f *Finder) Run(ctx context.Context, mesh cluster.Mesh) {
+	s := &search{Finder: f, mesh: mesh, run: rand.Uint64(), now: 1, peers: make(map[relay.HostID]*peer)} //nolint:gosec // pings are authenticated
+	defer func() { _ = s.listen(false) }()
+	ticker := time.NewTicker(tickTime)
+	defer ticker.Stop()
+	for f.Look(); ; {
+		var received <-chan rawudp.Datagram
+		var ticks <-chan time.Time
+		if s.socket != nil {
+			received = s.socket.Received()
+		}
+		if s.socket != nil || s.Trouble() != nil {
+			ticks = ticker.C
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-f.wake:
+			s.refresh()
+			s.ping()
+		case d := <-received:
+			if s.receive(d) {
+				s.steer(ctx)
+			}
+		case <-ticks:
+			s.tick(ctx)
+		}
+	}
+}
+
+func (s *search) tick(ctx context.Context) {
+	if s.now++; s.now%linkTicks == 0 {
+		s.links = nil
+		s.refresh()
+	}
+	s.ping()
+	due := s.now%steerTicks == 0
+	for _, p := range s.peers {
+		for _, pair := range p.pairs {
+			due = pair.choose(s.now) || pair.restarting() || due
+		}
+	}
+	if due {
+		s.steer(ctx)
+	}
+}
+
+// refresh follows the records of the hosts. While these are not known, WireGuard and dnet-relay keep what they have.
+func (s *search) refresh() {
+	if s.others = s.mesh.Others(); s.others == nil {
+		return
+	}
+	s.self, s.members = s.mesh.Self(), s.Members()
+	s.self.ID = s.Node
+	if s.self.Reach == nil {
+		return
+	}
+	active := s.matchPeers()
+	if !active {
+		s.links = nil
+	} else if s.links == nil {
+		s.links = readLinks()
+	}
+	var err error
+	config := s.relayConfig()
+	if s.relaying = config != nil; s.relaying {
+		if err = s.Directory.Write(*config); err == nil {
+			err = s.Directory.Start()
+		}
+	} else {
+		err = s.Directory.Stop()
+	}
+	s.offer(config)
+	s.setTrouble(errors.Join(err, s.listen(active)))
+	s.publish()
+}
+
+// matchPeers reports whether any peer is pinged, or pings this host.
+func (s *search) matchPeers() (active bool) {
+	before := s.peers
+	s.peers = make(map[relay.HostID]*peer)
+	for _, h := range s.others {
+		if h.Reach == nil {
+			continue
+		}
+		id := relay.IDOf(h.ID)
+		p := before[id]
+		if p == nil || p.Reach.Key != h.Reach.Key {
+			secret, err := agree(s.Key, h.Reach.Key)
+			if err != nil {
+				continue
+			}
+			p = &peer{secret: secret}
+		}
+		p.Host, p.steered = h, cluster.Steered(s.self, h)
+		s.peers[id], active = p, active || p.steered || h.Reach.Testing || s.self.Reach.Testing
+	}
+	return active
+}
+
+// offer gives each pair its candidates.
+func (s *search) offer(config *relay.Config) {
+	type target struct {
+		node string
+		port uint16
+	}
+	relays := make(map[target][]candidate)
+	if config != nil {
+		for address, r := range config.Routes {
+			to := target{r.Node, r.Port}
+			relays[to] = append(relays[to], candidate{at: netip.AddrPortFrom(address, relay.LocalPort), rank: relayed, server: r.Server})
+		}
+	}
+	for _, p := range s.peers {
+		before := p.pairs
+		if p.pairs = make(map[ports]*pair); !p.steered && !s.self.Reach.Testing {
+			continue
+		}
+		for _, own := range s.self.Keys {
+			for _, other := range p.Keys[:min(len(p.Keys), 2)] {
+				key := ports{own.Endpoint.Port(), other.Endpoint.Port()}
+				one := cmp.Or(before[key], new(pair))
+				if one.recorded = other.Endpoint; p.Reach.NAT {
+					one.recorded = netip.AddrPort{}
+				}
+				one.offer(s.now, append(s.direct(p, other.Endpoint), relays[target{p.ID, key.other}]...))
+				p.pairs[key] = one
+			}
+		}
+	}
+}
+
+// direct returns the candidates for one of a peer's links that need no relay.
+func (s *search) direct(p *peer, recorded netip.AddrPort) (out []candidate) {
+	all := []netip.AddrPort{recorded}
+	if p.steered {
+		for _, address := range s.addressesOf(p.Host) {
+			all = append(all, netip.AddrPortFrom(address, recorded.Port()))
+		}
+		for _, m := range bounded(p.Reach.Mappings) {
+			if m.Port == recorded.Port() {
+				all = append(all, m.Public)
+			}
+		}
+	}
+	for _, at := range all {
+		if s.links.usable(at.Addr()) {
+			out = append(out, candidate{at: at, rank: s.links.rank(at.Addr())})
+		}
+	}
+	return out
+}
+
+// addressesOf returns those at which a host's own ports may be open.
+func (s *search) addressesOf(h cluster.Host) []netip.Addr {
+	out := append([]netip.Addr{h.Address}, bounded(h.Reach.Addresses)...)
+	for _, m := range bounded(h.Reach.Mappings) {
+		out = append(out, m.Public.Addr())
+	}
+	if slices.Contains(s.members, h.Address) && !slices.Contains(s.members, s.Entry) {
+		out = append(out, s.Entry)
+	}
+	slices.SortFunc(out, netip.Addr.Compare)
+	return slices.DeleteFunc(slices.Compact(out), func(a netip.Addr) bool { return !s.links.usable(a) })
+}
+
+// listen opens or closes the socket. While it is open, the kernel shows it every UDP packet for this host.
+func (s *search) listen(wanted bool) (err error) {
+	if wanted && s.socket == nil {
+		if s.socket, err = rawudp.Open(rawudp.Filter{First: cluster.OtherPort, Last: cluster.EncryptedPort, Magic: magic}); err != nil {
+			return fmt.Errorf("open a raw socket: %w", err)
+		}
+	} else if !wanted && s.socket != nil {
+		err, s.socket = s.socket.Close(), nil
+	}
+	return err
+}
+
+func (s *search) setTrouble(err error) {
+	if was := s.Trouble(); err != nil && (was == nil || err.Error() != was.Error()) {
+		s.Log.Error("hosts behind NAT or a firewall may not be reached", "error", err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.trouble = err
+}
+
+// ping sends the requests that are due.
+func (s *search) ping() {
+	for _, p := range s.peers {
+		for key, pair := range p.pairs {
+			for _, c := range pair.due(s.now, s.self.Reach.Blocked) {
+				s.send(p, c.at, ping{Port: key.own, Run: s.run, Tick: s.now, Target: pack(c.at)})
+			}
+		}
+	}
+}
+
+func (s *search) send(to *peer, at netip.AddrPort, p ping) {
+	if p.From = relay.IDOf(s.Node); s.socket != nil {
+		_ = s.socket.Send(p.Port, at, to.secret.seal(p)) // a candidate without a route gets no answer
+	}
+}
+
+// receive answers a request, or notes an answer. It reports whether a pair has another path now.
+func (s *search) receive(d rawudp.Datagram) (changed bool) {
+	m, ok := parse(d.Payload)
+	p := s.peers[m.From]
+	if !ok || p == nil || !p.secret.sealed(d.Payload) {
+		return false
+	}
+	pair := p.pairs[ports{d.Port, m.Port}]
+	if !m.Answer {
+		s.send(p, d.From, ping{Answer: true, Port: d.Port, Run: m.Run, Tick: m.Tick, Target: m.Target, Seen: pack(d.From)})
+		if pair == nil || !p.steered {
+			return false
+		}
+		// The request has opened the way back. Only an answer shows that it came from the peer, and was not replayed.
+		if c := pair.learn(s.now, d.From, s.links.rank(d.From.Addr())); c != nil && !c.within(s.now, suspectTicks) && c.pinged != s.now {
+			c.pinged, c.misses = s.now, 1
+			s.send(p, c.at, ping{Port: d.Port, Run: s.run, Tick: s.now, Target: pack(c.at)})
+		}
+		return false
+	}
+	if pair == nil || m.Run != s.run {
+		return false
+	}
+	c := pair.find(m.Target.unpack())
+	if c == nil || m.Tick <= c.answered || m.Tick > s.now {
+		return false
+	}
+	c.answered, c.misses, c.seen = m.Tick, 0, m.Seen.unpack()
+	return pair.choose(s.now)
+}
+
+// steer gives WireGuard the current paths, and publishes what follows from them.
+func (s *search) steer(ctx context.Context) {
+	defer s.publish()
+	type link struct {
+		*peer
+		port uint16
+	}
+	owners := make(map[cluster.PublicKey]link)
+	for _, p := range s.peers {
+		for _, k := range p.Keys {
+			if p.steered {
+				owners[k.Key] = link{p, k.Endpoint.Port()}
+			}
+		}
+	}
+	if len(owners) == 0 {
+		return
+	}
+	for _, own := range s.mesh.View.Self().WireGuard {
+		err := s.mesh.Steer(ctx, own.Name, func(key cluster.PublicKey, session netstate.Session) netstate.Course {
+			other, known := owners[key]
+			if !known {
+				return netstate.Course{}
+			}
+			pair := other.pairs[ports{own.Port, other.port}]
+			if pair == nil {
+				return netstate.Course{}
+			}
+			course := pair.steer(s.now, session, s.links.rank(session.Endpoint.Addr()), s.Node < other.ID)
+			course.Keepalive = true
+			return course
+		})
+		if err != nil && !errors.Is(err, cnm.NotFound) && ctx.Err() == nil { // there is no link without an encrypted network
+			s.Log.Debug("set the endpoints of WireGuard peers", "error", err)
+		}
+	}
+}

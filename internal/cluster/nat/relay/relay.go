@@ -1,0 +1,139 @@
+// Package relay is what the daemon and dnet-relay have in common: the configuration file, and how the program is started.
+//
+// On each host, dnet-relay gives every relayed path a loopback address, which WireGuard uses as the peer's endpoint. It passes
+// those packets, still encrypted, to a TURN server (RFC 8656), which is the dnet-relay of a host that others can reach.
+package relay
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/singleton"
+	"github.com/docker/libnetwork/internal/util/atomicfile"
+)
+
+const (
+	// Port is that of a relay server, for UDP and for TLS.
+	Port = 2389
+	// LocalPort is the UDP port of all loopback endpoints.
+	LocalPort = 2391
+	// Overhead is what a relay adds to a packet, in bytes: the TURN channel header and our own.
+	Overhead = 16
+
+	program = "dnet-relay"
+	version = 1
+)
+
+// HostID is a host's id in packets.
+type HostID [8]byte
+
+// IDOf returns that of a host, by the id of its engine.
+func IDOf(node string) HostID {
+	sum := sha256.Sum256([]byte(node))
+	return HostID(sum[:8])
+}
+
+// Config is what dnet-relay is to do.
+type Config struct {
+	Version int `json:"version"`
+	// Node is this host's id, and Membership the directory with its certificate.
+	Node       string `json:"node"`
+	Membership string `json:"membership"`
+	// Listen are the addresses at which this host serves, and Passwords those of the hosts that it serves, by id.
+	Listen    []netip.Addr      `json:"listen,omitempty"`
+	Passwords map[string]string `json:"passwords,omitempty"`
+	// Servers are the relays that this host uses, by id, and Routes the paths through them, by loopback address.
+	Servers map[string]Server    `json:"servers,omitempty"`
+	Routes  map[netip.Addr]Route `json:"routes,omitempty"`
+}
+
+// Server is a host that relays.
+type Server struct {
+	// Name is the address in its certificate, and Addresses are where to try it.
+	Name      netip.Addr   `json:"name"`
+	Addresses []netip.Addr `json:"addresses"`
+	Password  string       `json:"password"`
+}
+
+// Route leads through a server to a WireGuard port of another host.
+type Route struct {
+	Server string `json:"server"`
+	Node   string `json:"node"`
+	Port   uint16 `json:"port"`
+}
+
+// Directory has the configuration and the log of dnet-relay. It belongs among the run-time files.
+type Directory string
+
+// File returns the path of the configuration.
+func (d Directory) File() string { return filepath.Join(string(d), "config.json") }
+
+func (d Directory) log() string { return filepath.Join(string(d), "log") }
+
+// Read returns the configuration.
+func (d Directory) Read() (*Config, error) {
+	text, err := os.ReadFile(d.File())
+	if err != nil {
+		return nil, err
+	}
+	c := new(Config)
+	err = json.Unmarshal(text, c)
+	if err := errors.Join(cnm.CheckVersion(c.Version, version), err); err != nil {
+		return nil, fmt.Errorf("%s: %w", d.File(), err)
+	}
+	return c, nil
+}
+
+// Write replaces the configuration, if it differs.
+func (d Directory) Write(c Config) error {
+	c.Version = version
+	text, err := json.Marshal(c)
+	if err != nil {
+		return err
+	}
+	if before, _ := os.ReadFile(d.File()); bytes.Equal(before, text) {
+		return nil
+	}
+	if err := os.MkdirAll(string(d), 0o700); err != nil {
+		return err
+	}
+	return atomicfile.Write(d.File(), text, 0o600)
+}
+
+// Start starts dnet-relay, unless it runs. The error has what the program last complained of.
+func (d Directory) Start() error {
+	complaint, _ := os.ReadFile(d.log())
+	err := singleton.Start(d.log(), func() (*exec.Cmd, error) {
+		own, err := os.Executable()
+		if err != nil {
+			return nil, err
+		}
+		path, err := exec.LookPath(filepath.Join(filepath.Dir(own), program))
+		if err != nil {
+			return nil, fmt.Errorf("%s is not in %s; install it beside dnetd", program, filepath.Dir(own))
+		}
+		return exec.Command(path, string(d)), nil
+	})
+	if line, _, _ := strings.Cut(string(complaint), "\n"); err == nil && line != "" {
+		return errors.New(line)
+	}
+	return err
+}
+
+// Stop ends dnet-relay, by deleting its configuration.
+func (d Directory) Stop() error {
+	if err := os.Remove(d.File()); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,79 @@
+package discovery
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/backoff"
+)
+
+// Membership says where the nodes of a cluster are listed, and which of them this node is.
+type Membership struct {
+	Watcher Watcher
+	// Registry and Store are nil unless the nodes are in a store. Self is the node that is
+	// registered; without a host none is.
+	Registry *Registry
+	Store    cnm.Store
+	Self     Node
+	Log      *slog.Logger
+}
+
+const (
+	// deregisterTime bounds how long a node that ends waits for its record to be deleted in
+	// the store.
+	deregisterTime = 2 * time.Second
+	// How long to wait before the store is asked again to know this node: longer each time.
+	firstRetry = time.Second
+	lastRetry  = time.Minute
+)
+
+// Follow registers this node and calls changed when nodes come and go, until ctx is done.
+func (m *Membership) Follow(ctx context.Context, changed func(Change)) {
+	var group sync.WaitGroup
+	defer group.Wait()
+	if m.Registry != nil {
+		group.Go(func() { m.register(ctx) })
+		defer m.leave(ctx)
+	}
+	failing := false
+	for change, err := range m.Watcher.Watch(ctx) {
+		if err != nil {
+			if !failing {
+				m.Log.Warn("node discovery failed; keeping the known nodes", "error", err)
+			}
+			failing = true
+			continue
+		}
+		failing = false
+		changed(change)
+	}
+}
+
+func (m *Membership) leave(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deregisterTime)
+	defer cancel()
+	if err := errors.Join(m.Registry.Close(ctx), m.Store.Close()); err != nil {
+		m.Log.Warn("node discovery: shutdown failed", "error", err)
+	}
+}
+
+// register registers this node, as soon as the store answers.
+func (m *Membership) register(ctx context.Context) {
+	if m.Self.Host == "" {
+		return
+	}
+	for retry := (backoff.Backoff{First: firstRetry, Max: lastRetry}); ; {
+		err := m.Registry.Register(ctx, m.Self)
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		m.Log.Warn("node discovery: cannot register this node; retrying", "error", err)
+		if retry.Wait(ctx) != nil {
+			return
+		}
+	}
+}

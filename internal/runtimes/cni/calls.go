@@ -1,0 +1,114 @@
+package cni
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/url"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/apiconn"
+)
+
+// calls are those of the HTTP interface that the plugin needs, to a daemon or to an engine in this
+// process. Package client has them too, and takes longer to start than a daemon to answer.
+type calls struct {
+	place apiconn.Place
+	// own is the engine in this process; nil means that the daemon at the place is asked.
+	own Engine
+}
+
+// call asks, and returns the answer. In points to the body, if there is one.
+func call[T any](ctx context.Context, c calls, method string, query url.Values, in any, path ...string) (out T, err error) {
+	if c.own != nil {
+		answer, err := c.own.Answer(ctx, method, path, query, in)
+		if answer != nil && err == nil {
+			out = answer.(T)
+		}
+		return out, err
+	}
+	target := ""
+	for _, element := range path {
+		target += "/" + apiconn.Escape(element)
+	}
+	if len(query) > 0 {
+		target += "?" + query.Encode()
+	}
+	var body []byte
+	if in != nil {
+		if body, err = json.Marshal(in); err != nil {
+			return out, err
+		}
+	}
+	answer, err := c.place.Ask(ctx, method, target, body)
+	if err != nil {
+		return out, err
+	}
+	_, isHealth := any(out).(httpapi.Health)
+	if answer.Code >= 400 && (answer.Code != 503 || !isHealth) { // that a daemon is not well is no error
+		return out, answer.Error()
+	}
+	if len(answer.Text) == 0 {
+		return out, nil
+	}
+	if err := json.Unmarshal(answer.Text, &out); err != nil {
+		return out, cnm.E(method+" "+target, cnm.Internal, fmt.Errorf("the answer cannot be read: %w", err))
+	}
+	return out, nil
+}
+
+// tell is call where the answer says nothing.
+func tell(ctx context.Context, c calls, method string, query url.Values, path ...string) error {
+	_, err := call[json.RawMessage](ctx, c, method, query, nil, path...)
+	return err
+}
+
+// forced are the parameters of a deletion that passes over what is in the way.
+func forced() url.Values { return url.Values{"force": {"true"}} }
+
+func (c calls) health(ctx context.Context) (httpapi.Health, error) {
+	return call[httpapi.Health](ctx, c, "GET", nil, nil, "health")
+}
+
+func (c calls) getNetwork(ctx context.Context, network string) (httpapi.Network, error) {
+	return call[httpapi.Network](ctx, c, "GET", nil, nil, "networks", network)
+}
+
+func (c calls) listNetworks(ctx context.Context) ([]httpapi.Network, error) {
+	return call[[]httpapi.Network](ctx, c, "GET", nil, nil, "networks")
+}
+
+func (c calls) createNetwork(ctx context.Context, network httpapi.NetworkCreate) (id string, err error) {
+	return call[string](ctx, c, "POST", nil, &network, "networks")
+}
+
+func (c calls) deleteNetwork(ctx context.Context, id string) error {
+	return tell(ctx, c, "DELETE", nil, "networks", id)
+}
+
+func (c calls) connect(ctx context.Context, network string, want httpapi.NetworkConnect) (httpapi.Endpoint, error) {
+	return call[httpapi.Endpoint](ctx, c, "POST", nil, &want, "networks", network, "connect")
+}
+
+// listEndpoints lists those that have all the labels, each as key or key=value.
+func (c calls) listEndpoints(ctx context.Context, labels ...string) ([]httpapi.Endpoint, error) {
+	return call[[]httpapi.Endpoint](ctx, c, "GET", url.Values{"label": labels}, nil, "endpoints")
+}
+
+func (c calls) deleteEndpoint(ctx context.Context, id string, query url.Values) error {
+	return tell(ctx, c, "DELETE", query, "endpoints", id)
+}
+
+// listSandboxes lists that of a container, or all.
+func (c calls) listSandboxes(ctx context.Context, query url.Values) ([]httpapi.Sandbox, error) {
+	return call[[]httpapi.Sandbox](ctx, c, "GET", query, nil, "sandboxes")
+}
+
+func (c calls) deleteSandbox(ctx context.Context, id string) error {
+	return tell(ctx, c, "DELETE", forced(), "sandboxes", id)
+}
+
+func (c calls) repair(ctx context.Context, query url.Values) (httpapi.RepairReport, error) {
+	return call[httpapi.RepairReport](ctx, c, "POST", query, nil, "repair")
+}

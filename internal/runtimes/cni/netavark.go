@@ -1,0 +1,263 @@
+package cni
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
+)
+
+// NetavarkCall is what podman, or netavark for it, gives to the plugin that it starts.
+type NetavarkCall struct {
+	// Arguments are those behind the program's name: "create", "info", or "setup" and "teardown" with the
+	// path of the container's network namespace.
+	Arguments []string
+	// Environment returns a variable, as os.Getenv does.
+	Environment func(name string) string
+	// Input has what is asked for, and Output takes the answer or the error, as JSON.
+	Input  io.Reader
+	Output io.Writer
+	// Version is that of the program.
+	Version string
+}
+
+// netavarkAPI is the version of the protocol between netavark and its plugins.
+const netavarkAPI = "1.0.0"
+
+// labelPodman has the name that podman gives to a container or a network.
+const labelPodman = cnm.LabelPodmanName
+
+// labelServer marks the endpoint by which podman has learned of the container's DNS server.
+const labelServer = "podman.dns"
+
+// RunNetavark carries out the one command that the arguments name, and returns the exit status of the
+// process: 0, or 1 with an error on the output.
+func RunNetavark(ctx context.Context, call NetavarkCall) int {
+	answer, err := call.run(ctx)
+	if err == nil && answer != nil {
+		err = json.NewEncoder(call.Output).Encode(answer)
+	}
+	if err == nil {
+		return 0
+	}
+	// A caller that does not read it learns by the exit status that there was an error.
+	_ = json.NewEncoder(call.Output).Encode(map[string]string{"error": coded(err).Error()})
+	return 1
+}
+
+// run returns what to answer, which may be nothing.
+func (call NetavarkCall) run(ctx context.Context) (any, error) {
+	command, namespace := "", ""
+	if len(call.Arguments) > 0 {
+		command = call.Arguments[0]
+	}
+	switch command {
+	case "info":
+		return map[string]string{"version": call.Version, "api_version": netavarkAPI}, nil
+	case "create":
+	case "setup", "teardown":
+		if len(call.Arguments) != 2 {
+			return nil, invalid("%s: takes one argument, the path of a network namespace", command)
+		}
+		namespace = call.Arguments[1]
+	default:
+		return nil, invalid("command %q: want create, setup, teardown or info; this is a plugin for networks of podman, which starts it", command)
+	}
+	text, err := io.ReadAll(io.LimitReader(call.Input, largestInput+1))
+	if err == nil && len(text) > largestInput {
+		err = fmt.Errorf("is larger than %d bytes", largestInput)
+	}
+	if err != nil {
+		return nil, invalid("%s: input: %s", command, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, defaultLockTimeout)
+	defer cancel()
+	switch command {
+	case "create":
+		return call.create(ctx, text)
+	case "setup":
+		return setup(ctx, text, namespace)
+	}
+	return nil, teardown(ctx, text)
+}
+
+// netavarkContainer is a container with one of its networks.
+type netavarkContainer struct {
+	ID      string          `json:"container_id"`
+	Name    string          `json:"container_name"`
+	Network netavarkNetwork `json:"network"`
+	Ports   []struct {
+		Container uint16 `json:"container_port"`
+		Host      uint16 `json:"host_port"`
+		HostIP    string `json:"host_ip"`
+		// Protocol may be several, separated by commas.
+		Protocol string `json:"protocol"`
+		// Range is how many ports in a row are published; 0 is one.
+		Range uint16 `json:"range"`
+	} `json:"port_mappings"`
+	Attachment struct {
+		Aliases   []string          `json:"aliases"`
+		Interface string            `json:"interface_name"`
+		IPs       []string          `json:"static_ips"`
+		MAC       string            `json:"static_mac"`
+		Options   map[string]string `json:"options"`
+	} `json:"network_options"`
+}
+
+func decodeContainer(text []byte) (in netavarkContainer, _ error) {
+	if err := json.Unmarshal(text, &in); err != nil {
+		return in, invalid("input: %s", err)
+	}
+	if !validID(in.ID) || in.Name == "" || in.Network.Name == "" || !validInterface(in.Attachment.Interface) {
+		return in, invalid("container %q with name %q, interface %q in network %q: want an id, and names", in.ID, in.Name, in.Attachment.Interface, in.Network.Name)
+	}
+	return in, nil
+}
+
+// teardown takes a container out of a network. All that it needs is the container, its interface and the
+// daemon, so that a network which is gone or has changed is not in the way.
+func teardown(ctx context.Context, text []byte) error {
+	in, err := decodeContainer(text)
+	if err != nil {
+		return err
+	}
+	b, err := Process{}.openBackend(ctx, commandDelete, in.Network.place())
+	if err != nil {
+		return err
+	}
+	return b.delete(ctx, key{in.ID, in.Attachment.Interface})
+}
+
+func setup(ctx context.Context, text []byte, namespace string) (any, error) {
+	in, err := decodeContainer(text)
+	if err != nil {
+		return nil, err
+	}
+	c, err := in.configuration(namespace)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkNamespace(namespace); err != nil {
+		return nil, err
+	}
+	b, err := Process{}.openBackend(ctx, commandAdd, c)
+	if err != nil {
+		return nil, err
+	}
+	made, err := b.add(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return in.status(made), nil
+}
+
+// configuration is the attachment, and its network in case that it must be made.
+func (in *netavarkContainer) configuration(namespace string) (*configuration, error) {
+	c, err := in.Network.configuration()
+	if err != nil {
+		return nil, err
+	}
+	a := &c.attachment
+	*a = attachment{
+		container: in.ID, ifname: in.Attachment.Interface, netns: namespace, mac: in.Attachment.MAC, limits: in.Attachment.Options,
+		podman: in.Name, nameless: !in.Network.DNS, servers: in.Network.DNSServers,
+	}
+	for _, name := range append([]string{in.Name}, in.Attachment.Aliases...) {
+		a.alias(name)
+	}
+	for _, text := range in.Attachment.IPs {
+		if why := a.address(text); why != "" {
+			return nil, invalid("address %q: %s", text, why)
+		}
+	}
+	for _, p := range in.Ports {
+		var address netip.Addr
+		if p.HostIP != "" {
+			if address, err = netip.ParseAddr(p.HostIP); err != nil {
+				return nil, invalid("published port %d: address %q of the host: want an IP address", p.Host, p.HostIP)
+			}
+		}
+		if more := max(int(p.Range), 1) - 1; int(p.Container)+more > 65535 || int(p.Host)+more > 65535 {
+			return nil, invalid("published port %d: a range of %d ports exceeds 65535", p.Host, p.Range)
+		}
+		for protocol := range strings.SplitSeq(cmp.Or(strings.ToLower(p.Protocol), "tcp"), ",") {
+			m := httpapi.PortMapping{Protocol: protocol, ContainerPort: p.Container, HostIP: address, HostPort: p.Host, Held: true}
+			if p.Range > 1 {
+				m.ContainerPortEnd, m.HostPortEnd = p.Container+p.Range-1, p.Host+p.Range-1
+			}
+			a.ports = append(a.ports, m)
+		}
+	}
+	return c, nil
+}
+
+// netavarkStatus is what podman shows, and writes into the container's resolv.conf and hosts.
+type netavarkStatus struct {
+	Search     []string                     `json:"dns_search_domains"`
+	Servers    []string                     `json:"dns_server_ips"`
+	Interfaces map[string]netavarkInterface `json:"interfaces"`
+}
+
+type netavarkInterface struct {
+	MAC     string            `json:"mac_address"`
+	Subnets []netavarkAddress `json:"subnets"`
+}
+
+type netavarkAddress struct {
+	Address netip.Prefix `json:"ipnet"`
+	Gateway *netip.Addr  `json:"gateway,omitempty"`
+}
+
+func (in *netavarkContainer) status(made httpapi.Endpoint) netavarkStatus {
+	link := netavarkInterface{MAC: made.MAC, Subnets: []netavarkAddress{}}
+	for _, address := range made.Addresses {
+		out := netavarkAddress{Address: address}
+		sameFamily := func(gateway netip.Addr) bool {
+			return gateway.Is4() == address.Addr().Is4() && !gateway.IsUnspecified()
+		}
+		if i := slices.IndexFunc(made.Gateways, sameFamily); i >= 0 {
+			out.Gateway = &made.Gateways[i]
+		}
+		link.Subnets = append(link.Subnets, out)
+	}
+	out := netavarkStatus{Search: []string{}, Servers: []string{}, Interfaces: map[string]netavarkInterface{in.Attachment.Interface: link}}
+	if made.Labels[labelServer] != "" {
+		out.Servers = append(out.Servers, resolver)
+	}
+	return out
+}
+
+// forPodman adds what podman's containers have otherwise than those of CNI. Their ports belong to the
+// sandbox: podman names them with each network, and they move when the container leaves the first.
+// Podman takes a DNS server out of a container's resolv.conf with any network that has named it, and so
+// only one does.
+func (a *attachment) forPodman(want *httpapi.NetworkConnect, sb *httpapi.Sandbox) {
+	want.Labels[labelPodman], want.DNS, want.DisableResolution = a.podman, a.servers, a.nameless
+	want.Labels[cnm.LabelRuntimeLabels] = cnm.LabelsPending // the daemon asks podman
+	if _, err := os.Stat(cnm.PodmanSocket); errors.Is(err, os.ErrNotExist) {
+		want.Labels[cnm.LabelRuntimeLabels] = cnm.LabelsUnavailable
+	}
+	want.Ports = nil
+	if want.Sandbox != nil {
+		want.Sandbox.Ports = a.ports
+	}
+	known := sb != nil && slices.ContainsFunc(sb.Endpoints, func(e httpapi.Endpoint) bool { return e.Labels[labelServer] != "" })
+	if !known && !a.nameless {
+		want.Labels[labelServer] = resolver
+	}
+}
+
+// errNotThere is for a network that podman's shall be, and that is not there.
+func errNotThere(name string) error {
+	return cnm.E("", cnm.NotFound, errors.New("network \""+name+"\": does not exist in the daemon; create it first: "+shellcmd.Line("dnet network create", name)))
+}

@@ -1,0 +1,239 @@
+package cni
+
+import (
+	"context"
+	"encoding/json"
+	"net/netip"
+
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/apiconn"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
+	"github.com/docker/libnetwork/internal/util/subnets"
+)
+
+// netavarkNetwork is a network as podman records it. What is not there is zero.
+type netavarkNetwork struct {
+	Name string `json:"name"`
+	// Interface is that of --interface-name.
+	Interface   string            `json:"network_interface"`
+	Subnets     []netavarkSubnet  `json:"subnets"`
+	Routes      []json.RawMessage `json:"routes"`
+	IPv6        bool              `json:"ipv6_enabled"`
+	Internal    bool              `json:"internal"`
+	DNS         bool              `json:"dns_enabled"`
+	DNSServers  []string          `json:"network_dns_servers"`
+	Options     map[string]string `json:"options"`
+	IPAMOptions map[string]string `json:"ipam_options"`
+}
+
+type netavarkSubnet struct {
+	Subnet  string         `json:"subnet"`
+	Gateway string         `json:"gateway,omitempty"`
+	Range   *netavarkRange `json:"lease_range,omitempty"`
+}
+
+type netavarkRange struct {
+	First string `json:"start_ip,omitempty"`
+	Last  string `json:"end_ip,omitempty"`
+}
+
+// Options of podman's networks that are the plugin's own. The others are those of the driver.
+const (
+	// netavarkExisting names a network that the daemon has already.
+	netavarkExisting = "network"
+	netavarkDriver   = "driver"
+	netavarkSocket   = "socket"
+)
+
+// netavarkIPAM is what podman's record says of who hands out addresses: podman leaves it to plugins for all
+// values but "host-local" and nothing, and has no names in networks with "none".
+const netavarkIPAM = "dnet"
+
+// place is where the network is.
+func (in *netavarkNetwork) place() *configuration {
+	c := &configuration{name: in.Name, socket: in.Options[netavarkSocket], execRoot: DefaultExecRoot, lockTimeout: defaultLockTimeout}
+	if c.socket == "" {
+		c.socket = apiconn.DefaultAddress
+	}
+	return c
+}
+
+// configuration is what the network is to be.
+func (in *netavarkNetwork) configuration() (*configuration, error) {
+	c := in.place()
+	n := &c.network
+	*n = network{Name: in.Name, Driver: defaultDriver, Internal: in.Internal, Options: make(map[string]string), podman: in.Name}
+	n.given = map[string]bool{"internal": in.Internal, "ipv6": in.IPv6, "subnets": len(in.Subnets) > 0}
+	for key, value := range in.Options {
+		switch key {
+		case netavarkExisting:
+			n.Name, n.existing = value, true
+		case netavarkDriver:
+			n.Driver, n.given["driver"] = value, true
+		case "mtu":
+			n.Options[optMTU] = value
+		case netavarkSocket:
+		default:
+			n.Options[key] = value
+		}
+	}
+	if n.Driver == "null" || n.Driver == "host" {
+		return nil, invalid("option \"driver\" with value %q: gives a container no interface; want bridge, overlay, macvlan or ipvlan", n.Driver)
+	}
+	switch {
+	case in.Interface == "":
+	case n.Driver == "bridge":
+		n.Options[optBridge] = in.Interface
+	case n.Driver == "macvlan", n.Driver == "ipvlan":
+		n.Options["parent"] = in.Interface
+	default:
+		return nil, invalid("interface name %q: networks of the driver %q have no interface to name; omit it", in.Interface, n.Driver)
+	}
+	n.given["options"] = len(n.Options) > 0
+	for _, s := range in.Subnets {
+		pool, err := s.pool()
+		if err != nil {
+			return nil, err
+		}
+		n.Subnets = append(n.Subnets, pool)
+	}
+	n.Subnets = normal(n.Subnets)
+	n.IPv4, n.IPv6 = families(n.Subnets)
+	n.IPv6 = n.IPv6 || in.IPv6
+	return c, nil
+}
+
+// pool is the subnet in the plugin's terms.
+func (s netavarkSubnet) pool() (subnet, error) {
+	out := subnet{Subnet: s.Subnet, Gateway: s.Gateway}
+	pool, err := netip.ParsePrefix(s.Subnet)
+	if err != nil || pool != pool.Masked() {
+		return out, invalid("subnet %q: want one such as 10.20.0.0/16", s.Subnet)
+	}
+	if s.Range == nil || *s.Range == (netavarkRange{}) {
+		return out, nil
+	}
+	first, last, err := subnets.Bounds(pool, s.Range.First, s.Range.Last)
+	if err != nil {
+		return out, invalid("range of addresses: %s", err)
+	}
+	covered, ok := subnets.Covering(first, last, pool)
+	if !ok { // podman writes 10.0.0.128/25 as the addresses from 10.0.0.129 to 10.0.0.255
+		covered, ok = subnets.Covering(first.Prev(), last, pool)
+	}
+	if !ok {
+		return out, invalid("range of addresses from %s to %s: want a subnet that is a part of %s, such as 10.20.8.0/24", first, last, pool)
+	}
+	if covered != pool {
+		out.Range = covered.String()
+	}
+	return out, nil
+}
+
+// create makes the daemon's network for one of podman's, unless it is there, and returns what podman is to
+// record. Podman tells nobody when it deletes that.
+func (call NetavarkCall) create(ctx context.Context, text []byte) (any, error) {
+	var in netavarkNetwork
+	var record map[string]any
+	if err := json.Unmarshal(text, &in); err != nil {
+		return nil, invalid("input: %s", err)
+	}
+	if err := json.Unmarshal(text, &record); err != nil {
+		return nil, invalid("input: %s", err)
+	}
+	if record == nil {
+		return nil, invalid("input: want a network, not null")
+	}
+	if err := in.check(); err != nil {
+		return nil, err
+	}
+	if in.Options == nil {
+		in.Options = make(map[string]string)
+	}
+	if host := call.Environment("DNET_HOST"); host != "" && in.Options[netavarkSocket] == "" {
+		in.Options[netavarkSocket] = host // what cleans up after a container does not have the variable
+	}
+	c, err := in.configuration()
+	if err != nil {
+		return nil, err
+	}
+	b, err := Process{}.openBackend(ctx, commandAdd, c)
+	if err != nil {
+		return nil, err
+	}
+	made, err := b.agreed(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if made.Labels[labelPodman] != in.Name || made.Type != c.network.Driver {
+		in.Options[netavarkExisting] = made.Name // podman's record does not say enough to make it again
+	}
+	record["options"], record["subnets"] = in.Options, subnetsForPodman(made.Subnets)
+	record["internal"], record["ipv6_enabled"] = made.Internal, made.EnableIPv6
+	record["ipam_options"] = map[string]string{"driver": netavarkIPAM}
+	return record, nil
+}
+
+// check refuses what would be ignored.
+func (in *netavarkNetwork) check() error {
+	if kind := in.IPAMOptions["driver"]; kind != "" && kind != "none" && kind != netavarkIPAM {
+		return invalid("IPAM driver %q: podman would allocate addresses unknown to other hosts and programs; omit --ipam-driver so that the daemon allocates them", kind)
+	}
+	if len(in.Routes) > 0 {
+		return invalid("route %s: containers only get a default route via the network's gateway; omit it", in.Routes[0])
+	}
+	for _, server := range in.DNSServers {
+		if _, err := netip.ParseAddr(server); err != nil {
+			return invalid("DNS server %q: want an IP address", server)
+		}
+	}
+	return nil
+}
+
+// agreed returns the daemon's network, which is made if it is missing, if it is what podman asks for. One that
+// was made for an earlier network of podman's of that name gives way, if it is of this host and nothing is attached to it.
+func (b *backend) agreed(ctx context.Context) (httpapi.Network, error) {
+	want := &b.conf.network
+	for again := true; ; again = false {
+		id, _, release, err := b.network(ctx)
+		if err != nil {
+			return httpapi.Network{}, err
+		}
+		is, err := b.getNetwork(ctx, id)
+		release()
+		if err != nil {
+			return is, err
+		}
+		differs := want.disagrees(is)
+		if differs == "" {
+			return is, nil
+		}
+		isOld := is.Labels[labelPodman] == want.podman && is.Scope == string(cnm.Local) && len(is.Endpoints) == 0
+		if !again || !isOld {
+			return is, invalid("network %q: already exists in the daemon with different settings (%s); match them, choose another name, or delete it first: %s",
+				is.Name, differs, shellcmd.Line("dnet network rm", is.Name))
+		}
+		if err := ignoreGone(b.deleteNetwork(ctx, id)); err != nil {
+			return is, err
+		}
+	}
+}
+
+func subnetsForPodman(all []httpapi.Subnet) []netavarkSubnet {
+	out := []netavarkSubnet{}
+	for _, s := range all {
+		if s.Pool.Bits() == 0 {
+			continue // of an address manager that has none
+		}
+		one := netavarkSubnet{Subnet: s.Pool.String()}
+		if s.Gateway.IsValid() {
+			one.Gateway = s.Gateway.String()
+		}
+		if s.Range.IsValid() {
+			one.Range = &netavarkRange{s.Range.Addr().String(), subnets.Last(s.Range).String()}
+		}
+		out = append(out, one)
+	}
+	return out
+}

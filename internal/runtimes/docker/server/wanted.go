@@ -1,0 +1,162 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/plugin/protocol"
+	"github.com/docker/libnetwork/internal/util/label"
+	"github.com/docker/libnetwork/internal/util/shellcmd"
+)
+
+// rivalTime is how long another host may take to finish creating a network that this host was refused. Docker waits 30 s for a reply.
+const rivalTime = 10 * time.Second
+
+// wanted is a network of the daemon as an engine's request describes it. With a Driver it is created if it is missing.
+type wanted struct {
+	engine.Network
+}
+
+func parseWanted(r *protocol.CreateNetworkRequest) (wanted, error) {
+	want := wanted{engine.Network{EnableIPv4: true}}
+	options, err := label.Texts(r.Options)
+	if err != nil {
+		return want, err
+	}
+	for key, text := range options {
+		if err := want.set(key, text); err != nil {
+			return want, err
+		}
+	}
+	for _, data := range slices.Concat(r.IPv4Data, r.IPv6Data) {
+		if pool, err := netip.ParsePrefix(data.Pool); data.Pool != "" && (err != nil || pool.Bits() != 0) {
+			return want, invalid("subnet %s: the addresses are those of network %q; add --ipam-driver null, and give a subnet only as the option %s=CIDR",
+				data.Pool, want.Name, optSubnet)
+		}
+	}
+	want.EnableIPv6 = want.EnableIPv6 || len(want.IPAM.IPv6) > 0
+	return want, nil
+}
+
+func (w *wanted) set(key, text string) error {
+	switch key {
+	case optNetwork:
+		if w.Name = text; text == "" {
+			return invalid("option %q: is empty; name a network of dnet network ls", key)
+		}
+	case optDriver:
+		if w.Driver = text; !pairs(text) {
+			return invalid("option %q: value %q: with the option %q, want %s or %s", key, text, optNetwork, driverBridge, driverOverlay)
+		}
+	case optSubnet:
+		for subnet := range strings.SplitSeq(text, ",") {
+			pool, err := cnm.ParsePoolConfig(strings.TrimSpace(subnet), "", "", nil)
+			switch {
+			case err != nil:
+				return err
+			case !pool.Pool.IsValid():
+				return invalid("option %q: value %q: want subnets separated by commas", key, text)
+			case pool.Pool.Addr().Is4():
+				w.IPAM.IPv4 = append(w.IPAM.IPv4, pool)
+			default:
+				w.IPAM.IPv6 = append(w.IPAM.IPv6, pool)
+			}
+		}
+	default:
+		return w.SetOption(key, text)
+	}
+	return nil
+}
+
+// check refuses a network that differs from what the request says. What the request omits does not count.
+func (w *wanted) check(n *engine.Network) error {
+	differs := func(key, value string) error {
+		return invalid("option %q: network %q already exists without the value %q; omit it, or delete the network first: %s",
+			key, w.Name, value, shellcmd.Line("dnet network rm", n.Name))
+	}
+	switch {
+	case !pairs(n.Driver):
+		return cnm.E("", cnm.Unsupported, fmt.Errorf("network %q: uses driver %q; engines can join only %s and %s networks", w.Name, n.Driver, driverBridge, driverOverlay))
+	case w.Driver != "" && w.Driver != n.Driver:
+		return differs(optDriver, w.Driver)
+	case w.Internal && !n.Internal:
+		return invalid("network %q is not internal; omit --internal, or create it with dnet network create --internal", w.Name)
+	}
+	for _, asked := range slices.Concat(w.IPAM.IPv4, w.IPAM.IPv6) {
+		if cnm.PoolOf(n, asked.Pool.Addr()).Prefix != asked.Pool {
+			return differs(optSubnet, asked.Pool.String())
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(w.Options)) {
+		if has, is := n.Options[key]; !is || optionValue(key, has) != optionValue(key, w.Options[key]) {
+			return differs(key, w.Options[key])
+		}
+	}
+	return nil
+}
+
+// ignored describes an address family that the request wants otherwise than the network has it. Such requests have always succeeded.
+func (w *wanted) ignored(n *engine.Network) string {
+	switch {
+	case w.EnableIPv6 && !n.EnableIPv6:
+		return "--ipv6 has no effect, because the network has no IPv6 subnet"
+	case !w.EnableIPv4 && n.EnableIPv4:
+		return "--ipv4=false has no effect, because the network has an IPv4 subnet"
+	}
+	return ""
+}
+
+func optionValue(key, text string) string {
+	if key == cnm.OptEncrypted && text == "" {
+		return "true"
+	}
+	return text
+}
+
+// findOrCreate returns the wanted network. Hosts that bring up one Compose file at the same time all try to create it: one wins, and
+// the others lose its name or subnet, and wait for its network. So does a worker, which may create none.
+func (s *Server) findOrCreate(ctx context.Context, want wanted) (*engine.Network, error) {
+	v := s.controller.View()
+	if n := v.NetworkByName(want.Name); n != nil {
+		return n, nil
+	}
+	if n := v.Network(want.Name); n != nil {
+		return n, nil
+	}
+	if want.Driver == "" {
+		return nil, cnm.E("", cnm.NotFound, fmt.Errorf("network %q: not found; create it with dnet network create, or add the option %s=%s or %s",
+			want.Name, optDriver, driverOverlay, driverBridge))
+	}
+	draft := want.Network
+	draft.Options = maps.Clone(draft.Options)
+	cnm.EncryptByDefault(&draft)
+	n, err := s.controller.CreateNetwork(ctx, draft)
+	if !errors.Is(err, cnm.Exists) && !errors.Is(err, cnm.Forbidden) {
+		return n, err
+	}
+	if n := s.awaitNetwork(ctx, want.Name); n != nil {
+		return n, nil
+	}
+	return nil, err
+}
+
+// awaitNetwork returns nil if the network does not appear within rivalTime.
+func (s *Server) awaitNetwork(ctx context.Context, name string) *engine.Network {
+	ctx, cancel := context.WithTimeout(ctx, rivalTime)
+	defer cancel()
+	// The stream starts with past events, so it also covers a network that has arrived already.
+	for range s.controller.Events(ctx, 0) {
+		if n := s.controller.View().NetworkByName(name); n != nil {
+			return n
+		}
+	}
+	return s.controller.View().NetworkByName(name)
+}

@@ -1,0 +1,118 @@
+// Package socket makes the sockets at which plugins answer.
+package socket
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"sync"
+	"syscall"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/fileowner"
+)
+
+const (
+	socketMode = 0o660
+	folderMode = 0o700
+)
+
+// Listen makes the socket of a plugin, for root alone, in a folder that only root can
+// change, which is made if it is not there. The file of a plugin that has died is replaced;
+// a living one is Exists. Closing removes the file, unless it is another's by then.
+func Listen(path string) (_ net.Listener, err error) {
+	op := "listen at unix://" + path
+	if err := probe(path); err != nil {
+		return nil, cnm.Wrap(op, err)
+	}
+	folder := filepath.Dir(path)
+	if err := makeFolder(folder); err != nil {
+		return nil, cnm.Wrap(op, err)
+	}
+	// It gets its mode where nobody else can reach it.
+	hidden, err := os.MkdirTemp(folder, ".s")
+	if err != nil {
+		return nil, cnm.E(op, cnm.Forbidden, err)
+	}
+	defer func() { _ = os.RemoveAll(hidden) }()
+	made := filepath.Join(hidden, "s")
+	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: made, Net: "unix"})
+	if err != nil {
+		return nil, cnm.E(op, cnm.Unavailable, err)
+	}
+	l.SetUnlinkOnClose(false)
+	err = errors.Join(os.Chmod(made, socketMode), os.Rename(made, path))
+	var info os.FileInfo
+	if err == nil {
+		info, err = os.Lstat(path)
+	}
+	if err != nil {
+		return nil, errors.Join(cnm.E(op, cnm.Forbidden, err), l.Close())
+	}
+	return &listener{UnixListener: l, path: path, file: info}, nil
+}
+
+// listener removes its file once.
+type listener struct {
+	*net.UnixListener
+	path string
+	file os.FileInfo
+	once sync.Once
+}
+
+// Close implements net.Listener.
+func (l *listener) Close() error {
+	l.once.Do(func() {
+		if now, err := os.Lstat(l.path); err == nil && os.SameFile(now, l.file) {
+			_ = os.Remove(l.path)
+		}
+	})
+	return l.UnixListener.Close()
+}
+
+// probe looks what is at the path.
+func probe(path string) error {
+	info, err := os.Lstat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return cnm.E("", cnm.Forbidden, err)
+	case info.Mode().Type() != fs.ModeSocket:
+		return cnm.E("", cnm.Exists, errors.New("the file exists and is not a socket; remove it, or choose another name"))
+	}
+	conn, err := net.Dial("unix", path)
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return nil
+	case err != nil:
+		return cnm.E("", cnm.Unavailable, fmt.Errorf("cannot probe the existing socket: %w", err))
+	}
+	_ = conn.Close()
+	return cnm.E("", cnm.Exists, errors.New("a plugin of that name is running; stop it, or choose another name"))
+}
+
+// makeFolder refuses a folder in which another program could put another socket.
+func makeFolder(path string) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return cnm.E("", cnm.Forbidden, err)
+	}
+	if err := os.Mkdir(path, folderMode); err != nil && !errors.Is(err, fs.ErrExist) {
+		return cnm.E("", cnm.Forbidden, err)
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return cnm.E("", cnm.Forbidden, err)
+	}
+	if uid, _, ok := fileowner.Of(info); ok && uid != 0 && uid != os.Geteuid() {
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("directory %q: belongs to user %d, who could put another socket there; chown it", path, uid))
+	}
+	const others = 0o022
+	if !info.IsDir() || info.Mode().Perm()&others != 0 {
+		return cnm.E("", cnm.Forbidden, fmt.Errorf("directory %q: is writable by group or others; chmod go-w it", path))
+	}
+	return nil
+}

@@ -1,0 +1,283 @@
+package gossip
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/swarm/networkdb"
+)
+
+// Options say how to take part.
+type Options struct {
+	// Node is the node's name, unique in the cluster. Required.
+	Node string
+	// Listen and Advertise are where this node listens, and where others find it: an IP
+	// address, or one with a port. Empty is any address, or Listen.
+	Listen, Advertise string
+	// Keys encrypt the traffic, the first one is primary; none leaves it in the clear.
+	Keys [][]byte
+	// Changed is called, from one goroutine, when endpoints of other nodes on a network
+	// have changed. It must not wait for the agent. Required.
+	Changed func(network string)
+	// Dial connects to other nodes; nil is net.Dialer.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// MTU is how large packets may be, in bytes with their headers; zero is what a path of 1500 takes.
+	MTU int
+	// Log gets what is worth knowing; nil means no log.
+	Log *slog.Logger
+}
+
+// Agent is a node's part in a cluster. Start makes one, Close ends it. It is safe for
+// concurrent use.
+type Agent struct {
+	db      *networkdb.NetworkDB
+	node    string
+	changed func(string)
+	log     *slog.Logger
+	done    chan struct{} // closed when the goroutine has ended
+	cancel  func()
+
+	mu sync.Mutex // guards what follows
+	// keys are those of the database, the primary one first.
+	keys [][]byte
+	// others are the endpoints of other nodes, and peers what leads to them, by network and id.
+	others map[string]map[string]Endpoint
+	peers  map[string]map[string]Peer
+	heard  uint64
+	// announced are this node's entries as the database has them.
+	announced map[key]string
+}
+
+// key names an entry of a table.
+type key struct{ table, network, endpoint string }
+
+const (
+	// packetHeaders is what IPv6 (RFC 8200 section 3) and UDP (RFC 768) add to a packet, in bytes.
+	packetHeaders = 40 + 8
+	// leastMTU is what each host must be able to take (RFC 791 section 3.1).
+	leastMTU = 576
+)
+
+// Start begins to take part, alone at first. Sockets are opened in the network namespace
+// of the calling thread.
+func Start(o Options) (*Agent, error) {
+	const op = "start cluster agent"
+	if o.Log == nil {
+		o.Log = slog.New(slog.DiscardHandler)
+	}
+	config := networkdb.Config{NodeID: o.Node, Keys: o.Keys, Logger: o.Log, Dial: o.Dial}
+	if o.MTU > 0 {
+		config.PacketBufferSize = max(o.MTU, leastMTU) - packetHeaders
+	}
+	var err error
+	if config.BindAddr, config.BindPort, err = splitAddress(o.Listen); err == nil {
+		config.AdvertiseAddr, config.AdvertisePort, err = splitAddress(o.Advertise)
+	}
+	if err != nil {
+		return nil, cnm.Wrap(op, err)
+	}
+	db, err := networkdb.New(config)
+	if err != nil {
+		return nil, cnm.Wrap(op, err)
+	}
+	a := &Agent{
+		db: db, node: o.Node, changed: o.Changed, log: o.Log, done: make(chan struct{}), keys: o.Keys,
+		others: make(map[string]map[string]Endpoint), peers: make(map[string]map[string]Peer), announced: make(map[key]string),
+	}
+	events, cancel := db.Watch("", "", "")
+	a.cancel = cancel
+	go a.follow(events) // ends with cancel; Close waits for it
+	return a, nil
+}
+
+// splitAddress reads an IP address with or without a port.
+func splitAddress(text string) (address string, port int, err error) {
+	if text == "" {
+		return "", 0, nil
+	}
+	if plain, err := netip.ParseAddr(text); err == nil {
+		return plain.String(), 0, nil
+	}
+	host, service, err := net.SplitHostPort(text)
+	if err == nil && host != "" {
+		_, err = netip.ParseAddr(host)
+	}
+	if err == nil {
+		port, err = strconv.Atoi(service)
+	}
+	if err != nil || port < 0 || port > 65535 {
+		return "", 0, cnm.E("", cnm.Invalid, fmt.Errorf("address %q: want an IP address, or one with a port", text))
+	}
+	return host, port, nil
+}
+
+// Join makes the node part of the cluster that the members, host or host:port, belong to.
+func (a *Agent) Join(ctx context.Context, members []string) error { return a.db.Join(ctx, members) }
+
+// Close leaves the cluster.
+func (a *Agent) Close() {
+	a.cancel()
+	<-a.done
+	a.db.Close()
+}
+
+// Attach makes this node one of those that have a network.
+func (a *Agent) Attach(ctx context.Context, network string) error {
+	return a.db.JoinNetwork(ctx, network)
+}
+
+// Detach takes it from them again, and its endpoints there with it.
+func (a *Agent) Detach(network string) error {
+	a.mu.Lock()
+	maps.DeleteFunc(a.announced, func(k key, _ string) bool { return k.network == network })
+	a.mu.Unlock()
+	return a.db.LeaveNetwork(network)
+}
+
+// Announce makes endpoints, by their ids, those of this node on a network that it is
+// attached to, and withdraws all others of this node. Endpoints that other nodes have
+// under the same ids are an error; the rest is announced all the same.
+func (a *Agent) Announce(network string, endpoints map[string]Endpoint) error {
+	return announce(a, EndpointTable, network, endpoints)
+}
+
+// Lead is Announce for what leads to endpoints of an overlay network.
+func (a *Agent) Lead(network string, peers map[string]Peer) error {
+	return announce(a, PeerTable, network, peers)
+}
+
+// announce makes records, by their keys, those of this node in a network's table.
+func announce[R interface{ Marshal() []byte }](a *Agent, table, network string, records map[string]R) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	var errs []error
+	for k := range a.announced {
+		if _, stays := records[k.endpoint]; k.table != table || k.network != network || stays {
+			continue
+		}
+		if err := a.db.DeleteEntry(table, network, k.endpoint); err != nil && !errors.Is(err, cnm.NotFound) {
+			errs = append(errs, err)
+			continue
+		}
+		delete(a.announced, k)
+	}
+	for _, id := range slices.Sorted(maps.Keys(records)) {
+		k, wire := key{table, network, id}, records[id].Marshal()
+		before, known := a.announced[k]
+		if known && before == string(wire) {
+			continue
+		}
+		write := a.db.CreateEntry
+		if known {
+			write = a.db.UpdateEntry
+		}
+		if err := write(table, network, id, wire); err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		a.announced[k] = string(wire)
+	}
+	return errors.Join(errs...)
+}
+
+// Endpoints returns those of other nodes on a network, by id.
+func (a *Agent) Endpoints(network string) map[string]Endpoint {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return maps.Clone(a.others[network])
+}
+
+// Leads returns what leads to endpoints of other nodes on an overlay network, by their ids. An address has one endpoint.
+func (a *Agent) Leads(network string) map[string]Peer {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return latest(a.peers[network])
+}
+
+// Peers returns the nodes that are attached to a network, this one included.
+func (a *Agent) Peers(network string) []networkdb.PeerInfo { return a.db.Peers(network) }
+
+// Nodes returns the active nodes of the cluster, this one included.
+func (a *Agent) Nodes() []networkdb.PeerInfo { return a.db.ClusterPeers() }
+
+// Status returns a picture of the database.
+func (a *Agent) Status() networkdb.Status { return a.db.Status() }
+
+// follow keeps the endpoints that other nodes announce.
+func (a *Agent) follow(events <-chan networkdb.Event) {
+	defer close(a.done)
+	for event := range events {
+		if network := a.note(event); network != "" {
+			a.changed(network)
+		}
+	}
+}
+
+// note returns the network whose endpoints of other nodes have changed, or nothing.
+func (a *Agent) note(event networkdb.Event) (network string) {
+	network, table, id := event.Subject()
+	var owner string
+	var value []byte
+	switch e := event.(type) {
+	case networkdb.CreateEvent:
+		owner, value = e.Owner, e.Value
+	case networkdb.UpdateEvent:
+		owner, value = e.Owner, e.Value
+	case networkdb.DeleteEvent:
+		owner = e.Owner
+	}
+	if owner == a.node {
+		return ""
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	var changed bool
+	var err error
+	switch table {
+	case EndpointTable:
+		changed, err = keep(a.others, network, id, value, Unmarshal)
+	case PeerTable:
+		changed, err = keep(a.peers, network, id, value, func(wire []byte) (Peer, error) {
+			p, err := UnmarshalPeer(wire)
+			a.heard++
+			p.heard = a.heard
+			return p, err
+		})
+	}
+	if err != nil {
+		a.log.Warn("ignoring a record of another node", "node", owner, "table", table, "network", network, "endpoint", id, "error", err)
+	}
+	if !changed {
+		return ""
+	}
+	return network
+}
+
+// keep has the record of an endpoint follow its value, which is nil if there is none any more. It reports whether that may
+// be news.
+func keep[R any](all map[string]map[string]R, network, id string, value []byte, read func([]byte) (R, error)) (changed bool, err error) {
+	record, err := read(value)
+	if err != nil || value == nil {
+		if _, known := all[network][id]; !known {
+			return false, err
+		}
+		if delete(all[network], id); len(all[network]) == 0 {
+			delete(all, network)
+		}
+		return true, err
+	}
+	if all[network] == nil {
+		all[network] = make(map[string]R)
+	}
+	all[network][id] = record
+	return true, nil
+}

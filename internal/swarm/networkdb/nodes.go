@@ -1,0 +1,311 @@
+package networkdb
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/docker/libnetwork/internal/swarm/networkdb/message"
+)
+
+// Bounds of what others can make a node remember.
+const (
+	maxNodes       = 1 << 16
+	maxNetworks    = 1 << 16
+	maxAttachments = 1 << 20
+	// maxUnknown is how many attachments of nodes that memberlist does not know are
+	// remembered, until they are known.
+	maxUnknown = 1 << 13
+	// unknownTime is how long they are remembered.
+	unknownTime = 5 * time.Minute
+)
+
+// digestMeta, as a node's metadata, announces that the node compares sums. Other
+// implementations have no metadata and ignore ours.
+const digestMeta = "libnetwork/digest/1"
+
+// nodeAlive takes note that memberlist reaches a node.
+func (s *state) nodeAlive(member *memberlist.Node, now time.Time) {
+	n := s.nodes[member.Name]
+	if n == nil {
+		if len(s.nodes) >= maxNodes || len(member.Name) > MaxNameLength {
+			s.refused++
+			return
+		}
+		n = &node{name: member.Name, place: ringPlace(member.Name)}
+		s.nodes[n.name] = n
+	}
+	gone := false
+	if own := s.nodes[s.self]; n != own {
+		s.purgeFormerLives(member, now)
+		gone = own != nil && samePlace(member, &own.member) // a former life of this node, which others do not know to have ended
+	}
+	n.member = *member
+	n.member.Addr = bytes.Clone(member.Addr)
+	n.member.Meta = bytes.Clone(member.Meta)
+	n.digests = string(member.Meta) == digestMeta
+	s.stand(n, true, gone, now)
+}
+
+// samePlace reports whether two nodes have one address and port.
+func samePlace(a, b *memberlist.Node) bool { return a.Port == b.Port && a.Addr.Equal(b.Addr) }
+
+// purgeFormerLives ends nodes that had the address of a new one: a node that was
+// started again under another name will not come back under the old one.
+func (s *state) purgeFormerLives(member *memberlist.Node, now time.Time) {
+	for _, other := range s.nodes {
+		if other.name == member.Name || other.name == s.self || other.gone {
+			continue
+		}
+		if samePlace(&other.member, member) {
+			s.stand(other, other.alive, true, now)
+		}
+	}
+}
+
+// nodeUpdated takes note of new metadata.
+func (s *state) nodeUpdated(member *memberlist.Node) {
+	if n := s.nodes[member.Name]; n != nil {
+		n.digests = string(member.Meta) == digestMeta
+	}
+}
+
+// nodeDead takes note that memberlist does not reach a node any more.
+func (s *state) nodeDead(name string, now time.Time) {
+	if n := s.nodes[name]; n != nil && name != s.self {
+		s.stand(n, false, n.gone, now)
+	}
+}
+
+// stand sets the condition of a node, and updates its entries.
+func (s *state) stand(n *node, alive, gone bool, now time.Time) {
+	before := n.condition()
+	n.alive, n.gone = alive, gone
+	after := n.condition()
+	if before == after {
+		return
+	}
+	n.since = now
+	for _, net := range s.networks {
+		if after == left {
+			s.detach(net, n.name)
+			s.dropOwner(net, n.name)
+			s.tidy(net)
+			continue
+		}
+		if a := net.members[n.name]; a != nil && !a.leaving {
+			a.expires = time.Time{} // the node is known now
+		}
+		s.refreshOwner(net, n.name)
+	}
+}
+
+// nodeEvent handles what a node said of itself, and reports whether it is news.
+func (s *state) nodeEvent(e message.NodeEvent, now time.Time) bool {
+	if e.Node == "" || (e.Presence != message.Join && e.Presence != message.Leave) || !s.networkClock.witness(e.Time) {
+		s.refused++
+		return false
+	}
+	n := s.nodes[e.Node]
+	if n == nil || e.Time <= n.time {
+		return false
+	}
+	if e.Node == s.self {
+		if e.Presence == message.Leave { // of an earlier life
+			s.announceNode(message.Join)
+		}
+		return false
+	}
+	n.time = e.Time
+	s.stand(n, n.alive, e.Presence == message.Leave, now)
+	return true
+}
+
+// announceNode sends that this node joined or leaves the cluster.
+func (s *state) announceNode(p message.Presence) {
+	e := message.NodeEvent{Presence: p, Time: s.networkClock.tick(), Node: s.self}
+	if n := s.nodes[s.self]; n != nil {
+		n.time = e.Time
+	}
+	s.announce("node "+s.self, e.Encode())
+}
+
+// networkEvent handles that a node was attached or detached. It reports whether that is
+// news. If hearsay is true, it comes from another node's list, and not from a new
+// event.
+func (s *state) networkEvent(e message.NetworkEvent, hearsay bool, now time.Time) bool {
+	if !s.acceptable(e) {
+		s.refused++
+		return false
+	}
+	if e.Node == s.self {
+		s.correctAttachment(e)
+		return false
+	}
+	leaving := e.Presence == message.Leave
+	known := s.nodes[e.Node]
+	if known != nil && known.condition() == left {
+		return false
+	}
+	var old *attachment
+	if n := s.networks[e.Network]; n != nil {
+		old = n.members[e.Node]
+	}
+	switch {
+	case old == nil && leaving && hearsay:
+		// Others may have forgotten it already. If all learned it anew from nodes that
+		// run another program, it would never be forgotten.
+		return false
+	case old == nil && !s.room(known == nil):
+		s.refused++
+		return false
+	case old != nil && (e.Time < old.time || e.Time == old.time && (old.leaving || !leaving)):
+		return false
+	}
+	n := s.network(e.Network)
+	a := newAttachment(e.Node, e.Network, e.Time, leaving)
+	a.since = now
+	switch {
+	case leaving:
+		a.expires = now.Add(s.config.TombstoneTime + extraNetworkTime)
+		s.dropOwner(n, e.Node)
+	case known == nil:
+		a.expires = now.Add(unknownTime)
+	}
+	s.setMember(n, e.Node, a)
+	s.refreshOwner(n, e.Node)
+	return true
+}
+
+func (s *state) acceptable(e message.NetworkEvent) bool {
+	return e.Network != "" && len(e.Network) <= MaxNameLength && e.Node != "" && len(e.Node) <= MaxNameLength &&
+		(e.Presence == message.Join || e.Presence == message.Leave) && s.networkClock.witness(e.Time)
+}
+
+// room reports whether one more attachment may be remembered.
+func (s *state) room(unknown bool) bool {
+	if unknown && s.unknown >= maxUnknown {
+		return false
+	}
+	return len(s.networks) < maxNetworks && s.attached < maxAttachments
+}
+
+// setMember and detach change the members of a network.
+func (s *state) setMember(n *network, name string, a *attachment) {
+	if n.members[name] == nil {
+		s.attached++
+		if s.nodes[name] == nil {
+			s.unknown++ // counted anew when what has expired is looked for
+		}
+	}
+	n.members[name] = a
+}
+
+func (s *state) detach(n *network, name string) {
+	if n.members[name] != nil {
+		s.attached--
+	}
+	delete(n.members, name)
+}
+
+func newAttachment(name, network string, at uint64, leaving bool) *attachment {
+	a := &attachment{time: at, leaving: leaving}
+	if !leaving {
+		a.sum = sumOf(at, name, network)
+	}
+	return a
+}
+
+// correctAttachment announces this node's true attachment if others say something else
+// about it.
+func (s *state) correctAttachment(e message.NetworkEvent) {
+	n := s.networks[e.Network]
+	var mine *attachment
+	if n != nil {
+		mine = n.members[s.self]
+	}
+	if mine != nil && (e.Time < mine.time || e.Time == mine.time && mine.leaving == (e.Presence == message.Leave)) {
+		return
+	}
+	isMember := mine != nil && !mine.leaving
+	if !isMember && e.Presence == message.Leave {
+		return
+	}
+	presence := message.Leave
+	if isMember {
+		presence = message.Join
+	}
+	s.attach(s.network(e.Network), presence)
+}
+
+// attach attaches this node to a network or detaches it, and announces that.
+func (s *state) attach(n *network, p message.Presence) {
+	a := newAttachment(s.self, n.id, s.networkClock.tick(), p == message.Leave)
+	a.since = time.Now()
+	if a.leaving {
+		a.expires = time.Now().Add(s.config.TombstoneTime + extraNetworkTime)
+	}
+	s.setMember(n, s.self, a)
+	e := message.NetworkEvent{Presence: p, Time: a.time, Node: s.self, Network: n.id}
+	s.announce(fmt.Sprintf("network %s %s", s.self, n.id), e.Encode())
+}
+
+// attachments returns the attachments of all known nodes.
+func (s *state) attachments() message.PushPull {
+	p := message.PushPull{Time: s.networkClock.now, Node: s.self}
+	for _, n := range s.networks {
+		for name, a := range n.members {
+			if s.nodes[name] != nil {
+				p.Networks = append(p.Networks, message.NetworkEntry{Network: n.id, Time: a.time, Node: name, Leaving: a.leaving})
+			}
+		}
+	}
+	return p
+}
+
+// mergeAttachments adds the attachments that another node knows.
+func (s *state) mergeAttachments(p message.PushPull, now time.Time) {
+	if !s.networkClock.witness(p.Time) {
+		s.refused++
+		return
+	}
+	for _, entry := range p.Networks {
+		e := message.NetworkEvent{Presence: message.Join, Time: entry.Time, Node: entry.Node, Network: entry.Network}
+		if entry.Leaving {
+			e.Presence = message.Leave
+		}
+		if n := s.networks[entry.Network]; s.networkEvent(e, true, now) && !entry.Leaving && n != nil && n.joined && s.plain(entry.Node) {
+			n.silent = entry.Node
+		}
+	}
+}
+
+// plain reports whether a node that is known does not compare sums.
+func (s *state) plain(name string) bool {
+	n := s.nodes[name]
+	return n != nil && !n.digests
+}
+
+// attachmentSum is the sum over what active nodes are attached to.
+func (s *state) attachmentSum() (sum uint64) {
+	for _, n := range s.networks {
+		for name, a := range n.members {
+			if s.nodes[name].condition() == active {
+				sum += a.sum
+			}
+		}
+	}
+	return sum
+}
+
+// memberSum is the sum over the active nodes.
+func (s *state) memberSum() (sum uint64) {
+	for _, n := range s.nodes {
+		if n.condition() == active {
+			sum += n.place
+		}
+	}
+	return sum
+}

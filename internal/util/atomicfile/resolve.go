@@ -1,0 +1,98 @@
+package atomicfile
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/docker/libnetwork/internal/kernel/plainfile"
+	"github.com/docker/libnetwork/internal/util/fileowner"
+)
+
+// mostLinks is how many symbolic links a path may lead through, as in the kernel
+// (MAXSYMLINKS in include/linux/namei.h).
+const mostLinks = 40
+
+// Resolve returns the absolute path of a file, which there may not be yet, without the
+// symbolic links among its folders, as /var/run often is one. A link that belongs to a user
+// other than root and the caller is Invalid.
+func Resolve(path string) (string, error) {
+	op := fmt.Sprintf("resolve the directory of %q", path)
+	absolute, err := filepath.Abs(path)
+	if err != nil {
+		return "", wrap(op, err)
+	}
+	if plainfile.Straight(filepath.Dir(absolute)) {
+		return absolute, nil
+	}
+	real, err := resolve(absolute)
+	if err != nil {
+		return "", wrap(op, err)
+	}
+	// Links of the kernel, such as /proc/PID/root, do not lead to the path that they
+	// show.
+	given, err := os.Stat(filepath.Dir(absolute))
+	if errors.Is(err, fs.ErrNotExist) {
+		return real, nil
+	}
+	if err != nil {
+		return "", wrap(op, err)
+	}
+	if found, err := os.Stat(filepath.Dir(real)); err != nil || !os.SameFile(given, found) {
+		return "", wrap(op, fmt.Errorf("%w: it resolves outside this process's file system; use a directory on the host", syscall.EINVAL))
+	}
+	return real, nil
+}
+
+// ResolveLinked is Resolve for a file that may be a symbolic link itself.
+func ResolveLinked(path string) (string, error) {
+	below, err := Resolve(filepath.Join(path, "file")) // all that comes before the last name is resolved
+	if err != nil {
+		return "", err
+	}
+	return filepath.Dir(below), nil
+}
+
+func resolve(path string) (string, error) {
+	root := filepath.VolumeName(path) + string(filepath.Separator)
+	at, ahead := root, names(path)
+	for links := 0; len(ahead) > 1; {
+		next := filepath.Join(at, ahead[0]) // which is the folder above for ".."
+		ahead = ahead[1:]
+		info, err := os.Lstat(next)
+		if errors.Is(err, fs.ErrNotExist) {
+			return filepath.Join(append([]string{next}, ahead...)...), nil
+		}
+		if err != nil {
+			return "", err
+		}
+		if info.Mode()&fs.ModeSymlink == 0 {
+			at = next
+			continue
+		}
+		if uid, _, known := fileowner.Of(info); known && uid != 0 && uid != os.Geteuid() {
+			return "", fmt.Errorf("%q belongs to user %d: %w", next, uid, plainfile.ErrLink)
+		}
+		if links++; links > mostLinks {
+			return "", &os.PathError{Op: "resolve", Path: path, Err: syscall.ELOOP}
+		}
+		target, err := os.Readlink(next)
+		if err != nil {
+			return "", err
+		}
+		if filepath.IsAbs(target) {
+			at = root
+		}
+		ahead = slices.Concat(names(target), ahead)
+	}
+	return filepath.Join(append([]string{at}, ahead...)...), nil
+}
+
+func names(path string) []string {
+	return strings.FieldsFunc(path[len(filepath.VolumeName(path)):], func(r rune) bool { return r < 0x80 && os.IsPathSeparator(uint8(r)) })
+}
