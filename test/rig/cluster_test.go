@@ -183,3 +183,37 @@ func TestQuorumLoss(t *testing.T) {
 		c.Eventually(15*time.Second, func() error { return rig.Connected(containers...) })
 	})
 }
+
+func TestSparesEndWithTheirNetwork(t *testing.T) {
+	rig.Run(t, 3, func(c *rig.Cluster) {
+		hosts, draft := c.Hosts(), rig.Overlay("shop", true)
+		draft.IPAM.IPv4 = []engine.PoolConfig{{Pool: netip.MustParsePrefix("10.1.0.0/24")}}
+		var shop *engine.Network
+		// The host that creates the network claims its spares first, so each host gets those that another had before.
+		for i, h := range hosts {
+			if shop != nil {
+				must(c, h.DeleteNetwork(c.T.Context(), shop))
+				c.Advance(3 * time.Second)
+			}
+			for j, other := range hosts {
+				other.Uplink.SetLag(time.Duration((j+len(hosts)-i)%len(hosts)) * 100 * time.Millisecond)
+			}
+			var err error
+			shop, err = h.CreateNetwork(c.T.Context(), draft)
+			must(c, err)
+			c.Advance(10 * time.Second)
+		}
+		c.Store.SetQuorum(false)
+		c.Advance(time.Minute)
+		holders := make(map[netip.Prefix]*rig.Container)
+		for _, h := range hosts {
+			for i := range 4 {
+				container := h.MustAttach(shop, engine.Endpoint{Name: fmt.Sprint(h, "-", i)})
+				if other := holders[container.Endpoint.IPv4]; other != nil {
+					c.T.Fatalf("%s and %s both have %s", other, container, container.Endpoint.IPv4)
+				}
+				holders[container.Endpoint.IPv4] = container
+			}
+		}
+	})
+}

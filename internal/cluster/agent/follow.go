@@ -23,6 +23,9 @@ func (a *Agent) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		if n := cmp.Or(p.Is, p.Was); (p.Was == nil || p.Is == nil) && isGlobal(n) {
 			a.learn(false, []*cnm.Network{n})
 		}
+		if p.Is == nil && isGlobal(p.Was) && a.claims != nil {
+			a.claims.ForgetNetwork(p.Was)
+		}
 	}
 	a.publish(v, c)
 }

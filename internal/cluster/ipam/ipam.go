@@ -172,7 +172,9 @@ func (k *Keeper) Load(ctx context.Context, shared func(*cnm.Network) bool) error
 	defer k.mu.Unlock()
 	k.fences = r.Fences
 	for _, at := range r.Spares {
-		k.claims[at] = &claim{state: spare}
+		if k.networkOf(at.Pool) != nil { // or the process ended before it had saved a deletion
+			k.claims[at] = &claim{state: spare}
+		}
 	}
 	v := k.Core.View()
 	for _, n := range slices.DeleteFunc(v.Networks(), func(n *cnm.Network) bool { return !shared(n) }) {
@@ -284,4 +286,12 @@ func (k *Keeper) ReleasePool(ctx context.Context, poolID string) error {
 	k.mu.Unlock()
 	k.Changed()
 	return k.IPAM.ReleasePool(ctx, poolID)
+}
+
+// ForgetNetwork drops the spares of a network that was deleted, on any host. The next network with its subnet has the same pool ID.
+func (l *Ledger) ForgetNetwork(n *cnm.Network) {
+	l.mu.Lock()
+	maps.DeleteFunc(l.claims, func(at key, c *claim) bool { return c.state == spare && cnm.PoolOf(n, at.Address).ID == at.Pool })
+	l.mu.Unlock()
+	l.Changed()
 }

@@ -147,7 +147,9 @@ func (k *Keeper) claimSpares(ctx context.Context, n *cnm.Network, poolID string,
 		if claimed {
 			count--
 			k.mu.Lock()
-			k.claims[key{poolID, address}] = &claim{state: spare, stored: &shared.Idle{Spare: true}}
+			if k.Core.View().Network(n.ID) != nil { // or ForgetNetwork may have run already
+				k.claims[key{poolID, address}] = &claim{state: spare, stored: &shared.Idle{Spare: true}}
+			}
 			k.mu.Unlock()
 		}
 	}
