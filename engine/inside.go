@@ -237,7 +237,10 @@ func (e Inside) DraftEndpoint(draft Endpoint) (*Endpoint, error) {
 	return ep, e.notCreated(&draft, err)
 }
 
-// KeepEndpoint makes an endpoint of what agent.DraftMoved has returned, in no sandbox.
+// TakeEndpoint returns the draft for an endpoint that moves to this host. It keeps its ID and its addresses.
+func (Inside) TakeEndpoint(was Endpoint) (*Endpoint, error) { return agent.DraftMoved(was) }
+
+// KeepEndpoint creates an endpoint from the draft that TakeEndpoint has returned, in no sandbox.
 func (e Inside) KeepEndpoint(ctx context.Context, ep *Endpoint) error {
 	return e.notCreated(ep, e.core.CreateEndpoint(ctx, ep))
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/docker/libnetwork/engine"
 	"github.com/docker/libnetwork/httpapi"
 	"github.com/docker/libnetwork/internal/cluster"
-	"github.com/docker/libnetwork/internal/cluster/agent"
 	"github.com/docker/libnetwork/internal/cluster/store"
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/util/shellcmd"
@@ -293,7 +292,7 @@ func (s *Server) takeOver(ctx context.Context, x service, sb *engine.Sandbox, in
 	ctx = context.WithoutCancel(ctx)
 	record := *reply.Endpoint
 	record.ID, record.Name, record.NetworkID = x.id, x.name, x.networkID
-	ep, err := agent.DraftMoved(record)
+	ep, err := s.engine.TakeEndpoint(record)
 	if err != nil {
 		return err
 	}

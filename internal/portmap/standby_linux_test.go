@@ -42,7 +42,7 @@ func TestStandbyKeepsConnections(t *testing.T) {
 		}
 	}
 	ok(kerneltest.Do(old.path, func() (err error) { target, err = net.Listen("tcp", "127.0.0.1:9999"); return err }))
-	defer target.Close()
+	t.Cleanup(func() { _ = target.Close() })
 	connect := func(address string) (client, server net.Conn) {
 		t.Helper()
 		ok(kerneltest.Do(old.path, func() (err error) { client, err = net.Dial("tcp", address); return err }))

@@ -113,6 +113,10 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 			}
 		}
 	}
+	f.followNetworks(c)
+}
+
+func (f *Feature) followNetworks(c *cnm.Change) {
 	for _, p := range c.Networks {
 		if p.Is == nil && f.publishes(p.Was.ID) {
 			f.changed(p.Was.ID)
