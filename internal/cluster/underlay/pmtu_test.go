@@ -41,6 +41,20 @@ func TestSearch(t *testing.T) {
 	}
 }
 
+func TestPathWidensDuringSearch(t *testing.T) {
+	for _, widened := range []int{1480, 1500} {
+		for narrowRounds := 1; narrowRounds < 15; narrowRounds++ {
+			s, rounds := newSearch(1500), 0
+			for ended := false; !ended && rounds < 100; rounds++ {
+				ended = s.advance(s.size <= 1436 || rounds >= narrowRounds && s.size <= widened, true, 1500)
+			}
+			if s.result != widened {
+				t.Errorf("the path widens from 1436 to %d after %d rounds: the result is %d", widened, narrowRounds, s.result)
+			}
+		}
+	}
+}
+
 func TestNarrowestPath(t *testing.T) {
 	near, far := destination{netip.MustParseAddr("192.0.2.1"), 1500}, destination{netip.MustParseAddr("192.0.2.2"), 1500}
 	var p paths

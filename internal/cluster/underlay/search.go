@@ -16,6 +16,10 @@ type search struct {
 	size int
 	// passes is the longest size that was answered, and limit the longest that may be.
 	passes, limit int
+	// ceiling is the limit without lost pings: this host's own MTU, or a reported one.
+	ceiling int
+	// unconfirmed says that shorter pings were answered since lost ones set the limit. The path may have widened meanwhile.
+	unconfirmed bool
 	// reported is the MTU in an ICMP error; zero without one.
 	reported int
 	// lost counts the rounds in which only the short ping was answered, and silent those in which none was.
@@ -24,16 +28,21 @@ type search struct {
 	result int
 }
 
-func newSearch(ceiling int) *search { return &search{size: ceiling, limit: ceiling} }
+func newSearch(ceiling int) *search { return &search{size: ceiling, limit: ceiling, ceiling: ceiling} }
 
 // advance takes which pings of a round were answered and the kernel's path MTU, and reports whether the search has ended.
 func (s *search) advance(long, short bool, reported int) (ended bool) {
 	switch {
+	case long && s.size > s.limit && s.size < s.ceiling: // the limit no longer holds
+		s.passes, s.size, s.limit, s.lost, s.silent = s.size, s.ceiling, s.ceiling, 0, 0
+		return false
 	case long:
-		s.passes = s.size
+		s.passes, s.limit = s.size, max(s.limit, s.size)
+		s.unconfirmed = s.limit < s.ceiling
 	case reported != 0 && max(reported, leastPathMTU) < s.size:
 		s.reported = max(reported, leastPathMTU, s.passes)
 		s.size, s.limit, s.lost, s.silent = s.reported, s.reported, 0, 0
+		s.ceiling, s.unconfirmed = s.reported, false
 		if s.passes < s.limit {
 			return false
 		}
@@ -46,10 +55,13 @@ func (s *search) advance(long, short bool, reported int) (ended bool) {
 		if s.lost++; s.lost < mostProbes {
 			return false
 		}
-		s.limit = s.size - 1
+		s.limit, s.unconfirmed = s.size-1, false
 	}
 	s.lost, s.silent = 0, 0
 	switch {
+	case s.passes >= s.limit && s.unconfirmed:
+		s.size, s.unconfirmed = s.limit+1, false
+		return false
 	case s.passes >= s.limit:
 		s.result = s.passes
 	case s.passes != 0:
