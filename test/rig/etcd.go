@@ -91,6 +91,7 @@ func (hostEtcd) Installed() error { return nil }
 
 // Open implements manager.Etcd.
 func (h hostEtcd) Open(string, membership.Access, func() []string) (cnm.Store, error) {
+	h.host.storeClients.Add(1)
 	return h.host.cluster.Store.Client(&h.host.Uplink), nil
 }
 

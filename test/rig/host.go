@@ -23,11 +23,12 @@ type Host struct {
 	// Configure, if it is not nil, changes the engine's configuration at each Start.
 	Configure func(*engine.Config)
 
-	cluster    *Cluster
-	number     int
-	address    atomic.Pointer[netip.Addr]
-	disk       cnm.Store
-	diskWrites atomic.Int64
+	cluster      *Cluster
+	number       int
+	address      atomic.Pointer[netip.Addr]
+	disk         cnm.Store
+	diskWrites   atomic.Int64
+	storeClients atomic.Int64
 	// machine is nil while the power is off, and process while the daemon is stopped.
 	machine atomic.Pointer[machine]
 	process *process
@@ -48,6 +49,9 @@ func (h *Host) SetAddress(address netip.Addr) { h.address.Store(&address) }
 
 // DiskWrites returns the number of transactions that the host has written to its disk.
 func (h *Host) DiskWrites() int64 { return h.diskWrites.Load() }
+
+// StoreClients returns the number of etcd clients that a host of RunDaemons has opened.
+func (h *Host) StoreClients() int64 { return h.storeClients.Load() }
 
 // Kernel returns the host's kernel; nil while the power is off.
 func (h *Host) Kernel() *kerneltest.Fake {

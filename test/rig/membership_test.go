@@ -105,6 +105,17 @@ func TestExpiredTokenChangesNothing(t *testing.T) {
 	})
 }
 
+func TestAdmittingAHostNeedsNoNewConnection(t *testing.T) {
+	rig.RunDaemons(t, 1, func(c *rig.Cluster) {
+		first := form(c)[0]
+		before := first.StoreClients()
+		must(c, c.AddHost().Join(c.T.Context(), first))
+		if opened := first.StoreClients() - before; opened != 0 {
+			c.T.Errorf("the join server has opened %d etcd clients", opened)
+		}
+	})
+}
+
 func TestClusterOutlivesItsFirstHost(t *testing.T) {
 	rig.RunDaemons(t, 3, func(c *rig.Cluster) {
 		hosts := form(c)

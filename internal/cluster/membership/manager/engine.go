@@ -73,6 +73,20 @@ func (m *Manager) openStore() (cnm.Store, error) {
 	return m.Etcd.Open(host.ID, access, func() []string { return *m.stores.Load() })
 }
 
+// borrowStore returns the engine's client, which is connected already; a new one while no engine has one. On a busy host, a TLS
+// handshake with etcd can take longer than a joining host waits.
+func (m *Manager) borrowStore() (cnm.Store, error) {
+	if e := m.Daemon.Engine(); e != nil && e.Context().Err() == nil && e.Inside().Config.Shared != nil {
+		return borrowed{e.Inside().Config.Shared}, nil
+	}
+	return m.openStore()
+}
+
+// borrowed is a store that its owner closes.
+type borrowed struct{ cnm.Store }
+
+func (borrowed) Close() error { return nil }
+
 // otherStores returns the client endpoints of the etcd members on other hosts.
 func otherStores(host *membership.Host) (out []string) {
 	for _, at := range host.Stores {

@@ -82,7 +82,7 @@ func (m *Manager) joinServer() (*membership.Host, *membership.JoinServer, error)
 
 // newJoinServer returns a join server. The error is NotFound on a host without the CA key.
 func (m *Manager) newJoinServer() (*membership.JoinServer, error) {
-	server, err := membership.NewJoinServer(m.dir, m.openStore, m.Log)
+	server, err := membership.NewJoinServer(m.dir, m.borrowStore, m.Log)
 	if err == nil {
 		server.Tunnel, server.Enforced, server.Traverses = m.tunnelAnswers, m.checkRolesEnforced, m.checkNATSupported
 		server.AdmitsOlder, server.MostHosts = m.checkFormat, cluster.MostHosts(m.ServiceMask)
