@@ -15,4 +15,4 @@ func Run(Command) (int, error) { return 0, errUnsupported }
 // Start returns Unsupported: only Linux has network namespaces.
 func Start(Place, *exec.Cmd) error { return errUnsupported }
 
-var errUnsupported = cnm.E("run in a namespace", cnm.Unsupported, errors.New("only Linux has network namespaces"))
+var errUnsupported = cnm.E("run a command", cnm.Unsupported, errors.New("network namespaces: supported only on Linux"))

@@ -2,8 +2,10 @@ package nokernel
 
 import (
 	"context"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/sys"
@@ -31,18 +33,13 @@ func (container) Subnets(_ context.Context, namespace string) (out []netstate.Ro
 	if namespace != "" {
 		return nil, noNamespaces()
 	}
-	links, err := net.Interfaces()
+	links, err := interfaceAddresses()
 	if err != nil {
 		return nil, cnm.E("list the host's interfaces", cnm.Internal, err)
 	}
-	for _, link := range links {
-		addresses, err := link.Addrs()
-		if err != nil {
-			return nil, cnm.E("list the addresses of "+link.Name, cnm.Internal, err)
-		}
-		for _, address := range addresses {
-			p, err := netip.ParsePrefix(address.String())
-			if route := (netstate.Route{Destination: p.Masked(), Link: link.Name}); err == nil && p.Addr().IsGlobalUnicast() && !route.IsDefault() {
+	for _, link := range slices.Sorted(maps.Keys(links)) {
+		for _, p := range links[link] {
+			if route := (netstate.Route{Destination: p.Masked(), Link: link}); p.Addr().IsGlobalUnicast() && !route.IsDefault() {
 				out = append(out, route)
 			}
 		}
