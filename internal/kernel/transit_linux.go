@@ -57,9 +57,10 @@ func (f *firewall) enableForwarding(ctx context.Context, s *space, setting netst
 	return f.syncTransitFamily(ctx, s, setting.Key, false)
 }
 
-// forwardingValue returns the value that enables forwarding. It is 1 where the operator has turned our filtering off.
+// forwardingValue returns the value that enables forwarding. It is 1 where the operator has turned our filtering off, and
+// inside Docker Engine, which takes any other value for off and warns every container's user.
 func (f *firewall) forwardingValue(ctx context.Context, key string) (string, error) {
-	if process.InUserNamespace() {
+	if insideDocker || process.InUserNamespace() {
 		return "1", nil
 	}
 	inbound, err := f.inbound(ctx)

@@ -1,0 +1,5 @@
+//go:build !dockerengine
+
+package kernel
+
+const insideDocker = false
