@@ -2,6 +2,7 @@ package cnm
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -151,6 +152,17 @@ type Tx interface {
 	// List returns the keys that start with prefix, in byte order, with copies of
 	// their values.
 	List(prefix string) ([]KeyValue, error)
+}
+
+// CheckWrite returns the error of Tx.Put and Tx.Delete for a read-only transaction or an empty key.
+func CheckWrite(key string, writable bool) error {
+	switch {
+	case !writable:
+		return E("", Forbidden, fmt.Errorf("key %q: a view cannot write", key))
+	case key == "":
+		return E("", Invalid, errors.New("key: is empty"))
+	}
+	return nil
 }
 
 // SocketStore keeps the sockets of containers' DNS servers open while no process serves them:

@@ -359,7 +359,7 @@ func (t *tx) Get(key string) ([]byte, error) {
 }
 
 func (t *tx) Put(key string, value []byte) error {
-	if err := t.check(key); err != nil {
+	if err := cnm.CheckWrite(key, t.writable); err != nil {
 		return err
 	}
 	t.reading = true
@@ -370,7 +370,7 @@ func (t *tx) Put(key string, value []byte) error {
 }
 
 func (t *tx) Delete(key string) error {
-	if err := t.check(key); err != nil {
+	if err := cnm.CheckWrite(key, t.writable); err != nil {
 		return err
 	}
 	t.reading = true
@@ -378,16 +378,6 @@ func (t *tx) Delete(key string) error {
 	err := t.bucket.Delete([]byte(key))
 	t.reading = false
 	return err
-}
-
-func (t *tx) check(key string) error {
-	switch {
-	case !t.writable:
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("key %q: a view cannot write", key))
-	case key == "":
-		return cnm.E("", cnm.Invalid, errors.New("key: is empty"))
-	}
-	return nil
 }
 
 func (t *tx) List(prefix string) ([]cnm.KeyValue, error) {

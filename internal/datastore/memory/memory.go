@@ -91,7 +91,7 @@ func (t *tx) Get(key string) ([]byte, error) {
 }
 
 func (t *tx) Put(key string, value []byte) error {
-	if err := t.check(key); err != nil {
+	if err := cnm.CheckWrite(key, t.writable); err != nil {
 		return err
 	}
 	t.entries[key] = append([]byte{}, value...)
@@ -99,20 +99,10 @@ func (t *tx) Put(key string, value []byte) error {
 }
 
 func (t *tx) Delete(key string) error {
-	if err := t.check(key); err != nil {
+	if err := cnm.CheckWrite(key, t.writable); err != nil {
 		return err
 	}
 	delete(t.entries, key)
-	return nil
-}
-
-func (t *tx) check(key string) error {
-	switch {
-	case !t.writable:
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("key %q: a view cannot write", key))
-	case key == "":
-		return cnm.E("", cnm.Invalid, errors.New("key: is empty"))
-	}
 	return nil
 }
 

@@ -2,7 +2,6 @@ package remotestore
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -93,7 +92,7 @@ func notFound(key string) error {
 
 // Put implements cnm.Tx.
 func (t *Transaction) Put(key string, value []byte) error {
-	if err := t.check(key); err != nil {
+	if err := cnm.CheckWrite(key, t.writable); err != nil {
 		return err
 	}
 	t.writes[key] = Write{Key: key, Value: append([]byte{}, value...)}
@@ -102,20 +101,10 @@ func (t *Transaction) Put(key string, value []byte) error {
 
 // Delete implements cnm.Tx.
 func (t *Transaction) Delete(key string) error {
-	if err := t.check(key); err != nil {
+	if err := cnm.CheckWrite(key, t.writable); err != nil {
 		return err
 	}
 	t.writes[key] = Write{Key: key, Delete: true}
-	return nil
-}
-
-func (t *Transaction) check(key string) error {
-	switch {
-	case !t.writable:
-		return cnm.E("", cnm.Forbidden, fmt.Errorf("key %q: a view cannot write", key))
-	case key == "":
-		return cnm.E("", cnm.Invalid, errors.New("key: is empty"))
-	}
 	return nil
 }
 
