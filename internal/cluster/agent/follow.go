@@ -86,8 +86,7 @@ func (a *Agent) awaitOthers(v *cnm.View, c *cnm.Change) {
 		}
 	}
 	for _, p := range c.Endpoints {
-		joins := p.Is != nil && p.Is.SandboxID != "" && (p.Was == nil || p.Was.SandboxID != p.Is.SandboxID)
-		if joins && !c.Repair && v.Network(p.Is.NetworkID).TunnelID != 0 {
+		if cnm.Joins(p) && !c.Repair && v.Network(p.Is.NetworkID).TunnelID != 0 {
 			c.Later(func(ctx context.Context) { a.Table.Acks.Await(ctx, p.Is.NetworkID, p.Is.ID) })
 		}
 	}

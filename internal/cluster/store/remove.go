@@ -31,7 +31,7 @@ func (t *Table) Revoke(ctx context.Context, h cluster.Host, force bool) error {
 	if err := t.MayRemove(h, force); err != nil {
 		return err
 	}
-	// Without its keys, nobody encrypts for the host any more, or reads what it sends.
+	// Without its public keys, the other hosts remove it as a WireGuard peer.
 	h.Schema, h.Keys, h.Questions = cluster.RecordVersion, nil, nil
 	if h.Restricted { // it would seem to be of an earlier release if it had no record
 		h.Reads, h.Receipts = max(h.Reads, cluster.Reads), true
@@ -67,7 +67,7 @@ func (t *Table) ForgetHost(ctx context.Context, id string, free func(ctx context
 	if err := errors.Join(t.Acks.writeKnown(ctx, id, acknowledged), t.Acks.forgetReceipts(ctx, id), t.Requests.deleteAnswers(ctx, id), free(ctx, id)); err != nil {
 		return err
 	}
-	// What it was told of its services stays: a host that returns must not publish them again.
+	// Its keyTaken records stay: if the host returns, it must not publish the services that others have taken over.
 	if err := t.deleteAll(ctx, keyReleased, "/"+id); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
 const (
@@ -101,10 +102,8 @@ func (f *Feature) runCheck(ctx context.Context, endpointID, service, check strin
 		} else {
 			pause = min(max(pause*3/2, firstPause), checkTimeout)
 		}
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, pause) != nil {
 			return
-		case <-time.After(pause):
 		}
 	}
 }

@@ -146,14 +146,14 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 		f.syncChecks(ep.ID)
 		f.note(ep)
 	}
-	told := f.followSandboxes(c) // sandboxes whose VIPs must be written before the operation returns
+	stale := f.followSandboxes(c) // sandboxes whose VIPs must be written before the operation returns
 	for _, p := range c.Endpoints {
 		if cnm.Leaves(p) {
-			told[p.Was.SandboxID] = true
+			stale[p.Was.SandboxID] = true
 		}
 		f.syncChecks(cmp.Or(p.Is, p.Was).ID)
 		if cnm.Joins(p) {
-			told[p.Is.SandboxID] = true
+			stale[p.Is.SandboxID] = true
 		}
 		for _, ep := range []*cnm.Endpoint{p.Was, p.Is} {
 			if ep == nil || p.Was == p.Is {
@@ -173,7 +173,7 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 		}
 		f.followDrain(p.Was, p.Is)
 	}
-	for id := range told {
+	for id := range stale {
 		c.Later(func(ctx context.Context) {
 			if f.tell(ctx, id) != nil {
 				f.Core.Queue.Add(kindClient, id)
@@ -184,7 +184,7 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 
 // followSandboxes forgets deleted sandboxes, and returns the IDs of those whose namespace has changed.
 func (f *Feature) followSandboxes(c *cnm.Change) map[string]bool {
-	told := make(map[string]bool)
+	stale := make(map[string]bool)
 	for _, p := range c.Sandboxes {
 		switch {
 		case p.Is == nil:
@@ -192,10 +192,10 @@ func (f *Feature) followSandboxes(c *cnm.Change) map[string]bool {
 			delete(f.clients, p.Was.ID)
 			f.mu.Unlock()
 		case p.Was != nil && p.Was.NamespacePath() != p.Is.NamespacePath(): // a runtime has handed it in
-			told[p.Is.ID] = true
+			stale[p.Is.ID] = true
 		}
 	}
-	return told
+	return stale
 }
 
 // note queues a changed endpoint for its network's catalog, if the network has services.
