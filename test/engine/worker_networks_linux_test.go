@@ -201,6 +201,12 @@ func (m *member) dualStack(manager *site) {
 		_, err := manager.tryDocker("exec", "held0", "busybox", "ping", "-4", "-c", "1", "-W", "2", "last")
 		return err
 	})
+	manager.await("held0 to get the page of last", func() error {
+		if out := manager.web("held0", free[0]); out != "last" {
+			return fmt.Errorf("answer %q", out)
+		}
+		return nil
+	})
 }
 
 // holdDualStack starts a task on a network with an IPv6 subnet. Docker cannot use the network when its manager happens to give the
