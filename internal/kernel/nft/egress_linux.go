@@ -1,8 +1,10 @@
 package nft
 
 import (
+	"errors"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -25,6 +27,7 @@ const (
 	setPlaced    = "placed"       // place of a policy and its port; Linux 6.1 cannot test a map for a key
 	setPlaces    = "places"       // the same, to the number of the policy
 	setTags      = "tags"         // policies
+	setRetired   = "retired"      // policies that were enforced until a moment ago
 	setAudited   = "audited"      // policies that drop nothing
 	setResolvers = "resolvers"    // port, its address, and a DNS server
 	setSubnets   = "subnets"      // policy, addresses and ports; one set for each of reachProtocols
@@ -59,6 +62,8 @@ const (
 const (
 	// mostGrants bounds a set for all containers together. Each one's share is bounded by the caller.
 	mostGrants = 1 << 22
+	// retireTime outlasts any packet's way from its bridge port to the last hook.
+	retireTime = time.Minute
 	// namePriority marks a packet that only a grant allows. The inet table drops it if it is for the host.
 	namePriority = 0xfffb << 16
 	// icmp6LastError is the highest type of an error (RFC 4443 section 2.1).
@@ -168,7 +173,8 @@ func (o Options) egressPackets() layout {
 // addDenied adds the chain for tagged packets that may not pass. What quiet matches is not logged.
 func (o Options) addDenied(l *layout, suffix string, quiet match) {
 	policy := types(nftables.TypeClassID)
-	l.shapes = append(l.shapes, setShape{name: setTags + suffix, key: policy}, setShape{name: setAudited + suffix, key: policy})
+	l.shapes = append(l.shapes, setShape{name: setTags + suffix, key: policy}, setShape{name: setAudited + suffix, key: policy},
+		setShape{name: setRetired + suffix, key: policy, learned: mostGrants})
 	drops, audits := o.verdictLog(netstate.LogEgressDrop, expr.MetaKeyIIFNAME), o.verdictLog(netstate.LogEgressAudit, expr.MetaKeyIIFNAME)
 	drops.suffix, audits.suffix = suffix, suffix
 	const audited = "audited"
@@ -236,6 +242,7 @@ func isTag(suffix string) match {
 func tagged(suffix string, more ...rule) chain {
 	return chain{name: chainTagged, rules: slices.Concat([]rule{
 		static("the tag of a policy", isTag(suffix), goTo(chainReplies)),
+		static("the tag of a policy that was just removed", meta(expr.MetaKeyPRIORITY, register1), inSet(setRetired+suffix), goTo(chainReplies)),
 		static("the tag of a container whose labels are not known yet", priorityIs(netstate.PendingPolicy), goTo(chainReplies)),
 	}, more, []rule{static("an allowed name", priorityIs(namePriority), pass())})}
 }
@@ -385,6 +392,21 @@ func hearsPorts() chain {
 	return chain{name: chainHearsAt, rules: rememberBy(setHearing, setHeard, func(f family) match {
 		return f.conversation(expr.MetaKeyOIFNAME, f.source, offsetSourcePort, offsetDestinationPort)
 	})}
+}
+
+// retire queues the numbers of removed enforcing policies for setRetired. A transaction is atomic for each lookup, but not for a
+// packet: one that was tagged before it can be judged after it, and would pass if its tag were unknown by then.
+func (f *Filter) retire(gone []entry) (err error) {
+	var numbers []nftables.SetElement
+	for _, e := range gone {
+		if e.intent.Kind == netstate.Enforce {
+			numbers = append(numbers, nftables.SetElement{Key: native(e.intent.PolicyNumber), Timeout: retireTime})
+		}
+	}
+	for some := range slices.Chunk(numbers, elementsPerMessage) {
+		err = errors.Join(err, f.conn.SetAddElements(f.sets[setRetired], some), f.conn.SetAddElements(f.sets[setRetired+routedSuffix], some))
+	}
+	return err
 }
 
 // egressElements renders the intents for these tables.

@@ -158,11 +158,7 @@ func (f *Filter) attemptUnseen(changes netstate.Changes) error {
 			gone = append(gone, e)
 		}
 	}
-	// The library keeps what was queued when an element is not valid; none goes out.
-	if err := errors.Join(f.queue(gone, f.conn.SetDeleteElements, false), f.queue(come, f.conn.SetAddElements, true)); err != nil {
-		return errors.Join(err, f.conn.Flush())
-	}
-	return f.conn.Flush()
+	return f.flushElements(gone, come)
 }
 
 func (f *Filter) attempt(changes netstate.Changes) error {
@@ -261,8 +257,13 @@ func (f *Filter) send(empty bool, gone, come []entry) error {
 	if empty {
 		return f.conn.Flush()
 	}
-	// The library keeps what was queued when an element is not valid; none goes out.
-	if err := errors.Join(f.queue(gone, f.conn.SetDeleteElements, false), f.queue(come, f.conn.SetAddElements, true)); err != nil {
+	return f.flushElements(gone, come)
+}
+
+// flushElements adds the changes of elements to the batch, and sends it.
+func (f *Filter) flushElements(gone, come []entry) error {
+	err := errors.Join(f.queue(gone, f.conn.SetDeleteElements, false), f.retire(gone), f.queue(come, f.conn.SetAddElements, true))
+	if err != nil { // the library keeps what was queued when an element is not valid; none goes out
 		return errors.Join(err, f.conn.Flush())
 	}
 	return f.conn.Flush()
