@@ -18,6 +18,9 @@ import (
 // endless commands go on until they are interrupted.
 var endless = regexp.MustCompile(`^(docker|dnet) (events|stats$)`)
 
+// runFlags splits a line of dnet run where Docker has the image name.
+var runFlags = regexp.MustCompile(`^(dnet run(?: -d| -P| -it| --rm| -\S+ \S+)*) (.*)$`)
+
 // TestWhatDockerUsersType types the commands of docs/guides/docker-commands.md, in their order. Those for dnet must work. What is
 // for docker is typed first with dnet in the place of docker: it works, or the error says what to type instead.
 func TestWhatDockerUsersType(t *testing.T) {
@@ -28,8 +31,24 @@ func TestWhatDockerUsersType(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	worksOrAdvises := func(typed string) {
+		out, err := m.typed(typed)
+		if err != nil && !strings.Contains(out, "; ") && !strings.Contains(out, "\n  ") {
+			t.Errorf("%s: does not say what to type: %s", typed, out)
+		}
+	}
 	everyday := 0
 	for line := range strings.Lines(string(page)) {
+		if strings.HasPrefix(line, "dnet ") { // the same as Docker's command
+			everyday++
+			if match := runFlags.FindStringSubmatch(strings.TrimSpace(line)); match != nil {
+				worksOrAdvises(match[1] + " alpine " + match[2])
+			}
+			if out, err := m.typed(strings.TrimSpace(line)); err != nil {
+				t.Errorf("%s: %v: %s", line, err, out)
+			}
+			continue
+		}
 		row := regexp.MustCompile("^\\| `((?:docker|podman) [^`]*)` \\| (.*) \\|$").FindStringSubmatch(strings.TrimSpace(line))
 		if row == nil {
 			continue
@@ -39,10 +58,7 @@ func TestWhatDockerUsersType(t *testing.T) {
 		_, arguments, _ := strings.Cut(row[1], " ")
 		typed := "dnet " + arguments
 		if here == nil || here[1] != typed {
-			out, err := m.typed(typed)
-			if err != nil && !strings.Contains(out, "; ") && !strings.Contains(out, "\n  ") {
-				t.Errorf("%s: does not say what to type: %s", typed, out)
-			}
+			worksOrAdvises(typed)
 		}
 		if here == nil {
 			continue
