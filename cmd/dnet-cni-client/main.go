@@ -1,6 +1,6 @@
-// Command dnet-cni-client is the CNI plugin dnet-cni for hosts that have a daemon: it takes the same
-// lists, and starts in less than half of the time, since it has no engine. For a list that names no
-// daemon, and for what was made without one, it becomes dnet-cni.
+// Command dnet-cni-client is a small CNI plugin for hosts that run the daemon. It accepts the configurations of dnet-cni, and starts
+// in less than half the time because it links no engine. It execs dnet-cni for a configuration that names no daemon, and for
+// attachments that were created without one.
 package main
 
 import (
@@ -16,8 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/cni"
 )
 
-// whole is the program with an engine. It is beside this one, or in the folder where packages put it
-// that install this one by its name.
+// whole is the name of the full plugin. It is looked up beside this binary, and then in folder, where packages install it.
 const (
 	whole  = "dnet-cni"
 	folder = "/usr/libexec/dnet"
@@ -31,7 +30,7 @@ func main() {
 	}))
 }
 
-// become makes this process run the whole program, with the configuration that was read.
+// become execs dnet-cni and passes it the configuration that has already been read.
 func become(input []byte) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -39,7 +38,7 @@ func become(input []byte) error {
 	}
 	for _, in := range []string{filepath.Dir(self), folder} {
 		path := filepath.Join(in, whole)
-		// This one may have been installed by that name, and must not become itself over and over.
+		// This binary may be installed under that name, and must not exec itself in a loop.
 		if found, err := os.Stat(path); err == nil && !sameFile(found, self) {
 			return process.Become(path, input)
 		}

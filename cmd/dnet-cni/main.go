@@ -1,4 +1,4 @@
-// Command dnet-cni is a CNI plugin: see package cni. Container runtimes start it.
+// Command dnet-cni is the CNI plugin that container runtimes run. Package cni implements it.
 package main
 
 import (
@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/cni/daemonless"
 )
 
-// garbageLimit is from how much memory on, in bytes, there is garbage collection.
+// garbageLimit is the memory use, in bytes, at which garbage collection starts.
 const garbageLimit = 256 << 20
 
 func main() {
@@ -22,9 +22,8 @@ func main() {
 }
 
 func open(ctx context.Context, o cni.EngineOptions) (cni.Engine, error) {
-	// The process lives for some milliseconds, in which it waits for the kernel: workers of
-	// the garbage collector, and a second processor, would take longer to start than they
-	// save.
+	// The process lives for a few milliseconds and mostly waits for the kernel. Starting garbage collection workers or a second
+	// processor would cost more than it saves.
 	debug.SetGCPercent(-1)
 	debug.SetMemoryLimit(garbageLimit)
 	runtime.GOMAXPROCS(1)

@@ -1,5 +1,5 @@
-// Command dnet-compose prints what compose files say about networks, as JSON. It is for dnet, which starts in less time than the library
-// that reads them, and a program of its own since the daemon has no use for that, and would need more memory.
+// Command dnet-compose prints the networking of a Compose project as JSON, for dnet apply. It is a separate binary because the Compose
+// loader would slow the start of dnet, and add to the daemon's memory.
 package main
 
 import (

@@ -1,5 +1,5 @@
-// Command dnet-netavark is the plugin of netavark by which containers of podman are in networks of the
-// daemon. It is installed as dnet, the name of the driver: podman network create --driver dnet.
+// Command dnet-netavark is the netavark plugin that connects podman containers to the daemon's networks. It is installed as dnet,
+// which is the name in "podman network create --driver dnet".
 package main
 
 import (

@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	// checkEach is how often a client sends a frame to itself, and silentChecks after how many without any frame it connects again.
+	// checkEach is how often a client sends itself a keepalive frame. It reconnects after silentChecks intervals without any frame.
 	checkEach    = 500 * time.Millisecond
 	silentChecks = 5
-	// udpLead is how long UDP is tried before TLS, and connectTime how long both are.
+	// udpLead is UDP's head start over TLS when connecting, and connectTime is the timeout for both.
 	udpLead     = 700 * time.Millisecond
 	connectTime = 3 * time.Second
 	// udpAgain is how often a client that uses TLS tries UDP.
@@ -54,7 +54,7 @@ func startClient(config *relay.Config, server relay.Server, deliver func(*client
 	return c
 }
 
-// session is a connection to a server. It has an allocation once that has succeeded.
+// session is a connection to a relay server, with its TURN allocation once one is granted.
 type session struct {
 	turn       *turn.Client
 	socket     net.PacketConn
@@ -67,8 +67,8 @@ func (s *session) close() {
 	s.turn.Close()
 }
 
-// connect returns a session by the first address that works; nil if none does. A server has one allocation for each host, so only
-// connecting is concurrent.
+// connect returns a session through the first address that works, or nil. Addresses are dialled concurrently, but allocations are
+// requested one at a time, because a server keeps one for each host.
 func (c *client) connect(ctx context.Context, withTLS bool) *session {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	server, reached := c.server.Load(), make(chan *session)
@@ -105,7 +105,7 @@ func (c *client) connect(ctx context.Context, withTLS bool) *session {
 	}
 }
 
-// reach returns a session with a server that has answered at an address.
+// reach dials a server at one address, and returns a session once the server has answered.
 func (c *client) reach(ctx context.Context, server *relay.Server, at netip.AddrPort, overTLS bool) (*session, error) {
 	s := &session{overTLS: overTLS}
 	var err error
@@ -153,7 +153,7 @@ func (c *client) dialTLS(ctx context.Context, server *relay.Server, at netip.Add
 	return turn.NewSTUNConn(stream{conn}), nil
 }
 
-// connected is a UDP socket that takes packets from the server only.
+// connected is a UDP socket that accepts packets only from the server.
 type connected struct{ *udpbatch.Conn }
 
 // ReadFrom implements net.PacketConn. An ICMP error does not end the session: the server may be starting.
@@ -173,7 +173,7 @@ func dialUDP(at netip.AddrPort) (net.PacketConn, error) {
 	return connected{udpbatch.New(conn)}, nil
 }
 
-// use carries frames until the session fails or ctx is done, and then returns nil; or until there is a better one, which it returns.
+// use relays frames over a session. It returns a better session if it finds one, and nil when the session fails or ctx is done.
 func (c *client) use(ctx context.Context, s *session) *session {
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
@@ -223,7 +223,7 @@ func (c *client) send(ctx context.Context, s *session) {
 		case <-ctx.Done():
 			return
 		case f := <-c.queue:
-			_, _ = s.allocation.WriteTo(f, hub) // the check notices errors that last
+			_, _ = s.allocation.WriteTo(f, hub) // the keepalive detects lasting errors
 		}
 	}
 }

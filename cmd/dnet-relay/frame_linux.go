@@ -9,7 +9,7 @@ import (
 
 const (
 	headerBytes = 12
-	// longestFrame is what pion/turn carries, less its own headers.
+	// longestFrame is the largest payload that pion/turn carries, in bytes.
 	longestFrame = 1536
 	// queued is how many frames may wait for one host. More are dropped, so that a slow host holds up no other.
 	queued = 512
@@ -26,7 +26,7 @@ func (f frame) host() relay.HostID { return relay.HostID(f[:8]) }
 
 func (f frame) setHost(id relay.HostID) { copy(f, id[:]) }
 
-// ports are the WireGuard ports of the sender and the receiver.
+// ports returns the WireGuard ports of the sender and the receiver.
 func (f frame) ports() (from, to uint16) {
 	return binary.BigEndian.Uint16(f[8:]), binary.BigEndian.Uint16(f[10:])
 }

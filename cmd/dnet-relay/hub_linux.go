@@ -20,7 +20,7 @@ type hub struct {
 	ports     map[relay.HostID]*port
 }
 
-// admit replaces the hosts that are served, and ends the allocations of others.
+// admit replaces the set of authorized hosts, and closes the allocations of all others.
 func (h *hub) admit(passwords map[string]string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -70,7 +70,7 @@ func (*hub) AllocateConn(turn.AllocateConnConfig) (net.Conn, error) {
 	return nil, errors.ErrUnsupported
 }
 
-// port is the allocation of one host. It implements net.PacketConn, without deadlines.
+// port is one host's TURN allocation on the hub. It implements net.PacketConn, without deadlines.
 type port struct {
 	hub     *hub
 	node    string
@@ -81,7 +81,7 @@ type port struct {
 	end     func()
 }
 
-// WriteTo passes a frame of this host to the one that it names.
+// WriteTo forwards a frame from this host to the host in the frame's header.
 func (p *port) WriteTo(data []byte, _ net.Addr) (int, error) {
 	if len(data) < headerBytes || len(data) > longestFrame {
 		return len(data), nil

@@ -1,5 +1,5 @@
-// Command dnet-relay carries WireGuard packets between hosts that have no direct path. It has no WireGuard key, so it cannot read
-// them. The daemon starts it and writes its configuration; it runs until that is deleted, whatever becomes of the daemon.
+// Command dnet-relay relays WireGuard packets between hosts that have no direct path. It has no WireGuard key, so it cannot read them.
+// The daemon starts it and writes its configuration file. It outlives the daemon, and exits when that file is deleted.
 package main
 
 import (
@@ -29,7 +29,7 @@ func main() {
 	}
 }
 
-// complain replaces the contents of the standard error, a file that the daemon reads; nil empties it.
+// complain replaces the contents of stderr, a file that the daemon reads, with err. A nil error empties it.
 func complain(err error) {
 	_ = os.Stderr.Truncate(0) // it fails for a terminal
 	if err != nil {
@@ -37,7 +37,8 @@ func complain(err error) {
 	}
 }
 
-// silent keeps pion's errors about single connections out of that file, where they would pass for a lasting fault.
+// silent returns a logger that discards pion's errors about single connections. On stderr, the daemon would take them for a lasting
+// fault.
 func silent() logging.LoggerFactory { return &logging.DefaultLoggerFactory{Writer: io.Discard} }
 
 func run(directory relay.Directory) error {
@@ -62,7 +63,7 @@ func run(directory relay.Directory) error {
 		} else if err != nil {
 			return err
 		}
-		// An address may appear later, and a port become free.
+		// Retry, because an address may appear or a port become free later.
 		if err := server.configure(config); fmt.Sprint(err) != complaint {
 			complaint = fmt.Sprint(err)
 			complain(err)

@@ -1,6 +1,6 @@
 //go:build !linux
 
-// Command dnet-relay is for Linux.
+// Command dnet-relay runs only on Linux.
 package main
 
 import (

@@ -6,13 +6,13 @@ import (
 	"sync"
 )
 
-// A packet that exceeds a frame is sent in parts. Each begins with partMark, the packet's serial number, and the part's index and
-// their count.
+// A packet that does not fit in a frame is sent in fragments. Each starts with partMark, the packet's serial number, the fragment's
+// index and the number of fragments.
 const (
-	// partMark is no WireGuard message type.
+	// partMark identifies a fragment. WireGuard has no message of this type.
 	partMark        = 0xff
 	partHeaderBytes = 5
-	// partBytes keeps the frame of a part within the least path MTU of IPv6.
+	// partBytes keeps a fragment's frame within IPv6's minimum path MTU.
 	partBytes = 1200
 	// mostParts is enough for the longest UDP datagram.
 	mostParts = 1<<16/partBytes + 1
@@ -32,7 +32,8 @@ func split(packet []byte, serial uint16) (out []frame) {
 	return out
 }
 
-// joiner puts parts together. It keeps one unfinished packet for each sender, and loses a packet whose parts come out of order.
+// joiner reassembles fragments. It keeps one incomplete packet for each sender, and drops a packet whose fragments arrive out of
+// order.
 type joiner struct {
 	mu      sync.Mutex // guards pending
 	pending map[route]unfinished
@@ -44,7 +45,7 @@ type unfinished struct {
 	packet []byte
 }
 
-// join takes what follows the header of a frame, and returns a whole packet or nil.
+// join adds a frame's payload, and returns the packet if it is complete, or else nil.
 func (j *joiner) join(from route, body []byte) []byte {
 	if body[0] != partMark {
 		return body

@@ -21,7 +21,7 @@ type proxy struct {
 	parts  joiner
 }
 
-// routes never change once they are stored.
+// routes is an immutable snapshot of the proxy's forwarding tables.
 type routes struct {
 	clients map[string]*client // by the id of the server
 	out     map[netip.Addr]route
@@ -48,7 +48,7 @@ func openProxy() (*proxy, error) {
 	return p, p.socket.ReportLocal()
 }
 
-// configure keeps the connections to servers that stay.
+// configure applies a new configuration, and keeps the connections to servers that remain in it.
 func (p *proxy) configure(c *relay.Config) {
 	before := p.routes.Load()
 	now := &routes{clients: make(map[string]*client), out: make(map[netip.Addr]route), in: make(map[route]netip.Addr)}
@@ -75,7 +75,7 @@ func (p *proxy) configure(c *relay.Config) {
 
 func isWireGuard(port uint16) bool { return port == cluster.EncryptedPort || port == cluster.OtherPort }
 
-// forward passes what WireGuard sends to the servers.
+// forward sends WireGuard's outgoing packets to the relay servers.
 func (p *proxy) forward() {
 	for serial := uint16(0); ; serial++ {
 		packet, path, err := p.socket.Receive()

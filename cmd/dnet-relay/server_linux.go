@@ -17,7 +17,7 @@ import (
 // mostStreams bounds the TLS connections at one address.
 const mostStreams = 1024
 
-// server relays for the other hosts. Each address has its own socket, so that answers come from the address that was asked.
+// server relays packets for other hosts. It has a socket for each address, so that replies come from the address that the client used.
 type server struct {
 	hub *hub
 	at  map[netip.Addr]*turn.Server
@@ -27,7 +27,7 @@ func newServer() *server {
 	return &server{hub: &hub{ports: make(map[relay.HostID]*port)}, at: make(map[netip.Addr]*turn.Server)}
 }
 
-// configure returns the first error, and serves the other addresses.
+// configure listens on the configured addresses and closes the others. It continues after an error, and returns the first one.
 func (s *server) configure(c *relay.Config) (first error) {
 	s.hub.admit(c.Passwords)
 	for address, one := range s.at {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// streamSilence is how long a TLS connection may take or give no data. A client sends some each checkEach.
+// streamSilence is how long a read or write on a TLS connection may block. A live client sends a frame every checkEach.
 const streamSilence = 15 * time.Second
 
 // stream is a TLS connection that ends when its peer stalls.

@@ -20,16 +20,16 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership/worker"
 )
 
-// gate lets only requests of hosts pass that are in the cluster: a certificate outlives that. It looks at each request and at
-// each message of a stream, since connections last as long as their hosts want. It also holds workers to their rights.
+// gate authorizes etcd requests. It rejects hosts that have been removed from the cluster, whose certificates are still valid, and
+// limits workers to their role. It checks every request and stream message, because a host can keep a connection open indefinitely.
 type gate struct {
-	// own is the host's certificate. Its key is admitted always: it writes the first records.
+	// own is this host's certificate. Its key is always admitted, because it writes the first admission records.
 	own *x509.Certificate
 	// member is nil until the member has started.
 	member atomic.Pointer[etcdserver.EtcdServer]
 }
 
-// options are for etcd's server.
+// options returns the gRPC options that install the gate in etcd's server.
 func (g *gate) options() []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.ChainUnaryInterceptor(func(ctx context.Context, request any, call *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
@@ -54,7 +54,7 @@ func (g *gate) options() []grpc.ServerOption {
 	}
 }
 
-// check returns the host that a request is of, or an error if it was removed.
+// check returns the host that sent a request, or an error if that host is not admitted.
 func (g *gate) check(ctx context.Context) (host ca.Host, err error) {
 	from, ok := peer.FromContext(ctx)
 	if !ok {
@@ -93,7 +93,7 @@ func (g *gate) check(ctx context.Context) (host ca.Host, err error) {
 	return host, status.Error(codes.PermissionDenied, membership.ErrRemoved.Error())
 }
 
-// gatedStream is one that ends when its host is removed.
+// gatedStream is a gRPC stream that ends when its host is removed from the cluster.
 type gatedStream struct {
 	grpc.ServerStream
 	gate   *gate

@@ -19,11 +19,11 @@ import (
 	"github.com/docker/libnetwork/internal/cluster/membership/ca"
 )
 
-// peerSocket is where etcd takes what other members send, in the folder of the membership, which only root enters.
+// peerSocket is the Unix socket on which etcd receives peer traffic. It is in the membership directory, which only root can enter.
 const peerSocket = "peers.sock"
 
-// Limits of connections from other members: their number, each member has some; how long one may take to say who it is; and
-// how long another member may take no data.
+// Limits of peer connections: their total number (each member opens several), the handshake timeout, the write timeout, and the buffer
+// size.
 const (
 	mostPeers   = 256
 	greetTime   = 10 * time.Second
@@ -31,14 +31,14 @@ const (
 	peerBuffer  = 32 << 10
 )
 
-// peerDoor stands before etcd's server for the other members. That one would take anything from all hosts with a certificate;
-// this one only lets hosts pass that keep the store, as long as they do.
+// peerDoor is a proxy in front of etcd's peer port. etcd would accept any host with a cluster certificate; the proxy admits only etcd
+// members, and cuts a host off when it stops being one.
 type peerDoor struct {
 	member *etcdserver.EtcdServer
 	tls    *tls.Config
 }
 
-// openPeerDoor listens at the address of this host until the returned function is called.
+// openPeerDoor starts the peer proxy on this host's address, and returns a function that stops it.
 func openPeerDoor(folder membership.Directory, address netip.Addr, member *etcdserver.EtcdServer) (stop func(), err error) {
 	configuration, err := folder.ServerTLS()
 	if err != nil {
@@ -77,7 +77,7 @@ func (d *peerDoor) serve(raw net.Conn) {
 		return
 	}
 	if host.Worker || !d.keeps(host.Address) {
-		// This answer ends the other member, which only believes one of its own version.
+		// 410 Gone makes a removed member stop. It accepts the reply only with a compatible server version.
 		if _, err := http.ReadRequest(bufio.NewReader(io.LimitReader(conn, peerBuffer))); err == nil {
 			_, _ = io.WriteString(conn, "HTTP/1.1 410 Gone\r\nX-Server-Version: "+version.Version+"\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
 		}
@@ -100,7 +100,7 @@ func (d *peerDoor) serve(raw net.Conn) {
 	<-done
 }
 
-// pass copies what a host sends or gets, while it keeps the store.
+// pass copies a peer connection in one direction, for as long as the host is an etcd member.
 func (d *peerDoor) pass(to, from net.Conn, host netip.Addr) {
 	buffer := make([]byte, peerBuffer)
 	for {
@@ -120,8 +120,8 @@ func (d *peerDoor) pass(to, from net.Conn, host netip.Addr) {
 	}
 }
 
-// keeps reports whether a host is in the list of members. A member that was away may have an old list, but the leader
-// is in it: while one of three is away, the others cannot change the list but for removing that one.
+// keeps reports whether a host is in etcd's member list. After an outage the local list may be stale, but it has the leader: while one
+// of three members is down, the others can change the list only by removing that member.
 func (d *peerDoor) keeps(host netip.Addr) bool {
 	url := at(host, membership.PeerPort)[0].String()
 	for _, m := range d.member.Cluster().Members() {

@@ -21,14 +21,14 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/remotestore"
 )
 
-// The calls of etcd that a worker may make. Only the last one writes.
+// The etcd methods that a worker may call. Only the last one writes.
 const (
 	rangeMethod = "/etcdserverpb.KV/Range"
 	watchMethod = "/etcdserverpb.Watch/Watch"
 	txnMethod   = "/etcdserverpb.KV/Txn"
 )
 
-// root starts the keys of all records, and slots those of commits; see package datastore/etcd.
+// root is the key prefix of records, and slots the prefix of commit markers; see package datastore/etcd.
 const (
 	root  = remotestore.DefaultPrefix + "/"
 	slots = remotestore.DefaultPrefix + ".commits/"
@@ -36,7 +36,7 @@ const (
 
 var errWorker = status.Error(codes.PermissionDenied, "this host is a worker and may not make this request to etcd; use an administrator host")
 
-// serveWorker answers a call of a worker.
+// serveWorker authorizes and runs a worker's request.
 func (g *gate) serveWorker(ctx context.Context, w worker.Worker, method string, request any, handle grpc.UnaryHandler) (any, error) {
 	if method == rangeMethod || method == members.ListMethod {
 		return handle(ctx, request)
@@ -108,7 +108,7 @@ type snapshot struct {
 	ctx      context.Context
 	member   *etcdserver.EtcdServer
 	revision int64
-	// read has the revisions of the keys that Get was asked for; 0 for those that are missing.
+	// read maps each key passed to Get to its revision, or to 0 if it is missing.
 	read  map[string]int64
 	lists map[string][]cnm.KeyValue
 }

@@ -11,7 +11,7 @@ import (
 // families is wireguard-go's default Bind with a second instance for sending by IPv6. That Bind takes the destination of both IP
 // families from one pool, and after an IPv4 packet writes only four bytes of an IPv6 address: the packet goes to another host.
 type families struct {
-	conn.Bind // for what needs no socket
+	conn.Bind // for the methods that need no socket
 	open      atomic.Pointer[[2]conn.Bind]
 }
 

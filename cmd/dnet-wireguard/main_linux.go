@@ -1,6 +1,6 @@
-// Command dnet-wireguard makes a network interface that encrypts, and carries its packets, on kernels without
-// WireGuard. The daemon starts it in the host's network namespace. It returns when the interface is there; a
-// second process carries the packets until the interface is deleted, whatever becomes of the daemon.
+// Command dnet-wireguard is a userspace WireGuard for kernels that have none. The daemon starts it in the host's network namespace. It
+// exits once the interface exists, leaving a second process to carry the packets. That process outlives the daemon, and exits when the
+// interface is deleted.
 package main
 
 import (
@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// carrying, in the environment, marks the second process.
+	// carrying is the environment variable that marks the second process.
 	carrying = "DNET_WIREGUARD_CARRIES"
-	// report is the descriptor at which the second process says that it is ready, or why it is not.
+	// report is the file descriptor on which the second process reports readiness or its error.
 	report = 3
 	ready  = "ready"
 )
@@ -68,7 +68,7 @@ func begin(name string) error {
 	return errors.New(string(said))
 }
 
-// carry makes the interface and carries its packets.
+// carry creates the interface and forwards its packets until it is deleted.
 func carry(name string) {
 	to := os.NewFile(report, "report")
 	d, err := open(name)
@@ -83,7 +83,8 @@ func carry(name string) {
 	<-d.Wait()
 }
 
-// openSocket waits for the end of the process that had an interface of that name before.
+// openSocket opens the interface's control socket. It retries for 5 s, because the process of a previous interface with that name may
+// still hold it.
 func openSocket(name string) (file *os.File, err error) {
 	const longest, pause = 5 * time.Second, 10 * time.Millisecond
 	for end := time.Now().Add(longest); ; time.Sleep(pause) {
@@ -93,7 +94,7 @@ func openSocket(name string) (file *os.File, err error) {
 	}
 }
 
-// open returns the interface, which takes its keys and peers at the socket that programs for WireGuard ask.
+// open creates the WireGuard device, and serves the standard control socket (UAPI) that configures its keys and peers.
 func open(name string) (*device.Device, error) {
 	plain, err := tun.CreateTUN(name, device.DefaultMTU)
 	if err != nil {
@@ -123,7 +124,7 @@ func open(name string) (*device.Device, error) {
 		for {
 			client, err := listener.Accept()
 			if err != nil {
-				d.Close() // nobody could delete peers any more
+				d.Close() // without the socket, peers could no longer be removed
 				return
 			}
 			go d.IpcHandle(client)

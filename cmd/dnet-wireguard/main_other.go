@@ -1,6 +1,6 @@
 //go:build !linux
 
-// Command dnet-wireguard is for Linux.
+// Command dnet-wireguard runs only on Linux.
 package main
 
 import (

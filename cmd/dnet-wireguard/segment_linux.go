@@ -5,7 +5,8 @@ import (
 	"encoding/binary"
 )
 
-// segmenter turns a packet from the kernel into those for the wire, as a network card does. The zero value has none.
+// segmenter splits a large packet from the kernel into wire-sized ones, as a NIC's segmentation offload does. The zero value yields no
+// packets.
 type segmenter struct {
 	header
 	packet []byte

@@ -1,8 +1,7 @@
-// Command dnet gives containers networks: it asks a daemon, which is the program dnetd.
+// Command dnet is the CLI for container networks. It is a client of the daemon, dnetd.
 //
-// It starts in a few milliseconds, since it is called often, and by scripts: what takes
-// longer to load than that, the daemon, is not linked in. `dnet daemon`, `dnet -d` and
-// `dnet config check` become dnetd; dnet-compose reads compose files.
+// Scripts call it often, so it links only what starts within a few milliseconds. `dnet daemon`, `dnet -d` and `dnet config check` exec
+// dnetd, and dnet-compose reads Compose files.
 package main
 
 import (

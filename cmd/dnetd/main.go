@@ -1,6 +1,5 @@
-// Command dnetd is the daemon that dnet asks. It takes the arguments of `dnet daemon` and
-// `dnet config check`, which become this program; without the name of a command it is the
-// daemon.
+// Command dnetd is the daemon behind dnet. `dnet daemon` and `dnet config check` exec it with their arguments. Without a subcommand it
+// runs the daemon.
 package main
 
 import (
@@ -28,14 +27,14 @@ func main() {
 	}))
 }
 
-// background is the daemon behind the command line.
+// background implements command.Daemon.
 type background struct{}
 
 func (background) Run(ctx context.Context, flags settings.Flags) error {
 	return daemon.Run(ctx, daemon.Options{Flags: flags, Version: version.Version()})
 }
 
-// enginePlugin is the plugin of a container engine behind the command line.
+// enginePlugin implements command.Plugin.
 type enginePlugin struct{}
 
 func (enginePlugin) Serve(ctx context.Context, flags settings.Plugin) error {

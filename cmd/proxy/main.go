@@ -31,7 +31,7 @@ func main() {
 	os.Exit(run(ctx, os.Args[1:], os.Stderr, report))
 }
 
-// run returns the exit status.
+// run runs the proxy and returns the exit status.
 func run(ctx context.Context, args []string, errOut io.Writer, report io.WriteCloser) int {
 	listener, target, err := start(args, errOut)
 	switch {
@@ -94,7 +94,7 @@ func start(args []string, errOut io.Writer) (proxy.Listener, netip.AddrPort, err
 }
 
 func listen(protocol string, at netip.AddrPort) (proxy.Listener, error) {
-	// Without it an address of all of IPv4 would stand for those of IPv6 as well.
+	// Without the version, 0.0.0.0 would listen on IPv6 too.
 	version := ""
 	switch {
 	case at.Addr().Is4():

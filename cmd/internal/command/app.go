@@ -17,34 +17,33 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Options are the program around the command line.
+// Options holds the arguments, standard streams and dependencies of the CLI.
 type Options struct {
-	// Args are without the program's name.
+	// Args excludes the program's name.
 	Args                  []string
 	Stdin, Stdout, Stderr *os.File
 	Getenv                func(string) string
 	Version               string
-	// Daemon must be there if commands are run.
+	// Daemon is required to run commands.
 	Daemon Daemon
 	Plugin Plugin
-	// Compose must be there if declarations are read.
+	// Compose is required to read declarations.
 	Compose declaration.Compose
 }
 
-// Daemon is what runs behind `dnet daemon` and `dnet config`. It may do so by becoming
-// another program: then a method returns only if that fails.
+// Daemon implements `dnet daemon` and `dnet config`. An implementation may exec another program; its methods then return only on
+// failure.
 type Daemon interface {
 	// Run runs the daemon until ctx is done or a signal ends it.
 	Run(ctx context.Context, flags settings.Flags) error
-	// Check reads a configuration file, strictly, and writes what is in force with it. An
-	// empty path is the file that the daemon would read.
+	// Check validates a configuration file and writes the effective settings to out. An empty path means the daemon's default file.
 	Check(path string, out io.Writer) error
 }
 
-// app is one run of the program.
+// app holds the state of one invocation.
 type app struct {
 	Options
-	// out is the standard output, and remembers the first error of writing.
+	// out is the standard output.
 	out *output
 	// host and the rest are global flags.
 	host                       string
@@ -55,13 +54,13 @@ type app struct {
 	outTerminal, errorTerminal bool
 }
 
-// output remembers the first error.
+// output is a writer that remembers its first error.
 type output struct {
 	to  io.Writer
 	err error
 }
 
-// Write writes.
+// Write implements io.Writer.
 func (o *output) Write(text []byte) (int, error) {
 	if o.err != nil {
 		return 0, o.err
@@ -78,7 +77,7 @@ func (a *app) printf(format string, args ...any) {
 	_, _ = fmt.Fprintf(a.out, format, escapeArguments(args)...)
 }
 
-// notef writes to the person at the terminal, not to programs that read the output.
+// notef prints a message for the user to stderr.
 func (a *app) notef(format string, args ...any) {
 	_, _ = fmt.Fprintf(a.Stderr, format, escapeArguments(args)...)
 }
@@ -92,20 +91,19 @@ func (a *app) confirm(question string) bool {
 		return true
 	}
 	a.notef("%s [y/N] ", question)
-	answer, _ := bufio.NewReader(a.Stdin).ReadString('\n') // without an answer it is no
+	answer, _ := bufio.NewReader(a.Stdin).ReadString('\n') // no answer means no
 	answer = strings.ToLower(strings.TrimSpace(answer))
 	return answer == "y" || answer == "yes"
 }
 
-// Run runs the command that the arguments say and returns the exit code.
+// Run runs the command in options.Args and returns the exit code.
 func Run(ctx context.Context, options Options) int {
 	a := newApp(options)
 	root := a.root()
 	return a.execute(ctx, root, normalize(root, options.Args, ""))
 }
 
-// RunDaemon is Run with nothing but the commands for which there is options.Daemon. If the
-// arguments name none, the daemon is meant.
+// RunDaemon is like Run, but has only the commands that options.Daemon implements. Without a command it runs the daemon.
 func RunDaemon(ctx context.Context, options Options) int {
 	a := newApp(options)
 	root := a.daemonRoot()
@@ -135,7 +133,7 @@ func newApp(options Options) *app {
 	return a
 }
 
-// client returns a client of the daemon that the flags, or else the environment, say.
+// client returns a client for the daemon selected by the flags, or else by the environment.
 func (a *app) client() (*client.Client, error) {
 	host := a.host
 	if host == "" {
@@ -158,7 +156,7 @@ func (a *app) client() (*client.Client, error) {
 	return client.New(host, options...)
 }
 
-// asking makes a command of a function that asks the daemon.
+// asking adapts a function that needs a client to a cobra run function.
 func (a *app) asking(do func(ctx context.Context, c *client.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		c, err := a.client()

@@ -87,7 +87,7 @@ func (a *app) diffCommand() *cobra.Command {
 	return cmd
 }
 
-// apply reads a declaration and does what declare does.
+// apply reads the declaration that the flags name, and passes it to declare.
 func (a *app) apply(ctx context.Context, c *client.Client, flags declarationFlags, dryRun bool, form *formatter) (differs bool, err error) {
 	if len(flags.files) == 0 {
 		if flags.files = a.defaultFiles(flags); flags.files == nil {
@@ -159,7 +159,8 @@ func sendDeclaration(ctx context.Context, c *client.Client, declared httpapi.App
 	return c.Apply(ctx, declared, dryRun)
 }
 
-// declare sends a declaration, prints the steps, and reports whether there are any. After a dry run it says by which command they are done.
+// declare sends a declaration, prints the plan's steps, and reports whether there are any. After a dry run it prints the command that
+// would apply them.
 func (a *app) declare(ctx context.Context, c *client.Client, declared httpapi.Apply, dryRun bool, form *formatter, command string) (differs bool, err error) {
 	report, err := sendDeclaration(ctx, c, declared, dryRun)
 	if err != nil {

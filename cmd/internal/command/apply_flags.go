@@ -12,12 +12,12 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// declarationFlags name a declaration.
+// declarationFlags are the flags that select a declaration.
 type declarationFlags struct {
 	files   []string
 	owner   string
 	compose declaration.ComposeOptions
-	// within is when the declaration must be confirmed; zero is never.
+	// within is the time limit for confirming the apply; zero means no confirmation.
 	within time.Duration
 	yes    bool
 }

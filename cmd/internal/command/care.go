@@ -47,7 +47,7 @@ Its containers lose their networks.`,
 	return cmd
 }
 
-// progress shows how far a repair has come: on a terminal in one line that is written over.
+// progress prints the progress of a repair. On a terminal it overwrites one line.
 func (a *app) progress(p httpapi.RepairProgress) {
 	if a.errorTerminal {
 		a.notef("\r\x1b[K%d of %d %s", p.Done, p.Total, p.Subject)

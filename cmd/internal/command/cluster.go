@@ -123,10 +123,10 @@ In a cluster created by "dnet cluster init", STORE shows which hosts are etcd me
 	return cmd
 }
 
-// rotationPause is between two looks at how far the hosts are with their new keys.
+// rotationPause is the polling interval while waiting for a key rotation.
 const rotationPause = 300 * time.Millisecond
 
-// quietTime is how long a host may be silent that a command waits for. It reports every 30 seconds.
+// quietTime is how long a command waits for a silent host. The oldest release sends a heartbeat every 30 seconds.
 const quietTime = 90 * time.Second
 
 func (a *app) clusterRotateCommand() *cobra.Command {
@@ -147,7 +147,7 @@ every 30 days; see "rotatekeys" in the configuration file.`,
 	}
 }
 
-// followRotation says of each host when it has a new key, and what it waits for.
+// followRotation waits for a key rotation, and prints when each host has its new key or what it is waiting for.
 func (a *app) followRotation(ctx context.Context, c *client.Client, number int) error {
 	said := make(map[string]string)
 	for {
@@ -187,7 +187,7 @@ func (a *app) followRotation(ctx context.Context, c *client.Client, number int) 
 	}
 }
 
-// outsideCluster adds what to do to the error of a host that is in no cluster.
+// outsideCluster adds advice to the error that this host is not in a cluster.
 func outsideCluster(err error) error {
 	if errors.Is(err, cnm.Unsupported) {
 		return advise(err, "create a cluster with \"dnet cluster init\", or join one")

@@ -17,7 +17,7 @@ func bindAddress(cmd *cobra.Command, to *string, otherwise string) {
 	cmd.Flags().StringVar(to, "address", "", "`address` advertised to other hosts: an IP address, interface or DNS name (default "+otherwise+")")
 }
 
-// parseOwnAddress reads it. The daemon resolves a name.
+// parseOwnAddress parses the value of --address as an IP address or a name, which the daemon resolves.
 func parseOwnAddress(text string) (address netip.Addr, name string, err error) {
 	if address, err := netip.ParseAddr(text); err == nil || text == "" {
 		return address, "", nil
@@ -28,7 +28,7 @@ func parseOwnAddress(text string) (address netip.Addr, name string, err error) {
 	return address, text, nil
 }
 
-// invite prints the line for other hosts, alone on the standard output, so that scripts can take it from there.
+// invite prints the join command. It is the only text on stdout, so that scripts can capture it.
 func (a *app) invite(i httpapi.ClusterInvitation) {
 	a.notef("On each other host, until %s:\n\n", i.Expires.Local().Format("Jan 2 15:04"))
 	a.printf("dnet cluster join %s %s\n", i.Host, i.Token)

@@ -16,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// shortestReach is the least time between two measurements of a cluster.
+// shortestReach is the minimum interval between two measurements of cluster top.
 const shortestReach = time.Second
 
 func (a *app) clusterTopCommand() *cobra.Command {
@@ -57,7 +57,7 @@ send no pings: "ok" means that tunnel packets arrive, and "." that the state is 
 	return cmd
 }
 
-// reachLines prints what was measured, for programs.
+// reachLines prints the measurements in a machine-readable format.
 func (a *app) reachLines(ctx context.Context, c *client.Client, form *formatter, reach httpapi.ClusterReach, interval time.Duration, once bool) error {
 	for {
 		if err := form.print(reach); err != nil || once || a.out.err != nil {
@@ -71,7 +71,7 @@ func (a *app) reachLines(ctx context.Context, c *client.Client, form *formatter,
 	}
 }
 
-// reachPictures draws one after the other until the user has had enough. While the daemon does not answer, it says so.
+// reachPictures redraws the connectivity view until the user quits. It shows a notice while the daemon does not answer.
 func (a *app) reachPictures(ctx context.Context, c *client.Client, reach httpapi.ClusterReach, interval time.Duration) error {
 	screen, ctx := a.openScreen(ctx)
 	defer screen.restore()
@@ -98,7 +98,7 @@ func (a *app) reachPictures(ctx context.Context, c *client.Client, reach httpapi
 	return nil
 }
 
-// reachPicture returns lines that fit into so many columns and lines; 0 means any number. What is wrong goes first.
+// reachPicture renders the connectivity view within width and height, where 0 means unlimited. Problems have priority for the space.
 func (a *app) reachPicture(r httpapi.ClusterReach, width, height int) []string {
 	var problems []string
 	for _, p := range r.Problems {
@@ -112,7 +112,7 @@ func (a *app) reachPicture(r httpapi.ClusterReach, width, height int) []string {
 		if len(hosts)+len(matrix)+len(problems) > height {
 			matrix = nil
 		}
-		// The heading and some hosts stay.
+		// Keep room for the heading and some hosts.
 		room := max(height-len(problems), min(height/2, len(hosts)))
 		if len(hosts) > room {
 			rest := fmt.Sprintf("... and %d more hosts", len(hosts)-room+1)
@@ -130,7 +130,7 @@ func (a *app) reachPicture(r httpapi.ClusterReach, width, height int) []string {
 func reachHosts(r httpapi.ClusterReach, width int) []string {
 	var text strings.Builder
 	table := tabwriter.NewWriter(&text, 0, 1, 2, ' ', 0)
-	_, _ = fmt.Fprintln(table, " \tHOST\tREACHES\tROUND TRIP\tCONTAINERS\tADDRESS\tNETWORKS\tPATH\tMTU") // a builder takes all
+	_, _ = fmt.Fprintln(table, " \tHOST\tREACHES\tROUND TRIP\tCONTAINERS\tADDRESS\tNETWORKS\tPATH\tMTU") // writing to a builder cannot fail
 	for i, h := range r.Hosts {
 		reaches, trips, containers := "", "", "?"
 		if h.Measured {
@@ -148,7 +148,7 @@ func reachHosts(r httpapi.ClusterReach, width int) []string {
 	return lines
 }
 
-// reached says how many of the others a host reaches, and the shortest and the longest round trip.
+// reached formats how many other hosts a host reaches, and the range of its round-trip times.
 func reached(r httpapi.ClusterReach, id string) (hosts, trips string) {
 	tried, answered := 0, 0
 	var shortest, longest int64
@@ -172,7 +172,7 @@ func reached(r httpapi.ClusterReach, id string) (hosts, trips string) {
 	return fmt.Sprintf("%d of %d", answered, tried), trips
 }
 
-// lost reports whether a host does not reach another one.
+// lost reports whether the probe between a pair of hosts has failed.
 func lost(p httpapi.ReachPair) bool { return p.Microseconds == 0 && (p.Network != "" || !p.Arrives) }
 
 func milliseconds(micro int64) string {
@@ -182,10 +182,10 @@ func milliseconds(micro int64) string {
 	return strconv.FormatFloat(float64(micro)/1000, 'f', 1, 64)
 }
 
-// cellWidth is that of a round trip in the table of pairs.
+// cellWidth is the width of a column in the round-trip matrix.
 const cellWidth = 6
 
-// reachMatrix returns a table of the round trips between hosts, in milliseconds; nothing if it does not fit.
+// reachMatrix renders the round-trip times between hosts, in milliseconds. It returns nil if they do not fit in width.
 func (a *app) reachMatrix(r httpapi.ClusterReach, width int) []string {
 	if len(r.Pairs) == 0 || width > 0 && cellWidth*(len(r.Hosts)+1) > width {
 		return nil

@@ -9,13 +9,13 @@ import (
 	"github.com/docker/libnetwork/client"
 )
 
-// completeWait is how long the completion of a word may take to find names.
+// completeWait is the timeout for fetching names during shell completion.
 const completeWait = 2 * time.Second
 
-// completion is what cobra asks for words.
+// completion is cobra's type of completion function.
 type completion = func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective)
 
-// names completes words with what the daemon has. Without a daemon there are none.
+// names returns a completion that fetches names from the daemon. It offers none if the daemon is down.
 func (a *app) names(find func(context.Context, *client.Client) ([]string, error)) completion {
 	return func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 		c, err := a.client()
@@ -65,7 +65,7 @@ func serviceNames(ctx context.Context, c *client.Client) (out []string, err erro
 	return out, err
 }
 
-// inOrder completes the first word by the first, the second by the second, and no more.
+// inOrder completes the nth argument with the nth completion, and offers nothing beyond the last.
 func inOrder(steps ...completion) completion {
 	return func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
 		if len(args) >= len(steps) {

@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// wantContainers says which containers of a project are not there: a compose file does not make them here.
+// wantContainers returns an error that lists a Compose project's missing containers, because apply does not create them.
 func wantContainers(ctx context.Context, c *client.Client, project declaration.Declared) error {
 	there, err := c.Sandboxes(ctx, client.SandboxFilter{})
 	if err != nil {

@@ -1,10 +1,6 @@
-// Package command is the command line of dnet, and that of dnetd, which has a few of its
-// commands. Each command asks the daemon through package client, and prints what it
-// answers; exec and run also start a program in a container's namespace, by package
-// kernel/enter.
+// Package command implements the CLI of dnet, and the few commands of dnetd. Each command calls the daemon through package client and
+// prints the reply. exec and run also start a process in a container's namespace, with package kernel/enter.
 //
-// Words on the command line are checked before anything is asked. Errors go to the
-// standard error: what and why on one line, what to do about it on the next. The exit
-// code says what kind of error it was (api.ExitCode); run and exec exit with the code of
-// their program.
+// Arguments are validated before any request. An error goes to stderr, with advice on a second line. The exit code gives the kind of
+// error (api.ExitCode); run and exec exit with their process's code.
 package command

@@ -48,14 +48,14 @@ state. It contains names and addresses, but no TLS keys.`,
 	return cmd
 }
 
-// writeWhole writes a file that is there whole or not at all, and that others cannot read.
+// writeWhole atomically writes a file that only its owner can read.
 func writeWhole(path string, write func(io.Writer) error) error {
 	op := "write " + path
 	file, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
 	if err != nil {
 		return cnm.E(op, cnm.Forbidden, err)
 	}
-	defer os.Remove(file.Name()) //nolint:errcheck // it has another name by then, or is of no use
+	defer os.Remove(file.Name()) //nolint:errcheck // it has been renamed by then, or is incomplete
 	if err := write(file); err != nil {
 		return errors.Join(err, file.Close())
 	}

@@ -69,7 +69,7 @@ func containerColumn(e httpapi.Endpoint, whole bool) string {
 	return cutName(cmp.Or(e.ContainerName, e.Container), whole)
 }
 
-// addressesOf returns an endpoint's addresses without the lengths of their subnets.
+// addressesOf returns an endpoint's addresses without prefix lengths.
 func addressesOf(e httpapi.Endpoint) string {
 	var out []string
 	for _, prefix := range e.Addresses {

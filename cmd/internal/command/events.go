@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// eventFilters are the keys of --filter.
+// eventFilters returns the matchers for the keys of --filter.
 func eventFilters() map[string]func(httpapi.Event, string) bool {
 	return map[string]func(httpapi.Event, string) bool{
 		"type":   func(e httpapi.Event, v string) bool { return e.Type == v },
@@ -30,17 +30,17 @@ func eventFilters() map[string]func(httpapi.Event, string) bool {
 	}
 }
 
-// eventFlags are those of events.
+// eventFlags holds the flags of dnet events.
 type eventFlags struct {
 	since uint64
-	// from leaves out what was before; zero leaves out nothing.
+	// from hides events before this time; zero hides none.
 	from    time.Time
 	count   int
 	form    formatter
 	filters []string
 }
 
-// setSince reads the number of an event, or a time that has gone by since.
+// setSince parses --since, which is an event ID or a duration before now.
 func (f *eventFlags) setSince(text string) error {
 	number, err := strconv.ParseUint(text, 10, 64)
 	if err == nil {
@@ -90,7 +90,7 @@ func (a *app) follow(ctx context.Context, c *client.Client, v view[httpapi.Event
 		if err != nil {
 			return err
 		}
-		// What is missed concerns every filter.
+		// A notice of missed events passes every filter.
 		if event.Action != "missed" && (event.Time.Before(f.from) || len(v.keep([]httpapi.Event{event}, f.filters)) == 0) {
 			continue
 		}
@@ -119,7 +119,7 @@ func (a *app) showEvent(form *formatter, e httpapi.Event) error {
 	return form.print(e)
 }
 
-// eventLine returns an event in words.
+// eventLine formats an event for people.
 func eventLine(e httpapi.Event) string {
 	words := []string{e.Time.Local().Format("2006-01-02T15:04:05.000Z07:00"), e.Type, e.Action}
 	if e.Name != "" {

@@ -67,8 +67,8 @@ on the daemon's host.`,
 	return cmd
 }
 
-// programOf takes out the dashes behind the words before a program, if there are any. The
-// program's own words may be empty.
+// programOf removes an optional "--" between the leading arguments and the command, and checks that all are present. The command's own
+// arguments may be empty.
 func programOf(args []string, before ...string) ([]string, error) {
 	words := len(before)
 	if len(args) > words && args[words] == "--" {
@@ -77,7 +77,7 @@ func programOf(args []string, before ...string) ([]string, error) {
 	return args, count(args[:min(len(args), words+1)], words+1, append(before, "PROGRAM"))
 }
 
-// mustBeLocal refuses daemons elsewhere, whose namespaces are not here.
+// mustBeLocal returns an error for a remote daemon, whose namespaces this process cannot enter.
 func mustBeLocal(c *client.Client) error {
 	if c.Local() {
 		return nil
@@ -106,11 +106,11 @@ func findProgram(name string) (string, error) {
 	return path, nil
 }
 
-// notStarted reports a program that cannot be started, and ends with the code that shells
-// have for it. What follows may be the program, if an image was named first.
+// notStarted reports a command that cannot be started, and returns the exit code that a shell would use. If the next argument is a
+// command, it suggests omitting the image name.
 func (a *app) notStarted(err error, follows []string) error {
 	if errors.Is(err, cnm.Invalid) {
-		return err // of this command's flags
+		return err // a mistake in dnet's own flags
 	}
 	a.notef("dnet: %s\n", err)
 	if errors.Is(err, cnm.NotFound) && len(follows) > 0 {
@@ -124,8 +124,8 @@ func (a *app) notStarted(err error, follows []string) error {
 	return exitCode(cannotStart)
 }
 
-// catchSignals keeps signals from ending this program; they are for the one that it runs.
-// What a terminal sends, it sends to both: that is not passed on.
+// catchSignals keeps signals from killing dnet, and returns those to forward to the child. Terminal signals are not forwarded, because
+// the child receives them too.
 func (a *app) catchSignals() (passed <-chan os.Signal, stop func()) {
 	atTerminal := a.Stdin != nil && term.IsTerminal(int(a.Stdin.Fd()))
 	passOn, here := programSignals(atTerminal)
@@ -148,7 +148,7 @@ func (a *app) inside(sandbox httpapi.Sandbox, p process, args []string, signals 
 		Path:  p.path, Args: args, Env: p.env, Dir: p.dir, Stdin: a.Stdin, Stdout: a.Stdout, Stderr: a.Stderr, Signals: signals,
 	}
 	if sandbox.Host {
-		// The daemon's own namespace is this program's too.
+		// This process is already in the daemon's namespace.
 		command.Namespace = ""
 	}
 	for target, source := range map[string]string{"/etc/resolv.conf": sandbox.ResolvConfPath, "/etc/hosts": sandbox.HostsPath} {

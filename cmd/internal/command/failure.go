@@ -10,20 +10,20 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// exitCode ends the program with a code, without a word: what there is to say has been
-// said, by a program that was run or as a command's answer.
+// exitCode is an error that sets the exit code and prints nothing, because a child process or the command's output has already
+// explained it.
 type exitCode int
 
 // Error implements error.
 func (exitCode) Error() string { return "the command failed" }
 
-// advised is an error that says what to do.
+// advised is an error with advice for the user.
 type advised struct {
 	err    error
 	advice string
 }
 
-// advise adds what to do to an error; nil stays nil.
+// advise attaches advice to an error. It returns nil if err is nil.
 func advise(err error, advice string) error {
 	if err == nil {
 		return nil
@@ -55,8 +55,8 @@ func (a *app) end(ran *cobra.Command, err error) int {
 	return httpapi.ExitCode(cnm.KindOf(err))
 }
 
-// adviceFor returns what to do about an error: the advice in the error, or else that
-// for its kind. It is empty if the message has advice itself, behind a semicolon.
+// adviceFor returns the advice attached to an error, or else the default for its kind. It returns "" if the message already has advice
+// after a semicolon.
 func adviceFor(ran *cobra.Command, err error) string {
 	var advice *advised
 	if errors.As(err, &advice) {

@@ -49,7 +49,7 @@ func (a *app) fixFirewall(ctx context.Context, c *client.Client, findings []http
 // adviceTime bounds the checks that follow another command.
 const adviceTime = 10 * time.Second
 
-// adviseFirewall prints what the host's firewall must accept for a cluster. It is silent if the daemon does not say.
+// adviseFirewall prints the firewall rules that a cluster needs on this host. It prints nothing if the daemon reports none.
 func (a *app) adviseFirewall(ctx context.Context, c *client.Client) {
 	ctx, cancel := context.WithTimeout(ctx, adviceTime)
 	defer cancel()

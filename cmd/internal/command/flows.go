@@ -54,7 +54,7 @@ containers that are in a cluster network.`,
 	return cmd
 }
 
-// selectFlows adds the flags that say which containers are meant.
+// selectFlows adds the flags that select containers.
 func selectFlows(flags *pflag.FlagSet, filter *client.FlowFilter) {
 	flags.StringVar(&filter.Container, "container", "", "only the container with this `name` or ID; it need not exist yet")
 	selectorFlag(flags, &filter.For, "only the containers that match this label `selector`, such as app=build")
@@ -123,8 +123,8 @@ func (a *app) followFlows(ctx context.Context, c *client.Client, filter client.F
 	return nil
 }
 
-// newConnections returns how many of a flow's were not shown yet. The hosts of both ends report the same ones, at about the same time; a
-// daemon that has restarted counts from zero.
+// newConnections returns how many of a flow's connections have not been printed yet. The hosts at both ends report the same
+// connections at about the same time, and a restarted daemon counts from zero.
 func newConnections(shown, f httpapi.Flow) uint64 {
 	switch {
 	case f.First.After(shown.Last.Add(time.Second)):
@@ -150,7 +150,7 @@ func (a *app) showFlow(form *formatter, f httpapi.Flow, count uint64) error {
 	return form.print(f)
 }
 
-// warnOfFlowHosts says what is missing in a report, and was not in the one before.
+// warnOfFlowHosts warns of hosts that have failed or missed flows since the previous report.
 func (a *app) warnOfFlowHosts(before, hosts []httpapi.FlowHost) {
 	for _, h := range hosts {
 		var was httpapi.FlowHost
@@ -170,7 +170,7 @@ func (a *app) warnOfFlowHosts(before, hosts []httpapi.FlowHost) {
 	}
 }
 
-// flowLine returns a flow in words.
+// flowLine formats a flow for people.
 func flowLine(f httpapi.Flow, count uint64) string {
 	verdict := f.Verdict
 	if len(f.Policies) > 0 {

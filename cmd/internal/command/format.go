@@ -21,7 +21,7 @@ import (
 // shortID is how many characters of an id are shown.
 const shortID = 12
 
-// cut shortens an id unless all of it is wanted.
+// cut truncates an ID, unless whole is set.
 func cut(id string, whole bool) string {
 	if whole || len(id) <= shortID {
 		return id
@@ -29,8 +29,7 @@ func cut(id string, whole bool) string {
 	return id[:shortID]
 }
 
-// cutName is cut for ids of containers, which may be names: only long hexadecimal ones are
-// shortened.
+// cutName is like cut for container IDs, which may be names. It truncates only long hexadecimal ones.
 func cutName(name string, whole bool) string {
 	if whole {
 		return name
@@ -38,26 +37,25 @@ func cutName(name string, whole bool) string {
 	return cnm.ShortenID(name)
 }
 
-// formatter prints values in the form that was asked for. It is the value of the flag --format,
-// so that a form which cannot be followed is refused before anything is done.
+// formatter prints values in the format given by --format. It is the flag's value, so an invalid format is refused before the command
+// runs.
 type formatter struct {
 	app *app
 	// text is "table", "json", "yaml" or a template.
 	text     string
 	template *template.Template
-	// heading is that of a template behind the word table; empty if there is none.
+	// heading is the header line of a "table TEMPLATE" format, or empty.
 	heading string
-	// of is the type of what a template gets.
+	// of is the type of the template's data.
 	of reflect.Type
 }
 
-// addFormat adds the flag --format. A template gets a T: each in turn where there is a list of
-// them.
+// addFormat adds the flag --format. Templates are executed with a T, once for each item of a list.
 func addFormat[T any](a *app, cmd *cobra.Command, form *formatter, normal string) {
 	bindFormat[T](a, cmd, form, normal, "")
 }
 
-// bindFormat is addFormat with a letter for the flag; it may be empty.
+// bindFormat is like addFormat, with an optional shorthand letter.
 func bindFormat[T any](a *app, cmd *cobra.Command, form *formatter, normal, letter string) {
 	*form = formatter{app: a, text: normal, of: reflect.TypeFor[T]()}
 	usage := fmt.Sprintf("output format: table, json, yaml, or a Go template such as '{{.%s}}'", fieldNames(form.of)[0])
@@ -71,7 +69,7 @@ func (f *formatter) String() string { return f.text }
 // Type implements pflag.Value.
 func (*formatter) Type() string { return "string" }
 
-// Set implements pflag.Value. It refuses what is neither a known form nor a template that fits.
+// Set implements pflag.Value. It accepts a format's name, or a template whose fields exist.
 func (f *formatter) Set(text string) error {
 	f.text, f.template, f.heading = text, nil, ""
 	switch {
@@ -99,8 +97,7 @@ func (f *formatter) Set(text string) error {
 	return checkFields(parsed, f.of)
 }
 
-// unescape makes tabs and line ends of \t and \n, as docker does, but not within actions, where
-// Go has them as part of texts.
+// unescape expands \t and \n as Docker does. It skips template actions, where they are escapes in Go strings.
 func unescape(text string) string {
 	escapes := strings.NewReplacer(`\t`, "\t", `\n`, "\n")
 	pieces := strings.Split(text, "{{")
@@ -113,13 +110,13 @@ func unescape(text string) string {
 	return strings.Join(pieces, "{{")
 }
 
-// headingOf makes a heading of a template: the last field of each action, in upper case.
+// headingOf derives a header line from a template: the last field of each action, in upper case.
 func headingOf(text string) string {
 	field := regexp.MustCompile(`\{\{[^}]*\.(\w+)[^}]*\}\}`)
 	return strings.ToUpper(field.ReplaceAllString(text, "$1"))
 }
 
-// print prints a value, which a template gets as it is, in every form but the table.
+// print prints one value as JSON or YAML, or through the template.
 func (f *formatter) print(value any) error {
 	switch f.text {
 	case "json":
@@ -137,7 +134,7 @@ func (f *formatter) print(value any) error {
 
 func (f *formatter) execute(out io.Writer, value any) error {
 	if f.of.Kind() == reflect.Interface {
-		// What fields there are is known now.
+		// The value's type is known only now, so check the template's fields again.
 		of := formatter{app: f.app, of: reflect.TypeOf(value)}
 		if err := of.Set(f.text); err != nil {
 			return invalid("format", f.text, err.Error())
@@ -157,10 +154,10 @@ func (f *formatter) execute(out io.Writer, value any) error {
 	return nil
 }
 
-// printList prints a list, in every form but the table. A template gets each of the items.
+// printList prints a list as JSON or YAML, or each item through the template.
 func printList[T any](f *formatter, items []T) error {
 	if f.template == nil {
-		return f.print(append([]T{}, items...)) // a list of nothing is [], not null
+		return f.print(append([]T{}, items...)) // an empty list is [], not null
 	}
 	var out io.Writer = f.app.out
 	if f.heading != "" {
@@ -186,7 +183,7 @@ func marshal(value any, indent string) ([]byte, error) {
 	return escapeJSON(out.Bytes()), err
 }
 
-// printYAML has the names and the order of JSON, which is YAML in another style.
+// printYAML prints a value as YAML, with the keys and order of its JSON form.
 func (f *formatter) printYAML(value any) error {
 	text, err := marshal(value, "")
 	if err != nil {
@@ -214,7 +211,7 @@ func restyle(node *yaml.Node) {
 	}
 }
 
-// tabs returns a writer that makes columns of what tabs divide, as wide as in 2017.
+// tabs returns a tabwriter with the column widths of the original dnet.
 func (a *app) tabs() *tabwriter.Writer { return tabwriter.NewWriter(a.out, 20, 1, 3, ' ', 0) }
 
 // table prints rows under a heading.
@@ -230,7 +227,7 @@ func (a *app) table(heading []string, rows [][]string) {
 	_ = w.Flush()
 }
 
-// colour wraps a text for a terminal.
+// colour wraps text in a terminal colour.
 func (a *app) colour(code, text string) rendered {
 	text = escape(text)
 	if !a.outTerminal || a.Getenv("NO_COLOR") != "" || a.Getenv("TERM") == "dumb" {
@@ -239,7 +236,7 @@ func (a *app) colour(code, text string) rendered {
 	return rendered("\x1b[" + code + "m" + text + "\x1b[0m")
 }
 
-// Colours, as terminals number them.
+// ANSI colour codes.
 const (
 	red    = "31"
 	green  = "32"

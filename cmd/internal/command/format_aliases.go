@@ -13,10 +13,10 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// This file gives templates the fields by which docker and podman know things. Each is a function of what has the field
-// here, and what it returns has the fields that are below it there.
+// This file lets templates use Docker's and podman's field names. Each alias is a function of our type, and returns a value with the
+// nested fields that Docker has.
 
-// dockerFields has them by the type that has the field, and by its name.
+// dockerFields returns the alias functions, by receiver type and field name.
 func dockerFields() map[reflect.Type]map[string]any {
 	return map[reflect.Type]map[string]any{
 		reflect.TypeFor[httpapi.Network](): {
@@ -85,7 +85,8 @@ func dockerIPAMOf(n httpapi.Network) dockerIPAM {
 	return out
 }
 
-// dockerContainersOf returns endpoints by their ids. Addresses are known where the network is inspected.
+// dockerContainersOf returns a network's endpoints by ID, in Docker's form. They have addresses only if the network comes from
+// inspect.
 func dockerContainersOf(n httpapi.Network) map[string]dockerContainer {
 	out := make(map[string]dockerContainer, len(n.Endpoints))
 	for _, e := range n.Endpoints {
@@ -162,7 +163,7 @@ func validPrefix(p netip.Prefix) string {
 	return p.String()
 }
 
-// dockerFunctions returns the fields as functions for templates, whose names no template can have chosen.
+// dockerFunctions returns the aliases as template functions, under names that cannot collide with a user's.
 func dockerFunctions() template.FuncMap {
 	out := template.FuncMap{}
 	for of, fields := range dockerFields() {
@@ -175,8 +176,8 @@ func dockerFunctions() template.FuncMap {
 
 func dockerFunction(of reflect.Type, field string) string { return "docker" + of.Name() + "_" + field }
 
-// otherwise returns what a template is to have in place of names that begin with a field of docker's: (function .) and the
-// rest. It returns nil if there is no such field. The receiver is the dot, or a variable.
+// otherwise rewrites a field chain that starts with a Docker alias as a call: (function receiver).Rest. The receiver is the dot or a
+// variable. It returns a nil node if the first name is not an alias.
 func otherwise(of reflect.Type, receiver string, names []string) (node parse.Node, rest []string, result reflect.Type) {
 	for of != nil && of.Kind() == reflect.Pointer {
 		of = of.Elem()

@@ -8,9 +8,9 @@ import (
 	"text/template/parse"
 )
 
-// fieldNames returns the names by which a template gets at a struct's fields.
+// fieldNames returns the field names that a template can use on a type.
 func fieldNames(t reflect.Type) []string {
-	if t.Kind() == reflect.Interface { // things of several kinds, which all have one
+	if t.Kind() == reflect.Interface { // values of several types, which all have an ID
 		return []string{"ID"}
 	}
 	var names []string
@@ -22,15 +22,14 @@ func fieldNames(t reflect.Type) []string {
 	return names
 }
 
-// checkFields refuses a template with fields that what it gets does not have. What cannot be
-// known before there is a value, such as that of a variable, passes.
+// checkFields returns an error if a template uses a field that its data lacks. Expressions of unknown type, such as variables, pass.
 func checkFields(t *template.Template, of reflect.Type) error {
 	c := fieldChecker{root: of}
 	c.list(t.Root, of)
 	return c.err
 }
 
-// fieldChecker goes through a template. A nil type is one that is not known.
+// fieldChecker walks a template and checks its fields. A nil type means unknown.
 type fieldChecker struct {
 	root reflect.Type
 	err  error
@@ -66,7 +65,7 @@ func (c *fieldChecker) pipe(pipe *parse.PipeNode, dot reflect.Type) reflect.Type
 			value = c.argument(&command.Args[i], argument, dot)
 		}
 		if len(command.Args) > 1 {
-			value = nil // what a function returns
+			value = nil // a function's result has an unknown type
 		}
 	}
 	if len(pipe.Cmds) > 1 {
@@ -75,8 +74,8 @@ func (c *fieldChecker) pipe(pipe *parse.PipeNode, dot reflect.Type) reflect.Type
 	return value
 }
 
-// argument returns the type of an argument. If that is a field by which docker knows it, what has the field's value takes
-// its place.
+// argument returns the type of an argument. If the argument is a Docker alias, it replaces the node at place with a call of the alias
+// function.
 func (c *fieldChecker) argument(place *parse.Node, node parse.Node, dot reflect.Type) reflect.Type {
 	own := func(receiver string, of reflect.Type, names []string) reflect.Type {
 		if !hasField(of, names[0]) {
@@ -118,7 +117,7 @@ func hasField(t reflect.Type, name string) bool {
 	return found
 }
 
-// fields follows names from one value to the next.
+// fields returns the type at the end of a chain of field names.
 func (c *fieldChecker) fields(t reflect.Type, names []string) reflect.Type {
 	for _, name := range names {
 		if t == nil {
@@ -155,7 +154,7 @@ func (c *fieldChecker) fields(t reflect.Type, names []string) reflect.Type {
 	return t
 }
 
-// elementOf returns the type of what range goes through.
+// elementOf returns the element type of a range over t.
 func elementOf(t reflect.Type) reflect.Type {
 	if t == nil {
 		return nil

@@ -7,16 +7,16 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// This file is for fingers that know docker and podman: what they type is taken where it can be, and otherwise answered by
-// what to type. docs/guides/docker-commands.md has both.
+// This file accepts Docker's and podman's syntax where possible, and otherwise suggests dnet's equivalent. See
+// docs/guides/docker-commands.md.
 
-// names of flags elsewhere, and here.
+// otherNames maps Docker's and podman's flag names to ours.
 var otherNames = map[string]string{
 	"net": "network", "mac-address": "mac", "network-alias": "alias", "net-alias": "alias", "ip6": "ip", "driver-opt": "opt",
 	"gw-priority": "priority", "dns-opt": "dns-option", "time": "timeout",
 }
 
-// acceptNames lets flags be called as elsewhere.
+// acceptNames makes a flag set accept the aliases in otherNames.
 func acceptNames(flags *pflag.FlagSet) {
 	flags.SetNormalizeFunc(func(flags *pflag.FlagSet, name string) pflag.NormalizedName {
 		if here, known := otherNames[name]; known {
@@ -26,8 +26,7 @@ func acceptNames(flags *pflag.FlagSet) {
 	})
 }
 
-// acceptHabits adds flags that ask for what always happens here: the program has this command's terminal, and leaves
-// nothing behind.
+// acceptHabits adds Docker's flags that have no effect here, because a command always shares the terminal and is always cleaned up.
 func acceptHabits(flags *pflag.FlagSet) {
 	for name, letter := range map[string]string{"interactive": "i", "tty": "t", "quiet": "q", "rm": "", "init": "", "sig-proxy": ""} {
 		acceptSwitch(flags, name, letter)
@@ -41,7 +40,7 @@ func acceptSwitch(flags *pflag.FlagSet, name, letter string) {
 	flags.Lookup(name).Hidden = true
 }
 
-// flagHabits says what takes the place of a flag that a command does not have.
+// flagHabits returns advice, by flag name, for Docker's and podman's flags that a command lacks.
 func flagHabits(cmd *cobra.Command) map[string]string {
 	switch own := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name()+" "); own {
 	case "run":
@@ -75,7 +74,7 @@ func flagHabits(cmd *cobra.Command) map[string]string {
 	}
 }
 
-// otherFlag says what to do about flags of a command that are not known from elsewhere; it may be empty.
+// otherFlag returns the advice for an unknown flag that flagHabits does not list, or "".
 func otherFlag(cmd *cobra.Command) string {
 	switch {
 	case cmd.Annotations[program] != "":
@@ -95,7 +94,7 @@ func networkHabits() map[string]string {
 	}
 }
 
-// programHabits is for flags of run and exec.
+// programHabits returns the advice for unsupported flags of run and exec.
 func programHabits() map[string]string {
 	const (
 		files   = "the command uses the host's filesystem"
@@ -128,7 +127,7 @@ func programHabits() map[string]string {
 	return out
 }
 
-// commandHabits says what takes the place of a command that there is not.
+// commandHabits returns advice, by name, for Docker's and podman's commands that dnet lacks.
 func commandHabits() map[string]string {
 	out := map[string]string{}
 	for why, commands := range map[string][]string{

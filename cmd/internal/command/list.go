@@ -11,17 +11,17 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// column is one of a table.
+// column is a column of a table of T.
 type column[T any] struct {
 	heading string
 	value   func(item T, whole bool) string
 }
 
-// view is how things of one kind are listed.
+// view describes how to list one kind of resource.
 type view[T any] struct {
 	columns []column[T]
 	id      func(T) string
-	// filters say whether an item has a value; what they cannot read is an error.
+	// filters maps each key of --filter to a function that reports whether an item matches a value.
 	filters map[string]func(item T, value string) bool
 }
 
@@ -44,7 +44,7 @@ func bindList[T any](a *app, cmd *cobra.Command, v view[T], f *listFlags) {
 // keys returns the names of a view's filters.
 func (v view[T]) keys() []string { return slices.Sorted(maps.Keys(v.filters)) }
 
-// check refuses flags that cannot be followed, before anything is asked.
+// check validates the list flags before any request is sent.
 func (v view[T]) check(f *listFlags) error {
 	for _, text := range f.filters {
 		key, _, found := strings.Cut(text, "=")
@@ -58,7 +58,7 @@ func (v view[T]) check(f *listFlags) error {
 	return nil
 }
 
-// keep returns the items that pass all filters. Several values of one key are a choice.
+// keep returns the items that match all filter keys. Several values for one key are alternatives.
 func (v view[T]) keep(items []T, filters []string) []T {
 	wanted := map[string][]string{}
 	for _, text := range filters {
@@ -68,7 +68,7 @@ func (v view[T]) keep(items []T, filters []string) []T {
 	return slices.DeleteFunc(slices.Clone(items), func(item T) bool {
 		for key, values := range wanted {
 			has := func(value string) bool { return v.filters[key](item, value) }
-			// Labels must all be there: a thing has many.
+			// Label filters must all match, because an item can have many labels.
 			if key == "label" && !allOf(values, has) || key != "label" && !slices.ContainsFunc(values, has) {
 				return true
 			}
@@ -109,7 +109,7 @@ func (v view[T]) show(a *app, f *listFlags, items []T) error {
 	return nil
 }
 
-// bindInspect adds the flag of every inspect.
+// bindInspect adds the --format flag of an inspect command.
 func bindInspect[T any](a *app, cmd *cobra.Command, form *formatter) {
 	bindFormat[T](a, cmd, form, "json", "f")
 	acceptSwitch(cmd.Flags(), "size", "s")
@@ -133,7 +133,7 @@ func inspect[T any](form *formatter, args []string, find func(string) (T, error)
 	return printList(form, found)
 }
 
-// eachOf does something to each of the arguments, and returns all errors at the end.
+// eachOf calls do for every argument. It returns the first error and prints the others.
 func (a *app) eachOf(args []string, do func(string) error) error {
 	var first error
 	for _, arg := range args {
@@ -156,7 +156,7 @@ func hasLabel(labels map[string]string, wanted string) bool {
 	return found && (!given || got == value)
 }
 
-// text returns a value as labels of sandboxes have it.
+// text formats the value of a sandbox's label, which need not be a string.
 func text(value any) string {
 	if s, ok := value.(string); ok {
 		return s

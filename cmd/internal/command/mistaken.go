@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// notCommand is the error for a word that is no command.
+// notCommand returns the error for an unknown subcommand.
 func notCommand(cmd *cobra.Command, word string) error {
 	hint := commandHabits()[strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name())+" "+word)]
 	if hint == "" {
@@ -23,8 +23,8 @@ func notCommand(cmd *cobra.Command, word string) error {
 	return cnm.E("", cnm.Invalid, fmt.Errorf("%q is not a command of %q; %s", word, cmd.CommandPath(), hint))
 }
 
-// otherCommand suggests a command for an unknown word: one that is spelled nearly so, or one of
-// that name elsewhere.
+// otherCommand suggests a replacement for an unknown subcommand: one of that name under another parent, or one with a similar
+// spelling.
 func otherCommand(cmd *cobra.Command, word string) string {
 	var here []string
 	for _, below := range cmd.Commands() {
@@ -43,11 +43,11 @@ func otherCommand(cmd *cobra.Command, word string) string {
 	return "available: " + strings.Join(here, ", ")
 }
 
-// mostCommands are shown of those that have the same name.
+// mostCommands is the maximum number of commands of one name to suggest.
 const mostCommands = 3
 
-// commandsCalled returns the whole names of the commands that people may mean by a word,
-// wherever they are: those about containers, networks and endpoints first.
+// commandsCalled returns the full paths of all commands with the given name or alias. Those for containers, networks and endpoints
+// come first.
 func commandsCalled(cmd *cobra.Command, word string) []string {
 	var out []string
 	all := slices.Clone(cmd.Commands())
@@ -66,8 +66,7 @@ func commandsCalled(cmd *cobra.Command, word string) []string {
 	return out
 }
 
-// flagError explains what is wrong with a flag, and suggests one that may be meant. Where there is no such command, that is
-// what is wrong, and not its flags.
+// flagError explains a flag error and suggests a correction. If the subcommand is unknown too, it reports that instead.
 func (a *app) flagError(cmd *cobra.Command, err error) error {
 	if cmd.HasSubCommands() {
 		_, rest, _ := cmd.Root().Find(a.Args)

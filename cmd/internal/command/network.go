@@ -54,7 +54,7 @@ func (a *app) networkRemoveCommand() *cobra.Command {
 	return cmd
 }
 
-// networkView has the columns of 2017.
+// networkView lists networks with the original dnet's columns.
 func networkView() view[httpapi.Network] {
 	return view[httpapi.Network]{
 		id: func(n httpapi.Network) string { return n.ID },

@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// endpointFlags are what is said of an endpoint that is to be.
+// endpointFlags holds the flags that configure a new endpoint.
 type endpointFlags struct {
 	aliases, addresses, linkLocal []string
 	mac, service                  string
@@ -19,7 +19,7 @@ type endpointFlags struct {
 	options, labels               []string
 }
 
-// publishServiceUsage is in common to all commands that make members.
+// publishServiceUsage is the help of --publish-service, for all commands that create backends.
 const publishServiceUsage = "publish a service `port` on all hosts, as [[IP:]PORT:]PORT[/PROTOCOL]; repeatable"
 
 func (f *endpointFlags) bind(flags *pflag.FlagSet) {
@@ -36,7 +36,7 @@ func (f *endpointFlags) bind(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.labels, "label", nil, "label as `key=value`; repeatable")
 }
 
-// body checks all the flags.
+// body validates the flags and returns the request.
 func (f *endpointFlags) body(name string) (e httpapi.EndpointCreate, err error) {
 	e = httpapi.EndpointCreate{Name: name, MyAliases: f.aliases, Service: f.service, MAC: f.mac, DNS: f.dns, ExposedPorts: f.expose}
 	if err := checkNewNames("alias", f.aliases...); err != nil {

@@ -15,10 +15,10 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// optMTU is the option of drivers that --mtu is short for.
+// optMTU is the driver option that --mtu sets.
 const optMTU = "com.docker.network.driver.mtu"
 
-// networkFlags are those of network create.
+// networkFlags holds the flags of network create.
 type networkFlags struct {
 	driver, id                string
 	options, labels           []string
@@ -86,7 +86,7 @@ func (a *app) networkCreateCommand() *cobra.Command {
 	return cmd
 }
 
-// body checks all the flags.
+// body validates the flags and returns the request.
 func (f *networkFlags) body(name string) (n httpapi.NetworkCreate, err error) {
 	n = httpapi.NetworkCreate{
 		Name: name, ID: f.id, NetworkType: f.driver, IPAMDriver: f.ipamDriver, AddressSpace: f.addressSpace,
@@ -150,7 +150,7 @@ func (f *networkFlags) body(name string) (n httpapi.NetworkCreate, err error) {
 	return n, f.families(&n)
 }
 
-// families refuses subnets of a family that is left out. A subnet of IPv6 asks for it.
+// families refuses subnets of a disabled IP family, and enables IPv6 if there is an IPv6 subnet.
 func (f *networkFlags) families(n *httpapi.NetworkCreate) error {
 	switch {
 	case len(n.IPv4Conf) > 0 && !f.ipv4:
@@ -165,13 +165,13 @@ func (f *networkFlags) families(n *httpapi.NetworkCreate) error {
 	return nil
 }
 
-// pool is a subnet with what belongs to it.
+// pool is a subnet with its range, gateway and auxiliary addresses.
 type pool struct {
 	subnet netip.Prefix
 	body   httpapi.IPAMConfig
 }
 
-// pools finds out which subnet each range, gateway and auxiliary address belongs to.
+// pools assigns each range, gateway and auxiliary address to its subnet.
 func (f *networkFlags) pools() ([]*pool, error) {
 	var pools []*pool
 	for _, text := range f.subnets {

@@ -8,13 +8,12 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// program marks a command whose words behind the first are another program's.
+// program is the annotation of commands whose trailing arguments belong to another program.
 const program = "program"
 
-// normalize makes today's form of arguments: long flags may have one dash, as in 2017
-// (-no-trunc), and -d before a command is the command daemon, to which the flags before
-// it belong. What is behind "--", and values of flags, stay as they are. If no command is
-// named, the one called bare is; without one of these either, there is none.
+// normalize rewrites the original dnet's syntax for cobra. Long flags may have one dash (-no-trunc), and -d before any command means
+// the command daemon, which also gets the preceding flags. Flag values and arguments after "--" are unchanged. If no command is named,
+// it inserts bare, unless that is empty.
 func normalize(root *cobra.Command, args []string, bare string) []string {
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		return args
@@ -40,19 +39,19 @@ func normalize(root *cobra.Command, args []string, bare string) []string {
 	return slices.Concat([]string{daemonName}, before, behind)
 }
 
-// normalizer goes through the arguments.
+// normalizer holds the state of normalize.
 type normalizer struct {
 	command *cobra.Command
 	out     []string
-	// daemon says that the daemon is meant, and first is where in out the first command
-	// is; it is negative before there is one.
+	// daemon is set if the arguments select the daemon. first is the index in out of the first command, or negative before there is
+	// one.
 	daemon bool
 	first  int
-	// words says that a word has been seen that is no command.
+	// words is set once a positional argument has been seen.
 	words bool
 }
 
-// next takes one argument, with its value if it has one, and returns the rest.
+// next consumes one argument, with its value if it has one, and returns the rest.
 func (n *normalizer) next(args []string) []string {
 	arg, rest := args[0], args[1:]
 	switch {
@@ -77,7 +76,7 @@ func (n *normalizer) next(args []string) []string {
 	return rest
 }
 
-// word takes a word: a command, or an argument of one.
+// word consumes a subcommand or a positional argument.
 func (n *normalizer) word(arg string, rest []string) []string {
 	n.out = append(n.out, arg)
 	if n.words {
@@ -103,9 +102,9 @@ func (n *normalizer) word(arg string, rest []string) []string {
 
 // flagged is an argument that sets a flag.
 type flagged struct {
-	// arg has as many dashes as the flag needs; it is empty if nothing is left of it.
+	// arg is the argument with the right number of dashes, or empty if it held only -d.
 	arg string
-	// daemon says that -d or --daemon was in it, before any command, and has been taken out.
+	// daemon is set if -d or --daemon was removed from the argument, before any command.
 	daemon bool
 	// takesNext says that the next argument is the flag's value.
 	takesNext bool
@@ -118,7 +117,7 @@ func (n *normalizer) flag(arg string) flagged {
 	name, value, given := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 	long := flags.Lookup(name)
 	if long == nil && !n.command.HasParent() {
-		long = daemonFlag(n.command, name) // the daemon may be meant, which is known later
+		long = daemonFlag(n.command, name) // a later -d may still select the daemon
 	}
 	if strings.HasPrefix(arg, "--") || long != nil && len(name) > 1 {
 		if !strings.HasPrefix(arg, "--") {
@@ -145,8 +144,7 @@ func daemonFlag(root *cobra.Command, name string) *pflag.Flag {
 	return nil
 }
 
-// letters looks at flags of one letter each behind one dash; all but the last are without
-// a value.
+// letters parses combined shorthand flags, as in -it. Only the last one can take a value.
 func (n *normalizer) letters(flags *pflag.FlagSet, f flagged) flagged {
 	for i := 1; i < len(f.arg); i++ {
 		flag := flags.ShorthandLookup(f.arg[i : i+1])

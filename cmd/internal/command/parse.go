@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// invalid returns an error about what was given for something.
+// invalid returns an Invalid error for a value from the command line.
 func invalid(what, given, want string) error {
 	return cnm.E("", cnm.Invalid, fmt.Errorf("%s %q: %s", what, given, want))
 }
@@ -121,8 +121,8 @@ func parsePairs(what string, texts []string) (map[string]string, error) {
 	return out, nil
 }
 
-// splitOptions divides options at commas, as in 2017: a=1,b=2. What has no = after a comma
-// belongs to the value before, and so does a setting of the kernel's (net.ipv4...), which no option is called.
+// splitOptions splits options at commas, as the original dnet did: a=1,b=2. A piece without "=" continues the previous value, and so
+// does a sysctl (net.ipv4...), since no option has such a name.
 func splitOptions(texts []string) (out []string) {
 	for _, text := range texts {
 		for i, piece := range strings.Split(text, ",") {
@@ -148,8 +148,7 @@ func parsePorts(texts []string) (out []httpapi.PortMapping, err error) {
 	return out, nil
 }
 
-// parseHosts reads lines of a hosts file, of the form name:address. The daemon checks the
-// addresses, of which one may be a word.
+// parseHosts parses --add-host values of the form name:address. The daemon validates the address, which may be "host-gateway".
 func parseHosts(texts []string) (out []httpapi.ExtraHost, err error) {
 	for _, text := range texts {
 		name, address, _ := strings.Cut(text, ":")
@@ -161,7 +160,7 @@ func parseHosts(texts []string) (out []httpapi.ExtraHost, err error) {
 	return out, nil
 }
 
-// parseLinks reads aliases of the form container:alias, as alias to container.
+// parseLinks parses values of the form container:alias into a map from alias to container.
 func parseLinks(texts []string) (map[string]string, error) {
 	out := map[string]string{}
 	for _, text := range texts {
@@ -180,7 +179,7 @@ func parseLinks(texts []string) (map[string]string, error) {
 	return out, nil
 }
 
-// checkMAC refuses what is no hardware address of Ethernet, for one host.
+// checkMAC returns an error unless text is a unicast Ethernet address.
 func checkMAC(text string) error {
 	if text == "" {
 		return nil
@@ -198,7 +197,7 @@ func checkMAC(text string) error {
 	return nil
 }
 
-// target is where a packet is to go.
+// target is the destination of a traced packet.
 type target struct {
 	host     string
 	port     uint16
@@ -226,7 +225,7 @@ func parseTarget(text string) (target, error) {
 	return target{host, uint16(number), protocol}, checkName("destination", host)
 }
 
-// splitService divides SERVICE[.NETWORK] at the last dot, as in 2017.
+// splitService splits SERVICE[.NETWORK] at the last dot, as the original dnet did.
 func splitService(text string) (service, network string, err error) {
 	service = text
 	if i := strings.LastIndexByte(text, '.'); i >= 0 {

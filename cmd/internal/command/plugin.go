@@ -20,13 +20,13 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// Plugin is what runs behind `dnet plugin serve`.
+// Plugin implements `dnet plugin serve`.
 type Plugin interface {
-	// Serve serves a container engine until ctx is done or a signal ends it.
+	// Serve serves Docker until ctx is done or a signal ends it.
 	Serve(ctx context.Context, flags settings.Plugin) error
 }
 
-// pluginFlags say which plugin is asked.
+// pluginFlags selects the plugin to query.
 type pluginFlags struct{ name, socket string }
 
 func (f *pluginFlags) bind(flags *pflag.FlagSet) {
@@ -204,10 +204,11 @@ type inspection struct {
 	Containers map[string]struct{ EndpointID, IPv4Address, IPv6Address string }
 }
 
-// maxInspection bounds what is read, in bytes.
+// maxInspection is the size limit of that input, in bytes.
 const maxInspection = 64 << 20
 
-// readInspection refuses what is no list of networks: everything would seem forgotten.
+// readInspection reads the output of `docker network inspect`. It refuses anything but a list of networks, because every network would
+// otherwise look leaked.
 func (a *app) readInspection(file string) ([]manage.KeptNetwork, error) {
 	var from io.Reader = a.Stdin
 	if file != "-" {

@@ -85,7 +85,7 @@ func (a *app) policyCreateCommand() *cobra.Command {
 	return cmd
 }
 
-// egressFlags are those of an egress policy.
+// egressFlags holds the flags of an egress policy.
 type egressFlags struct {
 	on       bool
 	selector string
@@ -102,7 +102,7 @@ func (e *egressFlags) bind(flags *pflag.FlagSet) {
 	flags.StringVar(&e.KeepOpen, "keep-open", "", "with --egress: `duration` for which the address of an allowed name stays open after its last use (default 5m)")
 }
 
-// rule returns nil for an ingress policy.
+// rule returns the egress rule that the flags describe, or nil for an ingress policy.
 func (e *egressFlags) rule(flags *pflag.FlagSet, policy string) (_ *httpapi.EgressRule, err error) {
 	for _, name := range []string{"for", "allow", "audit", "keep-open"} {
 		if !e.on && flags.Changed(name) {
@@ -192,7 +192,7 @@ func (a *app) policyListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		flags.whole = true // names are no names any more if they are cut
+		flags.whole = true // names must not be truncated like IDs
 		return v.show(a, &flags, found)
 	})
 	return cmd

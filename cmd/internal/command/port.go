@@ -74,7 +74,7 @@ func hostPort(p httpapi.PortMapping) string {
 	return netip.AddrPortFrom(host, p.HostPort).String()
 }
 
-// singlePorts makes mappings of one port each of those that are ranges.
+// singlePorts expands port ranges into one mapping for each port.
 func singlePorts(ports []httpapi.PortMapping) (out []httpapi.PortMapping) {
 	for _, p := range ports {
 		p.Protocol = strings.ToLower(p.Protocol)

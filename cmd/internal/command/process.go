@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// processFlags say how a program runs, apart from its network.
+// processFlags holds the flags of run and exec that do not concern the network.
 type processFlags struct {
 	environment, environmentFiles []string
 	folder                        string
@@ -26,15 +26,15 @@ func (f *processFlags) bind(flags *pflag.FlagSet) {
 	flags.StringVarP(&f.folder, "workdir", "w", "", "working `directory`")
 }
 
-// process is a program that is to run.
+// process describes a command to run in a container.
 type process struct {
 	path, dir string
 	env       []string
-	// background is where to say that the program runs, if it is to run in the background.
+	// background is the pipe on which a detached command's start is reported, or nil.
 	background *os.File
 }
 
-// process finds the program, and reads what it is to have.
+// process resolves the command's path, working directory and environment.
 func (f *processFlags) process(name string) (p process, err error) {
 	if f.folder != "" {
 		if p.dir, err = filepath.Abs(f.folder); err != nil {
@@ -62,7 +62,7 @@ func (f *processFlags) process(name string) (p process, err error) {
 		if key == "" {
 			return p, invalid("environment", text, "want key=value")
 		}
-		if given { // a key alone passes on what this command has, which is there already
+		if given { // a key without a value is inherited, so it is set already
 			p.env = append(p.env, text)
 		}
 	}
@@ -70,34 +70,33 @@ func (f *processFlags) process(name string) (p process, err error) {
 	return p, err
 }
 
-// With --detach this program starts itself again in the background, and that process waits for the user's program. The
-// variable tells the process what it is for. By the pipe it reports that the user's program runs.
+// With --detach, dnet starts a copy of itself in the background to supervise the command. The environment variable marks that copy,
+// which reports on a pipe once the command has started.
 const (
 	backgroundVariable   = "DNET_BACKGROUND"
 	backgroundDescriptor = 3 // the first of exec.Cmd.ExtraFiles
 )
 
-// backgroundPipe returns the pipe if this is the process in the background, or nil.
+// backgroundPipe returns the report pipe if this process is the background supervisor, or else nil.
 func (a *app) backgroundPipe() *os.File {
 	if os.Getenv(backgroundVariable) == "" {
 		return nil
 	}
-	_ = os.Unsetenv(backgroundVariable) // it is not for the program
+	_ = os.Unsetenv(backgroundVariable) // the command must not inherit it
 	keepFromPrograms(backgroundDescriptor)
 	return os.NewFile(backgroundDescriptor, "background")
 }
 
-// released lets the process go that has started this one, with the container's name to print.
+// released sends the container's name to the foreground process, which prints it and exits.
 func (a *app) released(pipe *os.File, name string) {
 	_, _ = io.WriteString(pipe, name+"\n") // it may have been killed
 	_ = pipe.Close()
 	if nowhere, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0); err == nil {
-		a.Stderr = nowhere // the first process, which showed its errors, ends now
+		a.Stderr = nowhere // the foreground process, which relayed errors, exits now
 	}
 }
 
-// toBackground runs this command again in the background, and returns when its program runs. What goes wrong before is
-// shown here.
+// toBackground starts the background supervisor, and returns once its command has started. Errors until then are printed here.
 func (a *app) toBackground() error {
 	const op = "run in the background"
 	self, err := os.Executable()
@@ -118,7 +117,7 @@ func (a *app) toBackground() error {
 		Stderr: complain, ExtraFiles: []*os.File{running}, SysProcAttr: ownSession(),
 	}
 	err = command.Start()
-	_, _ = running.Close(), complain.Close() // the other process has them
+	_, _ = running.Close(), complain.Close() // the child has its own copies
 	if err != nil {
 		return cnm.E(op, cnm.Internal, err)
 	}

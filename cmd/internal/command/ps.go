@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// containerView shows sandboxes as what they are to people: containers.
+// containerView lists sandboxes as containers, as docker ps does.
 func containerView() view[httpapi.Sandbox] {
 	v := sandboxView()
 	v.columns = []column[httpapi.Sandbox]{

@@ -34,22 +34,22 @@ func (a *app) root() *cobra.Command {
 	return group(root)
 }
 
-// daemonRoot returns the tree of those that need the daemon in the program.
+// daemonRoot returns the command tree of dnetd.
 func (a *app) daemonRoot() *cobra.Command {
 	root := a.trunk()
 	root.Short, root.Example = "The dnet daemon", ""
 	root.Long = `dnetd implements "dnet daemon", "dnet config" and "dnet plugin serve", and takes the same flags.`
 	group(root, a.daemonCommand(), a.pluginCommand(), a.configCommand())
-	// What they say is right where commands ask the daemon.
+	// Hide the global flags, whose help describes the client.
 	hide := func(f *pflag.Flag) { f.Hidden = true }
 	root.Flags().VisitAll(hide)
 	root.PersistentFlags().VisitAll(hide)
 	root.CompletionOptions.DisableDefaultCmd = true
-	root.InitDefaultHelpCmd() // or help would be taken for a word behind the daemon
+	root.InitDefaultHelpCmd() // otherwise "help" would be taken for an argument of the daemon
 	return root
 }
 
-// trunk returns dnet without commands: its name, its global flags, and its ways.
+// trunk returns the root command with its global flags, but without subcommands.
 func (a *app) trunk() *cobra.Command {
 	root := &cobra.Command{
 		Use:     "dnet",
@@ -80,7 +80,7 @@ prefix, and to a sandbox also by its container ID.`,
 	flags.StringVar(&a.tlsKey, "tlskey", "", "client key `file`")
 	flags.StringVar(&a.tokenFile, "token-file", "", "`file` with the bearer token for TCP connections")
 	flags.BoolVarP(&a.debug, "debug", "D", false, "print the requests sent to the daemon")
-	// These are before the command only: a command's own -l and -c mean something else.
+	// These flags are valid only before a subcommand, whose own -l and -c mean something else.
 	root.Flags().BoolVarP(&a.asDaemon, "daemon", "d", false, "same as: dnet daemon")
 	root.Flags().StringVarP(&a.logLevel, "log-level", "l", "info", "daemon log level; for other commands, debug implies --debug")
 	root.Flags().StringVarP(&a.configFile, "cfg-file", "c", "", "daemon configuration `file`")
@@ -94,7 +94,7 @@ func add(root *cobra.Command, group string, commands ...*cobra.Command) {
 	root.AddCommand(commands...)
 }
 
-// group makes a command that only has others below it: alone it shows its help.
+// group makes cmd the parent of the given subcommands. Run alone, it prints its help.
 func group(cmd *cobra.Command, below ...*cobra.Command) *cobra.Command {
 	cmd.AddCommand(below...)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -103,22 +103,22 @@ func group(cmd *cobra.Command, below ...*cobra.Command) *cobra.Command {
 		}
 		return notCommand(cmd, args[0])
 	}
-	// A shell completes commands here, not files.
+	// Complete subcommands here, not file names.
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	return cmd
 }
 
-// exactly wants as many arguments as there are names, and says which are missing.
+// exactly requires one argument for each name, and reports the missing ones by name.
 func exactly(names ...string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error { return count(args, len(names), names) }
 }
 
-// atLeast wants the names, of which the last may be repeated.
+// atLeast requires one argument for each name, and allows the last to repeat.
 func atLeast(names ...string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error { return count(args, -1, names) }
 }
 
-// atMost takes up to as many arguments as there are names.
+// atMost allows up to one argument for each name.
 func atMost(names ...string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error { return count(args, len(names), nil) }
 }

@@ -18,11 +18,10 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// cleanWait is how long removing the sandbox may take at the end. The daemon removes what
-// is left after that.
+// cleanWait is the timeout for deleting the sandbox after the command exits. The daemon deletes whatever remains.
 const cleanWait = 30 * time.Second
 
-// runFlags are those of run.
+// runFlags holds the flags of dnet run.
 type runFlags struct {
 	networks, aliases, addresses []string
 	publish, dns, search, hosts  []string
@@ -102,8 +101,8 @@ The host is reachable as host.docker.internal and host.containers.internal.`,
 	return cmd
 }
 
-// bodies checks all the flags and returns what is asked of the daemon: a sandbox, and its
-// place in each network. A network without a name is the default one.
+// bodies validates the flags, and returns the requests that create the sandbox and connect it to each network. The name "" stands for
+// the default network.
 func (f *runFlags) bodies() (s httpapi.SandboxCreate, connect map[string]httpapi.NetworkConnect, err error) {
 	f.name, err = nameOrRandom(f.name)
 	if err != nil {
@@ -157,7 +156,7 @@ func (f *runFlags) bodies() (s httpapi.SandboxCreate, connect map[string]httpapi
 	return s, connect, nil
 }
 
-// exposed returns the ports that are to be published because they are exposed.
+// exposed returns the mappings that publish the exposed ports.
 func (f *runFlags) exposed() ([]httpapi.PortMapping, error) {
 	ports, err := parsePorts(f.expose)
 	switch {
@@ -171,7 +170,7 @@ func (f *runFlags) exposed() ([]httpapi.PortMapping, error) {
 	return ports, nil
 }
 
-// withMachine adds the names by which programs for Docker and podman know the machine, unless they are given.
+// withMachine adds host.docker.internal and host.containers.internal, unless the user has set them.
 func withMachine(hosts []httpapi.ExtraHost) []httpapi.ExtraHost {
 	for _, name := range []string{"host.docker.internal", "host.containers.internal"} {
 		if !slices.ContainsFunc(hosts, func(h httpapi.ExtraHost) bool { return strings.EqualFold(h.Name, name) }) {
@@ -205,7 +204,7 @@ func nameOrRandom(name string) (string, error) {
 	return "run-" + hex.EncodeToString(random), nil
 }
 
-// run makes what is needed, runs the program, and takes all away again.
+// run creates and connects the sandbox, runs the command in it, and deletes the sandbox.
 func (a *app) run(ctx context.Context, c *client.Client, create httpapi.SandboxCreate, connect map[string]httpapi.NetworkConnect, p process, args []string) (err error) {
 	signals, stop := a.catchSignals()
 	defer stop()
@@ -218,7 +217,7 @@ func (a *app) run(ctx context.Context, c *client.Client, create httpapi.SandboxC
 		return err
 	}
 	defer func() {
-		// Clean up whatever ended the program.
+		// Clean up even if ctx was cancelled.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanWait)
 		defer cancel()
 		if gone := c.DeleteSandbox(ctx, id, true); gone != nil && !errors.Is(gone, cnm.NotFound) {
@@ -244,7 +243,7 @@ func (a *app) run(ctx context.Context, c *client.Client, create httpapi.SandboxC
 	return a.inside(sandbox, p, args, signals)
 }
 
-// pending returns a signal that has come already, or nil.
+// pending returns a signal that has already arrived, or nil.
 func pending(signals <-chan os.Signal) os.Signal {
 	select {
 	case s := <-signals:

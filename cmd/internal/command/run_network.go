@@ -14,11 +14,11 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// bridgeNetwork is what container engines call their default network.
+// bridgeNetwork is Docker's name for its default network.
 const bridgeNetwork = "bridge"
 
-// none reports whether the program is to have a loopback only. It refuses what cannot go with
-// that, and the network of another container, which exec is for.
+// none reports whether the flags ask for --network none. It refuses flags that conflict with that, and container:NAME, for which there
+// is dnet exec.
 func (f *runFlags) none() (bool, error) {
 	for _, network := range f.networks {
 		if name, container, found := strings.Cut(network, ":"); found && strings.EqualFold(name, httpapi.ContainerNetwork) {
@@ -36,9 +36,8 @@ func (f *runFlags) none() (bool, error) {
 	return true, nil
 }
 
-// chooseNetworks puts the names that the daemon knows in the place of those that stand for
-// something else. A network that has such a name, from before there was a meaning to it, is
-// what is meant. It returns the name of the default network if that one is used.
+// chooseNetworks resolves special network names, such as "host" and "bridge". An existing network with such a name takes precedence.
+// It returns the default network's name if that network is used.
 func chooseNetworks(ctx context.Context, c *client.Client, create *httpapi.SandboxCreate, connect map[string]httpapi.NetworkConnect) (byDefault string, err error) {
 	for _, name := range slices.Collect(maps.Keys(connect)) {
 		if name != "" && !strings.EqualFold(name, bridgeNetwork) && httpapi.MeaningOfNetwork(name) == "" {
@@ -74,8 +73,7 @@ func chooseNetworks(ctx context.Context, c *client.Client, create *httpapi.Sandb
 	return byDefault, nil
 }
 
-// onHost makes the program run in the network of the machine, which has its addresses and its
-// name already.
+// onHost changes the requests to use the host's network namespace. It refuses addresses, ports and other networks.
 func onHost(create *httpapi.SandboxCreate, connect map[string]httpapi.NetworkConnect) error {
 	if len(connect) > 1 {
 		return cnm.E("", cnm.Invalid, errors.New("network host cannot be combined with others; omit one of them"))

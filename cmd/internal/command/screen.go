@@ -12,15 +12,14 @@ import (
 	"golang.org/x/term"
 )
 
-// screen draws pictures on a terminal, each in place of the one before. Where there is no terminal, it prints one after
-// the other.
+// screen draws frames on a terminal, each replacing the last. Without a terminal it prints them in sequence.
 type screen struct {
 	app *app
-	// restore gives the terminal back as it was.
+	// restore restores the terminal's previous state.
 	restore func()
 }
 
-// openScreen returns a screen, and a context that is done when the user has had enough: by q, Ctrl-C or a signal.
+// openScreen returns a screen, and a context that is cancelled by q, Ctrl-C or a signal.
 func (a *app) openScreen(ctx context.Context) (*screen, context.Context) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	s := &screen{app: a, restore: stop}
@@ -30,7 +29,7 @@ func (a *app) openScreen(ctx context.Context) (*screen, context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	asBefore := func() {}
 	if a.Stdin != nil && term.IsTerminal(int(a.Stdin.Fd())) {
-		if state, err := term.MakeRaw(int(a.Stdin.Fd())); err == nil { // or keys come with the end of a line only
+		if state, err := term.MakeRaw(int(a.Stdin.Fd())); err == nil { // otherwise keys arrive only after Enter
 			asBefore = func() { _ = term.Restore(int(a.Stdin.Fd()), state) } // nothing else can be done
 			go func() {
 				defer cancel()
@@ -38,7 +37,7 @@ func (a *app) openScreen(ctx context.Context) (*screen, context.Context) {
 			}()
 		}
 	}
-	a.printf("\x1b[?1049h\x1b[?25l") // another page than the one with what was there, and no cursor
+	a.printf("\x1b[?1049h\x1b[?25l") // switch to the alternate screen and hide the cursor
 	s.restore = func() {
 		a.printf("\x1b[?25h\x1b[?1049l")
 		asBefore()
@@ -48,10 +47,10 @@ func (a *app) openScreen(ctx context.Context) (*screen, context.Context) {
 	return s, ctx
 }
 
-// drawn reports whether pictures take each other's place.
+// drawn reports whether the output is a terminal that can be redrawn.
 func (a *app) drawn() bool { return a.outTerminal && a.Getenv("TERM") != "dumb" }
 
-// awaitEnd reads keys until one of them is to end the program.
+// awaitEnd reads keys until the user quits.
 func awaitEnd(keys io.Reader) {
 	key := make([]byte, 1)
 	for {
@@ -61,7 +60,7 @@ func awaitEnd(keys io.Reader) {
 	}
 }
 
-// size returns how many columns and lines there are; 0 means any number.
+// size returns the terminal's columns and rows; 0 means unlimited.
 func (s *screen) size() (width, height int) {
 	if !s.app.drawn() {
 		return 0, 0
@@ -73,7 +72,7 @@ func (s *screen) size() (width, height int) {
 	return width, height
 }
 
-// draw shows lines. It writes over what is there and clears the rest, so that nothing flickers.
+// draw overwrites the screen with lines and clears the rest, which avoids flicker.
 func (s *screen) draw(lines []string) {
 	if !s.app.drawn() {
 		s.app.printf("%s\n", rendered(strings.Join(lines, "\n")))
@@ -85,7 +84,7 @@ func (s *screen) draw(lines []string) {
 	s.app.printf("\x1b[H%s\x1b[K\x1b[J", rendered(strings.Join(lines, "\x1b[K\r\n")))
 }
 
-// printable drops what would steer a terminal: names come from other hosts.
+// printable removes control characters, because names from other hosts are untrusted.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
@@ -95,7 +94,7 @@ func printable(text string) string {
 	}, text)
 }
 
-// wrap breaks a text at spaces into lines of no more than width characters, if it is not 0. All but the first are indented.
+// wrap breaks text at spaces into lines of at most width characters; 0 means unlimited. Continuation lines get the indent.
 func wrap(text string, width int, indent string) []string {
 	if width == 0 {
 		return []string{text}
@@ -112,7 +111,7 @@ func wrap(text string, width int, indent string) []string {
 	return append(lines, line)
 }
 
-// shorten cuts a line to a width, if it is not 0.
+// shorten truncates a line to width; 0 means unlimited.
 func shorten(line string, width int) string {
 	if letters := []rune(line); width > 0 && len(letters) > width {
 		return string(letters[:width])

@@ -101,8 +101,7 @@ func (a *app) servicePublishCommand() *cobra.Command {
 	return cmd
 }
 
-// findService finds the service that an argument means: a name in the default network, or a
-// name or an id with that of its network, or an id.
+// findService resolves NAME in the default network, NAME.NETWORK, ID.NETWORK or an ID.
 func findService(ctx context.Context, c *client.Client, argument string) (httpapi.Endpoint, error) {
 	name, network, err := splitService(argument)
 	if err != nil {
@@ -122,7 +121,7 @@ func findService(ctx context.Context, c *client.Client, argument string) (httpap
 	if errors.Is(err, cnm.NotFound) {
 		return found, advise(err, "to list services, run: dnet service ls")
 	}
-	// A name alone does not reach into other networks.
+	// A bare name must not match in other networks.
 	if err == nil && network == "" && info.DefaultNetwork != "" && !strings.HasPrefix(found.ID, argument) {
 		err = fmt.Errorf("service %q: not found in network %q; did you mean \"%s.%s\"?", name, info.DefaultNetwork, found.Name, found.Network)
 		return found, cnm.E("", cnm.NotFound, err)
@@ -172,7 +171,7 @@ func (a *app) serviceAttachCommand() *cobra.Command {
 	return cmd
 }
 
-// findPair finds the container and the service of attach and detach.
+// findPair resolves the container and service arguments of attach and detach.
 func findPair(ctx context.Context, c *client.Client, args []string) (httpapi.Sandbox, httpapi.Endpoint, error) {
 	service, err := findService(ctx, c, args[1])
 	if err != nil {
@@ -180,7 +179,7 @@ func findPair(ctx context.Context, c *client.Client, args []string) (httpapi.San
 	}
 	sandbox, err := c.Sandbox(ctx, args[0])
 	if errors.Is(err, cnm.NotFound) && service.Host != "" && isPrefix(service.Container, args[0]) {
-		return httpapi.Sandbox{ID: args[0]}, service, nil // its host knows it
+		return httpapi.Sandbox{ID: args[0]}, service, nil // the service's host resolves the container
 	}
 	return sandbox, service, err
 }
@@ -202,7 +201,7 @@ func (a *app) serviceDetachCommand() *cobra.Command {
 	}
 }
 
-// serviceView has the columns of 2017.
+// serviceView lists endpoints with the columns of the original dnet service ls.
 func serviceView() view[httpapi.Endpoint] {
 	v := endpointView()
 	v.columns = []column[httpapi.Endpoint]{
@@ -220,7 +219,7 @@ func serviceView() view[httpapi.Endpoint] {
 	return v
 }
 
-// balanceColumn shows a number of services for several containers, and nothing for others.
+// balanceColumn returns a column that shows a count for load-balanced services, and is empty for other endpoints.
 func balanceColumn(number func(*httpapi.ServiceStatus) int) func(httpapi.Endpoint, bool) string {
 	return func(e httpapi.Endpoint, _ bool) string {
 		if e.Balance == nil {

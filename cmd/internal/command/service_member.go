@@ -16,7 +16,7 @@ import (
 
 const memberArgument = "CONTAINER|ENDPOINT.NETWORK"
 
-// findMembers finds the endpoints that an argument means: all of a container, or one by its name and that of its network.
+// findMembers resolves an argument to endpoints: all those of a container, or one given as NAME.NETWORK.
 func findMembers(ctx context.Context, c *client.Client, argument string) ([]httpapi.Endpoint, error) {
 	sandbox, err := c.Sandbox(ctx, argument)
 	if err == nil {
@@ -43,7 +43,7 @@ func findMembers(ctx context.Context, c *client.Client, argument string) ([]http
 	return nil, err
 }
 
-// findMember finds an endpoint by what services call it as their member: those of other runtimes are called by an alias.
+// findMember finds an endpoint by its name in a service's list of backends, which is an alias for other runtimes' containers.
 func findMember(ctx context.Context, c *client.Client, argument string) ([]httpapi.Endpoint, error) {
 	services, err := c.BalancedServices(ctx, "")
 	if err != nil {
@@ -64,7 +64,7 @@ func findMember(ctx context.Context, c *client.Client, argument string) ([]httpa
 	return nil, nil
 }
 
-// memberCommand does something to each of the endpoints that its arguments mean.
+// memberCommand makes cmd call do for each endpoint that its arguments name.
 func (a *app) memberCommand(cmd *cobra.Command, do func(context.Context, *client.Client, httpapi.Endpoint) error) *cobra.Command {
 	cmd.Args, cmd.ValidArgsFunction = atLeast(memberArgument), a.completeSandboxes
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) error {
@@ -131,7 +131,7 @@ open after --for are reset. Draining continues if this command is interrupted.`,
 	return cmd
 }
 
-// awaitDrained waits until a member is drained, and says how many connections are left whenever that changes.
+// awaitDrained waits until a backend is drained, and prints the number of open connections whenever it changes.
 func (a *app) awaitDrained(ctx context.Context, c *client.Client, e httpapi.Endpoint) error {
 	const look = 50 * time.Millisecond
 	name, said := e.Name+"."+e.Network, 0

@@ -16,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// setupFlags are those of every runtime.
+// setupFlags holds the flags that all setup commands share.
 type setupFlags struct {
 	setup.Options
 	dryRun, restart bool
@@ -110,7 +110,7 @@ func (a *app) setupContainerdCommand() *cobra.Command {
 	return cmd
 }
 
-// carryOut shows a plan and applies it, unless making it has failed.
+// carryOut prints a plan, and applies it unless this is a dry run. If failed is not nil, it only returns that error.
 func (a *app) carryOut(ctx context.Context, f setupFlags, plan *setup.Plan, failed error) error {
 	if failed != nil {
 		return failed

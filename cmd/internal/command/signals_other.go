@@ -7,16 +7,16 @@ import (
 	"syscall"
 )
 
-// programSignals returns the one signal that there is everywhere.
+// programSignals returns os.Interrupt, the only portable signal to forward.
 func programSignals(bool) (passOn, here []os.Signal) { return []os.Signal{os.Interrupt}, nil }
 
-// sentSignals has the one signal that there is everywhere.
+// sentSignals returns os.Kill, the only portable signal to send.
 func sentSignals() map[string]os.Signal { return map[string]os.Signal{"KILL": os.Kill} }
 
-// ownSession and keepFromPrograms are for programs in the background, which there are on Unix only.
+// ownSession and keepFromPrograms do nothing here: detached commands need Unix.
 func ownSession() *syscall.SysProcAttr { return nil }
 
 func keepFromPrograms(int) {}
 
-// signalNumber returns that of an interrupt, the one signal there is.
+// signalNumber returns the number of SIGINT, the only signal here.
 func signalNumber(os.Signal) int { return 2 }

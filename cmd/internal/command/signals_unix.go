@@ -7,8 +7,7 @@ import (
 	"syscall"
 )
 
-// programSignals returns the signals that are passed on to a program, and those that this
-// program must only survive, since the terminal sends them to both.
+// programSignals returns the signals to forward to the child, and those to ignore because the terminal also sends them to the child.
 func programSignals(atTerminal bool) (passOn, here []os.Signal) {
 	passOn = []os.Signal{syscall.SIGTERM, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2}
 	keys := []os.Signal{syscall.SIGINT, syscall.SIGQUIT}
@@ -18,18 +17,18 @@ func programSignals(atTerminal bool) (passOn, here []os.Signal) {
 	return append(passOn, keys...), nil
 }
 
-// sentSignals are those by name that dnet run passes on wherever it runs, and the one that ends it.
+// sentSignals returns the signals of dnet kill by name: those that dnet run always forwards, and KILL.
 func sentSignals() map[string]os.Signal {
 	return map[string]os.Signal{"KILL": os.Kill, "TERM": syscall.SIGTERM, "HUP": syscall.SIGHUP, "USR1": syscall.SIGUSR1, "USR2": syscall.SIGUSR2}
 }
 
-// ownSession makes a process survive the terminal, and get none of its signals.
+// ownSession starts a process in a new session, so that it outlives the terminal and gets none of its signals.
 func ownSession() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
 
-// keepFromPrograms closes a descriptor in programs that this one starts.
+// keepFromPrograms sets close-on-exec on a descriptor.
 func keepFromPrograms(descriptor int) { syscall.CloseOnExec(descriptor) }
 
-// signalNumber returns the number by which a shell knows a signal.
+// signalNumber returns a signal's number.
 func signalNumber(s os.Signal) int {
 	number, ok := s.(syscall.Signal)
 	if !ok {

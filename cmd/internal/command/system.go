@@ -108,7 +108,7 @@ func (a *app) showInfo(c *client.Client, i httpapi.Info, health httpapi.Health, 
 	line("Go", i.Go)
 }
 
-// versions are those of both programs.
+// versions holds the versions of the client and the daemon.
 type versions struct {
 	Client string `json:"client"`
 	Daemon string `json:"daemon"`
@@ -123,7 +123,7 @@ func (a *app) versionCommand() *cobra.Command {
 	bindFormat[versions](a, cmd, &form, "table", "f")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if form.text == "table" {
-			a.printf("Client: %s\n", a.Version) // there need not be a daemon for this
+			a.printf("Client: %s\n", a.Version) // this needs no daemon
 		}
 		return a.asking(func(ctx context.Context, c *client.Client, _ []string) error {
 			version, err := c.Version(ctx)

@@ -15,10 +15,10 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// shortestInterval keeps top from being a load itself.
+// shortestInterval is the minimum refresh interval, so that top does not load the host.
 const shortestInterval = 100 * time.Millisecond
 
-// rate is the traffic of an interface in a time, for each second.
+// rate is an interface's traffic per second during one interval.
 type rate struct {
 	Container string `json:"container"`
 	Interface string `json:"interface"`
@@ -28,7 +28,7 @@ type rate struct {
 	TxBytes   float64 `json:"tx_bytes_per_second"`
 	RxPackets float64 `json:"rx_packets_per_second"`
 	TxPackets float64 `json:"tx_packets_per_second"`
-	// Lost are errors and drops of both directions, in the whole time.
+	// Lost counts the errors and drops of both directions during the interval.
 	Lost uint64 `json:"lost"`
 }
 
@@ -87,8 +87,7 @@ func (a *app) measure(ctx context.Context, c *client.Client, form *formatter, co
 	return nil
 }
 
-// difference returns the rates between two readings, the highest first. An interface that
-// was not there before, or was made anew, counts from its beginning.
+// difference returns the rates between two readings, highest first. A new or re-created interface counts from zero.
 func difference(before, now []httpapi.SandboxStatistics, seconds float64) []rate {
 	type key struct{ sandbox, name string }
 	old := map[key]httpapi.InterfaceStatistics{}
@@ -134,7 +133,7 @@ func (a *app) showRates(form *formatter, rates []rate) error {
 		return form.print(rates)
 	}
 	if a.outTerminal {
-		a.printf("\x1b[H\x1b[2J") // to the upper left corner, and clear
+		a.printf("\x1b[H\x1b[2J") // move the cursor home and clear the screen
 	}
 	var rows [][]string
 	for _, r := range rates {
@@ -147,7 +146,7 @@ func (a *app) showRates(form *formatter, rates []rate) error {
 	return nil
 }
 
-// perSecond writes a number with a prefix of units: 1.5 kB.
+// perSecond formats a rate with an SI prefix, as in 1.5 kB.
 func perSecond(value float64, unit string) string {
 	prefix := ""
 	for _, next := range []string{"k", "M", "G", "T"} {

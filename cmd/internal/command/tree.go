@@ -11,8 +11,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// node is a line of a tree, with those below it. Tabs in its text begin columns, which it has in common with its
-// neighbours.
+// node is a line of a tree, with its children. Tabs in its text separate columns, which are aligned among siblings.
 type node struct {
 	text  string
 	below []node
@@ -30,7 +29,7 @@ func (a *app) showTree(ctx context.Context, c *client.Client, _ []string) error 
 	return nil
 }
 
-// forest returns a tree for each host, or if there is one only, for each of its networks; and one for each service.
+// forest returns a tree for each host and each service. Outside a cluster, networks replace the host as roots.
 func forest(t topology.Topology) (out []node) {
 	for i, h := range t.Hosts {
 		networks := hostNodes(h)
@@ -118,12 +117,12 @@ func arrows(ports []httpapi.PortMapping) string {
 	return strings.Join(out, ", ")
 }
 
-// branches draws nodes with lines in front that lead to them. The indent goes before each.
+// branches renders nodes with tree lines, and prefixes each line with indent.
 func branches(nodes []node, indent string) string {
 	var texts strings.Builder
 	columns := tabwriter.NewWriter(&texts, 0, 1, 2, ' ', 0)
 	for _, n := range nodes {
-		_, _ = fmt.Fprintln(columns, n.text) // a builder takes all
+		_, _ = fmt.Fprintln(columns, n.text) // writing to a builder cannot fail
 	}
 	_ = columns.Flush()
 	var out strings.Builder

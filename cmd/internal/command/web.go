@@ -21,7 +21,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// headerTime is how long a browser may take for what its request begins with, and idleTime for the next request.
+// headerTime is the timeout for a request's headers, and idleTime for an idle connection.
 const (
 	headerTime = 10 * time.Second
 	idleTime   = 2 * time.Minute
@@ -59,14 +59,14 @@ machine, use a tunnel: ssh -L 2390:127.0.0.1:2390 HOST`,
 	return cmd
 }
 
-// serveWeb serves the page until ctx is done. Host is as the user named it.
+// serveWeb serves the web view until ctx is done. Host is the name given to --listen.
 func (a *app) serveWeb(ctx context.Context, c *client.Client, listener net.Listener, host string) error {
 	address := netip.MustParseAddrPort(listener.Addr().String())
 	who := ""
 	if !address.Addr().Unmap().IsLoopback() {
 		who = " The connection is not encrypted."
 	}
-	if address.Addr().IsUnspecified() { // all addresses of the machine, of which one must be in the header Host
+	if address.Addr().IsUnspecified() { // the URL needs a specific address for the Host header
 		address = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), address.Port())
 	}
 	secret := "/" + rand.Text()

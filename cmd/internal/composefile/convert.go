@@ -18,7 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// converter makes a declaration of a project.
+// converter converts a Compose project to a declaration.
 type converter struct {
 	*types.Project
 	places   map[string]string // as in sources
@@ -231,7 +231,7 @@ func (c *converter) attachments(service types.ServiceConfig) map[string]httpapi.
 		return nil
 	case mode == "default":
 		return map[string]httpapi.DeclaredAttachment{"bridge": {Ports: c.ports(service), Links: links(service)}}
-	case mode != "": // a network that is there
+	case mode != "": // the name of an existing network
 		return map[string]httpapi.DeclaredAttachment{mode: {Ports: c.ports(service), Links: links(service)}}
 	}
 	out := make(map[string]httpapi.DeclaredAttachment)

@@ -1,5 +1,5 @@
-// Package composefile reads what compose files say about networks. It is apart from package declaration since the library that it uses
-// takes longer to start than dnet.
+// Package composefile reads the networking of Compose projects. It is separate from package declaration because the Compose loader
+// would slow the start of dnet.
 package composefile
 
 import (
@@ -52,7 +52,7 @@ func invalid(format string, args ...any) error {
 	return cnm.E("", cnm.Invalid, fmt.Errorf(format, args...))
 }
 
-// unread returns the keys of services that have no effect here, and how what matters for names and addresses is had otherwise.
+// unread returns notes on the service keys that dnet ignores, with alternatives for those that affect names and addresses.
 func unread(services types.Services) (notes []string, err error) {
 	const (
 		ofProgram = iota
@@ -63,7 +63,7 @@ func unread(services types.Services) (notes []string, err error) {
 		if service.Deploy != nil {
 			deploy := *service.Deploy
 			if deploy.Replicas = nil; reflect.ValueOf(deploy).IsZero() {
-				service.Deploy = nil // it says how many containers there are, which is read
+				service.Deploy = nil // it has only replicas, which dnet reads
 			}
 		}
 		service.Ports = nil // a range is thousands of entries
@@ -78,7 +78,7 @@ func unread(services types.Services) (notes []string, err error) {
 		for key := range keys {
 			switch key {
 			case "networks", "ports", "container_name", "scale", "mac_address", "network_mode", "profiles", "extends", "expose", "labels", "hostname", "links", "external_links":
-			case "depends_on": // which the library adds to files that do not have it
+			case "depends_on": // the loader adds it even where the file has none
 			case "dns", "dns_search", "dns_opt", "domainname", "extra_hosts":
 				found[ofContainer] = append(found[ofContainer], key)
 			default:

@@ -30,9 +30,9 @@ import (
 type sources struct {
 	declaration.ComposeRequest
 	environment types.Mapping
-	// paths are those of Files and of the files that they include or extend.
+	// paths lists Files and the files that they include or extend.
 	paths []string
-	// places has the lines of networks and services, as "compose.yaml:3" for "networks/web".
+	// places maps keys such as "networks/web" to positions such as "compose.yaml:3".
 	places map[string]string
 	// emptyServices and emptyNetworks record an explicit "services: {}" and "networks: {}".
 	emptyServices, emptyNetworks bool

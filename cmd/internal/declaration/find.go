@@ -39,7 +39,7 @@ func (d document) top() map[string]*yaml.Node {
 	return inputfile.Fields(d.nodes[0])
 }
 
-// found has the files that the paths of a Source stand for.
+// found holds the files that a Source's paths resolve to.
 type found struct {
 	compose, declarations []document
 	// directory is set if the Compose project was named by its directory. Its default files come first in compose.
@@ -163,13 +163,13 @@ func sourcePath(path string) string {
 	return filepath.Join(directory, name)
 }
 
-// Names of compose files, and of those that change them, in the order in which docker compose looks for them: it takes one of each.
+// The names of Compose files and of their overrides, in Docker Compose's order of preference. It uses one of each.
 var (
 	composeNames   = []string{"compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"}
 	composeChanges = []string{"compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml"}
 )
 
-// projectIn returns the compose file that is given alone, or that a folder has, with the one that changes it; nil if there is none.
+// projectIn returns a single Compose file, or a directory's default Compose file and its override. It returns nil if there is none.
 func projectIn(all []document) (out []document) {
 	if len(all) == 1 {
 		if isCompose(all[0]) {
@@ -184,7 +184,7 @@ func projectIn(all []document) (out []document) {
 				continue
 			}
 			if out == nil && !isCompose(all[i]) {
-				return nil // a declaration may be called so, too
+				return nil // a declaration may have the same name
 			}
 			out = append(out, all[i])
 			break

@@ -22,7 +22,7 @@ import (
 // Stdin stands for the standard input in place of a file.
 const Stdin = inputfile.Stdin
 
-// Source says where a declaration is.
+// Source identifies the files of a declaration.
 type Source struct {
 	// Files are paths of files or directories, at least one. Later Compose files override earlier ones.
 	Files []string
@@ -34,12 +34,12 @@ type Source struct {
 	ComposeOptions
 }
 
-// Declared is what files declare.
+// Declared is a declaration that was read from files.
 type Declared struct {
 	httpapi.Apply
 	// Notes name the files and settings that have no effect.
 	Notes []string `json:"notes,omitempty"`
-	// Project says that these were Compose files.
+	// Project is true if the files were Compose files.
 	Project bool `json:"project,omitempty"`
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// reader decodes one file. After a value that does not fit the reader continues, so that the user sees all mistakes at once.
+// reader decodes one file. It continues after an invalid value, so that the user sees all mistakes at once.
 type reader struct {
 	file     string
 	places   map[string]string // as in httpapi.Apply
@@ -26,7 +26,7 @@ type reader struct {
 // maxProblems is the number of mistakes that are listed.
 const maxProblems = 10
 
-// place returns where a node is. Generated nodes have no line.
+// place returns a node's file and line. Generated nodes have no line.
 func (r *reader) place(node *yaml.Node) string {
 	if node.Line == 0 {
 		return r.file
@@ -48,7 +48,7 @@ func (r *reader) refuse(node *yaml.Node, path, format string, args ...any) {
 // entry is a key of a mapping with its value.
 type entry struct{ key, value *yaml.Node }
 
-// entries returns those of a mapping, with what it takes over by <<, where its own count.
+// entries returns a mapping's entries, including those merged with "<<". Its own keys take precedence.
 func (r *reader) entries(node *yaml.Node, path string) (out []entry) {
 	lines := make(map[string]int)
 	var taken []*yaml.Node
@@ -89,7 +89,7 @@ func (r *reader) entries(node *yaml.Node, path string) (out []entry) {
 // value decodes a node. Path is where it is, as "networks/web".
 func (r *reader) value(node *yaml.Node, into reflect.Value, path string) {
 	if node = inputfile.Resolved(node); node.Tag == "!!null" {
-		return // as in "web:", which declares a network with nothing special
+		return // as in "web:", which declares a network with default settings
 	}
 	if text, is := into.Addr().Interface().(encoding.TextUnmarshaler); is {
 		if node.Kind != yaml.ScalarNode || text.UnmarshalText([]byte(node.Value)) != nil {
@@ -144,7 +144,7 @@ func (r *reader) scalar(node *yaml.Node, into reflect.Value, path string) {
 	}
 }
 
-// shown is what a message says of a node that does not fit.
+// shown describes an invalid node for an error message.
 func shown(node *yaml.Node) string {
 	switch node.Kind {
 	case yaml.MappingNode:
@@ -186,7 +186,7 @@ func (r *reader) fields(node *yaml.Node, into reflect.Value, path string) {
 			r.value(e.value, into.Field(i), joined(path, e.key.Value))
 		case path == "" && e.key.Value == ExtensionKey && hasSection(e.value):
 			r.refuse(e.key, path, "%s is for Compose files; move its content to the top level", ExtensionKey)
-		case path == "" && (strings.HasPrefix(e.key.Value, "x-") || e.key.Value == "$schema"): // places for anchors, and for editors
+		case path == "" && (strings.HasPrefix(e.key.Value, "x-") || e.key.Value == "$schema"): // reserved for YAML anchors and editors
 		default:
 			r.refuse(e.key, path, "key %q: want one of %s", e.key.Value, strings.Join(names, ", "))
 		}
@@ -216,7 +216,7 @@ func keys(t reflect.Type) (out []string) {
 
 func joined(path, key string) string { return strings.TrimPrefix(path+"/"+key, "/") }
 
-// mapping decodes a map. A list of names stands for names with nothing special, and one of "key=value" for texts, as in compose files.
+// mapping decodes a map. As in Compose files, it also accepts a list of names, which get default values, or of "key=value" strings.
 func (r *reader) mapping(node *yaml.Node, into reflect.Value, path string) {
 	var all []entry
 	switch node.Kind {

@@ -58,7 +58,7 @@ func (n *network) docker(text []byte) error {
 	}
 	for _, key := range slices.Sorted(maps.Keys(in.Options)) {
 		switch {
-		case key == "com.docker.network.driver.overlay.vxlanid_list": // each engine numbers its own
+		case key == "com.docker.network.driver.overlay.vxlanid_list": // each engine allocates its own VNIs
 		case key == "encrypted" && in.Options[key] == "": // which is the default here
 		default:
 			n.DriverOpts[key] = in.Options[key]
@@ -92,7 +92,7 @@ func (n *network) dockerSubnet(in dockerSubnet) error {
 	return nil
 }
 
-// withoutOwn returns labels without those that a daemon of ours writes itself.
+// withoutOwn returns the labels without dnet's own.
 func withoutOwn(labels map[string]string) map[string]string {
 	out := maps.Clone(labels)
 	maps.DeleteFunc(out, func(key, _ string) bool { return strings.HasPrefix(key, "dnet.") })

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/cmd/internal/inputfile"
 )
 
-// netavark reads a network as netavark's files have it, which "podman network inspect" prints, too.
+// netavark parses a network from netavark's files or from "podman network inspect".
 func (n *network) netavark(text []byte) error {
 	var in struct {
 		Name      string `json:"name"`
@@ -67,7 +67,7 @@ func (n *network) netavark(text []byte) error {
 			n.DriverOpts[optMTU] = value
 		case key == "mode" && in.Driver != "bridge":
 			n.DriverOpts[in.Driver+"_mode"] = value
-		case key == "isolate": // networks are always kept apart here
+		case key == "isolate": // dnet always isolates networks
 		case key == optParent, strings.HasPrefix(key, "com.docker.network."):
 			n.DriverOpts[key] = value
 		default:
@@ -77,7 +77,7 @@ func (n *network) netavark(text []byte) error {
 	return nil
 }
 
-// link takes over the name of a bridge, or of the link that containers hang on.
+// link imports the name of the bridge or of the parent interface.
 func (n *network) link(name string) {
 	switch {
 	case name == "":
@@ -88,7 +88,7 @@ func (n *network) link(name string) {
 	}
 }
 
-// automatic says whether podman has chosen the name of a bridge.
+// automatic reports whether podman generated a bridge's name.
 func automatic(bridge string) bool {
 	for _, prefix := range []string{"podman", "cni-podman"} {
 		if number, is := strings.CutPrefix(bridge, prefix); is && strings.Trim(number, "0123456789") == "" {
@@ -98,7 +98,7 @@ func automatic(bridge string) bool {
 	return false
 }
 
-// addressManager takes over who gives addresses, which others call by other names.
+// addressManager maps podman's or CNI's IPAM driver to ours, and skips the network if there is no equivalent.
 func (n *network) addressManager(driver string) {
 	switch driver {
 	case "", "host-local":
@@ -111,7 +111,7 @@ func (n *network) addressManager(driver string) {
 	}
 }
 
-// plugin is an entry of a configuration list of CNI, as far as it matters here.
+// plugin holds the imported keys of an entry in a CNI configuration list.
 type plugin struct {
 	Type             string `json:"type"`
 	Bridge           string `json:"bridge"`
@@ -211,7 +211,7 @@ func (n *network) cni(text []byte) error {
 	}
 	for _, p := range in.Plugins[1:] {
 		switch {
-		case slices.Contains([]string{"portmap", "firewall", "dnsname"}, p.Type): // as every network here does
+		case slices.Contains([]string{"portmap", "firewall", "dnsname"}, p.Type): // every dnet network does their work
 			n.noteIgnored(p)
 		case p.Type == "tuning" && len(p.Sysctl) == 0 && p.MTU == 0:
 			n.noteIgnored(p)

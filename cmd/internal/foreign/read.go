@@ -1,4 +1,4 @@
-// Package foreign reads networks of other programs: what docker and podman print of them, and the files of CNI and netavark.
+// Package foreign imports networks from Docker's and podman's inspect output, and from CNI and netavark files.
 package foreign
 
 import (
@@ -18,7 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/subnets"
 )
 
-// Options of drivers here that others have under other names.
+// Our driver options for settings that other programs name differently.
 const (
 	optMTU        = "com.docker.network.driver.mtu"
 	optBridge     = "com.docker.network.bridge.name"
@@ -29,17 +29,17 @@ const (
 
 const ipamDHCP = "dhcp"
 
-// Networks are those of other programs, as a declaration has them.
+// Networks holds imported networks in the form of a declaration.
 type Networks struct {
 	ByName map[string]httpapi.DeclaredNetwork
-	// Places say where each was read, by name.
+	// Places maps each network's name to the input that it came from.
 	Places map[string]string
-	// Notes say to people what is not carried over.
+	// Notes tell the user what was not imported.
 	Notes []string
 }
 
-// Read adds the networks of a text: one or more JSON values, each what "docker network inspect" or "podman network inspect" print, a
-// configuration list or configuration of CNI, or a file of netavark. Place names the text in errors.
+// Read adds the networks in text, which has one or more JSON values: the output of "docker network inspect" or "podman network
+// inspect", a CNI configuration or list, or a netavark file. Place names the input in errors.
 func (n *Networks) Read(place string, text []byte) error {
 	if err := inputfile.CheckUTF8(place, text); err != nil {
 		return err
@@ -66,7 +66,7 @@ func (n *Networks) Read(place string, text []byte) error {
 			}
 		}
 	}
-	if found == 0 { // as a lock beside the files, or the output of a program that has failed
+	if found == 0 { // as in a lock file, or the output of a failed command
 		n.Notes = append(n.Notes, place+": has no networks")
 	}
 	return nil
@@ -85,7 +85,7 @@ func invalid(format string, args ...any) error {
 	return cnm.E("", cnm.Invalid, errors.New(inputfile.Shorten(fmt.Sprintf(format, args...))))
 }
 
-// one finds out whose network it is.
+// one detects the format of one JSON value, and adds its network.
 func (n *Networks) one(place string, text []byte) error {
 	var keys map[string]json.RawMessage
 	if err := json.Unmarshal(text, &keys); err != nil {
@@ -128,16 +128,16 @@ func (n *Networks) one(place string, text []byte) error {
 	return nil
 }
 
-// network is one that is being read.
+// network is a network that is being imported.
 type network struct {
 	httpapi.DeclaredNetwork
 	name string
-	// left says that the network as a whole is not carried over.
+	// left is true if the whole network is skipped.
 	left  bool
 	notes *[]string
 }
 
-// decode reads the text, and the name, which errors and notes begin with.
+// decode unmarshals text and records the network's name, which prefixes errors and notes.
 func (n *network) decode(text []byte, into any, name *string) error {
 	if err := json.Unmarshal(text, into); err != nil {
 		return invalid("%v", err)
@@ -146,12 +146,12 @@ func (n *network) decode(text []byte, into any, name *string) error {
 	return nil
 }
 
-// note tells of something that is not carried over.
+// note records a setting that is not imported.
 func (n *network) note(format string, args ...any) {
 	*n.notes = append(*n.notes, fmt.Sprintf("network %q: ", n.name)+fmt.Sprintf(format, args...))
 }
 
-// leave tells why the network is not carried over.
+// leave skips the network and records why.
 func (n *network) leave(format string, args ...any) {
 	n.left = true
 	n.note("skipped: "+format, args...)
@@ -161,7 +161,7 @@ func (n *network) refuse(format string, args ...any) error {
 	return invalid("network %q: %s", n.name, fmt.Sprintf(format, args...))
 }
 
-// subnet adds a subnet. All but the first text may be empty; first and last are the range of automatic addresses.
+// subnet adds a subnet. The other arguments are optional; first and last bound the range of automatic addresses.
 func (n *network) subnet(subnet, gateway, first, last string) error {
 	pool, err := netip.ParsePrefix(subnet)
 	if err != nil {
@@ -170,7 +170,7 @@ func (n *network) subnet(subnet, gateway, first, last string) error {
 	pool = pool.Masked()
 	out := httpapi.DeclaredSubnet{Subnet: pool}
 	if gateway != "" {
-		gateway, _, _ = strings.Cut(gateway, "/") // old engines print its length, too
+		gateway, _, _ = strings.Cut(gateway, "/") // old Docker versions add the prefix length
 		if out.Gateway, err = netip.ParseAddr(gateway); err != nil {
 			return n.refuse("gateway %q: want an IP address", gateway)
 		}
@@ -219,14 +219,14 @@ func (n *network) families(ipv6 *bool) {
 	}
 }
 
-// known leaves out networks of drivers that have none of the same kind here.
+// known sets the driver, and skips the network if dnet has no such driver.
 func (n *network) known(driver string) {
 	if n.Driver = driver; !slices.Contains([]string{"bridge", "macvlan", "ipvlan", "overlay"}, driver) {
 		n.leave("driver %q is not supported", driver)
 	}
 }
 
-// Beside takes out what a machine cannot have twice, so that others are chosen: subnets and names of bridges.
+// Beside removes the subnets and link names of bridge networks, so that they get new ones and can coexist with the originals.
 func (n *Networks) Beside() {
 	for name, network := range n.ByName {
 		if network.Driver != "bridge" || network.IPAM.Driver == ipamDHCP {

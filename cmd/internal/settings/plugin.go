@@ -6,30 +6,26 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/docker/manage"
 )
 
-// DefaultPlugin is what the plugin is called unless the user says otherwise.
+// DefaultPlugin is the plugin's default name.
 const DefaultPlugin = "dnet"
 
-// Plugin is what the command line says to the plugin of a container engine. What is zero
-// is left to the configuration file, if there is one, and then to the defaults.
+// Plugin holds the flags of the standalone Docker plugin. Zero fields are left to the configuration file, and then to the defaults.
 type Plugin struct {
-	// Name is what users of the engine call it; DefaultPlugin if it is empty. Socket is
-	// where it answers; empty means where engines look for that name.
+	// Name is the driver's name in Docker; empty means DefaultPlugin. Socket is the path to listen on; empty means Docker's default
+	// path for Name.
 	Name, Socket string
-	// ConfigFile has the tables of the daemon's; those of networks and sockets of its own
-	// are not used. Empty means none.
+	// ConfigFile is an optional file in the daemon's format. Its settings for the daemon's networks and listeners are ignored.
 	ConfigFile string
-	// DataDir is the plugin's own; empty means the folder plugin/NAME below that of the
-	// daemon. ExecRoot, HostNamespace and FirewallBackend are as in config.DaemonCfg, but
-	// that the last is iptables if it is empty: a Docker Engine has rules there that drop
-	// what no rule has accepted before.
+	// DataDir defaults to plugin/NAME in the daemon's data directory. The other fields are as in config.DaemonCfg, except that
+	// FirewallBackend defaults to iptables, because Docker drops packets that no iptables rule has accepted.
 	DataDir, ExecRoot, HostNamespace, FirewallBackend string
 	// LogFormat is as in config.DnetCfg.
 	LogFormat string
-	// Debug logs all that happens.
+	// Debug enables debug logging.
 	Debug bool
 }
 
-// BindFlags adds the flags that fill p. That for debugging is left out if it is there.
+// BindFlags adds the flags that fill p. It skips the debug flag if the set already has one.
 func (p *Plugin) BindFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&p.Name, "name", DefaultPlugin, "driver `name` in Docker")
 	flags.StringVar(&p.Socket, "socket", "", "`path` of the socket (default "+manage.Folder+"/NAME.sock)")

@@ -1,6 +1,5 @@
-// Package settings is what the command line says to the daemon: its flags, and the names
-// and defaults in their help. It imports next to nothing, since dnet shows this help
-// without the daemon, which is another program.
+// Package settings defines the daemon's flags and their defaults. It has almost no imports, because dnet shows their help without
+// linking the daemon.
 package settings
 
 import (
@@ -15,16 +14,16 @@ import (
 
 // Environment variables and defaults.
 const (
-	// ConfigVariable names the configuration file.
+	// ConfigVariable is the environment variable with the configuration file's path.
 	ConfigVariable = "LIBNETWORK_CFG"
-	// HostVariable names where to listen, or for a client, where to connect.
+	// HostVariable is the environment variable with the address that the daemon listens on and clients connect to.
 	HostVariable = "DNET_HOST"
-	// DefaultConfigFile is read if it is there, and no other is named.
+	// DefaultConfigFile is read if it exists and no other file is named.
 	DefaultConfigFile = "/etc/default/libnetwork.toml"
 	// DefaultHost is where the daemon listens by default.
 	DefaultHost = "unix:///run/libnetwork/dnet.sock"
-	// DefaultDataDir and DefaultExecRoot are those of package config, which brings a parser
-	// of files with it. A test of the daemon compares them.
+	// DefaultDataDir and DefaultExecRoot equal the defaults of package config, which is not imported because it links a TOML parser. A
+	// test of the daemon compares them.
 	DefaultDataDir  = defaultpath.DataDir
 	DefaultExecRoot = defaultpath.ExecRoot
 )
@@ -32,8 +31,8 @@ const (
 // Flags are the daemon's settings on the command line. Zero fields are left to the
 // configuration file, and then to the defaults.
 type Flags struct {
-	// ConfigFile is read strictly. Empty means that of $LIBNETWORK_CFG, and without it
-	// DefaultConfigFile, which alone may be missing.
+	// ConfigFile is the configuration file, in which unknown keys are errors. Empty means $LIBNETWORK_CFG, or else DefaultConfigFile;
+	// only the latter may be missing.
 	ConfigFile string
 	// Hosts are where to listen: unix:///path, tcp://address:port, or fd:// for the
 	// sockets that systemd has opened. Empty means $DNET_HOST, then the file's.
@@ -48,8 +47,7 @@ type Flags struct {
 	PIDFile                    string
 	DefaultBridge              string
 	DefaultSubnet              string
-	// Plugin is as in config.DnetCfg, and PluginSocket where it answers; empty means where
-	// engines look for that name.
+	// Plugin is as in config.DnetCfg. PluginSocket is its socket; empty means Docker's default path for that name.
 	Plugin, PluginSocket string
 	// DNS is as in config.DnetCfg.
 	DNS string
@@ -57,12 +55,11 @@ type Flags struct {
 	ClusterStore string
 	// DataDir, ExecRoot and ConntrackLimit are as in config.DaemonCfg.
 	DataDir, ExecRoot, ConntrackLimit string
-	// Debug, Insecure, NoDefaultNetwork and ShutdownClean nil are left to the file.
+	// Debug, Insecure, NoDefaultNetwork and ShutdownClean are left to the file if nil.
 	Debug, Insecure, NoDefaultNetwork, ShutdownClean *bool
 }
 
-// BindFlags adds the flags that fill f. Those whose names are in the set already are left
-// out: the caller fills their fields.
+// BindFlags adds the flags that fill f. It skips names that the set already has; the caller fills those fields.
 func (f *Flags) BindFlags(flags *pflag.FlagSet) {
 	own := pflag.NewFlagSet("daemon", pflag.ContinueOnError)
 	own.StringVarP(&f.ConfigFile, "cfg-file", "c", "", "configuration `file` (default $"+ConfigVariable+", then "+DefaultConfigFile+")")

@@ -12,15 +12,14 @@ import (
 	"github.com/docker/libnetwork/internal/util/fileowner"
 )
 
-// Lengths of a token, in characters: fewer can be guessed by trying.
+// Limits of a token's length, in characters. A shorter one could be guessed.
 const (
 	leastToken = 16
 	mostToken  = 1024
 )
 
-// ReadToken reads the token by which clients of a TCP socket are known, which is all that the
-// file has, but for white space around it. Only its owner may have access to the file, and
-// that is root or the user of this process.
+// ReadToken reads a bearer token from a file, and trims surrounding white space. The file must belong to root or the current user, and
+// be accessible only to its owner.
 func ReadToken(path string) (string, error) {
 	fail := func(format string, params ...any) (string, error) {
 		return "", cnm.E(fmt.Sprintf("token file %q", path), cnm.Invalid, fmt.Errorf(format, params...))
@@ -37,7 +36,7 @@ func ReadToken(path string) (string, error) {
 	if err != nil {
 		return fail("%w", err)
 	}
-	// Systems without owners have other ways to keep a file.
+	// Systems without Unix owners protect files in other ways.
 	if owner, _, known := fileowner.Of(info); known {
 		const others = 0o077
 		if info.Mode().Perm()&others != 0 {

@@ -14,10 +14,10 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// marker is in each file or line that was written here and can have a comment.
+// marker tags the files and lines that setup writes, where the format allows comments.
 const marker = "# dnet setup"
 
-// Plan is what a setup or its undoing does. It has no changes if the host is as it should be.
+// Plan lists the changes of a setup or its undo. It has none if the host is already configured.
 type Plan struct {
 	Changes []Change
 	// Notes say what is left to the user.
@@ -107,7 +107,7 @@ func (c Change) write(content string) error {
 	return err
 }
 
-// edit plans what a function makes of a file's content.
+// edit adds a change to the plan if the function alters the file's content.
 func (p *Plan) edit(path string, edit func(was string) (string, error)) error {
 	was, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -123,7 +123,7 @@ func (p *Plan) edit(path string, edit func(was string) (string, error)) error {
 	return nil
 }
 
-// file plans a whole file, or with undo its removal. One with other content is the user's.
+// file plans to write a whole file, or to remove it if undo is set. A file with other content belongs to the user.
 func (p *Plan) file(path, content string, undo bool) error {
 	return p.edit(path, func(was string) (string, error) {
 		switch {

@@ -38,7 +38,7 @@ func decode(text string) string {
 	return strings.TrimPrefix(text, byteOrderMark)
 }
 
-// setting returns the zero value for one that is absent.
+// setting decodes one key of daemon.json. It returns the zero value if the key is absent.
 func setting[T any](settings daemonJSON, key string) (value T, _ error) {
 	if raw := settings[key]; raw != nil {
 		if err := json.Unmarshal(raw, &value); err != nil {

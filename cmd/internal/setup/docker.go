@@ -34,15 +34,15 @@ func (o Options) live() bool { return filepath.Clean(cmp.Or(o.Root, "/")) == fil
 // usersDNS is a line of the daemon's configuration. It records that undo must keep "dns" in daemon.json.
 const usersDNS = "# Docker was set to use this DNS address before " + marker
 
-// dockerSetup makes the plan of Docker.
+// dockerSetup builds the plan for dnet setup docker.
 type dockerSetup struct {
 	*Plan
 	Options
 	dockerd dockerd
-	// settings are those of daemon.json, and servers its "dns".
+	// settings holds daemon.json, and servers its "dns" entry.
 	settings daemonJSON
 	servers  []string
-	// address is that of the daemon's DNS server; empty if it has none. theirs says that Docker's use of it is not setup's doing.
+	// address is the daemon's DNS address, or empty. theirs is true if the user, not setup, configured Docker to use it.
 	address string
 	theirs  bool
 }

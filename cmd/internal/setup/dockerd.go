@@ -16,15 +16,15 @@ import (
 	"time"
 )
 
-// dockerd is what is known of a host's Docker. The zero value is an old one with default settings.
+// dockerd describes the host's Docker. The zero value is a version before 28 with default settings.
 type dockerd struct {
-	// arguments are those of the running process.
+	// arguments is the command line of the running process.
 	arguments []string
 	// directory is its working directory.
 	directory string
-	// current says that it is version 28 or later, which makes a container's namespace before it calls plugins.
+	// current is true for version 28 or later, which creates a container's namespace before it calls plugins.
 	current bool
-	// nftables says that it reports that firewall back end.
+	// nftables is true if Docker reports that firewall backend.
 	nftables bool
 	// detached are its macvlan and ipvlan networks, whose containers cannot reach the host.
 	detached []string
@@ -144,7 +144,7 @@ func get[T any](ctx context.Context, socket, path string) (out T, _ error) {
 	return out, err
 }
 
-// installedIsCurrent looks for a flag that came with Docker 28.
+// installedIsCurrent reports whether the installed dockerd has a flag that Docker 28 introduced.
 func installedIsCurrent() bool {
 	for _, program := range []string{"dockerd", "/usr/sbin/dockerd"} {
 		if help, err := exec.Command(program, "--help").Output(); err == nil {

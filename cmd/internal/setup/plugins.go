@@ -46,7 +46,7 @@ func Podman(o Options) (*Plan, error) {
 // Network is a network of the daemon for containerd.
 type Network struct {
 	Name, Driver string
-	// Socket is the path of the daemon's.
+	// Socket is the path of the daemon's socket.
 	Socket string
 }
 

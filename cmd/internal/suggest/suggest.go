@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Input is what a suggestion is made of.
+// Input holds the flows and context from which policies are suggested.
 type Input struct {
 	// For selects the containers, and Name starts the names of the policies.
 	For  map[string]string
@@ -26,25 +26,25 @@ type Input struct {
 	// Networks are the names of those that this host has, and Egress its egress policies.
 	Networks []string
 	Egress   []httpapi.Policy
-	// Shared are those of Networks that all hosts have.
+	// Shared lists the cluster networks among Networks.
 	Shared []string
 }
 
-// Suggestion has no networks if nothing was seen.
+// Suggestion holds the suggested policies. It has no networks if there were no flows.
 type Suggestion struct {
 	httpapi.Declaration
 	// Notes say what a reader should check. They have text that containers have chosen.
 	Notes []string
 }
 
-// set has no duplicates.
+// set is a set of strings.
 type set = map[string]bool
 
 type builder struct {
 	Input
 	// allow has the destinations, by network. Each network of a selected container is there.
 	allow map[string]set
-	// sources has, by network and port, who has connected.
+	// sources holds the clients that have connected, by network and port.
 	sources map[string]map[string]set
 	// audits are the policies that have audited a flow, as NAME.NETWORK, and named the DNS names that are allowed.
 	audits, named, notes set
@@ -147,7 +147,7 @@ func portText(f httpapi.Flow) string {
 	return fmt.Sprintf("%d/%s", f.Port, f.Protocol)
 }
 
-// portsOf reports false for a protocol that policies cannot name.
+// portsOf returns a flow's port as a policy's. It returns false for a protocol that policies cannot name.
 func portsOf(f httpapi.Flow) (cnm.PolicyPorts, bool) {
 	ports, err := cnm.ParsePolicyPorts(portText(f))
 	return ports, err == nil && ports.Port == f.Port // the number of a protocol would read as a port

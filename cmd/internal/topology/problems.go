@@ -54,7 +54,7 @@ func (o *Overview) hostsIn(state string) []Host {
 	return slices.DeleteFunc(slices.Clone(o.Hosts), func(h Host) bool { return h.State != state })
 }
 
-// subject makes a sentence about one host or several.
+// subject builds a sentence about the hosts, in the singular or plural.
 func (o *Overview) subject(hosts []Host, one, many string) string {
 	if len(hosts) == 1 {
 		return hosts[0].Name + " " + one

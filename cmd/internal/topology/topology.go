@@ -1,5 +1,5 @@
-// Package topology puts what the daemon's HTTP interface lists into one picture: which hosts there are, which
-// networks each of them has, which containers are in these, and which services the containers belong to.
+// Package topology combines the REST API's lists into one tree of hosts, their networks and containers, and the services that these
+// belong to.
 package topology
 
 import (
@@ -16,10 +16,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Topology is the network as one daemon knows it.
+// Topology is the cluster as one daemon sees it.
 type Topology struct {
-	// Hosts has that of the daemon first, and then those that share networks with it, sorted by name. A host that
-	// shares none is the only one, and has no name.
+	// Hosts lists the daemon's host first, then the others by name. Outside a cluster there is one host, without a name.
 	Hosts []Host `json:"hosts"`
 	// Services are sorted by name.
 	Services []Service `json:"services"`
@@ -32,7 +31,7 @@ type Host struct {
 	Name string `json:"name"`
 	// Address is where other hosts reach it; invalid if there are no others.
 	Address netip.Addr `json:"address,omitzero"`
-	// Away says that its daemon has not reported for a while. Its containers may go on.
+	// Away is true if the host's daemon has not been heard for a while. Its containers may still work.
 	Away bool `json:"away"`
 	// State is one of the State constants, and Silent when a host that is not up was last heard. Etcd says that it is an etcd member,
 	// and Relay names the host that relays packets to it. Only an Overview has these.
@@ -42,7 +41,7 @@ type Host struct {
 	Relay  string    `json:"relay,omitempty"`
 	// Networks are all that the daemon has, or for another host those that it has containers in, sorted by name.
 	Networks []Network `json:"networks"`
-	// Apart are the containers without a network.
+	// Apart lists the containers without a network.
 	Apart []Container `json:"apart"`
 }
 
@@ -51,7 +50,7 @@ type Network struct {
 	ID     string `json:"id"`
 	Name   string `json:"name"`
 	Driver string `json:"driver"`
-	// Shared says that several hosts can have containers in it, and Internal that nothing leads out of it.
+	// Shared is true for a cluster network, and Internal for one without external connectivity.
 	Shared   bool           `json:"shared"`
 	Internal bool           `json:"internal"`
 	Subnets  []netip.Prefix `json:"subnets"`
@@ -59,25 +58,25 @@ type Network struct {
 	Containers []Container `json:"containers"`
 }
 
-// Container is a container, in one network if it is there. An endpoint that is in no container is one without an ID.
+// Container is a container's presence in one network. An endpoint without a container is a Container with an empty ID.
 type Container struct {
-	// ID is what other commands take. Name is to be shown: a name that somebody chose, if there is one.
+	// ID identifies the container to other commands. Name is for display, and prefers a name that a user chose.
 	ID   string `json:"id"`
 	Name string `json:"name"`
 	// Endpoint is the ID of its endpoint in the network, and Policies are the names of those that select it there.
 	Endpoint string   `json:"endpoint,omitempty"`
 	Policies []string `json:"policies,omitempty"`
-	// Interface is the name of the one in the container; empty for containers of other hosts.
+	// Interface is the interface's name in the container. It is empty for other hosts' containers.
 	Interface string       `json:"interface,omitempty"`
 	Addresses []netip.Addr `json:"addresses"`
-	// Ports are published on the host, and Exposed are others that the container is said to listen at, such as "80/tcp".
+	// Ports are published on the host. Exposed lists other declared ports, such as "80/tcp".
 	Ports   []httpapi.PortMapping `json:"ports"`
 	Exposed []string              `json:"exposed"`
-	// Service is the name of the one that it is a member of; empty if there is none.
+	// Service names the service that the container is a backend of, if any.
 	Service string `json:"service,omitempty"`
 }
 
-// Service is a name for several containers.
+// Service is a load-balanced service.
 type Service struct {
 	Name      string       `json:"name"`
 	Network   string       `json:"network"`
@@ -90,7 +89,7 @@ type Service struct {
 	Members []Member `json:"members"`
 }
 
-// Member is a container behind a service.
+// Member is a backend of a service.
 type Member struct {
 	Name     string `json:"name"`
 	Endpoint string `json:"endpoint"`
@@ -101,7 +100,7 @@ type Member struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// Read asks the daemon. What changes between its answers may be in the picture in part.
+// Read builds the topology from several requests to the daemon, so a concurrent change may appear only in part.
 func Read(ctx context.Context, c *client.Client) (Topology, error) {
 	var b builder
 	err := b.read(ctx, c)
@@ -129,8 +128,8 @@ func (b *builder) read(ctx context.Context, c *client.Client) (err error) {
 	return err
 }
 
-// apart returns the sandboxes, unless all of them are in a network: then the endpoints tell as much, and the list is the
-// longest of the daemon's answers.
+// apart returns all sandboxes if any has no network, and otherwise nil. That avoids the daemon's largest reply when the endpoints tell
+// as much.
 func apart(ctx context.Context, c *client.Client, endpoints []httpapi.Endpoint) ([]httpapi.Sandbox, error) {
 	info, err := c.Info(ctx)
 	if err != nil {
@@ -159,7 +158,7 @@ type builder struct {
 
 func (b *builder) build() Topology {
 	out := Topology{Hosts: b.places(), Services: b.balanced()}
-	// Services are endpoints, too, and are no containers.
+	// Services are endpoints too, but not containers.
 	service := make(map[string]bool)
 	for _, s := range b.services {
 		service[s.ID] = true
@@ -185,7 +184,7 @@ func (b *builder) build() Topology {
 	for i := range out.Hosts {
 		host, key := &out.Hosts[i], out.Hosts[i].Name
 		if i == 0 {
-			key = "" // what the daemon has itself
+			key = "" // the daemon's own containers have no host name
 		}
 		for _, n := range b.networks {
 			containers := within[place{key, n.ID}]
@@ -204,7 +203,7 @@ func (b *builder) build() Topology {
 	return out
 }
 
-// quietTime is how long a host may be silent that is not away. It reports every 30 seconds.
+// quietTime is the silence after which a host counts as away. The oldest release sends a heartbeat every 30 seconds.
 const quietTime = 90 * time.Second
 
 // places returns the hosts, still without networks.
@@ -218,7 +217,7 @@ func (b *builder) places() []Host {
 		one := Host{ID: h.ID, Name: cmp.Or(h.Name, short(h.ID)), Address: h.Address, Away: !h.Self && time.Since(h.Seen) > quietTime, Networks: []Network{}, Apart: []Container{}}
 		if h.Self {
 			own = one
-		} else if !known(one.Name) { // endpoints tell hosts by name only
+		} else if !known(one.Name) { // endpoints identify hosts only by name
 			others = append(others, one)
 		}
 	}
@@ -284,7 +283,7 @@ func container(e httpapi.Endpoint) Container {
 	return out
 }
 
-// together has a port once that is published at all addresses of both IP versions: then it has no HostIP.
+// together merges the two mappings of a port that is published on 0.0.0.0 and :: into one without a HostIP.
 func together(ports []httpapi.PortMapping) []httpapi.PortMapping {
 	out := []httpapi.PortMapping{}
 	for _, p := range ports {
@@ -306,7 +305,7 @@ func together(ports []httpapi.PortMapping) []httpapi.PortMapping {
 	return out
 }
 
-// name returns what people call a container. Engines give containers ids, and their names to endpoints.
+// name returns a container's display name: the first of its names and aliases that is not an ID.
 func name(e httpapi.Endpoint) string {
 	for _, name := range append([]string{e.ContainerName, e.Container, e.Name}, e.MyAliases...) {
 		if name != "" && !isID(name) {
@@ -316,7 +315,7 @@ func name(e httpapi.Endpoint) string {
 	return short(cmp.Or(e.Container, e.Name))
 }
 
-// Lengths of ids, in characters: of what is shown, and the least of what is taken for one where there may be a name.
+// shortID is the displayed length of an ID, and longID the minimum length at which a name is taken for an ID.
 const (
 	shortID = 12
 	longID  = 32
@@ -336,7 +335,7 @@ func shown(name string) string {
 	return name
 }
 
-// list returns no nil, which JSON would show as null.
+// list returns a copy that is never nil, which JSON would encode as null.
 func list[T any](items []T) []T { return append([]T{}, items...) }
 
 // natural compares names as people sort them: web2 comes before web10.
@@ -360,7 +359,7 @@ func natural(a, b string) int {
 	return cmp.Compare(len(a), len(b))
 }
 
-// digits returns the number that a text begins with, and what is behind it.
+// digits splits text into its leading digits and the rest.
 func digits(text string) (number, rest string) {
 	rest = strings.TrimLeft(text, "0123456789")
 	return text[:len(text)-len(rest)], rest

@@ -3,11 +3,10 @@ package version
 
 import "runtime/debug"
 
-// stamp is the version that `make dnet` gives to the linker.
+// stamp is the version that `make dnet` sets through the linker.
 var stamp string //nolint:gochecknoglobals // the linker writes to nothing else
 
-// Version returns the stamp, or else the version of the module, which go takes from the tag
-// when it builds. Without both it is "development".
+// Version returns the version set by the linker, or else the module's version from the build information, or else "development".
 func Version() string {
 	if stamp != "" {
 		return stamp

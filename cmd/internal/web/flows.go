@@ -14,9 +14,9 @@ import (
 const (
 	// flowWindow is how long a flow is shown after its last connection.
 	flowWindow = 5 * time.Minute
-	// mostFlows is more than a picture can show.
+	// mostFlows limits the flows in a reply; the page cannot show more.
 	mostFlows = 200
-	// flowsFor is how long all pages share one answer, for which all hosts are asked.
+	// flowsFor is how long the flows are cached, since fetching them queries all hosts.
 	flowsFor = 2 * time.Second
 )
 

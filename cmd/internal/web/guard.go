@@ -13,11 +13,11 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// guard sets the headers of each answer, and refuses what web pages of others send. These could have a name of their
-// own lead to this server ("DNS rebinding"), which the header Host shows: an address in it is none that they control.
+// guard sets security headers on each response, and rejects cross-site requests. It also checks the Host header, which in a DNS
+// rebinding attack has the attacker's domain instead of an IP address.
 func guard(next http.Handler, name string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTime)) // writers of tests have none
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(writeTime)) // test recorders have no deadlines
 		for name, value := range map[string]string{
 			"Cache-Control": "no-store", "Content-Security-Policy": policy, "Cross-Origin-Opener-Policy": "same-origin",
 			"Cross-Origin-Resource-Policy": "same-origin", "Referrer-Policy": "no-referrer", "X-Content-Type-Options": "nosniff",
@@ -32,7 +32,7 @@ func guard(next http.Handler, name string) http.Handler {
 	})
 }
 
-// foreign returns an error for a request that comes from a page of others, or by a name of theirs.
+// foreign returns an error for a cross-site request, or one with an unknown Host.
 func foreign(r *http.Request, name string) error {
 	host := r.Host
 	if split, _, err := net.SplitHostPort(host); err == nil {
@@ -47,7 +47,7 @@ func foreign(r *http.Request, name string) error {
 			return cnm.E("", cnm.Forbidden, fmt.Errorf("origin %q: cross-origin requests are not allowed", origin))
 		}
 	}
-	// Browsers say where a request is from (Fetch Metadata). A link to the page may be anywhere.
+	// Browsers report a request's origin (Fetch Metadata). Links to the page are allowed from any site.
 	switch r.Header.Get("Sec-Fetch-Site") {
 	case "", "none", "same-origin":
 		return nil

@@ -1,5 +1,5 @@
-// Package web serves one page that shows a daemon's network to people with a browser. The page changes nothing: all
-// that can be asked for is what it shows, and the daemon gets requests to read only.
+// Package web serves the read-only web view of a daemon's networks. It exposes only what the page shows, and sends the daemon only
+// read requests.
 package web
 
 import (
@@ -23,27 +23,27 @@ import (
 var files embed.FS
 
 const (
-	// atOnce is how many questions the daemon gets at a time: whoever can open the page could keep it busy.
+	// atOnce limits concurrent requests to the daemon, which any viewer could otherwise keep busy.
 	atOnce = 4
 	// streams is how many pages can follow events at a time. Each holds a connection to the daemon.
 	streams = 64
-	// writeTime is how long a browser may take for an answer, or for one event.
+	// writeTime is the write timeout for a response or one event.
 	writeTime = 30 * time.Second
-	// policy has the browser load nothing from elsewhere, run no script but the page's own, and make no elements of
-	// text (Content Security Policy Level 3, Trusted Types).
+	// policy is the Content Security Policy (Level 3, with Trusted Types). It forbids external resources, scripts other than the
+	// page's own, and creating elements from strings.
 	policy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self'; base-uri 'none'; " +
 		"form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 )
 
-// server answers for one daemon.
+// server serves the web view of one daemon.
 type server struct {
 	client            *client.Client
 	asking, following chan struct{}
 	recent            flowCache
 }
 
-// Handler returns a handler of the page and of what it asks for. Requests must have an address, localhost, or name in
-// their header Host. Streams of events end with ctx.
+// Handler returns the handler for the page and its API. The Host header must be an IP address, localhost or name. Event streams end
+// when ctx is done.
 func Handler(ctx context.Context, c *client.Client, name string) http.Handler {
 	s := &server{client: c, asking: make(chan struct{}, atOnce), following: make(chan struct{}, streams)}
 	page, err := fs.Sub(files, "page")
@@ -60,7 +60,7 @@ func Handler(ctx context.Context, c *client.Client, name string) http.Handler {
 	return guard(mux, name)
 }
 
-// answer makes a handler of a function that asks the daemon.
+// answer returns a handler that calls ask and writes its result as JSON.
 func answer[T any](s *server, ask func(*http.Request) (T, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		select {
@@ -80,7 +80,7 @@ func answer[T any](s *server, ask func(*http.Request) (T, error)) http.HandlerFu
 	}
 }
 
-// fail answers with an error in the form of the daemon's.
+// fail writes an error in the daemon's format.
 func fail(w http.ResponseWriter, err error) {
 	kind := cnm.KindOf(err)
 	reply(w, httpapi.Status(kind), httpapi.Error{Kind: kind, Message: err.Error()})
@@ -92,7 +92,7 @@ func reply(w http.ResponseWriter, status int, value any) {
 	_ = json.NewEncoder(w).Encode(value) // the browser may have gone
 }
 
-// counter has what an interface of a container has received and sent since it was made, in bytes.
+// counter holds the total bytes that a container's interface has received and sent.
 type counter struct {
 	Container string `json:"container"`
 	Interface string `json:"interface"`
@@ -120,7 +120,7 @@ func (s *server) why(r *http.Request) (httpapi.Explanation, error) {
 	return s.client.ExplainOn(r.Context(), query.Get("host"), query.Get("from"), query.Get("to"), uint16(port), query.Get("protocol"))
 }
 
-// events passes on what happens, as server-sent events. It goes on when the daemon is back after it was away.
+// events relays the daemon's events as server-sent events, and resumes after the daemon restarts.
 func (s *server) events(ctx context.Context, w http.ResponseWriter, r *http.Request) {
 	select {
 	case s.following <- struct{}{}:
@@ -135,7 +135,7 @@ func (s *server) events(ctx context.Context, w http.ResponseWriter, r *http.Requ
 	control := http.NewResponseController(w)
 	w.Header().Set("Content-Type", "text/event-stream")
 	send := func(text string) {
-		_ = control.SetWriteDeadline(time.Now().Add(writeTime)) // writers of tests have none
+		_ = control.SetWriteDeadline(time.Now().Add(writeTime)) // test recorders have no deadlines
 		if _, err := w.Write([]byte(text)); err != nil || control.Flush() != nil {
 			cancel()
 		}
@@ -147,7 +147,7 @@ func (s *server) events(ctx context.Context, w http.ResponseWriter, r *http.Requ
 	send(": events\n\n")
 	for event, err := range s.client.Events(asked, options) {
 		if err != nil {
-			return // the browser comes back
+			return // the browser reconnects
 		}
 		text, err := json.Marshal(event)
 		if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// ReadCompose lets the other program read compose files.
+// ReadCompose runs dnet-compose to read a Compose project.
 func (Daemon) ReadCompose(ctx context.Context, request declaration.ComposeRequest) (declaration.ComposeProject, error) {
 	const operation = "read compose files"
 	var answer declaration.ComposeAnswer

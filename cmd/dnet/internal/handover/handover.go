@@ -1,6 +1,5 @@
-// Package handover does what dnet leaves to dnetd, by becoming dnetd: the process keeps
-// its number, its environment, its open files and its parent, and gets another program.
-// So systemd and shells see one program, and nothing waits in between.
+// Package handover runs dnet's daemon commands by exec of dnetd. The process keeps its PID, environment, open files and parent, so
+// systemd and shells see one program, and no wrapper process remains.
 package handover
 
 import (
@@ -18,35 +17,33 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Name is the program to become, Compose the one that reads compose files, and Folder where packages put
-// them that keep them out of the way of commands.
+// Name is the daemon's binary and Compose the Compose reader. Folder is where packages install them, outside $PATH.
 const (
 	Name    = "dnetd"
 	Compose = "dnet-compose"
 	Folder  = "/usr/libexec/dnet"
 )
 
-// Daemon is the daemon in another program. Its methods return only if that program cannot
-// be started; then the error is of kind Unavailable, as it is when no daemon answers.
+// Daemon runs the daemon's commands by exec of dnetd. Run, Check and Serve return only if that fails. The error is then of kind
+// Unavailable, as when no daemon answers.
 type Daemon struct {
-	// Args are those of this program, without its name, which the other gets as they are.
+	// Args are this program's arguments, without its name. They are passed on unchanged.
 	Args []string
 }
 
-// Run becomes the daemon. The flags are among the arguments.
+// Run execs dnetd to run the daemon. The flags are already in Args.
 func (d Daemon) Run(context.Context, settings.Flags) error { return d.become("start the daemon") }
 
-// Check becomes what checks a configuration file. The path is among the arguments.
+// Check execs dnetd to check a configuration file. The path is already in Args.
 func (d Daemon) Check(string, io.Writer) error { return d.become("check the configuration") }
 
-// Serve becomes what serves a container engine. The flags are among the arguments.
+// Serve execs dnetd to run the Docker plugin. The flags are already in Args.
 func (d Daemon) Serve(context.Context, settings.Plugin) error {
 	return d.become("run the Docker plugin")
 }
 
 func (d Daemon) become(operation string) error {
-	// On some systems the path of this program is not known, and its folder is not
-	// searched then.
+	// If the system cannot tell this binary's path, its directory is not searched.
 	self, _ := os.Executable()
 	path, err := find(Name, self, Folder)
 	if err == nil {
@@ -55,7 +52,7 @@ func (d Daemon) become(operation string) error {
 	return cnm.E(operation, cnm.Unavailable, err)
 }
 
-// find looks for the program beside this one, in $PATH, and in the folder.
+// find looks for a program beside this binary, in $PATH, and in folder.
 func find(program, self, folder string) (string, error) {
 	places := []struct{ name, path string }{{"$PATH", program}, {folder, filepath.Join(folder, program)}}
 	if self != "" {
@@ -83,8 +80,7 @@ func find(program, self, folder string) (string, error) {
 	return "", fmt.Errorf("program %q: not found in %s; install it next to dnet", program, strings.Join(missed, " or "))
 }
 
-// sameFile reports whether both paths are there and lead to one file: dnet must not become
-// dnet over and over.
+// sameFile reports whether both paths exist and name the same file. It keeps dnet from executing itself in a loop.
 func sameFile(one, other string) bool {
 	first, err := os.Stat(one)
 	if err != nil {

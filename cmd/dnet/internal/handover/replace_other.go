@@ -10,8 +10,7 @@ import (
 	"os/signal"
 )
 
-// replace comes close to what it is elsewhere: it runs the program, leaves the keyboard's
-// interrupts to it, and ends as it does.
+// replace emulates exec: it runs the program, leaves keyboard interrupts to it, and exits with its code.
 func replace(path string, args []string) error {
 	signal.Ignore(os.Interrupt)
 	defer signal.Reset(os.Interrupt)

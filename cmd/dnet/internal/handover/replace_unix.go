@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// replace makes the process run another program.
+// replace execs the program.
 func replace(path string, args []string) error {
 	return fmt.Errorf("program %q: %w", path, syscall.Exec(path, append([]string{path}, args...), os.Environ()))
 }

@@ -1,6 +1,5 @@
-// Command manpages writes the manual pages of dnet into a folder. It is for `make install`
-// and for packages; dnet itself links no such library, since all that is linked costs time
-// at each start.
+// Command manpages writes dnet's man pages into a directory, for `make install` and packages. It is separate because each linked
+// package slows the start of dnet.
 package main
 
 import (
@@ -31,14 +30,14 @@ func main() {
 	}
 }
 
-// write writes a page for each command, and makes the folder if it is not there.
+// write writes a man page for each command, creating the directory if needed.
 func write(folder, stamp string) error {
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return err
 	}
 	root := command.Root(command.Options{Version: stamp})
 	root.DisableAutoGenTag = true
-	root.InitDefaultCompletionCmd() // else it is there only when the commands run
+	root.InitDefaultCompletionCmd() // cobra otherwise adds it only when a command runs
 	header := &doc.GenManHeader{Title: "DNET", Section: "8", Source: "dnet " + stamp, Manual: "libnetwork"}
 	return doc.GenManTree(root, header, folder)
 }

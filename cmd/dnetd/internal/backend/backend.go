@@ -1,5 +1,4 @@
-// Package backend opens the engine that a settings file describes, for the daemon and for the plugin of a
-// container engine.
+// Package backend opens the engine that a configuration file describes. The daemon and the standalone Docker plugin use it.
 package backend
 
 import (
@@ -21,8 +20,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/process"
 )
 
-// Open opens the engine on the data directory, which no other process may have open. Configure, unless it is nil, adds to the
-// configuration from the settings.
+// Open opens the engine on the data directory, which no other process may have open. If configure is not nil, it can amend the
+// engine's configuration first.
 func Open(ctx context.Context, f *configfile.File, configure func(*engine.Config) error) (*engine.Engine, error) {
 	if nokernel.Selected(nil) {
 		return nil, nokernel.Unsupported("the daemon")
@@ -113,7 +112,7 @@ func storeOptions(c configfile.Client) (engine.StoreOptions, error) {
 	return engine.StoreOptions{Log: slog.Default(), TLS: tls}, nil
 }
 
-// explain names the process that has the store open, if there is one.
+// explain replaces err with one that names the process holding the store's lock, if there is one.
 func explain(path string, err error) error {
 	if path == "" {
 		return err
@@ -125,7 +124,7 @@ func explain(path string, err error) error {
 	return cnm.E("open "+path, cnm.Exists, fmt.Errorf("in use by process %d (%s): one daemon at a time may use a data dir; stop that one, or choose another with --data-dir", pid, name))
 }
 
-// MakeFolder makes a folder that all may enter and only root may change. One that is there stays as it is.
+// MakeFolder creates a directory with mode 0755. An existing one keeps its mode.
 func MakeFolder(path string) error {
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -136,8 +135,7 @@ func MakeFolder(path string) error {
 	return os.Chmod(path, 0o755) // whatever the umask is
 }
 
-// SetLog makes the log that the settings ask for that of the whole program: the library writes to the default
-// one. Without a writer it goes to the standard error.
+// SetLog creates the configured logger and makes it slog's default, which the library uses. A nil writer means stderr.
 func SetLog(f *configfile.File, to io.Writer, level slog.Leveler) *slog.Logger {
 	if to == nil {
 		to = os.Stderr

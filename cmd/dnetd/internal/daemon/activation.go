@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// passedFiles returns the sockets that systemd has for this process, with their names; none is no error. It clears the
-// environment, so that no other process takes them.
+// passedFiles returns the named sockets that systemd has passed to this process, if any. It clears their environment variables, so
+// that children do not claim them.
 func passedFiles() ([]*os.File, error) {
 	ours, count := os.Getenv("LISTEN_PID") == strconv.Itoa(os.Getpid()), os.Getenv("LISTEN_FDS")
 	files := activation.Files(true)
@@ -22,12 +22,12 @@ func passedFiles() ([]*os.File, error) {
 	return files, nil
 }
 
-// activatedListeners listens at sockets that systemd has opened, if they are protected enough.
+// activatedListeners returns listeners for the sockets from systemd. It refuses a TCP socket that lacks the required authentication.
 func activatedListeners(files []*os.File, guarded protection) ([]net.Listener, error) {
 	var all []net.Listener
 	for _, file := range files {
 		listener, err := net.FileListener(file)
-		_ = file.Close() // the listener has its own
+		_ = file.Close() // the listener has its own descriptor
 		if err != nil {
 			closeAll(all)
 			return nil, cnm.E(fmt.Sprintf("systemd socket %q", file.Name()), cnm.Invalid, fmt.Errorf("not a listening stream socket: %w", err))

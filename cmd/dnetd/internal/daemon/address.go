@@ -18,30 +18,29 @@ import (
 // defaultTCP is what tcp:// without an address means.
 const defaultTCP = "127.0.0.1:2385"
 
-// maxSocketPath is how long the path of a Unix socket may be: sun_path of unix(7), less
-// its zero byte.
+// maxSocketPath is the longest path of a Unix socket: the size of sun_path in unix(7), without the NUL.
 const maxSocketPath = 107
 
-// network is a kind of address.
+// network is the scheme of a listen address.
 type network string
 
 const (
 	unixNetwork network = "unix"
 	tcpNetwork  network = "tcp"
-	// activated are the sockets that systemd has opened.
+	// activated stands for the sockets passed by systemd.
 	activated network = "fd"
 )
 
-// address is where to listen.
+// address is a listen address of the API.
 type address struct {
 	network network
 	// where is the path of a Unix socket, or the host and port.
 	where string
-	// loopback says that only this machine can reach it.
+	// loopback is true if only this machine can reach the address.
 	loopback bool
 }
 
-// String is the form that parseAddress reads.
+// String returns the address in the form that parseAddress reads.
 func (a address) String() string { return string(a.network) + "://" + a.where }
 
 // parseAddress reads unix:///path, tcp://[address][:port] and fd://.
@@ -100,7 +99,7 @@ func parseTCP(rest string) (address, error) {
 	return a, nil
 }
 
-// parseAddresses reads all hosts and refuses what may not be listened at.
+// parseAddresses parses the listen addresses. It refuses duplicates, and TCP addresses that lack the required authentication.
 func parseAddresses(hosts []string, guarded protection) ([]address, error) {
 	var all []address
 	seen := make(map[address]bool)
@@ -123,11 +122,11 @@ func parseAddresses(hosts []string, guarded protection) ([]address, error) {
 	return all, nil
 }
 
-// protection is what keeps others than root from using TCP sockets, each client of which has
-// root's rights. Unix sockets have a mode.
+// protection is the authentication configured for TCP listeners, whose clients have root's rights. Unix sockets rely on their file
+// mode.
 type protection struct {
 	certificates, token bool
-	// insecure says that nothing is to keep them from it.
+	// insecure explicitly allows unauthenticated clients.
 	insecure bool
 }
 
@@ -135,10 +134,10 @@ func protectionOf(d *configfile.Dnet) protection {
 	return protection{certificates: d.TLSCert != "", token: d.TokenFile != "", insecure: d.Insecure}
 }
 
-// none reports whether every client is let in.
+// none reports whether clients need no authentication.
 func (p protection) none() bool { return !p.certificates && !p.token }
 
-// warn tells what an address without protection means.
+// warn logs a warning if an address accepts unauthenticated clients.
 func (p protection) warn(log *slog.Logger, where string) {
 	if p.none() {
 		log.Warn("EVERY USER OF THIS MACHINE IS ROOT BY THIS ADDRESS: a client needs no certificate and no token, "+
@@ -147,9 +146,8 @@ func (p protection) warn(log *slog.Logger, where string) {
 	}
 }
 
-// check returns an error if the protection is not enough for an address, which only this
-// machine reaches if it is of the loopback. A token is not enough beyond it, since the way
-// there can be listened to.
+// check returns an error if the authentication is too weak for an address. A token is enough only on loopback, because elsewhere it
+// could be intercepted.
 func (p protection) check(where string, loopback bool) error {
 	reason := ""
 	switch {

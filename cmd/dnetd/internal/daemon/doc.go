@@ -1,5 +1,3 @@
-// Package daemon is what dnetd does: it reads the configuration, makes a controller of it,
-// serves its API on sockets, and ends in an orderly way. [Run] is all of
-// it. The containers' networks do not need the daemon to run; they stay when it ends, and
-// the next one finds them.
+// Package daemon implements dnetd. [Run] reads the configuration, opens the engine, serves the REST API and shuts down gracefully.
+// Containers stay connected when the daemon exits, and the next one adopts them.
 package daemon

@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Defaults of what the settings file leaves out.
+// Defaults for settings that the configuration file omits.
 const (
 	defaultNetwork         = "bridge"
 	defaultDriver          = "bridge"
@@ -23,13 +23,12 @@ const (
 	defaultMaxConnections  = 1024
 )
 
-// fillDefaults makes the configuration say what is meant. Hosts stay as they are, since
-// their default depends on systemd.
+// fillDefaults sets the default of each omitted setting. It skips Hosts, whose default depends on systemd.
 func fillDefaults(cfg *configfile.File) {
 	cfg.Daemon.DefaultDriver = cmp.Or(cfg.Daemon.DefaultDriver, defaultDriver)
 	d := &cfg.Dnet
 	if d.Plugin != "" {
-		// An engine's rules drop what no rule of iptables has accepted before them.
+		// Docker's FORWARD policy drops packets that no iptables rule has accepted.
 		cfg.Daemon.FirewallBackend = cmp.Or(cfg.Daemon.FirewallBackend, "iptables")
 	}
 	if !d.NoDefaultNetwork {
@@ -42,7 +41,7 @@ func fillDefaults(cfg *configfile.File) {
 	d.MaxConnections = cmp.Or(d.MaxConnections, defaultMaxConnections)
 }
 
-// logLevel is the level of the log; the configuration is valid.
+// logLevel returns the log level of a validated configuration.
 func logLevel(cfg *configfile.File) slog.Level {
 	if cfg.Daemon.Debug {
 		return slog.LevelDebug
@@ -52,7 +51,7 @@ func logLevel(cfg *configfile.File) slog.Level {
 	return level
 }
 
-// effective is what the configuration comes to, a setting a line, in the form of the file.
+// effective returns the effective configuration as lines of TOML.
 func effective(cfg *configfile.File) []string {
 	dnet := cfg.Dnet
 	if len(dnet.Hosts) == 0 {
@@ -67,7 +66,7 @@ func effective(cfg *configfile.File) []string {
 	return lines
 }
 
-// table writes a table of the file, with the names of the fields as keys.
+// table returns a struct as the lines of a TOML table, with its field names as keys.
 func table(name string, settings any) []string {
 	lines := []string{"[" + name + "]"}
 	v := reflect.ValueOf(settings)

@@ -13,25 +13,26 @@ import (
 	"github.com/docker/libnetwork/internal/dns/resolver"
 )
 
-// What name servers outside do is judged by at least as many questions, of the last minutes.
+// Upstream DNS counts as failing if all queries of a window have failed. A window needs fewQuestions queries, and lasts at least
+// judgedTime.
 const (
 	fewQuestions = 5
 	judgedTime   = time.Minute
 )
 
-// health tries what the daemon cannot do without.
+// health checks the resources that the daemon depends on.
 type health struct {
 	engine *engine.Engine
 
 	mu sync.Mutex // guards what follows
-	// before and since are what the forwarder had counted, and when.
+	// before holds the DNS forwarder's counters at the start of the window, which is since.
 	before resolver.ForwarderStatistics
 	since  time.Time
 }
 
 func newHealth(e *engine.Engine) *health { return &health{engine: e, since: time.Now()} }
 
-// check tells what is wrong at the moment.
+// check returns the daemon's current problems.
 func (h *health) check(context.Context) httpapi.Health {
 	var problems []string
 	config := h.engine.Inside().Config
@@ -57,7 +58,7 @@ func (h *health) check(context.Context) httpapi.Health {
 	return httpapi.Health{Healthy: len(problems) == 0, Problems: problems}
 }
 
-// judge compares what has been asked outside with what was some time ago.
+// judge returns a problem if all upstream DNS queries of the current window have failed. It starts a new window after judgedTime.
 func (h *health) judge(now resolver.ForwarderStatistics, at time.Time) (problem string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -72,7 +73,7 @@ func (h *health) judge(now resolver.ForwarderStatistics, at time.Time) (problem 
 	return problem
 }
 
-// writable writes a file, as a record is: until it is on the disk.
+// writable checks that a file can be written and synced in the directory.
 func writable(folder string) error {
 	file, err := os.CreateTemp(folder, ".health")
 	if err != nil {

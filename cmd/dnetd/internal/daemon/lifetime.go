@@ -17,15 +17,14 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// How long to wait before a sandbox that could not be deleted is tried again, at first and
-// at last.
+// The first and the longest delay before a failed sandbox deletion is retried.
 const (
 	firstRetry = time.Second
 	lastRetry  = time.Minute
 )
 
-// lifetimes deletes sandboxes whose owners have ended. What it follows is on the records,
-// so that the next daemon goes on with it.
+// lifetimes deletes sandboxes whose owner process has exited. The owners are stored in the records, so the next daemon resumes
+// watching them.
 type lifetimes struct {
 	engine mortality
 	log    *slog.Logger
@@ -34,12 +33,12 @@ type lifetimes struct {
 	group  sync.WaitGroup
 
 	mu sync.Mutex
-	// followed ends the following of a sandbox, by its id.
+	// followed maps a sandbox ID to the function that stops watching its owner.
 	followed map[string]context.CancelFunc
 	stopped  bool
 }
 
-// mortality is what the engine does for lifetimes.
+// mortality is the part of the engine that lifetimes uses.
 type mortality interface {
 	View() *engine.View
 	Events(ctx context.Context, after uint64) iter.Seq[engine.Event]
@@ -53,7 +52,7 @@ func newLifetimes(ctx context.Context, e mortality, log *slog.Logger) *lifetimes
 	return l
 }
 
-// forget ends the following of sandboxes that were deleted.
+// forget stops watching the owners of sandboxes as these are deleted.
 func (l *lifetimes) forget() {
 	for event := range l.engine.Events(l.ctx, math.MaxUint64) {
 		switch {
@@ -105,7 +104,7 @@ func (l *lifetimes) Follow(sandboxID string, owner httpserver.Owner) error {
 		p = nil
 	case err != nil:
 		return err
-	case p.Start != owner.Start: // the number is another's now
+	case p.Start != owner.Start: // the PID has been reused
 		if err := p.Close(); err != nil {
 			return err
 		}
@@ -122,7 +121,7 @@ func (l *lifetimes) Follow(sandboxID string, owner httpserver.Owner) error {
 	ctx, cancel := context.WithCancel(l.ctx)
 	l.followed[sandboxID] = cancel
 	l.group.Go(func() {
-		// Nobody tells of a sandbox that had gone before it was followed.
+		// No event comes for a sandbox that was deleted before the watch began.
 		defer l.end(func(id string) bool { return id == sandboxID })
 		if p != nil {
 			err := p.Wait(ctx)
@@ -141,8 +140,7 @@ func (l *lifetimes) Follow(sandboxID string, owner httpserver.Owner) error {
 	return nil
 }
 
-// delete takes the sandbox away. What cannot be done now, as with a full disk, is tried
-// again until the daemon ends; then the next start does it.
+// delete deletes the sandbox. After a failure, as on a full disk, it retries until the daemon exits; the next daemon then tries again.
 func (l *lifetimes) delete(sandboxID string, owner httpserver.Owner) {
 	for retry := (backoff.Backoff{First: firstRetry, Max: lastRetry}); ; {
 		sb := l.engine.View().Sandbox(sandboxID)
@@ -162,7 +160,7 @@ func (l *lifetimes) delete(sandboxID string, owner httpserver.Owner) {
 	}
 }
 
-// restore goes on with what an earlier daemon followed.
+// restore resumes watching the owners that an earlier daemon recorded.
 func (l *lifetimes) restore() {
 	for _, rec := range l.engine.View().Sandboxes() {
 		owner, ok := httpserver.OwnerOf(rec.Labels)
@@ -175,7 +173,7 @@ func (l *lifetimes) restore() {
 	}
 }
 
-// stop ends the following, and waits for deletions under way.
+// stop ends all watches, and waits for deletions in progress.
 func (l *lifetimes) stop() {
 	l.mu.Lock()
 	l.stopped = true

@@ -8,25 +8,24 @@ import (
 	"github.com/docker/libnetwork/internal/util/connlimit"
 )
 
-// refusalTime bounds the telling of the reason to a client that is one too many.
+// refusalTime is the timeout for telling a client that the connection limit is reached.
 const refusalTime = 100 * time.Millisecond
 
-// clientsPart is the part of the process's descriptors that connections of clients may take
-// at most. Half of them are for published ports, and the rest for containers.
+// clientsPart limits API connections to 1/clientsPart of the file descriptors. Half are for published ports, and the rest for
+// containers.
 const clientsPart = 8
 
-// mostClients is how many connections there may be at a time.
+// mostClients returns the limit on concurrent API connections.
 func mostClients(configured, descriptors int) int {
-	if descriptors == 0 { // it is not known
+	if descriptors == 0 { // the descriptor limit is unknown
 		return configured
 	}
 	return min(configured, max(1, descriptors/clientsPart))
 }
 
-// limitedListener refuses connections above the limit, which all listeners share, unless
-// another listener or client has more: that one gives way, so that clients by TCP do not
-// keep those of the Unix socket out. A connection that speaks HTTP as it comes gets the reason;
-// one by TLS is closed.
+// limitedListener enforces the connection limit that all listeners share. At the limit, a listener or client with more connections
+// loses one, so TCP clients cannot lock out the Unix socket; otherwise the new connection is refused. A plain HTTP client is told why,
+// and a TLS connection is just closed.
 type limitedListener struct {
 	net.Listener
 	level *connlimit.Level
@@ -41,7 +40,7 @@ func (l limitedListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		var from net.TCPAddr // stays empty for a Unix socket, each client of which counts alone
+		var from net.TCPAddr // stays empty for a Unix socket, where each connection counts as its own client
 		if address, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
 			from = *address
 		}
@@ -62,7 +61,7 @@ func (l limitedListener) refuse(conn net.Conn) {
 		"Content-Length: %d\r\nConnection: close\r\n\r\n%s", len(reason), reason)
 }
 
-// limitedConn gives its place back once it is closed.
+// limitedConn releases its connection slot when it is closed.
 type limitedConn struct {
 	net.Conn
 	place *connlimit.Place

@@ -20,7 +20,7 @@ import (
 // socketMode lets root, and the group if there is one, use a Unix socket.
 const socketMode = 0o660
 
-// unixListener removes its file when it is closed, unless it has become another's.
+// unixListener removes its socket file on Close, unless another process has replaced it.
 type unixListener struct {
 	*net.UnixListener
 	path string
@@ -38,8 +38,7 @@ func (l *unixListener) Close() error {
 	return l.UnixListener.Close()
 }
 
-// probe looks what is at the path of a socket to be. A living daemon there is an error,
-// and what is no socket; a dead one's file is to be replaced.
+// probe checks that a socket can be created at path. A stale socket may be replaced; a live one or another kind of file is an error.
 func probe(path string) error {
 	op := "listen at unix://" + path
 	info, err := os.Lstat(path)
@@ -62,8 +61,8 @@ func probe(path string) error {
 	return cnm.E(op, cnm.Exists, errors.New("a daemon is already running there; stop it, or name another path"))
 }
 
-// listenUnix makes the socket in a folder that only root can enter, gives it its group and
-// mode, and moves it to its place: nobody ever finds it there with another mode.
+// listenUnix creates the socket in a directory that only root can enter, sets its group and mode, and renames it to path. It is thus
+// never reachable with another mode.
 func listenUnix(path string, group int) (_ net.Listener, err error) {
 	op := "listen at unix://" + path
 	if err := probe(path); err != nil {

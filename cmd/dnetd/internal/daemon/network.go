@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/survey"
 )
 
-// needDefaultNetwork makes the default network, unless it is there or not wanted. That it
-// cannot be made is a warning: there may be containers and other networks to look after.
+// needDefaultNetwork creates the default network, unless it exists or is disabled. A failure is only logged, because other networks
+// and their containers still need the daemon.
 func (d *daemon) needDefaultNetwork(ctx context.Context) {
 	name := d.config.Daemon.DefaultNetwork
 	if d.config.Dnet.NoDefaultNetwork || name == "" {
@@ -31,7 +31,7 @@ func (d *daemon) makeDefaultNetwork(ctx context.Context, name string) error {
 	}
 	draft := engine.Network{Name: name, EnableIPv4: true}
 	if d.config.Daemon.DefaultDriver == defaultDriver {
-		// A bridge of that name which is there already is taken as it stands.
+		// An existing bridge of that name is adopted unchanged.
 		draft.Options = map[string]string{optBridge: d.config.Dnet.DefaultBridge}
 		pool, err := d.defaultSubnet(ctx)
 		if err != nil {
@@ -48,11 +48,10 @@ func (d *daemon) makeDefaultNetwork(ctx context.Context, name string) error {
 	return nil
 }
 
-// optBridge is the option of the driver "bridge" that names the link.
+// optBridge is the bridge driver's option for the link's name.
 const optBridge = "com.docker.network.bridge.name"
 
-// compareBridge says so if the default network, which an earlier start made, is on another
-// bridge than is configured now.
+// compareBridge logs a warning if the existing default network is not on the configured bridge.
 func (d *daemon) compareBridge(n *engine.Network) {
 	has := n.Options[optBridge]
 	if wanted := d.config.Dnet.DefaultBridge; has != "" && has != wanted {
@@ -61,8 +60,7 @@ func (d *daemon) compareBridge(n *engine.Network) {
 	}
 }
 
-// defaultSubnet is that of the configuration, or of the bridge if it is there and has one; without
-// either the address manager chooses.
+// defaultSubnet returns the subnet of the existing bridge, or else the configured one. If there is neither, IPAM chooses.
 func (d *daemon) defaultSubnet(ctx context.Context) (none engine.PoolConfig, err error) {
 	address, err := d.bridgeAddress(ctx)
 	if err != nil {
@@ -79,7 +77,7 @@ func (d *daemon) defaultSubnet(ctx context.Context) (none engine.PoolConfig, err
 	return engine.PoolConfig{Pool: address.Masked(), Gateway: address.Addr()}, nil
 }
 
-// bridgeAddress returns the first IPv4 address of the bridge, if it is there.
+// bridgeAddress returns the first IPv4 address of the default bridge, if it exists.
 func (d *daemon) bridgeAddress(ctx context.Context) (netip.Prefix, error) {
 	report, err := survey.Take(ctx, survey.Options{HostNamespace: d.config.Daemon.HostNamespace})
 	if errors.Is(err, cnm.Unsupported) {
@@ -101,7 +99,7 @@ func (d *daemon) bridgeAddress(ctx context.Context) (netip.Prefix, error) {
 	return netip.Prefix{}, nil
 }
 
-// clean deletes all that the engine has, and says how far it has come.
+// clean deletes all sandboxes and networks, and logs its progress.
 func (d *daemon) clean(ctx context.Context) {
 	if err := d.engine().Access.Close(ctx); err != nil {
 		d.log.Warn("clean up: cannot remove the WireGuard peers", "error", err)

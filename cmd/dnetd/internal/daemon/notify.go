@@ -10,15 +10,14 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// notifier tells systemd how the daemon is, by the datagrams of sd_notify(3). Without
-// systemd it does nothing.
+// notifier sends the daemon's state to systemd, as sd_notify(3) does. Without systemd it does nothing.
 type notifier struct {
 	socket string
-	// watchdog is how often systemd wants a sign of life; zero means never.
+	// watchdog is systemd's watchdog timeout; zero means none.
 	watchdog time.Duration
 }
 
-// newNotifier reads the environment and clears it, so that no child speaks for the daemon.
+// newNotifier reads systemd's environment variables and clears them, so that children cannot notify in the daemon's name.
 func newNotifier() (notifier, error) {
 	watchdog, err := systemd.SdWatchdogEnabled(true)
 	if err != nil {
@@ -31,12 +30,12 @@ func newNotifier() (notifier, error) {
 	return n, nil
 }
 
-// sendTime bounds the wait for systemd, which may have much to read.
+// sendTime is the timeout for a notification, since systemd may be busy.
 const sendTime = 10 * time.Second
 
-// send tells systemd; the state has one assignment a line, and a control message passes on
-// descriptors. A name that begins with @ is one of the abstract name space, which net knows.
-// SdNotify cannot do this: it passes no descriptors, has no deadline, and needs $NOTIFY_SOCKET to stay set.
+// send sends a state, with one assignment a line, and an optional control message that passes descriptors. Package net treats a socket
+// name with a leading @ as abstract. SdNotify is not used because it passes no descriptors, has no deadline, and needs $NOTIFY_SOCKET
+// to stay set.
 func (n notifier) send(state string, control ...byte) error {
 	if n.socket == "" {
 		return nil
@@ -46,7 +45,7 @@ func (n notifier) send(state string, control ...byte) error {
 	if err != nil {
 		return cnm.E("notify systemd", cnm.Unavailable, err)
 	}
-	defer conn.Close()                                  //nolint:errcheck // a datagram is sent or not
+	defer conn.Close()                                  //nolint:errcheck // nothing is buffered
 	_ = conn.SetWriteDeadline(time.Now().Add(sendTime)) // it is open
 	if _, _, err := conn.WriteMsgUnix([]byte(state), control, &net.UnixAddr{Name: n.socket, Net: "unixgram"}); err != nil {
 		return cnm.E("notify systemd", cnm.Unavailable, err)
@@ -54,7 +53,7 @@ func (n notifier) send(state string, control ...byte) error {
 	return nil
 }
 
-// reloading is the state that a reload begins with; READY=1 ends it.
+// reloading tells systemd that a reload has begun; READY=1 ends it.
 func (n notifier) reloading() error {
 	return n.send(systemd.SdNotifyReloading + "\n" + systemd.SdNotifyMonotonicUsec())
 }

@@ -12,18 +12,17 @@ import (
 	"github.com/docker/libnetwork/internal/configfile"
 )
 
-// Options are what the command line says to Run, and what surrounds it.
+// Options holds the command-line settings and the environment for Run.
 type Options struct {
 	settings.Flags
 
-	// Version is the program's, as it is told to clients.
+	// Version is the version that the daemon reports to clients.
 	Version string
 	// LogOutput is where the log goes; nil means the standard error.
 	LogOutput io.Writer
 }
 
-// load reads the file and lets what the options say override it; the defaults are filled
-// in. The path is that of the file, or empty if there is none.
+// load reads the configuration file, applies the flags over it, and fills in defaults. The returned path is empty if there is no file.
 func (o *Options) load() (cfg *configfile.File, path string, err error) {
 	path, named := o.ConfigFile, true
 	if path == "" {

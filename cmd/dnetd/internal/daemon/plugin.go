@@ -35,9 +35,8 @@ func (d *daemon) containerd() runtimes.Containerd {
 	return runtimes.Containerd{Socket: runtimes.ContainerdSocket(), DistrustImages: d.config.Dnet.DistrustImageLabels}
 }
 
-// servePlugin serves a container engine beside the daemon's own clients, if the
-// configuration says so, until stop is called. An engine asks again for half a minute if
-// it gets no answer, so that a restart of the daemon does not show. It sets the follower's RemoveEnded.
+// servePlugin serves the Docker plugin, if one is configured, until stop is called. Docker retries for 30 s, so it does not notice a
+// restart of the daemon. It sets the follower's RemoveEnded.
 func (d *daemon) servePlugin(ctx context.Context, follower *runtimes.Options) (stop func(), err error) {
 	name := d.config.Dnet.Plugin
 	if name == "" {

@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
-// reload takes over what may change while the daemon runs: the level of the log, labels,
-// certificates and the token. A file that is wrong changes nothing.
+// reload applies the settings that can change at run time: the log level, labels, certificates and token. An invalid file changes
+// nothing.
 func (d *daemon) reload() {
 	if err := d.notifier.reloading(); err != nil {
 		d.log.Error("notify systemd", "error", err)
@@ -50,7 +50,7 @@ func (d *daemon) reload() {
 	d.level.Set(logLevel(fresh))
 	refused := unchangeable(d.config, fresh)
 	if had != (certs != nil) {
-		// Sockets do not begin or cease to use TLS.
+		// Turning TLS on or off needs a restart.
 		refused = append(refused, "dnet.tlscacert", "dnet.tlscert", "dnet.tlskey")
 	}
 	if hadToken != (token != nil) {
@@ -62,7 +62,7 @@ func (d *daemon) reload() {
 	d.log.Info("reloaded", "file", path)
 }
 
-// unchangeable names the settings that differ and need a restart.
+// unchangeable returns the names of the changed settings that need a restart.
 func unchangeable(old, fresh *configfile.File) []string {
 	free := map[string]bool{"LogLevel": true, "TLSCACert": true, "TLSCert": true, "TLSKey": true, "TokenFile": true, "Debug": true, "Labels": true}
 	var keys []string
@@ -88,7 +88,7 @@ func unchangeable(old, fresh *configfile.File) []string {
 	return keys
 }
 
-// dump writes the records and all goroutines to a file that the log names.
+// dump writes the records and goroutine stacks to a file, and logs its path.
 func (d *daemon) dump() {
 	var out bytes.Buffer
 	encoder := json.NewEncoder(&out)
@@ -96,7 +96,7 @@ func (d *daemon) dump() {
 	if err := encoder.Encode(diag.State(d.engine().Engine)); err != nil {
 		d.log.Error("dump the state", "error", err)
 	}
-	// 2 is the form of a panic, which says how long each has been waiting.
+	// Level 2 is the format of a panic, which shows how long each goroutine has waited.
 	if err := pprof.Lookup("goroutine").WriteTo(&out, 2); err != nil {
 		d.log.Error("dump the goroutines", "error", err)
 	}

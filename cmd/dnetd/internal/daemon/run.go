@@ -29,7 +29,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/connlimit"
 )
 
-// daemon is one run.
+// daemon holds the state of one call of Run.
 type daemon struct {
 	options  Options
 	config   *configfile.File
@@ -37,39 +37,36 @@ type daemon struct {
 	log      *slog.Logger
 	notifier notifier
 	certs    certificates
-	// token is what clients by TCP must send; nil if there is none.
+	// token is the bearer token that TCP clients must send, or nil.
 	token atomic.Pointer[string]
-	// labels are those in the answer of GET /info; a reload replaces them.
+	// labels are reported by GET /info. A reload replaces them.
 	labels atomic.Pointer[[]string]
-	// sockets are those of containers' DNS servers.
+	// sockets keeps the containers' DNS sockets across restarts.
 	sockets *fdstore.Store
 	// proxies keeps the userland proxies running while the engine is reopened.
 	proxies portmap.Standby
 	gate    gate
 	cluster *manager.Manager
-	// broken gets an error if there is no engine any more.
+	// broken receives an error if the engine cannot be reopened.
 	broken chan error
-	// signals are those that the process has got and that nobody has looked at.
+	// signals queues the signals that have not been handled yet.
 	signals chan os.Signal
-	// hurried says that a signal asked the daemon to end at once, while it was ending.
+	// hurried is set when a second signal interrupts the shutdown.
 	hurried bool
 }
 
-// signalBacklog is how many signals may wait, as a rule while the daemon starts; of more the
-// rest is dropped.
+// signalBacklog is how many signals can be queued, as during startup. Further ones are dropped.
 const signalBacklog = 8
 
 // errHurried is what Run returns after a second signal.
 var errHurried = cnm.E("end", cnm.Unavailable, errors.New("interrupted by a second signal; the next start repairs unfinished changes"))
 
-// Run runs the daemon until ctx is done, or a signal tells it to end: SIGTERM and SIGINT.
-// Containers stay connected, and the next daemon finds them, unless the configuration asks
-// for a clean end. Another such signal makes it return at once, with an error; then the
-// process must end, since what went on goes on. All that is wrong with the configuration,
-// the sockets or the data is an error before the first request is answered.
+// Run runs the daemon until ctx is done or it receives SIGTERM or SIGINT. Containers stay connected, unless shutdownclean is set. A
+// second signal makes Run return an error at once; the process must then exit, because work is still in progress.
+//
+// Errors in the configuration, sockets or data are returned before the first request is served.
 func Run(ctx context.Context, o Options) (err error) {
-	// A signal that comes while the daemon starts is heard when it has started: only what
-	// nobody has asked to be told of ends the process.
+	// Subscribe first, so that a signal during startup is queued instead of killing the process.
 	d := &daemon{options: o, signals: make(chan os.Signal, signalBacklog), broken: make(chan error, 1)}
 	signal.Notify(d.signals, handledSignals()...)
 	defer signal.Stop(d.signals)
@@ -123,10 +120,10 @@ func (d *daemon) start(ctx context.Context) error {
 	return d.cluster.Start(func() error { return d.open(ctx) })
 }
 
-// close closes the engine. What it has made stays.
+// close closes the engine, and leaves networks and containers in place.
 func (d *daemon) close() error {
 	if d.hurried {
-		return nil // it has been told already
+		return nil // the interruption has been reported already
 	}
 	return d.unlessHurried(func() {
 		d.gate.close()
@@ -134,8 +131,8 @@ func (d *daemon) close() error {
 	})
 }
 
-// unlessHurried does something, unless a signal comes that asks to end at once: then it is
-// left to itself, and to the end of the process.
+// unlessHurried runs do and waits for it. A termination signal ends the wait with errHurried, and do keeps running until the process
+// exits.
 func (d *daemon) unlessHurried(do func()) error {
 	done := make(chan struct{})
 	go func() {
@@ -155,15 +152,15 @@ func (d *daemon) unlessHurried(do func()) error {
 	}
 }
 
-// listener is where requests come in.
+// listener is an API listener.
 type listener struct {
 	net.Listener
 	name string
-	// local says that it is a Unix socket, whose clients' processes are known.
+	// local is true for a Unix socket, whose clients' PIDs are known.
 	local bool
 }
 
-// loadSecrets reads what clients by TCP are known by.
+// loadSecrets reads the TLS certificates and the token that authenticate TCP clients.
 func (d *daemon) loadSecrets() error {
 	tlsConfig, err := loadTLS(&d.config.Dnet)
 	if err != nil {
@@ -175,7 +172,7 @@ func (d *daemon) loadSecrets() error {
 	return err
 }
 
-// listen opens all sockets, or none. The files are sockets that systemd has opened.
+// listen opens all listeners, or none on error. Files are the sockets passed by systemd.
 func (d *daemon) listen(ctx context.Context, files []*os.File) (_ []listener, err error) {
 	if err := d.loadSecrets(); err != nil {
 		return nil, err
@@ -260,8 +257,7 @@ func closeListeners(all []listener) {
 	}
 }
 
-// Check reads the configuration file, strictly, and writes what would be in force with it.
-// An empty path is the file that Run would read.
+// Check validates a configuration file and writes the effective settings to out. An empty path means the file that Run would read.
 func Check(o Options, path string, out io.Writer) error {
 	if path != "" {
 		o.ConfigFile = path
@@ -289,7 +285,7 @@ func Check(o Options, path string, out io.Writer) error {
 	return err
 }
 
-// dumpPath is where a dump for SIGUSR1 goes.
+// dumpPath returns the path of the file that SIGUSR1 writes.
 func (d *daemon) dumpPath() string {
 	return filepath.Join(d.config.Daemon.ExecRoot, "dump-"+time.Now().UTC().Format("20060102T150405.000")+".txt")
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/httpserver"
 )
 
-// Limits of a connection. A request's head is small, and its body a megabyte at most, so
-// who needs longer for them means no good; answers have limits of their own.
+// Limits of an API connection. Headers are small and a body is at most 1 MiB, so a slower client is cut off. Responses have their own
+// limits.
 const (
 	headTime = 5 * time.Second
 	bodyTime = 30 * time.Second
@@ -53,12 +53,12 @@ func (d *daemon) serve(ctx context.Context, listeners []listener) error {
 		d.shutDown(servers)
 	})
 	for _, s := range servers {
-		_ = s.Close() // they are closed, but for a hurry
+		_ = s.Close() // they are still open only after an interrupted shutdown
 	}
 	return errors.Join(err, hurried)
 }
 
-// newServer makes the server of one listener. By TCP a web page could reach it too.
+// newServer returns the HTTP server for a listener. On TCP it also rejects browser requests, and checks the token.
 func (d *daemon) newServer(l listener, handler http.Handler) *http.Server {
 	if !l.local {
 		handler = httpserver.Guard(handler, d.config.Dnet.AllowedHosts...)
@@ -73,7 +73,7 @@ func (d *daemon) newServer(l listener, handler http.Handler) *http.Server {
 	}
 }
 
-// wait returns when it is time to end, with the reason if that is an error.
+// wait blocks until the daemon should shut down. It returns an error if a failure is the cause.
 func (d *daemon) wait(ctx context.Context, failed <-chan error) error {
 	for {
 		select {
@@ -97,8 +97,7 @@ func (d *daemon) wait(ctx context.Context, failed <-chan error) error {
 	}
 }
 
-// shutDown lets requests under way end, within the time that the configuration gives them,
-// and takes no new ones.
+// shutDown stops accepting requests, and waits up to shutdowntimeout for those in progress.
 func (d *daemon) shutDown(servers []*http.Server) {
 	ctx, cancel := context.WithTimeout(context.Background(), d.config.Dnet.ShutdownTimeout)
 	defer cancel()
@@ -114,7 +113,7 @@ func (d *daemon) shutDown(servers []*http.Server) {
 	}
 	group.Wait()
 	if d.config.Dnet.ShutdownClean {
-		// However long it takes: a second signal ends it.
+		// There is no timeout; a second signal interrupts the wait.
 		d.clean(context.Background())
 		if err := d.cluster.StopRelay(); err != nil {
 			d.log.Warn("dnet-relay keeps running", "error", err)
@@ -122,8 +121,8 @@ func (d *daemon) shutDown(servers []*http.Server) {
 	}
 }
 
-// watchdog tells systemd that the daemon lives: its controller answers. What else may be
-// wrong, such as a full disk, a restart would not repair.
+// watchdog pings systemd's watchdog as long as the engine responds. It ignores other problems, such as a full disk, which a restart
+// would not fix.
 func (d *daemon) watchdog(ctx context.Context) (stop func()) {
 	if d.notifier.watchdog == 0 {
 		return func() {}
@@ -131,7 +130,7 @@ func (d *daemon) watchdog(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
 	group.Go(func() {
-		// Half the time, as sd_watchdog_enabled(3) advises.
+		// Ping at half the timeout, as sd_watchdog_enabled(3) advises.
 		ticker := time.NewTicker(d.notifier.watchdog / 2)
 		defer ticker.Stop()
 		for {
@@ -140,7 +139,7 @@ func (d *daemon) watchdog(ctx context.Context) (stop func()) {
 				return
 			case <-ticker.C:
 			}
-			d.engine().View().Networks() // it does not return if a lock is held for ever
+			d.engine().View().Networks() // blocks if the engine is deadlocked
 			if err := d.notifier.send("WATCHDOG=1"); err != nil {
 				d.log.Error("notify systemd", "error", err)
 			}

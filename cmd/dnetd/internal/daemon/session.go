@@ -14,15 +14,15 @@ import (
 	"github.com/docker/libnetwork/internal/httpserver"
 )
 
-// session is an engine with what depends on it. When the host joins or leaves a cluster, another one takes its place.
+// session holds an open engine and the components that depend on it. It is replaced when the host joins or leaves a cluster.
 type session struct {
 	engine  *engine.Engine
 	started time.Time
 	life    *lifetimes
 	handler *httpserver.Server
-	// stopPlugin ends what serves a container engine.
+	// stopPlugin stops the Docker plugin.
 	stopPlugin func()
-	// stopGoingBack ends the taking back of declarations that are not confirmed.
+	// stopGoingBack stops the worker that rolls back unconfirmed applies.
 	stopGoingBack func()
 }
 
@@ -34,7 +34,7 @@ func (d *daemon) Engine() *engine.Engine {
 	return nil
 }
 
-// configure adds what outlives an engine to the configuration of the next one.
+// configure adds the resources that outlive an engine to the next engine's configuration.
 func (d *daemon) configure(c *engine.Config) error {
 	c.Sockets, c.Proxies = d.sockets, &d.proxies
 	return d.cluster.Configure(c)
@@ -43,7 +43,7 @@ func (d *daemon) configure(c *engine.Config) error {
 // engine returns the current engine.
 func (d *daemon) engine() engine.Inside { return d.gate.current.Load().engine.Inside() }
 
-// open opens the engine on the data dir, which no other daemon may have, and lets requests at it.
+// open opens the engine on the data directory, and routes requests to it.
 func (d *daemon) open(ctx context.Context) error {
 	s := &session{started: time.Now(), stopPlugin: func() {}}
 	d.log.Info("opening the data dir", "data", d.config.Daemon.DataDir, "version", d.options.Version)
@@ -71,7 +71,7 @@ func (d *daemon) open(ctx context.Context) error {
 	return err
 }
 
-// goBack takes declarations back that are not confirmed, until the session ends.
+// goBack starts the worker that rolls back unconfirmed applies. It runs until the session ends.
 func (s *session) goBack(ctx context.Context) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var group sync.WaitGroup
@@ -79,7 +79,7 @@ func (s *session) goBack(ctx context.Context) {
 	s.stopGoingBack = func() { cancel(); group.Wait() }
 }
 
-// close closes the engine. What it has made stays.
+// close closes the engine, and leaves networks and containers in place.
 func (s *session) close() {
 	s.stopPlugin()
 	s.stopGoingBack()
@@ -87,22 +87,22 @@ func (s *session) close() {
 	s.engine.Close()
 }
 
-// gate leads requests to the session of the moment. While another one takes its place, they wait.
+// gate routes requests to the current session, and holds them while the session is replaced.
 type gate struct {
 	current atomic.Pointer[session]
-	// requests is held for reading by each, and for writing while there is no session.
+	// requests is read-locked by each request, and write-locked while there is no session.
 	requests sync.RWMutex
-	// ending says that no stream is to begin any more.
+	// ending is set once no new stream may start.
 	ending atomic.Bool
 
 	mu     sync.Mutex // is held while the session changes, and guards closed
-	closed bool       // no session follows
+	closed bool       // the daemon is shutting down
 }
 
-// errEnding is for requests that come while the daemon ends.
+// errEnding is returned for requests that arrive during shutdown.
 var errEnding = cnm.E("", cnm.Unavailable, errors.New("the daemon is shutting down; try again after it has restarted"))
 
-// passKey finds what a request has entered the gate with.
+// passKey is the context key of the function that releases a request's read lock.
 type passKey struct{}
 
 // ServeHTTP implements http.Handler.
@@ -113,13 +113,13 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.current.Load().handler.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), passKey{}, leave)))
 }
 
-// endStreams ends what clients read until they have enough.
+// endStreams closes open streams, such as events, and refuses new ones.
 func (g *gate) endStreams() {
 	g.ending.Store(true)
 	_ = g.current.Load().handler.Close() // it is always nil
 }
 
-// close closes the session, and none follows. It does not wait for requests: they have had their time.
+// close closes the last session. It does not wait for requests, whose grace period has passed.
 func (g *gate) close() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -137,7 +137,7 @@ func (d *daemon) Reopen(ctx context.Context, change func(context.Context) error)
 	}
 	ctx = context.WithoutCancel(ctx)
 	g := &d.gate
-	_ = g.current.Load().handler.Close() // clients of streams come again
+	_ = g.current.Load().handler.Close() // ends the streams, whose clients reconnect
 	g.requests.Lock()
 	defer g.requests.Unlock()
 	g.mu.Lock()

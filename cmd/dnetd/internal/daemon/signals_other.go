@@ -6,7 +6,7 @@ import "os"
 
 func handledSignals() []os.Signal { return []os.Signal{os.Interrupt} }
 
-// Nothing reloads or dumps here.
+// This system has no signals for reload and dump.
 
 func signalReload() os.Signal { return nil }
 

@@ -10,10 +10,10 @@ import (
 	"github.com/docker/libnetwork/internal/configfile"
 )
 
-// certificates are those that TCP sockets use, which a reload replaces.
+// certificates holds the TLS configuration of TCP listeners. A reload replaces it.
 type certificates struct{ current atomic.Pointer[tls.Config] }
 
-// loadTLS reads the files; nil means that there are none.
+// loadTLS reads the TLS files. It returns nil if none are configured.
 func loadTLS(d *configfile.Dnet) (*tls.Config, error) {
 	if d.TLSCert == "" {
 		return nil, nil
@@ -28,7 +28,7 @@ func loadTLS(d *configfile.Dnet) (*tls.Config, error) {
 	}, nil
 }
 
-// loadToken reads the token of clients by TCP; nil means that there is none.
+// loadToken reads the bearer token for TCP clients. It returns nil if none is configured.
 func loadToken(d *configfile.Dnet) (*string, error) {
 	if d.TokenFile == "" {
 		return nil, nil
@@ -37,7 +37,7 @@ func loadToken(d *configfile.Dnet) (*string, error) {
 	return &token, err
 }
 
-// config is what a listener needs: each connection gets the certificates of the moment.
+// config returns a listener's TLS configuration, which gives each new connection the current certificates.
 func (c *certificates) config() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12,

@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel"
 )
 
-// handler makes what answers requests by a session's engine.
+// handler returns the REST API handler for a session's engine.
 func (d *daemon) handler(s *session) *httpserver.Server {
 	o := diag.Options{Engine: s.engine, Version: d.options.Version, DefaultNetwork: d.config.Daemon.DefaultNetwork, Settings: d.config, Cluster: d.cluster.Health}
 	server := httpserver.New(httpserver.Options{

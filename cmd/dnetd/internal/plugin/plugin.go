@@ -1,5 +1,4 @@
-// Package plugin runs the networks of this machine as a plugin of a container engine: by
-// itself, or beside what else a daemon does with its controller.
+// Package plugin runs the Docker network and IPAM plugin, standalone or inside the daemon.
 package plugin
 
 import (
@@ -24,14 +23,13 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/docker/socket"
 )
 
-// Setup says what a plugin is made of.
+// Setup configures a Plugin.
 type Setup struct {
-	// Name is what users of the engine call it.
+	// Name is the driver's name in Docker.
 	Name string
-	// Socket is where it answers; empty means where engines look for that name.
+	// Socket is the path to listen on. Empty means Docker's default path for Name.
 	Socket string
-	// Engine is this library's, which has the networks. Its data dir has the file of the
-	// addresses that are managed for the container engine, too.
+	// Engine holds the networks. The addresses allocated for Docker are also stored in its data directory.
 	Engine *engine.Engine
 	// EngineSocket and HasContainer are as in server.Options.
 	EngineSocket string
@@ -39,7 +37,7 @@ type Setup struct {
 	Log          *slog.Logger
 }
 
-// Plugin answers an engine. Open makes one.
+// Plugin serves Docker's plugin protocol. Create one with Open.
 type Plugin struct {
 	setup    Setup
 	store    cnm.Store
@@ -47,7 +45,7 @@ type Plugin struct {
 	handler  *server.Server
 }
 
-// Open opens the book of addresses and the socket. No request is answered before Serve.
+// Open opens the lease database and the socket. Requests are not answered until Serve is called.
 func Open(ctx context.Context, s Setup) (*Plugin, error) {
 	if err := manage.CheckName(s.Name); err != nil {
 		return nil, err
@@ -65,7 +63,7 @@ func Open(ctx context.Context, s Setup) (*Plugin, error) {
 func (p *Plugin) open(ctx context.Context) error {
 	s := p.setup
 	config := s.Engine.Inside().Config
-	// A store in a nil pointer would be none.
+	// Assign the store only on success: a nil pointer would make a non-nil interface.
 	store, err := bolt.Open(filepath.Join(config.DataDir, "leases-"+s.Name+".db"), bolt.Options{})
 	if err != nil {
 		return err
@@ -85,7 +83,7 @@ func (p *Plugin) open(ctx context.Context) error {
 	return err
 }
 
-// pools are those of the engine: only one of the two gives a subnet to a network.
+// pools returns the engine's address pools, which the plugin's IPAM shares: a network gets its subnet from only one of the two.
 func pools(config engine.Config, id string) builtin.Config {
 	out := builtin.Config{ULA: builtin.ULAFor(id), NeverUse: config.NeverUse}
 	for _, pool := range config.Pools {
@@ -94,8 +92,8 @@ func pools(config engine.Config, id string) builtin.Config {
 	return out
 }
 
-// avoid returns what the host reaches already, and the subnets of all networks, also those
-// that the host has no part in.
+// avoid returns the prefixes that new subnets must not overlap: the host's routes and the subnets of all networks, including those
+// without a link on this host.
 func (p *Plugin) avoid(ctx context.Context) ([]netip.Prefix, error) {
 	host, err := kernel.Open(kernel.Options{HostNamespace: p.setup.Engine.Inside().Config.HostNamespace, Instance: "plugin"})
 	if err != nil {
@@ -113,7 +111,7 @@ func (p *Plugin) avoid(ctx context.Context) ([]netip.Prefix, error) {
 	return prefixes, nil
 }
 
-// Serve answers until ctx is done, and then gives requests under way the time to end.
+// Serve serves requests until ctx is done, and then gives those in progress the grace period to finish.
 func (p *Plugin) Serve(ctx context.Context, grace time.Duration) error {
 	p.setup.Log.Info("serving a container engine", "plugin", p.setup.Name, "at", "unix://"+p.setup.Socket)
 	return server.Serve(ctx, p.listener, p.handler, grace, p.setup.Log)
@@ -124,7 +122,7 @@ func (p *Plugin) RemoveEnded(ctx context.Context, sb *cnm.Sandbox, confirmed boo
 	return p.handler.RemoveEnded(ctx, sb, confirmed)
 }
 
-// Close gives the socket and the book back, after Serve has returned.
+// Close closes the socket and the lease database. Call it after Serve has returned.
 func (p *Plugin) Close() error {
 	var errs []error
 	if p.listener != nil {

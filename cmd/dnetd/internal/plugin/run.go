@@ -19,19 +19,19 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/docker/manage"
 )
 
-// grace is how long requests under way may take at the end.
+// grace is how long requests in progress may take at shutdown.
 const grace = 10 * time.Second
 
-// Options are what the command line says to Run, and the program around it.
+// Options holds the command-line settings and the environment for Run.
 type Options struct {
 	settings.Plugin
 	// LogOutput is where the log goes; nil means the standard error.
 	LogOutput io.Writer
-	// Version is the program's.
+	// Version is the program's version.
 	Version string
 }
 
-// config reads the file and lets the options override it.
+// config reads the configuration file and applies the flags over it.
 func (o *Options) config() (f *configfile.File, err error) {
 	f = configfile.Default()
 	if o.ConfigFile != "" {
@@ -44,15 +44,15 @@ func (o *Options) config() (f *configfile.File, err error) {
 		flags.DataDir = filepath.Join(configfile.DefaultDataDir, "plugin", o.Name)
 	}
 	if flags.DataDir != "" {
-		f.Scopes.Local = configfile.Scope{} // which is the daemon's
+		f.Scopes.Local = configfile.Scope{} // that store belongs to the daemon
 	}
 	f.Override(flags)
 	f.Daemon.FirewallBackend = cmp.Or(f.Daemon.FirewallBackend, "iptables")
 	return f, f.Check()
 }
 
-// Run serves an engine until ctx is done, or SIGTERM or SIGINT comes. Containers stay
-// connected, and the next run finds them.
+// Run serves Docker until ctx is done or the process receives SIGTERM or SIGINT. Containers stay connected, and the next run adopts
+// them.
 func Run(ctx context.Context, o Options) (err error) {
 	o.Name = cmp.Or(o.Name, settings.DefaultPlugin)
 	if err := manage.CheckName(o.Name); err != nil {
