@@ -68,6 +68,11 @@ func (a *Agent) remote(id string, n *cnm.Network) *cnm.Elsewhere {
 			out.Down[r.Node], out.Fenced[r.Node] = a.Down(n, r.Node), a.Fences(id, r.Node)
 		}
 	}
+	if clustered && a.claims.Isolated(id) {
+		for _, h := range a.Table.Others() {
+			out.Fenced[h.ID] = true
+		}
+	}
 	return out
 }
 

@@ -79,5 +79,8 @@ func (a *Agent) RemoveHost(ctx context.Context, h cluster.Host, force bool) erro
 			}
 		}
 	}
-	return a.Table.ForgetHost(ctx, h.ID, a.pools.ReleaseNode)
+	if a.options.Transient { // it follows no acknowledgements
+		return a.Table.ForgetHost(ctx, h.ID, a.pools.ReleaseNode)
+	}
+	return a.Table.ForgetHost(ctx, h.ID, a.claims.ReleaseHost)
 }

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -41,7 +42,43 @@ func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 			return err
 		}
 	}
-	return a.reserveEndpoints(ctx, u, v.With(c), c)
+	after := v.With(c)
+	if err := a.reserveEndpoints(ctx, u, after, c); err != nil || a.options.Transient {
+		return err
+	}
+	return a.catchUp(ctx, u, after, c)
+}
+
+// catchUp keeps this host's first container in an overlay network from starting on a view in which a reused address still has the
+// names and rights of its last holder.
+func (a *Agent) catchUp(ctx context.Context, u *undo.Stack, after *cnm.View, c *cnm.Change) error {
+	for _, p := range c.Endpoints {
+		if !cnm.Joins(p) {
+			continue
+		}
+		n := after.Network(p.Is.NetworkID)
+		if !isGlobal(n) || n.TunnelID == 0 || n.Dynamic || a.Table.Awaited(n.ID) {
+			continue
+		}
+		if p.Was != nil {
+			release, err := a.Table.MarkStarting(ctx, p.Is)
+			u.Push("publish the endpoint again", func(context.Context) error { release(); return nil })
+			if c.Done(release); err != nil {
+				return err
+			}
+		}
+		err := a.Table.CatchUp(ctx, n.ID)
+		if errors.Is(err, cnm.Unavailable) {
+			err = a.claims.Isolate(ctx, n.ID)
+		}
+		if err == nil {
+			err = a.Local.AwaitLearned(ctx, n.ID)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkUnencrypted refuses unencrypted overlay networks, and containers in them, where their tunnels cannot work.

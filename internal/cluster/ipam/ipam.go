@@ -88,7 +88,8 @@ type claim struct {
 	private bool
 }
 
-// fence keeps a host away from a network's containers here until it has acknowledged a release.
+// fence keeps a host away from a network's containers here until it has acknowledged a release. One without a Host is that of
+// Keeper.Isolate.
 type fence struct {
 	Host string `json:"host"`
 	store.Release

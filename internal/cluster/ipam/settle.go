@@ -265,11 +265,11 @@ func (k *Keeper) liftFences(ctx context.Context) error {
 	k.mu.Unlock()
 	var result error
 	for _, f := range fences {
-		unaware, err := k.Table.Acks.Unaware(ctx, f.Release, false)
+		kept, err := k.stillNeeded(ctx, f)
 		if err != nil {
 			return err
 		}
-		if slices.Contains(unaware, f.Host) {
+		if kept {
 			result = core.ErrPending
 			continue
 		}

@@ -137,6 +137,9 @@ func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network
 	key := placeKey(n.ID, ep.ID)
 	release = t.hold(key)
 	place := &cluster.Place{Node: t.Node, NetworkID: n.ID, Name: ep.Name}
+	if ep.SandboxID != "" && n.TunnelID != 0 {
+		place.MAC = startingMAC()
+	}
 	place.Schema = placeVersion(place)
 	offline := t.Offline() && !ep.Balanced && t.Places(n.ID) != nil
 	if !offline {
@@ -254,11 +257,8 @@ func (t *Table) remove(ctx context.Context, gone map[string]*cluster.Place) erro
 				if !removed || gone[keys[0]].Node != t.Node || !t.tunneled(networkID) {
 					return nil
 				}
-				value, err := get(tx, releasedKey(networkID, t.Node))
-				if err != nil {
-					return err
-				}
-				return put(tx, releasedKey(networkID, t.Node), count{Schema: cluster.FirstVersion, Count: decodeCount(value) + 1})
+				_, err := t.countRelease(tx, networkID)
+				return err
 			})
 			if err != nil {
 				return err

@@ -266,7 +266,7 @@ func (t *Table) concernsFeatures(p *cluster.Place) bool {
 	if p.Service || p.HandedOver || p.Backend || len(p.IngressPorts) > 0 {
 		return true
 	}
-	return p.Node != t.Node && (len(p.Names) > 0 || len(p.Addresses) > 0 || !p.MAC.IsZero())
+	return p.Node != t.Node && (len(p.Names) > 0 || len(p.Addresses) > 0 || !p.MAC.IsZero() && p.MAC != startingMAC())
 }
 
 // add changes a count, and deletes it at zero.

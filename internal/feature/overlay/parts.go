@@ -210,6 +210,13 @@ func (f *Feature) next(v *cnm.View, n *cnm.Network, now time.Time) *cnm.Forwardi
 			out.Admitted[host] = cmp.Or(left, now)
 		}
 	}
+	for _, node := range cmp.Or(hosts, &cnm.Cluster{}).Nodes {
+		if v.Elsewhere(n.ID).Fenced[node.ID] { // it gets no relayTime: its VIPs and names lead to a new holder of an address
+			for _, source := range append(node.Sources(), node.Address) {
+				delete(out.Admitted, source)
+			}
+		}
+	}
 	return out
 }
 

@@ -1,0 +1,41 @@
+package ipam
+
+import (
+	"context"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cluster/store"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Isolate is called when a container starts without quorum. If it is this host's first in the network, no host has waited for this one
+// before it reused an address. So all other hosts are cut off from the network here, until the view has caught up with the store.
+func (k *Keeper) Isolate(ctx context.Context, networkID string) error {
+	if k.Table.Listed(networkID) {
+		return nil
+	}
+	all := fence{Release: store.Release{NetworkID: networkID}}
+	k.mu.Lock()
+	if !slices.Contains(k.fences, all) {
+		k.fences = append(k.fences, all)
+	}
+	k.mu.Unlock()
+	k.Changed()
+	return k.save(ctx)
+}
+
+// Isolated reports whether Isolate has cut off all other hosts from a network.
+func (k *Keeper) Isolated(networkID string) bool { return k.Fences(networkID, "") }
+
+// stillNeeded reports whether a fence must stay.
+func (k *Keeper) stillNeeded(ctx context.Context, f fence) (bool, error) {
+	if f.Host == "" {
+		joined := func(ep *cnm.Endpoint) bool { return ep.SandboxID != "" }
+		return !k.Table.Awaited(f.NetworkID) && (k.Table.Claiming(f.NetworkID) || slices.ContainsFunc(k.Core.View().EndpointsOf(f.NetworkID), joined)), nil
+	}
+	unaware, err := k.Table.Acks.Unaware(ctx, f.Release, false)
+	if err != nil || slices.Contains(unaware, f.Host) {
+		return true, err
+	}
+	return k.inheritFence(ctx, f)
+}

@@ -1,0 +1,168 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/backoff"
+)
+
+// An address is reused once the hosts with containers in its network have acknowledged its release. A host that starts its first
+// container was not among them, and its view may still have the address's last holder. So it first marks the endpoint as starting,
+// which makes later releases wait for it, and then catches up with the earlier ones.
+
+// catchUpTime is how long an operation waits for this host's view to catch up with the store.
+const catchUpTime = 10 * time.Second
+
+// startingMAC returns the MAC address in the record of a container that is starting. Hosts of all releases count a record with a MAC
+// address as a container. Without a tunnel address it gets no forwarding entry.
+func startingMAC() netstate.MAC { return netstate.MAC{0x02} }
+
+// Awaited reports whether the view has a running container of this host in a network. Other hosts then wait for this one's
+// acknowledgements, and the view has all releases from before they did.
+func (t *Table) Awaited(networkID string) bool {
+	v := t.local.Core.View()
+	return t.hasOwn(networkID, func(id string, p *cluster.Place) bool {
+		ep := v.Endpoint(id)
+		return !p.MAC.IsZero() && p.MAC != startingMAC() && ep != nil && ep.SandboxID != ""
+	})
+}
+
+// Listed reports whether the last view has a container of this host in a network, running or not.
+func (t *Table) Listed(networkID string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.containers[networkID][t.Node] > 0
+}
+
+// Claiming reports whether an operation is creating, renaming or joining an endpoint in a network.
+func (t *Table) Claiming(networkID string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for key := range t.claimed {
+		if networkOf(key) == networkID {
+			return true
+		}
+	}
+	return false
+}
+
+// hasOwn reports whether the view is live, and has an endpoint of this host that matches. It calls match with mu held.
+func (t *Table) hasOwn(networkID string, match func(id string, p *cluster.Place) bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, p := range t.sides[side{networkID, true}] {
+		if t.placesLive && match(id, p) {
+			return true
+		}
+	}
+	return false
+}
+
+// MarkStarting marks an existing endpoint as starting, as ClaimEndpoint does for a new one. Release is called when the join is
+// committed or has failed, also after an error.
+func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (release func(), err error) {
+	key := placeKey(ep.NetworkID, ep.ID)
+	if release = t.hold(key); t.Offline() {
+		return release, nil
+	}
+	unlock, err := t.lockPublishing(ctx) // a comparison that is under way would remove the mark
+	if err != nil {
+		return release, err
+	}
+	defer unlock()
+	err = t.store.Update(ctx, func(tx cnm.Tx) error {
+		p, err := getPlace(tx, key)
+		if p == nil || p.Node != t.Node {
+			return err
+		}
+		return p.edit(tx, func(p *cluster.Place) { p.Schema, p.MAC, p.Published = cluster.RecordVersion, startingMAC(), 0 })
+	})
+	if errors.Is(err, cnm.Unavailable) {
+		err = nil // the container starts from the last view
+	}
+	return release, err
+}
+
+// CatchUp waits until the table has the releases in a network that no host has waited for this one to acknowledge. It fails with
+// cnm.Unavailable without quorum, and with cnm.Timeout if the store answers but its changes do not arrive.
+func (t *Table) CatchUp(ctx context.Context, networkID string) error {
+	starting := func(id string, p *cluster.Place) bool {
+		return p.MAC == startingMAC() && t.claimed[placeKey(networkID, id)] > 0
+	}
+	return t.awaitView(ctx, func() (bool, error) {
+		if t.hasOwn(networkID, starting) { // the counts may never be equal while containers keep stopping
+			return true, nil
+		}
+		prefix, stored := releasedKey(networkID, ""), make(map[string]int64)
+		entries, err := t.list(ctx, prefix)
+		for _, entry := range entries {
+			stored[strings.TrimPrefix(entry.Key, keyReleased)] = decodeCount(entry.Value)
+		}
+		t.mu.Lock()
+		known := maps.Clone(t.released)
+		t.mu.Unlock()
+		maps.DeleteFunc(known, func(key string, _ int64) bool { return !strings.HasPrefix(key, networkID+"/") })
+		return maps.Equal(known, stored), err
+	})
+}
+
+// CountRelease counts a release by this host in a network, and waits until the table has it. A host that acknowledges this release
+// knows all earlier ones too, including those of a host that was removed.
+func (t *Table) CountRelease(ctx context.Context, networkID string) (Release, error) {
+	r := Release{NetworkID: networkID, Node: t.Node, At: time.Now()}
+	err := t.store.Update(ctx, func(tx cnm.Tx) (err error) {
+		r.Count, err = t.countRelease(tx, networkID)
+		return err
+	})
+	if err != nil {
+		return r, err
+	}
+	return r, t.awaitView(ctx, func() (bool, error) {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		return t.released[networkID+"/"+t.Node] >= r.Count, nil
+	})
+}
+
+// Counted reports whether the store still has the count that a release is acknowledged by. It is deleted with its host.
+func (t *Table) Counted(ctx context.Context, r Release) (counted bool, err error) {
+	err = t.store.View(ctx, func(tx cnm.Tx) error {
+		value, err := get(tx, releasedKey(r.NetworkID, r.Node))
+		counted = value != nil
+		return err
+	})
+	return counted, err
+}
+
+// countRelease increments this host's count of releases in a network, and returns it.
+func (t *Table) countRelease(tx cnm.Tx, networkID string) (int64, error) {
+	value, err := get(tx, releasedKey(networkID, t.Node))
+	if err != nil {
+		return 0, err
+	}
+	next := decodeCount(value) + 1
+	return next, put(tx, releasedKey(networkID, t.Node), count{Schema: cluster.FirstVersion, Count: next})
+}
+
+// awaitView calls done until it returns true or an error.
+func (t *Table) awaitView(ctx context.Context, done func() (bool, error)) error {
+	pause := backoff.Backoff{First: firstPause, Max: lastLook}
+	for end := time.Now().Add(catchUpTime); ; {
+		if outage := t.Outage(); outage != nil && t.Offline() {
+			return cnm.E("", cnm.Unavailable, outage.Err)
+		}
+		if is, err := done(); is || err != nil {
+			return err
+		}
+		if time.Now().After(end) || pause.Wait(ctx) != nil {
+			return cnm.E("", cnm.Timeout, errors.New("this host is behind the cluster store, and may not know who has which address; try again"))
+		}
+	}
+}
