@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // This file says what operations make of records. What the new records need is the business
@@ -39,6 +40,9 @@ func (c *Core) DeleteNetwork(ctx context.Context, id string, here bool) error {
 			return change, cnm.ErrNoSuchNetwork(id)
 		}
 		change.Networks = []cnm.Pair[cnm.Network]{{Was: n}}
+		if n.TunnelID != 0 && v.Forwarding(id) == nil { // an earlier process has left rules for other hosts, which no record describes
+			change.Then(func(ctx context.Context) error { return c.sweepOwner(ctx, n.Owner()) })
+		}
 		for _, ep := range v.EndpointsOf(id) {
 			if v.IsHostAccess(ep) {
 				change.Endpoints = append(change.Endpoints, cnm.Pair[cnm.Endpoint]{Was: ep})
@@ -455,4 +459,14 @@ func (c *Core) SetNamespace(ctx context.Context, sandboxID, source string) error
 		draft.Namespace.Kind = cnm.Bound
 		return &cnm.Change{Sandboxes: []cnm.Pair[cnm.Sandbox]{{Was: sb, Is: &draft}}, Source: source}, nil
 	})
+}
+
+// sweepOwner deletes all that an owner has in the host's namespace.
+func (c *Core) sweepOwner(ctx context.Context, owner string) error {
+	observed, err := c.host.Observe(ctx, "")
+	changes := netstate.Diff(slices.DeleteFunc(observed, func(p netstate.Part) bool { return p.Owner != owner }), nil)
+	if err != nil || len(changes) == 0 {
+		return err
+	}
+	return c.host.Apply(ctx, changes)
 }
