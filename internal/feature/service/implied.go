@@ -63,7 +63,7 @@ func (f *Feature) settle(ctx context.Context, networkID, name string) error {
 	}
 	if errors.Is(err, cnm.Exists) {
 		f.Log.Debug("another host is creating the service", "service", name, "network", networkID, "error", err)
-		return nil
+		return core.ErrPending // its creation may still fail
 	}
 	if errors.Is(err, cnm.NotFound) {
 		return nil

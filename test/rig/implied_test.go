@@ -1,0 +1,35 @@
+package rig_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/test/rig"
+)
+
+func TestImpliedServiceIsCreatedAfterARivalFails(t *testing.T) {
+	rig.Run(t, 2, func(c *rig.Cluster) {
+		shop, h := c.CreateNetwork("shop", false), c.Hosts()[0]
+		taken := c.Hosts()[1].MustAttach(shop, engine.Endpoint{Name: "taken"})
+		c.Advance(time.Minute)
+		rival, failed := heirOf(taken), make(chan error)
+		rival.Name, rival.Balanced = "web", true
+		go func() { // it holds the name while it waits for the address
+			_, err := h.CreateEndpoint(c.T.Context(), rival)
+			failed <- err
+		}()
+		c.Advance(100 * time.Millisecond)
+		h.MustAttach(shop, engine.Endpoint{Name: "backend", Service: "web"})
+		if <-failed == nil {
+			c.T.Fatal("a service has got a container's address")
+		}
+		c.Eventually(10*time.Second, func() error {
+			if len(h.Services(c.T.Context(), shop.ID)) != 1 {
+				return errors.New("the backend has no service")
+			}
+			return nil
+		})
+	})
+}
