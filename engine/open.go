@@ -127,6 +127,7 @@ func (e opening) assemble(ctx context.Context) error {
 	e.outbox.Load(messages)
 	e.identity.Load(e.View())
 	e.attach.Load(e.View())
+	e.service.Load(e.View())
 	if err := e.core.Take(ctx); err != nil {
 		return err
 	}

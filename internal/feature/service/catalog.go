@@ -213,6 +213,7 @@ func (f *Feature) with(networkID string, do func(*catalog)) {
 	f.mu.Unlock()
 	if due != nil {
 		f.look(networkID, due)
+		f.rewriteInherited(networkID)
 	}
 	do(f.catalogs[networkID])
 }

@@ -39,8 +39,10 @@ type Feature struct {
 	writers  chan struct{} // has one value for each sandbox whose VIPs are being written
 	group    sync.WaitGroup
 
-	catalogMu sync.Mutex // guards catalogs and their contents
+	catalogMu sync.Mutex // guards catalogs, their contents and inherited
 	catalogs  map[string]*catalog
+	// inherited has the IDs of the networks whose containers may still have the VIPs of an earlier process.
+	inherited map[string]bool
 
 	mu sync.Mutex // guards what follows; it may be taken while catalogMu is held
 	// due has the changes that the catalogs have not seen yet, by network ID.
@@ -66,7 +68,7 @@ func New(options Options) *Feature {
 	f := &Feature{
 		Options: options, writers: make(chan struct{}, maxWriters), catalogs: make(map[string]*catalog),
 		due: make(map[string]*pending), networks: make(map[string]bool), clients: make(map[string]*client),
-		checks: make(map[string]map[string]runningCheck),
+		checks: make(map[string]map[string]runningCheck), inherited: make(map[string]bool),
 	}
 	f.Core.Queue.Handle(kindCatalog, func(_ context.Context, id string) error { f.with(id, func(*catalog) {}); return nil })
 	f.Core.Queue.Handle(kindImplied, f.settleAll)

@@ -1,0 +1,35 @@
+package service
+
+import "github.com/docker/libnetwork/internal/cnm"
+
+// Load notes the networks that have services, before a repair deletes any. An earlier process has left VIPs in their containers.
+func (f *Feature) Load(v *cnm.View) {
+	f.catalogMu.Lock()
+	defer f.catalogMu.Unlock()
+	for _, n := range v.Networks() {
+		if anyService(v, n.ID) {
+			f.inherited[n.ID] = true
+			f.changed(n.ID)
+		}
+	}
+}
+
+// rewriteInherited queues the containers of such a network once, even if it has no service or no backend left. The caller holds
+// catalogMu, and the network's catalog is up to date.
+func (f *Feature) rewriteInherited(networkID string) {
+	if !f.inherited[networkID] {
+		return
+	}
+	v := f.Core.View()
+	if n := v.Network(networkID); n != nil && n.Scope == cnm.Global && v.Elsewhere(networkID) == nil {
+		return // other hosts' backends are not known yet
+	}
+	delete(f.inherited, networkID)
+	var sandboxes []string
+	for _, ep := range v.EndpointsOf(networkID) {
+		if ep.SandboxID != "" {
+			sandboxes = append(sandboxes, ep.SandboxID)
+		}
+	}
+	f.wake(sandboxes, nil, nil)
+}
