@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/docker/libnetwork/internal/netstate"
@@ -20,9 +19,19 @@ type tunnels struct {
 	neighbors map[netstate.Neighbor]netstate.MAC
 	admitted  map[netstate.Intent]bool
 	wireGuard map[string]netstate.Encryption
+	// peerLinks has each WireGuard link with the link names of its peers' keys, and bySource the peers of sendLink.
+	peerLinks map[[2]string]bool
+	bySource  map[netip.Addr]wireGuardPeer
+	encrypted netip.Prefix
 	// sendLink is the WireGuard link that encrypted frames are routed to, and source its address.
 	sendLink string
 	source   netip.Addr
+}
+
+// wireGuardPeer is a peer with the name of the link that has its key, which is slow to derive.
+type wireGuardPeer struct {
+	netstate.WireGuardPeer
+	link string
 }
 
 func (m *machine) state() *tunnels {
@@ -34,6 +43,7 @@ func (m *machine) state() *tunnels {
 	t := &tunnels{
 		links: make(map[string]netstate.Link), byVNI: make(map[int]netstate.Link), forwards: make(map[netstate.Forward]netip.Addr),
 		neighbors: make(map[netstate.Neighbor]netstate.MAC), admitted: make(map[netstate.Intent]bool), wireGuard: make(map[string]netstate.Encryption),
+		peerLinks: make(map[[2]string]bool), bySource: make(map[netip.Addr]wireGuardPeer), encrypted: netstate.EncryptedHosts(),
 	}
 	t.parts, _ = m.Observe(context.Background(), "") // the fake's never fails
 	for _, p := range t.parts {
@@ -41,11 +51,24 @@ func (m *machine) state() *tunnels {
 	}
 	for _, table := range m.Tables("") {
 		if e, is := table.(netstate.Encryption); is {
-			t.wireGuard[e.Link] = e
+			t.addWireGuard(e)
 		}
 	}
 	m.tunnels = t
 	return t
+}
+
+func (t *tunnels) addWireGuard(e netstate.Encryption) {
+	t.wireGuard[e.Link] = e
+	for _, p := range e.Peers {
+		peer := wireGuardPeer{p, p.Key.Link()}
+		t.peerLinks[[2]string{e.Link, peer.link}] = true
+		for _, source := range p.Sources {
+			if e.Link == t.sendLink {
+				t.bySource[source] = peer
+			}
+		}
+	}
 }
 
 func (t *tunnels) add(p netstate.Part) {
@@ -66,7 +89,7 @@ func (t *tunnels) add(p netstate.Part) {
 		}
 	}
 	for _, r := range p.Routes {
-		if r.Destination == netstate.EncryptedHosts() && len(p.Addrs) > 0 {
+		if r.Destination == t.encrypted && len(p.Addrs) > 0 {
 			t.sendLink, t.source = r.Link, p.Addrs[0].Prefix.Addr()
 		}
 	}
@@ -83,14 +106,13 @@ func (m *machine) send(vni int, to netstate.MAC) (*machine, error) {
 	var target *machine
 	var err error
 	source := link.Tunnel.Local
-	if netstate.EncryptedHosts().Contains(vtep) {
-		peers := own.wireGuard[own.sendLink].Peers
-		i := slices.IndexFunc(peers, func(p netstate.WireGuardPeer) bool { return slices.Contains(p.Sources, vtep) })
-		if i < 0 {
+	if own.encrypted.Contains(vtep) {
+		peer, known := own.bySource[vtep]
+		if !known {
 			return nil, fmt.Errorf("%s has no WireGuard peer for %s on link %q", m.host, vtep, own.sendLink)
 		}
 		source = own.source
-		target, err = m.handshake(own.sendLink, peers[i])
+		target, err = m.handshake(own.sendLink, peer)
 	} else if source != m.host.Address() {
 		err = fmt.Errorf("%s sends from %s, which is not its address", m.host, source)
 	} else {
@@ -117,16 +139,16 @@ func (m *machine) route(to netip.Addr) (*machine, error) {
 }
 
 // handshake returns the machine of a WireGuard peer, if it listens with the peer's key and knows the key of this machine's link.
-func (m *machine) handshake(link string, peer netstate.WireGuardPeer) (*machine, error) {
+func (m *machine) handshake(link string, peer wireGuardPeer) (*machine, error) {
 	target, err := m.route(peer.Endpoint.Addr())
 	if err != nil {
 		return nil, err
 	}
-	theirs := target.state().wireGuard[peer.Key.Link()]
-	if theirs.Port != peer.Endpoint.Port() {
-		return nil, fmt.Errorf("%s has no link %q at port %d", target.host, peer.Key.Link(), peer.Endpoint.Port())
+	theirs := target.state()
+	if theirs.wireGuard[peer.link].Port != peer.Endpoint.Port() {
+		return nil, fmt.Errorf("%s has no link %q at port %d", target.host, peer.link, peer.Endpoint.Port())
 	}
-	if !slices.ContainsFunc(theirs.Peers, func(p netstate.WireGuardPeer) bool { return p.Key.Link() == link }) {
+	if !theirs.peerLinks[[2]string{peer.link, link}] {
 		return nil, fmt.Errorf("%s does not know the key of %s's link %q", target.host, m.host, link)
 	}
 	return target, nil
@@ -142,7 +164,7 @@ func (w wireGuard) Met(_ context.Context, link string) (map[netstate.PublicKey]t
 	}
 	out := make(map[netstate.PublicKey]time.Time)
 	for _, peer := range own.wireGuard[link].Peers {
-		if _, err := w.machine.handshake(link, peer); err == nil {
+		if _, err := w.machine.handshake(link, wireGuardPeer{peer, peer.Key.Link()}); err == nil {
 			out[peer.Key] = time.Now()
 		}
 	}
