@@ -43,6 +43,7 @@ func kernelTests() []selection {
 		{dir: "test/crash"},
 		{dir: "test/hosts"},
 		{dir: "test/dns"},
+		{dir: "test/simulation"}, // the race detector makes it ten times slower
 		{dir: "internal/kernel/firewalld", skip: []string{
 			"TestTrafficThroughTheRealOne", "TestPublishedPortBesideTheRealOne", "TestDormantUntilItStarts", "TestOperator",
 		}},

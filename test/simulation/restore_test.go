@@ -1,0 +1,39 @@
+package simulation
+
+import "time"
+
+// restores tracks the one limit that the checks allow for. A restored store forgets who has claimed and released an address since the
+// backup, so such an address may get a second holder, or pass its rights on. The cluster must still converge.
+type restores struct {
+	// holder has the endpoint that the store has had last at each address.
+	holder map[location]string
+	// moved has the addresses that have changed hands since the backup, and forgotten those that had at a restore.
+	moved, forgotten map[location]bool
+}
+
+func newRestores() restores {
+	return restores{holder: make(map[location]string), moved: make(map[location]bool), forgotten: make(map[location]bool)}
+}
+
+func (s *simulation) noteBackup() { clear(s.moved) }
+
+func (s *simulation) noteRestore() {
+	for at := range s.moved {
+		s.forgotten[at] = true
+	}
+	for _, h := range s.order {
+		h.lastFault = time.Now()
+	}
+}
+
+func (s *simulation) noteHeld(at location, c *container) {
+	if c.attached == nil || c.since.Equal(time.Now()) {
+		s.moved[at] = true
+	}
+}
+
+func (s *simulation) noteStored(at location, id string) {
+	if s.holder[at] != id {
+		s.holder[at], s.moved[at] = id, true
+	}
+}

@@ -1,0 +1,141 @@
+package simulation
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/internal/util/faketime"
+	"github.com/docker/libnetwork/test/rig"
+)
+
+// fixedSeeds returns the seeds of `make test`. Together they have every kind of event.
+func fixedSeeds() []uint64 {
+	return []uint64{
+		409, 23, 88, 93, 122, 185, 384, 468, // ten hosts, and seeds that have found something
+		1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 25, 26, 27, 28, 30, 31, 32, 33, 34, 36, 37, 38, 39, 41, 43,
+		44, 45, 46, 48, 49, 50, 51, 52, 53, 54, 55, 56, 57, 58, 59,
+	}
+}
+
+var (
+	seedFlag     = flag.Uint64("seed", 0, "run only this seed")
+	durationFlag = flag.Duration("duration", 0, "run consecutive seeds for this long, instead of the fixed ones")
+	firstFlag    = flag.Uint64("first", 1, "the first seed of -duration")
+	shrinkFlag   = flag.Bool("shrink", false, "reduce a failing seed to the events that it needs")
+)
+
+// statistics counts what has happened in all seeds.
+type statistics struct {
+	mu     sync.Mutex // guards counts
+	counts map[string]int
+}
+
+func newStatistics() *statistics { return &statistics{counts: make(map[string]int)} }
+
+func (s *statistics) add(what string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.counts[what]++
+}
+
+func (s *statistics) String() (text string) {
+	for _, what := range slices.Sorted(maps.Keys(s.counts)) {
+		text += fmt.Sprintf("\n%8d %s", s.counts[what], what)
+	}
+	return text
+}
+
+func TestSeeds(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // the live heap is a few megabytes
+	start, stats, seeds := time.Now(), newStatistics(), fixedSeeds()
+	if *seedFlag != 0 {
+		seeds = []uint64{*seedFlag}
+	} else if faketime.RaceDetector {
+		seeds = seeds[:len(seeds)/4]
+	}
+	nth := func(i uint64) (seed uint64, exists bool) {
+		if *durationFlag > 0 {
+			return *firstFlag + i, time.Since(start) < *durationFlag
+		}
+		return seeds[i%uint64(len(seeds))], i < uint64(len(seeds))
+	}
+	var next, ran, failed atomic.Uint64
+	var group sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) {
+		group.Go(func() {
+			for seed, exists := nth(next.Add(1) - 1); exists; seed, exists = nth(next.Add(1) - 1) {
+				if ran.Add(1); !t.Run(fmt.Sprint(seed), func(t *testing.T) { testSeed(t, seed, stats) }) {
+					failed.Add(1)
+				}
+			}
+		})
+	}
+	group.Wait()
+	t.Logf("%d seeds in %s, %d failed; events that took effect:%s", ran.Load(), time.Since(start).Round(time.Second), failed.Load(), stats)
+}
+
+func TestFixedListHasEveryEvent(t *testing.T) {
+	seen, previous, largest := make(map[kind]bool), false, 0
+	for _, seed := range fixedSeeds() {
+		h := generate(seed)
+		previous, largest = previous || h.previous >= 0, max(largest, h.hosts)
+		for _, e := range h.events {
+			seen[e.kind] = true
+		}
+	}
+	for _, k := range append(faultKinds(), restore, createService, deleteService, deletePolicy, deleteNetwork) {
+		if !seen[k] {
+			t.Errorf("no seed has the event %q", k)
+		}
+	}
+	if !previous || largest < 10 {
+		t.Errorf("a host of the previous format: %t; the largest cluster has %d hosts, want 10", previous, largest)
+	}
+}
+
+// hangTime is the real time after which a seed counts as hung.
+const hangTime = 5 * time.Minute
+
+// play runs a history, and returns its trace if it fails.
+func play(t *testing.T, h history, stats *statistics) (trace string, err error) {
+	watchdog := time.AfterFunc(hangTime, func() {
+		debug.SetTraceback("all")
+		panic(t.Name() + " hangs: look for a goroutine that waits for a sync.Mutex")
+	})
+	defer watchdog.Stop()
+	rig.Run(t, 0, func(c *rig.Cluster) {
+		if err = run(c, h, stats); err != nil {
+			trace, _, _ = strings.Cut(c.Trace(), "FAILURE")
+		}
+	})
+	return trace, err
+}
+
+func testSeed(t *testing.T, seed uint64, stats *statistics) {
+	h := generate(seed)
+	t.Logf("%d hosts, %d events", h.hosts, len(h.events))
+	trace, err := play(t, h, stats)
+	if err != nil && *shrinkFlag {
+		for size := len(h.events) / 4; size > 0; size /= 2 {
+			for end := len(h.events); end > 0; end -= size {
+				shorter := h
+				shorter.events = slices.Delete(slices.Clone(h.events), max(end-size, 0), end)
+				if shorterTrace, shorterErr := play(t, shorter, newStatistics()); shorterErr != nil {
+					h, trace, err = shorter, shorterTrace, shorterErr
+				}
+			}
+		}
+	}
+	if err != nil {
+		t.Errorf("seed %d, %d hosts: %v\nrerun: go test ./test/simulation -run Seeds -count 20 -args -seed %[1]d\ntrace:\n%[4]s", seed, h.hosts, err, trace)
+	}
+}
