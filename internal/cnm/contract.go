@@ -141,6 +141,18 @@ type Store interface {
 	Close() error
 }
 
+type optimisticKey struct{}
+
+// Optimistic returns a context that lets a distributed store save round trips. The snapshot of a View is then that of its first read.
+// An Update may first run fn on stale or guessed values. That run's writes count only if the values were right, and fn must not let
+// anything else of it outlast the next run.
+func Optimistic(ctx context.Context) context.Context {
+	return context.WithValue(ctx, optimisticKey{}, true)
+}
+
+// IsOptimistic reports whether ctx comes from Optimistic.
+func IsOptimistic(ctx context.Context) bool { return ctx.Value(optimisticKey{}) != nil }
+
 // Tx reads and writes within one View or Update, and is invalid afterwards.
 type Tx interface {
 	// Get returns a copy of the value. A missing key is NotFound.

@@ -29,12 +29,16 @@ func (a *Acks) Await(ctx context.Context, networkID, id string) {
 	var left known
 	var sample []string
 	pause := backoff.Backoff{First: firstPause, Max: lastPause, Factor: 1.5}
+	a.awaitPublished(networkID, id)
 	for end := time.Now().Add(awaitTime); ; {
 		if a.table.Away() {
 			return
 		}
 		late := !time.Now().Before(end)
 		if sample = a.stillUnaware(ctx, networkID, id, sample); len(sample) == 0 || late {
+			if len(sample) == 0 && len(left) > 0 && len(left) <= sampleSize {
+				return // the sample had them all
+			}
 			var err error
 			if left, err = a.unaware(ctx, networkID, id); err != nil || len(left) == 0 {
 				return // without the store the hosts cannot answer
@@ -51,6 +55,16 @@ func (a *Acks) Await(ctx context.Context, networkID, id string) {
 	a.table.mu.Unlock()
 	for node := range left {
 		a.table.log.Warn("a host has not acknowledged a new container; the container's first packets to it may be lost", "host", node, "network", networkID)
+	}
+}
+
+// awaitPublished waits up to awaitTime until the store has an endpoint that other hosts must acknowledge. None can do so sooner, and a
+// distant store must not use up their time.
+func (a *Acks) awaitPublished(networkID, id string) {
+	for end := time.Now().Add(awaitTime); a.publishedAs(networkID, id) == 0 && time.Now().Before(end); time.Sleep(time.Millisecond) {
+		if a.table.Away() || len(a.withContainers(networkID, a.table.Node)) == 0 {
+			return
+		}
 	}
 }
 

@@ -143,7 +143,7 @@ func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network
 	place.Schema = placeVersion(place)
 	offline := t.Offline() && !ep.Balanced && t.Places(n.ID) != nil
 	if !offline {
-		err = t.store.Update(ctx, func(tx cnm.Tx) error {
+		err = t.store.Update(cnm.Optimistic(ctx), func(tx cnm.Tx) error {
 			if value, err := get(tx, keyNetwork+n.ID); err != nil {
 				return err
 			} else if value == nil {
@@ -246,7 +246,7 @@ func (t *Table) remove(ctx context.Context, gone map[string]*cluster.Place) erro
 	}
 	for networkID, all := range byNetwork {
 		for keys := range slices.Chunk(all, together) {
-			err := t.store.Update(ctx, func(tx cnm.Tx) error {
+			err := t.store.Update(cnm.Optimistic(ctx), func(tx cnm.Tx) error {
 				removed := false
 				for _, key := range keys {
 					done, err := removePlace(tx, key, gone[key])

@@ -48,7 +48,7 @@ type watched struct {
 
 // View implements cnm.Store.
 func (w watched) View(ctx context.Context, fn func(cnm.Tx) error) error {
-	return w.note(ctx, w.Store.View(ctx, fn))
+	return w.note(ctx, w.Store.View(cnm.Optimistic(ctx), fn))
 }
 
 // Update implements cnm.Store.

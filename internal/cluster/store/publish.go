@@ -125,10 +125,11 @@ func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Place,
 		}
 	}
 	for keys := range slices.Chunk(slices.Sorted(maps.Keys(changed)), together) {
-		err := t.store.Update(ctx, func(tx cnm.Tx) error {
+		var last findings // only those of the last attempt hold
+		err := t.store.Update(cnm.Optimistic(ctx), func(tx cnm.Tx) error {
+			last = findings{outnamed: make(map[string]*cluster.Place)}
 			for _, key := range keys {
-				delete(found.outnamed, key) // of an earlier try
-				if err := t.write(tx, key, changed[key], found); err != nil {
+				if err := t.write(tx, key, changed[key], &last); err != nil {
 					return err
 				}
 			}
@@ -137,6 +138,8 @@ func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Place,
 		if err != nil {
 			return err
 		}
+		maps.Copy(found.outnamed, last.outnamed)
+		found.taken, found.lacking = found.taken || last.taken, found.lacking || last.lacking
 	}
 	return nil
 }

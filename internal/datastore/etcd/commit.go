@@ -101,69 +101,82 @@ func (s *Store) commit(ctx context.Context, r *reader, writes []remotestore.Writ
 	if len(writes) > mostWrites {
 		return cnm.E(s.name, cnm.Exhausted, fmt.Errorf("one transaction cannot write %d keys, but %d", len(writes), mostWrites))
 	}
-	if err := s.enter(ctx); err != nil {
-		return err
-	}
-	defer func() { <-s.committing }()
-	sl := s.takeSlot()
-	id := newCommitID()
 	comparisons := s.comparisons(r)
 	if _, room := nesting(len(comparisons) + 1); len(writes) > room {
 		comparisons = s.nothingChanged(r)
 	}
-	comparisons = append(comparisons, clientv3.Compare(clientv3.ModRevision(sl.key), "=", sl.revision))
-	operations := append(s.operations(writes, len(comparisons)), clientv3.OpPut(sl.key, id))
-	lost, err := s.send(ctx, sl, comparisons, operations)
+	_, err := s.commitIf(ctx, transaction{comparisons: comparisons, writes: writes})
+	return err
+}
+
+// transaction is a commit without its slot.
+type transaction struct {
+	comparisons []clientv3.Cmp
+	writes      []remotestore.Write
+	// reads are made in place of the writes if a comparison fails.
+	reads []clientv3.Op
+}
+
+// commitIf makes the writes if all comparisons hold. Otherwise it returns remotestore.ErrLost, with the results of the reads unless the
+// answer was lost.
+func (s *Store) commitIf(ctx context.Context, t transaction) (*clientv3.TxnResponse, error) {
+	if err := s.enter(ctx); err != nil {
+		return nil, err
+	}
+	defer func() { <-s.committing }()
+	sl, id := s.takeSlot(), newCommitID()
+	response, err := s.send(ctx, sl, id, t)
+	made := err == nil && response.Succeeded
 	if errors.Is(err, errUnsure) {
-		made, outcomeErr := s.findOutcome(ctx, sl, id)
-		if outcomeErr != nil { // the slot is in doubt, and not used again
-			return cnm.E(s.name, cnm.KindOf(outcomeErr), fmt.Errorf("it is not known whether the change was committed: %w", outcomeErr))
+		if made, err = s.findOutcome(ctx, sl, id); err != nil { // the slot is in doubt, and not used again
+			return nil, cnm.E(s.name, cnm.KindOf(err), fmt.Errorf("it is not known whether the change was committed: %w", err))
 		}
-		// If it was not, what was read may have changed meanwhile.
-		lost, err = !made, nil
 	}
 	s.giveSlot(sl)
 	switch {
 	case err != nil:
-		return err
-	case lost && ctx.Err() != nil:
-		return remotestore.Interrupted(ctx, s.name)
-	case lost:
-		return remotestore.ErrLost
+		return nil, err
+	case !made && ctx.Err() != nil:
+		return nil, remotestore.Interrupted(ctx, s.name)
+	case !made:
+		return response, remotestore.ErrLost
 	}
-	return nil
+	for _, w := range t.writes {
+		s.cache.set(w.Key, w.Value, !w.Delete)
+	}
+	return nil, nil
 }
 
 // errUnsure says that a commit may have been made or not.
 // It is not to be changed.
 var errUnsure = errors.New("the answer was lost")
 
-// send sends a commit once.
-func (s *Store) send(ctx context.Context, sl *slot, comparisons []clientv3.Cmp, operations []clientv3.Op) (lost bool, err error) {
+// send sends a commit once, with its ID for the slot.
+func (s *Store) send(ctx context.Context, sl *slot, id string, t transaction) (*clientv3.TxnResponse, error) {
 	short, cancel := context.WithTimeout(ctx, s.options.AttemptTimeout())
 	defer cancel()
 	client, err := s.connect(short)
 	if err != nil {
 		if ctx.Err() != nil {
-			return false, remotestore.Interrupted(ctx, s.name)
+			return nil, remotestore.Interrupted(ctx, s.name)
 		}
-		return false, s.wrap(err)
+		return nil, s.wrap(err)
 	}
-	response, err := client.Txn(short).If(comparisons...).Then(operations...).Else(clientv3.OpGet(sl.key)).Commit()
+	comparisons := append(t.comparisons, clientv3.Compare(clientv3.ModRevision(sl.key), "=", sl.revision))
+	operations := append(s.operations(t.writes, len(comparisons)), clientv3.OpPut(sl.key, id))
+	response, err := client.Txn(short).If(comparisons...).Then(operations...).Else(append(t.reads, clientv3.OpGet(sl.key))...).Commit()
 	if err != nil {
 		wrapped := s.wrap(err)
 		s.loginAgain(client, wrapped)
 		if short.Err() != nil || errors.Is(wrapped, cnm.Unavailable) {
-			return false, fmt.Errorf("%w: %w", errUnsure, wrapped)
+			return nil, fmt.Errorf("%w: %w", errUnsure, wrapped)
 		}
-		return false, wrapped
+		return nil, wrapped
 	}
-	if response.Succeeded {
-		sl.revision = response.Header.Revision
-		return false, nil
+	if sl.revision = response.Header.Revision; !response.Succeeded {
+		sl.revision = revisionOf(response.Responses[len(t.reads)].GetResponseRange())
 	}
-	sl.revision = revisionOf(response.Responses[0].GetResponseRange())
-	return true, nil
+	return response, nil
 }
 
 // findOutcome finds out what became of a commit whose answer was lost, and prevents that

@@ -61,6 +61,7 @@ type Store struct {
 	connecting chan struct{}
 	// committing has room for the commits under way, and so for slots.
 	committing chan struct{}
+	cache      cache
 
 	mu     sync.Mutex // guards what follows
 	client *clientv3.Client
@@ -229,8 +230,10 @@ func (s *Store) View(ctx context.Context, fn func(cnm.Tx) error) error {
 	}
 	defer leave()
 	r := &reader{store: s, ctx: ctx}
-	if err := r.pin(); err != nil {
-		return cnm.Wrap("read", err)
+	if !cnm.IsOptimistic(ctx) {
+		if err := r.pin(); err != nil {
+			return cnm.Wrap("read", err)
+		}
 	}
 	return remotestore.NewTransaction(r, false).Run(fn)
 }
@@ -245,8 +248,16 @@ func (s *Store) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 		return cnm.Wrap("write", err)
 	}
 	defer leave()
+	next := &reader{store: s, ctx: ctx}
+	// While the servers are silent, a read comes first: it fails without leaving a commit in doubt.
+	if cnm.IsOptimistic(ctx) && ctx.Err() == nil && !s.options.Silent() {
+		if next, err = s.tryCached(ctx, fn); next == nil {
+			return err
+		}
+	}
 	return s.options.Race(ctx, s.name, func(ctx context.Context) error {
-		r := &reader{store: s, ctx: ctx}
+		r := next
+		next = &reader{store: s, ctx: ctx}
 		t := remotestore.NewTransaction(r, true)
 		if err := t.Run(fn); err != nil {
 			if errors.Is(err, errForgotten) {
@@ -272,6 +283,8 @@ type reader struct {
 	revision int64            // 0 before the first request
 	keys     map[string]int64 // what was read, with the revision of its last change, 0 if it is missing
 	prefixes []string         // what was listed
+	// fetched has the keys that an earlier request has read at this revision.
+	fetched map[string]*clientv3.GetResponse
 }
 
 // pin chooses the revision: the latest.
@@ -297,19 +310,24 @@ func (r *reader) get(key string, options ...clientv3.OpOption) (*clientv3.GetRes
 
 // Get implements remotestore.Reader.
 func (r *reader) Get(key string) ([]byte, bool, error) {
-	response, err := r.get(r.store.root() + key)
-	if err != nil {
-		return nil, false, err
+	response := r.fetched[key]
+	if response == nil {
+		var err error
+		if response, err = r.get(r.store.root() + key); err != nil {
+			return nil, false, err
+		}
 	}
 	if r.keys == nil {
 		r.keys = make(map[string]int64)
 	}
 	if len(response.Kvs) == 0 {
 		r.keys[key] = 0
+		r.store.cache.set(key, nil, false)
 		return nil, false, nil
 	}
 	entry := response.Kvs[0]
 	r.keys[key] = entry.ModRevision
+	r.store.cache.set(key, entry.Value, true)
 	return append([]byte{}, entry.Value...), true, nil
 }
 

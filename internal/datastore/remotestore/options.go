@@ -74,6 +74,9 @@ func (o Options) CheckLogin() error {
 	return nil
 }
 
+// Silent reports whether the last operation has waited for the servers in vain.
+func (o Options) Silent() bool { return o.silent.Load() }
+
 // patience is how long the next operation waits.
 func (o Options) patience() time.Duration {
 	if o.silent.Load() {

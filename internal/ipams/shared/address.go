@@ -288,7 +288,7 @@ func (m *IPAM) prefixed(ctx context.Context, p *pool, address netip.Addr) (cnm.A
 func (m *IPAM) claim(ctx context.Context, p *pool, address netip.Addr, r cnm.AddressRequest) (allocated bool, err error) {
 	key := addressKeys + p.instance + "/" + address.String()
 	earlier := r.Address.IsValid() && p.abandon(address)
-	err = m.store.Update(ctx, func(tx cnm.Tx) error {
+	err = m.store.Update(cnm.Optimistic(ctx), func(tx cnm.Tx) error {
 		allocated = false
 		record, err := getPool(tx, p.id)
 		if err != nil {

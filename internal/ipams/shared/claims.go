@@ -66,9 +66,10 @@ func Claimant(get func(key string) []byte, poolID string, address netip.Addr) st
 }
 
 // Swap changes the claim of an address in one commit, and returns what it was. Change edits it, or returns false to leave it.
+// It may be called more than once, also with a stale claim.
 func (m *IPAM) Swap(ctx context.Context, poolID string, address netip.Addr, change func(*Claim) bool) (was Claim, changed bool, err error) {
 	var is Claim
-	err = m.store.Update(ctx, func(tx cnm.Tx) (err error) {
+	err = m.store.Update(cnm.Optimistic(ctx), func(tx cnm.Tx) (err error) {
 		was, err = swap(tx, poolID, address, func(c *Claim) bool { changed = change(c); is = *c; return changed })
 		return err
 	})

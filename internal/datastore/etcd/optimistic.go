@@ -1,0 +1,124 @@
+package etcd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/datastore/remotestore"
+)
+
+// This file implements updates with cnm.Optimistic. The first attempt reads from a cache, and takes a key that is not cached for missing.
+// Its commit compares the values that it has assumed. If one differs, the same request returns them all for the next attempt.
+
+// Bounds of the cache, in entries and in bytes of one value.
+const (
+	cacheEntries = 4096
+	cacheValue   = 4096
+)
+
+// cache holds values that this process has read or written. A stale one costs a request, and never causes a wrong result.
+type cache struct {
+	mu     sync.Mutex
+	values map[string][]byte
+}
+
+func (c *cache) get(key string) ([]byte, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	value, found := c.values[key]
+	return value, found
+}
+
+func (c *cache) set(key string, value []byte, exists bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if delete(c.values, key); !exists || len(value) > cacheValue {
+		return
+	}
+	if c.values == nil {
+		c.values = make(map[string][]byte)
+	}
+	for other := range c.values { // map order makes the eviction random
+		if len(c.values) < cacheEntries {
+			break
+		}
+		delete(c.values, other)
+	}
+	c.values[key] = bytes.Clone(value)
+}
+
+// errNotCached ends an attempt that the cache cannot serve.
+var errNotCached = errors.New("the cache cannot answer this read")
+
+// guess is a remotestore.Reader that answers from the cache.
+type guess struct {
+	cache *cache
+	// assumed has the values that were returned, and nil for a missing key.
+	assumed map[string][]byte
+}
+
+// Get implements remotestore.Reader.
+func (g *guess) Get(key string) ([]byte, bool, error) {
+	value, repeated := g.assumed[key]
+	if !repeated {
+		if len(g.assumed) == mostOperations {
+			return nil, false, errNotCached
+		}
+		if cached, found := g.cache.get(key); found {
+			value = append([]byte{}, cached...)
+		}
+		g.assumed[key] = value
+	}
+	return bytes.Clone(value), value != nil, nil
+}
+
+// List implements remotestore.Reader.
+func (*guess) List(string) ([]cnm.KeyValue, error) { return nil, errNotCached }
+
+// tryCached runs fn on the cache, and commits its writes if the store has the values that it read. Otherwise it returns the reader for
+// the next attempt. An error of fn is never returned, because it may rest on a stale value.
+func (s *Store) tryCached(ctx context.Context, fn func(cnm.Tx) error) (next *reader, err error) {
+	g := &guess{cache: &s.cache, assumed: make(map[string][]byte)}
+	t := remotestore.NewTransaction(g, true)
+	failed := t.Run(fn) != nil
+	keys, writes := slices.Sorted(maps.Keys(g.assumed)), t.Writes()
+	var c transaction
+	for _, key := range keys {
+		comparison := clientv3.Compare(clientv3.Value(s.root()+key), "=", string(g.assumed[key]))
+		if g.assumed[key] == nil {
+			comparison = clientv3.Compare(clientv3.ModRevision(s.root()+key), "=", 0)
+		}
+		c.comparisons, c.reads = append(c.comparisons, comparison), append(c.reads, clientv3.OpGet(s.root()+key))
+	}
+	next = &reader{store: s, ctx: ctx}
+	var response *clientv3.TxnResponse
+	switch {
+	case !failed && len(writes) > 0 && len(writes) <= mostOperations:
+		c.writes = writes
+		if response, err = s.commitIf(ctx, c); !errors.Is(err, remotestore.ErrLost) {
+			return nil, cnm.Wrap("write", err)
+		}
+	case len(keys) > 0:
+		err = s.ask(ctx, func(ctx context.Context, client *clientv3.Client) (err error) {
+			response, err = client.Txn(ctx).Then(c.reads...).Commit()
+			return err
+		})
+		if err != nil {
+			return nil, cnm.Wrap("read", err)
+		}
+	}
+	if response != nil {
+		next.revision, next.fetched = response.Header.Revision, make(map[string]*clientv3.GetResponse)
+		for i, key := range keys {
+			next.fetched[key] = (*clientv3.GetResponse)(response.Responses[i].GetResponseRange())
+		}
+	}
+	return next, nil
+}
