@@ -49,7 +49,7 @@ func (s *Server) networksOf(r *request) ([]*engine.Network, error) {
 	if key == "" {
 		return s.engine.View().Networks(), nil
 	}
-	n, err := s.network(key)
+	n, err := s.knownNetwork(key)
 	if err != nil {
 		return nil, ignoreNotFound(err)
 	}
@@ -74,20 +74,22 @@ func (s *Server) balanced(ctx context.Context, key string) (*engine.Network, eng
 		id      string
 		names   []string
 	}
-	var all []found
-	v := s.engine.View()
-	for _, n := range v.Networks() {
-		for _, one := range v.Names(n.ID) {
-			if one.Service {
-				all = append(all, found{n, one.ID, one.Names})
+	one, err := findInCluster(ctx, s, key, func() (found, error) {
+		var all []found
+		v := s.engine.View()
+		for _, n := range v.Networks() {
+			for _, one := range v.Names(n.ID) {
+				if one.Service {
+					all = append(all, found{n, one.ID, one.Names})
+				}
 			}
 		}
-	}
-	one, err := find("service", key, all, func(f found) string { return f.id }, func(f found) (names []string) {
-		for _, name := range f.names {
-			names = append(names, name, name+"."+f.network.Name)
-		}
-		return names
+		return find("service", key, all, func(f found) string { return f.id }, func(f found) (names []string) {
+			for _, name := range f.names {
+				names = append(names, name, name+"."+f.network.Name)
+			}
+			return names
+		})
 	})
 	if err != nil {
 		return nil, engine.ServiceStatus{}, err
@@ -134,7 +136,7 @@ func (s *Server) createBalanced(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := s.network(network)
+	n, err := s.network(r.Context(), network)
 	if err != nil {
 		return nil, err
 	}

@@ -57,7 +57,8 @@ func (s *Server) services(networkID string) []service {
 
 // serviceOfPath finds the service that the path names, on any host.
 func (s *Server) serviceOfPath(r *request) (service, error) {
-	return s.findService("", r.PathValue("endpoint"), s.services)
+	key := r.PathValue("endpoint")
+	return findInCluster(r.Context(), s, key, func() (service, error) { return s.findService("", key, s.services) })
 }
 
 // listServices lists the endpoints of all networks, and of all hosts as far as these share the network.

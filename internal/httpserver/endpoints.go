@@ -15,7 +15,7 @@ type selection struct{ networkID, sandboxID string }
 // selects finds what the query names. There is no endpoint in what does not exist.
 func (s *Server) selects(r *request) (wanted selection, none bool, err error) {
 	if key := r.query.Get("network"); key != "" {
-		n, err := s.network(key)
+		n, err := s.knownNetwork(key)
 		if err != nil {
 			return wanted, errors.Is(err, cnm.NotFound), ignoreNotFound(err)
 		}
@@ -67,7 +67,7 @@ func (s *Server) networkOfPath(r *request) (string, error) {
 	if key == "" {
 		return "", nil
 	}
-	n, err := s.network(key)
+	n, err := s.network(r.Context(), key)
 	if err != nil {
 		return "", err
 	}

@@ -2,6 +2,7 @@ package httpserver
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -69,7 +70,24 @@ func notFound[R any](key string, all []R, id func(R) string, names func(R) []str
 	return errors.New("not found; " + spelling.Advice(key, known))
 }
 
-func (s *Server) network(key string) (*engine.Network, error) {
+// findInCluster calls lookup. If that finds nothing, it calls it again once this host has what other hosts have created by now.
+// Endpoint is the key if it may name an endpoint or a service, and else empty.
+func findInCluster[R any](ctx context.Context, s *Server, endpoint string, lookup func() (R, error)) (R, error) {
+	found, err := lookup()
+	if !errors.Is(err, cnm.NotFound) || s.engine.Shared == nil {
+		return found, err
+	}
+	s.engine.Shared.Refresh(ctx, endpoint)
+	return lookup()
+}
+
+// network finds a network of this host or of its cluster.
+func (s *Server) network(ctx context.Context, key string) (*engine.Network, error) {
+	return findInCluster(ctx, s, "", func() (*engine.Network, error) { return s.knownNetwork(key) })
+}
+
+// knownNetwork finds a network without asking the cluster store.
+func (s *Server) knownNetwork(key string) (*engine.Network, error) {
 	return find("network", key, s.engine.View().Networks(), func(n *engine.Network) string { return n.ID }, func(n *engine.Network) []string { return []string{n.Name} })
 }
 
@@ -102,7 +120,7 @@ func (s *Server) findService(networkID, key string, among func(networkID string)
 		return []string{x.name, x.name + "." + s.networkName(x.networkID)}
 	})
 	if dot := strings.LastIndexByte(key, '.'); dot > 0 && networkID == "" && errors.Is(err, cnm.NotFound) {
-		if n, noNetwork := s.network(key[dot+1:]); noNetwork == nil {
+		if n, noNetwork := s.knownNetwork(key[dot+1:]); noNetwork == nil {
 			return s.findService(n.ID, key[:dot], among)
 		}
 	}

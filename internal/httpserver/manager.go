@@ -38,7 +38,7 @@ func (s *Server) endManager(r *request) (any, error) {
 // findNetwork is network for callers to whom a network is as good that only the manager of this host's cluster knows: the host gets to
 // know it, too.
 func (s *Server) findNetwork(ctx context.Context, key string) (*engine.Network, error) {
-	n, err := s.network(key)
+	n, err := s.network(ctx, key)
 	if err == nil && s.mayBeStale(n, key) {
 		// The copy stays, and is the answer, if no manager can be asked.
 		if current, err := s.engine.Cluster().ManagedNetwork(ctx, key); s.engine.View().Network(n.ID) == nil {

@@ -52,7 +52,7 @@ func (s *Server) deleteNetwork(r *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := s.network(r.PathValue("network"))
+	n, err := s.network(r.Context(), r.PathValue("network"))
 	if err != nil {
 		return nil, err
 	}
@@ -195,7 +195,7 @@ func (s *Server) sandboxToConnect(r *request, u *undo.Stack) (*engine.Sandbox, e
 // disconnect makes the container's endpoints in the network leave, and deletes them.
 func (s *Server) disconnect(r *request) (any, error) {
 	in := r.body.(*httpapi.NetworkDisconnect)
-	n, err := s.network(r.PathValue("network"))
+	n, err := s.network(r.Context(), r.PathValue("network"))
 	if err != nil {
 		return nil, err
 	}

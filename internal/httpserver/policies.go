@@ -55,7 +55,16 @@ func (s *Server) policiesOf(r *request, egress bool) ([]httpapi.Policy, error) {
 
 // policy finds one by its name, which may have the network's behind it. No part of a name is enough: what is deleted by mistake lets
 // others in.
-func (s *Server) policy(key string) (found *engine.Network, policy *engine.Policy, err error) {
+func (s *Server) policy(ctx context.Context, key string) (found *engine.Network, policy *engine.Policy, err error) {
+	found, err = findInCluster(ctx, s, "", func() (n *engine.Network, err error) {
+		n, policy, err = s.knownPolicy(key)
+		return n, err
+	})
+	return found, policy, err
+}
+
+// knownPolicy finds a policy without asking the cluster store.
+func (s *Server) knownPolicy(key string) (found *engine.Network, policy *engine.Policy, err error) {
 	var known, fit []string
 	for _, n := range s.engine.View().Networks() {
 		for i := range n.Policies {
@@ -75,7 +84,7 @@ func (s *Server) policy(key string) (found *engine.Network, policy *engine.Polic
 }
 
 func (s *Server) getPolicy(r *request) (any, error) {
-	n, p, err := s.policy(r.PathValue("policy"))
+	n, p, err := s.policy(r.Context(), r.PathValue("policy"))
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +137,7 @@ func (s *Server) addPolicy(r *request, in *httpapi.PolicyCreate) (string, error)
 	if err != nil {
 		return "", err
 	}
-	n, err := s.network(network)
+	n, err := s.network(r.Context(), network)
 	if err != nil {
 		return "", err
 	}
@@ -156,7 +165,7 @@ func policyOf(name string, rule httpapi.PolicyRule) (engine.Policy, error) {
 }
 
 func (s *Server) deletePolicy(r *request) (any, error) {
-	n, p, err := s.policy(r.PathValue("policy"))
+	n, p, err := s.policy(r.Context(), r.PathValue("policy"))
 	if err != nil {
 		return nil, err
 	}

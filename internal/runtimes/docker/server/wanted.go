@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -124,11 +125,14 @@ func optionValue(key, text string) string {
 // findOrCreate returns the wanted network. Hosts that bring up one Compose file at the same time all try to create it: one wins, and
 // the others lose its name or subnet, and wait for its network. So does a worker, which may create none.
 func (s *Server) findOrCreate(ctx context.Context, want wanted) (*engine.Network, error) {
-	v := s.controller.View()
-	if n := v.NetworkByName(want.Name); n != nil {
-		return n, nil
+	known := func() *engine.Network {
+		v := s.controller.View()
+		return cmp.Or(v.NetworkByName(want.Name), v.Network(want.Name))
 	}
-	if n := v.Network(want.Name); n != nil {
+	if known() == nil && want.Driver == "" && s.controller.Shared != nil {
+		s.controller.Shared.Refresh(ctx, "")
+	}
+	if n := known(); n != nil {
 		return n, nil
 	}
 	if want.Driver == "" {

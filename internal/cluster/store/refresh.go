@@ -1,0 +1,85 @@
+package store
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster/local"
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/util/backoff"
+)
+
+const (
+	// lookupTime bounds the reads of Refresh, and so the delay of "not found" when quorum has just been lost.
+	lookupTime = 1500 * time.Millisecond
+	// refreshTime bounds its wait for records that the store is known to have.
+	refreshTime = 5 * time.Second
+)
+
+// Refresh waits until this host has the networks and policies that the store has now, and the endpoints that are called name, or NAME in
+// "NAME.NETWORK". Callers use it before they report a name as not found. During an outage it returns at once.
+func (t *Table) Refresh(ctx context.Context, name string) {
+	if t.Away() {
+		return
+	}
+	networks, endpoints := t.lookUp(ctx, name)
+	ctx, cancel := context.WithTimeout(ctx, refreshTime)
+	defer cancel()
+	for pause := (backoff.Backoff{First: firstPause, Max: lastPause}); !t.hasSeen(networks, endpoints); {
+		if pause.Wait(ctx) != nil {
+			return
+		}
+	}
+	for _, n := range networks {
+		if own := t.local.Core.View().Network(n.ID); own == nil || own.PolicyRevision < n.PolicyRevision {
+			t.local.Core.Queue.Wait(ctx, local.KindNetworks, "")
+			break
+		}
+	}
+	for _, key := range endpoints {
+		t.local.Core.Queue.Wait(ctx, local.KindLearn, networkOf(key))
+	}
+}
+
+// lookUp returns the store's networks, and the keys of the endpoints with a name. After an error it returns what it has read.
+func (t *Table) lookUp(ctx context.Context, name string) (networks []*cnm.Network, endpoints []string) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	defer cancel()
+	_ = t.store.View(ctx, func(tx cnm.Tx) error {
+		entries, err := tx.List(keyNetwork)
+		names := make(map[string]string) // by network ID
+		for _, entry := range entries {
+			if n, _ := decodeNetwork(strings.TrimPrefix(entry.Key, keyNetwork), entry.Value); n != nil {
+				networks = append(networks, n)
+				if bare, qualified := strings.CutSuffix(name, "."+n.Name); qualified || name != "" && !strings.Contains(name, ".") {
+					names[n.ID] = bare
+				}
+			}
+		}
+		for networkID, bare := range names {
+			if id, _ := nameOwner(tx, networkID, bare); id != "" {
+				endpoints = append(endpoints, placeKey(networkID, id))
+			}
+		}
+		return err
+	})
+	return networks, endpoints
+}
+
+// hasSeen reports whether the watches have delivered these networks, and the addresses or names of these endpoints.
+func (t *Table) hasSeen(networks []*cnm.Network, endpoints []string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, n := range networks {
+		if seen := t.networks[n.ID]; seen == nil || seen.PolicyRevision < n.PolicyRevision {
+			return false
+		}
+	}
+	for _, key := range endpoints {
+		if p := t.placeAt(key); p == nil || len(p.Addresses)+len(p.Names) == 0 {
+			return false
+		}
+	}
+	return true
+}
