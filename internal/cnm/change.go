@@ -232,6 +232,11 @@ func Leaves(p Pair[Endpoint]) bool {
 	return p.Was != nil && p.Was.SandboxID != "" && (p.Is == nil || p.Is.SandboxID != p.Was.SandboxID)
 }
 
+// ChangesMembership reports whether a pair enables, disables or drains a service backend.
+func ChangesMembership(p Pair[Endpoint]) bool {
+	return p.Was != nil && p.Is != nil && p.Was.Membership != p.Is.Membership
+}
+
 // DeletedFrom returns the endpoints of a network that the change deletes.
 func (c *Change) DeletedFrom(networkID string) (out []*Endpoint) {
 	for _, p := range c.Endpoints {

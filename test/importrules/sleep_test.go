@@ -46,6 +46,7 @@ var allowedSleeps = map[string]int{
 	"test/hook/trouble_linux_test.go":                         2,
 	"test/hosts/traffic_linux_test.go":                        2,
 	"test/networkdb/scenario_linux_test.go":                   3,
+	"test/rig/disable_test.go":                                1,
 	"test/scenario/programs_linux_test.go":                    1,
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
@@ -36,6 +37,21 @@ func (f *Feature) wake(sandboxes []string, gone, unreachable []netip.Addr) {
 		}
 		c.gone, c.unreachable = append(c.gone, gone...), append(c.unreachable, unreachable...)
 		f.Core.Queue.Add(kindClient, id)
+	}
+}
+
+// clientTime bounds awaitClients, since a container can stall its own nftables.
+const clientTime = 5 * time.Second
+
+// awaitClients waits until this host's containers in a network have the VIP rules for the current records.
+func (f *Feature) awaitClients(ctx context.Context, networkID string) {
+	ctx, cancel := context.WithTimeout(ctx, clientTime)
+	defer cancel()
+	f.with(networkID, func(*catalog) {}) // queues the clients
+	for _, ep := range f.Core.View().EndpointsOf(networkID) {
+		if f.Core.Queue.Busy(kindClient, ep.SandboxID) {
+			f.Core.Queue.Wait(ctx, kindClient, ep.SandboxID)
+		}
 	}
 }
 

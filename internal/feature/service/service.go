@@ -174,6 +174,9 @@ func (f *Feature) Follow(_ context.Context, _ *cnm.View, c *cnm.Change) {
 			f.changed(p.Was.NetworkID)
 		}
 		f.followDrain(p.Was, p.Is)
+		if cnm.ChangesMembership(p) {
+			c.Later(func(ctx context.Context) { f.awaitClients(ctx, p.Is.NetworkID) })
+		}
 	}
 	for id := range stale {
 		c.Later(func(ctx context.Context) {

@@ -102,8 +102,10 @@ func (f *Feature) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 	if c.Cluster != nil {
 		f.Core.Queue.Add(Kind, "")
 	}
-	// When a command returns, its policy is in force, and no port is forwarded to an address that a remaining backend has given up.
-	if f.followBackends(v, c) && slices.ContainsFunc(c.Endpoints, cnm.Leaves) || slices.ContainsFunc(policy.Changed(v, c), f.publishes) {
+	// When a command returns, its policy is in force, and no port is forwarded to an address that a remaining backend has given up,
+	// or to a backend that it has disabled.
+	if f.followBackends(v, c) && (slices.ContainsFunc(c.Endpoints, cnm.Leaves) || slices.ContainsFunc(c.Endpoints, cnm.ChangesMembership)) ||
+		slices.ContainsFunc(policy.Changed(v, c), f.publishes) {
 		c.Later(f.Await)
 	}
 	for _, p := range c.Endpoints {
