@@ -8,12 +8,11 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/datastore/etcd"
-	"github.com/docker/libnetwork/internal/datastore/storetest"
-	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/test/storeserver"
 )
 
@@ -24,18 +23,36 @@ func (s optimistic) Update(ctx context.Context, fn func(cnm.Tx) error) error {
 	return s.Store.Update(cnm.Optimistic(ctx), fn)
 }
 
-func TestContractOfOptimisticUpdates(t *testing.T) {
-	kerneltest.NeedLong(t)
+// Each client reads both counters and writes only its own, so a commit on a stale value of either would lose a step.
+func TestOptimisticUpdatesAreSerializable(t *testing.T) {
 	t.Parallel()
-	plain := factory(storeserver.Etcd(t, nil).Address, etcd.Options{})
-	wrap := func(s cnm.Store) cnm.Store { return optimistic{s.(*etcd.Store)} }
-	f := storetest.Factory{
-		Open:   func(t testing.TB) cnm.Store { return wrap(plain.Open(t)) },
-		Reopen: func(t testing.TB, s cnm.Store) cnm.Store { return wrap(plain.Reopen(t, s.(optimistic).Store)) },
-		Again:  func(t testing.TB, s cnm.Store) cnm.Store { return wrap(plain.Again(t, s.(optimistic).Store)) },
+	const steps = 25
+	address, keys := storeserver.Etcd(t, nil).Address, []string{"a", "b"}
+	highest := func(tx cnm.Tx) (n int) {
+		for _, key := range keys {
+			value, _ := tx.Get(key)
+			n = max(n, len(value))
+		}
+		return n
 	}
-	storetest.Run(t, f)
-	storetest.RunShared(t, f)
+	var clients sync.WaitGroup
+	for _, key := range keys {
+		s := optimistic{open(t, address, etcd.Options{})}
+		clients.Go(func() {
+			for range steps {
+				if err := s.Update(t.Context(), func(tx cnm.Tx) error { return tx.Put(key, make([]byte, highest(tx)+1)) }); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	clients.Wait()
+	update(t, open(t, address, etcd.Options{}), func(tx cnm.Tx) error {
+		if got := highest(tx); got != len(keys)*steps {
+			t.Errorf("got %d steps, want %d", got, len(keys)*steps)
+		}
+		return nil
+	})
 }
 
 // requests returns how many reads and transactions a server has received.
