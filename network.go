@@ -170,7 +170,9 @@ func (n *network) Services() (out map[string]ServiceInfo) {
 			info.VIP = service.Addresses[0].String()
 		}
 		for _, p := range n.c.IngressPorts(n.ID(), service.Names[0]) {
-			info.Ports = append(info.Ports, fmt.Sprintf("Target: %d, Publish: %d", p.Port, p.HostPort))
+			for i := range uint16(p.Count()) {
+				info.Ports = append(info.Ports, fmt.Sprintf("Target: %d, Publish: %d", p.Port+i, p.HostPort+i))
+			}
 		}
 		for _, member := range service.Members {
 			task := Task{Name: member.Names[0], EndpointID: member.ID}

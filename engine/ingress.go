@@ -31,10 +31,16 @@ func (e Inside) PublishedAt(protocol netstate.Protocol, port uint16, ipv6 bool) 
 	return e.nodeport.At(protocol, port, ipv6)
 }
 
-// ServicePorts returns the ports of a protocol that are published for services, in order.
+// ServicePorts returns the ports of a protocol that are published for services, in order. It leaves out ranges.
 func (e Inside) ServicePorts(protocol netstate.Protocol) []uint16 {
 	return e.nodeport.HostPorts(protocol)
 }
+
+// ServiceRange is a range of host ports that is published for a service.
+type ServiceRange = nodeport.Range
+
+// ServiceRanges returns the port ranges that this host publishes for services.
+func (e Inside) ServiceRanges() []ServiceRange { return e.nodeport.Ranges() }
 
 // Connect opens a TCP connection from the host's namespace, and closes it without sending data.
 func (e Inside) Connect(ctx context.Context, to netip.AddrPort) error {

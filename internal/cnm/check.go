@@ -187,9 +187,11 @@ func (b PortBinding) check() error {
 	return nil
 }
 
-// checkIngressPorts returns the ports that all hosts publish, one by one.
+// checkIngressPorts returns the ports that all hosts publish. Up to mostIngressPorts are returned one by one, as hosts of an earlier
+// format need them. Of more, consecutive ports are joined into ranges.
 func (e *Endpoint) checkIngressPorts() ([]PortBinding, error) {
 	var out []PortBinding
+	count := 0
 	for _, b := range e.IngressPorts {
 		if b.HostPort == 0 {
 			b.HostPort = b.Port
@@ -206,17 +208,44 @@ func (e *Endpoint) checkIngressPorts() ([]PortBinding, error) {
 			err = invalid("all hosts publish the same port; name one, and no range to choose from")
 		case int(b.HostPort)+b.Count()-1 > math.MaxUint16:
 			err = invalid("the range of host ports exceeds 65535")
-		case len(out)+b.Count() > mostIngressPorts:
-			err = invalid("a service can have %d published ports; publish fewer", mostIngressPorts)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("port %d of a service: %w", b.Port, err)
 		}
-		for i := range uint16(b.Count()) {
-			out = append(out, PortBinding{Protocol: b.Protocol, Port: b.Port + i, HostIP: b.HostIP, HostPort: b.HostPort + i})
+		count += b.Count()
+		b = b.Slice(0, b.Count())
+		b.HostPortEnd, b.Sandbox, b.Proxy, b.Held = 0, false, false, false
+		if last := len(out) - 1; last >= 0 && b.follows(out[last]) {
+			out[last].PortEnd = max(b.Port, b.PortEnd)
+		} else {
+			out = append(out, b)
 		}
 	}
-	return out, nil
+	if count <= mostIngressPorts {
+		return singlePorts(out), nil
+	}
+	return out, checkIngressRanges(out)
+}
+
+func singlePorts(ranges []PortBinding) (out []PortBinding) {
+	for _, b := range ranges {
+		for i := range b.Count() {
+			out = append(out, b.Slice(i, 1))
+		}
+	}
+	return out
+}
+
+func checkIngressRanges(ranges []PortBinding) error {
+	if len(ranges) > mostIngressPorts {
+		return invalid("a service can publish %d ports or ranges of ports; publish fewer", mostIngressPorts)
+	}
+	for _, b := range ranges {
+		if b.HostIP.IsLoopback() && b.Count() > MostProxiedPorts {
+			return invalid("ports %d-%d of a service: a range on %s can have %d ports; publish fewer, or name another address", b.Port, b.PortEnd, b.HostIP, MostProxiedPorts)
+		}
+	}
+	return nil
 }
 
 // checkIngressAddress refuses host addresses at which a service cannot answer.
@@ -235,8 +264,11 @@ func (b PortBinding) checkIngressAddress() error {
 	return nil
 }
 
-// mostIngressPorts keeps what each host needs for a service small.
+// mostIngressPorts limits a service's published ports and ranges, each of which takes some hundred map elements on every host.
 const mostIngressPorts = 64
+
+// MostProxiedPorts is the length of the longest range that a service publishes on the loopback. The proxy needs a socket for each port.
+const MostProxiedPorts = 256
 
 // follows reports whether a binding goes on where another ends, on both sides.
 func (b PortBinding) follows(before PortBinding) bool {

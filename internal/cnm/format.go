@@ -11,6 +11,9 @@ import (
 // EgressOptionsFormat is the format that added Egress.KeepOpen, Destination.Lookup and Destination.Network.
 const EgressOptionsFormat = 5
 
+// ServiceRangesFormat is the format that added PortEnd to the published ports of services.
+const ServiceRangesFormat = 5
+
 // Requirement is an option that only hosts of some format implement. The zero Requirement is met by all hosts.
 type Requirement struct {
 	Format int
@@ -42,6 +45,17 @@ func (p *Policy) requirements(n *Network) (out []Requirement) {
 	for _, d := range p.Egress.Allow {
 		if d.isRecent() {
 			need(fmt.Sprintf("the destination %q", d))
+		}
+	}
+	return out
+}
+
+// PortRequirements returns the options of a service's published ports that hosts of an earlier format would ignore.
+func PortRequirements(ports []PortBinding) (out []Requirement) {
+	for _, b := range ports {
+		if r := b.HostPorts(); b.Count() > 1 {
+			out = append(out, Requirement{ServiceRangesFormat,
+				fmt.Sprintf("the port range %d-%d in a service with more than %d ports", r.First, r.Last, mostIngressPorts)})
 		}
 	}
 	return out

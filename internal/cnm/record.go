@@ -293,6 +293,20 @@ func (b PortBinding) Count() int {
 	return int(b.PortEnd) - int(b.Port) + 1
 }
 
+// HostPorts returns the host ports of a binding whose HostPort is set.
+func (b PortBinding) HostPorts() netstate.PortRange {
+	return netstate.PortRange{First: b.HostPort, Last: b.HostPort + uint16(b.Count()-1)}
+}
+
+// Slice returns count ports of a service's binding, from an offset into its range on.
+func (b PortBinding) Slice(offset, count int) PortBinding {
+	b.Port, b.PortEnd, b.HostPort = b.Port+uint16(offset), 0, b.HostPort+uint16(offset)
+	if count > 1 {
+		b.PortEnd = b.Port + uint16(count-1)
+	}
+	return b
+}
+
 // Sandbox is the record of a container's network stack.
 type Sandbox struct {
 	Schema      int       `json:"schema"`

@@ -32,6 +32,7 @@ type attempt struct {
 // tryServices connects to each published TCP service: from other hosts where they can, and otherwise from this one.
 func (x *examination) tryServices(ctx context.Context, e engine.Inside) {
 	outside := e.Self().Address
+	x.serviceRanges = e.ServiceRanges()
 	ports := make(map[netip.Addr][]uint16)
 	for _, port := range e.ServicePorts(netstate.TCP) {
 		for _, ipv6 := range []bool{false, true} {
@@ -131,6 +132,11 @@ func (x *examination) checkServiceConnections() (out []complaint) {
 			guarded = append(guarded, port)
 		} else if !fromOutside[port] {
 			local = append(local, port)
+		}
+	}
+	for _, r := range x.serviceRanges {
+		if ports := r.HostPorts(); netstate.Protocol(r.Protocol) == netstate.TCP {
+			out = append(out, complaint{level: httpapi.LevelOK, message: fmt.Sprintf("ports %d-%d of service %q were not tried: they are a range", ports.First, ports.Last, r.Service)})
 		}
 	}
 	if len(guarded) > 0 {

@@ -243,16 +243,22 @@ func (x *examination) checkEphemeral() []complaint {
 		return nil
 	}
 	var out []complaint
+	check := func(b cnm.PortBinding, kind, name string) {
+		from, to := int(b.HostPort), int(b.HostPort)+b.Count()-1
+		if b.Count() <= wideRow || to < first || from > last || reserved(x.machine.Sysctls[keyReserved], max(from, first), min(to, last)) {
+			return
+		}
+		row := fmt.Sprintf("%d-%d", from, to)
+		out = append(out, warn("sysctl -w net.ipv4.ip_local_reserved_ports="+strings.TrimPrefix(strings.TrimSpace(x.machine.Sysctls[keyReserved])+","+row, ","),
+			"ports %s are published for %s %q, and overlap the host's ephemeral port range %d-%d", row, kind, name, first, last))
+	}
 	for _, ep := range x.records.Endpoints {
 		for _, b := range ep.Published {
-			from, to := int(b.HostPort), int(b.HostPort)+b.Count()-1
-			if b.Count() <= wideRow || to < first || from > last || reserved(x.machine.Sysctls[keyReserved], max(from, first), min(to, last)) {
-				continue
-			}
-			row := fmt.Sprintf("%d-%d", from, to)
-			out = append(out, warn("sysctl -w net.ipv4.ip_local_reserved_ports="+strings.TrimPrefix(strings.TrimSpace(x.machine.Sysctls[keyReserved])+","+row, ","),
-				"ports %s are published for endpoint %q, and overlap the host's ephemeral port range %d-%d", row, ep.Name, first, last))
+			check(b, "endpoint", ep.Name)
 		}
+	}
+	for _, r := range x.serviceRanges {
+		check(r.PortBinding, "service", r.Service)
 	}
 	return out
 }

@@ -39,6 +39,8 @@ type examination struct {
 	handsOver bool
 	// attempts are the connections to published services.
 	attempts []attempt
+	// serviceRanges are the port ranges of services, which are not tried: few of their ports have a listener.
+	serviceRanges []engine.ServiceRange
 	// unmatched describes the selectors of policies that match no container.
 	unmatched []cnm.Warning
 	// unconfined describes the containers whose egress policies are not enforced as they are written.

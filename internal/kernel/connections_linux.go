@@ -85,7 +85,8 @@ func (c *connections) followIngress(before, after *netstate.Ingress) {
 	var valid []conntrack.Publication
 	for _, p := range after.Ports {
 		old := was[p.Port]
-		opens := len(p.IPv4) > len(old.IPv4) || len(p.IPv6) > len(old.IPv6) || old.Closed && !p.Closed || !slices.Equal(old.Addresses, p.Addresses)
+		opens := len(p.IPv4) > len(old.IPv4) || len(p.IPv6) > len(old.IPv6) || old.Closed && !p.Closed || old.PortEnd != p.PortEnd ||
+			!slices.Equal(old.Addresses, p.Addresses)
 		loses := slices.ContainsFunc(old.Backends, func(b netstate.IngressBackend) bool { return !slices.Contains(p.Backends, b) })
 		if p.Protocol != netstate.UDP || !opens && !loses {
 			continue
@@ -99,7 +100,7 @@ func (c *connections) followIngress(before, after *netstate.Ingress) {
 		}
 		for _, t := range targets {
 			valid = append(valid, conntrack.Publication{
-				Protocol: uint8(p.Protocol), HostPort: p.Port, Target: t.Addr(), TargetPort: t.Port(), MarkMask: after.Mask,
+				Protocol: uint8(p.Protocol), HostPort: p.Port, HostPortEnd: p.PortEnd, Target: t.Addr(), TargetPort: t.Port(), MarkMask: after.Mask,
 			})
 		}
 	}

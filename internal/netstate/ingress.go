@@ -42,10 +42,12 @@ type IngressHost struct {
 	IPv4, IPv6 netip.Addr
 }
 
-// IngressPort is a published port. IPv4 and IPv6 have IngressSlots slots, or none for a family that no member takes.
+// IngressPort is a published port, or a range of them. IPv4 and IPv6 have IngressSlots slots, or none for a family that no member takes.
 type IngressPort struct {
 	Protocol Protocol
 	Port     uint16
+	// PortEnd, if it is not zero, ends a range. Targets have the backends' port for Port, and the others follow one by one.
+	PortEnd uint16
 	// Closed says that this host takes what others hand over, and nothing else: another program has the port here.
 	Closed bool
 	// Addresses are the only ones at which it is published; none means all. With 127.0.0.1, the host's own processes reach
@@ -55,6 +57,9 @@ type IngressPort struct {
 	// Backends, of a UDP port, are all that may keep their flows, draining and unhealthy ones too.
 	Backends []IngressBackend
 }
+
+// Last returns the last port of the range, or the only port.
+func (p IngressPort) Last() uint16 { return max(p.Port, p.PortEnd) }
 
 // IngressBackend is where flows of one family go: another host by its number, or a Target on this one.
 type IngressBackend struct {

@@ -127,7 +127,7 @@ func checkOptions(p *cluster.Place) error {
 		return err
 	}
 	if !slices.Equal(draft.IngressPorts, p.IngressPorts) {
-		return errors.New("its published ports are not single ports")
+		return errors.New("its published ports are not in canonical form")
 	}
 	return nil
 }

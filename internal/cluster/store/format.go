@@ -27,12 +27,25 @@ func (t *Table) AdmitsFormat(format int) error {
 			return err
 		}
 	}
-	for _, n := range t.Networks() {
-		for _, r := range n.Requirements() {
-			if r.Format > format {
-				return cnm.E("", cnm.Forbidden, fmt.Errorf("the cluster uses %s, which this host's release does not support; upgrade it before it joins", r.Option))
-			}
+	for _, r := range t.requirements() {
+		if r.Format > format {
+			return cnm.E("", cnm.Forbidden, fmt.Errorf("the cluster uses %s, which this host's release does not support; upgrade it before it joins", r.Option))
 		}
 	}
 	return nil
+}
+
+// requirements returns those of all networks and published services.
+func (t *Table) requirements() (out []cnm.Requirement) {
+	for _, n := range t.Networks() {
+		out = append(out, n.Requirements()...)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, places := range t.places {
+		for _, p := range places {
+			out = append(out, cnm.PortRequirements(p.IngressPorts)...)
+		}
+	}
+	return out
 }

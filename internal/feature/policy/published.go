@@ -38,14 +38,28 @@ func (p hostPort) compare(o hostPort) int {
 	return cmp.Or(cmp.Compare(p.protocol, o.protocol), p.target.Compare(o.target), cmp.Compare(p.port, o.port))
 }
 
-// ServiceFilter returns the intents that apply the policies of a backend's network to a published port of its service. Target is the
-// container address that the port is forwarded to.
-func ServiceFilter(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, b cnm.PortBinding) []netstate.Intent {
+// ServiceFilter returns the intents that apply the policies of a backend's network to published ports of its service. Target is the
+// container address that the ports are forwarded to.
+func ServiceFilter(v *cnm.View, backend *cnm.Endpoint, target netip.Addr, b cnm.PortBinding) (out []netstate.Intent) {
 	r := cnm.RulesOf(v, backend)
 	if len(r) == 0 || target == backend.IPv4.Addr() || target == backend.IPv6.Addr() {
 		return nil
 	}
-	return filter(v, r.Covering(b.Protocol, b.Port), hostPort{b.Protocol, target, b.HostPort}, b.HostPort)
+	cuts := []int{0, b.Count()} // offsets into the range at which other rules may apply
+	for _, rule := range r {
+		for _, p := range rule.Ports {
+			if p.Protocol == b.Protocol {
+				cuts = append(cuts, int(p.Port)-int(b.Port), int(p.PortEnd)+1-int(b.Port))
+			}
+		}
+	}
+	cuts = slices.DeleteFunc(cuts, func(offset int) bool { return offset < 0 || offset > b.Count() })
+	slices.Sort(cuts)
+	for cuts = slices.Compact(cuts); len(cuts) > 1; cuts = cuts[1:] {
+		part := b.Slice(cuts[0], cuts[1]-cuts[0])
+		out = append(out, filter(v, r.Covering(b.Protocol, part.Port), hostPort{b.Protocol, target, part.HostPort}, part.HostPorts().Last)...)
+	}
+	return out
 }
 
 // atBridge returns the policies that the bridge enforces at an endpoint. A gateway endpoint has those of the networks that it serves.

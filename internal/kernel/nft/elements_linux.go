@@ -70,6 +70,11 @@ func (e elements) some(keys []string) (out []nftables.SetElement) {
 
 func (e elements) put(value []byte, key ...[]byte) { e.add(nftables.SetElement{Val: value}, key) }
 
+// putInterval adds an interval of concatenated keys.
+func (e elements) putInterval(value, first, end []byte) {
+	e[string(join(first, end))] = nftables.SetElement{Key: first, KeyEnd: end, Val: value}
+}
+
 // lead makes a key one that leads to a chain: by a jump, which comes back, or not.
 func (e elements) lead(how expr.VerdictKind, chain string, key ...[]byte) {
 	e.add(nftables.SetElement{VerdictData: &expr.Verdict{Kind: how, Chain: chain}}, key)

@@ -55,6 +55,7 @@ func newIngressLayout(f family, name string, want *netstate.Ingress) ingressLayo
 		{name: setFront, key: types(proto, service, slot), data: types(nftables.TypeVerdict)},
 		{name: setBack, key: types(proto, service, slot), data: types(address, service)},
 	}
+	l.shapes = append(l.shapes, rangeShapes(address)...)
 	l.chains = append(l.noting(want.Hosts), l.came(), l.back(), l.take(), l.decide(), l.trueSource())
 	l.chains = append(l.chains, l.deciding()...)
 	l.chains = append(l.chains, l.routing()...)
@@ -97,9 +98,9 @@ func (l ingressLayout) sparingTooBig() []rule {
 
 // back translates to the member of this host that has the slot.
 func (l ingressLayout) back() chain {
-	return chain{name: chainBack, rules: []rule{static("the member that has the slot", l.slot(), inMap(setBack), match{
+	return chain{name: chainBack, rules: append([]rule{static("the member that has the slot", l.slot(), inMap(setBack), match{
 		&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(l.protocol), RegAddrMin: register1, RegProtoMin: l.afterAddress},
-	})}}
+	})}, l.rangeBack()...)}
 }
 
 // returningZone is the conntrack zone of this host's own connections when another host hands them back. The number is arbitrary.
@@ -112,6 +113,7 @@ func (l ingressLayout) returning() chain {
 		static("what no other host hands over", l.notOver(expr.MetaKeyIIFNAME), accept()),
 		static("this host's own connections, handed back to a backend here",
 			transport(), destinationPort(behindOne), inSet(setPorts), isLocal(&expr.Fib{FlagSADDR: true}), setOriginalZone(returningZone)),
+		static("the same for ranges", l.nextHeader(), destinationPort(behindOne), inSet(setRanges), isLocal(&expr.Fib{FlagSADDR: true}), setOriginalZone(returningZone)),
 	}
 	if l.suffix == ipv6 {
 		// The client is the destination of the quoted packet, but fib only looks at the outer header. The quoted source restores that.
@@ -131,6 +133,7 @@ func (l ingressLayout) decide() chain {
 	return chain{name: chainDecide, rules: []rule{
 		static("ports published on all addresses", transport(), destinationPort(behindOne), inSet(setServices), goTo(chainTake)),
 		static("ports published on this address", l.service(), inSet(setAddresses), goTo(chainTake)),
+		static("published ranges", l.serviceBy(trackedProtocol()), inSet(setRangeAddresses), goTo(chainTake)),
 	}}
 }
 
@@ -139,6 +142,7 @@ func (l ingressLayout) take() chain {
 	return chain{name: chainTake, rules: []rule{
 		static("what is not for this host", isNotLocal(&expr.Fib{FlagDADDR: true}), leave()),
 		static("another host takes it", l.slot(), verdictMap(setFront)),
+		static("another host takes this range's", tagRange(), l.rangeSlot(), verdictMap(setRangeFront)),
 		static("this host takes it", l.mark.set(hereUnits), goTo(chainBack)),
 	}}
 }
@@ -153,6 +157,7 @@ func (l ingressLayout) deciding() []chain {
 		base("decide-out", nftables.ChainHookOutput, beside(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT,
 			static("the host's loopback is left to the userland proxy", l.toLoopback(), accept()),
 			static("ports published on the loopback, which the proxy connects to", transport(), destinationPort(behindOne), inSet(setHostOnly), goTo(chainTake)),
+			static("the same for ranges", trackedPort(), inSet(setRangeHostOnly), goTo(chainTake)),
 			static("what the host asks itself", goTo(chainDecide))),
 	}
 }
@@ -234,10 +239,13 @@ func (l ingressLayout) compareLink(link expr.MetaKey, op expr.CmpOp) match {
 const slotSeed = 1
 
 // slot loads the protocol, the port that is asked, and the slot that the sender's address and port choose.
-func (l ingressLayout) slot() match {
+func (l ingressLayout) slot() match { return l.slotBy(destinationPort(behindOne)) }
+
+// slotBy is slot with another second field.
+func (l ingressLayout) slotBy(second match) match {
 	const chooser = unix.NFT_REG32_08 // behind the key of the map
 	sourcePort := &expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offsetSourcePort, Len: 2, DestRegister: chooser + l.bytes/4}
-	return all(l.address(l.source, chooser), match{sourcePort}, transport(), destinationPort(behindOne), match{
+	return all(l.address(l.source, chooser), match{sourcePort}, transport(), second, match{
 		&expr.Hash{SourceRegister: chooser, DestRegister: behindTwo, Length: l.bytes + 4, Modulus: netstate.IngressSlots, Seed: slotSeed, Type: expr.HashTypeJenkins},
 	})
 }

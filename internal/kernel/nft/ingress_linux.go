@@ -175,13 +175,17 @@ func (l ingressLayout) elements(want *netstate.Ingress) map[string]elements {
 	}
 	for _, i := range want.Filters {
 		if e := clientElement(i); out[e.set] != nil { // or it is of the other family
-			out[e.set][string(join(e.item.Key, e.item.KeyEnd))] = e.item
+			out[e.set].putInterval(nil, e.item.Key, e.item.KeyEnd)
 		}
 	}
 	for _, p := range want.Ports {
 		protocol, slots := []byte{byte(p.Protocol)}, p.IPv4
 		if l.suffix == ipv6 {
 			slots = p.IPv6
+		}
+		if p.PortEnd != 0 {
+			l.addRange(out, p, slots)
+			continue
 		}
 		out[setPorts].put(nil, protocol, port(p.Port))
 		if !p.Closed {

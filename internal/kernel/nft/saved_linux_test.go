@@ -55,6 +55,9 @@ func everyFeature(t *testing.T, options nft.Options) *scratch {
 		want := m.ingress(1)
 		want.Links, want.Filters = links, parse(t, "filter tcp 172.18.0.2:8080", "clients tcp 172.18.0.2:8080 from 192.0.2.0/24", "filter udp [fd00::2]:8080")
 		want.Ports[0].Addresses = []netip.Addr{netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("192.0.2.2"), netip.MustParseAddr(longAddress)}
+		kept, shifted := want.Ports[1], want.Ports[0]
+		kept.Port, kept.PortEnd, shifted.Port, shifted.PortEnd = 80, 2080, 9000, 9010
+		want.Ports = append(want.Ports, kept, shifted)
 		m.apply(t, 1, &nft.Ingress{Table: table}, want)
 	}
 	return b.scratch

@@ -1,6 +1,7 @@
 package nodeport
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -12,7 +13,7 @@ import (
 // addressesOf returns the addresses at which the service publishes a binding's ports; nil if one binding is for all addresses.
 func (s service) addressesOf(b cnm.PortBinding) (out []netip.Addr) {
 	for _, p := range s.ports {
-		if p.Protocol != b.Protocol || p.HostPort != b.HostPort || p.Port != b.Port {
+		if p.Protocol != b.Protocol || !p.HostPorts().Contains(b.HostPort) || p.Port-p.HostPort != b.Port-b.HostPort {
 			continue
 		}
 		if !p.HostIP.IsValid() {
@@ -26,7 +27,16 @@ func (s service) addressesOf(b cnm.PortBinding) (out []netip.Addr) {
 // Serves reports whether the port is published at an address of the host, for one of its own processes or for others.
 func (a Answer) Serves(address netip.Addr, fromHost bool) bool {
 	byProxy := fromHost && address.Is4() && slices.ContainsFunc(a.Addresses, netip.Addr.IsLoopback)
-	return !a.Closed && (len(a.Addresses) == 0 || slices.Contains(a.Addresses, address) || byProxy)
+	return !a.Closed && (!a.NoLoopback || !address.IsLoopback()) && (len(a.Addresses) == 0 || slices.Contains(a.Addresses, address) || byProxy)
+}
+
+// checkHosts returns an error if hosts of an earlier release would publish the ports otherwise than asked. Before are the ports that
+// the service has already.
+func checkHosts(v *cnm.View, n *cnm.Network, ports, before []cnm.PortBinding) error {
+	if n == nil || n.Scope != cnm.Global {
+		return nil
+	}
+	return cmp.Or(checkAddresses(v, n, ports), v.Require(cnm.PortRequirements(ports), cnm.PortRequirements(before)))
 }
 
 // checkAddresses returns an error if one of the ports is for a single address, and hosts of an earlier release ignore that.

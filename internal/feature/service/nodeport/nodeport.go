@@ -76,7 +76,7 @@ func (f *Feature) Reserve(_ context.Context, _ *undo.Stack, v *cnm.View, c *cnm.
 		if p.Is == nil || len(p.Is.IngressPorts) == 0 || c.Repair || c.Here || p.Was != nil && slices.Equal(p.Was.IngressPorts, p.Is.IngressPorts) {
 			continue
 		}
-		if err := checkAddresses(v, v.With(c).Network(p.Is.NetworkID), p.Is.IngressPorts); err != nil {
+		if err := checkHosts(v, v.With(c).Network(p.Is.NetworkID), p.Is.IngressPorts, cmp.Or(p.Was, &cnm.Endpoint{}).IngressPorts); err != nil {
 			return err
 		}
 	}
@@ -186,13 +186,15 @@ type Answer struct {
 	Closed bool
 	// Addresses are the only ones at which it is published; none means all.
 	Addresses []netip.Addr
+	// NoLoopback is true in a range that is too long for the userland proxy.
+	NoLoopback bool
 }
 
 // At returns what is published at a port; false if nothing is.
 func (f *Feature) At(protocol netstate.Protocol, port uint16, ipv6 bool) (Answer, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	p, is := f.published[portKey{uint8(protocol), port}]
+	p, is := find(f.published, portKey{uint8(protocol), port})
 	if !is {
 		return Answer{}, false
 	}
@@ -200,6 +202,7 @@ func (f *Feature) At(protocol netstate.Protocol, port uint16, ipv6 bool) (Answer
 	if ipv6 {
 		family = six
 	}
+	out.NoLoopback = p.count > cnm.MostProxiedPorts
 	for _, m := range p.members {
 		if !m.reached[family] {
 			continue
@@ -211,12 +214,12 @@ func (f *Feature) At(protocol netstate.Protocol, port uint16, ipv6 bool) (Answer
 	return out, true
 }
 
-// HostPorts returns the ports of a protocol that are published for services, in order.
+// HostPorts returns the ports of a protocol that are published for services, in order. It leaves out ranges.
 func (f *Feature) HostPorts(protocol netstate.Protocol) (out []uint16) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for key := range f.published {
-		if key.protocol == uint8(protocol) {
+	for key, p := range f.published {
+		if key.protocol == uint8(protocol) && p.count == 1 {
 			out = append(out, key.port)
 		}
 	}
@@ -255,7 +258,7 @@ func (f *Feature) refresh(ctx context.Context) error {
 	ports, doubled := published(all)
 	taken := errors.Join(err, doubled, f.reserve(ctx, ports))
 	for _, s := range all { // such a host may have joined since
-		taken = errors.Join(taken, checkAddresses(f.Core.View(), s.network, s.ports))
+		taken = errors.Join(taken, checkHosts(f.Core.View(), s.network, s.ports, nil))
 	}
 	f.mu.Lock()
 	f.published = ports

@@ -128,11 +128,13 @@ func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cn
 			numbers[end{h.Encrypted, host.ID}] = host.Number
 		}
 	}
+	wanted = joinRanges(wanted)
 	for _, key := range slices.SortedFunc(maps.Keys(wanted), portKey.compare) {
 		p := wanted[key]
 		encrypted := f.Drivers.PlanOf(p.network).Encrypted
 		number := func(host string) int { return numbers[end{encrypted, host}] }
 		port := netstate.IngressPort{Protocol: netstate.Protocol(key.protocol), Port: key.port, Closed: p.closed, Addresses: p.addresses}
+		port.PortEnd = key.binding(key.port, p.count).PortEnd
 		port.IPv4, port.IPv6 = slots(p.members, four, p.port, number), slots(p.members, six, p.port, number)
 		if port.Protocol == netstate.UDP {
 			port.Backends = p.backends(number)
@@ -157,7 +159,7 @@ func (p publication) backends(number func(host string) int) (out []netstate.Ingr
 
 // filters apply the policies of the service's network to this host's backends, whichever network the port enters them by.
 func (p publication) filters(v *cnm.View, key portKey) (out []netstate.Intent) {
-	port := cnm.PortBinding{Protocol: key.protocol, HostPort: key.port, Port: p.port}
+	port := key.binding(p.port, p.count)
 	for _, m := range p.members {
 		for _, target := range m.targets {
 			if m.endpoint != nil && target.IsValid() {

@@ -19,12 +19,13 @@ import (
 type heldPort struct {
 	*portmap.Reservation
 	addresses []netip.Addr
+	count     int
 }
 
 // reserve takes this host's ports, and notes which it cannot have, so that no program of the host waits for connections there that it never gets.
 func (f *Feature) reserve(ctx context.Context, wanted map[portKey]publication) (err error) {
 	for key, held := range f.held {
-		if p, still := wanted[key]; !still || !isNamed(p.hosts) || !slices.Equal(p.addresses, held.addresses) {
+		if p, still := wanted[key]; !still || !isNamed(p.hosts) || p.count != held.count || !slices.Equal(p.addresses, held.addresses) {
 			held.Release()
 			delete(f.held, key)
 		}
@@ -35,12 +36,12 @@ func (f *Feature) reserve(ctx context.Context, wanted map[portKey]publication) (
 			continue
 		}
 		holder := portmap.Holder{ID: "ingress", Name: fmt.Sprintf("service %q", p.name)}
-		reservation, reserveErr := f.hold(ctx, holder, key, p.addresses)
+		reservation, reserveErr := f.hold(ctx, holder, key.binding(key.port, p.count), p.addresses)
 		if reserveErr != nil {
 			err = errors.Join(err, cnm.Wrap("other hosts publish "+holder.Name+", and this one does not", reserveErr))
 			continue
 		}
-		f.held[key] = &heldPort{reservation, p.addresses}
+		f.held[key] = &heldPort{reservation, p.addresses, p.count}
 	}
 	for key, p := range wanted {
 		p.closed = f.held[key] == nil
@@ -55,12 +56,12 @@ func isNamed(hosts []string) bool {
 	return len(hosts) == 0 || err == nil && slices.Contains(hosts, name)
 }
 
-// hold takes a port at those of the addresses that the host has now; none means all. An address that comes later, as with
+// hold takes ports at those of the addresses that the host has now; none means all. An address that comes later, as with
 // keepalived, is served without a reservation.
-func (f *Feature) hold(ctx context.Context, holder portmap.Holder, key portKey, addresses []netip.Addr) (*portmap.Reservation, error) {
+func (f *Feature) hold(ctx context.Context, holder portmap.Holder, ports cnm.PortBinding, addresses []netip.Addr) (*portmap.Reservation, error) {
 	var bindings []cnm.PortBinding
 	if len(addresses) == 0 || slices.ContainsFunc(addresses, netip.Addr.IsLoopback) {
-		binding, err := f.loopbackBinding(ctx, key)
+		binding, err := f.loopbackBinding(ctx, ports)
 		if err != nil {
 			return nil, err
 		}
@@ -68,7 +69,8 @@ func (f *Feature) hold(ctx context.Context, holder portmap.Holder, key portKey, 
 	}
 	for _, address := range addresses {
 		if !address.IsLoopback() && f.has(ctx, address) {
-			bindings = append(bindings, cnm.PortBinding{Protocol: key.protocol, HostIP: address, HostPort: key.port, Port: key.port})
+			ports.HostIP = address
+			bindings = append(bindings, ports)
 		}
 	}
 	reservation, err := f.Ports.Reserve(ctx, holder, slices.Collect(slices.Chunk(bindings, 1)))
@@ -84,14 +86,15 @@ func (f *Feature) hold(ctx context.Context, holder portmap.Holder, key portKey, 
 
 // loopbackBinding needs a port that is free on all addresses, and keeps other programs from binding it. The userland proxy serves
 // 127.0.0.1, because a backend on another host cannot reply to a loopback source.
-func (f *Feature) loopbackBinding(ctx context.Context, key portKey) (cnm.PortBinding, error) {
-	protocol := netstate.Protocol(key.protocol)
-	binding := cnm.PortBinding{Protocol: key.protocol, HostIP: netip.IPv4Unspecified(), HostPort: key.port, Port: key.port}
-	used, err := f.Sockets.InUse(ctx, protocol, netstate.PortRange{First: key.port, Last: key.port})
+func (f *Feature) loopbackBinding(ctx context.Context, binding cnm.PortBinding) (cnm.PortBinding, error) {
+	protocol := netstate.Protocol(binding.Protocol)
+	binding.HostIP = netip.IPv4Unspecified()
+	used, err := f.Sockets.InUse(ctx, protocol, binding.HostPorts())
 	if err == nil && len(used) > 0 {
-		err = cnm.E("", cnm.Exists, fmt.Errorf("port %d is in use by %s", key.port, cmp.Or(f.publisherOf(key), used[0].Holder)))
+		key := portKey{binding.Protocol, used[0].Address.Port()}
+		err = cnm.E("", cnm.Exists, fmt.Errorf("port %d is in use by %s", key.port, cmp.Or(f.publisherOf(key), used[0].Holder, "another process")))
 	}
-	if own := f.Underlay.Outside(ctx); own.Is4() && protocol != netstate.SCTP {
+	if own := f.Underlay.Outside(ctx); own.Is4() && protocol != netstate.SCTP && binding.Count() <= cnm.MostProxiedPorts {
 		binding.HostIP, binding.IP, binding.Proxy = netip.AddrFrom4([4]byte{127, 0, 0, 1}), own, true
 	}
 	return binding, err
@@ -103,7 +106,7 @@ func (f *Feature) publisherOf(key portKey) string {
 	for _, sb := range v.Sandboxes() {
 		for _, ep := range v.Members(sb.ID) {
 			if slices.ContainsFunc(ep.Published, func(b cnm.PortBinding) bool {
-				return b.Protocol == key.protocol && b.HostPort <= key.port && key.port <= max(b.HostPort, b.HostPortEnd)
+				return b.Protocol == key.protocol && b.HostPorts().Contains(key.port)
 			}) {
 				return fmt.Sprintf("container %q", sb.Called())
 			}

@@ -141,24 +141,25 @@ func (f *Feature) member(v *cnm.View, one cnm.Named, elsewhere *cnm.Remote) memb
 	return m
 }
 
-// portKey is a port that hosts publish.
+// portKey is a port that hosts publish, or the first of a range.
 type portKey struct {
 	protocol uint8
 	port     uint16
 }
 
-// published returns what is behind each port. Of two services that publish the same one, the first has it.
+// published returns what is behind each port. Of two services that publish the same one, the first has it. Its ranges do not overlap.
 func published(all []service) (out map[portKey]publication, doubled error) {
 	out = make(map[portKey]publication)
+	cuts := rangeCuts(all)
 	for i := range all {
-		for _, p := range all[i].ports {
+		for _, p := range cuts.split(all[i].ports) {
 			key := portKey{p.Protocol, p.HostPort}
 			if all[i].network.Ingress { // tasks of a swarm translate the port themselves
 				p.Port = p.HostPort
 			}
 			there, taken := out[key]
 			if !taken {
-				out[key] = publication{service: &all[i], port: p.Port, addresses: all[i].addressesOf(p)}
+				out[key] = publication{service: &all[i], port: p.Port, count: p.Count(), addresses: all[i].addressesOf(p)}
 			} else if there.service != &all[i] || there.port != p.Port {
 				doubled = errors.Join(doubled, fmt.Errorf("port %d is published for service %q of network %q, and not for %q of %q: choose another",
 					p.HostPort, there.name, there.network.Name, all[i].name, all[i].network.Name))
@@ -172,6 +173,8 @@ func published(all []service) (out map[portKey]publication, doubled error) {
 type publication struct {
 	*service
 	port uint16
+	// count is the length of a range, and 1 for a single port.
+	count int
 	// addresses are the only ones at which it is published; none means all.
 	addresses []netip.Addr
 	// closed says that this host does not publish it: another program has the port, or the service names other hosts.

@@ -1,0 +1,88 @@
+package nodeport
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// binding returns count host ports from k on, which lead to the ports from target on.
+func (k portKey) binding(target uint16, count int) cnm.PortBinding {
+	return cnm.PortBinding{Protocol: k.protocol, HostPort: k.port, Port: target}.Slice(0, count)
+}
+
+// cuts has, by protocol, the sorted host ports at which a binding starts or which follow its end.
+type cuts map[uint8][]int
+
+func rangeCuts(all []service) cuts {
+	out := make(cuts)
+	for _, s := range all {
+		for _, b := range s.ports {
+			out[b.Protocol] = append(out[b.Protocol], int(b.HostPort), int(b.HostPort)+b.Count())
+		}
+	}
+	for protocol, ports := range out {
+		slices.Sort(ports)
+		out[protocol] = slices.Compact(ports)
+	}
+	return out
+}
+
+// split divides ranges at the cuts. Any two parts then have either the same host ports or none in common.
+func (c cuts) split(bindings []cnm.PortBinding) (out []cnm.PortBinding) {
+	for _, b := range bindings {
+		ports, first := c[b.Protocol], int(b.HostPort)
+		for i, _ := slices.BinarySearch(ports, first); ports[i] < first+b.Count(); i++ {
+			out = append(out, b.Slice(ports[i]-first, ports[i+1]-ports[i]))
+		}
+	}
+	return out
+}
+
+// joinRanges merges consecutive publications that the firewall treats alike.
+func joinRanges(parts map[portKey]publication) map[portKey]publication {
+	out, latest := make(map[portKey]publication), make(map[uint8]portKey)
+	for _, key := range slices.SortedFunc(maps.Keys(parts), portKey.compare) {
+		p, start := parts[key], latest[key.protocol]
+		before := out[start]
+		if before.service == p.service && before.closed == p.closed && slices.Equal(before.addresses, p.addresses) &&
+			int(start.port)+before.count == int(key.port) && int(before.port)+before.count == int(p.port) {
+			before.count += p.count
+			out[start] = before
+			continue
+		}
+		out[key], latest[key.protocol] = p, key
+	}
+	return out
+}
+
+// find returns the publication that has a host port, with the backends' port for that one.
+func find(all map[portKey]publication, asked portKey) (publication, bool) {
+	for key, p := range all {
+		if offset := int(asked.port) - int(key.port); key.protocol == asked.protocol && offset >= 0 && offset < p.count {
+			p.port += uint16(offset)
+			return p, true
+		}
+	}
+	return publication{}, false
+}
+
+// Range is a range of host ports that this host publishes for a service.
+type Range struct {
+	// Service is the service's name, with that of its network.
+	Service string
+	cnm.PortBinding
+}
+
+// Ranges returns the ranges that HostPorts leaves out, in order.
+func (f *Feature) Ranges() (out []Range) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, key := range slices.SortedFunc(maps.Keys(f.published), portKey.compare) {
+		if p := f.published[key]; p.count > 1 && !p.closed {
+			out = append(out, Range{p.name + "." + p.network.Name, key.binding(p.port, p.count)})
+		}
+	}
+	return out
+}

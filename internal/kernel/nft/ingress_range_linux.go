@@ -1,0 +1,117 @@
+package nft
+
+import (
+	"net/netip"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// A published range is one interval, which maps to a tag. The slots are in hash maps by that tag, so a change of backends
+// rewrites no interval. The nft program cannot show a lookup by the result of another, so the tag passes through the priority of
+// the connection's first packet.
+const (
+	setRanges         = "ranges"         // all ranges, also those that only other hosts publish
+	setRangeTags      = "rangetags"      // the same, to their tags
+	setRangeAddresses = "rangeaddresses" // ranges that this host publishes, with their addresses
+	setRangeHostOnly  = "rangehostonly"  // ranges published on the loopback
+	setRangeFront     = "rangefront"     // tag and slot to the chain that notes the backend's host
+	setRangeBack      = "rangeback"      // tag and slot to the address of a backend on this host
+	setShiftedBack    = "shiftedback"    // the same for ranges that have other ports at the backends
+	setShiftedPorts   = "shiftedports"   // each port of those to the backends' port, because nftables cannot add an offset
+
+	// rangePriority plus a range's first port is its tag. No qdisc has a class of that number.
+	rangePriority = 0xfff9 << 16
+)
+
+func rangeShapes(address nftables.SetDatatype) []setShape {
+	proto, service, tag := nftables.TypeInetProto, nftables.TypeInetService, nftables.TypeClassID
+	return []setShape{
+		{name: setRanges, key: types(proto, service), interval: true},
+		{name: setRangeAddresses, key: types(proto, address, service), interval: true},
+		{name: setRangeHostOnly, key: types(proto, service), interval: true},
+		{name: setRangeTags, key: types(proto, service), data: types(tag), interval: true},
+		{name: setRangeFront, key: types(proto, tag, typeNumber), data: types(nftables.TypeVerdict)},
+		{name: setRangeBack, key: types(proto, tag, typeNumber), data: types(address)},
+		{name: setShiftedBack, key: types(proto, tag, typeNumber), data: types(address)},
+		{name: setShiftedPorts, key: types(proto, service), data: types(service)},
+	}
+}
+
+// trackedPort loads the protocol and the destination port as the key of an interval set.
+func trackedPort() match { return all(trackedProtocol(), destinationPort(behindOne)) }
+
+// tagRange matches packets to a published range, and writes its tag into their priority.
+func tagRange() match {
+	return all(trackedPort(), inMap(setRangeTags), match{&expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1}})
+}
+
+// rangeSlot loads the protocol, the tag and the slot.
+func (l ingressLayout) rangeSlot() match { return l.slotBy(meta(expr.MetaKeyPRIORITY, behindOne)) }
+
+// rangeBack returns the rules that translate a connection to a range.
+func (l ingressLayout) rangeBack() []rule {
+	backend := func(set string) match { return all(tagRange(), l.rangeSlot(), inMap(set)) }
+	shifted := match{&expr.Lookup{SourceRegister: register2, SetName: setShiftedPorts, DestRegister: register2, IsDestRegSet: true}}
+	to := func(port uint32) match {
+		return match{&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(l.protocol), RegAddrMin: register1, RegProtoMin: port}}
+	}
+	var out []rule
+	// The nft program needs the protocol to translate a port.
+	for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
+		out = append(out, static("a range with other ports at its backends", transport(), equals(byte(protocol)),
+			backend(setShiftedBack), meta(expr.MetaKeyL4PROTO, register2), destinationPort(behindOneAnd16), shifted, to(register2)))
+	}
+	return append(out, static("a range that keeps its ports", backend(setRangeBack), to(0)))
+}
+
+// addRange adds the elements of a range.
+func (l ingressLayout) addRange(sets map[string]elements, p netstate.IngressPort, slots []netstate.IngressSlot) {
+	protocol, tag := number(p.Protocol), native(rangePriority|uint32(p.Port))
+	first, end := join(protocol, port(p.Port)), join(protocol, port(p.PortEnd))
+	sets[setRanges].putInterval(nil, first, end)
+	sets[setRangeTags].putInterval(tag, first, end)
+	if !p.Closed {
+		l.openRange(sets, p)
+	}
+	var shift uint16
+	for number, slot := range slots {
+		key := [][]byte{protocol, tag, native(uint32(number))}
+		if slot.Host != 0 {
+			sets[setRangeFront].lead(expr.VerdictGoto, chainTo(slot.Host), key...)
+		}
+		if slot.Target.IsValid() {
+			back := setRangeBack
+			if shift = slot.Target.Port() - p.Port; shift != 0 {
+				back = setShiftedBack
+			}
+			sets[back].put(slot.Target.Addr().AsSlice(), key...)
+		}
+	}
+	for asked := int(p.Port); shift != 0 && asked <= int(p.PortEnd); asked++ {
+		sets[setShiftedPorts].put(port(uint16(asked)+shift), protocol, port(uint16(asked)))
+	}
+}
+
+// openRange adds the elements that make a range take new connections.
+func (l ingressLayout) openRange(sets map[string]elements, p netstate.IngressPort) {
+	protocol := number(p.Protocol)
+	at := func(first, end netip.Addr) {
+		sets[setRangeAddresses].putInterval(nil, join(protocol, first.AsSlice(), port(p.Port)), join(protocol, end.AsSlice(), port(p.PortEnd)))
+	}
+	if len(p.Addresses) == 0 {
+		zero, _ := netip.AddrFromSlice(make([]byte, l.bytes))
+		at(zero, last(netip.PrefixFrom(zero, 0)))
+	}
+	for _, address := range p.Addresses {
+		switch {
+		case address.Is6() != (l.suffix == ipv6):
+		case address.IsLoopback():
+			sets[setRangeHostOnly].putInterval(nil, join(protocol, port(p.Port)), join(protocol, port(p.PortEnd)))
+		default:
+			at(address, address)
+		}
+	}
+}
