@@ -89,18 +89,20 @@ func wantedChecks(v *cnm.View, endpointID string) map[string]string {
 
 // runCheck checks a backend until ctx is done.
 func (f *Feature) runCheck(ctx context.Context, endpointID, service, check string) {
-	for pause := time.Duration(0); ; {
+	failing := backoff.Backoff{First: firstPause, Max: checkTimeout, Factor: 1.5}
+	for {
 		v := f.Core.View()
 		ep := v.Endpoint(endpointID)
 		if ep == nil {
 			return
 		}
+		pause := readyPause
 		if sb := v.Sandbox(ep.SandboxID); sb == nil || sb.NamespacePath() == "" {
 			pause = firstPause // the runtime has not reported the namespace yet
 		} else if f.checkOnce(ctx, ep, sb, service, check) {
-			pause = readyPause
+			failing.Reset()
 		} else {
-			pause = min(max(pause*3/2, firstPause), checkTimeout)
+			pause = failing.Next()
 		}
 		if backoff.Sleep(ctx, pause) != nil {
 			return
