@@ -48,6 +48,8 @@ type Elsewhere struct {
 	// Down has the hosts whose containers cannot be reached, by id. Those in Fenced are cut off from the network here, because
 	// addresses that they know have been reused.
 	Down, Fenced map[string]bool
+	// Lost has the hosts that have been down for so long that TCP connections to their backends are reset.
+	Lost map[string]bool
 	// Cursor says how far Endpoints reflects the cluster store. It is acknowledged to the other hosts once the kernel has the
 	// endpoints. It is nil while they come from the last view on disk, or from gossip.
 	Cursor map[string]int64

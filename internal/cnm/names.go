@@ -35,12 +35,14 @@ type Named struct {
 	Ended bool
 	// Down is true if the endpoint's host is unreachable, and Bypassed if names are withheld for that reason.
 	Down, Bypassed bool
+	// Lost is true if its host is in Elsewhere.Lost.
+	Lost bool
 }
 
 // Equal reports whether all fields are equal.
 func (n Named) Equal(o Named) bool {
-	return n.ID == o.ID && n.Host == o.Host && n.Service == o.Service && n.Ended == o.Ended && n.Down == o.Down && n.Bypassed == o.Bypassed && slices.Equal(n.Names, o.Names) &&
-		slices.Equal(n.Addresses, o.Addresses) && n.ServiceOptions.Equal(o.ServiceOptions) && maps.Equal(n.Withheld, o.Withheld)
+	return n.ID == o.ID && n.Host == o.Host && n.Service == o.Service && n.Ended == o.Ended && n.Down == o.Down && n.Bypassed == o.Bypassed && n.Lost == o.Lost &&
+		slices.Equal(n.Names, o.Names) && slices.Equal(n.Addresses, o.Addresses) && n.ServiceOptions.Equal(o.ServiceOptions) && maps.Equal(n.Withheld, o.Withheld)
 }
 
 // ServedBy reports whether member is a backend of the service n. Withheld is the reason why it gets no new connections, if any.
@@ -117,7 +119,7 @@ func (v *View) Names(networkID string) (out Names) {
 		}
 		out = append(out, Named{
 			ID: id, Host: r.Node, Names: r.Names, Addresses: r.Addresses, Service: r.Service, ServiceOptions: r.ServiceOptions, Withheld: r.Withheld, Ended: r.Ended,
-			Down: !r.Service && remote.Down[r.Node],
+			Down: !r.Service && remote.Down[r.Node], Lost: !r.Service && remote.Lost[r.Node],
 		})
 	}
 	out.bypassDownHosts()

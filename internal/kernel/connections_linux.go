@@ -28,6 +28,10 @@ type connections struct {
 	changedPath    []fastpath.Entry
 	// leading holds the addresses to which obsolete connections may still lead.
 	leading map[netip.Addr]bool
+	// backends are this host's TCP backends of published services, whose connections have a bit of serviceMask in their mark.
+	// The map is replaced, never changed.
+	backends    map[netip.Addr]bool
+	serviceMask uint32
 	// idle is closed when the worker has ended; nil while there is none.
 	idle chan struct{}
 	// unable is set once the kernel was found not to support this.
@@ -189,8 +193,9 @@ func (c *connections) forget(removed, added []conntrack.Publication, released []
 		}
 	}
 	_, removeErr := c.conn.Removed(ctx, removed)
+	resetErr := c.resetReleased(ctx, released)
 	_, releaseErr := c.conn.Released(ctx, released)
-	err := errors.Join(removeErr, releaseErr)
+	err := errors.Join(removeErr, resetErr, releaseErr)
 	if len(added) == 0 {
 		return err
 	}

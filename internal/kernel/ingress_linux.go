@@ -49,6 +49,12 @@ func (f *firewall) setIngress(table netstate.Ingress, anew bool) error {
 	if f.connections.followIngress(before, want); anew && before != nil {
 		f.connections.followIngress(nil, want) // flows that began without the rules
 	}
+	if anew && want != nil {
+		before = nil
+	}
+	if err == nil {
+		f.resetDeparted(before, table)
+	}
 	return err
 }
 

@@ -100,6 +100,8 @@ type (
 	Namespaces = sys.Namespaces
 	// Container acts inside a namespace.
 	Container = sys.Container
+	// Departed has addresses whose connections are to end.
+	Departed = sys.Departed
 	// Statistics are a link's counters.
 	Statistics = sys.Statistics
 	// Feature is something that a kernel may be built without.

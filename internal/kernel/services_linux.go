@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os/exec"
+	"slices"
 	"syscall"
 	"time"
 
@@ -61,13 +62,50 @@ func (c container) acceptOutOfWindow(namespace string) {
 }
 
 // Forget implements Container.
-func (c container) Forget(ctx context.Context, namespace string, gone, unreachable []netip.Addr) error {
-	if len(gone)+len(unreachable) == 0 {
+func (c container) Forget(ctx context.Context, namespace string, d Departed) error {
+	if d.IsZero() {
 		return nil
 	}
-	return c.within("delete conntrack entries", namespace, func() error {
-		return errors.Join(forgetFlows(ctx, gone), forgetDatagrams(ctx, unreachable))
-	})
+	reset := make(map[netip.Addr]bool)
+	for _, backend := range d.Reset {
+		reset[backend] = true
+	}
+	var err error
+	if len(reset) > 0 {
+		err = c.h.resetConnections(ctx, namespace, d.Reset, func(t *conntrack.Tracked) bool { return reset[t.Backend] })
+	}
+	return errors.Join(err, c.within("delete conntrack entries", namespace, func() error {
+		return errors.Join(forgetFlows(ctx, d.Released), forgetDatagrams(ctx, d.Unreachable))
+	}))
+}
+
+// resetConnections has a namespace reset the selected TCP connections at their next segment. It searches the families of some addresses.
+func (h *host) resetConnections(ctx context.Context, namespace string, families []netip.Addr, selected conntrack.Selector) error {
+	s, err := h.space(namespace)
+	if err != nil {
+		return err
+	}
+	defer s.release()
+	var connections *conntrack.Conn
+	if err := s.namespace.Do(func() (err error) { connections, err = conntrack.Dial(); return err }); err != nil {
+		return err
+	}
+	defer connections.Close() //nolint:errcheck // all replies have been read
+	if count, err := connections.Count(ctx); count == 0 {
+		return err
+	}
+	addrs, err := s.conn.Addrs(ctx)
+	if err != nil {
+		return err
+	}
+	var own []netip.Addr
+	for _, a := range addrs {
+		address := a.Prefix.Addr()
+		if address.IsGlobalUnicast() && slices.ContainsFunc(families, func(f netip.Addr) bool { return f.Is6() == address.Is6() }) {
+			own = append(own, address)
+		}
+	}
+	return connections.Reset(ctx, own, selected)
 }
 
 // forgetDatagrams deletes the UDP flows to addresses in the calling thread's namespace.

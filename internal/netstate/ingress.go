@@ -22,6 +22,8 @@ type Ingress struct {
 	// Hosts are the others.
 	Hosts []IngressHost
 	Ports []IngressPort
+	// Disconnected are the addresses of this host's backends that have left since the last table, together with their port.
+	Disconnected []netip.Addr
 	// Filters are the FilterClients and AllowClients of this host's backends.
 	Filters []Intent
 	// MTU is how long packets are that fit into a tunnel, in bytes: connections that lead through one agree on segments of
@@ -54,7 +56,7 @@ type IngressPort struct {
 	// it at any address, because the userland proxy is one of them.
 	Addresses  []netip.Addr
 	IPv4, IPv6 []IngressSlot
-	// Backends, of a UDP port, are all that may keep their flows, draining and unhealthy ones too.
+	// Backends are all that may keep their UDP flows or TCP connections, draining and unhealthy ones too.
 	Backends []IngressBackend
 }
 

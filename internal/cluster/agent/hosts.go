@@ -55,6 +55,14 @@ func (a *Agent) Down(n *cnm.Network, node string) bool {
 	return a.Fences(n.ID, node) || a.monitor.State(liveness.Path{Node: node, Encrypted: a.options.Drivers.PlanOf(n).Encrypted}) == liveness.Down
 }
 
+// lost reports whether a host has been down in a network for liveness.LostAfter.
+func (a *Agent) lost(n *cnm.Network, node string) bool {
+	if n.TunnelID == 0 {
+		return a.monitor.Down(node) && (a.monitor.Lost(liveness.Path{Node: node}) || a.monitor.Lost(liveness.Path{Node: node, Encrypted: true}))
+	}
+	return a.monitor.Lost(liveness.Path{Node: node, Encrypted: a.options.Drivers.PlanOf(n).Encrypted})
+}
+
 // Fences reports whether a host is cut off from a network here, because addresses that it knows have been used again.
 func (a *Agent) Fences(networkID, node string) bool { return a.claims.Fences(networkID, node) }
 

@@ -55,7 +55,7 @@ func (a *Agent) learn(hosts bool, networks []*cnm.Network) {
 // remote returns the record of a network's remote endpoints. It returns nil if they are not known, and if there are none and this host
 // lacks the network too.
 func (a *Agent) remote(id string, n *cnm.Network) *cnm.Elsewhere {
-	out := &cnm.Elsewhere{NetworkID: id, Down: make(map[string]bool), Fenced: make(map[string]bool)}
+	out := &cnm.Elsewhere{NetworkID: id, Down: make(map[string]bool), Fenced: make(map[string]bool), Lost: make(map[string]bool)}
 	clustered := n != nil && a.Table != nil
 	if clustered {
 		out.Cursor = a.Table.Acks.Cursor(id) // before the endpoints, which may then be newer
@@ -66,6 +66,7 @@ func (a *Agent) remote(id string, n *cnm.Network) *cnm.Elsewhere {
 	for _, r := range out.Endpoints {
 		if _, known := out.Down[r.Node]; clustered && !known {
 			out.Down[r.Node], out.Fenced[r.Node] = a.Down(n, r.Node), a.Fences(id, r.Node)
+			out.Lost[r.Node] = a.lost(n, r.Node)
 		}
 	}
 	if clustered && a.claims.Isolated(id) {

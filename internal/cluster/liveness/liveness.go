@@ -68,6 +68,8 @@ type Monitor struct {
 	paths map[Path]*path
 	// silent are the hosts that answer no probes and are down by the rule for them.
 	silent map[string]bool
+	// unanswered counts the pings in a row that each of those has not answered.
+	unanswered map[string]int
 }
 
 // New returns a monitor for which all hosts are up.
@@ -202,6 +204,7 @@ func (m *Monitor) probe(ctx context.Context, tunnel cnm.IngressTunnel, paths []*
 			}
 			out.Changed = append(out.Changed, p.Node)
 		}
+		m.noteLost(p, out)
 		if due && socket.Send(p.mac, synced) != nil {
 			m.close(tunnel.Encrypted) // the link was deleted, and may be back under another index
 			return

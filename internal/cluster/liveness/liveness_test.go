@@ -75,9 +75,17 @@ func TestHostGoesDownAndComesUp(t *testing.T) {
 	w.lose = func(int) bool { return true }
 	w.want(t, intervals.Get().Misses, Up, 0)
 	w.want(t, 1, Down, 1)
-	w.want(t, 100, Down, 1)
+	if w.want(t, int(LostAfter/intervals.Get().Probe)-1, Down, 1); w.Lost(far) {
+		t.Error("it is lost too early")
+	}
+	if w.want(t, 1, Down, 2); !w.Lost(far) {
+		t.Error("it is not lost")
+	}
+	w.want(t, 100, Down, 2)
 	w.lose = func(int) bool { return false }
-	w.want(t, 2, Up, 2)
+	if w.want(t, 2, Up, 3); w.Lost(far) {
+		t.Error("it answers, and is still lost")
+	}
 }
 
 func TestLossTakesNoHostDown(t *testing.T) {

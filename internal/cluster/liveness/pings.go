@@ -32,6 +32,7 @@ func (m *Monitor) Ping(ctx context.Context, namespace string, overdue []cluster.
 			silent[h.ID] = true
 		}
 	}
+	changed = m.countPings(silent)
 	m.mu.Lock()
 	before := m.silent
 	m.silent = silent

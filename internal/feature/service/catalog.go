@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/sys"
 )
 
 // catalog is an incremental index of cnm.View.Names for a network with services, with the backends of each VIP. A change of one
@@ -56,10 +57,13 @@ type update struct {
 	addresses map[netip.Addr]bool
 	// left has the addresses that endpoints have given up, and bypassed the addresses of backends whose hosts have gone down.
 	left, bypassed []netip.Addr
+	// ended has the endpoints that have left or whose hosts are lost, as they were. retired has the former names of services.
+	ended   []cnm.Named
+	retired map[string]bool
 }
 
 func (c *catalog) update() *update {
-	return &update{catalog: c, names: make(map[string]bool), addresses: make(map[netip.Addr]bool)}
+	return &update{catalog: c, names: make(map[string]bool), addresses: make(map[netip.Addr]bool), retired: make(map[string]bool)}
 }
 
 // place records an endpoint's sandbox, which may be empty.
@@ -98,6 +102,7 @@ func (u *update) put(id string, is cnm.Named) {
 	if is.Bypassed {
 		u.bypassed = append(u.bypassed, is.Addresses...)
 	}
+	u.noteEnd(was, is)
 	for _, name := range allNames(was) {
 		u.names[name] = true
 		u.of(was).remove(name, id)
@@ -124,6 +129,42 @@ func (u *update) put(id string, is cnm.Named) {
 			u.holders[address]++
 		}
 	}
+}
+
+// noteEnd notes an endpoint that can no longer serve its open connections, or the names of a service that changes.
+func (u *update) noteEnd(was, is cnm.Named) {
+	switch {
+	case was.Service:
+		for _, name := range was.Names {
+			u.retired[name] = true
+		}
+	case is.Lost && !was.Lost, is.Ended && !was.Ended, !slices.Equal(was.Addresses, is.Addresses):
+		u.ended = append(u.ended, was)
+	}
+}
+
+// endedBackends returns the addresses of the ended endpoints that were backends. Searching a client's connections takes milliseconds,
+// which other containers' ends must not cost.
+func (u *update) endedBackends() (out []netip.Addr) {
+	for _, one := range u.ended {
+		if slices.ContainsFunc(allNames(one), func(name string) bool { return u.retired[name] || len(u.services[name]) > 0 }) {
+			out = append(out, one.Addresses...)
+		}
+	}
+	return out
+}
+
+// serves reports whether new connections go to a reachable backend at an address.
+func (c *catalog) serves(address netip.Addr) bool {
+	if c.holders[address] == 0 {
+		return false
+	}
+	for _, one := range c.named {
+		if !one.Service && !one.Lost && slices.Contains(one.Addresses, address) {
+			return slices.ContainsFunc(one.Names, func(name string) bool { return len(c.services[name]) > 0 })
+		}
+	}
+	return false
 }
 
 // of returns the index for services or the one for containers.
@@ -258,8 +299,9 @@ func (f *Feature) look(networkID string, due *pending) {
 			f.again(u, v, id)
 		}
 	}
-	if gone, changed := u.finish(); changed || len(gone) > 0 {
-		f.wake(slices.Collect(maps.Keys(c.sandboxes)), gone, u.bypassed)
+	gone, changed := u.finish()
+	if departed := (sys.Departed{Released: gone, Unreachable: u.bypassed, Reset: u.endedBackends()}); changed || len(gone)+len(departed.Reset) > 0 {
+		f.wake(slices.Collect(maps.Keys(c.sandboxes)), departed)
 	}
 	if len(c.services) == 0 {
 		delete(f.catalogs, networkID)

@@ -10,14 +10,14 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
 // client is the state of a sandbox that has VIPs.
 type client struct {
-	// gone are the addresses to which it is to forget connections, and unreachable those to which it is to forget UDP flows. The
-	// feature's mu guards them.
-	gone, unreachable []netip.Addr
+	// departed has the addresses whose connections it has yet to end. The feature's mu guards it.
+	departed sys.Departed
 	// sticky has its copies of the groups with affinity; nil before the kernel was asked for earlier choices. Only describe uses it.
 	sticky map[*group]*netstate.BalancerGroup
 }
@@ -26,7 +26,7 @@ type client struct {
 const maxWriters = 32
 
 // wake queues sandboxes for new VIP rules, and for deleting their conntrack entries to some addresses.
-func (f *Feature) wake(sandboxes []string, gone, unreachable []netip.Addr) {
+func (f *Feature) wake(sandboxes []string, departed sys.Departed) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, id := range sandboxes {
@@ -35,7 +35,7 @@ func (f *Feature) wake(sandboxes []string, gone, unreachable []netip.Addr) {
 			c = &client{}
 			f.clients[id] = c
 		}
-		c.gone, c.unreachable = append(c.gone, gone...), append(c.unreachable, unreachable...)
+		c.departed.Add(departed)
 		f.Core.Queue.Add(kindClient, id)
 	}
 }
@@ -66,22 +66,23 @@ func (f *Feature) tellInTurn(ctx context.Context, sandboxID string) error {
 	return f.tell(ctx, sandboxID)
 }
 
-// tell has the core keep the VIPs of a sandbox's networks in its namespace, and then deletes its flows to backends that have gone.
+// tell has the core keep the VIPs of a sandbox's networks in its namespace, and then ends its connections to backends that have gone.
 func (f *Feature) tell(ctx context.Context, sandboxID string) error {
 	var sb *cnm.Sandbox
-	var gone, unreachable []netip.Addr
+	var departed sys.Departed
 	err := f.Core.Keep(ctx, core.Scope{Kind: kindClient, ID: sandboxID}, func(v *cnm.View) (core.Kept, error) {
 		sb = v.Sandbox(sandboxID)
 		own := v.Members(sandboxID)
-		c := f.client(sandboxID, sb, own, &gone, &unreachable)
+		c := f.client(sandboxID, sb, own, &departed)
 		if c == nil {
 			return core.Kept{}, nil
 		}
 		want, err := f.describe(ctx, sb, own, c)
+		departed.Reset = f.exceptServing(own, departed.Reset)
 		return core.InSandbox(sb, want), err
 	})
-	if err == nil && len(gone)+len(unreachable) > 0 {
-		err = f.Container.Forget(ctx, sb.NamespacePath(), gone, unreachable)
+	if err == nil && !departed.IsZero() {
+		err = f.Container.Forget(ctx, sb.NamespacePath(), departed)
 	}
 	if err == nil || sb == nil || f.Core.View().Sandbox(sandboxID) == nil || errors.Is(err, cnm.NotFound) {
 		return nil // or the container has just ended
@@ -89,13 +90,13 @@ func (f *Feature) tell(ctx context.Context, sandboxID string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if c := f.clients[sandboxID]; c != nil { // for the next attempt
-		c.gone, c.unreachable = append(c.gone, gone...), append(c.unreachable, unreachable...)
+		c.departed.Add(departed)
 	}
 	return cnm.Wrap(fmt.Sprintf("container %q", sb.ContainerID), err)
 }
 
 // client returns nil for a sandbox that needs no VIPs and had none. It takes the flows that the client is to forget.
-func (f *Feature) client(id string, sb *cnm.Sandbox, own []*cnm.Endpoint, gone, unreachable *[]netip.Addr) *client {
+func (f *Feature) client(id string, sb *cnm.Sandbox, own []*cnm.Endpoint, departed *sys.Departed) *client {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	c := f.clients[id]
@@ -109,11 +110,21 @@ func (f *Feature) client(id string, sb *cnm.Sandbox, own []*cnm.Endpoint, gone, 
 		c = &client{}
 		f.clients[id] = c
 	}
-	*gone = slices.DeleteFunc(c.gone, func(a netip.Addr) bool {
+	*departed, c.departed = c.departed, sys.Departed{}
+	departed.Released = slices.DeleteFunc(departed.Released, func(a netip.Addr) bool {
 		return slices.ContainsFunc(own, func(ep *cnm.Endpoint) bool { return slices.Contains(cnm.Addresses(ep), a) })
 	})
-	*unreachable, c.gone, c.unreachable = c.unreachable, nil, nil
 	return c
+}
+
+// exceptServing removes the addresses that are a backend's again. New connections to those must not be reset, and the backend resets
+// the old ones itself.
+func (f *Feature) exceptServing(own []*cnm.Endpoint, addresses []netip.Addr) []netip.Addr {
+	f.catalogMu.Lock()
+	defer f.catalogMu.Unlock()
+	return slices.DeleteFunc(addresses, func(address netip.Addr) bool {
+		return slices.ContainsFunc(own, func(ep *cnm.Endpoint) bool { c := f.catalogs[ep.NetworkID]; return c != nil && c.serves(address) })
+	})
 }
 
 // groupsOf returns the VIP groups of the endpoints' networks.

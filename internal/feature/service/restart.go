@@ -1,6 +1,9 @@
 package service
 
-import "github.com/docker/libnetwork/internal/cnm"
+import (
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/sys"
+)
 
 // Load notes the networks that have services, before a repair deletes any. An earlier process has left VIPs in their containers.
 func (f *Feature) Load(v *cnm.View) {
@@ -31,5 +34,16 @@ func (f *Feature) rewriteInherited(networkID string) {
 			sandboxes = append(sandboxes, ep.SandboxID)
 		}
 	}
-	f.wake(sandboxes, nil, nil)
+	f.wake(sandboxes, sys.Departed{})
+}
+
+// catalogLastView builds the catalogs before the store answers, so that clients learn which backends left while no process ran.
+func (f *Feature) catalogLastView() {
+	v := f.Core.View()
+	for _, n := range v.Networks() {
+		if v.Remotes(n.ID) != nil {
+			f.changed(n.ID)
+			f.with(n.ID, func(*catalog) {})
+		}
+	}
 }

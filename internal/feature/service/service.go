@@ -234,6 +234,7 @@ func (f *Feature) Start(ctx context.Context) (wait func()) {
 	f.mu.Lock()
 	f.running = ctx
 	f.mu.Unlock()
+	f.catalogLastView()
 	for _, ep := range f.Core.View().Endpoints() {
 		f.followDrain(nil, ep)
 		f.syncChecks(ep.ID)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/core"
+	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -107,7 +108,7 @@ func (f *Feature) balance(ctx context.Context, n *cnm.Network, places map[string
 		if err := f.keep(ctx, sb, want); err != nil {
 			return err
 		}
-		if err := f.Container.Forget(ctx, sb.Namespace.Path, is.lost(was), nil); err != nil {
+		if err := f.Container.Forget(ctx, sb.Namespace.Path, sys.Departed{Released: is.lost(was)}); err != nil {
 			return err
 		}
 	}

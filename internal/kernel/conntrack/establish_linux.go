@@ -49,15 +49,20 @@ func (c *Conn) Establish(ctx context.Context, connections []Connection) error {
 	return cnm.Wrap(op, explain(refused))
 }
 
-// creation returns the request for an established entry. The entry is liberal, like one that the kernel picks up in mid-stream: without
-// the handshake it cannot know the window scale.
+// creation returns the request for an established entry.
 func creation(c Connection) []byte {
+	return creationOf(c, tuple{c.From, c.To, c.Protocol}.encode(), establishedSeconds)
+}
+
+// creationOf takes the encoded original tuple, which may have a zone. The entry is liberal, like one that the kernel picks up in
+// mid-stream: without the handshake it cannot know the window scale.
+func creationOf(c Connection, original []byte, seconds uint32) []byte {
 	m := newMessage(messageNew, c.From.Addr().Is6())
 	binary.NativeEndian.PutUint16(m[6:], unix.NLM_F_CREATE|unix.NLM_F_EXCL)
-	m = appendNested(m, attributeOriginal, tuple{c.From, c.To, c.Protocol}.encode())
+	m = appendNested(m, attributeOriginal, original)
 	m = appendNested(m, attributeReply, tuple{c.To, c.From, c.Protocol}.encode())
 	m = appendAttribute(m, attributeStatus, binary.BigEndian.AppendUint32(nil, statusConfirmed|statusSeenReply|statusAssured))
-	m = appendAttribute(m, attributeTimeout, binary.BigEndian.AppendUint32(nil, establishedSeconds))
+	m = appendAttribute(m, attributeTimeout, binary.BigEndian.AppendUint32(nil, seconds))
 	tcp := appendAttribute(nil, protocolState, []byte{tcpEstablished})
 	for _, direction := range []uint16{tcpFlagsOriginal, tcpFlagsReply} {
 		tcp = appendAttribute(tcp, direction, []byte{tcpLiberal, tcpLiberal}) // flags and mask

@@ -26,6 +26,8 @@ type entry struct {
 	// replied says that a packet was seen in the reply direction.
 	replied bool
 	mark    uint32
+	// timeout is the time that it has left, in seconds.
+	timeout uint32
 	name    name
 }
 

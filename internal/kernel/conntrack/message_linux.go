@@ -127,6 +127,8 @@ func parseEntry(body []byte) (entry, error) {
 			e.translated, e.lasting, e.replied = status&statusTranslated != 0, status&statusAssured != 0, status&statusReplied != 0
 		case attributeMark:
 			e.mark, err = parseUint32(value)
+		case attributeTimeout:
+			e.timeout, err = parseUint32(value)
 		case attributeProtocol:
 			e.state = parseState(value)
 		case attributeZone:

@@ -197,7 +197,7 @@ func (fakeContainer) Balanced(context.Context, string) (map[netip.Addr]netip.Add
 	return nil, nil
 }
 
-func (fakeContainer) Forget(context.Context, string, []netip.Addr, []netip.Addr) error { return nil }
+func (fakeContainer) Forget(context.Context, string, kernel.Departed) error { return nil }
 
 func (fakeContainer) Connections(context.Context, string, []netip.Addr) (int, error) { return 0, nil }
 

@@ -149,6 +149,14 @@ func toUnits(host int) uint32   { return 2*uint32(host) + 1 }
 
 func (m markFields) value(units uint32) uint32 { return units << mathbits.TrailingZeros32(m.mask) }
 
+// HandedTo returns the number of the host that a connection with this mark is handed to; zero if there is none.
+func HandedTo(mark, mask uint32) int {
+	if units := mark & mask >> mathbits.TrailingZeros32(mask); units%2 == 1 {
+		return int(units / 2)
+	}
+	return 0
+}
+
 func native(value uint32) []byte { return binary.NativeEndian.AppendUint32(nil, value) }
 
 // Chains that note who a connection is handed to, or comes from.

@@ -89,7 +89,7 @@ func (container) Balanced(context.Context, string) (map[netip.Addr]netip.Addr, e
 	return nil, noNamespaces()
 }
 
-func (container) Forget(context.Context, string, []netip.Addr, []netip.Addr) error {
+func (container) Forget(context.Context, string, sys.Departed) error {
 	return noNamespaces()
 }
 

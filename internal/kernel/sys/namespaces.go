@@ -67,9 +67,8 @@ type Container interface {
 	DialBehind(ctx context.Context, namespace, network, address string) (net.Conn, error)
 	// Balanced returns the services of the namespace that lead to one address only, with that. Without services there are none.
 	Balanced(ctx context.Context, namespace string) (map[netip.Addr]netip.Addr, error)
-	// Forget deletes the namespace's conntrack entries for addresses that are gone, and those of UDP for unreachable ones, whose TCP
-	// connections survive a short outage.
-	Forget(ctx context.Context, namespace string, gone, unreachable []netip.Addr) error
+	// Forget ends the namespace's connections to addresses that have departed.
+	Forget(ctx context.Context, namespace string, departed Departed) error
 	// Connections counts the open connections that others have begun to the addresses of the namespace: those of TCP and SCTP that
 	// neither side has closed, and what goes both ways by UDP for more than a moment.
 	Connections(ctx context.Context, namespace string, addresses []netip.Addr) (int, error)
@@ -100,4 +99,20 @@ type Statistics struct {
 // and a VPN's routes cover them.
 func InternetProbes() []netip.Addr {
 	return []netip.Addr{netip.AddrFrom4([4]byte{192, 0, 0, 8}), netip.AddrFrom16([16]byte{0x20, 0x01, 0, 2, 15: 1})}
+}
+
+// Departed has addresses whose connections are to end, by how.
+type Departed struct {
+	// Reset are backends whose translated TCP connections are answered with RST at their next segment.
+	Reset []netip.Addr
+	// Released lose all other conntrack entries. Unreachable lose only those of UDP, so that TCP survives a short outage.
+	Released, Unreachable []netip.Addr
+}
+
+// IsZero reports whether there are no addresses.
+func (d *Departed) IsZero() bool { return len(d.Reset)+len(d.Released)+len(d.Unreachable) == 0 }
+
+// Add appends the addresses of another.
+func (d *Departed) Add(o Departed) {
+	d.Reset, d.Released, d.Unreachable = append(d.Reset, o.Reset...), append(d.Released, o.Released...), append(d.Unreachable, o.Unreachable...)
 }

@@ -261,9 +261,14 @@ func (f *Feature) refresh(ctx context.Context) error {
 		taken = errors.Join(taken, checkHosts(f.Core.View(), s.network, s.ports, nil))
 	}
 	f.mu.Lock()
+	before := f.published
 	f.published = ports
 	f.mu.Unlock()
-	err = f.Core.Keep(ctx, core.Scope{Kind: Kind}, func(v *cnm.View) (core.Kept, error) { return core.OnHost(f.plan(v, ports, tunnels)), nil })
+	err = f.Core.Keep(ctx, core.Scope{Kind: Kind}, func(v *cnm.View) (core.Kept, error) {
+		table := f.plan(v, ports, tunnels)
+		table.Disconnected = disconnected(v, before, ports)
+		return core.OnHost(table), nil
+	})
 	if err != nil && len(ports) == 0 && !f.open { // as in a kernel without nftables
 		f.Log.Debug("close the ports of services that ended while no process ran", "error", err)
 		return taken

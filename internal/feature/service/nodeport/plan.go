@@ -28,7 +28,7 @@ func (f *Feature) tunnels(all []service, others []cnm.Node) ([]cnm.IngressTunnel
 		for _, s := range all {
 			if s.network.TunnelID != 0 && f.Drivers.PlanOf(s.network).Encrypted == encrypted {
 				h.Idle = false
-				h.IPv6 = h.IPv6 || slices.ContainsFunc(slices.Concat(s.members, s.withheld, s.down), func(m member) bool { return m.reached[six] })
+				h.IPv6 = h.IPv6 || slices.ContainsFunc(slices.Concat(s.members, s.withheld, s.down, s.lost), func(m member) bool { return m.reached[six] })
 			}
 		}
 		if h.Idle && !slices.ContainsFunc(networks, func(n *cnm.Network) bool { return needsTunnel(n) && f.Drivers.PlanOf(n).Encrypted == encrypted }) {
@@ -138,6 +138,8 @@ func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cn
 		port.IPv4, port.IPv6 = slots(p.members, four, p.port, number), slots(p.members, six, p.port, number)
 		if port.Protocol == netstate.UDP {
 			port.Backends = p.backends(number)
+		} else if port.Protocol == netstate.TCP {
+			port.Backends = p.tcpBackends(v, number)
 		}
 		out.Ports = append(out.Ports, port)
 		out.Filters = append(out.Filters, p.filters(v, key)...)

@@ -20,8 +20,8 @@ type service struct {
 	members []member
 	// withheld are backends that get no new connections, and keep those that they have.
 	withheld []member
-	// down are those that get neither, since their hosts cannot be reached.
-	down []member
+	// down are those whose hosts cannot be reached. They keep only their TCP connections, and the lost ones not even those.
+	down, lost []member
 }
 
 func (s service) compare(o service) int {
@@ -92,6 +92,8 @@ func (f *Feature) read(v *cnm.View, n *cnm.Network) (out []service, known bool) 
 		s := service{network: n, name: name, ports: ports[name], hosts: called.IngressHosts}
 		for _, backend := range all.Backends(called) {
 			switch m := f.member(v, backend.Named, places[backend.ID]); {
+			case backend.Lost: // even the last one: probes take the same tunnel as its connections would
+				s.lost = append(s.lost, m)
 			case backend.Reason == "":
 				s.members = append(s.members, m)
 			case backend.Down:

@@ -1,0 +1,58 @@
+package engine_test
+
+import (
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/test/fixture"
+)
+
+// The service goes with its only backend, so nobody else can answer. Its ports are a range of each kind.
+func TestDisconnectedBackendResetsConnections(t *testing.T) {
+	e := openEngine(t)
+	ctx, host := t.Context(), e.HostNamespace()
+	fixture.Run(t, host, "sh", "-ec", "ip link set lo up; ip address add 192.0.2.1/32 dev lo; ip address add 2001:db8::1/128 dev lo")
+	n := must[*engine.Network](t)(e.EnsureNetwork(ctx, "app", engine.WithIPv6()))
+	client := must[*engine.Container](t)(e.AddContainer(ctx, "client", engine.WithNetwork(n)))
+	backend := must[*engine.Container](t)(e.AddContainer(ctx, "backend",
+		engine.WithNetwork(n, engine.WithService("web"), engine.PublishService("1000-3000", "4000-4999:2000-2999"))))
+	var listener net.Listener
+	ok(t, kerneltest.Do(backend.Namespace(), func() (err error) { listener, err = net.Listen("tcp", ":2500"); return err }))
+	defer listener.Close() //nolint:errcheck // the kernel completes the handshakes
+	kerneltest.WaitIdle(t, e.Inside())
+
+	targets := []string{"192.0.2.1:2500", "192.0.2.1:4500", "[2001:db8::1]:2500", "[2001:db8::1]:4500"}
+	for _, vip := range e.Services(ctx, n.ID)[0].Addresses {
+		targets = append(targets, netip.AddrPortFrom(vip, 2500).String())
+	}
+	var open []net.Conn
+	for _, target := range targets {
+		ok(t, kerneltest.Do(client.Namespace(), func() error {
+			conn, err := net.DialTimeout("tcp", target, kerneltest.Limit)
+			if err == nil {
+				t.Cleanup(func() { _ = conn.Close() })
+				open = append(open, conn)
+			}
+			return err
+		}))
+	}
+	ok(t, backend.Disconnect(ctx, n))
+	kerneltest.WaitIdle(t, e.Inside())
+	for _, conn := range open {
+		ok(t, conn.SetDeadline(time.Now().Add(kerneltest.Limit)))
+		_, err := io.WriteString(conn, "?")
+		if err == nil {
+			_, err = conn.Read(make([]byte, 1))
+		}
+		if !errors.Is(err, syscall.ECONNRESET) {
+			t.Errorf("%s: got %v, want a reset", conn.RemoteAddr(), err)
+		}
+	}
+}

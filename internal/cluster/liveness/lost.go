@@ -1,0 +1,48 @@
+package liveness
+
+import (
+	"time"
+
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/util/intervals"
+)
+
+// LostAfter is how long a host is down before connections to its backends are reset. It outlasts a link that flaps, a failover of
+// the switch or router, and several WireGuard handshakes, which are 5 s apart. It is counted in probes or pings, so a stall of this
+// process does not add to it.
+const LostAfter = 30 * time.Second
+
+// lostPings is LostAfter in calls of Ping, with the one that finds the host down.
+const lostPings = 1 + int(LostAfter/PingInterval)
+
+// lostMisses is the count of unanswered probes at which a path is lost.
+func lostMisses() int { return intervals.Get().Misses + 1 + int(LostAfter/intervals.Get().Probe) }
+
+// Lost reports whether a path has been down for LostAfter.
+func (m *Monitor) Lost(p Path) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	known := m.paths[p]
+	return m.unanswered[p.Node] >= lostPings || known != nil && known.misses >= lostMisses()
+}
+
+// noteLost reports a path in the tick in which it is lost.
+func (m *Monitor) noteLost(p *path, out *Result) {
+	if p.misses == lostMisses() {
+		m.log.Warn("a host is still down; connections to its backends are reset", "host", cluster.ShortNode(p.Node), "encrypted", p.Encrypted, "after", LostAfter)
+		out.Changed = append(out.Changed, p.Node)
+	}
+}
+
+// countPings counts a call of Ping for the silent hosts, and reports whether one is lost by it.
+func (m *Monitor) countPings(silent map[string]bool) (lost bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	unanswered := make(map[string]int)
+	for node := range silent {
+		unanswered[node] = m.unanswered[node] + 1
+		lost = lost || unanswered[node] == lostPings
+	}
+	m.unanswered = unanswered
+	return lost
+}

@@ -1,0 +1,57 @@
+package nodeport
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// tcpBackends returns where the port's open TCP connections may go, sorted.
+func (p publication) tcpBackends(v *cnm.View, number func(host string) int) (out []netstate.IngressBackend) {
+	for _, m := range slices.Concat(p.members, p.withheld, p.down) {
+		if m.host != "" {
+			out = append(out, netstate.IngressBackend{Host: number(m.host)})
+		}
+		for _, address := range m.addresses(v) {
+			out = append(out, netstate.IngressBackend{IPv6: address.Is6(), Target: netip.AddrPortFrom(address, p.port)})
+		}
+	}
+	slices.SortFunc(out, func(a, b netstate.IngressBackend) int {
+		return cmp.Or(cmp.Compare(a.Host, b.Host), a.Target.Compare(b.Target))
+	})
+	return slices.Compact(out)
+}
+
+// addresses returns all addresses of a backend on this host. Older connections may have entered it by another than its targets.
+func (m member) addresses(v *cnm.View) []netip.Addr {
+	out := slices.DeleteFunc(m.targets[:], func(a netip.Addr) bool { return !a.IsValid() })
+	if m.endpoint == nil {
+		return out
+	}
+	if sb := v.Sandbox(m.endpoint.SandboxID); sb != nil {
+		out = append(out, sb.Runtime.Uplink.Addresses()...)
+	}
+	for _, ep := range v.Members(m.endpoint.SandboxID) {
+		out = append(out, cnm.Addresses(ep)...)
+	}
+	return out
+}
+
+// disconnected returns the addresses of this host's backends that have left their networks, if their TCP ports have gone with them.
+func disconnected(v *cnm.View, before, after map[portKey]publication) (out []netip.Addr) {
+	for key, p := range before {
+		if key.protocol != uint8(netstate.TCP) || after[key].count == p.count {
+			continue
+		}
+		for _, m := range slices.Concat(p.members, p.withheld) {
+			if ep := v.Endpoint(m.id); m.endpoint != nil && (ep == nil || ep.SandboxID != m.endpoint.SandboxID) {
+				out = append(out, m.addresses(v)...)
+			}
+		}
+	}
+	slices.SortFunc(out, netip.Addr.Compare)
+	return slices.Compact(out)
+}

@@ -1,0 +1,117 @@
+package conntrack
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"net/netip"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// From nfnetlink_conntrack.h in include/uapi/linux/netfilter.
+const (
+	attributeDNAT    = 13 // CTA_NAT_DST
+	natIPv4, natIPv6 = 1, 4
+	natPorts         = 3
+	natFirstPort     = 1
+)
+
+// Tracked is a TCP connection as Reset offers it.
+type Tracked struct {
+	// To is the destination that the client asked for.
+	To netip.AddrPort
+	// Backend is the destination after DNAT; the zero Addr without DNAT.
+	Backend netip.Addr
+	Mark    uint32
+}
+
+// Selector reports whether a connection is to be reset. It may change the Mark that the connection has until then.
+type Selector func(*Tracked) bool
+
+// Reset makes the namespace answer the next segment of the selected TCP connections with RST, however late that comes. Each entry is
+// replaced by one with DNAT to port 0 of one of the namespace's own addresses, where no socket can listen. The entry is established,
+// so stateful firewalls pass the segment and the RST. Entries of unfinished handshakes are deleted, so that the next SYN is
+// translated anew.
+//
+// Only the families of own are searched.
+func (c *Conn) Reset(ctx context.Context, own []netip.Addr, selected Selector) error {
+	const op = "conntrack: reset connections"
+	all, err := byFamily(own, normalAddress)
+	if err != nil {
+		return cnm.Wrap(op, err)
+	}
+	for _, addresses := range all {
+		if len(addresses) == 0 {
+			continue
+		}
+		// A segment between a deletion and a creation gets an entry of its own, which may be selected again.
+		for range attempts {
+			if err = c.resetFamily(ctx, addresses, selected); !errors.Is(err, unix.EEXIST) {
+				break
+			}
+		}
+		if err != nil {
+			return cnm.Wrap(op, explain(err))
+		}
+	}
+	return nil
+}
+
+func (c *Conn) resetFamily(ctx context.Context, own []netip.Addr, selected Selector) error {
+	var replacements, deletions [][]byte
+	ipv6 := own[0].Is6()
+	err := c.read(ctx, filter{ipv6: ipv6, original: tuple{protocol: uint8(netstate.TCP)}}, func() { replacements, deletions = nil, nil }, func(e *entry) {
+		t := Tracked{To: e.original.destination, Mark: e.mark}
+		if e.translated {
+			t.Backend = e.reply.source.Addr()
+		}
+		switch {
+		case netstate.Protocol(e.original.protocol) != netstate.TCP || !e.open() || e.reply.source.Port() == 0 || !selected(&t):
+		case e.state < tcpEstablished:
+			deletions = append(deletions, deletion(e, ipv6))
+		default:
+			replacements = append(replacements, deletion(e, ipv6), resetting(e, own, t.Mark))
+		}
+	})
+	if err != nil {
+		return err
+	}
+	var refused error
+	for batch := range slices.Chunk(append(replacements, deletions...), batchSize) { // whose size is even, and splits no pair
+		err := retry(ctx, func() error {
+			return c.execute(batch, func([]byte) {}, func(err error) {
+				if !errors.Is(err, unix.ENOENT) {
+					refused = err
+				}
+			})
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return refused
+}
+
+// resetting returns the request for the entry that takes the place of e. It prefers an address of the connection, because another one
+// may leave the namespace sooner.
+func resetting(e *entry, own []netip.Addr, mark uint32) []byte {
+	from, to := e.original.source, e.original.destination
+	m := creationOf(Connection{e.original.protocol, from, to}, e.name.original, max(e.timeout, 1))
+	if e.name.zone != nil {
+		m = appendAttribute(m, attributeZone, e.name.zone)
+	}
+	if mark != 0 {
+		m = appendAttribute(m, attributeMark, binary.BigEndian.AppendUint32(nil, mark))
+	}
+	address, kind := own[max(0, slices.IndexFunc(own, func(a netip.Addr) bool { return a == to.Addr() || a == from.Addr() }))], uint16(natIPv4)
+	if address.Is6() {
+		kind = natIPv6
+	}
+	nat := appendNested(appendAttribute(nil, kind, address.AsSlice()), natPorts, appendAttribute(nil, natFirstPort, []byte{0, 0}))
+	return appendNested(m, attributeDNAT, nat)
+}

@@ -1,0 +1,94 @@
+package kernel
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/kernel/conntrack"
+	"github.com/docker/libnetwork/internal/kernel/nft"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// resetDeparted resets the TCP connections to published services whose backends the table no longer has. Before is nil if the earlier
+// table is not known. The caller holds the lock of the table: a later one may have backends that this one lacks.
+func (f *firewall) resetDeparted(before *netstate.Ingress, after netstate.Ingress) {
+	defer f.connections.noteBackends(after)
+	mask := cmp.Or(before, &after).Mask
+	if mask == 0 || before != nil && len(after.Disconnected) == 0 && !losesTCPBackend(*before, after) {
+		return
+	}
+	err := f.h.resetConnections(f.h.ctx, "", []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}, func(t *conntrack.Tracked) bool {
+		host := nft.HandedTo(t.Mark, mask)
+		if t.Mark&mask == 0 || host == 0 && !t.Backend.IsValid() || !departed(after, t.To.Port(), host, t.Backend) {
+			return false
+		}
+		if host != 0 { // other marks lead the RST back through the tunnel
+			t.Mark &^= mask
+		}
+		return true
+	})
+	if err != nil {
+		f.h.log.Warn("cannot reset connections to backends that are gone; their clients wait for a timeout", "error", err)
+	}
+}
+
+// tcpPort returns the TCP port or range that has a port; nil if there is none.
+func tcpPort(table netstate.Ingress, port uint16) *netstate.IngressPort {
+	for i := range table.Ports {
+		if p := &table.Ports[i]; p.Protocol == netstate.TCP && p.Port <= port && port <= p.Last() {
+			return p
+		}
+	}
+	return nil
+}
+
+// departed reports whether a table lacks a backend of a TCP port: another host by its number, or else an address on this host.
+// Connections to a port that is no longer published stay as long as their backend does.
+func departed(table netstate.Ingress, port uint16, host int, backend netip.Addr) bool {
+	p := tcpPort(table, port)
+	if p == nil {
+		return slices.Contains(table.Disconnected, backend)
+	}
+	return !slices.ContainsFunc(p.Backends, func(b netstate.IngressBackend) bool {
+		return b.Host == host && (host != 0 || b.Target.Addr() == backend)
+	})
+}
+
+func losesTCPBackend(before, after netstate.Ingress) bool {
+	return slices.ContainsFunc(before.Ports, func(p netstate.IngressPort) bool {
+		if now := tcpPort(after, p.Port); p.Protocol != netstate.TCP || now != nil && slices.Equal(p.Backends, now.Backends) {
+			return false
+		}
+		return slices.ContainsFunc(p.Backends, func(b netstate.IngressBackend) bool { return departed(after, p.Port, b.Host, b.Target.Addr()) })
+	})
+}
+
+// noteBackends remembers the addresses to which a table leads TCP connections.
+func (c *connections) noteBackends(table netstate.Ingress) {
+	backends := make(map[netip.Addr]bool)
+	for _, p := range table.Ports {
+		for _, b := range p.Backends {
+			if p.Protocol == netstate.TCP && b.Target.IsValid() {
+				backends[b.Target.Addr()] = true
+			}
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.backends, c.serviceMask = backends, table.Mask
+}
+
+// resetReleased resets the connections of published services to released addresses. Their entries may be deleted before the table
+// follows, and resetDeparted would not find them.
+func (c *connections) resetReleased(ctx context.Context, released []netip.Addr) error {
+	c.mu.Lock()
+	backends, mask := c.backends, c.serviceMask
+	c.mu.Unlock()
+	released = slices.DeleteFunc(slices.Clone(released), func(a netip.Addr) bool { return !backends[a] })
+	if len(released) == 0 {
+		return nil
+	}
+	return c.h.resetConnections(ctx, "", released, func(t *conntrack.Tracked) bool { return t.Mark&mask != 0 && slices.Contains(released, t.Backend) })
+}
