@@ -23,6 +23,8 @@ const (
 	small     aspect = "new socket"
 	large     aspect = "large payload"
 	longLived aspect = "long-lived socket"
+	reset     aspect = "connection to a backend that is gone"
+	survives  aspect = "connection to a backend that stays"
 	names     aspect = "DNS answer"
 	byName    aspect = "connection to the first answer"
 	why       aspect = "dnet why"

@@ -21,7 +21,7 @@ func (l *lab) do(step model.Step, before *model.World) error {
 		}
 		return l.host(s.Host).dnet(command...)
 	case model.Service:
-		return l.host(s.Host).dnet(slices.Concat([]string{"service", "create", s.Name + "." + s.Network}, flags("--publish", ports(s.Port)...))...)
+		return l.host(s.Host).dnet(slices.Concat([]string{"service", "create", s.Name + "." + s.Network}, flags("--publish", servicePorts(s)...))...)
 	case model.Policy:
 		if s.Egress {
 			return l.createEgress(s)
@@ -39,6 +39,8 @@ func (l *lab) do(step model.Step, before *model.World) error {
 		return l.apply(s)
 	case model.Remove:
 		return l.remove(s.Step)
+	case model.Flood:
+		return l.flood(l.world.Container(s.Container))
 	}
 	return l.event(step, before)
 }
@@ -57,6 +59,14 @@ func ports(host int) []string {
 		return nil
 	}
 	return []string{fmt.Sprint(host, ":80"), fmt.Sprint(host, ":80/udp")}
+}
+
+func servicePorts(s model.Service) []string {
+	if !s.Range {
+		return ports(s.Port)
+	}
+	text := fmt.Sprintf("%d-%d:79-%d", s.Port-1, s.Port+model.RangeLength-2, 79+model.RangeLength-1)
+	return []string{text, text + "/udp"}
 }
 
 func sources(p model.Policy) (out []string) {
@@ -148,7 +158,7 @@ func (l *lab) apply(a model.Apply) error {
 			}
 		case model.Service:
 			file.at("services", s.Name)["network"] = s.Network
-			file.at("services", s.Name).list("ports", ports(s.Port))
+			file.at("services", s.Name).list("ports", servicePorts(s))
 		case model.Policy:
 			p := file.at("networks", s.Network, "policies", s.Name)
 			if s.Egress {

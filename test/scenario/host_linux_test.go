@@ -102,6 +102,9 @@ func (h *host) start() error {
 		backend = "iptables"
 	}
 	settings := fmt.Appendf(nil, "[daemon]\nfirewallbackend = %q\ndisablefastpath = %t\n", backend, h.FullPath)
+	if h.ConnectionLimit > 0 {
+		settings = fmt.Appendf(settings, "conntracklimit = %d\n", h.ConnectionLimit)
+	}
 	if h.Runtime == model.Docker {
 		settings = fmt.Appendf(settings, "[dnet]\nplugin = \"dnet\"\ndns = %q\n", dockerBridge)
 	}

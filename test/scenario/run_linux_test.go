@@ -27,6 +27,8 @@ type options struct {
 	probes int
 	// spread is how many sockets probe a service with several backends.
 	spread int
+	// resets says which steps have their effect on open connections to services checked.
+	resets resetChecks
 	// only, if set, selects the probes that are sent and explained in place of a sample.
 	only   func(model.Probe) bool
 	totals *totals
@@ -94,6 +96,11 @@ func (l *lab) step(index int, step model.Step) error {
 		return nil
 	}
 	expected := after.Probes()
+	held, err := l.holdConnections(index, step)
+	defer held.close()
+	if err != nil {
+		return err
+	}
 	stop := l.watch(index, step, after, expected)
 	l.mu.Lock()
 	l.world, l.expected, l.previous = after, expected, was
@@ -101,7 +108,7 @@ func (l *lab) step(index int, step model.Step) error {
 		l.flushes++
 	}
 	l.mu.Unlock()
-	err := inOrder(func() error { return l.do(step, before) }, l.awaitRecords, l.readAddresses)
+	err = inOrder(func() error { return l.do(step, before) }, l.awaitRecords, l.readAddresses, held.check)
 	if stop(); err != nil {
 		return err
 	}

@@ -23,6 +23,9 @@ const (
 	RuntimeSeeds = 240
 )
 
+// Odd seeds publish their first services as ranges. These start at firstRange, above the single ports, and end below 9000.
+const mostRanges, firstRange = 4, 8700
+
 type generator struct {
 	*rand.Rand
 	world  *World
@@ -32,6 +35,8 @@ type generator struct {
 	sites bool
 	// egress says that it is one of those with egress policies.
 	egress bool
+	// ranges is how many more services publish a range.
+	ranges int
 }
 
 // Generate returns the scenario of a seed.
@@ -46,7 +51,7 @@ func Generate(seed uint64) Scenario {
 	if g.sites = seed > LANSeeds && seed <= SiteSeeds; g.sites {
 		g.spread()
 	}
-	g.egress = seed > RuntimeSeeds
+	g.egress, g.ranges = seed > RuntimeSeeds, int(seed%2)*mostRanges
 	for i := range g.world.Hosts {
 		g.world.Hosts[i].Upstream = g.egress
 	}
@@ -146,7 +151,12 @@ func (g *generator) network(host int, overlay bool) Network {
 }
 
 func (g *generator) service(n Network, host int) Service {
-	return Service{Name: g.name("svc"), Network: n.Name, Host: host, Port: g.port(!n.Internal && g.percent(85))}
+	s := Service{Name: g.name("svc"), Network: n.Name, Host: host, Port: g.port(!n.Internal && g.percent(85))}
+	if s.Port != 0 && g.ranges > 0 {
+		g.ranges--
+		s.Port, s.Range = firstRange+g.ranges*RangeLength+1, true
+	}
+	return s
 }
 
 func (g *generator) anyService() Step { return g.service(pick(g, g.world.Networks...), g.host()) }

@@ -41,6 +41,8 @@ type (
 	}
 	// Recover ends the outage.
 	Recover struct{}
+	// Flood has a container open connections to the Office until its host's ConnectionLimit stops it, and close them again.
+	Flood struct{ Container string }
 )
 
 // editable reports whether a host can change a network now.
@@ -194,4 +196,9 @@ func (Recover) apply(w *World) bool {
 	was := w.Outage
 	w.Outage, w.lastKnown, w.changed = Outage{}, nil, nil
 	return was.Host != 0 && (was.Fault != PoweredOff || Reboot{Host: was.Host}.apply(w))
+}
+
+func (f Flood) apply(w *World) bool {
+	c := w.Container(f.Container)
+	return c.Name != "" && w.Hosts[c.Host-1].ConnectionLimit > 0 && w.Outage.Host != c.Host
 }

@@ -18,6 +18,8 @@ type Host struct {
 	Upstream bool
 	// FullPath disables the fast path.
 	FullPath bool
+	// ConnectionLimit is the setting conntracklimit; zero for the default.
+	ConnectionLimit int
 }
 
 // Runtime starts containers beside those of dnet.
@@ -86,7 +88,12 @@ type Container struct {
 type Service struct {
 	Name, Network string
 	Host, Port    int
+	// Range publishes Port as the second of RangeLength consecutive ports.
+	Range bool
 }
+
+// RangeLength is the least number of ports that hosts of format 4 cannot publish for a service.
+const RangeLength = 65
 
 // Policy selects the containers whose label "app" is App, or all if that is empty.
 type Policy struct {
