@@ -21,23 +21,20 @@ func TestNextServer(t *testing.T) {
 		return resolver.Serve(datagram.New(udp), nil, resolver.Options{View: fixed(small())})
 	}
 	server := start(socket)
-	done := make(chan struct{})
+	// The server changes beside each query. A loop that never waits would starve the client on one CPU.
+	asking := make(chan struct{})
 	go func() {
-		defer close(done)
+		defer close(asking)
 		client := dns.Client{Timeout: testTimeout}
 		for range 2000 {
+			asking <- struct{}{}
 			if answer, _, err := client.Exchange(question("web", dns.TypeA), first.LocalAddr().String()); err != nil || len(answer.Answer) != 1 {
 				t.Errorf("the answer is %v: %v", answer, err)
 				return
 			}
 		}
 	}()
-	for changing := true; changing; {
-		select {
-		case <-done:
-			changing = false
-		default:
-		}
+	for range asking {
 		file, err := socket.File()
 		if err != nil {
 			t.Fatal(err)
