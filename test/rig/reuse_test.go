@@ -118,6 +118,27 @@ func TestFirstContainerWithoutQuorum(t *testing.T) {
 	})
 }
 
+func TestFirstContainerRightAfterAnOutage(t *testing.T) {
+	rig.Run(t, 2, func(c *rig.Cluster) {
+		shop, cut := c.CreateNetwork("shop", false), c.Hosts()[1]
+		old := c.Hosts()[0].MustAttach(shop, engine.Endpoint{Name: "old"})
+		c.Advance(time.Second)
+		cut.Uplink.SetStoreCut(true)
+		c.Advance(30 * time.Second)
+		stop(c, old)
+		c.Advance(time.Second)
+		cut.Uplink.SetStoreCut(false)
+		heir, err := cut.Attach(c.T.Context(), shop, heirOf(old))
+		if err != nil { // it is refused until the host has caught up
+			c.Advance(30 * time.Second)
+			heir = cut.MustAttach(shop, heirOf(old))
+		}
+		if resolves(heir, old) {
+			c.T.Error("the name of the stopped container leads to the new holder of its address")
+		}
+	})
+}
+
 func TestAddressesOfRemovedHostRest(t *testing.T) {
 	for name, lags := range map[string]int{"the remover lags": 0, "a third host lags": 1} {
 		t.Run(name, func(t *testing.T) {

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 
 	"github.com/docker/libnetwork/internal/cnm"
@@ -68,7 +69,7 @@ func (a *Agent) catchUp(ctx context.Context, u *undo.Stack, after *cnm.View, c *
 			}
 		}
 		err := a.Table.CatchUp(ctx, n.ID)
-		if errors.Is(err, cnm.Unavailable) {
+		if errors.Is(err, cnm.Unavailable) && !a.heldElsewhere(p.Is) {
 			err = a.claims.Isolate(ctx, n.ID)
 		}
 		if err == nil {
@@ -79,6 +80,15 @@ func (a *Agent) catchUp(ctx context.Context, u *undo.Stack, after *cnm.View, c *
 		}
 	}
 	return nil
+}
+
+// heldElsewhere reports whether the view has another host's endpoint at one of an endpoint's addresses. That happens if the store has
+// granted the address just before or after an outage.
+func (a *Agent) heldElsewhere(ep *cnm.Endpoint) bool {
+	return slices.ContainsFunc(cnm.Addresses(ep), func(address netip.Addr) bool {
+		p := a.Table.Holder(ep.NetworkID, address)
+		return p != nil && p.Node != a.Table.Node
+	})
 }
 
 // checkUnencrypted refuses unencrypted overlay networks, and containers in them, where their tunnels cannot work.
