@@ -43,7 +43,7 @@ func (h *host) Watch(ctx context.Context, notify func([]string)) error {
 	if err := links.scan(ctx); err != nil {
 		return errors.Join(cnm.Wrap("watch", err), socket.Close())
 	}
-	h.keepPrecedence(ctx)
+	h.followRules(ctx)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
@@ -101,7 +101,7 @@ func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, n
 			overrun = overrun && links.scan(ctx) != nil
 			links.yield(ctx)
 			if rules {
-				h.keepPrecedence(ctx)
+				h.followRules(ctx)
 			}
 			if rules = false; len(lost) > 0 {
 				notify(slices.Sorted(maps.Keys(lost)))

@@ -145,8 +145,11 @@ same for both kinds of iptables, the one over nf_tables and the legacy one.
   172.18.0.0/16 and fd00:1::/64; the host is .1 and ::1 in it, and the container .2 and
   ::2. The network *db* is br-db with 172.19.0.0/16 and fd00:2::/64.
 - The instance of the controller is called *example*, and what is its own bears that name.
-- Sets and maps that are empty are left out. Rules that use them are shown: rules never
-  change with what is asked for, elements do.
+- Sets and maps that are empty are left out. Rules that use them are shown.
+- The rules that accept established connections at the start of the chain forward are
+  there only while no bridge is confined or kept apart.
+- The source check is not shown. Where it is on, as by default, its table protects the
+  host's loopback, and there is no chain raw in this one.
 - Of iptables only our own chains, and the rules that lead to them, are shown, without
   counters.
 - ` + version + ` stands for a digest of the rules that never change. By it, those of another

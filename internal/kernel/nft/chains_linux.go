@@ -19,11 +19,13 @@ type chain struct {
 	rules    []rule
 }
 
-// rule is one that never changes. The nft program shows the comment, which says what the
+// rule is one whose expressions never change. The nft program shows the comment, which says what the
 // rule is for in 128 bytes at most (NFTNL_UDATA_COMMENT_MAXLEN).
 type rule struct {
 	comment     string
 	expressions match
+	// when and unless make a rule of a Filter's base chain conditional; see onlyFor and exceptFor. Its comment must be unique in the chain.
+	when, unless needs
 }
 
 // userData is the comment as the nft program keeps it, and our seal.
@@ -31,7 +33,9 @@ func (r rule) userData() []byte {
 	return userdata.Append(userdata.AppendString(nil, userdata.TypeComment, r.comment), sealType, []byte{1})
 }
 
-func static(comment string, pieces ...match) rule { return rule{comment, all(pieces...)} }
+func static(comment string, pieces ...match) rule {
+	return rule{comment: comment, expressions: all(pieces...)}
+}
 
 // Names of chains that others jump to.
 const (
@@ -55,9 +59,9 @@ func publishing() chain {
 			nat := &expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(f.protocol), RegAddrMin: register1, RegProtoMin: port}
 			c.rules = append(c.rules, static(comment, f.is(), key, inMap(set+f.suffix), match{nat}))
 		}
-		to("ports published at this address of the host, before those at any", setPort, f.service(), f.afterAddress)
-		to("ports published at any address of the host", setAnyPort, all(transport(), destinationPort(behindOne)), f.afterAddress)
-		to("ranges of ports that keep their numbers", setRange, f.serviceBy(trackedProtocol()), 0)
+		to("DNAT for ports published on this host address", setPort, f.service(), f.afterAddress)
+		to("DNAT for ports published on all host addresses", setAnyPort, all(transport(), destinationPort(behindOne)), f.afterAddress)
+		to("DNAT for port ranges that are mapped one to one", setRange, f.serviceBy(trackedProtocol()), 0)
 	}
 	return c
 }
@@ -96,8 +100,8 @@ func unknown() chain {
 			return all(f.is(), f.address(f.source, register1), meta(link, f.afterAddress), inSet(setHairpin+f.suffix))
 		}
 		c.rules = append(c.rules,
-			static("what stays on the bridge", subnetOn(expr.MetaKeyOIFNAME), leave()),
-			static("nothing leaves untranslated", subnetOn(expr.MetaKeyIIFNAME), drop()))
+			static("skip packets that stay on their bridge", subnetOn(expr.MetaKeyOIFNAME), leave()),
+			static("drop invalid packets that would leave without NAT", subnetOn(expr.MetaKeyIIFNAME), drop()))
 	}
 	return c
 }
@@ -107,7 +111,7 @@ func unknown() chain {
 // answers with RST (RFC 9293 section 3.10.7.1). The RST is of no connection either.
 func resets() chain {
 	return base("resets", nftables.ChainHookOutput, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
-		static("the host does not reset what it does not know", transport(), equals(byte(netstate.TCP)), resetFlag(), invalid(), drop()))
+		static("drop the host's RST for an invalid segment, which would end a container's connection", transport(), equals(byte(netstate.TCP)), resetFlag(), invalid(), drop()))
 }
 
 // policies are the ends of what goes to a bridge: whatever nobody accepts is dropped.
@@ -115,53 +119,57 @@ func (o Options) policies() []chain {
 	policy := func(p netstate.Policy, lets ...rule) chain {
 		c := chain{name: policyChain(p)}
 		if p != netstate.Nothing {
-			c.rules = append(c.rules, static("answers to what was let through before", answers(), accept()))
+			c.rules = append(c.rules, static("accept established connections", answers(), accept()))
 			if o.AcceptMask != 0 {
-				c.rules = append(c.rules, static("what the operator's rules have marked", mark(o.AcceptMark, o.AcceptMask), accept()))
+				c.rules = append(c.rules, static("accept packets with the configured accept mark", mark(o.AcceptMark, o.AcceptMask), accept()))
 			}
 		}
 		c.rules = append(c.rules, lets...)
 		if p == netstate.Everything {
 			return c
 		}
-		c.rules = append(c.rules, static("whatever nobody asked to let in", drop()))
+		c.rules = append(c.rules, static("drop all other inbound traffic", drop()))
 		return c
 	}
 	var opened []rule
 	for _, f := range families() {
 		opened = append(opened,
-			static("ping, and errors", f.is(), transport(), equals(f.ping), accept()),
-			static("ports that were opened", f.is(), f.service(), inSet(setOpen+f.suffix), accept()),
-			static("ranges of ports that were opened", f.is(), f.serviceBy(f.nextHeader()), inSet(setOpenRange+f.suffix), accept()))
+			static("accept ICMP", f.is(), transport(), equals(f.ping), accept()),
+			static("accept open ports", f.is(), f.service(), inSet(setOpen+f.suffix), accept()),
+			static("accept open port ranges", f.is(), f.serviceBy(f.nextHeader()), inSet(setOpenRange+f.suffix), accept()))
 	}
 	v6 := families()[1]
-	opened = append(opened, static("the same behind extension headers", v6.is(), v6.serviceBy(trackedProtocol()), inSet(setOpenRange+ipv6), accept()))
+	opened = append(opened, static("accept open port ranges behind IPv6 extension headers", v6.is(), v6.serviceBy(trackedProtocol()), inSet(setOpenRange+ipv6), accept()))
 	return []chain{
-		policy(netstate.Published, static("what came for a published port", translated(), accept())),
+		policy(netstate.Published, static("accept connections to published ports", translated(), accept())),
 		policy(netstate.Opened, opened...),
-		policy(netstate.Everything, static("all: the network is not protected", accept())),
+		policy(netstate.Everything, static("accept everything: the network is unprotected", accept())),
 		policy(netstate.Nothing),
 	}
 }
 
-// antispoof keeps containers from the host's loopback: the bridges that the loopback
-// reaches would let them in.
+// antispoof keeps containers from the host's loopback, which route_localnet would let them reach. The guard table does that for
+// its own bridges.
 func antispoof() chain {
 	v4 := families()[0]
 	return base("raw", nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
-		static("no container reaches the host's loopback",
-			v4.loopback(v4.destination), meta(expr.MetaKeyIIFNAME, register1), inSet(setLoopback), drop()))
+		static("drop packets from containers to the host's loopback",
+			v4.loopback(v4.destination), meta(expr.MetaKeyIIFNAME, register1), inSet(setLoopback), drop()).onlyFor(needLoopback))
 }
 
 func (o Options) forward() chain {
-	c := base("forward", nftables.ChainHookForward, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
-		static("of no connection that the kernel knows", invalid(), jump(chainUnknown)),
-		static("neighbours on a bridge, unless they are kept apart, and trusted links", links(), verdictMap(setPairs)))
+	c := base("forward", nftables.ChainHookForward, nftables.ChainPriorityFilter, nftables.ChainTypeFilter)
+	for _, f := range families() {
+		c.rules = append(c.rules, static("accept established IPv"+f.suffix+" connections", f.is(), answers(), accept()).exceptFor(strict(f.suffix == ipv6)))
+	}
+	c.rules = append(c.rules,
+		static("check packets that conntrack considers invalid", invalid(), jump(chainUnknown)),
+		static("traffic within a bridge, and from trusted interfaces", links(), verdictMap(setPairs)))
 	for _, f := range families() {
 		c.rules = append(c.rules,
-			static("from a bridge that nothing leaves",
+			static("drop IPv"+f.suffix+" from bridges without outbound access",
 				f.is(), meta(expr.MetaKeyIIFNAME, register1), inSet(setConfine+f.suffix), drop()),
-			static("to a bridge: its policy decides, for good",
+			static("apply the bridge's inbound IPv"+f.suffix+" policy",
 				f.is(), meta(expr.MetaKeyOIFNAME, register1), verdictMap(setInbound+f.suffix)))
 	}
 	return c
@@ -172,9 +180,9 @@ func (o Options) forward() chain {
 func prerouting() chain {
 	v4 := families()[0]
 	return base("prerouting", nftables.ChainHookPrerouting, nftables.ChainPriorityNATDest, nftables.ChainTypeNAT,
-		static("nothing from outside gets to ports of the loopback", v4.loopback(v4.destination), leave()),
-		static("link-local sources are not forwarded: left to the userland proxy", linkLocalSource(), leave()),
-		static("to the host: is it for a published port?", toHost(), jump(chainPublish)))
+		static("no DNAT for incoming packets to loopback addresses", v4.loopback(v4.destination), leave()),
+		static("leave link-local clients to the userland proxy", linkLocalSource(), leave()),
+		static("look up published ports for packets to the host", toHost(), jump(chainPublish)))
 }
 
 func (o Options) output() chain {
@@ -182,28 +190,28 @@ func (o Options) output() chain {
 	for _, f := range families() {
 		// Linux routes no packet with the source ::1 to another link, whatever is set.
 		if o.LoopbackProxied || f.suffix == ipv6 {
-			c.rules = append(c.rules, static("the host's loopback is left to the userland proxy", f.loopback(f.destination), leave()))
+			c.rules = append(c.rules, static("leave loopback connections to the userland proxy", f.loopback(f.destination), leave()))
 		}
 	}
-	c.rules = append(c.rules, static("from the host to itself: is it for a published port?", toHost(), jump(chainPublish)))
+	c.rules = append(c.rules, static("look up published ports for the host's own connections", toHost(), jump(chainPublish)))
 	return c
 }
 
 func postrouting() chain {
 	v4 := families()[0]
 	c := base("postrouting", nftables.ChainHookPostrouting, nftables.ChainPriorityNATSource, nftables.ChainTypeNAT,
-		static("from the host's loopback to a published port: as the bridge, so that it can be answered",
+		static("masquerade loopback connections to published ports",
 			v4.loopback(v4.source), meta(expr.MetaKeyOIFNAME, register1), inSet(setLoopback), masquerade()))
 	for _, f := range families() {
 		ownBridge := all(f.is(), f.address(f.source, register1), meta(expr.MetaKeyOIFNAME, f.afterAddress), inSet(setHairpin+f.suffix))
 		source := all(f.is(), f.address(f.source, register1))
 		c.rules = append(c.rules,
-			static("to a neighbour's published port: as the bridge, so that answers come by here", translated(), ownBridge, masquerade()),
-			static("other packets that stay on the bridge keep their source", ownBridge, leave()),
-			static("subnets that leave with a fixed address", source, inMap(setSource+f.suffix), match{
+			static("hairpin NAT: masquerade connections to a published port on the same bridge", translated(), ownBridge, masquerade()),
+			static("no SNAT for other traffic within a bridge", ownBridge, leave()),
+			static("SNAT for subnets with a fixed source address", source, inMap(setSource+f.suffix), match{
 				&expr.NAT{Type: expr.NATTypeSourceNAT, Family: uint32(f.protocol), RegAddrMin: register1},
 			}),
-			static("subnets that leave with the address of the link", source, inSet(setMasquerade+f.suffix), masquerade()))
+			static("masquerade outbound traffic", source, inSet(setMasquerade+f.suffix), masquerade()))
 	}
 	return c
 }

@@ -10,15 +10,16 @@ import (
 // A client filter limits who may connect to one published port of one container. The bridge cannot do that, because only
 // conntrack knows the host port that the client connected to. The policy table has one, and so has each ingress table.
 const (
-	setFiltered  = "filtered" // protocol, container address and host ports
-	setClients   = "clients"  // the same, with source addresses that are allowed
+	setFiltered  = "limited" // protocol, container address and host ports; not the earlier "filtered", as with setIsolate
+	setClients   = "clients" // the same, with source addresses that are allowed
 	chainClients = "clients"
 )
 
-// addClientFilter adds the sets and chains. They run after SNAT, so they see the source address that the container would.
-func (l *layout) addClientFilter(o Options, of ...family) {
+// addClientFilter adds the sets and chains. They run after SNAT, so they see the source address that the container would. The
+// base chain depends on the need when, unless that is zero.
+func (l *layout) addClientFilter(o Options, when needs, of ...family) {
 	drops := o.verdictLog(netstate.LogClientDrop, expr.MetaKeyOIFNAME)
-	l.chains = append([]chain{{name: chainDenied, rules: []rule{static("log it", drops.log()), static("no policy permits it", drop())}}}, l.chains...)
+	l.chains = append([]chain{{name: chainDenied, rules: []rule{static("log the drop", drops.log()), static("drop: no policy allows this client", drop())}}}, l.chains...)
 	drops.addTo(l)
 	check := chain{name: chainClients}
 	for _, f := range of {
@@ -37,14 +38,14 @@ func (l *layout) addClientFilter(o Options, of ...family) {
 			match{&expr.Ct{Key: expr.CtKeyPROTODST, Direction: original, Register: f.afterProtocolAddress}})
 		// The nft program needs the protocol to know the type of the port.
 		for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
-			check.rules = append(check.rules, static("clients that no policy allows", inFamily, transport(), equals(byte(protocol)),
+			check.rules = append(check.rules, static("deny clients that are not on the port's allow list", inFamily, transport(), equals(byte(protocol)),
 				published, inSet(setFiltered+f.suffix),
 				published, f.address(f.source, f.afterProtocolAddress+1), notInSet(setClients+f.suffix), goTo(chainDenied)))
 		}
 	}
 	l.chains = append(l.chains, check,
 		base("published", nftables.ChainHookPostrouting, beside(nftables.ChainPriorityNATSource, 2), nftables.ChainTypeFilter,
-			static("new connections to published ports", bits(expr.CtKeySTATE, stateNew), translated(), goTo(chainClients))))
+			static("check the clients of new connections to published ports", bits(expr.CtKeySTATE, stateNew), translated(), goTo(chainClients)).onlyFor(when)))
 }
 
 // clientElement renders a FilterClients or an AllowClients.

@@ -4,8 +4,8 @@
 // What is filtered and translated is in one table of family inet that only this package
 // touches. Two more, the guard tables, see to it that containers send from their own
 // addresses; they are there whatever filters the rest. So are those for users' policies,
-// as long as there are any. All chains are static: they never
-// change with what is published. What comes and goes are
+// as long as there are any. A few rules, and the base chains that have no others,
+// are installed only while the host needs them. No rule changes with what is published. What comes and goes are
 // elements of named maps and sets, so that a port, or a range of ten thousand ports
 // mapped one to one, is one element, and its cost does not grow with what is there
 // already. Each element has a comment with its owner and intent.

@@ -82,7 +82,9 @@ func elementOf(i netstate.Intent) (element, error) {
 		if behind := last(i.Prefix).Next(); behind.IsValid() {
 			e.end = behind.AsSlice()
 		}
-	case netstate.Guard, netstate.Bound, netstate.Encrypting, netstate.Isolate:
+	case netstate.Isolate:
+		e.set, e.item.Key = setIsolate, linkName(i.Link)
+	case netstate.Guard, netstate.Bound, netstate.Encrypting:
 		e.set, e.item.Key = string(i.Kind), linkName(i.Link) // the sets are called like these kinds
 	case netstate.Sender:
 		e.set, e.item.Key = setSender+suffix, join(linkName(i.Link), i.MAC[:], i.Source.AsSlice())

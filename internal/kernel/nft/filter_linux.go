@@ -46,6 +46,8 @@ type Filter struct {
 	// changed, if it is not nil, takes note of the intents that come or go.
 	changed map[entry]bool
 	traces  traces
+	hooks   hooks
+	routing routing
 	// limit is the connection limit in the layouts, and limitErr why the kernel cannot have one.
 	limit    int
 	limitErr error
@@ -82,6 +84,8 @@ func Open(options Options) (*Filter, error) {
 	}
 	if !options.Brief { // otherwise when the tables are first read, which most such processes never do
 		f.settleLimit(limitChains)
+	} else {
+		f.routing = routingBySource // nobody would notice a later routing rule
 	}
 	return f, nil
 }
@@ -158,6 +162,9 @@ func (f *Filter) attemptUnseen(changes netstate.Changes) error {
 			gone = append(gone, e)
 		}
 	}
+	if err := f.widenUnseen(gone, come); err != nil {
+		return err
+	}
 	return f.flushElements(gone, come)
 }
 
@@ -188,9 +195,12 @@ func (f *Filter) commitBatch(gone, come []entry) error {
 	if len(gone)+len(come) == 0 {
 		return nil
 	}
-	if err := f.send(len(f.present)+len(come) == len(gone), gone, come); err != nil {
+	causes := f.hooks.causesAfter(gone, come)
+	n := f.needsWith(causes)
+	if err := f.send(len(f.present)+len(come) == len(gone), gone, come, n); err != nil {
 		return err
 	}
+	f.hooks = hooks{causes, f.selections(n)}
 	for _, e := range gone {
 		delete(f.present, e)
 	}
@@ -227,8 +237,8 @@ func (l layout) count(entries []entry) (count int) {
 	return count
 }
 
-// send makes one batch.
-func (f *Filter) send(empty bool, gone, come []entry) error {
+// send makes one batch, after which the host has the needs n.
+func (f *Filter) send(empty bool, gone, come []entry, n needs) error {
 	left := f.filledAfter(gone, come)
 	for _, l := range f.layouts {
 		there, wanted := len(f.present) > 0, !empty
@@ -251,7 +261,11 @@ func (f *Filter) send(empty bool, gone, come []entry) error {
 		case there && !wanted:
 			f.conn.DelTable(l.table)
 		case !there && wanted:
-			l.make(f.conn, f.sets)
+			l.makeFor(f.conn, f.sets, n)
+		case wanted:
+			for id, c := range l.conditional {
+				c.reselect(f.conn, l.table, f.hooks.installed[id], c.selectFor(n))
+			}
 		}
 	}
 	if empty {

@@ -116,7 +116,7 @@ func all(t testing.TB) []netstate.Intent {
 		"allow br-1 to br-1", "bound veth1", "confine ipv4 br-2", "confine ipv6 br-2", "guard br-1",
 		"hairpin 172.18.0.0/16 on br-1", "hairpin fd00::/64 on br-1",
 		"inbound ipv4 br-1 published", "inbound ipv4 br-2 nothing", "inbound ipv6 br-1 opened", "inbound ipv6 br-2 everything",
-		"loopback br-1", "masquerade 172.18.0.0/16", "masquerade 255.0.0.0/8", "masquerade fd00::/64 as 2001:db8::1",
+		"loopback br-1", "loopback br-2", "masquerade 172.18.0.0/16", "masquerade 255.0.0.0/8", "masquerade fd00::/64 as 2001:db8::1",
 		"open sctp 172.18.0.2:70-80", "open tcp [fd00::2]:80",
 		"publish tcp 0.0.0.0:8080 to 172.18.0.2:80", "publish tcp 192.0.2.1:8080 to 172.18.0.3:80",
 		"publish tcp [::]:8080 to [fd00::2]:80", "publish udp 0.0.0.0:20000-29999 to 172.18.0.2:20000",

@@ -20,7 +20,9 @@ const (
 	setAdmit      = "admit"      // host that may send by a tunnel, and the tunnel's number
 	setEncrypting = "encrypting" // links that encrypt
 	setRelay      = "relay"      // ports of bridges that have back what came from them, twice
-	setIsolate    = "isolate"    // ports of bridges that reach each other only by the host
+	// setIsolate has the ports of bridges that reach each other only by the host. Earlier releases call it "isolate": after a
+	// rollback, their daemonless programs must not fill a set whose rule may be missing.
+	setIsolate = "isolated"
 )
 
 // Chains that others jump to.
@@ -55,28 +57,30 @@ func (o Options) replies() layout {
 	// Behind all who check by which link packets with such a source may come, as firewalld does.
 	answers := base("answers", nftables.ChainHookPrerouting, nftables.ChainPriorityNATSource, nftables.ChainTypeFilter)
 	for _, f := range families() {
-		if !o.KeepPackets {
-			answers.rules = append(answers.rules, static("answers of published ports are routed with the address that was asked",
-				translated(), replying(), f.is(), f.notHandedOver(), meta(expr.MetaKeyIIFNAME, register1), inSet(setGuard), isNotLocal(&expr.Fib{FlagDADDR: true}),
-				f.originalDestination(), f.write(f.source)))
-		}
+		answers.rules = append(answers.rules, static("route IPv"+f.suffix+" replies of published ports by the address that the client used",
+			translated(), replying(), f.is(), f.notHandedOver(), meta(expr.MetaKeyIIFNAME, register1), inSet(setGuard), isNotLocal(&expr.Fib{FlagDADDR: true}),
+			f.originalDestination(), f.write(f.source)).onlyFor(needReplyRouting))
 	}
+	v4 := families()[0]
 	l.chains = append([]chain{{name: chainSpoofed, rules: []rule{
-		static("no container sends with an address of the host", isLocal(&expr.Fib{FlagSADDR: true}), drop()),
+		static("drop packets that spoof an address of the host", isLocal(&expr.Fib{FlagSADDR: true}), drop()),
+		static("drop packets from containers to the host's loopback", v4.loopback(v4.destination), drop()),
 	}}}, o.tunnelChains()...)
 	l.chains = append(l.chains,
 		base("raw", nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
-			static("frames of our tunnels", byTunnel(setTunnelIn)), byLink()),
-		answers,
+			static("check the VXLAN packets of overlay networks", byTunnel(setTunnelIn)).onlyFor(needTunnels), byLink()),
 		base("sent", nftables.ChainHookOutput, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
-			static("frames of our tunnels", byTunnel(setTunnelOut))))
+			static("check the VXLAN packets of overlay networks", byTunnel(setTunnelOut)).onlyFor(needTunnels)))
+	if !o.KeepPackets {
+		l.chains = append(l.chains, answers)
+	}
 	return l
 }
 
 // byLink checks the source of what comes from a bridge. It drops what a bridge hands to the port that it came in by, past all rules
 // for frames, and what other hosts send through WireGuard outside our tunnels.
 func byLink() rule {
-	return static("packets from bridges, their ports and WireGuard links", meta(expr.MetaKeyIIFNAME, register1), verdictMap(setLinks))
+	return static("check packets from bridges, bridge ports and WireGuard links", meta(expr.MetaKeyIIFNAME, register1), verdictMap(setLinks))
 }
 
 // notHandedOver excludes IPv4 packets on their way to an ingress tunnel, whose destination is in the reserved range 240.0.0.0/4. The
@@ -112,12 +116,12 @@ func (o Options) senders() layout {
 	l.chains = []chain{
 		checkedIPv4(), checkedIPv6(), bound(),
 		base("prerouting", nftables.ChainHookPrerouting, bridgeFirst(), nftables.ChainTypeFilter,
-			static("a port with addresses of its own", fromPort, jump(chainBound))),
+			static("check the source addresses of container ports", fromPort, jump(chainBound))),
 	}
-	forward := base("forward", nftables.ChainHookForward, bridgeFilter(), nftables.ChainTypeFilter, isolated())
+	forward := base("forward", nftables.ChainHookForward, bridgeFilter(), nftables.ChainTypeFilter, isolated().onlyFor(needIsolation))
 	if !o.KeepPackets {
 		l.chains = append(l.chains, chain{name: chainRelayed, rules: relayed()})
-		forward.rules = append(forward.rules, static("back to the port that it came from", links(), inSet(setRelay), goTo(chainRelayed)))
+		forward.rules = append(forward.rules, static("check frames that return to their VXLAN port", links(), inSet(setRelay), goTo(chainRelayed)).onlyFor(needRelay))
 	}
 	l.chains = append(l.chains, forward)
 	return l
@@ -126,7 +130,7 @@ func (o Options) senders() layout {
 // isolated drops frames between isolated ports. A bridge forwards a frame that was sent to its own MAC address only when
 // br_netfilter has applied DNAT, and the IP forward chain then judges it.
 func isolated() rule {
-	return static("isolated ports reach each other only by the host",
+	return static("drop frames between isolated ports, except hairpin NAT",
 		meta(expr.MetaKeyIIFNAME, register1), inSet(setIsolate), meta(expr.MetaKeyOIFNAME, register1), inSet(setIsolate),
 		meta(expr.MetaKeyPKTTYPE, register1), match{&expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: []byte{unix.PACKET_HOST}}}, drop())
 }
@@ -142,9 +146,9 @@ func relayed() []rule {
 	v4 := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 8, Len: 2, CsumType: expr.CsumTypeInet, CsumOffset: 10}
 	v6 := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 7, Len: 1}
 	return []rule{
-		static("IPv4 that another host takes now", toOne(), etherType(unix.ETH_P_IP), cutShort(v4), accept()),
-		static("IPv6 that another host takes now", toOne(), etherType(unix.ETH_P_IPV6), cutShort(v6), accept()),
-		static("what went that way before, and all else", drop()),
+		static("relay IPv4 once for a container that has moved, with a lower TTL", toOne(), etherType(unix.ETH_P_IP), cutShort(v4), accept()),
+		static("relay IPv6 once for a container that has moved, with a lower hop limit", toOne(), etherType(unix.ETH_P_IPV6), cutShort(v6), accept()),
+		static("drop frames that were relayed before, and all others", drop()),
 	}
 }
 
@@ -177,29 +181,29 @@ func cutShort(field expr.Payload) match {
 func bound() chain {
 	v4, v6 := families()[0], families()[1]
 	return chain{name: chainBound, rules: []rule{
-		static("IPv4 from the port's own addresses", etherType(unix.ETH_P_IP), sender(etherSource, v4.address(v4.source, afterEther)), inSet(setSender+ipv4), goTo(chainIPv4)),
-		static("IPv6 from the port's own addresses", etherType(unix.ETH_P_IPV6), sender(etherSource, v6.address(v6.source, afterEther)), inSet(setSender+ipv6), goTo(chainIPv6)),
-		static("ARP that says where the port's own addresses are", etherType(unix.ETH_P_ARP),
+		static("IPv4 from the port's own MAC and IP addresses", etherType(unix.ETH_P_IP), sender(etherSource, v4.address(v4.source, afterEther)), inSet(setSender+ipv4), goTo(chainIPv4)),
+		static("IPv6 from the port's own MAC and IP addresses", etherType(unix.ETH_P_IPV6), sender(etherSource, v6.address(v6.source, afterEther)), inSet(setSender+ipv6), goTo(chainIPv6)),
+		static("accept ARP from the port's own MAC and IP addresses", etherType(unix.ETH_P_ARP),
 			sender(etherSource, arpAddress()), inSet(setSender+ipv4), sender(arpEther, arpAddress()), inSet(setSender+ipv4), accept()),
-		static("is this IPv6 address of the port's own in use?", etherType(unix.ETH_P_IPV6), unspecifiedSource(),
+		static("accept duplicate address detection for the port's own addresses", etherType(unix.ETH_P_IPV6), unspecifiedSource(),
 			icmp6(icmp6Solicit), sender(etherSource, ndTarget()), inSet(setTarget), accept()),
-		static("all other sources, and other protocols", drop()),
+		static("drop spoofed sources and other protocols", drop()),
 	}}
 }
 
 func checkedIPv4() chain {
 	return chain{name: chainIPv4, rules: []rule{
-		static("no container is a DHCP server", transport(), equals(byte(netstate.UDP)), fromTransportPort(portDHCPServer), drop()),
-		static("no container sends redirects", transport(), equals(unix.IPPROTO_ICMP), transportByte(0), equals(icmpRedirect), drop()),
+		static("drop DHCP server replies", transport(), equals(byte(netstate.UDP)), fromTransportPort(portDHCPServer), drop()),
+		static("drop ICMP redirects", transport(), equals(unix.IPPROTO_ICMP), transportByte(0), equals(icmpRedirect), drop()),
 	}}
 }
 
 func checkedIPv6() chain {
 	return chain{name: chainIPv6, rules: []rule{
-		static("no container is a DHCP server", transport(), equals(byte(netstate.UDP)), fromTransportPort(portDHCPv6Server), drop()),
-		static("no container is a router", icmp6(icmp6Router), drop()),
-		static("no container sends redirects", icmp6(icmp6Redirect), drop()),
-		static("a neighbour's address is not the port's to tell", icmp6(icmp6Neighbour), sender(etherSource, ndTarget()), notInSet(setTarget), drop()),
+		static("drop DHCP server replies", transport(), equals(byte(netstate.UDP)), fromTransportPort(portDHCPv6Server), drop()),
+		static("drop router advertisements", icmp6(icmp6Router), drop()),
+		static("drop ICMP redirects", icmp6(icmp6Redirect), drop()),
+		static("drop neighbour advertisements for addresses of others", icmp6(icmp6Neighbour), sender(etherSource, ndTarget()), notInSet(setTarget), drop()),
 	}}
 }
 

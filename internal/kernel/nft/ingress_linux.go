@@ -71,7 +71,7 @@ func (i *Ingress) Forget() { i.made = [2]madeIngress{} }
 func (i *Ingress) layout(f family, want *netstate.Ingress) ingressLayout {
 	l := newIngressLayout(f, i.Table, want)
 	if len(want.Filters) > 0 {
-		l.addClientFilter(Options{Table: i.Filter}, f)
+		l.addClientFilter(Options{Table: i.Filter}, 0, f)
 	}
 	if !i.noZones {
 		l.chains = append(l.chains, l.returning())

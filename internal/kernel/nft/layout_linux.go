@@ -71,6 +71,9 @@ func (l layout) mark() string {
 		}
 		for _, r := range c.rules {
 			_, _ = fmt.Fprintf(hash, "%s\n", r.comment)
+			if r.when|r.unless != 0 {
+				_, _ = fmt.Fprintf(hash, "%d %d\n", r.when, r.unless)
+			}
 			for _, e := range r.expressions {
 				describe(hash, e)
 			}
@@ -94,7 +97,10 @@ func describe(to io.Writer, e expr.Any) {
 
 // make queues the static part. What there may be of a table of that name goes: it is of
 // another layout, or a part of it is missing.
-func (l layout) make(conn *nftables.Conn, sets map[string]*nftables.Set) {
+func (l layout) make(conn *nftables.Conn, sets map[string]*nftables.Set) { l.makeFor(conn, sets, 0) }
+
+// makeFor is make, with the conditional rules for these needs.
+func (l layout) makeFor(conn *nftables.Conn, sets map[string]*nftables.Set, n needs) {
 	conn.AddTable(l.table)
 	conn.DelTable(l.table)
 	conn.AddTable(l.table)
@@ -103,16 +109,36 @@ func (l layout) make(conn *nftables.Conn, sets map[string]*nftables.Set) {
 		_ = conn.AddSet(sets[shape.name], nil)
 	}
 	for _, c := range l.chains {
-		made := conn.AddChain(&nftables.Chain{Name: c.name, Table: l.table, Hooknum: c.hook, Priority: c.priority, Type: c.kind})
+		if c.conditions() != 0 && c.selectFor(n) == 0 {
+			continue
+		}
+		made := c.add(conn, l.table)
 		for _, r := range c.rules {
-			conn.AddRule(&nftables.Rule{Table: l.table, Chain: made, Exprs: r.expressions, UserData: r.userData()})
+			if r.wanted(n) {
+				r.add(conn, made)
+			}
 		}
 	}
 	conn.AddChain(&nftables.Chain{Name: l.mark(), Table: l.table})
 }
 
+// add queues the chain, without its rules.
+func (c chain) add(conn *nftables.Conn, table *nftables.Table) *nftables.Chain {
+	return conn.AddChain(&nftables.Chain{Name: c.name, Table: table, Hooknum: c.hook, Priority: c.priority, Type: c.kind})
+}
+
+// add queues the rule at the end of a chain.
+func (r rule) add(conn *nftables.Conn, to *nftables.Chain) {
+	conn.AddRule(&nftables.Rule{Table: to.Table, Chain: to, Exprs: r.expressions, UserData: r.userData()})
+}
+
 // whole reports whether the table is there with its static part.
 func (l layout) whole(conn *nftables.Conn, socket *netlink.Conn) (bool, error) {
+	return l.inspect(conn, socket, make(map[chainID]selection))
+}
+
+// inspect is whole, and notes which rules the conditional chains have.
+func (l layout) inspect(conn *nftables.Conn, socket *netlink.Conn, installed map[chainID]selection) (bool, error) {
 	tables, err := conn.ListTablesOfFamily(l.table.Family)
 	if err != nil {
 		return false, err
@@ -134,15 +160,25 @@ func (l layout) whole(conn *nftables.Conn, socket *netlink.Conn) (bool, error) {
 		return false, nil
 	}
 	for _, c := range l.chains {
-		if !names[c.name] {
+		var rules []nftrules.Rule
+		if names[c.name] {
+			if rules, err = nftrules.List(socket, byte(l.table.Family), l.table.Name, c.name); err != nil {
+				return false, err
+			}
+		}
+		if c.conditions() == 0 {
+			// By its comment each rule says which one it is.
+			same := func(got nftrules.Rule, want rule) bool { return bytes.Equal(got.UserData, want.userData()) }
+			if !names[c.name] || !slices.EqualFunc(rules, c.rules, same) {
+				return false, nil
+			}
+			continue
+		}
+		s, ok := c.recognize(rules)
+		if !ok || names[c.name] && s == 0 || c.widen(s, 0) != s {
 			return false, nil
 		}
-		rules, err := nftrules.List(socket, byte(l.table.Family), l.table.Name, c.name)
-		// By its comment each rule says which one it is.
-		same := func(got nftrules.Rule, want rule) bool { return bytes.Equal(got.UserData, want.userData()) }
-		if err != nil || !slices.EqualFunc(rules, c.rules, same) {
-			return false, err
-		}
+		installed[chainID{l.table, c.name}] = s
 	}
 	return true, nil
 }

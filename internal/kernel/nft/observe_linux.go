@@ -48,6 +48,9 @@ func (f *Filter) observeBeside() ([]netstate.Part, bool) {
 	if err != nil || f.present == nil || slices.ContainsFunc(f.layouts, func(l layout) bool { return l.only == nil && there.broken[l.table.Name] }) {
 		return nil, false
 	}
+	if there.differs(f.hooks.installed) {
+		return nil, false
+	}
 	for e := range there.present {
 		if !f.present[e] && !changed[e] {
 			return nil, false
@@ -88,7 +91,10 @@ func (f *Filter) load() error {
 	there, err := f.readAll(f.socket)
 	f.present, f.broken = there.present, there.broken
 	f.filled, f.remnant = nil, true
-	f.filled = f.filledAfter(nil, slices.Collect(maps.Keys(f.present)))
+	all := slices.Collect(maps.Keys(f.present))
+	f.filled = f.filledAfter(nil, all)
+	f.hooks = hooks{hooks{}.causesAfter(nil, all), there.installed}
+	_ = f.routeReplies() // if this fails, the next change tries again
 	return err
 }
 
@@ -97,13 +103,25 @@ type contents struct {
 	present map[entry]bool
 	// broken has the names of tables that are missing or lack some of their static part. Tables of one name share their intents.
 	broken map[string]bool
+	// installed has the rules of the conditional chains.
+	installed map[chainID]selection
+}
+
+// differs reports whether a conditional chain of a whole table has other rules than these.
+func (c contents) differs(installed map[chainID]selection) bool {
+	for id, s := range c.installed {
+		if !c.broken[id.table.Name] && installed[id] != s {
+			return true
+		}
+	}
+	return false
 }
 
 // readAll reads the tables anew if they change meanwhile.
 func (f *Filter) readAll(s socket) (contents, error) {
 	var err error
 	for range attempts {
-		there := contents{make(map[entry]bool), make(map[string]bool)}
+		there := contents{make(map[entry]bool), make(map[string]bool), make(map[chainID]selection)}
 		if err = f.read(s, there); err == nil {
 			return there, nil
 		}
@@ -121,20 +139,18 @@ func (f *Filter) readAll(s socket) (contents, error) {
 func (f *Filter) read(s socket, into contents) error {
 	present, broken := into.present, into.broken
 	for _, l := range f.layouts {
-		whole, err := l.whole(s.conn, s.raw)
+		whole, err := l.inspect(s.conn, s.raw, into.installed)
 		if err != nil {
 			return err
 		}
 		broken[l.table.Name] = broken[l.table.Name] || !whole
 	}
-	found := make(map[entry]int)
-	for _, set := range f.sets {
-		if set.Dynamic || broken[set.Table.Name] {
-			continue // rules fill it, or there is none
-		}
-		if err := s.count(set, found); err != nil {
-			return err
-		}
+	found, err := f.countAll(s, broken)
+	if err == nil && f.breakUnsafe(into, needsOf(maps.Keys(found))) {
+		found, err = f.countAll(s, broken)
+	}
+	if err != nil {
+		return err
 	}
 	for e, n := range found {
 		// An intent of which a part is missing is made again: what is there is no obstacle.
@@ -143,6 +159,35 @@ func (f *Filter) read(s socket, into contents) error {
 		}
 	}
 	return nil
+}
+
+// breakUnsafe marks the tables as broken whose conditional chains are not safe for these needs, and reports whether it found one.
+func (f *Filter) breakUnsafe(there contents, n needs) (found bool) {
+	if there.broken[f.options.Table+guardSuffix] {
+		n &^= needLoopback // which bridges it protected is unknown
+	}
+	for _, l := range f.layouts {
+		for id, c := range l.conditional {
+			if s := there.installed[id]; !there.broken[l.table.Name] && c.widen(s, n) != s {
+				there.broken[l.table.Name], found = true, true
+			}
+		}
+	}
+	return found
+}
+
+// countAll returns how many elements each intent has in the tables that are not broken.
+func (f *Filter) countAll(s socket, broken map[string]bool) (map[entry]int, error) {
+	found := make(map[entry]int)
+	for _, set := range f.sets {
+		if set.Dynamic || broken[set.Table.Name] {
+			continue // rules fill it, or there is none
+		}
+		if err := s.count(set, found); err != nil {
+			return nil, err
+		}
+	}
+	return found, nil
 }
 
 // count adds how many elements each intent has in a set.

@@ -37,3 +37,18 @@ func TestNoChainSharesAKernelPriority(t *testing.T) {
 		}
 	}
 }
+
+// The kernel's rules of a conditional chain are told apart by their comments, and noted in 64 bits.
+func TestConditionalRulesCanBeRecognized(t *testing.T) {
+	for _, l := range (Options{IPsec: true}).layouts() {
+		for id, c := range l.conditional {
+			comments := make(map[string]bool)
+			for _, r := range c.rules {
+				comments[r.comment] = true
+			}
+			if c.hook == nil || len(comments) != len(c.rules) || len(c.rules) > 64 {
+				t.Errorf("table %q, chain %q: %d rules with %d comments; base chain: %t", id.table.Name, id.name, len(c.rules), len(comments), c.hook != nil)
+			}
+		}
+	}
+}

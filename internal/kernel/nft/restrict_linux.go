@@ -97,18 +97,18 @@ func (o Options) restrictions() layout {
 	}
 	restricted := func(link expr.MetaKey) match { return all(policyAt(link, 0), inSet(setRestricted)) }
 	arrives := func(name, judge string) chain {
-		return chain{name: name, rules: []rule{static("what needs no policy", jump(chainAnswers)), static("and the rest", goTo(judge))}}
+		return chain{name: name, rules: []rule{static("accept replies and control traffic", jump(chainAnswers)), static("check the rest against the port's policies", goTo(judge))}}
 	}
 	drops := o.verdictLog(netstate.LogInboundDrop, expr.MetaKeyOIFNAME)
 	l.chains = []chain{
 		denied(drops), asksPorts(), asks(), answersToPort(), permittedPorts(), permitted(), forwarded(), arrives(chainArrives, chainForwarded), arrives(chainRouted, chainPermitted),
 		base("prerouting", nftables.ChainHookPrerouting, beside(bridgeFilter(), 1), nftables.ChainTypeFilter,
-			static("whom do containers with policies send to? Answers by TCP say what they are", noTCP(), restricted(expr.MetaKeyIIFNAME), jump(chainAsks))),
+			static("record non-TCP flows from containers with policies, to accept their replies", noTCP(), restricted(expr.MetaKeyIIFNAME), jump(chainAsks))),
 		base("forward", nftables.ChainHookForward, bridgeFilter(), nftables.ChainTypeFilter,
-			static("from the same network to a container with policies", restricted(expr.MetaKeyOIFNAME), goTo(chainArrives))),
+			static("check bridged traffic to containers with policies", restricted(expr.MetaKeyOIFNAME), goTo(chainArrives))),
 		base("output", nftables.ChainHookOutput, bridgeFilter(), nftables.ChainTypeFilter,
-			static("the userland proxy has checked this client", meta(expr.MetaKeyPRIORITY, register1), equals(native(CheckedPriority)...), setPriority(0), accept()),
-			static("by the host to a container with policies", restricted(expr.MetaKeyOIFNAME), goTo(chainRouted))),
+			static("accept connections whose client the userland proxy has checked", meta(expr.MetaKeyPRIORITY, register1), equals(native(CheckedPriority)...), setPriority(0), accept()),
+			static("check routed and host traffic to containers with policies", restricted(expr.MetaKeyOIFNAME), goTo(chainRouted))),
 	}
 	drops.addTo(&l)
 	return l
@@ -128,9 +128,9 @@ func (o Options) published() layout {
 	l := layout{
 		table: &nftables.Table{Name: o.Table + policySuffix, Family: tableFamily}, only: netstate.Intent.Restricts,
 		chains: []chain{base("prerouting", nftables.ChainHookPrerouting, nftables.ChainPriorityNATSource, nftables.ChainTypeFilter,
-			static("answers of published ports, for the bridge", noTCP(), replying(), translated(), setPriority(answerPriority)))},
+			static("tag non-TCP replies of published ports for the bridge table", noTCP(), replying(), translated(), setPriority(answerPriority)))},
 	}
-	l.addClientFilter(o, families()...)
+	l.addClientFilter(o, needClientFilter, families()...)
 	return l
 }
 
@@ -150,7 +150,7 @@ func policyAt(link expr.MetaKey, place int) match {
 // choose makes the policy at a place of a port the one that byPolicy is about. It is known by the packet's priority, as
 // the nft program cannot show a rule that looks something up with what it has from a map. No queue has the packet yet.
 func choose(place int) rule {
-	return static("the policy at this place", policyAt(expr.MetaKeyOIFNAME, place), inMap(setPolicies), match{
+	return static("select the port's next policy", policyAt(expr.MetaKeyOIFNAME, place), inMap(setPolicies), match{
 		&expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1},
 	})
 }
@@ -173,12 +173,12 @@ func destinations(protocol netstate.Protocol) string {
 // permittedPorts accepts the protocols and ports of the chosen policy.
 func permittedPorts() chain {
 	policy, permit := meta(expr.MetaKeyPRIORITY, register1), all(setPriority(0), accept())
-	c := chain{name: chainPorts, rules: []rule{static("every protocol", policy, inSet(setAllowAll), permit)}}
+	c := chain{name: chainPorts, rules: []rule{static("accept if the policy allows all protocols", policy, inSet(setAllowAll), permit)}}
 	for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
-		c.rules = append(c.rules, static("this port", transport(), equals(byte(protocol)), policy, destinationPort(behindOne), inSet(destinations(protocol)), permit))
+		c.rules = append(c.rules, static("accept if the policy allows this port", transport(), equals(byte(protocol)), policy, destinationPort(behindOne), inSet(destinations(protocol)), permit))
 	}
 	for _, protocol := range []byte{unix.IPPROTO_ICMP, unix.IPPROTO_ICMPV6} {
-		c.rules = append(c.rules, static("ping", transport(), equals(protocol), policy, inSet(setAllowICMP), permit))
+		c.rules = append(c.rules, static("accept if the policy allows ICMP", transport(), equals(protocol), policy, inSet(setAllowICMP), permit))
 	}
 	return c
 }
@@ -198,11 +198,11 @@ func permitted() chain { return judge(chainPermitted, setPermitted, goTo(chainDe
 
 // denied drops a packet, and counts it for each policy of the port: none of them allowed it.
 func denied(drops verdictLog) chain {
-	c := chain{name: chainDenied, rules: []rule{static("broadcasts and multicasts reach every port, and are not worth a report", toMany(), drop())}}
+	c := chain{name: chainDenied, rules: []rule{static("drop broadcasts and multicasts without logging", toMany(), drop())}}
 	for place := range netstate.MostPolicies {
-		c.rules = append(c.rules, static("count it for the policy at this place", choose(place).expressions, drops.count()))
+		c.rules = append(c.rules, static("count the drop for the port's next policy", choose(place).expressions, drops.count()))
 	}
-	c.rules = append(c.rules, static("log it", drops.log()), static("no policy permits it", drop()))
+	c.rules = append(c.rules, static("log the drop", drops.log()), static("no policy allows this packet", drop()))
 	return c
 }
 
@@ -218,45 +218,45 @@ func judge(name, set string, otherwise match) chain {
 	c := chain{name: name}
 	for place := range netstate.MostPolicies {
 		if place > 0 {
-			c.rules = append(c.rules, static("there are no more policies", policyAt(expr.MetaKeyOIFNAME, place), notInSet(setRestricted), otherwise))
+			c.rules = append(c.rules, static("stop after the port's last policy", policyAt(expr.MetaKeyOIFNAME, place), notInSet(setRestricted), otherwise))
 		}
 		c.rules = append(c.rules, choose(place))
 		for _, f := range families() {
-			c.rules = append(c.rules, f.byPolicy("does it permit the sender, and the port?", set))
+			c.rules = append(c.rules, f.byPolicy("check the destination port if the policy allows this source", set))
 		}
 	}
-	c.rules = append(c.rules, static("no policy permits it", otherwise))
+	c.rules = append(c.rules, static("no policy allows this packet", otherwise))
 	return c
 }
 
 // answersToPort lets in what needs no policy. What is frequent comes first.
 func answersToPort() chain {
 	c := chain{name: chainAnswers, rules: []rule{
-		static("TCP, but for the first segment of a connection", transport(), equals(byte(netstate.TCP)), masked(tcpFlags, tcpSyn|tcpAck),
+		static("accept TCP other than the initial SYN", transport(), equals(byte(netstate.TCP)), masked(tcpFlags, tcpSyn|tcpAck),
 			match{&expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: []byte{tcpSyn}}}, accept()),
-		static("that one needs a policy", transport(), equals(byte(netstate.TCP)), leave()),
+		static("the initial SYN needs a policy", transport(), equals(byte(netstate.TCP)), leave()),
 	}}
 	for _, f := range families() {
-		c.rules = append(c.rules, static("answers from a port", etherType(f.etherType()),
+		c.rules = append(c.rules, static("accept replies to recorded flows", etherType(f.etherType()),
 			f.conversation(expr.MetaKeyOIFNAME, f.source, offsetSourcePort, offsetDestinationPort), inSet(setAsked+f.suffix), accept()))
 	}
 	c.rules = append(c.rules,
-		static("answers from published ports of neighbours", meta(expr.MetaKeyPRIORITY, register1), equals(native(answerPriority)...), setPriority(0), accept()),
-		static("the rest of an IPv4 packet, which is nothing without its beginning", etherType(unix.ETH_P_IP), match{
+		static("accept replies of published ports on the same bridge", meta(expr.MetaKeyPRIORITY, register1), equals(native(answerPriority)...), setPriority(0), accept()),
+		static("accept IPv4 fragments after the first", etherType(unix.ETH_P_IP), match{
 			&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: fragmentOffset, Len: 2, DestRegister: register1},
 		}, anyOf(0x1f, 0xff), accept()),
-		static("the rest of an IPv6 packet", etherType(unix.ETH_P_IPV6), match{
+		static("accept IPv6 fragments after the first", etherType(unix.ETH_P_IPV6), match{
 			&expr.Exthdr{Op: expr.ExthdrOpIpv6, Type: ipv6Fragment, Offset: 2, Len: 2, DestRegister: register1},
 		}, anyOf(0xff, 0xf8), accept()),
 		static("other UDP needs a policy", transport(), equals(byte(netstate.UDP)), leave()),
-		static("who has this address?", etherType(unix.ETH_P_ARP), accept()),
-		static("neighbour discovery, errors and answers to pings", etherType(unix.ETH_P_IPV6), transport(), equals(unix.IPPROTO_ICMPV6), transportByte(0),
+		static("accept ARP", etherType(unix.ETH_P_ARP), accept()),
+		static("accept ICMPv6 other than echo requests", etherType(unix.ETH_P_IPV6), transport(), equals(unix.IPPROTO_ICMPV6), transportByte(0),
 			match{&expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: []byte{icmp6EchoRequest}}}, accept()))
 	for _, kind := range []byte{icmpEchoReply, icmpUnreachable, icmpTimeExceeded, icmpParameter} {
-		c.rules = append(c.rules, static("errors and answers to pings", etherType(unix.ETH_P_IP), transport(), equals(unix.IPPROTO_ICMP), transportByte(0), equals(kind), accept()))
+		c.rules = append(c.rules, static("accept ICMP errors and echo replies", etherType(unix.ETH_P_IP), transport(), equals(unix.IPPROTO_ICMP), transportByte(0), equals(kind), accept()))
 	}
 	for _, f := range families() {
-		c.rules = append(c.rules, static("answers without ports", etherType(f.etherType()), f.portless(expr.MetaKeyOIFNAME, f.source), inSet(setAskedBare+f.suffix), accept()))
+		c.rules = append(c.rules, static("accept replies to recorded flows without ports", etherType(f.etherType()), f.portless(expr.MetaKeyOIFNAME, f.source), inSet(setAskedBare+f.suffix), accept()))
 	}
 	return c
 }
@@ -270,10 +270,10 @@ func noTCP() match {
 func asks() chain {
 	c := chain{name: chainAsks}
 	for _, protocol := range []netstate.Protocol{netstate.UDP, netstate.SCTP} {
-		c.rules = append(c.rules, static("protocols with ports", transport(), equals(byte(protocol)), goTo(chainAsksPorts)))
+		c.rules = append(c.rules, static("record flows with ports", transport(), equals(byte(protocol)), goTo(chainAsksPorts)))
 	}
 	for _, protocol := range []byte{unix.IPPROTO_ICMP, unix.IPPROTO_ICMPV6} {
-		c.rules = append(c.rules, static("answers say what they are", transport(), equals(protocol), leave()))
+		c.rules = append(c.rules, static("ICMP replies need no record", transport(), equals(protocol), leave()))
 	}
 	c.rules = append(c.rules, remember(setAskedBare, func(f family) match { return f.portless(expr.MetaKeyIIFNAME, f.destination) })...)
 	return c
@@ -296,11 +296,11 @@ func rememberBy(rates, asked string, load func(family) match) []rule {
 	update := func(set string, expressions ...expr.Any) match { return updateSet(set, answerTime, expressions...) }
 	var known, fresh []rule
 	for _, f := range families() {
-		known = append(known, static("it has sent there before", etherType(f.etherType()), load(f), inSet(asked+f.suffix), update(asked+f.suffix), leave()))
-		fresh = append(fresh, static("it may be answered", etherType(f.etherType()), load(f), update(asked+f.suffix)))
+		known = append(known, static("refresh a known flow", etherType(f.etherType()), load(f), inSet(asked+f.suffix), update(asked+f.suffix), leave()))
+		fresh = append(fresh, static("record a new flow", etherType(f.etherType()), load(f), update(asked+f.suffix)))
 	}
 	tooFast := &expr.Limit{Type: expr.LimitTypePkts, Rate: askedEach, Unit: expr.LimitTimeSecond, Burst: askedAtOnce, Over: true}
-	known = append(known, static("it sends to too many others", meta(expr.MetaKeyIIFNAME, register1), update(rates, tooFast), leave()))
+	known = append(known, static("record no more flows above the port's rate limit", meta(expr.MetaKeyIIFNAME, register1), update(rates, tooFast), leave()))
 	return append(known, fresh...)
 }
 

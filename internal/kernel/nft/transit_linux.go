@@ -46,6 +46,7 @@ func (t Transit) layout() layout {
 		shapes: []setShape{{name: setTransitLinks, key: types(nftables.TypeIFName)}, {name: setTransitOpen, key: types(nftables.TypeIFName)}},
 		chains: []chain{
 			base(chainTransit, nftables.ChainHookForward, beside(nftables.ChainPriorityFilter, last), nftables.ChainTypeFilter,
+				static("skip translated connections", bits(expr.CtKeySTATUS, statusSNAT|statusDNAT), accept()),
 				static("flag traffic that involves no container network",
 					in, notInSet(setTransitLinks), out, notInSet(setTransitLinks), in, notInSet(setTransitOpen), setMark(transitMark, transitMark))),
 			base("postrouting", nftables.ChainHookPostrouting, beside(nftables.ChainPriorityNATSource, last), nftables.ChainTypeFilter,

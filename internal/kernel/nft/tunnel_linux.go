@@ -50,32 +50,32 @@ func byTunnel(set string) match {
 func (o Options) tunnelChains() []chain {
 	admitted := chain{name: chainAdmitted}
 	for _, f := range families() {
-		admitted.rules = append(admitted.rules, static("frames from the hosts of a network",
+		admitted.rules = append(admitted.rules, static("accept VXLAN from the network's hosts, without conntrack",
 			f.is(), f.address(f.source, register1), loadTunnelID(f.afterAddress), inSet(setAdmit+f.suffix), match{&expr.Notrack{}}, accept()))
 	}
-	admitted.rules = append(admitted.rules, static("frames from others", drop()))
+	admitted.rules = append(admitted.rules, static("drop VXLAN from other hosts", drop()))
 	inClear := func(link expr.MetaKey) match { return all(meta(link, register1), notInSet(setEncrypting)) }
 	var cameClear, leavesClear match // without IPsec, all frames
 	if o.IPsec {
 		cameClear, leavesClear = all(meta(metaIPsec, register1), equals(0)), all(match{&expr.Rt{Key: routeIPsec, Register: register1}}, equals(0))
 	}
 	unless := func(name, comment string, dropped match, next string) chain {
-		return chain{name: name, rules: []rule{static(comment, dropped, drop()), static("the others", goTo(next))}}
+		return chain{name: name, rules: []rule{static(comment, dropped, drop()), static("continue with the next check", goTo(next))}}
 	}
 	return []chain{
 		admitted,
-		{name: chainIn + byNothing, rules: []rule{byLink(), static("the others", goTo(chainAdmitted))}},
-		unless(chainIn+byWireGuard, "frames that did not come encrypted", inClear(expr.MetaKeyIIFNAME), chainAdmitted),
-		unless(chainIn+byESP, "frames that did not come by IPsec", cameClear, chainIn+byNothing),
+		{name: chainIn + byNothing, rules: []rule{byLink(), static("continue with the next check", goTo(chainAdmitted))}},
+		unless(chainIn+byWireGuard, "drop VXLAN that did not arrive through WireGuard", inClear(expr.MetaKeyIIFNAME), chainAdmitted),
+		unless(chainIn+byESP, "drop VXLAN that did not arrive through IPsec", cameClear, chainIn+byNothing),
 		{name: chainOut + byNothing, rules: []rule{
-			static("the host's own connections to published services", meta(expr.MetaKeyPRIORITY, register1), equals(native(netstate.TunnelPriority)...),
+			static("accept VXLAN that carries the host's connections to published services", meta(expr.MetaKeyPRIORITY, register1), equals(native(netstate.TunnelPriority)...),
 				setPriority(0), match{&expr.Notrack{}}, accept()),
-			static("no program of the host makes frames", ofProcess(), drop()),
+			static("drop VXLAN that a local process sends", ofProcess(), drop()),
 			// The frame inside is tracked where it matters.
-			static("tunnels are no connections", match{&expr.Notrack{}}),
+			static("skip conntrack for VXLAN", match{&expr.Notrack{}}),
 		}},
-		unless(chainOut+byWireGuard, "frames that would not leave encrypted", inClear(expr.MetaKeyOIFNAME), chainOut+byNothing),
-		unless(chainOut+byESP, "frames that would not leave by IPsec", leavesClear, chainOut+byNothing),
+		unless(chainOut+byWireGuard, "drop VXLAN that would not leave through WireGuard", inClear(expr.MetaKeyOIFNAME), chainOut+byNothing),
+		unless(chainOut+byESP, "drop VXLAN that would not leave through IPsec", leavesClear, chainOut+byNothing),
 	}
 }
 

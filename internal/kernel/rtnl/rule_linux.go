@@ -2,6 +2,7 @@ package rtnl
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"slices"
 
@@ -21,6 +22,8 @@ type Rule struct {
 	// Diverts says that it leads away from the main table whatever the sender is: it selects by no source, firewall mark, VRF or
 	// link other than the loopback, or is inverted.
 	Diverts bool
+	// BySource says that it selects by source address.
+	BySource bool
 }
 
 // AddRule has packets to a destination routed by the main table, if that has a route which is at least as specific.
@@ -67,6 +70,7 @@ func parseRule(body []byte) (rule Rule, ok bool) {
 		destination = netip.IPv6Unspecified()
 	}
 	all := destination
+	rule.BySource = header.Src_len > 0
 	for _, a := range attributes {
 		switch a.kind {
 		case unix.FRA_DST:
@@ -93,10 +97,35 @@ func parseRule(body []byte) (rule Rule, ok bool) {
 	return rule, rule.Destination.IsValid()
 }
 
-// ChangesRules reports whether a datagram of notifications has one about a rule.
+// RoutesBySource reports whether a rule, or a source-specific IPv6 route of any table, selects by source address.
+func (c *Conn) RoutesBySource(ctx context.Context) (bool, error) {
+	rules, err := c.Rules(ctx)
+	if err != nil && !errors.Is(err, unix.EOPNOTSUPP) {
+		return false, err
+	}
+	if slices.ContainsFunc(rules, func(r Rule) bool { return r.BySource }) {
+		return true, nil
+	}
+	r := nl.NewNetlinkRequest(unix.RTM_GETROUTE, 0)
+	r.AddData(&nl.RtMsg{RtMsg: unix.RtMsg{Family: unix.AF_INET6}})
+	routes, err := dump(ctx, c, Request{message: r}, func(body []byte) (struct{}, bool) { return struct{}{}, isSourceRoute(body) })
+	return len(routes) > 0, err
+}
+
+// isSourceRoute reports whether a route message is about a source-specific IPv6 route.
+func isSourceRoute(body []byte) bool {
+	if len(body) < unix.SizeofRtMsg {
+		return false
+	}
+	header := nl.DeserializeRtMsg(body)
+	return header.Family == unix.AF_INET6 && header.Src_len > 0 && header.Flags&unix.RTM_F_CLONED == 0
+}
+
+// ChangesRules reports whether a datagram of notifications has one about a rule, or about a source-specific route.
 func ChangesRules(datagram []byte) (changes bool) {
 	_ = nlsocket.EachMessage(datagram, func(m nlsocket.Message) { // a malformed message is no change
-		changes = changes || m.Type == unix.RTM_NEWRULE || m.Type == unix.RTM_DELRULE
+		changes = changes || m.Type == unix.RTM_NEWRULE || m.Type == unix.RTM_DELRULE ||
+			(m.Type == unix.RTM_NEWROUTE || m.Type == unix.RTM_DELROUTE) && isSourceRoute(m.Body)
 	})
 	return changes
 }
