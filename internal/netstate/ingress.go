@@ -32,6 +32,8 @@ type Ingress struct {
 	// Mask has the bits of a connection's mark that say who has handed it over, or whom it is handed to. They are
 	// neighbours, and two at least.
 	Mask uint32
+	// IPv4Only says that no tunnel carries IPv6, and no port has IPv6 slots.
+	IPv4Only bool
 }
 
 // IngressHost is one that packets are handed to, or come from.

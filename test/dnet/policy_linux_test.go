@@ -156,6 +156,8 @@ func TestPolicyCluster(t *testing.T) {
 		t.Errorf("why: %v\n%s", err, why)
 	}
 
+	one.wantBaseChainsWithService("app")
+
 	// A host that was away learns what has changed meanwhile.
 	two.stop(syscall.SIGKILL)
 	one.dnet("policy", "rm", "db.app")

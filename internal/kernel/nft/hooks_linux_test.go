@@ -207,3 +207,38 @@ func TestLoopbackIsClosedWithAndWithoutGuard(t *testing.T) {
 		}
 	}
 }
+
+// A host whose services have no IPv6 keeps no filter chain for it, and still takes no IPv6 connection from a tunnel.
+func TestIngressWithoutIPv6(t *testing.T) {
+	t.Parallel()
+	m := newMesh(t, 2)
+	backend, want := m.hosts[1], m.ingress(1)
+	want.IPv4Only = true
+	for i := range want.Ports {
+		want.Ports[i].IPv6 = nil
+	}
+	m.apply(t, 0, &nft.Ingress{Table: "libnetwork-test-ingress"}, m.ingress(0))
+	m.apply(t, 1, &nft.Ingress{Table: "libnetwork-test-ingress"}, want)
+	chains := slices.DeleteFunc(kerneltest.BaseChains(t, backend.namespace), func(c string) bool { return !strings.HasPrefix(c, "ip6 ") })
+	if !slices.Equal(chains, []string{"ip6 ingress decide-in"}) {
+		t.Errorf("IPv6 base chains: %q", chains)
+	}
+	if answer, err := kerneltest.Ask(m.client, "tcp", "192.0.2.1:8080", kerneltest.Limit); answer != "member2 192.0.2.50" {
+		t.Errorf("by IPv4: %q, %v", answer, err)
+	}
+	backend.run("nft", `table ip6 seen {
+		chain before { type filter hook prerouting priority -400; iifname mesh udp dport 8080 counter; }
+		chain after { type filter hook prerouting priority 0; iifname mesh udp dport 8080 counter; }
+	}`)
+	none := func(chain string) bool {
+		return strings.Contains(backend.run("nft", "list chain ip6 seen "+chain), "packets 0 ")
+	}
+	for range kerneltest.Poll(kerneltest.Limit) {
+		if _, _ = kerneltest.Ask(m.client, "udp", "[2001:db8::1]:8080", 10*time.Millisecond); !none("before") {
+			break
+		}
+	}
+	if none("before") || !none("after") {
+		t.Errorf("want that IPv6 from the tunnel arrives and is dropped:\n%s", backend.run("nft", "list table ip6 seen"))
+	}
+}

@@ -3,7 +3,6 @@ package nft
 import (
 	"encoding/binary"
 	mathbits "math/bits"
-	"slices"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -26,11 +25,12 @@ type ingressLayout struct {
 }
 
 const (
-	chainCame   = "came"
-	chainDecide = "decide"
-	chainTake   = "take"
-	chainBack   = "back"
-	chainTrue   = "true-source"
+	chainCame     = "came"
+	chainDecide   = "decide"
+	chainTake     = "take"
+	chainDecideIn = "decide-in"
+	chainBack     = "back"
+	chainTrue     = "true-source"
 )
 
 // icmp6TooBig is the ICMPv6 type of Packet Too Big (RFC 4443 section 3.2).
@@ -150,7 +150,7 @@ func (l ingressLayout) take() chain {
 // deciding is for the first packet of a connection only: the kernel asks chains that translate for no other one.
 func (l ingressLayout) deciding() []chain {
 	return []chain{
-		base("decide-in", nftables.ChainHookPrerouting, beside(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT,
+		base(chainDecideIn, nftables.ChainHookPrerouting, beside(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT,
 			static("what another host hands over", l.over(expr.MetaKeyIIFNAME), jump(chainBack)),
 			static("there is no member here any more", l.over(expr.MetaKeyIIFNAME), drop()),
 			static("what comes from elsewhere", goTo(chainDecide))),
@@ -162,44 +162,57 @@ func (l ingressLayout) deciding() []chain {
 	}
 }
 
-// routing gives packets the addresses by which they are routed.
+// routing gives packets the addresses by which they are routed. Other traffic of the host has no mark, and enters none of the regular chains.
 func (l ingressLayout) routing() []chain {
-	to := []rule{
-		static("what no other host gets", l.mark.is(0, l.mark.mask), accept()),
-		static("to the host that is to have it",
-			// The nft program loads a mask in a statement only on the first field.
-			match{&expr.Ct{Key: expr.CtKeyMARK, Register: register1}, and(register1, l.mark.mask), &expr.Ct{Key: expr.CtKeyDIRECTION, Register: behindOne}},
-			inMap(setTo), l.lend(l.destination), accept()),
-	}
-	in := append([]rule{static("what another host hands over", l.over(expr.MetaKeyIIFNAME), goTo(chainCame))}, to...)
-	in = append(in, static("what another host has handed over, until its address came here", l.mark.is(0, l.mark.value(1)), isOriginal(), l.mark.set(hereUnits)))
-	out := slices.Insert(to, 1, static("encapsulated packets keep the client's socket, which the guard table would drop", setPriority(netstate.TunnelPriority)))
+	const in, out = "marked-in", "marked-out"
+	to := static("route to the host that the connection mark names",
+		// The nft program loads a mask in a statement only on the first field.
+		match{&expr.Ct{Key: expr.CtKeyMARK, Register: register1}, and(register1, l.mark.mask), &expr.Ct{Key: expr.CtKeyDIRECTION, Register: behindOne}},
+		inMap(setTo), l.lend(l.destination), accept())
 	return []chain{
-		base("route-in", nftables.ChainHookPrerouting, beside(nftables.ChainPriorityNATDest, 1), nftables.ChainTypeFilter, in...),
-		base("route-out", nftables.ChainHookOutput, beside(nftables.ChainPriorityNATDest, 1), nftables.ChainTypeRoute, out...),
+		{name: in, rules: []rule{to,
+			static("reply directly once the client's packets arrive here without a tunnel", l.mark.is(0, l.mark.value(1)), isOriginal(), l.mark.set(hereUnits))}},
+		{name: out, rules: []rule{
+			static("encapsulated packets keep the client's socket, which the guard table would drop", setPriority(netstate.TunnelPriority)), to}},
+		base("route-in", nftables.ChainHookPrerouting, beside(nftables.ChainPriorityNATDest, 1), nftables.ChainTypeFilter,
+			static("packets that another host forwards here", l.over(expr.MetaKeyIIFNAME), goTo(chainCame)),
+			static("connections to published services", l.marked(), goTo(in))),
+		base("route-out", nftables.ChainHookOutput, beside(nftables.ChainPriorityNATDest, 1), nftables.ChainTypeRoute,
+			static("connections to published services", l.marked(), goTo(out))),
 	}
 }
+
+// marked matches connections to published services. It is the cheapest test that tells them from other traffic, also untracked.
+func (l ingressLayout) marked() match { return bits(expr.CtKeyMARK, l.mark.mask) }
 
 // restoring gives packets their own addresses back.
 func (l ingressLayout) restoring(mtu int) []chain {
 	const headerTCP = 20 // RFC 9293 section 3.1
+	const forward, leaving = "marked-forward", "marked-leave"
 	headerIP := map[string]int{ipv4: 20, ipv6: 40}[l.suffix]
-	from := static("what another host hands over", l.over(expr.MetaKeyIIFNAME), goTo(chainTrue))
+	const fromTunnel = "restore the source of packets that another host forwards here"
 	return []chain{
-		base("forward", nftables.ChainHookForward, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
-			static("mark connections to backends here, for Docker's firewall", bits(expr.CtKeyMARK, l.mark.mask), translated(), setMark(netstate.ServiceMark, netstate.ServiceMark)),
-			from),
-		base("input", nftables.ChainHookInput, nftables.ChainPriorityRaw, nftables.ChainTypeFilter, from),
-		base("leave", nftables.ChainHookPostrouting, beside(nftables.ChainPriorityNATSource, 1), nftables.ChainTypeFilter,
-			static("clear the mark for Docker's firewall", mark(netstate.ServiceMark, netstate.ServiceMark), bits(expr.CtKeyMARK, l.mark.mask), setMark(0, netstate.ServiceMark)),
-			static("what no other host gets", l.notOver(expr.MetaKeyOIFNAME), accept()),
-			static("segments that fit into the tunnel", transport(), equals(byte(netstate.TCP)), synFlag(), match{
+		{name: forward, rules: []rule{
+			static("mark connections to backends here, for Docker's firewall", translated(), setMark(netstate.ServiceMark, netstate.ServiceMark)),
+			static(fromTunnel, l.over(expr.MetaKeyIIFNAME), goTo(chainTrue)),
+		}},
+		{name: leaving, rules: []rule{
+			static("clear the mark for Docker's firewall", mark(netstate.ServiceMark, netstate.ServiceMark), setMark(0, netstate.ServiceMark)),
+			static("skip packets that enter no tunnel", l.notOver(expr.MetaKeyOIFNAME), accept()),
+			static("clamp the MSS to the tunnel's MTU", transport(), equals(byte(netstate.TCP)), synFlag(), match{
 				immediate(binary.BigEndian.AppendUint16(nil, uint16(mtu-headerIP-headerTCP))),
 				// The kernel never makes it longer. The option has kind 2, and the number behind two bytes (RFC 9293 section 3.2).
 				&expr.Exthdr{Op: expr.ExthdrOpTcpopt, Type: 2, Offset: 2, Len: 2, SourceRegister: register1},
 			}),
-			static("to the address that was asked", isOriginal(), l.originalDestination(), l.lend(l.destination), accept()),
-			static("to the client", l.originalSource(), l.lend(l.destination))),
+			static("restore the destination that the client used", isOriginal(), l.originalDestination(), l.lend(l.destination), accept()),
+			static("restore the client as the destination of replies", l.originalSource(), l.lend(l.destination)),
+		}},
+		base("forward", nftables.ChainHookForward, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
+			static("connections to published services", l.marked(), goTo(forward))),
+		base("input", nftables.ChainHookInput, nftables.ChainPriorityRaw, nftables.ChainTypeFilter,
+			static(fromTunnel, l.marked(), l.over(expr.MetaKeyIIFNAME), goTo(chainTrue))),
+		base("leave", nftables.ChainHookPostrouting, beside(nftables.ChainPriorityNATSource, 1), nftables.ChainTypeFilter,
+			static("connections to published services", l.marked(), goTo(leaving))),
 	}
 }
 

@@ -70,11 +70,15 @@ func (i *Ingress) Forget() { i.made = [2]madeIngress{} }
 
 func (i *Ingress) layout(f family, want *netstate.Ingress) ingressLayout {
 	l := newIngressLayout(f, i.Table, want)
-	if len(want.Filters) > 0 {
-		l.addClientFilter(Options{Table: i.Filter}, 0, f)
-	}
 	if !i.noZones {
 		l.chains = append(l.chains, l.returning())
+	}
+	if want.IPv4Only && f.suffix == ipv6 {
+		// One chain stays, to drop new connections from a tunnel whose IPv6 somebody enables. It sees first packets only.
+		l.chains = slices.DeleteFunc(l.chains, func(c chain) bool { return c.hook != nil && c.name != chainDecideIn })
+	}
+	if slices.ContainsFunc(want.Filters, func(filter netstate.Intent) bool { return filter.Is6() == (f.suffix == ipv6) }) {
+		l.addClientFilter(Options{Table: i.Filter}, 0, f)
 	}
 	return l
 }

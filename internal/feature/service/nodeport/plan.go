@@ -115,13 +115,13 @@ func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cn
 	if len(wanted) == 0 {
 		return netstate.Ingress{}
 	}
-	out := netstate.Ingress{MTU: overlaydriver.IngressMTU(v.Self()), Mask: f.Mask}
+	out := netstate.Ingress{MTU: overlaydriver.IngressMTU(v.Self()), Mask: f.Mask, IPv4Only: true}
 	numbers := make(map[end]int)
 	for _, h := range tunnels {
 		if h.Idle {
 			continue
 		}
-		out.Links = append(out.Links, h.Link())
+		out.Links, out.IPv4Only = append(out.Links, h.Link()), out.IPv4Only && !h.IPv6
 		for _, host := range h.Hosts {
 			four, six := h.Addresses(host)
 			out.Hosts = append(out.Hosts, netstate.IngressHost{Number: host.Number, MAC: h.MAC(host.ID), IPv4: four, IPv6: six})
@@ -141,7 +141,7 @@ func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cn
 		} else if port.Protocol == netstate.TCP {
 			port.Backends = p.tcpBackends(v, number)
 		}
-		out.Ports = append(out.Ports, port)
+		out.Ports, out.IPv4Only = append(out.Ports, port), out.IPv4Only && len(port.IPv6) == 0
 		out.Filters = append(out.Filters, p.filters(v, key)...)
 	}
 	return out
