@@ -73,8 +73,8 @@ func (l ingressLayout) noting(hosts []netstate.IngressHost) []chain {
 	var out []chain
 	for number := 1; number <= last; number++ {
 		out = append(out,
-			chain{name: chainFrom(number), rules: []rule{static("answers go back there", l.mark.set(fromUnits(number)))}},
-			chain{name: chainTo(number), rules: []rule{static("the connection goes there", l.mark.set(toUnits(number)))}})
+			chain{name: chainFrom(number), rules: []rule{static("mark the connection: replies return to this host", l.mark.set(fromUnits(number)))}},
+			chain{name: chainTo(number), rules: []rule{static("mark the connection: forward it to this host", l.mark.set(toUnits(number)))}})
 	}
 	return out
 }
@@ -82,9 +82,9 @@ func (l ingressLayout) noting(hosts []netstate.IngressHost) []chain {
 // came has packets of tunnels routed as if they were from the host that hands them over.
 func (l ingressLayout) came() chain {
 	return chain{name: chainCame, rules: append(l.sparingTooBig(),
-		static("answers go back to it", isOriginal(), sourceMAC(), verdictMap(setFrom)),
-		static("as from the host that hands it over", sourceMAC(), inMap(setFromAs), l.lend(l.source), leave()),
-		static("whoever else sends frames", drop()),
+		static("mark the connection with the host that forwarded it", isOriginal(), sourceMAC(), verdictMap(setFrom)),
+		static("use that host's address as the source, for the reverse path check", sourceMAC(), inMap(setFromAs), l.lend(l.source), leave()),
+		static("drop packets from unknown hosts", drop()),
 	)}
 }
 
@@ -98,7 +98,7 @@ func (l ingressLayout) sparingTooBig() []rule {
 
 // back translates to the member of this host that has the slot.
 func (l ingressLayout) back() chain {
-	return chain{name: chainBack, rules: append([]rule{static("the member that has the slot", l.slot(), inMap(setBack), match{
+	return chain{name: chainBack, rules: append([]rule{static("DNAT to the local backend of the client's slot", l.slot(), inMap(setBack), match{
 		&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(l.protocol), RegAddrMin: register1, RegProtoMin: l.afterAddress},
 	})}, l.rangeBack()...)}
 }
@@ -110,8 +110,8 @@ const returningZone = 0x6c6e
 // sent, and apply no DNAT.
 func (l ingressLayout) returning() chain {
 	rules := []rule{
-		static("what no other host hands over", l.notOver(expr.MetaKeyIIFNAME), accept()),
-		static("this host's own connections, handed back to a backend here",
+		static("skip packets that come from no tunnel", l.notOver(expr.MetaKeyIIFNAME), accept()),
+		static("separate conntrack zone for the host's own connections that return through a tunnel",
 			transport(), destinationPort(behindOne), inSet(setPorts), isLocal(&expr.Fib{FlagSADDR: true}), setOriginalZone(returningZone)),
 		static("the same for ranges", l.nextHeader(), destinationPort(behindOne), inSet(setRanges), isLocal(&expr.Fib{FlagSADDR: true}), setOriginalZone(returningZone)),
 	}
@@ -122,8 +122,8 @@ func (l ingressLayout) returning() chain {
 			return match{&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: icmpHeader + offset, Len: l.bytes, DestRegister: register1}}
 		}
 		rules = append(rules,
-			static("Packet Too Big about their replies", icmp6(icmp6TooBig), quoted(l.destination), l.lend(l.destination), toHost(), setOriginalZone(returningZone)),
-			static("to the address that was asked", icmp6(icmp6TooBig), quoted(l.source), l.lend(l.destination)))
+			static("the same zone for Packet Too Big about their replies", icmp6(icmp6TooBig), quoted(l.destination), l.lend(l.destination), toHost(), setOriginalZone(returningZone)),
+			static("restore the destination of Packet Too Big", icmp6(icmp6TooBig), quoted(l.source), l.lend(l.destination)))
 	}
 	return base("returning", nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter, rules...)
 }
@@ -140,10 +140,10 @@ func (l ingressLayout) decide() chain {
 // take looks who takes a new connection.
 func (l ingressLayout) take() chain {
 	return chain{name: chainTake, rules: []rule{
-		static("what is not for this host", isNotLocal(&expr.Fib{FlagDADDR: true}), leave()),
-		static("another host takes it", l.slot(), verdictMap(setFront)),
-		static("another host takes this range's", tagRange(), l.rangeSlot(), verdictMap(setRangeFront)),
-		static("this host takes it", l.mark.set(hereUnits), goTo(chainBack)),
+		static("skip packets to other addresses than the host's", isNotLocal(&expr.Fib{FlagDADDR: true}), leave()),
+		static("forward to the host of the client's slot", l.slot(), verdictMap(setFront)),
+		static("the same for ranges", tagRange(), l.rangeSlot(), verdictMap(setRangeFront)),
+		static("otherwise use a local backend", l.mark.set(hereUnits), goTo(chainBack)),
 	}}
 }
 
@@ -151,14 +151,14 @@ func (l ingressLayout) take() chain {
 func (l ingressLayout) deciding() []chain {
 	return []chain{
 		base(chainDecideIn, nftables.ChainHookPrerouting, beside(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT,
-			static("what another host hands over", l.over(expr.MetaKeyIIFNAME), jump(chainBack)),
-			static("there is no member here any more", l.over(expr.MetaKeyIIFNAME), drop()),
-			static("what comes from elsewhere", goTo(chainDecide))),
+			static("DNAT for connections that another host forwards here", l.over(expr.MetaKeyIIFNAME), jump(chainBack)),
+			static("drop them if there is no local backend", l.over(expr.MetaKeyIIFNAME), drop()),
+			static("look up published services for other incoming connections", goTo(chainDecide))),
 		base("decide-out", nftables.ChainHookOutput, beside(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT,
-			static("the host's loopback is left to the userland proxy", l.toLoopback(), accept()),
+			static("leave loopback connections to the userland proxy", l.toLoopback(), accept()),
 			static("ports published on the loopback, which the proxy connects to", transport(), destinationPort(behindOne), inSet(setHostOnly), goTo(chainTake)),
 			static("the same for ranges", trackedPort(), inSet(setRangeHostOnly), goTo(chainTake)),
-			static("what the host asks itself", goTo(chainDecide))),
+			static("look up published services for the host's own connections", goTo(chainDecide))),
 	}
 }
 
@@ -219,8 +219,8 @@ func (l ingressLayout) restoring(mtu int) []chain {
 // trueSource gives packets of tunnels the address back that they are from.
 func (l ingressLayout) trueSource() chain {
 	return chain{name: chainTrue, rules: append(l.sparingTooBig(),
-		static("from the client", isOriginal(), l.originalSource(), l.lend(l.source), leave()),
-		static("from the address that was asked", l.originalDestination(), l.lend(l.source)),
+		static("restore the client as the source", isOriginal(), l.originalSource(), l.lend(l.source), leave()),
+		static("restore the published address as the source of replies", l.originalDestination(), l.lend(l.source)),
 	)}
 }
 
