@@ -127,6 +127,7 @@ func (a *Agent) openStore(ctx context.Context) (err error) {
 		return nil
 	})
 	a.core.Queue.Handle(local.KindAdopt, a.adoptQueued)
+	a.handleHandshakes()
 	a.Underlay.Open(ctx, a.Table, o.Disk)
 	return nil
 }

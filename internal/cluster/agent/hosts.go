@@ -23,12 +23,39 @@ func (a *Agent) probe(ctx context.Context) {
 		if len(result.Changed) > 0 {
 			a.Local.HostsChanged() // which also repairs a tunnel that has lost the host's key
 		}
+		if result.Unanswered || rotating(a.core.View()) {
+			a.core.Queue.Add(kindHandshakes, "")
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(intervals.Get().Probe):
 		}
 	}
+}
+
+// kindHandshakes is the queue's scope for checking WireGuard handshakes. A link that hangs must not delay the probes.
+const kindHandshakes = "WireGuard handshakes"
+
+// handleHandshakes registers kindHandshakes, if this program has linked encryption.
+func (a *Agent) handleHandshakes() {
+	links, err := a.options.Host.WireGuard("")
+	if err != nil {
+		return
+	}
+	handshakes := &liveness.Handshakes{WireGuard: links, Steer: a.options.Host.Steer}
+	a.core.Queue.Handle(kindHandshakes, func(ctx context.Context, _ string) error {
+		if err := handshakes.Check(ctx, a.core.View().Self().WireGuard); err != nil { // the repair of the links reports it
+			a.options.Log.Debug("check WireGuard handshakes", "error", err)
+		}
+		return nil
+	})
+}
+
+// rotating reports whether this host, or another that is not down, has a second key. Probes use only one of the two.
+func rotating(v *cnm.View) bool {
+	return len(v.Self().WireGuard) > 1 ||
+		v.Cluster() != nil && slices.ContainsFunc(v.Cluster().Nodes, func(n cnm.Node) bool { return len(n.Peers) > 1 && !n.Peers[0].Down })
 }
 
 // ping pings the hosts that cannot be probed and whose heartbeats are overdue, until ctx is done.

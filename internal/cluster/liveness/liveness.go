@@ -22,6 +22,8 @@ const (
 	// A new path is first probed after firstTicks, or firstIdleTicks without backends, so that containers' packets start the
 	// WireGuard handshake. The host with the higher id waits staggerTicks longer: two handshakes that cross both fail, for 5 s.
 	firstTicks, firstIdleTicks, staggerTicks = 4, 25, 2
+	// downTicks is the pause between two reports of Result.Unanswered for a path that is down.
+	downTicks = 2
 )
 
 // Path is the way to a host by the encrypted or the unencrypted tunnel.
@@ -119,6 +121,8 @@ type Result struct {
 	Changed []string
 	// Heard has the hosts whose own probes say that their daemons reach the cluster store.
 	Heard []string
+	// Unanswered says that an encrypted path has not answered yet or is down, so its handshake is to be checked.
+	Unanswered bool
 }
 
 // Tick reads the replies and sends the probes that are due. Call it once per probe interval. It counts probes and not time, so a stall
@@ -205,6 +209,9 @@ func (m *Monitor) probe(ctx context.Context, tunnel cnm.IngressTunnel, paths []*
 			out.Changed = append(out.Changed, p.Node)
 		}
 		m.noteLost(p, out)
+		if p.Encrypted && (p.State == Unknown || p.State == Down && m.ticks%downTicks == 0) {
+			out.Unanswered = true
+		}
 		if due && socket.Send(p.mac, synced) != nil {
 			m.close(tunnel.Encrypted) // the link was deleted, and may be back under another index
 			return

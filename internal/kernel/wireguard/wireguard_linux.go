@@ -29,6 +29,8 @@ const (
 	greetTime = 5 * time.Second
 	// keepaliveTime keeps NAT mappings open while the daemon is stopped. Linux forgets an unanswered one after 30 s.
 	keepaliveTime = 20 * time.Second
+	// sessionTime is how long WireGuard uses a session (REJECT_AFTER_TIME).
+	sessionTime = 3 * time.Minute
 )
 
 // Encrypter implements kernel.WireGuard. New makes one.
@@ -141,17 +143,28 @@ func (e *Encrypter) Steer(ctx context.Context, link string, decide func(netstate
 			if !changes {
 				continue
 			}
-			config := wgtypes.PeerConfig{PublicKey: p.PublicKey, Endpoint: net.UDPAddrFromAddrPort(course.Endpoint)}
-			if course.Restart && !met(&p) {
-				change.Peers = append(change.Peers, wgtypes.PeerConfig{PublicKey: p.PublicKey, Remove: true})
-				config.AllowedIPs, config.PersistentKeepaliveInterval = p.AllowedIPs, new(cmp.Or(p.PersistentKeepaliveInterval, keepaliveTime))
-			} else if p.PersistentKeepaliveInterval == 0 && met(&p) {
-				config.PersistentKeepaliveInterval = new(keepaliveTime)
-			}
-			change.Peers = append(change.Peers, config)
+			change.Peers = append(change.Peers, follow(&p, course)...)
 		}
 		return client.ConfigureDevice(link, change)
 	})
+}
+
+// follow returns the changes that apply a course to a peer. A peer that has a session is not restarted.
+func follow(p *wgtypes.Peer, course netstate.Course) []wgtypes.PeerConfig {
+	config := wgtypes.PeerConfig{PublicKey: p.PublicKey, Endpoint: net.UDPAddrFromAddrPort(course.Endpoint)}
+	if !course.Restart || time.Since(p.LastHandshakeTime) < sessionTime {
+		if p.PersistentKeepaliveInterval == 0 && met(p) && !course.Restart {
+			config.PersistentKeepaliveInterval = new(keepaliveTime)
+		}
+		return []wgtypes.PeerConfig{config}
+	}
+	// Turning the keepalive on sends one, which starts the handshake.
+	config.AllowedIPs, config.PersistentKeepaliveInterval = p.AllowedIPs, new(cmp.Or(p.PersistentKeepaliveInterval, keepaliveTime))
+	changes := []wgtypes.PeerConfig{{PublicKey: p.PublicKey, Remove: true}, config}
+	if !course.Keepalive {
+		changes = append(changes, wgtypes.PeerConfig{PublicKey: p.PublicKey, PersistentKeepaliveInterval: new(p.PersistentKeepaliveInterval)})
+	}
+	return changes
 }
 
 func met(p *wgtypes.Peer) bool { return !p.LastHandshakeTime.IsZero() }
@@ -252,7 +265,7 @@ func difference(there *wgtypes.Device, want netstate.Encryption, sent map[netsta
 	for _, p := range want.Peers {
 		have, is := known[p.Key]
 		delete(known, p.Key)
-		if needsReset(there.PublicKey, p, &have) {
+		if needsReset(p, &have) {
 			change.Peers = append(change.Peers, wgtypes.PeerConfig{PublicKey: have.PublicKey, Remove: true})
 			have, is = wgtypes.Peer{}, false
 		}
@@ -277,13 +290,9 @@ func difference(there *wgtypes.Device, want netstate.Encryption, sent map[netsta
 }
 
 // needsReset reports whether a peer that is down has to be removed and added again before a handshake can succeed.
-func needsReset(own wgtypes.Key, p netstate.WireGuardPeer, have *wgtypes.Peer) bool {
-	// If the peer's clock was set back like ours, its handshakes look like replays until its last one is forgotten.
-	clockSetBack := have.LastHandshakeTime.After(time.Now())
-	// Two initiations that cross both fail, and both ends may try again after the same 5 s: with traffic in both directions they
-	// cross every time. A reset lets the end with the greater key try alone. Steer restarts the peers that it steers.
-	crossed := !met(have) && have.ReceiveBytes > 0 && !p.Steered && slices.Compare(own[:], p.Key[:]) > 0
-	return p.Down && (clockSetBack || crossed)
+// If its clock was set back like ours, its handshakes look like replays until its last one is forgotten.
+func needsReset(p netstate.WireGuardPeer, have *wgtypes.Peer) bool {
+	return p.Down && have.LastHandshakeTime.After(time.Now())
 }
 
 func allowedIPs(p netstate.WireGuardPeer) (out []net.IPNet) {

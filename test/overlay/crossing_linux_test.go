@@ -1,4 +1,4 @@
-package wireguard_test
+package overlay_test
 
 import (
 	"net"
@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cluster/liveness"
+	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/kerneltest"
 	"github.com/docker/libnetwork/internal/kernel/wireguard"
 	"github.com/docker/libnetwork/internal/netstate"
@@ -57,9 +60,18 @@ func crossingRelay(t *testing.T, relay *net.UDPConn, ports [2]uint16) <-chan str
 	return crossed
 }
 
-// Two handshakes that cross both fail, and both links try again at the same moment. Links that report each other down get out of that.
+// Two handshakes that cross both fail, and both links try again at the same moment. A restart at either end gets them out of that.
 func TestCrossingHandshakes(t *testing.T) {
 	kerneltest.NeedWireGuard(t)
+	crossHandshakes(t)
+}
+
+func TestCrossingHandshakesKernel(t *testing.T) {
+	kerneltest.NeedFeature(t, kerneltest.FeatureWireGuard)
+	crossHandshakes(t)
+}
+
+func crossHandshakes(t *testing.T) {
 	ctx, host := t.Context(), kerneltest.NewHost(t)
 	must := func(err error) {
 		t.Helper()
@@ -77,22 +89,22 @@ func TestCrossingHandshakes(t *testing.T) {
 	var secrets [2]netstate.Secret
 	var keys [2]netstate.PublicKey
 	for i := range keys {
-		secrets[i], keys[i] = newKey(t)
+		pair, err := cluster.NewKeys(time.Now())
+		must(err)
+		secrets[i], keys[i] = pair.Own.Key.Secret(), pair.Own.Key.Public()
 	}
 	e := wireguard.New(host.Ports().Do)
-	set := func(down bool) {
-		for i, link := range links {
-			must(e.Set(ctx, netstate.Encryption{Link: link, Key: secrets[i], Port: ports[i], Peers: []netstate.WireGuardPeer{{Key: keys[1-i], Endpoint: via, Greet: true, Down: down}}}))
-		}
+	for i, link := range links {
+		must(e.Set(ctx, netstate.Encryption{Link: link, Key: secrets[i], Port: ports[i], Peers: []netstate.WireGuardPeer{{Key: keys[1-i], Endpoint: via, Greet: true}}}))
 	}
-	set(false)
+	handshakes := &liveness.Handshakes{WireGuard: e, Steer: e.Steer}
 	select {
 	case <-crossed:
 	case <-time.After(kerneltest.Limit):
 		t.Fatal("the links have not both begun a handshake")
 	}
 	for range kerneltest.Poll(kerneltest.Limit) {
-		set(true)
+		must(handshakes.Check(ctx, []cnm.WireGuardLink{{Name: links[0], PublicKey: keys[0]}, {Name: links[1], PublicKey: keys[1]}}))
 		met, err := e.Met(ctx, links[0])
 		if must(err); !met[keys[1]].IsZero() {
 			return

@@ -1,0 +1,101 @@
+package liveness
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/sys"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+const (
+	// sessionTime is how long WireGuard uses a session (REJECT_AFTER_TIME).
+	sessionTime = 3 * time.Minute
+	// The host with the greater key restarts an unfinished handshake after restartFirst. The other one follows after restartSecond,
+	// in case its peer's daemon is stopped or older. Both are longer than a round trip, and shorter than WireGuard's own retry.
+	restartFirst, restartSecond = time.Second, 2500 * time.Millisecond
+)
+
+// Handshakes restarts WireGuard handshakes that have crossed. When two peers initiate within one trip of each other, each answers the
+// other and so discards its own attempt. Both retry exactly 5 s later if they have packets to send, and cross again. A restart at one
+// end takes them out of step. Handshakes is not safe for concurrent use.
+type Handshakes struct {
+	WireGuard sys.WireGuard
+	// Steer is that of kernel.Host.
+	Steer func(ctx context.Context, link string, decide func(netstate.PublicKey, netstate.Session) netstate.Course) error
+	// attempts has the peers without a session, by the names of the links.
+	attempts map[string]map[netstate.PublicKey]attempt
+}
+
+// attempt is the state of a peer without a session.
+type attempt struct {
+	// met is the time of the last handshake, and received the peer's byte count when that session was found expired.
+	met      time.Time
+	received int64
+	// since is when more bytes were first seen, which can only be an initiation. It is zero until then.
+	since time.Time
+}
+
+// Check restarts the handshakes that a peer has initiated and that have not completed in time. Call it about twice a second while
+// a peer does not answer.
+func (h *Handshakes) Check(ctx context.Context, links []cnm.WireGuardLink) error {
+	var errs []error
+	attempts := make(map[string]map[netstate.PublicKey]attempt)
+	for _, link := range links {
+		var err error
+		if attempts[link.Name], err = h.check(ctx, link); !errors.Is(err, cnm.NotFound) { // there is no link without an encrypted network
+			errs = append(errs, err)
+		}
+	}
+	h.attempts = attempts
+	return errors.Join(errs...)
+}
+
+func (h *Handshakes) check(ctx context.Context, link cnm.WireGuardLink) (map[netstate.PublicKey]attempt, error) {
+	received, err := h.WireGuard.Received(ctx, link.Name) // first, so that the bytes of a new session do not count
+	if err != nil {
+		return nil, err
+	}
+	handshakes, err := h.WireGuard.Met(ctx, link.Name)
+	if err != nil {
+		return nil, err
+	}
+	attempts, stuck := make(map[netstate.PublicKey]attempt), make(map[netstate.PublicKey]bool)
+	for key, met := range handshakes {
+		if time.Since(met) < sessionTime {
+			continue
+		}
+		a, known := h.attempts[link.Name][key]
+		if !known || !a.met.Equal(met) {
+			if a = (attempt{met: met}); !met.IsZero() {
+				a.received = received[key]
+			}
+		}
+		patience := restartSecond
+		if slices.Compare(link.PublicKey[:], key[:]) > 0 {
+			patience = restartFirst
+		}
+		switch {
+		case received[key] <= a.received:
+			a.since = time.Time{}
+		case a.since.IsZero():
+			a.since = time.Now()
+		case time.Since(a.since) >= patience:
+			stuck[key] = true
+			continue
+		}
+		attempts[key] = a
+	}
+	if len(stuck) == 0 {
+		return attempts, nil
+	}
+	return attempts, h.Steer(ctx, link.Name, func(key netstate.PublicKey, s netstate.Session) netstate.Course {
+		if !stuck[key] {
+			return netstate.Course{}
+		}
+		return netstate.Course{Endpoint: s.Endpoint, Restart: true}
+	})
+}
