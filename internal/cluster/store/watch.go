@@ -68,7 +68,8 @@ func (t *Table) Run(ctx context.Context) {
 	for {
 		if !t.Away() {
 			err := t.publish(ctx)
-			if t.trouble.Store(&err); err != nil && ctx.Err() == nil {
+			before := t.Trouble()
+			if t.trouble.Store(&err); err != nil && ctx.Err() == nil && (before == nil || before.Error() != err.Error()) {
 				t.log.Warn("cannot publish endpoints to other hosts; retrying", "error", err)
 			}
 		}

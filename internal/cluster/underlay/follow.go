@@ -40,13 +40,14 @@ func (u *Underlay) Follow(ctx context.Context) {
 	for failed := false; ; {
 		was := u.Core.View().Self().Underlay
 		if is := u.find(ctx, was); is != was || failed {
-			if is.Address != was.Address || is.MTU != was.MTU {
+			if !failed && (is.Address != was.Address || is.MTU != was.MTU) {
 				u.Log.Info("this host's address or the cluster's MTU has changed", "address", is.Address, "before", was.Address, "mtu", is.MTU, "mtu before", was.MTU)
 			}
 			err := u.commit(ctx, is)
-			if failed = err != nil; failed && ctx.Err() == nil {
+			if err != nil && !failed && ctx.Err() == nil {
 				u.Log.Error("overlay networks do not follow this host's address or MTU; retrying", "error", err)
 			}
+			failed = err != nil
 		}
 		select {
 		case <-ctx.Done():

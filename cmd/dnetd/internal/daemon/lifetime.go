@@ -142,19 +142,24 @@ func (l *lifetimes) Follow(sandboxID string, owner httpserver.Owner) error {
 
 // delete deletes the sandbox. After a failure, as on a full disk, it retries until the daemon exits; the next daemon then tries again.
 func (l *lifetimes) delete(sandboxID string, owner httpserver.Owner) {
+	failure := "" // the last one, which has been logged
 	for retry := (backoff.Backoff{First: firstRetry, Max: lastRetry}); ; {
 		sb := l.engine.View().Sandbox(sandboxID)
 		if sb == nil {
 			return
 		}
-		l.log.Info("the owner of a sandbox has exited; deleting the sandbox", "container", sb.ContainerID, "process", owner.PID)
+		if failure == "" {
+			l.log.Info("the owner of a sandbox has exited; deleting the sandbox", "container", sb.ContainerID, "process", owner.PID)
+		}
 		err := l.engine.DeleteSandbox(context.WithoutCancel(l.ctx), sb)
 		if err == nil || errors.Is(err, cnm.NotFound) {
 			return
 		}
-		wait := retry.Next()
-		l.log.Error("delete the sandbox of an exited process", "sandbox", sandboxID, "error", err, "again", wait)
-		if backoff.Sleep(l.ctx, wait) != nil {
+		if err.Error() != failure {
+			failure = err.Error()
+			l.log.Error("delete the sandbox of an exited process; retrying", "sandbox", sandboxID, "error", err)
+		}
+		if retry.Wait(l.ctx) != nil {
 			return
 		}
 	}

@@ -96,9 +96,9 @@ func (s storeProgram) Run(ctx context.Context, dir membership.Directory, flags [
 	return errors.New(cmp.Or(last, fmt.Sprint(err)))
 }
 
-// copyLog logs the program's messages, and returns the last one.
+// copyLog logs the program's messages, repeated ones only as summaries, and returns the last one.
 func (s storeProgram) copyLog(ctx context.Context, messages io.Reader) (last string) {
-	lines := bufio.NewReaderSize(messages, maxLine)
+	lines, seen := bufio.NewReaderSize(messages, maxLine), make(repeats)
 	for {
 		line, _, err := lines.ReadLine() // a longer one comes in pieces
 		if err != nil {
@@ -109,6 +109,13 @@ func (s storeProgram) copyLog(ctx context.Context, messages io.Reader) (last str
 		if ctx.Err() != nil { // etcd reports each connection that it closes
 			level = slog.LevelDebug
 		}
-		s.log.Log(ctx, level, "etcd output", "message", last)
+		switch admitted, omitted := seen.admit(last); {
+		case !admitted:
+			s.log.Debug("etcd output", "message", last)
+		case omitted > 0:
+			s.log.Log(ctx, level, "etcd output", "message", last, "omitted", omitted)
+		default:
+			s.log.Log(ctx, level, "etcd output", "message", last)
+		}
 	}
 }

@@ -1,0 +1,61 @@
+package manager
+
+import (
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/internal/util/backoff"
+)
+
+const (
+	// The pause between two summaries of a message grows from firstSummary to lastSummary.
+	firstSummary, lastSummary = 5 * time.Minute, 24 * time.Hour
+	// forgetAfter is how long a message must not have come for the next one to count as a new fault.
+	forgetAfter = 10 * time.Minute
+	// mostKinds bounds the messages that are remembered.
+	mostKinds = 256
+)
+
+// repeats thins out etcd's log, which repeats some warnings with every Raft heartbeat while a member is off.
+type repeats map[string]*repeated
+
+type repeated struct {
+	// last is when the message came last, and due when it is next logged.
+	last, due time.Time
+	omitted   int
+	pause     backoff.Backoff
+}
+
+// admit reports whether to log a line, and how many of its kind were left out since the last one that was logged.
+func (r repeats) admit(line string) (admitted bool, omitted int) {
+	kind, now := kindOf(line), time.Now()
+	m := r[kind]
+	if m == nil {
+		if len(r) >= mostKinds {
+			clear(r)
+		}
+		m = &repeated{pause: backoff.Backoff{First: firstSummary, Max: lastSummary}}
+		r[kind] = m
+	} else if now.Sub(m.last) > forgetAfter {
+		m.pause.Reset()
+		m.due = now
+	}
+	if m.last = now; now.Before(m.due) {
+		m.omitted++
+		return false, 0
+	}
+	omitted, m.omitted, m.due = m.omitted, 0, now.Add(m.pause.Next())
+	return true, omitted
+}
+
+// kindOf returns a line's message and the member that it is about, without the other fields.
+func kindOf(line string) string {
+	message, fields, _ := strings.Cut(line, ` {"`)
+	for _, name := range []string{`remote-peer-id": "`, `remote-member-id": "`} {
+		if _, value, found := strings.Cut(fields, name); found {
+			member, _, _ := strings.Cut(value, `"`)
+			return message + " " + member
+		}
+	}
+	return message
+}
