@@ -25,6 +25,9 @@ const (
 	// quietAfter is how long a host is taken for alive that does not report any more: it does so each
 	// compareEach.
 	quietAfter = 3 * compareEach
+	// offAfter is how long a host must neither answer probes nor report to count as switched off. It outlasts the first heartbeat of a
+	// host whose tunnel has failed.
+	offAfter = 30 * time.Second
 )
 
 // reported is what this host wrote as its record last.
@@ -32,6 +35,8 @@ type reported struct {
 	value []byte
 	// final says that no heartbeat needs to follow.
 	final bool
+	// unreached are the hosts that answered no probes then.
+	unreached []string
 }
 
 // report tells other hosts that this one is there.
@@ -42,7 +47,8 @@ func (t *Table) report(ctx context.Context) error {
 	}
 	own := t.local.Record()
 	own.Schema, own.ID, own.Name, own.Seen = cluster.RecordVersion, t.Node, name, time.Now().UTC().Truncate(time.Second)
-	own.Reads, own.Receipts, own.Quiet = cluster.Reads, true, t.quiet()
+	quiet, unreached := t.quiet()
+	own.Reads, own.Receipts, own.Quiet = cluster.Reads, true, quiet
 	t.reporting.Lock()
 	defer t.reporting.Unlock()
 	own.Questions = t.Requests.pending()
@@ -54,14 +60,22 @@ func (t *Table) report(ctx context.Context) error {
 	if err := t.store.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyHost+t.Node, value) }); err != nil {
 		return err
 	}
-	t.reported.Store(&reported{value: value, final: own.Quiet && len(own.Questions) == 0})
+	t.reported.Store(&reported{value: value, final: own.Quiet && len(own.Questions) == 0, unreached: unreached})
 	return nil
 }
 
-// quiet reports whether all other hosts get this one's probes, which tell them that its daemon runs. Heartbeats then add nothing
-// but history to the store.
-func (t *Table) quiet() bool {
-	return t.Live() && len(t.Legacy()) == 0 && !slices.ContainsFunc(t.Others(), func(h cluster.Host) bool { return !t.liveness.Up(h.ID) })
+// quiet reports whether all other hosts get this one's probes, which tell them that its daemon runs, or are switched off. Heartbeats then
+// add nothing but history to the store. A host that comes back reports, which ends the quiet. Unreached has the sorted IDs of the hosts
+// that answer no probes.
+func (t *Table) quiet() (quiet bool, unreached []string) {
+	quiet = t.Live() && len(t.Legacy()) == 0
+	for _, h := range t.Others() {
+		if !t.liveness.Up(h.ID) {
+			quiet, unreached = quiet && time.Since(h.Seen) > offAfter, append(unreached, h.ID)
+		}
+	}
+	slices.Sort(unreached)
+	return quiet, unreached
 }
 
 // Down reports whether a host answers no probes.
@@ -92,7 +106,9 @@ func (t *Table) SubnetsOfOthers() (out []netip.Prefix) {
 
 func (t *Table) needsHeartbeat() bool {
 	last := t.reported.Load()
-	return last == nil || !last.final || !t.quiet()
+	quiet, unreached := t.quiet()
+	// Two hosts that lose each other must not both take the other for off, so each reports once.
+	return last == nil || !last.final || !quiet || !slices.Equal(unreached, last.unreached)
 }
 
 // Heard notes that the daemon of another host runs, and reaches the store.
@@ -110,7 +126,13 @@ func (t *Table) Overdue() []cluster.Host {
 	if t.Away() || !t.Live() {
 		return nil
 	}
-	return slices.DeleteFunc(t.Others(), func(h cluster.Host) bool { return h.Quiet || time.Since(h.Seen) < intervals.Get().Overdue })
+	return slices.DeleteFunc(t.Others(), func(h cluster.Host) bool {
+		overdue := intervals.Get().Overdue
+		if h.Quiet { // it must first notice that it is not heard
+			overdue = offAfter
+		}
+		return time.Since(h.Seen) < overdue
+	})
 }
 
 // NameOf returns the name of another host, or its short id if it has not reported.
