@@ -56,6 +56,7 @@ type Store struct {
 
 	waiting    queue
 	committing sync.Mutex // held during a commit
+	reserve    reserve
 }
 
 // Open opens or makes the file at path. A file that is in use is Unavailable, one
@@ -87,7 +88,7 @@ func (s *Store) open(readOnly bool) error {
 	// when opening, in a goroutine of its own, where a damaged page ends the process.
 	db, err := bbolt.Open(s.path, 0o600, &bbolt.Options{
 		Timeout: cmp.Or(s.options.LockTimeout, time.Second), FreelistType: bbolt.FreelistMapType,
-		InitialMmapSize: mapSize(), ReadOnly: readOnly,
+		InitialMmapSize: mapSize(), ReadOnly: readOnly, OpenFile: s.reserve.open,
 	})
 	if err == nil {
 		s.db = db
@@ -288,11 +289,17 @@ func (s *Store) run(op string, transaction func(*bbolt.DB, func(*bbolt.Tx) error
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	err = transaction(s.db, func(b *bbolt.Tx) error {
 		t.bucket, t.writable = b.Bucket(bucket), b.Writable()
+		var full error
+		if t.writable {
+			full = storeError(op, s.path, s.reserve.extend(b.Size()))
+		}
 		end := errNothing
 		for _, u := range all {
-			t.before, t.reading = t.before[:0], false
+			t.before, t.growth, t.reading = t.before[:0], 0, false
 			u.refusal = u.fn(t)
-			t.reading = true
+			if t.reading = true; u.refusal == nil && t.growth > 0 {
+				u.refusal = full
+			}
 			if u.refusal == nil {
 				end = nil
 			} else if err := t.takeBack(); err != nil {
@@ -326,12 +333,17 @@ type tx struct {
 	reading bool
 	// before has what the function that runs has replaced, the first first. A nil value stands for none.
 	before []replaced
+	// growth is how many bytes of keys and values the function has added.
+	growth int
 }
 
 type replaced struct{ key, value []byte }
 
 func (t *tx) note(key []byte) {
-	t.before = append(t.before, replaced{key, bytes.Clone(t.bucket.Get(key))})
+	old := bytes.Clone(t.bucket.Get(key))
+	if t.before = append(t.before, replaced{key, old}); old != nil {
+		t.growth -= len(key) + len(old)
+	}
 }
 
 func (t *tx) takeBack() (err error) {
@@ -364,6 +376,7 @@ func (t *tx) Put(key string, value []byte) error {
 	}
 	t.reading = true
 	t.note([]byte(key))
+	t.growth += len(key) + len(value)
 	err := t.bucket.Put([]byte(key), append([]byte{}, value...))
 	t.reading = false
 	return err
