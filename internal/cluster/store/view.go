@@ -1,7 +1,6 @@
 package store
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -46,6 +45,8 @@ type view struct {
 	placesLive, hostsLive bool
 	// savedWhole says that the view on disk has its version. Table.saving guards it.
 	savedWhole bool
+	// dropped is when the view last did not fit, while the disk has none and dirty has all entries; otherwise zero. Table.saving guards it.
+	dropped time.Time
 	// dirty has the entries that are not on disk yet; nil stands for a deletion.
 	dirty map[string][]byte
 	// onDisk has the keys that were loaded, until the store has answered for them.
@@ -370,91 +371,4 @@ func (t *Table) Load(ctx context.Context) error {
 	t.setHosts(true, hosts, make(map[string][]byte))
 	t.savedReleased = maps.Clone(t.released)
 	return nil
-}
-
-// Save writes what has changed of the view to disk.
-func (t *Table) Save(ctx context.Context) error {
-	t.saving.Lock()
-	defer t.saving.Unlock()
-	t.mu.Lock()
-	dirty, released, whole := t.dirty, maps.Clone(t.released), t.placesLive && t.hostsLive
-	t.dirty = make(map[string][]byte)
-	t.mu.Unlock()
-	var err error
-	if t.disk != nil && (len(dirty) > 0 || whole && !t.savedWhole) { // a cluster may have no endpoints
-		err = t.disk.Update(ctx, func(tx cnm.Tx) error { return saveView(tx, dirty, whole) })
-		t.savedWhole = whole && err == nil
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if err != nil {
-		maps.Copy(dirty, t.dirty)
-		t.dirty = dirty
-		return cnm.Wrap("save the view of the cluster", err)
-	}
-	if !maps.Equal(t.savedReleased, released) {
-		t.savedReleased = released
-		notify(t.wake) // they can be acknowledged now
-	}
-	return nil
-}
-
-// saveView writes entries. The version is written once the view is whole: without it, nothing is loaded.
-func saveView(tx cnm.Tx, dirty map[string][]byte, whole bool) error {
-	for _, key := range slices.Sorted(maps.Keys(dirty)) {
-		before, err := get(tx, keyView+"/"+key)
-		switch value := dirty[key]; {
-		case err != nil || bytes.Equal(before, value):
-		case value == nil:
-			err = tx.Delete(keyView + "/" + key)
-		default:
-			err = tx.Put(keyView+"/"+key, value)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if !whole {
-		return nil
-	}
-	return put(tx, keyView, count{Schema: viewVersion})
-}
-
-// keepSaved saves the view soon after each change, and when ctx is done.
-func (t *Table) keepSaved(ctx context.Context) {
-	for failing := false; ctx.Err() == nil; {
-		select {
-		case <-ctx.Done():
-		case <-t.unsaved:
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(saveTime):
-		}
-		err := t.Save(context.WithoutCancel(ctx))
-		if err != nil && !failing {
-			t.log.Error("after a restart without quorum, this host would know other hosts as they were earlier", "error", err)
-		}
-		if failing = err != nil; failing {
-			time.AfterFunc(compareEach, func() { notify(t.unsaved) })
-		}
-	}
-}
-
-// Discard deletes the last view from disk, and saves none again. It is for a host that leaves the cluster.
-func (t *Table) Discard(ctx context.Context) error {
-	t.saving.Lock()
-	defer t.saving.Unlock()
-	disk := t.disk
-	if disk == nil {
-		return nil
-	}
-	t.disk = nil
-	return disk.Update(ctx, func(tx cnm.Tx) error {
-		entries, err := tx.List(keyView + "/")
-		for _, entry := range entries {
-			err = errors.Join(err, tx.Delete(entry.Key))
-		}
-		return errors.Join(err, tx.Delete(keyView))
-	})
 }

@@ -1,0 +1,157 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Save makes sure that the disk has no older view than this process: it writes what has changed. If the disk is full and other hosts
+// wait for a release to be acknowledged, it deletes the view from the disk instead, until there is room.
+func (t *Table) Save(ctx context.Context) error {
+	t.saving.Lock()
+	defer t.saving.Unlock()
+	t.mu.Lock()
+	dirty, released, whole := t.dirty, maps.Clone(t.released), t.placesLive && t.hostsLive
+	awaited := !maps.Equal(t.savedReleased, released)
+	t.dirty = make(map[string][]byte)
+	t.mu.Unlock()
+	err := t.writeView(ctx, dirty, whole)
+	if errors.Is(err, cnm.Exhausted) && whole && awaited {
+		err = t.drop(ctx, dirty, err)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err != nil || !t.dropped.IsZero() {
+		maps.Copy(dirty, t.dirty)
+		t.dirty = dirty
+	}
+	if err != nil {
+		return cnm.Wrap("save the view of the cluster", err)
+	}
+	if awaited {
+		t.savedReleased = released
+		notify(t.wake) // they can be acknowledged now
+	}
+	return nil
+}
+
+// writeView stores entries. After the view was dropped they are the whole view, which is tried only now and then, and may fail without
+// harm. The caller holds saving.
+func (t *Table) writeView(ctx context.Context, dirty map[string][]byte, whole bool) error {
+	dropped := !t.dropped.IsZero()
+	if dropped {
+		maps.DeleteFunc(dirty, func(_ string, value []byte) bool { return value == nil })
+	}
+	if t.disk == nil || len(dirty) == 0 && (!whole || t.savedWhole) || dropped && time.Since(t.dropped) < compareEach { // a cluster may have no endpoints
+		return nil
+	}
+	err := t.disk.Update(ctx, func(tx cnm.Tx) error { return saveView(tx, dirty, whole) })
+	t.savedWhole = whole && err == nil
+	switch {
+	case !dropped:
+	case errors.Is(err, cnm.Exhausted):
+		t.dropped = time.Now()
+		return nil
+	default: // after another error, the disk may have the view or not
+		if t.dropped = (time.Time{}); err == nil {
+			t.log.Info("the view of the cluster is on disk again")
+		}
+	}
+	return err
+}
+
+// drop moves the view from the disk into dirty. It returns full if that fails too. The caller holds saving.
+func (t *Table) drop(ctx context.Context, dirty map[string][]byte, full error) error {
+	entries, err := deleteView(ctx, t.disk)
+	for _, entry := range entries { // also if the commit has failed, since it may have been made
+		key := strings.TrimPrefix(entry.Key, keyView+"/")
+		if _, changed := dirty[key]; !changed {
+			dirty[key] = entry.Value
+		}
+	}
+	if err != nil {
+		return full
+	}
+	t.dropped = time.Now()
+	notify(t.unsaved)
+	t.log.Error("the view of the cluster was deleted from the full disk; after a reboot without quorum, this host would know no other hosts", "error", full)
+	return nil
+}
+
+// saveView writes entries. The version is written once the view is whole: without it, nothing is loaded.
+func saveView(tx cnm.Tx, dirty map[string][]byte, whole bool) error {
+	for _, key := range slices.Sorted(maps.Keys(dirty)) {
+		before, err := get(tx, keyView+"/"+key)
+		switch value := dirty[key]; {
+		case err != nil || bytes.Equal(before, value):
+		case value == nil:
+			err = tx.Delete(keyView + "/" + key)
+		default:
+			err = tx.Put(keyView+"/"+key, value)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !whole {
+		return nil
+	}
+	return put(tx, keyView, count{Schema: viewVersion})
+}
+
+// keepSaved saves the view soon after each change, and when ctx is done.
+func (t *Table) keepSaved(ctx context.Context) {
+	var again <-chan time.Time
+	for failing := false; ctx.Err() == nil; {
+		select {
+		case <-ctx.Done():
+		case <-t.unsaved:
+		case <-again:
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(saveTime):
+		}
+		err := t.Save(context.WithoutCancel(ctx))
+		if err != nil && !failing {
+			t.log.Error("after a restart without quorum, this host would know other hosts as they were earlier", "error", err)
+		}
+		t.saving.Lock()
+		if failing, again = err != nil, nil; failing || !t.dropped.IsZero() {
+			again = time.After(compareEach)
+		}
+		t.saving.Unlock()
+	}
+}
+
+// Discard deletes the last view from disk, and saves none again. It is for a host that leaves the cluster.
+func (t *Table) Discard(ctx context.Context) error {
+	t.saving.Lock()
+	defer t.saving.Unlock()
+	disk := t.disk
+	if disk == nil {
+		return nil
+	}
+	t.disk = nil
+	_, err := deleteView(ctx, disk)
+	return err
+}
+
+// deleteView deletes the last view, and returns its entries.
+func deleteView(ctx context.Context, disk cnm.Store) (entries []cnm.KeyValue, err error) {
+	err = disk.Update(ctx, func(tx cnm.Tx) (err error) {
+		entries, err = tx.List(keyView + "/")
+		for _, entry := range entries {
+			err = errors.Join(err, tx.Delete(entry.Key))
+		}
+		return errors.Join(err, tx.Delete(keyView))
+	})
+	return entries, err
+}
