@@ -23,6 +23,9 @@ import (
 // stopWait is how long a program may take to end, in seconds, as elsewhere.
 const stopWait = 10
 
+// killWait is how long the daemon gets to remove a killed container unasked.
+const killWait = 2 * time.Second
+
 func (a *app) stopCommand() *cobra.Command {
 	wait := stopWait
 	cmd := &cobra.Command{
@@ -128,7 +131,7 @@ func stop(ctx context.Context, c *client.Client, name string, wait time.Duration
 	for _, step := range []struct {
 		signal os.Signal
 		wait   time.Duration
-	}{{syscall.SIGTERM, wait}, {os.Kill, cleanWait}} {
+	}{{syscall.SIGTERM, wait}, {os.Kill, killWait}} {
 		// It may have ended by itself: then the sandbox goes, too.
 		if err := runner.Signal(step.signal); err != nil && !errors.Is(err, os.ErrProcessDone) {
 			return cnm.E(fmt.Sprintf("stop container %q", name), cnm.Forbidden, err)
@@ -137,7 +140,13 @@ func stop(ctx context.Context, c *client.Client, name string, wait time.Duration
 			return nil
 		}
 	}
-	return cnm.E(fmt.Sprintf("stop container %q", name), cnm.Timeout, errors.New("the process has exited, but the daemon still has its sandbox"))
+	// The daemon's own attempt is slow or has failed. A request waits for it, or returns the cause.
+	ctx, cancel := context.WithTimeout(ctx, cleanWait)
+	defer cancel()
+	if err := c.DeleteSandbox(ctx, id, true); !errors.Is(err, cnm.NotFound) {
+		return cnm.Wrap(fmt.Sprintf("container %q was killed, but is not removed yet", name), err)
+	}
+	return nil
 }
 
 // runnerOf returns a container's sandbox, by its id, and the process of dnet run that has started its program. That passes signals on, and
