@@ -175,10 +175,20 @@ func (c *Core) restore(ctx context.Context, id string) error {
 	for _, restore := range later {
 		err = errors.Join(err, restore(ctx))
 	}
-	if id != "" && (errors.Is(err, cnm.NotFound) || c.View().Sandbox(id) == nil) {
-		return nil // the container has just ended
+	if err != nil && id != "" && (errors.Is(err, cnm.NotFound) || c.Ended(ctx, id)) {
+		return nil
 	}
 	return err
+}
+
+// Ended reports whether a sandbox or its namespace is gone. A namespace goes first, and leaves a plain file for a moment.
+func (c *Core) Ended(ctx context.Context, sandboxID string) bool {
+	sb := c.View().Sandbox(sandboxID)
+	if sb == nil {
+		return true
+	}
+	alive, err := c.host.Namespaces().Alive(ctx, sb.NamespacePath())
+	return !alive && err == nil
 }
 
 // RepairKept is Repair for what Keep has applied.

@@ -84,7 +84,7 @@ func (f *Feature) tell(ctx context.Context, sandboxID string) error {
 	if err == nil && !departed.IsZero() {
 		err = f.Container.Forget(ctx, sb.NamespacePath(), departed)
 	}
-	if err == nil || sb == nil || f.Core.View().Sandbox(sandboxID) == nil || errors.Is(err, cnm.NotFound) {
+	if err == nil || sb == nil || errors.Is(err, cnm.NotFound) || f.Core.Ended(ctx, sandboxID) {
 		return nil // or the container has just ended
 	}
 	f.mu.Lock()
