@@ -9,13 +9,14 @@ import (
 )
 
 // harmless are messages of etcd that nobody can do anything about: the first two tell of choices that are right here,
-// the others of a member that has not got its first data yet.
+// the next two of a member that has not got its first data yet.
 func harmless() []string {
 	return []string{
 		"Running http and grpc server on single port. This is not recommended for production.",
 		"simple token is not cryptographically signed",
 		"Failed to detect schema version",
 		"failed to update storage version",
+		"prober detected unhealthy status", // until the first probe; the Raft streams report a member that is lost
 	}
 }
 

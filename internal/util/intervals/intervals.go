@@ -19,8 +19,8 @@ type Intervals struct {
 	Members, MembersChanging time.Duration
 	// Underlay is how often the host's address and MTU are read.
 	Underlay time.Duration
-	// Raft is the heartbeat of the etcd leader, and how often a member commits what is already in its log. Idle members
-	// spend most of their CPU time on it, so tests make it longer.
+	// Raft is the heartbeat of the etcd leader, on which idle members spend most of their CPU time. An election starts after five to
+	// ten missed ones. Members of earlier releases start one after a second, so it must stay well below that.
 	Raft time.Duration
 }
 
@@ -40,6 +40,6 @@ func Get() Intervals {
 	}
 	return Intervals{
 		Heartbeat: 10 * time.Second, Overdue: 15 * time.Second, Probe: 400 * time.Millisecond, Misses: 5, Quorum: 3 * time.Second,
-		Members: 5 * time.Second, MembersChanging: time.Second, Underlay: 2 * time.Second, Raft: 100 * time.Millisecond,
+		Members: 5 * time.Second, MembersChanging: time.Second, Underlay: 2 * time.Second, Raft: 250 * time.Millisecond,
 	}
 }
