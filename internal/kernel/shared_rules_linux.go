@@ -3,6 +3,7 @@ package kernel
 import (
 	"context"
 	"errors"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -93,8 +94,14 @@ func (f *firewall) syncDockerOrWarn(ctx context.Context) {
 	}
 }
 
-// pollShared is how often changes that send no event are looked for: IPv6 forwarding going from 2 to 1, and iptables-legacy.
-const pollShared = 500 * time.Millisecond
+// Two changes send no event: IPv6 forwarding going from 2 to 1, and rules of iptables-legacy. They are looked for every pollShared while
+// they are to be expected, and for pollBurst after a new link or a change of forwarding, as when Docker starts. Otherwise it is enough to
+// notice the first table of iptables-legacy, every pollSharedIdle.
+const (
+	pollShared     = 500 * time.Millisecond
+	pollBurst      = 10 * time.Second
+	pollSharedIdle = 20 * time.Second
+)
 
 // watchShared calls notify after changes that may outdate the shared rules.
 func (f *firewall) watchShared(ctx context.Context, notify func()) error {
@@ -111,6 +118,14 @@ func (f *firewall) watchShared(ctx context.Context, notify func()) error {
 	if err != nil && !errors.Is(err, cnm.Unsupported) {
 		return err
 	}
+	var netconf *os.File
+	if err := f.inside(func() (err error) {
+		netconf, err = watchSocket(unix.NETLINK_ROUTE, 1<<(unix.RTNLGRP_IPV4_NETCONF-1))
+		return err
+	}); err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, func() { _ = netconf.Close() }) // which ends the read
 	sizes := func() (out iptables.LegacySizes) {
 		if backend != IPTablesLegacy { // that back end polls the tables itself
 			_ = f.inside(func() error { out = iptables.ReadLegacySizes(); return nil }) // fails only when the host is closed
@@ -119,19 +134,40 @@ func (f *firewall) watchShared(ctx context.Context, notify func()) error {
 	}
 	seen := sizes()
 	f.h.watchers.Go(func() {
-		ticker := time.NewTicker(pollShared)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-ticker.C:
+		for active, polled := time.Now(), time.Now(); ; {
+			pause := pollSharedIdle
+			if time.Since(active) < pollBurst || f.transit.limited[1].Load() || seen != (iptables.LegacySizes{}) {
+				pause = pollShared
 			}
-			if now := sizes(); f.forwardingTakenOver() || now != seen {
-				seen = now
+			event, err := awaitEvent(netconf, polled.Add(pause))
+			before := seen
+			switch {
+			case err != nil:
+				return
+			case event:
+				active = time.Now()
+			default:
+				polled, seen = time.Now(), sizes()
+			}
+			if f.forwardingTakenOver() || seen != before {
 				notify()
 			}
 		}
 	})
 	return nil
+}
+
+// awaitEvent waits until deadline for a notification, and discards it. It fails once the socket is closed.
+func awaitEvent(socket *os.File, deadline time.Time) (event bool, err error) {
+	if err := socket.SetReadDeadline(deadline); err != nil {
+		return false, err
+	}
+	switch _, err := socket.Read(make([]byte, 1)); {
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return false, nil
+	case err == nil, errors.Is(err, unix.ENOBUFS):
+		return true, nil
+	default:
+		return false, err
+	}
 }
