@@ -153,6 +153,18 @@ func (t *Table) Others() []cluster.Host {
 	return t.vettedHosts()
 }
 
+// Administrators returns the addresses of the other hosts that are admitted, and not as workers.
+func (t *Table) Administrators() (out []netip.Addr) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, h := range t.others {
+		if !restricted(t.admissions, h.ID) {
+			out = append(out, h.Address)
+		}
+	}
+	return out
+}
+
 // Peers returns the keys of the other hosts, by their tunnel addresses.
 func (t *Table) Peers() map[netip.Addr]cluster.Peer {
 	out := make(map[netip.Addr]cluster.Peer)

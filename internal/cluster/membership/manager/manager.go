@@ -163,7 +163,7 @@ func (m *Manager) startServices(flags ...string) (*localMember, error) {
 	if host.Member {
 		m.member = m.startMember(flags...)
 	}
-	r := &reconciler{Manager: m, client: client, heartbeats: make(map[string]heartbeat), stopListening: func() {}}
+	r := &reconciler{Manager: m, client: client, stopListening: func() {}}
 	m.stops = append(m.stops, background(context.Background(), func(ctx context.Context) {
 		r.listen(ctx, server, host)
 		r.run(ctx)

@@ -32,9 +32,7 @@ type reconciler struct {
 	*Manager
 	client *members.Client
 	// stopListening closes the join port.
-	stopListening func()
-	// heartbeats has the last heartbeat of each host, by ID.
-	heartbeats         map[string]heartbeat
+	stopListening      func()
 	certificateChecked time.Time
 	// address is the source address of the client's connections.
 	address netip.Addr
@@ -45,9 +43,6 @@ type reconciler struct {
 	// clusterID is the etcd cluster ID of the store that the engine uses; 0 until it is known.
 	clusterID uint64
 }
-
-// heartbeat is the time of a host's last report by its own clock, and when this host saw it.
-type heartbeat struct{ reported, seen time.Time }
 
 func (r *reconciler) run(ctx context.Context) {
 	defer func() { r.client.Close(); r.stopListening() }()
@@ -100,17 +95,25 @@ func (r *reconciler) reconcile(ctx context.Context) error {
 	if !host.Member {
 		return nil
 	}
-	changed, err := r.client.Lead(ctx, host.Address, r.candidates)
-	if err != nil {
-		return err
-	}
-	if changed {
-		r.wait = intervals.Get().MembersChanging
+	if !r.settled(all, host.Address) {
+		changed, err := r.client.Lead(ctx, host.Address, r.candidates)
+		if err != nil {
+			return err
+		}
+		if changed {
+			r.wait = intervals.Get().MembersChanging
+		}
 	}
 	if _, server := r.state(); server == nil && slices.Contains(host.Stores, storeEndpoint(host.Address)) {
 		return r.startJoinServer(ctx)
 	}
 	return nil
+}
+
+// settled reports whether the member list needs no change, by the hosts that the engine watches. It saves reading them all from the store.
+func (r *reconciler) settled(all []members.Member, own netip.Addr) bool {
+	table, err := r.table()
+	return err == nil && table.Live() && members.Settled(all, append(table.Administrators(), own))
 }
 
 // followRestore reopens the engine after the store was restored from a backup. Its watches wait for revisions that may never come.
@@ -207,7 +210,7 @@ func (m *Manager) replaceMember(host *membership.Host) (*membership.Host, error)
 	return host, nil
 }
 
-// candidates returns the hosts that are or could be etcd members. A host is alive while its heartbeat changes: clocks are not compared.
+// candidates returns the hosts that are or could be etcd members. A host is alive while this one hears of it: clocks are not compared.
 func (r *reconciler) candidates(ctx context.Context) (out []members.Host, err error) {
 	e := r.Daemon.Engine()
 	if e == nil {
@@ -227,6 +230,10 @@ func (r *reconciler) candidates(ctx context.Context) (out []members.Host, err er
 			workers++
 		}
 	}
+	silent := make(map[string]bool)
+	for _, h := range e.Inside().Shared.Others() {
+		silent[h.ID] = time.Since(h.Seen) >= heartbeatTimeout
+	}
 	voters := r.Members()
 	own, _ := r.state()
 	choosing := len(voters) < members.Enough && len(admitted)-workers >= members.Enough
@@ -234,12 +241,7 @@ func (r *reconciler) candidates(ctx context.Context) (out []members.Host, err er
 		if a, ok := admitted[h.ID]; !ok || a.Worker || !canBeMember(h, own.Address) && !slices.Contains(voters, h.Address) {
 			continue
 		}
-		last, known := r.heartbeats[h.ID]
-		if !known || !last.reported.Equal(h.Seen) {
-			last = heartbeat{h.Seen, time.Now()}
-			r.heartbeats[h.ID] = last
-		}
-		alive := time.Since(last.seen) < heartbeatTimeout
+		alive := !silent[h.ID]
 		// A host that proves its identity is alive without heartbeats. One of an older release cannot, and would give workers all rights.
 		if choosing && (!alive || workers > 0) && !slices.Contains(voters, h.Address) {
 			alive = r.dir.Answers(ctx, ca.Host{ID: h.ID, Address: h.Address})

@@ -38,6 +38,15 @@ type change struct {
 	promote []uint64
 }
 
+// Settled reports whether members are right for the administrator hosts at some addresses, so that Lead would change nothing.
+func Settled(members []Member, administrators []netip.Addr) bool {
+	want := 1
+	if len(administrators) >= Enough {
+		want = Enough
+	}
+	return len(members) == want && !slices.ContainsFunc(members, func(m Member) bool { return m.Learner || !slices.Contains(administrators, m.Address) })
+}
+
 // plan says what the host that leads is to do next; own is its address. Its member always stays.
 func plan(members []Member, hosts []Host, own netip.Addr) (c change) {
 	alive := make(map[netip.Addr]bool)
