@@ -63,7 +63,7 @@ func TestFullExecRoot(t *testing.T) {
 }
 
 // TestFullDataDir: an ADD that cannot be recorded leaves nothing, and says what is full; what
-// is there can be deleted as soon as there is room.
+// is there can be deleted.
 func TestFullDataDir(t *testing.T) {
 	m := newMachine(t)
 	data := filepath.Join(m.folder, "data")
@@ -71,12 +71,12 @@ func TestFullDataDir(t *testing.T) {
 	first := m.container()
 	m.must(m.call("ADD", first, published(8080)))
 	free := fill(t, data)
-	refused := 0
-	for range 20 {
+	refused, added := 0, []key{first}
+	for i := 0; i < 60 && refused < 3; i++ { // the database has some room of its own
 		k := m.container()
-		got := m.call("ADD", k, published(8081+refused))
+		got := m.call("ADD", k, published(8081+i))
 		if got.status == 0 {
-			m.must(m.call("DEL", k, nil))
+			added = append(added, k)
 			continue
 		}
 		refused++
@@ -86,7 +86,7 @@ func TestFullDataDir(t *testing.T) {
 		if links := run(t, k.netns, "ip", "-o", "link"); strings.Contains(links, "eth0") {
 			t.Errorf("refused, and the container has\n%s", links)
 		}
-		if links := m.exec("ip", "-o", "link"); strings.Count(links, "veth") != 1 {
+		if links := m.exec("ip", "-o", "link"); strings.Count(links, "veth") != len(added) {
 			t.Errorf("refused, and there are\n%s", links)
 		}
 		m.call("DEL", k, nil)
@@ -94,8 +94,10 @@ func TestFullDataDir(t *testing.T) {
 	if refused == 0 {
 		t.Error("the disk was not full")
 	}
+	for _, k := range added {
+		m.must(m.call("DEL", k, nil))
+	}
 	free()
-	m.must(m.call("DEL", first, nil))
 	if got := m.must(m.call("ADD", m.container(), published(8080))); got.address(t, 0) != "10.20.0.2" {
 		t.Errorf("got %s: an address is lost", got.address(t, 0))
 	}
