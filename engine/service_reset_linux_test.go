@@ -14,11 +14,13 @@ import (
 	"github.com/docker/libnetwork/test/fixture"
 )
 
-// The service goes with its only backend, so nobody else can answer. Its ports are a range of each kind.
+// The service goes with its only backend, so nobody else can answer. Its ports are a range of each kind, at addresses that are closed
+// to all else, as floating ones are.
 func TestDisconnectedBackendResetsConnections(t *testing.T) {
 	e := openEngine(t)
 	ctx, host := t.Context(), e.HostNamespace()
 	fixture.Run(t, host, "sh", "-ec", "ip link set lo up; ip address add 192.0.2.1/32 dev lo; ip address add 2001:db8::1/128 dev lo")
+	fixture.Run(t, host, "nft", `table inet floating { chain in { type filter hook input priority 0; ip daddr 192.0.2.1 drop; ip6 daddr 2001:db8::1 drop; }; }`)
 	n := must[*engine.Network](t)(e.EnsureNetwork(ctx, "app", engine.WithIPv6()))
 	client := must[*engine.Container](t)(e.AddContainer(ctx, "client", engine.WithNetwork(n)))
 	backend := must[*engine.Container](t)(e.AddContainer(ctx, "backend",

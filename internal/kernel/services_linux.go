@@ -16,6 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel/conntrack"
 	"github.com/docker/libnetwork/internal/kernel/nft"
+	"github.com/docker/libnetwork/internal/kernel/rtnl"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -99,13 +100,31 @@ func (h *host) resetConnections(ctx context.Context, namespace string, families 
 		return err
 	}
 	var own []netip.Addr
-	for _, a := range addrs {
-		address := a.Prefix.Addr()
-		if address.IsGlobalUnicast() && slices.ContainsFunc(families, func(f netip.Addr) bool { return f.Is6() == address.Is6() }) {
-			own = append(own, address)
+	for _, ipv6 := range []bool{false, true} {
+		if slices.ContainsFunc(families, func(a netip.Addr) bool { return a.Is6() == ipv6 }) {
+			own = append(own, steadyAddresses(addrs, ipv6)...)
 		}
 	}
 	return connections.Reset(ctx, own, selected)
+}
+
+// steadyAddresses returns the global addresses of a family. It leaves out those without a subnet if there are others, because such an
+// address may be a floating one, which moves away and is closed to all but published ports.
+func steadyAddresses(addrs []rtnl.Addr, ipv6 bool) []netip.Addr {
+	var inSubnet, single []netip.Addr
+	for _, a := range addrs {
+		switch address := a.Prefix.Addr(); {
+		case !address.IsGlobalUnicast() || address.Is6() != ipv6:
+		case a.Prefix.IsSingleIP():
+			single = append(single, address)
+		default:
+			inSubnet = append(inSubnet, address)
+		}
+	}
+	if len(inSubnet) == 0 {
+		return single
+	}
+	return inSubnet
 }
 
 // forgetDatagrams deletes the UDP flows to addresses in the calling thread's namespace.
