@@ -19,6 +19,7 @@ import (
 	"github.com/docker/libnetwork/internal/feature/attach"
 	"github.com/docker/libnetwork/internal/feature/dns"
 	"github.com/docker/libnetwork/internal/feature/event"
+	"github.com/docker/libnetwork/internal/feature/floating"
 	"github.com/docker/libnetwork/internal/feature/gateway"
 	"github.com/docker/libnetwork/internal/feature/identity"
 	"github.com/docker/libnetwork/internal/feature/overlay"
@@ -99,6 +100,7 @@ func (e opening) setFeatures(ctx context.Context) error {
 		e.service,
 		e.swarm,
 		e.nodeport,
+		e.floating,
 		announce.New(e.host.Container(), announce.Settings{
 			Count: e.config.AnnounceCount, Interval: e.config.AnnounceInterval, AtOnce: e.config.Transient,
 		}, e.background.run, e.log),
@@ -121,6 +123,7 @@ func (e opening) setServiceFeatures(ctx context.Context) {
 		Core: e.core, Drivers: e.providers, Ports: e.ports, Sockets: e.host.Ports(), Underlay: e.agent.Underlay, Rootless: rootless.Active(),
 		Mask: cmp.Or(e.config.ServiceMask, defaultServiceMask), Log: e.log,
 	})
+	e.floating = floating.New(floating.Options{Core: e.core, Segments: e.host.Ports(), Mask: e.nodeport.Mask, Transient: e.config.Transient, Log: e.log})
 	if e.shared != nil {
 		e.nodeport.LoadTunnels(ctx, e.store)
 	}

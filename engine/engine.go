@@ -33,6 +33,7 @@ import (
 	"github.com/docker/libnetwork/internal/feature/attach"
 	"github.com/docker/libnetwork/internal/feature/dns"
 	"github.com/docker/libnetwork/internal/feature/event"
+	"github.com/docker/libnetwork/internal/feature/floating"
 	"github.com/docker/libnetwork/internal/feature/identity"
 	"github.com/docker/libnetwork/internal/feature/overlay"
 	"github.com/docker/libnetwork/internal/feature/plugin"
@@ -115,6 +116,7 @@ type Engine struct {
 	member   cluster.Member
 	managed  managed.Cluster
 	nodeport *nodeport.Feature
+	floating *floating.Feature
 	swarm    *swarm.Feature
 
 	// What the features have to tell besides.
@@ -189,6 +191,7 @@ func (e *Engine) Close() {
 	closing("the plugin connections", e.providers.Registry.Close)
 	e.events.Close()
 	if e.nodeport != nil { // or Open has failed before it had all features
+		e.floating.Wait()
 		e.publish.Stop()
 		e.nodeport.Stop()
 		e.dns.Stop()

@@ -28,7 +28,15 @@ type PublishedService = nodeport.Answer
 
 // PublishedAt returns what this host does with connections to a port of its own that is published for a service.
 func (e Inside) PublishedAt(protocol netstate.Protocol, port uint16, ipv6 bool) (PublishedService, bool) {
-	return e.nodeport.At(protocol, port, ipv6)
+	if ipv6 {
+		return e.PublishedAtAddress(protocol, port, netip.IPv6Unspecified())
+	}
+	return e.PublishedAtAddress(protocol, port, netip.IPv4Unspecified())
+}
+
+// PublishedAtAddress is PublishedAt for an address, which may be a floating one.
+func (e Inside) PublishedAtAddress(protocol netstate.Protocol, port uint16, address netip.Addr) (PublishedService, bool) {
+	return e.nodeport.At(protocol, port, address)
 }
 
 // ServicePorts returns the ports of a protocol that are published for services, in order. It leaves out ranges.

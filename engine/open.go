@@ -184,6 +184,7 @@ func (e opening) start(ctx context.Context) {
 	}
 	e.background.await(e.core.Queue.Start(e.background.ctx))
 	e.nodeport.Await(ctx)
+	e.floating.Start(e.background.ctx) // after the ports, which must be open when an address arrives
 	if nodes := e.config.Nodes; nodes != nil {
 		e.background.run(func(ctx context.Context) {
 			nodes.Follow(ctx, func(change discovery.Change) { e.providers.NodesChanged(ctx, nodes.Self, change) })

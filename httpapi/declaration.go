@@ -112,9 +112,11 @@ type DeclaredService struct {
 	// NamedPorts are those that clients find by SRV records, as "http=80".
 	NamedPorts []string `json:"named_ports,omitempty"`
 	// Ports are published on all hosts, as "8080:80", or on those that PublishOn names.
-	Ports     []string          `json:"ports,omitempty"`
-	PublishOn []string          `json:"publish_on,omitempty"`
-	Labels    map[string]string `json:"labels,omitempty"`
+	Ports     []string `json:"ports,omitempty"`
+	PublishOn []string `json:"publish_on,omitempty"`
+	// Floating makes the addresses of Ports floating addresses.
+	Floating bool              `json:"floating,omitempty"`
+	Labels   map[string]string `json:"labels,omitempty"`
 }
 
 // DeclaredContainer is a container of a Declaration.

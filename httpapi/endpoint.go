@@ -71,6 +71,8 @@ type Endpoint struct {
 	Ports []PortMapping `json:"ports,omitempty"`
 	// IngressPorts are published on all hosts for the service that the endpoint is, or is a member of.
 	IngressPorts []PortMapping `json:"ingress_ports,omitempty"`
+	// Floating has the floating addresses of a service.
+	Floating []FloatingAddress `json:"floating,omitempty"`
 }
 
 // Lease is what a DHCP server has granted an endpoint.

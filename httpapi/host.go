@@ -40,6 +40,8 @@ type Host struct {
 	MTU int `json:"mtu,omitempty"`
 	// PathMTU is that from the host that answers to this one, if it could be measured.
 	PathMTU int `json:"pathMTU,omitempty"`
+	// Floating has the floating addresses that it holds; nil if there are none. As a pointer, it keeps Host comparable.
+	Floating *[]netip.Addr `json:"floating,omitempty"`
 }
 
 // Values of Host.Path.

@@ -20,6 +20,8 @@ type BalancedService struct {
 	// IngressPorts are published on all hosts, for the service or by its members; or only on IngressHosts, if there are some.
 	IngressPorts []PortMapping `json:"ingress_ports,omitempty"`
 	IngressHosts []string      `json:"ingress_hosts,omitempty"`
+	// Floating has the floating addresses among those of the published ports.
+	Floating []FloatingAddress `json:"floating,omitempty"`
 	ServiceStatus
 }
 
@@ -37,6 +39,15 @@ type ServiceStatus struct {
 	// Connections is how many are open to members on this host.
 	Connections int             `json:"connections"`
 	Members     []ServiceMember `json:"members"`
+}
+
+// FloatingAddress is an address of published ports that one live host holds.
+type FloatingAddress struct {
+	Address netip.Addr `json:"address"`
+	// Host and HostID are the name and the ID of the holder. If they are empty, Problem says why.
+	Host    string `json:"host,omitempty"`
+	HostID  string `json:"host_id,omitempty"`
+	Problem string `json:"problem,omitempty"`
 }
 
 // ServiceMember is a member of a service.
@@ -102,6 +113,8 @@ type BalancedServiceCreate struct {
 	// IngressPorts are as in EndpointCreate. IngressHosts are the names of the hosts that publish them; none stands for all.
 	IngressPorts []PortMapping `json:"ingress_ports,omitempty"`
 	IngressHosts []string      `json:"ingress_hosts,omitempty"`
+	// Floating makes the addresses of IngressPorts floating addresses: one live host on an address's segment holds it.
+	Floating bool `json:"floating,omitempty"`
 }
 
 // BalancedServiceUpdate is the body of POST /balanced-services/{service}/update. Each field that is given replaces that of
@@ -113,6 +126,7 @@ type BalancedServiceUpdate struct {
 	Ports           *[]string      `json:"ports,omitempty"`
 	IngressPorts    *[]PortMapping `json:"ingress_ports,omitempty"`
 	IngressHosts    *[]string      `json:"ingress_hosts,omitempty"`
+	Floating        *bool          `json:"floating,omitempty"`
 }
 
 // MemberDrain is the body of POST /endpoints/{id}/drain.

@@ -38,7 +38,7 @@ func ShortNode(node string) string {
 	return node[:min(12, len(node))]
 }
 
-// MaxSubnets bounds Host.Subnets.
+// MaxSubnets bounds Host.Subnets and Host.Segments.
 const MaxSubnets = 64
 
 // Host is a host as others know it.
@@ -53,6 +53,9 @@ type Host struct {
 	MTU int `json:"mtu,omitzero"`
 	// Subnets are private IPv4 subnets that the host has routes to, which new networks avoid.
 	Subnets []netip.Prefix `json:"subnets,omitempty"`
+	// Segments and Candidacies are those of cnm.Self.
+	Segments    []netip.Prefix  `json:"segments,omitempty"`
+	Candidacies []cnm.Candidacy `json:"floating,omitempty"`
 	// Keys are for encrypted networks: what others encrypt with, and where they send it. A host that takes no part in
 	// such networks has none, and one that changes its key has two for a while.
 	Keys []Peer `json:"keys,omitempty"`

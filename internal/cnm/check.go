@@ -62,7 +62,7 @@ func (e *Endpoint) Check() (err error) {
 			return invalid("alias %q: must not be empty", alias)
 		}
 	}
-	if err := e.checkService(); err != nil {
+	if err := cmp.Or(e.checkService(), e.checkFloating()); err != nil {
 		return err
 	}
 	if e.PortBindings, err = checkPorts(e.PortBindings); err != nil {
@@ -274,7 +274,7 @@ const MostProxiedPorts = 256
 func (b PortBinding) follows(before PortBinding) bool {
 	count := uint16(before.Count())
 	return b.HostPort != 0 && b.HostPortEnd == 0 && before.HostPortEnd == 0 &&
-		before.Protocol == b.Protocol && before.IP == b.IP && before.HostIP == b.HostIP && before.Held == b.Held &&
+		before.Protocol == b.Protocol && before.IP == b.IP && before.HostIP == b.HostIP && before.Held == b.Held && before.Floating == b.Floating &&
 		b.Port > before.Port && b.Port-before.Port == count && b.HostPort-before.HostPort == count && b.HostPort > before.HostPort
 }
 

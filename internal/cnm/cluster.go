@@ -21,6 +21,8 @@ type Cluster struct {
 	Legacy []string
 	// Formats has the format of each other host, by name. See Requirement.
 	Formats map[string]int
+	// Worker is true if this host is a worker.
+	Worker bool
 }
 
 // Node is another host.
@@ -30,6 +32,12 @@ type Node struct {
 	Address netip.Addr
 	// Peers are its ends of the encrypted tunnel, the sending one first. It has two while it changes its key.
 	Peers []netstate.WireGuardPeer
+	// Name is its host name, or else its short ID. Down is true if it answers no probes.
+	Name string
+	Down bool
+	// Segments and Candidacies are those of its Self.
+	Segments    []netip.Prefix
+	Candidacies []Candidacy
 }
 
 // Sources returns the addresses from which the host sends encrypted, the current one first.

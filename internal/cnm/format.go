@@ -58,6 +58,9 @@ func PortRequirements(ports []PortBinding) (out []Requirement) {
 				fmt.Sprintf("the port range %d-%d in a service with more than %d ports", r.First, r.Last, mostIngressPorts)})
 		}
 	}
+	for _, address := range FloatingAddresses(ports) {
+		out = append(out, Requirement{FloatingFormat, "the floating address " + address.String()})
+	}
 	return out
 }
 

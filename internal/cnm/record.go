@@ -283,6 +283,8 @@ type PortBinding struct {
 	// Held says that the program which asks binds the host's port itself, so that no socket of
 	// ours may hold it.
 	Held bool `json:"held,omitempty"`
+	// Floating makes HostIP of a service's port a floating address, which one live host on its segment holds.
+	Floating bool `json:"floating,omitempty"`
 }
 
 // Count is how many ports of the container the binding is for.

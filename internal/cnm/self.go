@@ -14,6 +14,10 @@ type Self struct {
 	Underlay
 	// Subnets are the private IPv4 subnets that the host has routes to. Other hosts avoid them for new networks.
 	Subnets []netip.Prefix
+	// Segments are the subnets of the host's Ethernet links, in which it can hold floating addresses.
+	Segments []netip.Prefix
+	// Candidacies are sorted by address.
+	Candidacies []Candidacy
 
 	// WireGuard has one link for each of the host's keys, the sending one first. There are two during a key rotation.
 	WireGuard []WireGuardLink

@@ -219,6 +219,7 @@ func compareEndpoints(was, is *cnm.Endpoint, priority int) (fixed, free differen
 	if !slices.Equal(was.IngressPorts, is.IngressPorts) {
 		free.add("publish", published(was.IngressPorts), published(is.IngressPorts))
 	}
+	free.add("floating", joined(cnm.FloatingAddresses(was.IngressPorts)), joined(cnm.FloatingAddresses(is.IngressPorts)))
 	free.add("publish_on", strings.Join(was.IngressHosts, " "), strings.Join(is.IngressHosts, " "))
 	if was.SandboxID != "" {
 		free.add("priority", was.Priority, priority)

@@ -35,9 +35,14 @@ func (x *examination) tryServices(ctx context.Context, e engine.Inside) {
 	x.serviceRanges = e.ServiceRanges()
 	ports := make(map[netip.Addr][]uint16)
 	for _, port := range e.ServicePorts(netstate.TCP) {
+		for _, to := range x.heldHere() {
+			if service, ok := e.PublishedAtAddress(netstate.TCP, port, to); ok && slices.Contains(service.Addresses, to) {
+				ports[to] = append(ports[to], port)
+			}
+		}
 		for _, ipv6 := range []bool{false, true} {
 			if service, ok := e.PublishedAt(netstate.TCP, port, ipv6); ok && !service.Closed && backends(service) > 0 {
-				if to := x.entrance(service, outside, ipv6); to.IsValid() {
+				if to := x.entrance(service, outside, ipv6); to.IsValid() && !slices.Contains(ports[to], port) {
 					ports[to] = append(ports[to], port)
 				}
 			}
@@ -59,7 +64,7 @@ func (x *examination) tryServices(ctx context.Context, e engine.Inside) {
 		}
 	}
 	for i, a := range x.attempts {
-		if service, ok := e.PublishedAt(netstate.TCP, a.Port, a.to.Is6()); ok {
+		if service, ok := e.PublishedAtAddress(netstate.TCP, a.Port, a.to); ok {
 			x.attempts[i].service = service.Service + "." + service.Network.Name
 		}
 	}

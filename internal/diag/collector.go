@@ -68,6 +68,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	s.flows()
 	s.connectionLimit()
 	s.cluster()
+	s.floating()
 	s.operations(statistics.Operations)
 	s.forwarder(statistics)
 	s.put(metricProxied, float64(statistics.Proxies.Clients))

@@ -37,8 +37,8 @@ func connect(ctx context.Context, e engine.Inside, source, to netip.Addr, ports 
 	defer cancel()
 	out := make([]connections, 0, len(ports))
 	for _, port := range ports {
-		service, published := e.PublishedAt(netstate.TCP, port, to.Is6())
-		if !published || backends(service) == 0 {
+		service, published := e.PublishedAtAddress(netstate.TCP, port, to)
+		if !published || service.InRange || backends(service) == 0 {
 			continue
 		}
 		c := connections{Port: port}

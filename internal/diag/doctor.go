@@ -37,6 +37,7 @@ type examination struct {
 	// ingress is why ports of services are not published as they should be, and handsOver says that other hosts get some.
 	ingress   error
 	handsOver bool
+	floating  []engine.FloatingAddress
 	// attempts are the connections to published services.
 	attempts []attempt
 	// serviceRanges are the port ranges of services, which are not tried: few of their ports have a listener.
@@ -104,6 +105,7 @@ func checks() []examine {
 		{"published-ports", "published host ports are reserved", (*examination).checkPorts},
 		{"published-services", "service ports are published, and connections survive a failover", (*examination).checkIngress},
 		{"service-connections", "published TCP services accept connections", (*examination).checkServiceConnections},
+		{"floating-addresses", "every floating address has a holder", (*examination).checkFloating},
 		{"ephemeral-ports", "no published port range overlaps the ephemeral ports", (*examination).checkEphemeral},
 		{"bridge-ports", "the bridges have free ports", (*examination).checkBridgePorts},
 		{"mtu", "no network's MTU exceeds that of the uplink", (*examination).checkMTU},
@@ -149,6 +151,7 @@ func Doctor(ctx context.Context, o Options) ([]httpapi.Finding, error) {
 	x := &examination{
 		scene: newScene(records, machine, backend), dataDir: o.Engine.Inside().Config.DataDir, instance: engine.ShortID(o.Engine.ID()),
 		defaultNetwork: o.DefaultNetwork, ingress: o.Engine.Inside().IngressTrouble(), handsOver: o.Engine.Inside().HandsOver(),
+		floating: o.Engine.FloatingAddresses(),
 	}
 	if x.differences, err = o.Engine.Repair(ctx, engine.RepairOptions{DryRun: true}); err != nil {
 		out = append(out, httpapi.Finding{Check: "survey", Level: httpapi.LevelWarning, Message: err.Error()})

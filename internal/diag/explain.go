@@ -70,7 +70,7 @@ func Explain(ctx context.Context, o Options, from, to string, port int, protocol
 	out := httpapi.Explanation{From: from, To: to, Port: port, Protocol: p}
 	if known {
 		out.Address = w.destination.String()
-		w.service = o.Engine.Inside().PublishedAt
+		w.service, w.floating = o.Engine.Inside().PublishedAtAddress, o.Engine.FloatingAddresses()
 		if w.withinAccess() && w.toService(o.Engine.Inside()) && w.leavesSender(ctx) {
 			w.start()
 		}

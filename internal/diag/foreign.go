@@ -85,7 +85,7 @@ func receiveForwarded(ctx context.Context, o Options, p packet) arrival {
 	passes := true
 	if n := w.networks[p.Network]; n != nil {
 		passes = w.bridged(bridgeOf(w.records, n).Name)
-	} else if service, ok := o.Engine.Inside().PublishedAt(p.Protocol, p.Port, p.Address.Is6()); ok && p.Ingress != "" && len(service.Own) > 0 {
+	} else if service, ok := o.Engine.Inside().PublishedAtAddress(p.Protocol, p.Port, p.Address); ok && p.Ingress != "" && len(service.Own) > 0 {
 		w.mesh = &meshPacket{p, p.Ingress, service}
 		entry := w.toOwnBackend(service)
 		if from := (sender{address: p.Source}); !w.passesDocker() || entry != nil && !w.permitted(entry, from) || !w.permittedAtUplink(from) {

@@ -39,6 +39,7 @@ const (
 	metricRepaired   = prefix + "repaired_total"
 	metricMended     = prefix + "mended_total"
 	metricFailed     = prefix + "background_failures"
+	metricFloating   = prefix + "cluster_floating_address_held"
 	metricQuorum     = prefix + "cluster_quorum"
 	metricPeerUp     = prefix + "cluster_peer_up"
 	metricPeerSeen   = prefix + "cluster_peer_seen_seconds"
@@ -97,6 +98,7 @@ func metrics(perContainer bool) []metric {
 		{metricCertificate, gauge, nil, "When this host's cluster certificate expires, in Unix time."},
 		{metricHeld, gauge, nil, "1 while this host stays out of its cluster because it may be a clone."},
 		{metricFailed, gauge, nil, "Background tasks whose last attempt failed; doctor names them."},
+		{metricFloating, gauge, []string{"address", "holder"}, "1 if this host holds a floating address, otherwise 0. The holder is empty if no host does."},
 		{metricQuorum, gauge, nil, "1 if this host reaches a cluster store with quorum; omitted outside a cluster."},
 		{metricPeerUp, gauge, []string{"host", "id"}, "0 if another host answers no probes through one of its tunnels, otherwise 1."},
 		{metricPeerSeen, gauge, []string{"host", "id"}, "Time since another host's daemon was last heard, in seconds."},

@@ -28,7 +28,9 @@ type walk struct {
 	detention func(sandboxID string) resolver.Detention
 
 	// service returns what is published for a service at a port of the host.
-	service func(protocol netstate.Protocol, port uint16, ipv6 bool) (engine.PublishedService, bool)
+	service func(protocol netstate.Protocol, port uint16, address netip.Addr) (engine.PublishedService, bool)
+
+	floating []engine.FloatingAddress
 
 	// elsewhere returns the endpoints that other hosts have in a network; nil if they do not matter.
 	elsewhere func(networkID string) []*cluster.Place
@@ -342,7 +344,7 @@ func (w *walk) atHost() {
 		w.drop(placeHost, "only the host itself can reach its loopback", rule, "use an address that is reachable from the source: dnet why FROM host:PORT")
 		return
 	}
-	if !w.withinLimit(w.in) || !w.enters() {
+	if !w.withinLimit(w.in) || !w.enters() || !w.toFloating() {
 		return
 	}
 	if !w.machine.Host.Local(w.destination) {
@@ -350,7 +352,7 @@ func (w *walk) atHost() {
 		return
 	}
 	if w.service != nil && w.destination != netip.IPv6Loopback() {
-		if answer, ok := w.service(w.protocol, w.port, w.destination.Is6()); ok && answer.Serves(w.destination, w.in == "") {
+		if answer, ok := w.service(w.protocol, w.port, w.destination); ok && answer.Serves(w.destination, w.in == "") {
 			if w.destination.IsLoopback() { // the userland proxy connects to the host's own address
 				w.source = w.hostAddress(w.uplink(), false)
 			}

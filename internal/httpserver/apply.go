@@ -190,6 +190,9 @@ func declaredService(key string, in httpapi.DeclaredService) (out engine.Declare
 	if err == nil {
 		out.IngressPorts, err = portsOfText(in.Ports)
 	}
+	if err == nil {
+		out.IngressPorts, err = cnm.Float(out.IngressPorts, in.Floating)
+	}
 	return out, err
 }
 
@@ -349,7 +352,8 @@ func usersLabels(labels map[string]string, allowed ...string) map[string]string 
 func declarationOfService(ep *engine.Endpoint, network string) httpapi.DeclaredService {
 	out := httpapi.DeclaredService{
 		Network: network, Aliases: ep.MyAliases, IPv4Address: ep.IPv4.Addr(), IPv6Address: ep.IPv6.Addr(), HealthCheck: ep.HealthCheck,
-		Ports: textOfPorts(ep.IngressPorts), PublishOn: ep.IngressHosts, Labels: usersLabels(ep.Labels),
+		Ports: textOfPorts(ep.IngressPorts), PublishOn: ep.IngressHosts, Floating: len(cnm.FloatingAddresses(ep.IngressPorts)) > 0,
+		Labels: usersLabels(ep.Labels),
 	}
 	if ep.Affinity {
 		out.SessionAffinity = httpapi.AffinityClientIP

@@ -148,6 +148,9 @@ func (s *Server) createBalanced(r *request) (any, error) {
 	if draft.IngressPorts, err = bindings(in.IngressPorts); err != nil {
 		return nil, err
 	}
+	if draft.IngressPorts, err = cnm.Float(draft.IngressPorts, in.Floating); err != nil {
+		return nil, err
+	}
 	if err := s.checkHosts(in.IngressHosts); err != nil {
 		return nil, err
 	}
@@ -247,7 +250,7 @@ func (s *Server) balancedView(n *engine.Network, one engine.ServiceStatus) httpa
 	return httpapi.BalancedService{
 		EndpointSummary: httpapi.EndpointSummary{Name: one.Names[0], ID: one.ID, Network: n.Name}, NetworkID: n.ID, Host: one.Host,
 		Aliases: one.Names[1:], Addresses: one.Addresses, HealthCheck: one.HealthCheck, ServiceStatus: statusView(one),
-		IngressPorts: mappings(s.engine.IngressPorts(n.ID, one.Names[0])), IngressHosts: one.IngressHosts,
+		IngressPorts: mappings(s.engine.IngressPorts(n.ID, one.Names[0])), IngressHosts: one.IngressHosts, Floating: s.floatingOf(n.ID, one.Names[0]),
 	}
 }
 

@@ -37,7 +37,7 @@ func (s *Server) serviceEdit(in *httpapi.BalancedServiceUpdate) (func(*engine.En
 	if err := s.checkHosts(given(in.IngressHosts)); err != nil {
 		return nil, err
 	}
-	return func(draft *engine.Endpoint) error {
+	return func(draft *engine.Endpoint) (err error) {
 		for _, alias := range given(in.Aliases) {
 			if err := cnm.CheckNewName("alias", alias); err != nil && !slices.Contains(draft.MyAliases, alias) {
 				return err
@@ -47,9 +47,9 @@ func (s *Server) serviceEdit(in *httpapi.BalancedServiceUpdate) (func(*engine.En
 		replace(&draft.HealthCheck, in.HealthCheck, given(in.HealthCheck))
 		replace(&draft.Affinity, in.SessionAffinity, options.Affinity)
 		replace(&draft.ServicePorts, in.Ports, options.ServicePorts)
-		replace(&draft.IngressPorts, in.IngressPorts, ports)
 		replace(&draft.IngressHosts, in.IngressHosts, given(in.IngressHosts))
-		return nil
+		draft.IngressPorts, err = updatePorts(draft.IngressPorts, ports, in)
+		return err
 	}, nil
 }
 

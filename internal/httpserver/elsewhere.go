@@ -115,6 +115,7 @@ func (s *Server) placeView(x service) httpapi.Endpoint {
 		out.Policies = selecting(n, x.there.Labels)
 	}
 	if x.there.Service {
+		out.Floating = s.floatingOf(x.networkID, x.name)
 		for _, member := range s.engine.View().Backends(x.networkID, x.name) {
 			out.Members = append(out.Members, member.Names[0])
 		}

@@ -113,6 +113,7 @@ func (s *Server) reachHosts(r *request, lastView bool) ([]httpapi.ReachHost, err
 		}})
 	}
 	s.addPaths(out, hosts)
+	s.addFloating(out)
 	return out, nil
 }
 

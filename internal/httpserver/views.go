@@ -133,6 +133,7 @@ func (s *Server) endpointView(e *engine.Endpoint) httpapi.Endpoint {
 	out.Ports = append(out.Ports, runtimePorts(v, e)...)
 	out.Service, out.HealthCheck = e.Service, e.HealthCheck
 	if e.Balanced {
+		out.Floating = s.floatingOf(e.NetworkID, e.Name)
 		if status, is := s.engine.Service(s.engine.Context(), e.NetworkID, e.ID); is {
 			balance := statusView(status)
 			for _, member := range balance.Members {

@@ -80,15 +80,15 @@ func (c *connections) followIngress(before, after *netstate.Ingress) {
 	if after == nil {
 		return
 	}
-	was := make(map[uint16]netstate.IngressPort)
+	was := make(map[netip.AddrPort]netstate.IngressPort)
 	for _, p := range cmp.Or(before, &netstate.Ingress{}).Ports {
 		if p.Protocol == netstate.UDP {
-			was[p.Port] = p
+			was[netip.AddrPortFrom(p.Floating, p.Port)] = p
 		}
 	}
 	var valid []conntrack.Publication
 	for _, p := range after.Ports {
-		old := was[p.Port]
+		old := was[netip.AddrPortFrom(p.Floating, p.Port)]
 		opens := len(p.IPv4) > len(old.IPv4) || len(p.IPv6) > len(old.IPv6) || old.Closed && !p.Closed || old.PortEnd != p.PortEnd ||
 			!slices.Equal(old.Addresses, p.Addresses)
 		loses := slices.ContainsFunc(old.Backends, func(b netstate.IngressBackend) bool { return !slices.Contains(p.Backends, b) })
@@ -102,9 +102,9 @@ func (c *connections) followIngress(before, after *netstate.Ingress) {
 				targets = append(targets, b.Target)
 			}
 		}
-		for _, t := range targets {
+		for _, t := range slices.DeleteFunc(targets, func(t netip.AddrPort) bool { return p.Floating.IsValid() && p.Floating.Is4() != t.Addr().Is4() }) {
 			valid = append(valid, conntrack.Publication{
-				Protocol: uint8(p.Protocol), HostPort: p.Port, HostPortEnd: p.PortEnd, Target: t.Addr(), TargetPort: t.Port(), MarkMask: after.Mask,
+				Protocol: uint8(p.Protocol), HostAddr: p.Floating, HostPort: p.Port, HostPortEnd: p.PortEnd, Target: t.Addr(), TargetPort: t.Port(), MarkMask: after.Mask,
 			})
 		}
 	}

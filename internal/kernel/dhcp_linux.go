@@ -92,8 +92,14 @@ func (s *clientSocket) findServed(ctx context.Context, conn *rtnl.Conn, p ports)
 	return err
 }
 
-// listen returns a packet socket at the link. It is called on a thread in the host's namespace.
+// listen returns a packet socket at the link. It takes all protocols: what a server on the host sends passes the link on its way out,
+// and is shown to such sockets only.
 func (s *clientSocket) listen(program []bpf.Instruction) (*os.File, error) {
+	return listenPackets(s.link, unix.ETH_P_ALL, program)
+}
+
+// listenPackets returns a packet socket for the frames of one EtherType that pass a filter. It is called on a thread in the link's namespace.
+func listenPackets(link rtnl.Link, etherType uint16, program []bpf.Instruction) (*os.File, error) {
 	raw, err := bpf.Assemble(program)
 	if err != nil {
 		return nil, err
@@ -107,13 +113,12 @@ func (s *clientSocket) listen(program []bpf.Instruction) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("packet socket: %w", err)
 	}
-	file := os.NewFile(uintptr(fd), "DHCP client on "+s.link.Name)
+	file := os.NewFile(uintptr(fd), "packet socket on "+link.Name)
 	if err := unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}); err != nil {
 		return nil, errors.Join(fmt.Errorf("filter of the packet socket: %w", err), file.Close())
 	}
-	// All protocols: what a server on the host sends passes the link on its way out, and is shown to such sockets only.
-	const all = unix.ETH_P_ALL<<8&0xff00 | unix.ETH_P_ALL>>8 // in network byte order
-	if err := unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: all, Ifindex: s.link.Index}); err != nil {
+	protocol := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, etherType))
+	if err := unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: protocol, Ifindex: link.Index}); err != nil {
 		return nil, errors.Join(fmt.Errorf("bind the packet socket: %w", err), file.Close())
 	}
 	return file, nil

@@ -37,6 +37,7 @@ type firewall struct {
 	connections connections
 	wanted      wanted
 	ingress     ingress
+	floating    floating
 	transit     transit
 	docker      dockerRules
 

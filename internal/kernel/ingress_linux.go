@@ -3,6 +3,7 @@ package kernel
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -98,10 +99,11 @@ func (f *firewall) restoreIngress(context.Context) (int, error) {
 	return 1, nil
 }
 
-// watchIngress calls notify when rules of the table are deleted. That is done by this process, too, when it makes it anew.
+// watchIngress calls notify when rules of the table, or of the floating addresses, are deleted. That is done by this process, too, when it makes it anew.
 func (f *firewall) watchIngress(ctx context.Context, notify func()) error {
 	concerns := func(m nftevents.Message) bool {
-		return (m.Kind == unix.NFT_MSG_DELTABLE || m.Kind == unix.NFT_MSG_DELRULE) && m.Text(nftevents.AttributeTable) == f.ingressTable()
+		return (m.Kind == unix.NFT_MSG_DELTABLE || m.Kind == unix.NFT_MSG_DELRULE) &&
+			slices.Contains([]string{f.ingressTable(), f.floatingTable()}, m.Text(nftevents.AttributeTable))
 	}
 	f.h.watchers.Add(1)
 	err := f.inside(func() error { return nftevents.Watch(ctx, 0, concerns, notify, f.h.watchers.Done) })

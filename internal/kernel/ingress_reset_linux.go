@@ -21,7 +21,7 @@ func (f *firewall) resetDeparted(before *netstate.Ingress, after netstate.Ingres
 	}
 	err := f.h.resetConnections(f.h.ctx, "", []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified()}, func(t *conntrack.Tracked) bool {
 		host := nft.HandedTo(t.Mark, mask)
-		if t.Mark&mask == 0 || host == 0 && !t.Backend.IsValid() || !departed(after, t.To.Port(), host, t.Backend) {
+		if t.Mark&mask == 0 || host == 0 && !t.Backend.IsValid() || !departed(after, t.To, host, t.Backend) {
 			return false
 		}
 		if host != 0 { // other marks lead the RST back through the tunnel
@@ -34,20 +34,24 @@ func (f *firewall) resetDeparted(before *netstate.Ingress, after netstate.Ingres
 	}
 }
 
-// tcpPort returns the TCP port or range that has a port; nil if there is none.
-func tcpPort(table netstate.Ingress, port uint16) *netstate.IngressPort {
+// tcpPort returns the TCP port or range that has a port; nil if there is none. The address matters only if it is a floating one.
+func tcpPort(table netstate.Ingress, at netip.AddrPort) (out *netstate.IngressPort) {
 	for i := range table.Ports {
-		if p := &table.Ports[i]; p.Protocol == netstate.TCP && p.Port <= port && port <= p.Last() {
+		switch p := &table.Ports[i]; {
+		case p.Protocol != netstate.TCP || at.Port() < p.Port || at.Port() > p.Last():
+		case p.Floating == at.Addr():
 			return p
+		case !p.Floating.IsValid():
+			out = p
 		}
 	}
-	return nil
+	return out
 }
 
 // departed reports whether a table lacks a backend of a TCP port: another host by its number, or else an address on this host.
 // Connections to a port that is no longer published stay as long as their backend does.
-func departed(table netstate.Ingress, port uint16, host int, backend netip.Addr) bool {
-	p := tcpPort(table, port)
+func departed(table netstate.Ingress, at netip.AddrPort, host int, backend netip.Addr) bool {
+	p := tcpPort(table, at)
 	if p == nil {
 		return slices.Contains(table.Disconnected, backend)
 	}
@@ -58,10 +62,11 @@ func departed(table netstate.Ingress, port uint16, host int, backend netip.Addr)
 
 func losesTCPBackend(before, after netstate.Ingress) bool {
 	return slices.ContainsFunc(before.Ports, func(p netstate.IngressPort) bool {
-		if now := tcpPort(after, p.Port); p.Protocol != netstate.TCP || now != nil && slices.Equal(p.Backends, now.Backends) {
+		at := netip.AddrPortFrom(p.Floating, p.Port)
+		if now := tcpPort(after, at); p.Protocol != netstate.TCP || now != nil && slices.Equal(p.Backends, now.Backends) {
 			return false
 		}
-		return slices.ContainsFunc(p.Backends, func(b netstate.IngressBackend) bool { return departed(after, p.Port, b.Host, b.Target.Addr()) })
+		return slices.ContainsFunc(p.Backends, func(b netstate.IngressBackend) bool { return departed(after, at, b.Host, b.Target.Addr()) })
 	})
 }
 

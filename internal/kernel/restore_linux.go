@@ -148,13 +148,14 @@ func (f *firewall) Restore(ctx context.Context) (int, error) {
 	}
 	f.connections.follow(changes)
 	transitErr := f.syncTransit(ctx, false)
+	guards, guardErr := f.restoreFloating()
 	made, err := f.restoreIngress(ctx)
 	if g, is := filter.(guarded); is {
 		err = cmp.Or(g.keepLead(ctx), err)
 	}
-	err = cmp.Or(transitErr, f.syncDocker(ctx), err)
+	err = cmp.Or(transitErr, guardErr, f.syncDocker(ctx), err)
 	if len(changes) > 0 {
 		err = cmp.Or(f.zone.follow(ctx, changes), err)
 	}
-	return made + len(changes), cnm.Wrap(op, err)
+	return made + guards + len(changes), cnm.Wrap(op, err)
 }

@@ -18,11 +18,12 @@ const (
 
 func validateTable(c netstate.Change, table netstate.Table) error {
 	_, ingress := table.(netstate.Ingress)
+	_, floating := table.(netstate.Floating)
 	_, encryption := table.(netstate.Encryption)
 	switch {
 	case c.Verb != netstate.Add:
 		return fmt.Errorf("there is no verb %q for a table", c.Verb)
-	case !encryption && ingress != (c.Namespace == ""):
+	case !encryption && (ingress || floating) != (c.Namespace == ""):
 		return errors.New("this table belongs into another namespace")
 	}
 	return nil
@@ -53,6 +54,8 @@ func (h *host) writeTable(ctx context.Context, c netstate.Change) error {
 	switch table := c.Object.(type) {
 	case netstate.Ingress:
 		return h.firewall.setIngress(table, c.Was == nil)
+	case netstate.Floating:
+		return h.firewall.setFloating(ctx, table)
 	case netstate.Encryption:
 		links, err := h.wireGuardOf(c.Namespace)
 		if err != nil {
@@ -112,6 +115,8 @@ func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same b
 	switch table := c.Object.(type) {
 	case netstate.Ingress:
 		return h.firewall.holdsIngress(table, deep)
+	case netstate.Floating:
+		return h.firewall.holdsFloating(table)
 	case netstate.Encryption:
 		links, err := h.wireGuardOf(c.Namespace)
 		if err == nil {

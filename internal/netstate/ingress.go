@@ -52,6 +52,8 @@ type IngressPort struct {
 	Port     uint16
 	// PortEnd, if it is not zero, ends a range. Targets have the backends' port for Port, and the others follow one by one.
 	PortEnd uint16
+	// Floating is set for a port at a floating address. It overrides a port of the same number without one.
+	Floating netip.Addr
 	// Closed says that this host takes what others hand over, and nothing else: another program has the port here.
 	Closed bool
 	// Addresses are the only ones at which it is published; none means all. With 127.0.0.1, the host's own processes reach

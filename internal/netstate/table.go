@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// Table is state of a namespace that is written and compared as a whole: [Balancers], [Redirect], [Mesh], [Gateway], [Ingress] or
-// [Encryption]. Its String identifies it in its namespace. It is never removed: it goes with its namespace or link, or is written empty.
+// Table is state of a namespace that is written and compared as a whole: [Balancers], [Redirect], [Mesh], [Gateway], [Ingress],
+// [Floating] or [Encryption]. Its String identifies it in its namespace. It is never removed: it goes with its namespace or link, or is written empty.
 type Table interface {
 	Object
 	table()

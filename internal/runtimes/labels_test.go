@@ -24,6 +24,10 @@ func TestParseService(t *testing.T) {
 	if err != nil || got.name != "web" || len(got.ports) != 2 || got.ports[0].HostPort != 8080 {
 		t.Errorf("got %+v, %v", got, err)
 	}
+	got, err = parseService(map[string]string{labelService: "web", labelPublish: "8080:80,192.0.2.100:443:443", labelFloating: "true"}, nil)
+	if err != nil || len(got.ports) != 2 || got.ports[0].Floating || !got.ports[1].Floating {
+		t.Errorf("got %+v, %v", got, err)
+	}
 	for want, c := range map[string]struct{ labels, image map[string]string }{
 		"is empty":             {labels: map[string]string{labelPublish: "80"}},
 		"is unknown":           {labels: map[string]string{labelService: "web", labelService + ".alias": "www"}},
@@ -31,6 +35,8 @@ func TestParseService(t *testing.T) {
 		`is ""`:                {labels: map[string]string{labelService: "web", labelCheck: ""}},
 		`is "exec:/bin/true"`:  {labels: map[string]string{labelService: "web", labelCheck: "exec:/bin/true"}},
 		labelPublish:           {labels: map[string]string{labelService: "web", labelPublish: "http"}},
+		"want true or false":   {labels: map[string]string{labelService: "web", labelPublish: "192.0.2.100:80:80", labelFloating: "yes"}},
+		"has an address":       {labels: map[string]string{labelService: "web", labelPublish: "80:80", labelFloating: "true"}},
 		"comes from the image": {map[string]string{labelService: "web", labelPublish: "22"}, map[string]string{labelPublish: "22"}},
 	} {
 		if got, err := parseService(c.labels, inherited(c.labels, c.image)); err == nil || !strings.Contains(err.Error(), want) || got.name != "" {

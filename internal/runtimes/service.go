@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/docker/libnetwork/engine"
@@ -21,6 +22,8 @@ const (
 	labelPublish = labelService + ".publish"
 	// labelCheck is a health check as --check takes it, except exec.
 	labelCheck = labelService + ".check"
+	// labelFloating is true to make the addresses of labelPublish floating addresses.
+	labelFloating = labelService + ".floating"
 )
 
 func isServiceLabel(key string) bool {
@@ -68,8 +71,8 @@ func mayServe(ep *cnm.Endpoint) bool { return ep.Labels[server.LabelPlugin] == "
 // parseService refuses labels that come from the image, which could otherwise open ports on every host.
 func parseService(labels map[string]string, fromImage []string) (service, error) {
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
-		if key != labelService && key != labelPublish && key != labelCheck {
-			return service{}, fmt.Errorf("label %q is unknown; want %s, %s or %s", key, labelService, labelPublish, labelCheck)
+		if !slices.Contains([]string{labelService, labelPublish, labelCheck, labelFloating}, key) {
+			return service{}, fmt.Errorf("label %q is unknown; want %s, %s, %s or %s", key, labelService, labelPublish, labelFloating, labelCheck)
 		}
 		if slices.Contains(fromImage, key) {
 			return service{}, fmt.Errorf("label %q comes from the image; set it on the container only", key)
@@ -92,6 +95,15 @@ func parseService(labels map[string]string, fromImage []string) (service, error)
 				return service{}, fmt.Errorf("label %q: %w", labelPublish, err)
 			}
 			out.ports = append(out.ports, ports...)
+		}
+	}
+	if text, is := labels[labelFloating]; is {
+		floating, err := strconv.ParseBool(text)
+		if err != nil {
+			return service{}, fmt.Errorf("label %q is %q; want true or false", labelFloating, text)
+		}
+		if out.ports, err = cnm.Float(out.ports, floating); err != nil {
+			return service{}, fmt.Errorf("label %q: %w", labelFloating, err)
 		}
 	}
 	return out, nil

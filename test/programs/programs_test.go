@@ -30,7 +30,7 @@ var exempt = map[string]string{
 	"nftables":   "obey, in test/bridge/operator_linux_test.go, starts a back end by its name only where that is iptables",
 	"sudo":       "scripts/install-deps says what to do without it",
 	"micromamba": "scripts/install-conda says what is left out without it",
-	"systemctl":  "the package's scripts start it only where systemd runs",
+	"systemctl":  "the package's scripts and the daemon start it only where systemd runs",
 	"nerdctl":    "TestRuntimes, in test/cni, does without it",
 	"biome":      "scripts/lint says that it leaves out the JavaScript checks without it",
 	"tsc":        "as biome",

@@ -27,6 +27,8 @@ type machine struct {
 	tunnels *tunnels
 	// probes are the open probe sockets, by link.
 	probes map[string]*probeSocket
+	// elections are the open sockets for floating addresses.
+	elections []*electionSocket
 }
 
 func newMachine(h *Host) *machine {
@@ -103,7 +105,7 @@ func (p *process) Close() error {
 func (p *process) WireGuard(string) (sys.WireGuard, error) { return wireGuard{p.machine}, nil }
 
 // Ports implements kernel.Host.
-func (p *process) Ports() kernel.Ports { return ports{p.Fake.Ports(), p.machine} }
+func (p *process) Ports() kernel.Ports { return ports{p.Fake.Ports(), p.machine, p} }
 
 // Container implements kernel.Host.
 func (p *process) Container() kernel.Container { return container{p.Fake.Container()} }
@@ -122,6 +124,7 @@ func (n namespaces) Identity(ctx context.Context, path string) (string, error) {
 type ports struct {
 	kernel.Ports
 	machine *machine
+	process *process
 }
 
 // Dial implements kernel.Ports. The engine dials only to learn its source address.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 	"strconv"
 	"time"
@@ -83,6 +84,7 @@ func hostView() view[httpapi.Host] {
 			}},
 			{"PATH", func(h httpapi.Host, _ bool) string { return hostPath(h) }},
 			{"MTU", func(h httpapi.Host, _ bool) string { return hostMTU(h) }},
+			{"FLOATING", func(h httpapi.Host, _ bool) string { return joined(*cmp.Or(h.Floating, new([]netip.Addr))) }},
 		},
 		filters: map[string]func(httpapi.Host, string) bool{
 			"name": func(h httpapi.Host, v string) bool { return h.Name == v },

@@ -38,7 +38,8 @@ func (a *app) serviceCreateCommand() *cobra.Command {
 		Example: `  dnet service create web.shop
   dnet run --network shop --service web -- server
   podman run --network shop --network-alias web server
-  dnet service create --check http:80/healthz --session-affinity ClientIP --port http=80 web.shop`,
+  dnet service create --check http:80/healthz --session-affinity ClientIP --port http=80 web.shop
+  dnet service create --publish 192.0.2.100:443:443 --floating web.shop`,
 		Args: exactly("SERVICE[.NETWORK]"), ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	flags := cmd.Flags()
@@ -49,6 +50,7 @@ func (a *app) serviceCreateCommand() *cobra.Command {
 	flags.StringVar(&create.EndpointMode, "endpoint-mode", "", "vip for a virtual IP, or dnsrr for DNS round robin (default vip)")
 	flags.StringArrayVarP(&publish, "publish", "p", nil, "publish a `port` on all hosts, as [[IP:]PORT:]PORT[/PROTOCOL]; repeatable")
 	flags.StringSliceVar(&create.IngressHosts, "publish-on", nil, "publish only on these comma-separated `hosts` (default: all)")
+	flags.BoolVar(&create.Floating, "floating", false, floatingUsage)
 	flags.StringArrayVar(&create.Ports, "port", nil, "named `port` for SRV records, as NAME=PORT[/PROTOCOL]; repeatable")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Client, args []string) (err error) {
 		if create.Name, create.Network, err = splitService(args[0]); err != nil {
@@ -215,6 +217,9 @@ func serviceView() view[httpapi.Endpoint] {
 		{"DRAINING", balanceColumn(func(s *httpapi.ServiceStatus) int { return s.Draining })},
 		{"CONNECTIONS", balanceColumn(func(s *httpapi.ServiceStatus) int { return s.Connections })},
 		{"HOST", func(e httpapi.Endpoint, _ bool) string { return e.Host }},
+		{"FLOATING", func(e httpapi.Endpoint, _ bool) string {
+			return floatingHolders(e.Floating)
+		}},
 	}
 	return v
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -13,6 +14,17 @@ import (
 
 // nameWidth limits names so that an IPv6 VIP and the backend count still fit in lineWidth.
 const nameWidth = 24
+
+const floatingUsage = "keep each IP address of --publish on one live host, which announces it"
+
+// floatingHolders returns text such as "192.0.2.100 on rack1".
+func floatingHolders(addresses []httpapi.FloatingAddress) string {
+	var out []string
+	for _, a := range addresses {
+		out = append(out, a.Address.String()+" on "+cmp.Or(printable(a.Host), "no host"))
+	}
+	return strings.Join(out, ", ")
+}
 
 // listBalanced lists the endpoints that are load-balanced services. Filters, JSON and templates
 // see the same fields as in the full list; only the table differs.
@@ -62,7 +74,11 @@ func balancedTable(services []httpapi.BalancedService, whole bool) string {
 			vips = []string{"(dnsrr)"}
 		}
 		for _, port := range s.IngressPorts {
-			ports = append(ports, arrow(port))
+			text := arrow(port)
+			if i := slices.IndexFunc(s.Floating, func(a httpapi.FloatingAddress) bool { return a.Address == port.HostIP }); i >= 0 {
+				text += " on " + cmp.Or(printable(s.Floating[i].Host), "no host")
+			}
+			ports = append(ports, text)
 		}
 		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%d/%d\t%s\n", shorten(s.Name, nameWidth), shorten(s.Network, nameWidth),
 			strings.Join(vips, " "), s.Ready, len(s.Members), strings.Join(ports, ", "))

@@ -15,6 +15,7 @@ import (
 func (a *app) serviceUpdateCommand() *cobra.Command {
 	var aliases, publish, hosts, ports []string
 	var check, affinity string
+	var floating bool
 	cmd := &cobra.Command{
 		Use: "update SERVICE[.NETWORK]", Short: "Change a load-balanced service",
 		Long: `Change a load-balanced service, from any host. It keeps its VIPs and open connections. Each flag
@@ -29,6 +30,7 @@ replaces the whole setting, and an empty value clears it.`,
 	flags.StringVar(&affinity, "session-affinity", "", "ClientIP sends all connections of a client to one backend, and None does not")
 	flags.StringArrayVarP(&publish, "publish", "p", nil, "publish a `port` on all hosts, as [[IP:]PORT:]PORT[/PROTOCOL]; repeatable")
 	flags.StringSliceVar(&hosts, "publish-on", nil, "publish only on these comma-separated `hosts`")
+	flags.BoolVar(&floating, "floating", false, floatingUsage)
 	flags.StringArrayVar(&ports, "port", nil, "named `port` for SRV records, as NAME=PORT[/PROTOCOL]; repeatable")
 	list := func(flag string, values []string) *[]string {
 		if !flags.Changed(flag) {
@@ -43,6 +45,9 @@ replaces the whole setting, and an empty value clears it.`,
 		}
 		if flags.Changed("session-affinity") {
 			update.SessionAffinity = &affinity
+		}
+		if flags.Changed("floating") {
+			update.Floating = &floating
 		}
 		if texts := list("publish", publish); texts != nil {
 			mappings, err := parsePorts(*texts)

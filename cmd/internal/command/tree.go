@@ -88,6 +88,9 @@ func serviceNode(s topology.Service) node {
 		}
 		out.text += "  " + arrows(s.Ports) + " on " + where
 	}
+	if len(s.Floating) > 0 {
+		out.text += "; floating " + floatingHolders(s.Floating)
+	}
 	for _, m := range s.Members {
 		state := m.State
 		if m.Reason != "" {

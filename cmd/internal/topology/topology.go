@@ -85,6 +85,8 @@ type Service struct {
 	// Ports are published on all hosts, or on those named in PortHosts.
 	Ports     []httpapi.PortMapping `json:"ports"`
 	PortHosts []string              `json:"port_hosts"`
+	// Floating has the floating addresses of Ports, with their holders.
+	Floating []httpapi.FloatingAddress `json:"floating,omitempty"`
 	// Members are sorted by name.
 	Members []Member `json:"members"`
 }
@@ -244,7 +246,7 @@ func (b *builder) balanced() []Service {
 	for _, s := range b.services {
 		one := Service{
 			Name: s.Name, Network: s.Network, NetworkID: s.NetworkID, Addresses: list(s.Addresses),
-			Ports: list(s.IngressPorts), PortHosts: list(s.IngressHosts), Members: []Member{},
+			Ports: list(s.IngressPorts), PortHosts: list(s.IngressHosts), Floating: s.Floating, Members: []Member{},
 		}
 		for _, m := range s.Members {
 			host := own

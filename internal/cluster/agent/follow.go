@@ -36,7 +36,8 @@ func (a *Agent) followSelf(p cnm.Pair[cnm.Self]) {
 	case is == nil:
 	case was.Underlay != is.Underlay || !slices.Equal(was.WireGuard, is.WireGuard) || was.Rotation != is.Rotation:
 		a.selfChanged()
-	case was.RotationWaits != is.RotationWaits || !slices.Equal(was.Subnets, is.Subnets):
+	case was.RotationWaits != is.RotationWaits || !slices.Equal(was.Subnets, is.Subnets),
+		!slices.Equal(was.Segments, is.Segments) || !slices.Equal(was.Candidacies, is.Candidacies):
 		a.Table.Report()
 	}
 }

@@ -58,6 +58,7 @@ func (h *Host) Record() cluster.Host { return h.RecordOf(h.Core.View().Self()) }
 // RecordOf is Record for a Self that may not be committed yet.
 func (h *Host) RecordOf(self *cnm.Self) cluster.Host {
 	out := cluster.Host{Address: self.Address, MTU: min(self.LinkMTU, cmp.Or(self.PathMTU, self.LinkMTU)), Subnets: self.Subnets}
+	out.Segments, out.Candidacies = self.Segments, self.Candidacies
 	if self.Address.IsValid() {
 		out.Rotation, out.Waits = self.Rotation, self.RotationWaits
 		for _, link := range self.WireGuard {

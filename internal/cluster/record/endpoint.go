@@ -114,6 +114,8 @@ func checkOptions(p *cluster.Place) error {
 	switch {
 	case strings.HasPrefix(p.HealthCheck, cnm.CheckByProgram):
 		return errors.New("exec health checks are not allowed on cluster networks")
+	case !p.Service && len(cnm.FloatingAddresses(p.IngressPorts)) > 0:
+		return errors.New("a worker cannot declare a floating address")
 	case !p.Service:
 	case len(p.Names) == 0 || p.Names[0] != p.Name:
 		return errors.New("it is a service that answers to another name than its own")

@@ -31,6 +31,8 @@ func TestEndpointInEachKindOfNetwork(t *testing.T) {
 		{`"schema":99`, `"name":"db"`, false},
 		{`"schema":3`, `"memberOf":"front","ingressPorts":[{"protocol":6,"port":80,"hostPort":8080}]`, true},
 		{`"schema":3`, `"memberOf":"front","ingressPorts":[{"protocol":1,"port":80,"hostPort":8080}]`, false},
+		{`"schema":3`, `"memberOf":"front","ingressPorts":[{"protocol":6,"port":80,"hostIP":"192.0.2.100","hostPort":80}]`, true},
+		{`"schema":3`, `"memberOf":"front","ingressPorts":[{"protocol":6,"port":80,"hostIP":"192.0.2.100","hostPort":80,"floating":true}]`, false},
 		{`"schema":3`, `"service":true,"implied":true,"names":["web"]`, true},
 		{`"schema":3`, `"service":true,"implied":true,"names":["web","db"]`, false},
 		{`"schema":3`, `"service":true,"implied":true,"names":["db"]`, false},

@@ -3,9 +3,12 @@ package record
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/docker/libnetwork/internal/cluster"
+	"github.com/docker/libnetwork/internal/cnm"
 )
 
 const (
@@ -24,6 +27,8 @@ func CheckHost(key string, h *cluster.Host, worker bool) error {
 		return fmt.Errorf("its address %s is not a unicast address", h.Address)
 	case len(h.Keys) > mostKeys:
 		return fmt.Errorf("it has %d WireGuard keys", len(h.Keys))
+	case slices.ContainsFunc(h.Candidacies, func(c cnm.Candidacy) bool { return strings.ContainsFunc(c.Problem, unicode.IsControl) }):
+		return errors.New("the state of a floating address has control characters")
 	}
 	for _, p := range h.Keys {
 		if p.Endpoint.IsValid() && (!isUnicast(p.Endpoint.Addr()) || p.Endpoint.Port() == 0) {

@@ -182,19 +182,20 @@ func (t *Table) Cluster() *cnm.Cluster {
 	own := t.local.Record()
 	t.mu.Lock()
 	out := &cnm.Cluster{Live: t.placesLive && t.hostsLive, Moved: !t.hostsLive && t.recorded != own.Address}
+	out.Worker = t.admissions[t.Node].Worker
 	hosts, known := t.vettedHosts(), t.others != nil
 	t.mu.Unlock()
 	if out.Legacy, out.Formats = t.Legacy(), formats(hosts); known {
 		out.Nodes = make([]cnm.Node, 0, len(hosts))
 	}
 	for _, h := range hosts {
-		node := cnm.Node{ID: h.ID}
+		node := cnm.Node{ID: h.ID, Name: cmp.Or(h.Name, cluster.ShortNode(h.ID)), Down: t.Down(h.ID), Segments: h.Segments, Candidacies: h.Candidacies}
 		if obstacle(own, h) == "" {
 			node.Address = h.Address
 		}
 		for _, p := range h.Keys {
 			node.Peers = append(node.Peers, netstate.WireGuardPeer{
-				Name: cmp.Or(h.Name, cluster.ShortNode(h.ID)), Key: p.Key, Endpoint: p.Endpoint, Sources: []netip.Addr{p.Key.Address()},
+				Name: node.Name, Key: p.Key, Endpoint: p.Endpoint, Sources: []netip.Addr{p.Key.Address()},
 				Greet: len(h.Keys) > 1, Steered: cluster.Steered(own, h), Down: t.liveness.State(liveness.Path{Node: h.ID, Encrypted: true}) == liveness.Down,
 			})
 		}
@@ -236,7 +237,8 @@ func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreCh
 // sameHost reports whether a report says nothing new that features depend on.
 func sameHost(a, b cluster.Host) bool {
 	return a.Address == b.Address && a.MTU == b.MTU && a.Rotation == b.Rotation && a.Reads == b.Reads && a.Name == b.Name &&
-		a.Receipts == b.Receipts && slices.Equal(a.Keys, b.Keys) && a.Reach.Equal(b.Reach)
+		a.Receipts == b.Receipts && slices.Equal(a.Keys, b.Keys) && a.Reach.Equal(b.Reach) &&
+		slices.Equal(a.Segments, b.Segments) && slices.Equal(a.Candidacies, b.Candidacies)
 }
 
 // setHosts applies changes, and adds those that it could read to dirty. A mere heartbeat is not a change, and costs the same among any

@@ -20,13 +20,29 @@ func (u *Underlay) readSubnets(ctx context.Context) ([]netip.Prefix, error) {
 	if err != nil {
 		return nil, err
 	}
-	subnets = slices.DeleteFunc(subnets, func(p netip.Prefix) bool { return !p.Addr().Is4() || !p.Addr().IsPrivate() })
+	isFloating := func(p netip.Prefix) bool {
+		return p.IsSingleIP() && slices.ContainsFunc(u.Core.View().Self().Candidacies, func(c cnm.Candidacy) bool { return c.Address == p.Addr() })
+	}
+	subnets = slices.DeleteFunc(subnets, func(p netip.Prefix) bool { return !p.Addr().Is4() || !p.Addr().IsPrivate() || isFloating(p) })
 	slices.SortFunc(subnets, func(a, b netip.Prefix) int { return cmp.Or(a.Bits()-b.Bits(), a.Addr().Compare(b.Addr())) })
 	subnets = slices.Compact(subnets)
 	return subnets[:min(len(subnets), cluster.MaxSubnets)], nil
 }
 
-// FollowSubnets publishes these subnets until ctx is done.
+// readSegments returns the subnets of this host's Ethernet links.
+func (u *Underlay) readSegments(ctx context.Context) (out []netip.Prefix, err error) {
+	segments, err := u.Host.Ports().Segments(ctx, netip.Addr{})
+	for _, s := range segments {
+		if !s.Prefix.IsSingleIP() {
+			out = append(out, s.Prefix.Masked())
+		}
+	}
+	slices.SortFunc(out, netip.Prefix.Compare)
+	out = slices.Compact(out)
+	return out[:min(len(out), cluster.MaxSubnets)], err
+}
+
+// FollowSubnets publishes both kinds of subnet until ctx is done.
 func (u *Underlay) FollowSubnets(ctx context.Context) {
 	for {
 		select {
@@ -36,6 +52,9 @@ func (u *Underlay) FollowSubnets(ctx context.Context) {
 		}
 		if subnets, err := u.readSubnets(ctx); err == nil && !slices.Equal(subnets, u.Core.View().Self().Subnets) {
 			_ = u.Core.SetSelf(ctx, func(self *cnm.Self) { self.Subnets = subnets }) // the next round commits them again
+		}
+		if segments, err := u.readSegments(ctx); err == nil && !slices.Equal(segments, u.Core.View().Self().Segments) {
+			_ = u.Core.SetSelf(ctx, func(self *cnm.Self) { self.Segments = segments }) // likewise
 		}
 	}
 }

@@ -211,5 +211,6 @@ func (u *Underlay) Open(ctx context.Context, shared *store.Table, disk cnm.Store
 	}
 	found.MTU = cmp.Or(min(found.LinkMTU, found.MTU), found.LinkMTU)
 	subnets, _ := u.readSubnets(ctx) // FollowSubnets reads them again
-	u.Core.LoadSelf(func(self *cnm.Self) { self.Underlay, self.Subnets = found, subnets })
+	segments, _ := u.readSegments(ctx)
+	u.Core.LoadSelf(func(self *cnm.Self) { self.Underlay, self.Subnets, self.Segments = found, subnets, segments })
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/kernel/sys"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -135,6 +136,12 @@ func (p fakePorts) DialChecked(ctx context.Context, network, address string) (ne
 }
 
 func (fakePorts) Probes(context.Context, string) (kernel.ProbeSocket, error) {
+	return nil, cnm.E("", cnm.Unsupported, errors.New("the fake host sends no packets"))
+}
+
+func (fakePorts) Segments(context.Context, netip.Addr) ([]netstate.Segment, error) { return nil, nil }
+
+func (fakePorts) Election(context.Context, netstate.Segment, netip.Addr) (sys.ElectionSocket, error) {
 	return nil, cnm.E("", cnm.Unsupported, errors.New("the fake host sends no packets"))
 }
 

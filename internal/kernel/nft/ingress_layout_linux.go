@@ -25,12 +25,13 @@ type ingressLayout struct {
 }
 
 const (
-	chainCame     = "came"
-	chainDecide   = "decide"
-	chainTake     = "take"
-	chainDecideIn = "decide-in"
-	chainBack     = "back"
-	chainTrue     = "true-source"
+	chainCame      = "came"
+	chainDecide    = "decide"
+	chainTake      = "take"
+	chainDecideIn  = "decide-in"
+	chainBack      = "back"
+	chainTrue      = "true-source"
+	chainReturning = "returning"
 )
 
 // icmp6TooBig is the ICMPv6 type of Packet Too Big (RFC 4443 section 3.2).
@@ -125,7 +126,7 @@ func (l ingressLayout) returning() chain {
 			static("the same zone for Packet Too Big about their replies", icmp6(icmp6TooBig), quoted(l.destination), l.lend(l.destination), toHost(), setOriginalZone(returningZone)),
 			static("restore the destination of Packet Too Big", icmp6(icmp6TooBig), quoted(l.source), l.lend(l.destination)))
 	}
-	return base("returning", nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter, rules...)
+	return base(chainReturning, nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter, rules...)
 }
 
 // decide finds new connections to published ports.

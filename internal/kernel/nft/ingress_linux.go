@@ -73,6 +73,11 @@ func (i *Ingress) layout(f family, want *netstate.Ingress) ingressLayout {
 	if !i.noZones {
 		l.chains = append(l.chains, l.returning())
 	}
+	if slices.ContainsFunc(want.Ports, func(p netstate.IngressPort) bool {
+		return p.Floating.IsValid() && p.Floating.Is6() == (f.suffix == ipv6)
+	}) {
+		l.addFloating()
+	}
 	if want.IPv4Only && f.suffix == ipv6 {
 		// One chain stays, to drop new connections from a tunnel whose IPv6 somebody enables. It sees first packets only.
 		l.chains = slices.DeleteFunc(l.chains, func(c chain) bool { return c.hook != nil && c.name != chainDecideIn })
@@ -190,10 +195,15 @@ func (l ingressLayout) elements(want *netstate.Ingress) map[string]elements {
 			out[e.set].putInterval(nil, e.item.Key, e.item.KeyEnd)
 		}
 	}
+	tags := make(map[uint16]bool)
 	for _, p := range want.Ports {
 		protocol, slots := []byte{byte(p.Protocol)}, p.IPv4
 		if l.suffix == ipv6 {
 			slots = p.IPv6
+		}
+		if p.Floating.IsValid() {
+			l.addFloatingPort(out, p, slots, tags)
+			continue
 		}
 		if p.PortEnd != 0 {
 			l.addRange(out, p, slots)

@@ -76,7 +76,15 @@ func (l ingressLayout) addRange(sets map[string]elements, p netstate.IngressPort
 	if !p.Closed {
 		l.openRange(sets, p)
 	}
-	var shift uint16
+	shift := addTaggedSlots(sets, p, tag, slots)
+	for asked := int(p.Port); shift != 0 && asked <= int(p.PortEnd); asked++ {
+		sets[setShiftedPorts].put(port(uint16(asked)+shift), protocol, port(uint16(asked)))
+	}
+}
+
+// addTaggedSlots adds the slots of a tag, and returns the offset of the backends' ports from the published ones.
+func addTaggedSlots(sets map[string]elements, p netstate.IngressPort, tag []byte, slots []netstate.IngressSlot) (shift uint16) {
+	protocol := number(p.Protocol)
 	for number, slot := range slots {
 		key := [][]byte{protocol, tag, native(uint32(number))}
 		if slot.Host != 0 {
@@ -90,9 +98,7 @@ func (l ingressLayout) addRange(sets map[string]elements, p netstate.IngressPort
 			sets[back].put(slot.Target.Addr().AsSlice(), key...)
 		}
 	}
-	for asked := int(p.Port); shift != 0 && asked <= int(p.PortEnd); asked++ {
-		sets[setShiftedPorts].put(port(uint16(asked)+shift), protocol, port(uint16(asked)))
-	}
+	return shift
 }
 
 // openRange adds the elements that make a range take new connections.

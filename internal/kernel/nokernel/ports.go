@@ -43,6 +43,12 @@ func (ports) Probes(context.Context, string) (sys.ProbeSocket, error) {
 	return nil, Unsupported("liveness probes")
 }
 
+func (ports) Segments(context.Context, netip.Addr) ([]netstate.Segment, error) { return nil, nil }
+
+func (ports) Election(context.Context, netstate.Segment, netip.Addr) (sys.ElectionSocket, error) {
+	return nil, Unsupported("floating addresses")
+}
+
 func (ports) DHCP(context.Context, string, uint32) (cnm.ClientSocket, error) {
 	return nil, Unsupported("DHCP")
 }

@@ -2,6 +2,7 @@ package rtnl
 
 import (
 	"encoding/binary"
+	"math"
 	"net/netip"
 
 	"github.com/vishvananda/netlink/nl"
@@ -19,6 +20,7 @@ type Addr struct {
 	Link     int // index
 	Prefix   netip.Prefix
 	Protocol uint8
+	Metric   uint32
 }
 
 // AddAddr sets an address, without duplicate address detection.
@@ -27,6 +29,19 @@ func AddAddr(link int, prefix netip.Prefix) Request {
 	r.AddData(nl.NewRtAttr(ifaProto, []byte{Protocol}))
 	if prefix.Addr().Is4() && prefix.Bits() < 31 {
 		r.AddData(nl.NewRtAttr(unix.IFA_BROADCAST, broadcast(prefix)))
+	}
+	return Request{message: r}
+}
+
+// AddFloatingAddr adds a single address without a route, which the kernel does not choose as the source of the host's own
+// connections. It fails if the link has the address already.
+func AddFloatingAddr(link int, address netip.Addr, metric uint32) Request {
+	r := addrRequest(unix.RTM_NEWADDR, unix.NLM_F_CREATE|unix.NLM_F_EXCL, link, netip.PrefixFrom(address, address.BitLen()))
+	r.AddData(nl.NewRtAttr(unix.IFA_RT_PRIORITY, nl.Uint32Attr(metric)))
+	if address.Is6() { // deprecated, by a preferred lifetime of zero (RFC 6724 section 5, rule 3)
+		r.AddData(nl.NewRtAttr(unix.IFA_FLAGS, nl.Uint32Attr(unix.IFA_F_NODAD|unix.IFA_F_NOPREFIXROUTE)))
+		lifetimes := nl.IfaCacheInfo{IfaCacheinfo: unix.IfaCacheinfo{Valid: math.MaxUint32}}
+		r.AddData(nl.NewRtAttr(unix.IFA_CACHEINFO, lifetimes.Serialize()))
 	}
 	return Request{message: r}
 }
@@ -98,6 +113,8 @@ func parseAddr(body []byte) (Addr, bool) {
 			address, _ = netip.AddrFromSlice(attribute.value)
 		case unix.IFA_LOCAL:
 			local, _ = netip.AddrFromSlice(attribute.value)
+		case unix.IFA_RT_PRIORITY:
+			a.Metric = number(attribute.value)
 		case ifaProto:
 			if len(attribute.value) > 0 {
 				a.Protocol = attribute.value[0]

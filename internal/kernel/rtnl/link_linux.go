@@ -29,6 +29,8 @@ type Link struct {
 	Loop   bool // the loopback
 	// Ethernet links have MAC addresses and Ethernet frames.
 	Ethernet bool
+	// Carrier is true if the link is up and connected. NoARP is true if it resolves no neighbours.
+	Carrier, NoARP bool
 	// Queue is the kind of the queueing discipline for what the link sends.
 	Queue  string
 	NoIPv6 bool // the kernel gives it no IPv6 address of its own
@@ -279,6 +281,8 @@ func parseLink(body []byte) (Link, bool) {
 		Loop:  header.Flags&unix.IFF_LOOPBACK != 0,
 
 		Ethernet: header.Type == unix.ARPHRD_ETHER && header.Flags&unix.IFF_LOOPBACK == 0,
+		Carrier:  header.Flags&unix.IFF_LOWER_UP != 0,
+		NoARP:    header.Flags&unix.IFF_NOARP != 0,
 	}
 	for _, a := range attributes {
 		l.parseAttribute(a.kind, a.value)

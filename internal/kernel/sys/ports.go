@@ -37,6 +37,8 @@ type Ports interface {
 	DialChecked(ctx context.Context, network, address string) (net.Conn, error)
 	// Probes opens a socket on a tunnel to other hosts.
 	Probes(ctx context.Context, link string) (ProbeSocket, error)
+	// Segments is for floating addresses.
+	Segments
 	// ClientSockets are for DHCP. A link that is down is Unavailable.
 	cnm.ClientSockets
 }

@@ -50,6 +50,7 @@ func (d *daemon) serve(ctx context.Context, listeners []listener) error {
 	}
 	hurried := d.unlessHurried(func() {
 		stopWatchdog()
+		d.handOverFloating()
 		d.shutDown(servers)
 	})
 	for _, s := range servers {

@@ -110,14 +110,16 @@ export class Why {
 			if (port) [this.field("port").value, this.field("protocol").value] = [String(port), protocol || "tcp"];
 			return Boolean(name);
 		};
+		const floating = to.kind === "service" ? to.service.floating?.find((one) => one.address === to.service.ports[0]?.host_ip) : undefined;
 		if (from.kind === "outside") {
-			const publisher = to.kind === "service" ? this.model?.hosts.find((host) => to.service.port_hosts.includes(host.name)) : hostOf(to);
+			const names = floating ? [floating.host] : to.kind === "service" ? to.service.port_hosts : [];
+			const publisher = to.kind === "service" ? this.model?.hosts.find((host) => names.includes(host.name)) : hostOf(to);
 			this.field("host").value = publisher?.key ?? "";
 		}
 		if (to.kind === "host") return set(this.field("host").value === to.host.key ? "host" : to.host.address);
 		const receiver = to.kind === "service" ? to.service : to.one;
 		const published = receiver.ports.find((port) => port.host_port);
-		if (from.kind === "outside" && published) return set("host", published.host_port, published.protocol);
+		if (from.kind === "outside" && published) return set(floating?.address ?? "host", published.host_port, published.protocol);
 		const near = from.kind === "container" && this.model?.networksOf(from.one).some((network) => network.id === to.network.id);
 		const resolves = to.kind === "service" || (to.one.id === to.one.name && to.network.containers.filter((one) => one.name === to.one.name).length === 1);
 		const name = near && resolves ? receiver.name : receiver.addresses[0] ?? receiver.name;

@@ -225,6 +225,9 @@ func (c *commit) endpoint(_ string, w remotestore.Write) error {
 		if !was.Service || was.Implied || slices.ContainsFunc(aliases, func(alias string) bool { return !slices.Contains(was.Names, alias) }) {
 			return errors.New("it is a service; " + errShared.Error())
 		}
+		if slices.ContainsFunc(cnm.FloatingAddresses(is.IngressPorts), func(a netip.Addr) bool { return !slices.Contains(cnm.FloatingAddresses(was.IngressPorts), a) }) {
+			return errors.New("a worker cannot declare a floating address")
+		}
 	}
 	return record.CheckEndpoint(&c.after, w.Key, is, &was)
 }

@@ -88,6 +88,8 @@ func TestRights(t *testing.T) {
 		`global/endpoint/n/mine {"schema":3,"node":"me","networkID":"n","name":"web","addresses":["10.0.0.2","198.51.100.9"]}`,
 		`global/endpoint/n/mine {"schema":3,"node":"me","networkID":"n","name":"web","mac":"ff:ff:ff:ff:ff:ff"}`,
 		`global/endpoint/n/mine {"schema":99,"node":"me","networkID":"n","name":"web"}`,
+		`global/endpoint/n/handed {"schema":3,"node":"me","networkID":"n","name":"api","names":["api"],"service":true,` +
+			`"ingressPorts":[{"protocol":6,"port":80,"hostIP":"192.0.2.100","hostPort":80,"floating":true}]}`,
 		`global/endpoint/n/handed {"schema":3,"node":"me","networkID":"n","name":"api","names":["api","db"],"service":true}`,
 		`global/admission/me {"schema":99,"id":"me","address":"192.0.2.2","key_sum":"AQ==","worker":true}`,
 		`global/host/me {"schema":3,"id":"me"}`, `global/host/me {"schema":3,"reads":4,"id":"me","rotation":9223372036854775807}`,

@@ -13,7 +13,7 @@ import (
 // addressesOf returns the addresses at which the service publishes a binding's ports; nil if one binding is for all addresses.
 func (s service) addressesOf(b cnm.PortBinding) (out []netip.Addr) {
 	for _, p := range s.ports {
-		if p.Protocol != b.Protocol || !p.HostPorts().Contains(b.HostPort) || p.Port-p.HostPort != b.Port-b.HostPort {
+		if p.Protocol != b.Protocol || !p.HostPorts().Contains(b.HostPort) || p.Port-p.HostPort != b.Port-b.HostPort || floatingAddress(p) != floatingAddress(b) {
 			continue
 		}
 		if !p.HostIP.IsValid() {
@@ -22,6 +22,14 @@ func (s service) addressesOf(b cnm.PortBinding) (out []netip.Addr) {
 		out = append(out, p.HostIP)
 	}
 	return out
+}
+
+// floatingAddress returns the zero Addr for a binding without one.
+func floatingAddress(b cnm.PortBinding) netip.Addr {
+	if b.Floating && b.HostIP.IsGlobalUnicast() {
+		return b.HostIP
+	}
+	return netip.Addr{}
 }
 
 // Serves reports whether the port is published at an address of the host, for one of its own processes or for others.

@@ -188,21 +188,28 @@ type Answer struct {
 	Addresses []netip.Addr
 	// NoLoopback is true in a range that is too long for the userland proxy.
 	NoLoopback bool
+	// InRange is true for a port of a range, at which backends need not listen.
+	InRange bool
 }
 
-// At returns what is published at a port; false if nothing is.
-func (f *Feature) At(protocol netstate.Protocol, port uint16, ipv6 bool) (Answer, bool) {
+// At returns what is published at a port; false if nothing is. Unless the address is a floating one, only its family matters.
+func (f *Feature) At(protocol netstate.Protocol, port uint16, address netip.Addr) (Answer, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	p, is := find(f.published, portKey{uint8(protocol), port})
+	key := portKey{uint8(protocol), port, address}
+	p, is := find(f.published, key)
+	if !is {
+		key.floating = netip.Addr{}
+		p, is = find(f.published, key)
+	}
 	if !is {
 		return Answer{}, false
 	}
 	out, family := Answer{Network: p.network, Service: p.name, Port: p.port, Ready: make(map[string]int), Closed: p.closed, Addresses: p.addresses}, four
-	if ipv6 {
+	if address.Is6() {
 		family = six
 	}
-	out.NoLoopback = p.count > cnm.MostProxiedPorts
+	out.NoLoopback, out.InRange = p.count > cnm.MostProxiedPorts, p.inRange(key)
 	for _, m := range p.members {
 		if !m.reached[family] {
 			continue
@@ -219,12 +226,12 @@ func (f *Feature) HostPorts(protocol netstate.Protocol) (out []uint16) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for key, p := range f.published {
-		if key.protocol == uint8(protocol) && p.count == 1 {
+		if key.protocol == uint8(protocol) && !p.inRange(key) {
 			out = append(out, key.port)
 		}
 	}
 	slices.Sort(out)
-	return out
+	return slices.Compact(out)
 }
 
 // changed queues a refresh that reads a network's services again.

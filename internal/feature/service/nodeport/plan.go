@@ -12,7 +12,6 @@ import (
 
 	"github.com/docker/libnetwork/internal/cnm"
 	overlaydriver "github.com/docker/libnetwork/internal/drivers/overlay"
-	"github.com/docker/libnetwork/internal/feature/policy"
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
@@ -107,7 +106,7 @@ func (n *numbers) of(e end) (int, error) {
 }
 
 func (k portKey) compare(o portKey) int {
-	return cmp.Or(cmp.Compare(k.port, o.port), cmp.Compare(k.protocol, o.protocol))
+	return cmp.Or(k.floating.Compare(o.floating), cmp.Compare(k.port, o.port), cmp.Compare(k.protocol, o.protocol))
 }
 
 // plan says what the firewall does.
@@ -128,12 +127,12 @@ func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cn
 			numbers[end{h.Encrypted, host.ID}] = host.Number
 		}
 	}
-	wanted = joinRanges(wanted)
+	out.Filters, wanted = filters(v, wanted), joinRanges(wanted)
 	for _, key := range slices.SortedFunc(maps.Keys(wanted), portKey.compare) {
 		p := wanted[key]
 		encrypted := f.Drivers.PlanOf(p.network).Encrypted
 		number := func(host string) int { return numbers[end{encrypted, host}] }
-		port := netstate.IngressPort{Protocol: netstate.Protocol(key.protocol), Port: key.port, Closed: p.closed, Addresses: p.addresses}
+		port := netstate.IngressPort{Protocol: netstate.Protocol(key.protocol), Port: key.port, Closed: p.closed, Addresses: p.addresses, Floating: key.floating}
 		port.PortEnd = key.binding(key.port, p.count).PortEnd
 		port.IPv4, port.IPv6 = slots(p.members, four, p.port, number), slots(p.members, six, p.port, number)
 		if port.Protocol == netstate.UDP {
@@ -142,7 +141,6 @@ func (f *Feature) plan(v *cnm.View, wanted map[portKey]publication, tunnels []cn
 			port.Backends = p.tcpBackends(v, number)
 		}
 		out.Ports, out.IPv4Only = append(out.Ports, port), out.IPv4Only && len(port.IPv6) == 0
-		out.Filters = append(out.Filters, p.filters(v, key)...)
 	}
 	return out
 }
@@ -153,19 +151,6 @@ func (p publication) backends(number func(host string) int) (out []netstate.Ingr
 		for family, reached := range m.reached {
 			if reached {
 				out = append(out, netstate.IngressBackend{IPv6: family == six, Host: number(m.host), Target: netip.AddrPortFrom(m.targets[family], p.port)})
-			}
-		}
-	}
-	return out
-}
-
-// filters apply the policies of the service's network to this host's backends, whichever network the port enters them by.
-func (p publication) filters(v *cnm.View, key portKey) (out []netstate.Intent) {
-	port := key.binding(p.port, p.count)
-	for _, m := range p.members {
-		for _, target := range m.targets {
-			if m.endpoint != nil && target.IsValid() {
-				out = append(out, policy.ServiceFilter(v, m.endpoint, target, port)...)
 			}
 		}
 	}

@@ -90,7 +90,7 @@ func TestPublished(t *testing.T) {
 	one, two := &cnm.Network{ID: "1", Name: "one"}, &cnm.Network{ID: "2", Name: "two"}
 	all := []service{{network: one, name: "web", ports: []cnm.PortBinding{port}}, {network: two, name: "web", ports: []cnm.PortBinding{port}}}
 	ports, err := published(all)
-	if got := ports[portKey{port.Protocol, 80}]; got.network != one || got.port != 8080 || err == nil {
+	if got := ports[portKey{protocol: port.Protocol, port: 80}]; got.network != one || got.port != 8080 || err == nil {
 		t.Errorf("port 80 is that of network %v, %v", got.network, err)
 	}
 }

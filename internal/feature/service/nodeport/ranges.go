@@ -46,7 +46,7 @@ func joinRanges(parts map[portKey]publication) map[portKey]publication {
 	for _, key := range slices.SortedFunc(maps.Keys(parts), portKey.compare) {
 		p, start := parts[key], latest[key.protocol]
 		before := out[start]
-		if before.service == p.service && before.closed == p.closed && slices.Equal(before.addresses, p.addresses) &&
+		if start.floating == key.floating && before.service == p.service && before.closed == p.closed && slices.Equal(before.addresses, p.addresses) &&
 			int(start.port)+before.count == int(key.port) && int(before.port)+before.count == int(p.port) {
 			before.count += p.count
 			out[start] = before
@@ -60,12 +60,19 @@ func joinRanges(parts map[portKey]publication) map[portKey]publication {
 // find returns the publication that has a host port, with the backends' port for that one.
 func find(all map[portKey]publication, asked portKey) (publication, bool) {
 	for key, p := range all {
-		if offset := int(asked.port) - int(key.port); key.protocol == asked.protocol && offset >= 0 && offset < p.count {
+		if offset := int(asked.port) - int(key.port); key.protocol == asked.protocol && key.floating == asked.floating && offset >= 0 && offset < p.count {
 			p.port += uint16(offset)
 			return p, true
 		}
 	}
 	return publication{}, false
+}
+
+// inRange reports whether a port of the publication was published as part of a range, which other addresses' ports may have cut.
+func (p publication) inRange(key portKey) bool {
+	return slices.ContainsFunc(p.ports, func(b cnm.PortBinding) bool {
+		return b.Count() > 1 && b.Protocol == key.protocol && floatingAddress(b) == key.floating && b.HostPorts().Contains(key.port)
+	})
 }
 
 // Range is a range of host ports that this host publishes for a service.
@@ -75,12 +82,12 @@ type Range struct {
 	cnm.PortBinding
 }
 
-// Ranges returns the ranges that HostPorts leaves out, in order.
+// Ranges returns the ranges that HostPorts leaves out, in order. Those at floating addresses take no ports of the host, and are not among them.
 func (f *Feature) Ranges() (out []Range) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, key := range slices.SortedFunc(maps.Keys(f.published), portKey.compare) {
-		if p := f.published[key]; p.count > 1 && !p.closed {
+		if p := f.published[key]; p.inRange(key) && !p.closed && !key.floating.IsValid() {
 			out = append(out, Range{p.name + "." + p.network.Name, key.binding(p.port, p.count)})
 		}
 	}

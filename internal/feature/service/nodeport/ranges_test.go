@@ -13,7 +13,7 @@ import (
 // Of overlapping ranges, the first service has the common ports, and the second keeps the rest.
 func TestOverlappingRanges(t *testing.T) {
 	n, address := &cnm.Network{Name: "app"}, netip.MustParseAddr("192.0.2.1")
-	span := func(host, port uint16, count int) cnm.PortBinding { return portKey{6, host}.binding(port, count) }
+	span := func(host, port uint16, count int) cnm.PortBinding { return portKey{protocol: 6, port: host}.binding(port, count) }
 	private := span(5000, 5000, 100)
 	private.HostIP = address
 	ports, doubled := published([]service{
@@ -34,7 +34,7 @@ func TestOverlappingRanges(t *testing.T) {
 		t.Errorf("got %q, %v", got, doubled)
 	}
 	for port, want := range map[uint16]uint16{999: 0, 1499: 3499, 1501: 81, 2000: 4000, 2001: 0, 65535: 65535} {
-		if p, _ := find(ports, portKey{6, port}); p.port != want {
+		if p, _ := find(ports, portKey{protocol: 6, port: port}); p.port != want {
 			t.Errorf("port %d leads to %d, want %d", port, p.port, want)
 		}
 	}

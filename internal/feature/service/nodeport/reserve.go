@@ -32,7 +32,7 @@ func (f *Feature) reserve(ctx context.Context, wanted map[portKey]publication) (
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(wanted), portKey.compare) {
 		p := wanted[key]
-		if f.held[key] != nil || !isNamed(p.hosts) {
+		if f.held[key] != nil || !isNamed(p.hosts) || key.floating.IsValid() { // no program of the host is reachable at a floating address
 			continue
 		}
 		holder := portmap.Holder{ID: "ingress", Name: fmt.Sprintf("service %q", p.name)}
@@ -44,7 +44,7 @@ func (f *Feature) reserve(ctx context.Context, wanted map[portKey]publication) (
 		f.held[key] = &heldPort{reservation, p.addresses, p.count}
 	}
 	for key, p := range wanted {
-		p.closed = f.held[key] == nil
+		p.closed = f.held[key] == nil && !key.floating.IsValid()
 		wanted[key] = p
 	}
 	return err
@@ -91,7 +91,7 @@ func (f *Feature) loopbackBinding(ctx context.Context, binding cnm.PortBinding) 
 	binding.HostIP = netip.IPv4Unspecified()
 	used, err := f.Sockets.InUse(ctx, protocol, binding.HostPorts())
 	if err == nil && len(used) > 0 {
-		key := portKey{binding.Protocol, used[0].Address.Port()}
+		key := portKey{protocol: binding.Protocol, port: used[0].Address.Port()}
 		err = cnm.E("", cnm.Exists, fmt.Errorf("port %d is in use by %s", key.port, cmp.Or(f.publisherOf(key), used[0].Holder, "another process")))
 	}
 	if own := f.Underlay.Outside(ctx); own.Is4() && protocol != netstate.SCTP && binding.Count() <= cnm.MostProxiedPorts {

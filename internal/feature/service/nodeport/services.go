@@ -147,6 +147,8 @@ func (f *Feature) member(v *cnm.View, one cnm.Named, elsewhere *cnm.Remote) memb
 type portKey struct {
 	protocol uint8
 	port     uint16
+	// floating is set for a port at a floating address, which is independent of the same port at other addresses.
+	floating netip.Addr
 }
 
 // published returns what is behind each port. Of two services that publish the same one, the first has it. Its ranges do not overlap.
@@ -155,7 +157,7 @@ func published(all []service) (out map[portKey]publication, doubled error) {
 	cuts := rangeCuts(all)
 	for i := range all {
 		for _, p := range cuts.split(all[i].ports) {
-			key := portKey{p.Protocol, p.HostPort}
+			key := portKey{p.Protocol, p.HostPort, floatingAddress(p)}
 			if all[i].network.Ingress { // tasks of a swarm translate the port themselves
 				p.Port = p.HostPort
 			}

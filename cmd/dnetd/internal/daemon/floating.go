@@ -1,0 +1,40 @@
+package daemon
+
+import (
+	"context"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/docker/libnetwork/engine"
+)
+
+// handOverTime bounds the question to systemd, and the release of the addresses.
+const handOverTime = 5 * time.Second
+
+// handOverFloating releases this host's floating addresses if the host or its networks are shutting down. Its kernel would go on answering for
+// them after the firewall and the tunnels have stopped. A daemon that merely stops keeps them.
+func (d *daemon) handOverFloating() {
+	e := d.engine()
+	if !slices.ContainsFunc(e.FloatingAddresses(), func(a engine.FloatingAddress) bool { return a.HostID == e.ID() }) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), handOverTime)
+	defer cancel()
+	if !d.config.Dnet.ShutdownClean && !d.hostIsStopping(ctx) {
+		return
+	}
+	if err := e.ReleaseFloatingAddresses(ctx); err != nil {
+		d.log.Error("other hosts take the floating addresses only once this one is off", "error", err)
+	}
+}
+
+// hostIsStopping reports whether the daemon runs under systemd, and that is shutting down.
+func (d *daemon) hostIsStopping(ctx context.Context) bool {
+	if d.notifier.socket == "" {
+		return false
+	}
+	state, _ := exec.CommandContext(ctx, "systemctl", "is-system-running").Output() // it fails in any state but "running"
+	return strings.TrimSpace(string(state)) == "stopping"
+}

@@ -1,0 +1,72 @@
+package floating
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// Service names a service that is published at a floating address.
+type Service struct {
+	NetworkID, Name string
+}
+
+// declaration is what all services say about one floating address.
+type declaration struct {
+	services []Service
+	// limits are the services' lists of hosts that publish them.
+	limits [][]string
+	// global and local are true if a service is in a cluster network, or in a network of this host only.
+	global, local bool
+}
+
+// admits reports whether a host publishes all of the address's services.
+func (d *declaration) admits(host string) bool {
+	return !slices.ContainsFunc(d.limits, func(hosts []string) bool { return !slices.Contains(hosts, host) })
+}
+
+// declared returns the floating addresses of all services. They are not complete while other hosts' endpoints in a network are unknown.
+func declared(v *cnm.View) (all map[netip.Addr]*declaration, complete bool) {
+	all, complete = make(map[netip.Addr]*declaration), true
+	for _, n := range v.Networks() {
+		remotes := v.Remotes(n.ID)
+		complete = complete && (n.Scope != cnm.Global || n.Dynamic || remotes != nil)
+		ports, hosts := make(map[string][]cnm.PortBinding), make(map[string][]string)
+		for id, r := range remotes {
+			switch {
+			case !r.Service:
+				ports[r.MemberOf] = append(ports[r.MemberOf], r.IngressPorts...)
+			case v.Endpoint(id) == nil: // otherwise it is moving to this host
+				ports[r.Name], hosts[r.Name] = append(ports[r.Name], r.IngressPorts...), r.IngressHosts
+			}
+		}
+		for _, ep := range v.EndpointsOf(n.ID) {
+			if ep.Balanced {
+				ports[ep.Name], hosts[ep.Name] = append(ports[ep.Name], ep.IngressPorts...), ep.IngressHosts
+			} else if ep.SandboxID != "" {
+				ports[ep.Service] = append(ports[ep.Service], ep.IngressPorts...)
+			}
+		}
+		for name, bindings := range ports {
+			for _, address := range cnm.FloatingAddresses(bindings) {
+				if !address.IsGlobalUnicast() { // another host's record is untrusted
+					continue
+				}
+				if all[address] == nil {
+					all[address] = &declaration{}
+				}
+				all[address].add(n, name, hosts[name])
+			}
+		}
+	}
+	return all, complete
+}
+
+func (d *declaration) add(n *cnm.Network, service string, hosts []string) {
+	d.services = append(d.services, Service{n.ID, service})
+	d.global, d.local = d.global || n.Scope == cnm.Global, d.local || n.Scope != cnm.Global
+	if len(hosts) > 0 {
+		d.limits = append(d.limits, hosts)
+	}
+}

@@ -1,0 +1,231 @@
+package floating
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/sys"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/backoff"
+)
+
+const (
+	// locatePause is how often a host on the segment reads its link's state, and awayPause how often any other host looks for the segment.
+	locatePause, awayPause = time.Second, 5 * time.Second
+	// failurePause is how long a host that could not take the address leaves it to the others.
+	failurePause = 5 * time.Second
+	// releaseTime bounds the removal of an address.
+	releaseTime = 10 * time.Second
+)
+
+// errWithdrawn ends an election in which this host is no longer a candidate. Any other cause leaves the address in the kernel.
+var errWithdrawn = errors.New("this host is no longer a candidate")
+
+// status is what an elector knows, for other goroutines.
+type status struct {
+	cnm.Candidacy
+	onSegment bool
+	// holder is the machine that answers for the address, if this host is a standby. Advertised is true if its daemon runs.
+	holder     netstate.MAC
+	advertised bool
+}
+
+// elector connects this host's election for one address to the kernel. Only its goroutine uses the fields after status.
+type elector struct {
+	feature *Feature
+	address netip.Addr
+	stop    context.CancelCauseFunc
+	done    chan struct{}
+	status  atomic.Pointer[status]
+
+	election
+	segment netstate.Segment
+	// socket is nil while the host cannot take part. Problem says why it cannot take the address.
+	socket   sys.ElectionSocket
+	problem  string
+	locateAt time.Time
+}
+
+// startElector starts the goroutine of an address. HeldOn is the link on which an earlier process left it, or empty.
+func startElector(ctx context.Context, f *Feature, address netip.Addr, heldOn string) *elector {
+	e := &elector{feature: f, address: address, done: make(chan struct{})}
+	e.held, e.segment.Link = heldOn != "", heldOn
+	e.status.Store(&status{Candidacy: cnm.Candidacy{Address: address, Held: e.held}})
+	ctx, e.stop = context.WithCancelCause(ctx)
+	go func() {
+		defer close(e.done)
+		for ctx.Err() == nil {
+			e.step(ctx)
+		}
+		e.finish(ctx)
+	}()
+	return e
+}
+
+func (e *elector) ended() bool {
+	select {
+	case <-e.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// step waits for the next messages or timer, and acts on them.
+func (e *elector) step(ctx context.Context) {
+	if !time.Now().Before(e.locateAt) {
+		e.locate(ctx)
+	}
+	e.report()
+	if e.socket == nil {
+		_ = backoff.Sleep(ctx, time.Until(e.locateAt)) // the caller checks ctx
+		return
+	}
+	// A timer counts only after a read that began when it was due, so a stall of this process is no silence of the holder.
+	due := !time.Now().Before(e.next)
+	messages, err := e.socket.Receive(ctx, e.next)
+	if ctx.Err() != nil {
+		return
+	} else if err != nil { // as when the link was set down
+		e.closeSocket()
+		e.locateAt = time.Now().Add(claimPause)
+		return
+	}
+	e.cutOff = cutOff(e.feature.Core.View())
+	for _, m := range messages {
+		e.hear(ctx, m)
+	}
+	if due && !time.Now().Before(e.next) {
+		e.tick(ctx)
+	}
+}
+
+// cutOff reports whether there are other hosts, and all of them are down.
+func cutOff(v *cnm.View) bool {
+	others := nodes(v)
+	return len(others) > 0 && !slices.ContainsFunc(others, func(n cnm.Node) bool { return !n.Down })
+}
+
+// locate follows the host's link to the segment. It gives the address up if the link cannot serve it, and opens or closes the socket.
+func (e *elector) locate(ctx context.Context) {
+	e.locateAt = time.Now().Add(locatePause)
+	segments, err := e.feature.Segments.Segments(ctx, e.address)
+	if err != nil { // unknown is not lost
+		return
+	}
+	at, problem := locate(segments, e.address), ""
+	switch {
+	case at.static:
+		problem = "another program has configured it on this host"
+	case at.Link == "":
+		e.locateAt = time.Now().Add(awayPause)
+	case !at.Carrier:
+		problem = fmt.Sprintf("link %q is down", at.Link)
+	}
+	usable := at.Link != "" && problem == ""
+	if e.held && (!usable || at.heldOn != at.Link) {
+		e.release(ctx, "this host has lost its link or the address")
+	}
+	if !usable || at.Segment != e.segment {
+		e.closeSocket()
+	}
+	if e.segment = at.Segment; !usable {
+		e.problem = problem
+	} else if e.socket == nil {
+		e.open(ctx)
+	}
+}
+
+// open joins the election. A host that holds the address already keeps it.
+func (e *elector) open(ctx context.Context) {
+	socket, err := e.feature.Segments.Election(ctx, e.segment, e.address)
+	if err != nil {
+		e.problem = err.Error()
+		return
+	}
+	if e.socket, e.problem = socket, ""; !e.held {
+		e.election = election{}
+	}
+	e.announcements = 1 // the link's MAC address may be new
+}
+
+func (e *elector) closeSocket() {
+	if e.socket != nil {
+		_ = e.socket.Close() // nothing is buffered for sending
+		e.socket = nil
+	}
+}
+
+// take puts the address on the link. It first ends the claims of other hosts, because the kernel may be slow.
+func (e *elector) take(ctx context.Context) {
+	e.election = election{term: e.term + 1, cutOff: e.cutOff, probed: true, announcements: announcements}
+	e.send(netstate.ElectionHold, netstate.MAC{})
+	e.held, e.problem = true, ""
+	if err := e.feature.hold(ctx, e.address, e.segment.Link); err != nil {
+		e.release(ctx, err.Error())
+		e.problem, e.next = err.Error(), time.Now().Add(failurePause)
+		return
+	}
+	e.feature.Log.Info("this host now holds a floating address", "address", e.address, "link", e.segment.Link)
+	e.announce()
+	e.next = time.Now().Add(claimPause)
+}
+
+// release removes the address, and tells the standbys.
+func (e *elector) release(ctx context.Context, reason string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
+	defer cancel()
+	_ = e.feature.hold(ctx, e.address, "") // the queue retries and logs it
+	e.feature.Log.Info("this host has released a floating address", "address", e.address, "reason", reason)
+	e.send(netstate.ElectionLeave, netstate.MAC{})
+	e.election = election{term: e.term, cutOff: e.cutOff, next: time.Now().Add(watchPause)}
+}
+
+// finish ends the election. A daemon that stops keeps the address, and has the standbys watch closely in case the host is shutting down.
+func (e *elector) finish(ctx context.Context) {
+	if e.held && errors.Is(context.Cause(ctx), errWithdrawn) {
+		e.release(ctx, errWithdrawn.Error())
+	} else if e.held {
+		e.send(netstate.ElectionLeave, netstate.MAC{})
+	}
+	e.closeSocket()
+}
+
+// send reports whether the message has left the host.
+func (e *elector) send(kind netstate.ElectionKind, to netstate.MAC) bool {
+	return e.socket != nil && e.socket.Send(e.message(kind, to)) == nil
+}
+
+func (e *elector) announce() {
+	e.announcements--
+	_ = e.socket.Announce(e.segment.MAC) // it is repeated, and a neighbour that misses all asks again
+}
+
+// report stores the status, and queues its publication if other hosts are to know of a change.
+func (e *elector) report() {
+	is := status{Candidacy: cnm.Candidacy{Address: e.address, MAC: e.segment.MAC, Held: e.held, Problem: e.problem}, onSegment: e.segment.Link != ""}
+	if e.socket != nil && !e.held {
+		is.holder, is.advertised = e.holder, recent(e.advertised)
+	}
+	// A holder of this cluster shows by its messages or its record before long.
+	if !is.holder.IsZero() && !is.advertised && !recent(e.followed) && nodeAt(e.feature.Core.View(), e.address, is.holder) == nil {
+		is.Problem = fmt.Sprintf("another machine (%s) answers for it", is.holder)
+	}
+	was := e.status.Load()
+	if *was == is {
+		return
+	}
+	e.status.Store(&is)
+	if is.Problem != was.Problem && is.Problem != "" {
+		e.feature.Log.Warn("this host cannot take a floating address", "address", e.address, "reason", is.Problem)
+	}
+	if is.Candidacy != was.Candidacy || is.onSegment != was.onSegment {
+		e.feature.Core.Queue.Add(kindPublish, "")
+	}
+}

@@ -1,0 +1,154 @@
+package floating
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/netstate"
+	"github.com/docker/libnetwork/internal/util/undo"
+)
+
+// Reserve implements cnm.Feature. It refuses floating addresses that no host could hold.
+func (f *Feature) Reserve(ctx context.Context, _ *undo.Stack, v *cnm.View, c *cnm.Change) error {
+	if c.Repair || c.Here {
+		return nil
+	}
+	for _, p := range c.Endpoints {
+		if p.Is == nil {
+			continue
+		}
+		var was cnm.Endpoint
+		if p.Was != nil {
+			was = *p.Was
+		}
+		before := cnm.FloatingAddresses(was.IngressPorts)
+		added := slices.DeleteFunc(cnm.FloatingAddresses(p.Is.IngressPorts), func(a netip.Addr) bool { return slices.Contains(before, a) })
+		limited := !slices.Equal(was.IngressHosts, p.Is.IngressHosts)
+		if len(added) == 0 && !limited {
+			continue
+		}
+		if err := f.checkEndpoint(ctx, v.With(c), p.Is, added, limited); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkEndpoint checks the addresses that an endpoint adds, and if its list of hosts is new, all addresses of its service.
+func (f *Feature) checkEndpoint(ctx context.Context, after *cnm.View, ep *cnm.Endpoint, added []netip.Addr, limited bool) error {
+	all, _ := declared(after)
+	n := after.Network(ep.NetworkID)
+	for _, address := range added {
+		if err := f.mayDeclare(after, n, address); err != nil {
+			return err
+		}
+		all[address] = cmp.Or(all[address], &declaration{})
+		all[address].add(n, ep.Service, nil) // a backend may not be connected yet
+	}
+	for address, d := range all {
+		if slices.Contains(added, address) || limited && slices.Contains(d.services, Service{ep.NetworkID, ep.Name}) {
+			if err := f.check(ctx, after, address, d); err != nil {
+				return cnm.Wrap("floating address "+address.String(), err)
+			}
+		}
+	}
+	return nil
+}
+
+// mayDeclare returns an error if this host or a network cannot have floating addresses. Package nodeport checks the other hosts' formats.
+func (f *Feature) mayDeclare(v *cnm.View, n *cnm.Network, address netip.Addr) error {
+	subject := "floating address " + address.String()
+	switch c := v.Cluster(); {
+	case c != nil && c.Worker:
+		return cnm.E(subject, cnm.Forbidden, errors.New("this host is a worker; declare the address on an administrator host"))
+	case f.Transient:
+		return cnm.E(subject, cnm.Unsupported, errors.New("it needs a daemon, and this engine is transient"))
+	case n.Dynamic:
+		return cnm.E(subject, cnm.Unsupported, errors.New("a Swarm network cannot have one"))
+	}
+	return nil
+}
+
+// check returns an error unless some host that publishes the address's services is on its segment.
+func (f *Feature) check(ctx context.Context, v *cnm.View, address netip.Addr, d *declaration) error {
+	if d.global && d.local {
+		return cnm.E("", cnm.Invalid, errors.New("services of cluster networks and of local networks cannot share it; choose another address"))
+	}
+	name, err := os.Hostname()
+	if err != nil {
+		return err
+	}
+	segments, err := f.Segments.Segments(ctx, address)
+	if err != nil {
+		return err
+	}
+	own := locate(segments, address)
+	if own.static {
+		return ownedBy(name)
+	}
+	var hosts []string
+	if own.Link != "" {
+		hosts = append(hosts, name)
+	}
+	for _, node := range nodes(v) {
+		if node.Address == address {
+			return ownedBy(node.Name)
+		}
+		if d.global && slices.ContainsFunc(node.Segments, func(p netip.Prefix) bool { return netstate.SubnetAdmits(p, address) }) {
+			hosts = append(hosts, node.Name)
+		}
+	}
+	switch {
+	case len(hosts) == 0:
+		return cnm.E("", cnm.Invalid, errors.New("it is on no host's segment; choose a free address in the subnet of a host's Ethernet link, "+
+			"or in a cloud use the provider's load balancer"))
+	case !slices.ContainsFunc(hosts, d.admits):
+		return cnm.E("", cnm.Invalid, errors.New("no host on its segment publishes all of its services; change their --publish-on"))
+	}
+	return nil
+}
+
+func ownedBy(host string) error {
+	return cnm.E("", cnm.Exists, fmt.Errorf("it is an address of host %q; choose a free one", host))
+}
+
+// nodes returns the other hosts.
+func nodes(v *cnm.View) []cnm.Node {
+	if c := v.Cluster(); c != nil {
+		return c.Nodes
+	}
+	return nil
+}
+
+// location is where this host can have an address.
+type location struct {
+	// Segment is zero if the host is not on the address's segment.
+	netstate.Segment
+	// heldOn is the link that has it as a floating address, if any. Static is true if another program has configured it.
+	heldOn string
+	static bool
+}
+
+// locate chooses the link for an address: one with a carrier, and of those the one that has it already.
+func locate(segments []netstate.Segment, address netip.Addr) (out location) {
+	for _, s := range segments {
+		if s.Prefix.Addr() == address && s.Floating {
+			out.heldOn = s.Link
+		} else if s.Prefix.Addr() == address {
+			out.static = true
+		}
+	}
+	for _, s := range segments {
+		better := out.Link == "" || s.Carrier && (!out.Carrier || s.Link == out.heldOn && out.Link != out.heldOn)
+		if better && netstate.SubnetAdmits(s.Prefix, address) {
+			out.Segment = s
+		}
+	}
+	return out
+}

@@ -1,0 +1,49 @@
+package httpserver
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/docker/libnetwork/engine"
+	"github.com/docker/libnetwork/httpapi"
+	"github.com/docker/libnetwork/internal/cnm"
+)
+
+// floatingOf returns the floating addresses of a service.
+func (s *Server) floatingOf(networkID, service string) (out []httpapi.FloatingAddress) {
+	if len(cnm.FloatingAddresses(s.engine.IngressPorts(networkID, service))) == 0 {
+		return nil
+	}
+	for _, a := range s.engine.FloatingAddresses() {
+		if slices.Contains(a.Services, engine.FloatingService{NetworkID: networkID, Name: service}) {
+			out = append(out, httpapi.FloatingAddress{Address: a.Address, Host: a.Host, HostID: a.HostID, Problem: a.Problem})
+		}
+	}
+	return out
+}
+
+// addFloating gives hosts the floating addresses that they hold.
+func (s *Server) addFloating(hosts []httpapi.ReachHost) {
+	held := make(map[string][]netip.Addr)
+	for _, a := range s.engine.FloatingAddresses() {
+		held[a.HostID] = append(held[a.HostID], a.Address)
+	}
+	for i, h := range hosts {
+		if addresses := held[h.ID]; addresses != nil {
+			hosts[i].Floating = &addresses
+		}
+	}
+}
+
+// updatePorts returns a service's ports after an update. Its addresses stay floating unless the update says otherwise, or leaves none.
+func updatePorts(ports, updated []engine.PortBinding, in *httpapi.BalancedServiceUpdate) ([]engine.PortBinding, error) {
+	floated := len(cnm.FloatingAddresses(ports)) > 0
+	replace(&ports, in.IngressPorts, updated)
+	if in.Floating != nil {
+		return cnm.Float(ports, *in.Floating)
+	}
+	if floating, err := cnm.Float(ports, true); err == nil && floated && in.IngressPorts != nil {
+		return floating, nil
+	}
+	return ports, nil
+}

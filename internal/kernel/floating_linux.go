@@ -1,0 +1,170 @@
+package kernel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync"
+
+	"github.com/docker/libnetwork/internal/cnm"
+	"github.com/docker/libnetwork/internal/kernel/errno"
+	"github.com/docker/libnetwork/internal/kernel/nft"
+	"github.com/docker/libnetwork/internal/kernel/rtnl"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// floating is the state of the table that guards the host's floating addresses.
+type floating struct {
+	mu      sync.Mutex // guards guarded, and is held while addresses change
+	guarded netstate.Floating
+}
+
+func (f *firewall) floatingTable() string { return f.table() + "-floating" }
+
+// isFloating reports whether an address is one of this instance's floating addresses. Their mark is the metric, which they do not need
+// for a route: kernels before 5.18 keep no protocol for addresses, and labels are for IPv4 only.
+func (h *host) isFloating(a rtnl.Addr) bool { return a.Metric == h.group && a.Prefix.IsSingleIP() }
+
+// Segments implements Ports.
+func (p ports) Segments(ctx context.Context, containing netip.Addr) (out []netstate.Segment, err error) {
+	const op = "read the host's addresses"
+	host, err := p.h.space("")
+	if err != nil {
+		return nil, cnm.Wrap(op, err)
+	}
+	defer host.release()
+	addrs, err := host.conn.Addrs(ctx)
+	if err != nil {
+		return nil, errno.Wrap(op, err)
+	}
+	for _, a := range addrs {
+		s := netstate.Segment{Prefix: a.Prefix, Floating: p.h.isFloating(a)}
+		if s.Prefix.Addr().Is6() && s.Prefix.IsSingleIP() && !s.Floating { // DHCPv6 gives no prefix length
+			s.Prefix = netip.PrefixFrom(s.Prefix.Addr(), 64)
+		}
+		if a.Protocol == rtnl.Protocol || !s.Prefix.Addr().IsGlobalUnicast() || containing.IsValid() && !s.Prefix.Contains(containing) {
+			continue
+		}
+		var link rtnl.Link
+		if err := host.conn.Execute(ctx, rtnl.GetLinkByIndex(a.Link, &link)); gone(err) {
+			continue
+		} else if err != nil {
+			return nil, errno.Wrap(op, err)
+		}
+		_, ours := p.h.owner(link)
+		if s.MAC, err = netstate.MACFrom(link.MAC); err == nil && link.Ethernet && !link.NoARP && !ours {
+			s.Link, s.Carrier = link.Name, link.Carrier
+			out = append(out, s)
+		}
+	}
+	return out, nil
+}
+
+// floatingAddrs returns the floating addresses that the kernel has, with the indexes of their links.
+func (h *host) floatingAddrs(ctx context.Context, conn *rtnl.Conn) (map[netstate.FloatingAddr]int, error) {
+	addrs, err := conn.Addrs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := make(map[netstate.FloatingAddr]int)
+	for _, a := range addrs {
+		if !h.isFloating(a) {
+			continue
+		}
+		var link rtnl.Link
+		if err := conn.Execute(ctx, rtnl.GetLinkByIndex(a.Link, &link)); err == nil {
+			out[netstate.FloatingAddr{Link: link.Name, Address: a.Prefix.Addr()}] = a.Link
+		} else if !gone(err) {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// setFloating makes the host hold these floating addresses and no others. No address is ever there without its guard.
+func (f *firewall) setFloating(ctx context.Context, want netstate.Floating) error {
+	if f.options.Backend == NoFirewall && len(want.Addresses) > 0 {
+		return cnm.E("", cnm.Unsupported, errors.New("the firewall is disabled; choose the backend nftables or iptables"))
+	}
+	host, err := f.h.space("")
+	if err != nil {
+		return err
+	}
+	defer host.release()
+	f.floating.mu.Lock()
+	defer f.floating.mu.Unlock()
+	have, err := f.h.floatingAddrs(ctx, host.conn)
+	if err != nil {
+		return errno.Wrap("read the host's addresses", err)
+	}
+	for a, link := range have {
+		if slices.Contains(want.Addresses, a) {
+			continue
+		}
+		if err := host.conn.Execute(ctx, rtnl.RemoveAddr(link, netip.PrefixFrom(a.Address, a.Address.BitLen()))); err != nil && !gone(err) {
+			return errno.Wrap(fmt.Sprintf("remove %s from link %q", a.Address, a.Link), err)
+		}
+	}
+	if err := f.guardFloating(want); err != nil {
+		return err
+	}
+	for _, a := range want.Addresses {
+		if _, there := have[a]; there {
+			continue
+		}
+		var link rtnl.Link
+		err := host.conn.Execute(ctx, rtnl.GetLink(a.Link, &link))
+		if err == nil {
+			err = host.conn.Execute(ctx, rtnl.AddFloatingAddr(link.Index, a.Address, f.h.group))
+		}
+		if err != nil {
+			return errno.Wrap(fmt.Sprintf("add %s to link %q", a.Address, a.Link), err)
+		}
+	}
+	return nil
+}
+
+// guardFloating is called with the lock held.
+func (f *firewall) guardFloating(want netstate.Floating) error {
+	if f.options.Backend == NoFirewall {
+		return nil
+	}
+	return f.inside(func() error {
+		closeSocket, err := nft.GuardFloating(f.floatingTable(), want)
+		container{f.h}.closeLater(closeSocket)
+		if err == nil {
+			f.floating.guarded = want
+		}
+		return err
+	})
+}
+
+func (f *firewall) guardsFloating(want netstate.Floating) (same bool, err error) {
+	err = f.inside(func() (err error) {
+		same, err = nft.GuardsFloating(f.floatingTable(), want)
+		return err
+	})
+	return same, err
+}
+
+// holdsFloating compares only the guard. A lost address is not drift: another host may have taken it since.
+func (f *firewall) holdsFloating(want netstate.Floating) (bool, error) {
+	f.floating.mu.Lock()
+	defer f.floating.mu.Unlock()
+	return f.guardsFloating(want)
+}
+
+// restoreFloating returns 1 if another program had removed rules of the guard.
+func (f *firewall) restoreFloating() (int, error) {
+	f.floating.mu.Lock()
+	defer f.floating.mu.Unlock()
+	if len(f.floating.guarded.Addresses) == 0 {
+		return 0, nil
+	}
+	if same, err := f.guardsFloating(f.floating.guarded); same || err != nil {
+		return 0, err
+	}
+	return 1, f.guardFloating(f.floating.guarded)
+}

@@ -1,0 +1,113 @@
+package kernel_test
+
+import (
+	"net/netip"
+	"os/exec"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/docker/libnetwork/internal/kernel"
+	"github.com/docker/libnetwork/internal/kernel/kerneltest"
+	"github.com/docker/libnetwork/internal/kernel/sys"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// segmentHost is a host with a socket for one address.
+type segmentHost struct {
+	kernel.Host
+	namespace string
+	segment   netstate.Segment
+	socket    sys.ElectionSocket
+}
+
+// openSegment returns two hosts on one link.
+func openSegment(t *testing.T, address netip.Addr, prefixes [2]string) (hosts [2]segmentHost) {
+	t.Helper()
+	sh := func(namespace, script string) {
+		check(t, kerneltest.Do(namespace, exec.Command("sh", "-ec", script).Run))
+	}
+	hosts[0].namespace, hosts[1].namespace = kerneltest.NewNamespace(t), kerneltest.NewNamespace(t)
+	sh(hosts[0].namespace, "ip link add eth0 type veth peer name eth0 netns "+hosts[1].namespace)
+	for i, h := range hosts {
+		sh(h.namespace, "echo 0 >/proc/sys/net/ipv6/conf/eth0/accept_dad; ip link set lo up; ip link set eth0 up; ip address add "+prefixes[i]+" dev eth0 nodad")
+	}
+	for i := range hosts {
+		h := &hosts[i]
+		var err error
+		h.Host, err = kernel.Open(kernel.Options{HostNamespace: h.namespace, Instance: "floating"})
+		check(t, err)
+		t.Cleanup(func() { check(t, h.Close()) })
+		segments, err := h.Ports().Segments(t.Context(), address)
+		if err != nil || len(segments) != 1 || segments[0].Prefix.String() != prefixes[i] || !segments[0].Carrier {
+			t.Fatalf("the segments are %+v: %v", segments, err)
+		}
+		h.segment = segments[0]
+		h.socket, err = h.Ports().Election(t.Context(), h.segment, address)
+		check(t, err)
+		t.Cleanup(func() { check(t, h.socket.Close()) })
+	}
+	return hosts
+}
+
+// hears repeats a message until a host receives another. A link that has just come up may drop the first.
+func (h segmentHost) hears(t *testing.T, want netstate.ElectionMessage, send func() error) {
+	t.Helper()
+	for end := time.Now().Add(kerneltest.Limit); time.Now().Before(end); {
+		sendErr := send()
+		got, err := h.socket.Receive(t.Context(), time.Now().Add(100*time.Millisecond))
+		if check(t, err); sendErr == nil && slices.Contains(got, want) {
+			return
+		}
+	}
+	t.Fatalf("no message %+v", want)
+}
+
+// A floating address answers probes without a daemon, is recognised as one, and leads to no program of the host.
+func TestFloatingAddress(t *testing.T) {
+	for text, prefixes := range map[string][2]string{"192.0.2.100": {"192.0.2.1/24", "192.0.2.2/24"}, "2001:db8::100": {"2001:db8::1/64", "2001:db8::2/64"}} {
+		t.Run(text, func(t *testing.T) {
+			address := netip.MustParseAddr(text)
+			hosts := openSegment(t, address, prefixes)
+			holder, standby := hosts[0], hosts[1]
+			if got, err := standby.socket.Receive(t.Context(), time.Time{}); len(got) > 0 || err != nil {
+				t.Fatalf("at first there are %+v: %v", got, err)
+			}
+			hold := func(addresses ...netstate.FloatingAddr) {
+				t.Helper()
+				table := netstate.Floating{Addresses: addresses, Mask: 0xff000000}
+				check(t, holder.Apply(t.Context(), netstate.Diff(nil, []netstate.Part{{Tables: []netstate.Table{table}}})))
+				segments, err := holder.Ports().Segments(t.Context(), address)
+				if floating := slices.DeleteFunc(segments, func(s netstate.Segment) bool { return !s.Floating }); err != nil || len(floating) != len(addresses) {
+					t.Fatalf("the floating addresses are %+v: %v", floating, err)
+				}
+			}
+			hold(netstate.FloatingAddr{Link: "eth0", Address: address})
+			for _, to := range []netstate.MAC{{}, holder.segment.MAC} {
+				sent := netstate.ElectionMessage{Kind: netstate.ElectionClaim, MAC: to, Term: 0x1234, Watched: to.IsZero(), CutOff: !to.IsZero()}
+				send, received := func() error { return standby.socket.Send(sent) }, sent
+				received.MAC = standby.segment.MAC
+				holder.hears(t, received, send)
+				standby.hears(t, netstate.ElectionMessage{MAC: holder.segment.MAC}, send)
+			}
+			third := netstate.MAC{2, 0, 0, 0, 0, 3}
+			holder.hears(t, netstate.ElectionMessage{MAC: third}, func() error { return standby.socket.Announce(third) })
+
+			kerneltest.Serve(t, holder.namespace, "program", 22)
+			wantClosed := func() {
+				t.Helper()
+				_, err := kerneltest.Ask(standby.namespace, "tcp", netip.AddrPortFrom(holder.segment.Prefix.Addr(), 22).String(), kerneltest.Limit)
+				check(t, err)
+				if answer, err := kerneltest.Ask(standby.namespace, "tcp", netip.AddrPortFrom(address, 22).String(), 50*time.Millisecond); err == nil {
+					t.Errorf("%q answers at the floating address", answer)
+				}
+			}
+			wantClosed()
+			check(t, kerneltest.Do(holder.namespace, exec.Command("nft", "flush", "ruleset").Run))
+			_, err := holder.Firewall().Restore(t.Context())
+			check(t, err)
+			wantClosed()
+			hold()
+		})
+	}
+}

@@ -1,0 +1,85 @@
+package nft
+
+import (
+	"net/netip"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+	"golang.org/x/sys/unix"
+
+	"github.com/docker/libnetwork/internal/kernel/errno"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+const (
+	chainFloatingInput = "input"
+	chainFloatingHost  = "to-host"
+	chainFloatingNAT   = "translated"
+)
+
+// ICMP types that a floating address accepts (RFC 792, RFC 4443 and RFC 4861).
+const (
+	floatingEcho4, floatingEcho6                = 8, 128
+	floatingSolicitation, floatingAdvertisement = 135, 136
+)
+
+// GuardFloating replaces the table that closes floating addresses to all but published services, in the namespace of the calling
+// thread. Without addresses it deletes the table. The function closeSocket may take 10 ms, so callers run it in the background; it is
+// nil if there is an error.
+func GuardFloating(table string, want netstate.Floating) (closeSocket func() error, err error) {
+	opened, err := dial(Options{})
+	if err != nil {
+		return nil, err
+	}
+	if l := floatingLayout(table, want); len(want.Addresses) > 0 {
+		l.make(opened.conn, nil)
+	} else {
+		opened.conn.AddTable(l.table) // so that there is one to delete
+		opened.conn.DelTable(l.table)
+	}
+	if err := opened.conn.Flush(); err != nil {
+		_ = opened.conn.CloseLasting() // the error that matters is the other one
+		return nil, errno.Wrap("nftables: floating addresses", err)
+	}
+	return opened.conn.CloseLasting, nil
+}
+
+// GuardsFloating reports whether the table of GuardFloating is there with all its rules, if it needs one.
+func GuardsFloating(table string, want netstate.Floating) (bool, error) {
+	if len(want.Addresses) == 0 {
+		return true, nil
+	}
+	rules := 0
+	for _, c := range floatingLayout(table, want).chains {
+		rules += len(c.rules)
+	}
+	found, err := countRules(unix.NFPROTO_INET, table, "")
+	return found == rules, errno.Wrap("nftables: read the rules for floating addresses", ignoreAbsent(err))
+}
+
+// floatingLayout relies on the ingress table, which has translated or handed over the connections to published services, and marked them.
+func floatingLayout(table string, want netstate.Floating) layout {
+	input := base(chainFloatingInput, nftables.ChainHookInput, nftables.ChainPriorityFilter, nftables.ChainTypeFilter)
+	translations := chain{name: chainFloatingNAT}
+	for _, a := range want.Addresses {
+		f := families()[0]
+		if a.Address.Is6() {
+			f = families()[1]
+		}
+		input.rules = append(input.rules, static("a floating address", toSubnet(netip.PrefixFrom(a.Address, a.Address.BitLen())), goTo(chainFloatingHost)))
+		translations.rules = append(translations.rules, static("a container's port at a floating address", f.is(), f.originalDestination(), equals(a.Address.AsSlice()...), drop()))
+	}
+	return layout{table: &nftables.Table{Name: table, Family: tableFamily}, chains: []chain{
+		{name: chainFloatingHost, rules: []rule{
+			static("replies to the host's own connections", match{&expr.Ct{Key: expr.CtKeyDIRECTION, Register: register1}}, equals(reply), accept()),
+			static("ping", transport(), equals(unix.IPPROTO_ICMP), transportByte(0), equals(floatingEcho4), accept()),
+			static("ping", icmp6(floatingEcho6), accept()),
+			static("neighbour discovery", icmp6Between(floatingSolicitation, floatingAdvertisement), accept()),
+			static("the host's own programs", drop()),
+		}},
+		translations, input,
+		base("forward", nftables.ChainHookForward, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
+			static("new connections that were translated, but not to a service", bits(expr.CtKeySTATE, stateNew), translated(), markFields{want.Mask}.is(0, want.Mask),
+				goTo(chainFloatingNAT))),
+	}}
+}

@@ -1,0 +1,96 @@
+package nft
+
+import (
+	"hash/crc32"
+	"math"
+	"slices"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/expr"
+
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// A port at a floating address may lead to another service than the same port at other addresses. Its address and ports map to a
+// tag, as a range does, and its slots are in the maps of ranges.
+const (
+	setFloating        = "floating"        // ports at floating addresses
+	setFloatingTags    = "floatingtags"    // the same, to their tags
+	setFloatingShifted = "floatingshifted" // tag and port to the backends' port, if that differs
+
+	chainFloatingTake = "take-floating"
+	chainFloatingBack = "back-floating"
+
+	// floatingPriority is the upper half of the tags. No qdisc has a class of that number.
+	floatingPriority = 0xfff8 << 16
+)
+
+// addFloating adds the sets and rules for ports at floating addresses, ahead of those for other ports.
+func (l *ingressLayout) addFloating() {
+	proto, address, service, tag := nftables.TypeInetProto, nftables.TypeIPAddr, nftables.TypeInetService, nftables.TypeClassID
+	if l.suffix == ipv6 {
+		address = nftables.TypeIP6Addr
+	}
+	l.shapes = append(l.shapes,
+		setShape{name: setFloating, key: types(proto, address, service), interval: true},
+		setShape{name: setFloatingTags, key: types(proto, address, service), data: types(tag), interval: true},
+		setShape{name: setFloatingShifted, key: types(tag, service), data: types(service)})
+	key := l.serviceBy(trackedProtocol())
+	tagged := all(key, inMap(setFloatingTags), match{&expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1}})
+	first := map[string]rule{
+		chainDecide: static("ports at a floating address that this host holds", key, inSet(setFloating), toHost(), tagged, goTo(chainFloatingTake)),
+		chainBack:   static("ports at floating addresses", tagged, goTo(chainFloatingBack)),
+	}
+	for i, c := range l.chains {
+		if r, is := first[c.name]; is {
+			l.chains[i].rules = slices.Insert(c.rules, 0, r)
+		} else if c.name == chainReturning {
+			l.chains[i].rules = append(c.rules, static("this host's own connections to a floating address, handed back to a backend here",
+				l.serviceBy(l.nextHeader()), inSet(setFloating), isLocal(&expr.Fib{FlagSADDR: true}), setOriginalZone(returningZone)))
+		}
+	}
+	take := chain{name: chainFloatingTake, rules: []rule{
+		static("another host takes it", l.rangeSlot(), verdictMap(setRangeFront)),
+		static("this host takes it", l.mark.set(hereUnits), goTo(chainFloatingBack)),
+	}}
+	// A chain must exist before the rules that lead to it.
+	l.chains = slices.Insert(l.chains, slices.IndexFunc(l.chains, func(c chain) bool { return c.name == chainBack }), l.floatingBack(), take)
+}
+
+// floatingBack translates a tagged connection to a backend on this host.
+func (l ingressLayout) floatingBack() chain {
+	to := func(port uint32) match {
+		return match{&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(l.protocol), RegAddrMin: register1, RegProtoMin: port}}
+	}
+	shifted := all(meta(expr.MetaKeyPRIORITY, register2), destinationPort(behindOneAnd16),
+		match{&expr.Lookup{SourceRegister: register2, SetName: setFloatingShifted, DestRegister: register2, IsDestRegSet: true}})
+	out := chain{name: chainFloatingBack}
+	// The nft program needs the protocol to translate a port.
+	for _, protocol := range []netstate.Protocol{netstate.TCP, netstate.UDP, netstate.SCTP} {
+		out.rules = append(out.rules, static("to another port of a backend", transport(), equals(byte(protocol)), l.rangeSlot(), inMap(setShiftedBack), shifted, to(register2)))
+	}
+	out.rules = append(out.rules, static("to the same port of a backend", l.rangeSlot(), inMap(setRangeBack), to(0)))
+	return out
+}
+
+// addFloatingPort adds the elements of a port or range at a floating address. Its tag is a hash, so that it stays while other ports come
+// and go. Tags has those that are taken.
+func (l ingressLayout) addFloatingPort(sets map[string]elements, p netstate.IngressPort, slots []netstate.IngressSlot, tags map[uint16]bool) {
+	if p.Floating.Is6() != (l.suffix == ipv6) {
+		return
+	}
+	protocol := number(p.Protocol)
+	first, end := join(protocol, p.Floating.AsSlice(), port(p.Port)), join(protocol, p.Floating.AsSlice(), port(p.Last()))
+	hash := uint16(crc32.ChecksumIEEE(first))
+	for tags[hash] && len(tags) <= math.MaxUint16 {
+		hash++
+	}
+	tags[hash] = true
+	tag := native(floatingPriority | uint32(hash))
+	sets[setFloating].putInterval(nil, first, end)
+	sets[setFloatingTags].putInterval(tag, first, end)
+	shift := addTaggedSlots(sets, p, tag, slots)
+	for asked := int(p.Port); shift != 0 && asked <= int(p.Last()); asked++ {
+		sets[setFloatingShifted].put(port(uint16(asked)+shift), tag, port(uint16(asked)))
+	}
+}

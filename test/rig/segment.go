@@ -1,0 +1,146 @@
+package rig
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/docker/libnetwork/internal/kernel/sys"
+	"github.com/docker/libnetwork/internal/netstate"
+)
+
+// segmentLink is each host's link to the LAN, which is one Ethernet segment with the host's /24 and Subnet6.
+const segmentLink = "eth0"
+
+// Subnet6 returns the IPv6 subnet of the LAN, in which floating addresses can be.
+func Subnet6() netip.Prefix { return netip.MustParsePrefix("2001:db8::/64") }
+
+func (h *Host) mac() netstate.MAC {
+	return netstate.MAC{2, 0, 0, 0, byte(h.number >> 8), byte(h.number)}
+}
+
+// Floating returns the floating addresses in the host's kernel; none while the power is off.
+func (h *Host) Floating() (out []netip.Addr) {
+	m := h.machine.Load()
+	if m == nil {
+		return nil
+	}
+	for _, table := range m.Tables("") {
+		if floating, is := table.(netstate.Floating); is {
+			for _, a := range floating.Addresses {
+				out = append(out, a.Address)
+			}
+		}
+	}
+	return out
+}
+
+// Segments implements kernel.Ports. A host whose uplink is cut has no carrier; one in a partition has.
+func (p ports) Segments(_ context.Context, containing netip.Addr) (out []netstate.Segment, _ error) {
+	h := p.machine.host
+	own6 := Subnet6().Addr().As16()
+	own6[15] = byte(h.number)
+	add := func(prefix netip.Prefix, floating bool) {
+		if !containing.IsValid() || prefix.Contains(containing) {
+			out = append(out, netstate.Segment{Link: segmentLink, MAC: h.mac(), Prefix: prefix, Carrier: !h.Uplink.Cut(), Floating: floating})
+		}
+	}
+	add(netip.PrefixFrom(h.Address(), 24), false)
+	add(netip.PrefixFrom(netip.AddrFrom16(own6), Subnet6().Bits()), false)
+	for _, address := range h.Floating() {
+		add(netip.PrefixFrom(address, address.BitLen()), true)
+	}
+	return out, nil
+}
+
+// electionSocket implements sys.ElectionSocket. Its machine's mu guards received.
+type electionSocket struct {
+	process  *process
+	address  netip.Addr
+	received []netstate.ElectionMessage
+	wake     chan struct{}
+}
+
+// Election implements kernel.Ports.
+func (p ports) Election(_ context.Context, _ netstate.Segment, address netip.Addr) (sys.ElectionSocket, error) {
+	s := &electionSocket{process: p.process, address: address, wake: make(chan struct{}, 1)}
+	p.machine.mu.Lock()
+	defer p.machine.mu.Unlock()
+	p.machine.elections = append(p.machine.elections, s)
+	return s, nil
+}
+
+// deliver gives a message to the host's sockets for an address.
+func (h *Host) deliver(address netip.Addr, message netstate.ElectionMessage) {
+	m := h.machine.Load()
+	if m == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range m.elections {
+		if s.address != address {
+			continue
+		}
+		s.received = append(s.received, message)
+		select {
+		case s.wake <- struct{}{}:
+		default: // it is awake
+		}
+	}
+}
+
+// neighbours returns the hosts that get a frame to a MAC address, or a broadcast.
+func (s *electionSocket) neighbours(to netstate.MAC) []*Host {
+	own := s.process.host
+	return slices.DeleteFunc(slices.Clone(own.cluster.Hosts()), func(h *Host) bool {
+		return h == own || s.process.killed.Load() || !own.Uplink.reaches(&h.Uplink) || !to.IsZero() && to != h.mac()
+	})
+}
+
+// Send implements sys.ElectionSocket. Each kernel that has the address answers, with or without its daemon.
+func (s *electionSocket) Send(m netstate.ElectionMessage) error {
+	own, to := s.process.host, m.MAC
+	m.MAC = own.mac()
+	for _, h := range s.neighbours(to) {
+		if h.deliver(s.address, m); slices.Contains(h.Floating(), s.address) || h.Address() == s.address && h.Kernel() != nil {
+			own.deliver(s.address, netstate.ElectionMessage{MAC: h.mac()})
+		}
+	}
+	return nil
+}
+
+// Announce implements sys.ElectionSocket.
+func (s *electionSocket) Announce(mac netstate.MAC) error {
+	for _, h := range s.neighbours(netstate.MAC{}) {
+		h.deliver(s.address, netstate.ElectionMessage{MAC: mac})
+	}
+	return nil
+}
+
+// Receive implements sys.ElectionSocket.
+func (s *electionSocket) Receive(ctx context.Context, until time.Time) (out []netstate.ElectionMessage, _ error) {
+	select {
+	case <-s.wake:
+	case <-ctx.Done():
+	case <-time.After(time.Until(until)):
+	}
+	s.process.mu.Lock()
+	defer s.process.mu.Unlock()
+	out, s.received = s.received, nil
+	return out, nil
+}
+
+// IsOwn implements sys.ElectionSocket.
+func (s *electionSocket) IsOwn(_ context.Context, mac netstate.MAC) bool {
+	return mac == s.process.host.mac()
+}
+
+// Close implements sys.ElectionSocket.
+func (s *electionSocket) Close() error {
+	s.process.mu.Lock()
+	defer s.process.mu.Unlock()
+	s.process.elections = slices.DeleteFunc(s.process.elections, func(o *electionSocket) bool { return o == s })
+	return nil
+}
