@@ -13,7 +13,9 @@ import (
 // Of overlapping ranges, the first service has the common ports, and the second keeps the rest.
 func TestOverlappingRanges(t *testing.T) {
 	n, address := &cnm.Network{Name: "app"}, netip.MustParseAddr("192.0.2.1")
-	span := func(host, port uint16, count int) cnm.PortBinding { return portKey{protocol: 6, port: host}.binding(port, count) }
+	span := func(host, port uint16, count int) cnm.PortBinding {
+		return portKey{protocol: 6, port: host}.binding(port, count)
+	}
 	private := span(5000, 5000, 100)
 	private.HostIP = address
 	ports, doubled := published([]service{
