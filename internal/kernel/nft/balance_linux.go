@@ -14,37 +14,37 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Balance translates the connections to VIPs that a namespace opens or forwards to those of backends. Conntrack keeps a
-// connection with its first backend.
+// Balance load-balances connections to service VIPs that a namespace opens or forwards, by DNAT to the backends.
+// Conntrack keeps each connection on its first backend.
 type Balance struct {
 	// Table is the table's name, in family inet.
 	Table string
-	// Targets are the addresses behind that of each service, one for each slot: the sender's port chooses the slot.
-	// There are as many slots as one of netstate.ServiceSlots.
+	// Targets maps each VIP to its backend addresses, one per slot. A hash of the source address and port picks the
+	// slot. The number of slots must be one of netstate.ServiceSlots.
 	Targets map[netip.Addr][]netip.Addr
-	// Was, if it is not nil, are the targets that the namespace has of the services in it and in Targets. Then only what differs
-	// between the two is written, and all other services stay. If it is nil, the namespace is read, and has those in Targets
-	// afterwards and no others.
+	// Was, if not nil, holds the namespace's current targets for the services that change. Only the differences between
+	// Was and Targets are then written, and other services are left alone. If Was is nil, the table is read and made to
+	// hold exactly Targets.
 	Was map[netip.Addr][]netip.Addr
 }
 
-// chainBalance is the chain's name. A table without a chain of this name, as an earlier version may have left it, is made anew.
+// chainBalance is the output chain. A table without it, such as one from an earlier version, is recreated.
 const chainBalance = "services"
 
 // chainBalanceForwarded is the chain for forwarded packets. Tables of earlier versions lack it, or its first rule.
 const chainBalanceForwarded = "forwarded"
 
-// slotted is the map of a family for services with a number of slots.
+// slotted is the map for the services of one IP family that have a given number of slots.
 type slotted struct {
 	family
 	slots int
 	set   *nftables.Set
 }
 
-// Apply makes the table in the namespace of the calling thread what it is to be. It returns the services that led nowhere
-// before: the kernel may track connections to them that began then, and go on so. The function closeSocket may take 10 ms, so
-// callers run it in the background; it is nil if there is an error. With Was, errors.Is(err, ErrOtherwise) says that the
-// namespace does not have that.
+// Apply updates the table in the calling thread's namespace. It returns the VIPs that had no backends before, for which
+// conntrack may still hold untranslated entries. If Was is set but does not match the table, the error is ErrOtherwise.
+//
+// closeSocket may take 10 ms, so callers run it in the background. It is nil if there is an error.
 func (b Balance) Apply() (fresh []netip.Addr, closeSocket func() error, err error) {
 	opened, err := dial(Options{})
 	if err != nil {
@@ -57,16 +57,16 @@ func (b Balance) Apply() (fresh []netip.Addr, closeSocket func() error, err erro
 		fresh, err = b.replace(conn)
 	}
 	if err != nil {
-		_ = conn.CloseLasting() // the error that matters is the other one
+		_ = conn.CloseLasting() // report the earlier error instead
 		return nil, nil, err
 	}
 	return fresh, conn.CloseLasting, nil
 }
 
-// ErrOtherwise says that a namespace has other services than the caller knows.
+// ErrOtherwise means that a namespace's services do not match Balance.Was.
 var ErrOtherwise = errors.New("the namespace has other services than it was given")
 
-// change writes what differs between Was and Targets.
+// change writes the differences between Was and Targets.
 func (b Balance) change(conn *nftables.Conn) (fresh []netip.Addr, err error) {
 	for service := range b.Targets {
 		if len(b.Was[service]) == 0 {
@@ -88,7 +88,7 @@ func otherwise(err error) error {
 	return errno.Wrap("nftables: change services", err)
 }
 
-// replace reads what the table has, makes it if it is missing, and writes what differs from Targets.
+// replace reads the table, creating it if it is missing, and writes the differences from Targets.
 func (b Balance) replace(conn *nftables.Conn) (fresh []netip.Addr, err error) {
 	table := &nftables.Table{Name: b.Table, Family: tableFamily}
 	all := slottedMaps(table)
@@ -119,7 +119,8 @@ func (b Balance) replace(conn *nftables.Conn) (fresh []netip.Addr, err error) {
 	return slices.Collect(maps.Keys(unknown)), errno.Wrap("nftables: services", conn.Flush())
 }
 
-// Single returns the services of the calling thread's namespace that lead to one address only, with that.
+// Single returns the VIPs in the calling thread's namespace that have a single backend, each with that backend's
+// address.
 func (b Balance) Single() (map[netip.Addr]netip.Addr, error) {
 	there, err := hasChain(unix.NFPROTO_INET, b.Table, chainBalance)
 	if err != nil || !there {
@@ -166,7 +167,7 @@ func slottedMaps(table *nftables.Table) (out []slotted) {
 	return out
 }
 
-// make makes the table with empty maps, in place of one that is not whole.
+// make creates the table with empty maps, replacing any incomplete one.
 func (b Balance) make(conn *nftables.Conn, table *nftables.Table, maps []slotted) error {
 	conn.AddTable(table)
 	conn.DelTable(table)
@@ -181,7 +182,7 @@ func (b Balance) make(conn *nftables.Conn, table *nftables.Table, maps []slotted
 	return conn.Flush()
 }
 
-// addBalanceChain queues one of the two chains, or replaces its rules.
+// addBalanceChain queues the creation of the output or the forwarded chain, or the replacement of its rules.
 func addBalanceChain(conn *nftables.Conn, table *nftables.Table, maps []slotted, name string) {
 	hook, rules := nftables.ChainHookOutput, []rule(nil)
 	if name == chainBalanceForwarded {
@@ -200,12 +201,12 @@ func addBalanceChain(conn *nftables.Conn, table *nftables.Table, maps []slotted,
 	}
 }
 
-// routedBack matches packets whose destination is routed by the link that they arrived on.
+// routedBack matches packets whose destination is routed through the link that they arrived on.
 func routedBack() match {
 	return all(match{&expr.Fib{Register: register1, FlagDADDR: true, FlagIIF: true, ResultOIF: true}}, differs(native(0)...))
 }
 
-// chains reports which of the table's two chains have their rules.
+// chains reports whether the output chain and the forwarded chain have all their rules.
 func (b Balance) chains() (own, forwarded bool, err error) {
 	want := len(families()) * len(netstate.ServiceSlots())
 	count, err := countRules(unix.NFPROTO_INET, b.Table, chainBalance)
@@ -216,13 +217,13 @@ func (b Balance) chains() (own, forwarded bool, err error) {
 	return own, forwarded, errno.Wrap("nftables: look for services", err)
 }
 
-// target loads the address that the map has for the packet's destination and its slot. The sender's address, the
-// protocol and the sender's port choose the slot, if there are several.
+// target loads the backend address for the packet's destination. If there are several slots, a hash of the source
+// address, protocol and source port picks one.
 func (m slotted) target() match {
 	if m.slots == 1 {
 		return all(m.address(m.destination, register1), inMap(m.set.Name))
 	}
-	const chooser = unix.NFT_REG32_08 // far behind the key of the map
+	const chooser = unix.NFT_REG32_08 // well past the registers of the map's key
 	protocol := chooser + m.bytes/4
 	port := &expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offsetSourcePort, Len: 2, DestRegister: protocol + 1}
 	return all(
@@ -232,7 +233,7 @@ func (m slotted) target() match {
 	)
 }
 
-// elements returns those of the services that belong into the map.
+// elements returns the map elements for the services that match m's family and number of slots.
 func (m slotted) elements(targets map[netip.Addr][]netip.Addr) elements {
 	out := make(elements)
 	for service, behind := range targets {
@@ -250,8 +251,8 @@ func (m slotted) elements(targets map[netip.Addr][]netip.Addr) elements {
 	return out
 }
 
-// fill makes the elements of a map, which may be fresh, those of the services that have its number of slots. It takes
-// services that had some from the unknown ones.
+// fill updates one map to match Targets. fresh means that the map is new and so empty. Services that the map already
+// had are deleted from unknown.
 func (b Balance) fill(conn *nftables.Conn, m slotted, fresh bool, unknown map[netip.Addr]bool) error {
 	there := make(elements)
 	if !fresh {

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// chain is one of the table's, with its rules.
+// chain describes an nftables chain and its rules.
 type chain struct {
 	name string
 	// hook and priority are nil for a chain that others jump to.
@@ -28,7 +28,7 @@ type rule struct {
 	when, unless needs
 }
 
-// userData is the comment as the nft program keeps it, and our seal.
+// userData encodes the rule's comment in the nft program's format, followed by our seal: see sealType.
 func (r rule) userData() []byte {
 	return userdata.Append(userdata.AppendString(nil, userdata.TypeComment, r.comment), sealType, []byte{1})
 }
@@ -43,15 +43,15 @@ const (
 	chainUnknown = "unknown"
 )
 
-// chains returns the static part of the table, in an order in which each stands before
-// it is jumped to.
+// chains returns the filter table's chains, each before any chain that jumps to it.
 func (o Options) chains() []chain {
 	out := []chain{publishing(), unknown()}
 	out = append(out, o.policies()...)
 	return append(out, antispoof(), o.forward(), resets(), prerouting(), o.output(), postrouting())
 }
 
-// publishing translates the destination. An address of its own goes before a wildcard.
+// publishing returns the DNAT chain for published ports. A binding to a specific host address takes precedence over a
+// wildcard.
 func publishing() chain {
 	c := chain{name: chainPublish}
 	for _, f := range families() {
@@ -66,14 +66,15 @@ func publishing() chain {
 	return c
 }
 
-// transport matches protocols with ports, and leaves the protocol in the first register.
+// transport loads the transport protocol into the first register.
 func transport() match { return meta(expr.MetaKeyL4PROTO, register1) }
 
 // service loads protocol, address and destination port.
 func (f family) service() match { return f.serviceBy(transport()) }
 
-// trackedProtocol loads the protocol of the connection. Keys of interval sets use it, or the IP header's field, in place of
-// transport: for that, nft 1.0.6 compiles a byte swap that newer kernels refuse, and a saved ruleset would not load.
+// trackedProtocol loads the connection's protocol from conntrack. Interval set keys use it, or the IP header's field,
+// instead of transport. For transport, nft 1.0.6 compiles a byte swap that newer kernels refuse, so a saved ruleset
+// would not load.
 func trackedProtocol() match { return match{&expr.Ct{Key: expr.CtKeyPROTOCOL, Register: register1}} }
 
 // serviceBy loads the protocol in the given way, the destination address and the destination port.
@@ -91,8 +92,8 @@ func links() match {
 	return all(meta(expr.MetaKeyIIFNAME, register1), meta(expr.MetaKeyOIFNAME, register2))
 }
 
-// unknown drops what a container sends on a connection that the kernel does not know, or no
-// longer, such as a late RST: it would leave with the container's own address.
+// unknown returns the chain that drops a container's packets that belong to no tracked connection, such as a late RST.
+// They would leave the host without SNAT, with the container's own address.
 func unknown() chain {
 	c := chain{name: chainUnknown}
 	for _, f := range families() {
@@ -106,15 +107,15 @@ func unknown() chain {
 	return c
 }
 
-// resets keeps the host from ending connections of containers. A segment outside of the
-// window is not translated, so that the host gets it, which knows no such connection and
-// answers with RST (RFC 9293 section 3.10.7.1). The RST is of no connection either.
+// resets returns the chain that keeps the host from resetting containers' connections. An out-of-window segment is not
+// translated, so it reaches the host, which has no such connection and replies with RST (RFC 9293 section 3.10.7.1).
+// That RST is invalid to conntrack too, and is dropped.
 func resets() chain {
 	return base("resets", nftables.ChainHookOutput, nftables.ChainPriorityFilter, nftables.ChainTypeFilter,
 		static("drop the host's RST for an invalid segment, which would end a container's connection", transport(), equals(byte(netstate.TCP)), resetFlag(), invalid(), drop()))
 }
 
-// policies are the ends of what goes to a bridge: whatever nobody accepts is dropped.
+// policies returns a chain for each inbound policy of a bridge. A packet that no rule accepts is dropped.
 func (o Options) policies() []chain {
 	policy := func(p netstate.Policy, lets ...rule) chain {
 		c := chain{name: policyChain(p)}
@@ -175,8 +176,8 @@ func (o Options) forward() chain {
 	return c
 }
 
-// prerouting translates for the host's addresses, but not for its loopback: nothing from
-// outside may get there.
+// prerouting returns the chain that applies DNAT to incoming packets for the host's addresses. It skips loopback
+// addresses, whose ports must not be reachable from outside.
 func prerouting() chain {
 	v4 := families()[0]
 	return base("prerouting", nftables.ChainHookPrerouting, nftables.ChainPriorityNATDest, nftables.ChainTypeNAT,
@@ -188,7 +189,7 @@ func prerouting() chain {
 func (o Options) output() chain {
 	c := base("output", nftables.ChainHookOutput, nftables.ChainPriorityNATDest, nftables.ChainTypeNAT)
 	for _, f := range families() {
-		// Linux routes no packet with the source ::1 to another link, whatever is set.
+		// Linux never routes a packet from ::1 to another link, whatever the sysctls say.
 		if o.LoopbackProxied || f.suffix == ipv6 {
 			c.rules = append(c.rules, static("leave loopback connections to the userland proxy", f.loopback(f.destination), leave()))
 		}
@@ -220,5 +221,5 @@ func base(name string, hook *nftables.ChainHook, priority *nftables.ChainPriorit
 	return chain{name: name, hook: hook, priority: priority, kind: kind, rules: rules}
 }
 
-// tableFamily is that of both kinds of packets.
+// tableFamily is inet, which covers IPv4 and IPv6.
 const tableFamily = nftables.TableFamily(unix.NFPROTO_INET)

@@ -7,11 +7,12 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// A client filter limits who may connect to one published port of one container. The bridge cannot do that, because only
-// conntrack knows the host port that the client connected to. The policy table has one, and so has each ingress table.
+// Sets and chain of a client filter, which limits who may connect to one published port of one container. The bridge
+// table cannot do that, because only conntrack knows the host port that the client connected to. The policy table has a
+// client filter, and so does each ingress table.
 const (
 	setFiltered  = "limited" // protocol, container address and host ports; not the earlier "filtered", as with setIsolate
-	setClients   = "clients" // the same, with source addresses that are allowed
+	setClients   = "clients" // the same, plus the allowed source addresses
 	chainClients = "clients"
 )
 
@@ -48,7 +49,7 @@ func (l *layout) addClientFilter(o Options, when needs, of ...family) {
 			static("check the clients of new connections to published ports", bits(expr.CtKeySTATE, stateNew), translated(), goTo(chainClients)).onlyFor(when)))
 }
 
-// clientElement renders a FilterClients or an AllowClients.
+// clientElement returns the set element for a FilterClients or AllowClients intent.
 func clientElement(i netstate.Intent) element {
 	suffix := ipv4
 	if i.Is6() {

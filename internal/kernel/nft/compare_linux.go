@@ -12,10 +12,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file compares the tables of the calling thread's namespace with what they are to be.
+// This file compares the tables in the calling thread's namespace with their desired state.
 
-// countRules returns the number of a chain's rules; zero without the chain. If a concurrent change interrupts the dump, it may be wrong,
-// and the caller writes a table again that was right.
+// countRules returns the number of rules in a chain, or zero if the chain does not exist. A concurrent change can
+// interrupt the dump and make the count wrong, which at worst makes the caller rewrite a correct table.
 func countRules(family byte, table, chain string) (int, error) {
 	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETRULE, unix.NLM_F_DUMP)
 	request.AddData(&nl.Nfgenmsg{NfgenFamily: family, Version: unix.NFNETLINK_V0})
@@ -30,13 +30,13 @@ func countRules(family byte, table, chain string) (int, error) {
 	return len(rules), err
 }
 
-// hasRules reports whether a chain has any, which it has not after a flush of its table.
+// hasRules reports whether a chain exists and has rules. Flushing a table leaves its chains empty.
 func hasRules(family byte, table, chain string) (bool, error) {
 	count, err := countRules(family, table, chain)
 	return count > 0, err
 }
 
-// holds reports whether a set has these elements and no others. Verdicts are not compared.
+// holds reports whether a set contains exactly the wanted elements. Verdicts are not compared.
 func holds(conn *nftables.Conn, set *nftables.Set, want elements) (bool, error) {
 	found, err := conn.GetSetElements(set)
 	if errors.Is(err, unix.ENOENT) || err == nil && len(found) != len(want) {
@@ -54,13 +54,13 @@ func holds(conn *nftables.Conn, set *nftables.Set, want elements) (bool, error) 
 	return err == nil, err
 }
 
-// Present reports whether the table is there with its rules.
+// Present reports whether the table exists and has its rules.
 func (b Balance) Present() (bool, error) {
 	own, forwarded, err := b.chains()
 	return own && forwarded, err
 }
 
-// Holds reports whether the table has the Targets and no others.
+// Holds reports whether the table contains exactly Targets.
 func (b Balance) Holds() (same bool, err error) {
 	if own, forwarded, err := b.chains(); !own || !forwarded {
 		return !own && len(b.Targets) == 0, err
@@ -78,7 +78,7 @@ func (b Balance) Holds() (same bool, err error) {
 	return true, nil
 }
 
-// Holds reports whether the tables are there, and with deep whether they have all their rules and elements.
+// Holds reports whether the ingress tables exist. With deep, it also checks all their rules and elements.
 func (i *Ingress) Holds(want *netstate.Ingress, deep bool) (same bool, err error) {
 	for _, f := range families() {
 		if same, err = hasRules(f.protocol, i.Table, chainBack); same && deep {
@@ -104,7 +104,7 @@ func (i *Ingress) holdsFamily(f family, want *netstate.Ingress) (bool, error) {
 	wanted := l.elements(want)
 	for _, shape := range l.shapes {
 		if shape.learned > 0 {
-			continue // packets fill it
+			continue // filled by rules, not by us
 		}
 		if same, err := holds(opened.conn, shape.set(l.table, 0), wanted[shape.name]); !same {
 			return false, err
@@ -113,13 +113,13 @@ func (i *Ingress) holdsFamily(f family, want *netstate.Ingress) (bool, error) {
 	return true, nil
 }
 
-// HasGateway reports whether the gateway table is there with its rules.
+// HasGateway reports whether the gateway table exists and has rules.
 func HasGateway() (bool, error) {
 	there, err := hasRules(unix.NFPROTO_INET, gatewayTable, chainGateway)
 	return there, errno.Wrap("nftables: look for the gateway", err)
 }
 
-// HasMesh reports whether the table of a Mesh is there with its rules, if it needs one.
+// HasMesh reports whether a Mesh's table exists and has rules. It returns true for the zero Mesh, which needs no table.
 func HasMesh(table string, want netstate.Mesh) (bool, error) {
 	if want.IsZero() {
 		return true, nil

@@ -18,8 +18,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// The connection limit is part of the inet guard table. Its base chain is of type nat, so only a connection's first packet passes
-// it. The packet's priority holds its account while it is in these chains.
+// The connection limit is part of the inet guard table. Its base chain is of type nat, so only a connection's first
+// packet traverses it. Within these chains, the packet's priority field holds the sender's account number.
 
 // Sets and chains of the connection limit.
 const (
@@ -34,8 +34,9 @@ const (
 	chainOver      = "over-"
 )
 
-// Budgets, which end the names above. Conntrack also creates an entry when it picks up a TCP connection in mid-stream, as after a
-// flush. Such entries have their own budget, so that open connections go on at the limit and a flood of ACKs is still bounded.
+// Names of the two budgets, which are appended to the names above. Conntrack also creates an entry when it picks up a
+// TCP connection in mid-stream, as after a flush. Such entries have their own budget, so that open connections survive
+// at the limit while a flood of ACKs is still bounded.
 const (
 	budgetNew     = "new"
 	budgetResumed = "resumed"
@@ -45,9 +46,10 @@ const (
 	// fullTime is how long an account's packets are dropped without being counted. The kernel adds even a dropped connection to
 	// its list, and frees only a few in each tick, so a flood would otherwise grow the list without bound.
 	fullTime = 100 * time.Millisecond
-	// mostShards bounds each set. A shard exists only while it has connections.
+	// mostShards is the maximum size of each set. A shard exists only while it has connections.
 	mostShards = 1 << 22
-	// shardSize is how many connections a shard of a large limit takes. The kernel looks up each of them before it adds one.
+	// shardSize is the number of connections per shard of a large limit. It is small because the kernel looks up each
+	// of them before it adds one.
 	shardSize = 32
 	// shardTries is how many shards must be full before a connection is dropped. Connections end unevenly, so a single one may
 	// be full at half of the limit.
@@ -68,7 +70,8 @@ func limitShapes() []setShape {
 	return out
 }
 
-// shards divides a limit, rounding down. Their number is prime, because all accounts share one round-robin counter.
+// shards splits a limit into count shards of each connections, rounding down. count is prime, because all accounts
+// share one round-robin counter.
 func shards(limit int) (count, each int) {
 	count = max(int(math.Sqrt(float64(limit))), limit/shardSize, 1)
 	for count > 1 && !big.NewInt(int64(count)).ProbablyPrime(0) {
@@ -95,7 +98,8 @@ func limitChains(limit int) []chain {
 			static("open TCP connections that conntrack picks up again", midStream(), goTo(chainCount+budgetResumed)),
 			static("new connections", goTo(chainCount+budgetNew)),
 		}},
-		// The first priority that a nat chain can have: once a chain has translated a packet, the later ones are skipped.
+		// Use the earliest priority that a nat chain can have: once a chain has translated a packet, later ones are
+		// skipped.
 		base("connections", nftables.ChainHookPrerouting, beside(nftables.ChainPriorityConntrack, 1), nftables.ChainTypeNAT,
 			static("connections that a container opens", isEthernet, sender(etherSource, nil), inMap(setAccounts), storePriority(), goTo(chainLimit))))
 }
@@ -126,7 +130,7 @@ func budgetChains(budget string, limit int) []chain {
 	}})
 }
 
-// settleLimit adds the limit's chains to the layouts, if the kernel can run them.
+// settleLimit adds the connection limit's chains to the layouts, if the kernel supports them.
 func (f *Filter) settleLimit(chains func(limit int) []chain) {
 	if f.options.ConnectionLimit == nil || f.options.Tables == FilterTable {
 		return
@@ -143,7 +147,8 @@ func (f *Filter) settleLimit(chains func(limit int) []chain) {
 	}
 }
 
-// probeLimit creates the limit's rules and deletes them in the same batch, unless the kernel has them already.
+// probeLimit tests for kernel support by creating the limit's rules and deleting them in the same batch. It skips the
+// test if the rules are already installed.
 func (f *Filter) probeLimit(chains []chain) error {
 	if rules, _ := nftrules.List(f.raw, byte(tableFamily), f.options.Table+guardSuffix, chainLimit); len(rules) > 0 {
 		return nil
@@ -158,7 +163,8 @@ func (f *Filter) probeLimit(chains []chain) error {
 	return limitUnsupported(f.conn.Flush())
 }
 
-// limitUnsupported returns nil for errors that do not mean a missing expression. A busy kernel must not turn the limit off.
+// limitUnsupported returns Unsupported if err means that the kernel lacks an expression, and nil otherwise. A busy
+// kernel must not turn the limit off.
 func limitUnsupported(err error) error {
 	if !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.EOPNOTSUPP) && !errors.Is(err, unix.EINVAL) {
 		return nil
@@ -166,7 +172,8 @@ func limitUnsupported(err error) error {
 	return cnm.E("", cnm.Unsupported, fmt.Errorf("this kernel's nftables cannot count connections (CONFIG_NFT_CONNLIMIT, CONFIG_NFT_NUMGEN and CONFIG_NFT_NAT): %w", err))
 }
 
-// ConnectionLimit returns the limit in force and its drops. It is Unsupported if the kernel cannot enforce the one that was asked for.
+// ConnectionLimit returns the limit in force and its drop counters. It returns Unsupported if the kernel cannot enforce
+// the configured limit.
 func (f *Filter) ConnectionLimit() (netstate.ConnectionLimit, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -176,7 +183,7 @@ func (f *Filter) ConnectionLimit() (netstate.ConnectionLimit, error) {
 	count, each := shards(f.limit)
 	out, set := netstate.ConnectionLimit{Limit: count * each, Drops: make(map[uint32]netstate.LimitDrops)}, f.sets[setLimitDrops]
 	if _, err := f.conn.GetSetByName(set.Table, set.Name); errors.Is(err, unix.ENOENT) {
-		return out, nil // there is no network
+		return out, nil // no network, so no table yet
 	}
 	elements, err := f.conn.GetSetElements(set)
 	for _, e := range elements {

@@ -15,43 +15,40 @@
 // closed here. docs/guides/firewall.md shows it.
 package nft
 
-// Tables says which of our tables a Filter has.
+// Tables selects which tables a Filter manages.
 type Tables int
 
-// Tables. The guard tables check the sources of packets; hosts whose packet filter is
-// iptables have them too.
+// Values of Tables. The guard tables check packets' source addresses, and are also used on hosts whose firewall backend
+// is iptables.
 const (
 	AllTables Tables = iota
 	FilterTable
 	GuardTables
 )
 
-// Options say which tables, and what their static rules are.
+// Options selects a Filter's tables and configures their static rules.
 type Options struct {
-	// Table is the name of the table that filters; those that check sources have it in
-	// theirs.
+	// Table is the name of the main filter table, and the prefix of the other tables' names.
 	Table string
-	// Tables says which of them there are; zero means all.
+	// Tables selects the tables to manage; zero means all.
 	Tables Tables
-	// Namespace is a descriptor of the network namespace; zero is that of the calling
-	// thread.
+	// Namespace is a file descriptor of the network namespace. Zero means the calling thread's.
 	Namespace int
-	// AcceptMark and AcceptMask let in packets whose mark, masked, is the mark. A mask of
-	// zero lets none in.
+	// AcceptMark and AcceptMask accept packets whose mark, masked with AcceptMask, equals AcceptMark. A zero mask
+	// disables this.
 	AcceptMark, AcceptMask uint32
-	// LoopbackProxied leaves what is sent to the host's loopback addresses to a userland
-	// proxy.
+	// LoopbackProxied skips DNAT for the host's loopback addresses, leaving them to a userland proxy.
 	LoopbackProxied bool
-	// KeepPackets leaves out what changes addresses in packets by more than the kernel's translation: newer kernels refuse that in the
-	// user namespace of an ordinary user.
+	// KeepPackets omits the rules that write directly into packets, as opposed to using NAT. Newer kernels refuse such
+	// rules in an unprivileged user namespace.
 	KeepPackets bool
-	// IPsec says that the kernel has it, and that the packet filter can ask for it. Without it no intent is Channeled.
+	// IPsec means that the kernel supports IPsec and that nftables can match on it. Without it, no intent may be
+	// Channeled.
 	IPsec bool
 	// ConnectionLimit returns how many connections each account of a netstate.Count may have. Nil or zero means no limit. It is
 	// called at most once, after the kernel has loaded conntrack.
 	ConnectionLimit func() int
-	// Brief is for a process that ends with one operation: what is there is read only if the
-	// kernel finds that a change does not fit. Additions to a table that is not there are
-	// NotFound, until Observe has looked.
+	// Brief suits a process that exits after one operation: the tables are read only if the kernel rejects a change.
+	// Until Observe has been called, adding to a missing table returns NotFound.
 	Brief bool
 }

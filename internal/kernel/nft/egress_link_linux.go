@@ -7,23 +7,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// This file has the link-layer traffic that a confined container needs whatever its policies say. It is limited so that it carries
-// little else.
+// This file has the rules for link-layer traffic that a container with egress policies needs regardless of them. They
+// are narrow, so that this traffic can carry little other data.
 
 const (
 	// reportPriority marks multicast reports and router solicitations, which are for the bridge, the host and uplinks.
 	reportPriority = 0xfffa << 16
-	// longestARP is the payload of a frame that is padded to 64 bytes. longestDiscovery is an IPv6 header and a neighbour solicitation
-	// or advertisement with one option (RFC 4861 section 4.3).
+	// longestARP is the payload size of a frame padded to 64 bytes. longestDiscovery is the size of an IPv6 header and
+	// a neighbour solicitation or advertisement with one option (RFC 4861 section 4.3).
 	longestARP, longestDiscovery = 50, 72
 	// Message types of RFC 2236, RFC 2710, RFC 4861 and RFC 3810.
 	igmpQuery                                     = 0x11
 	icmp6Report, icmp6RouterSolicit, icmp6Report2 = 131, 133, 143
-	// offsetEtherType is that of the field in which a VLAN tag starts (IEEE 802.1Q).
+	// offsetEtherType is the offset of the EtherType field, where a VLAN tag starts (IEEE 802.1Q).
 	offsetEtherType = 12
 )
 
-// atMost matches packets of up to that many bytes behind the Ethernet header.
+// atMost matches packets with at most the given number of bytes after the Ethernet header.
 func atMost(bytes uint32) match {
 	return all(meta(expr.MetaKeyLEN, register1), match{
 		&expr.Byteorder{SourceRegister: register1, DestRegister: register1, Op: expr.ByteorderHton, Len: 4, Size: 4},
@@ -41,7 +41,8 @@ func (f family) destinationStart(bytes uint32) match {
 	return match{&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: f.destination, Len: bytes, DestRegister: register1}}
 }
 
-// linkRules judge frames that have their tag and that no policy allows.
+// linkRules returns the rules for tagged frames that no policy allows. They deny VLAN tags, and pass neighbour
+// discovery and multicast reports.
 func linkRules() (out []rule) {
 	for _, kind := range []uint16{unix.ETH_P_8021Q, unix.ETH_P_8021AD} {
 		out = append(out, static("a VLAN tag would bypass br_netfilter",
@@ -65,7 +66,8 @@ func reports() chain {
 	}}
 }
 
-// forwardedReports keeps reports from other containers.
+// forwardedReports returns the rules that forward multicast reports to switches and routers, but not to other
+// containers.
 func forwardedReports() (out []rule) {
 	for _, toContainer := range ourPorts(expr.MetaKeyOIFNAME) {
 		out = append(out, static("no container needs another's multicast reports", priorityIs(reportPriority), toContainer, drop()))

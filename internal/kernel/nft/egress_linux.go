@@ -13,34 +13,34 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Egress policies are judged where a frame enters its bridge, the only place that knows the container's port. Not every kernel has
-// conntrack there. So a frame that no policy allows is tagged: its priority becomes the number of the port's first policy. A tagged
-// packet goes on only as part of an open connection, which conntrack decides in the inet table, or the forward chain for a frame
-// that never gets there.
+// Egress policies are evaluated where a frame enters its bridge, the only place that knows the container's port. Not
+// every kernel has conntrack there, so a frame that no policy allows is tagged: its priority is set to the number of
+// the port's first policy. A tagged packet passes only if it belongs to an open connection. Conntrack decides that in
+// the inet table, or the bridge's forward chain for a frame that never gets there.
 
-// egressSuffix is what the names of both tables end with.
+// egressSuffix ends the names of the two egress tables, of families bridge and inet.
 const egressSuffix = "-egress"
 
-// Sets of these tables.
+// Sets of the egress tables. Each comment describes the set's elements.
 const (
 	setConfined  = "confined"     // port, to its tag
-	setPlaced    = "placed"       // place of a policy and its port; Linux 6.1 cannot test a map for a key
+	setPlaced    = "placed"       // a policy's index and its port; Linux 6.1 cannot test a map for a key
 	setPlaces    = "places"       // the same, to the number of the policy
-	setTags      = "tags"         // policies
-	setRetired   = "retired"      // policies that were enforced until a moment ago
-	setAudited   = "audited"      // policies that drop nothing
+	setTags      = "tags"         // policy numbers
+	setRetired   = "retired"      // policies that were removed recently
+	setAudited   = "audited"      // audit-only policies
 	setResolvers = "resolvers"    // port, its address, and a DNS server
 	setSubnets   = "subnets"      // policy, addresses and ports; one set for each of reachProtocols
 	setPeers     = "peers"        // the same for single containers
 	setGranted   = "granted"      // port, address, protocol and destination port
 	setPinged    = "granted-icmp" // port, address and protocol
 	setOpened    = "granted-all"  // port and address
-	setAnswered  = "answered"     // port and address, for the life of its grant
+	setAnswered  = "answered"     // port and address, until the grant's lifetime ends
 	setUsed      = "used"         // the same, for a while after each packet
-	setHeard     = "heard"        // port, and who has sent to it: address, protocol, port there, port here
+	setHeard     = "heard"        // port, and a sender to it: address, protocol, remote and local port
 	setHeardBare = "heardbare"    // the same, for protocols without ports
-	setHearing   = "hearing"      // port, with how fast it begins to send to confined ones
-	// routedSuffix ends names in the inet table that the bridge table has too.
+	setHearing   = "hearing"      // port, with its rate of new flows to confined ports
+	// routedSuffix distinguishes a set in the inet table from the bridge table's set of the same name.
 	routedSuffix = "-routed"
 )
 
@@ -60,17 +60,20 @@ const (
 )
 
 const (
-	// mostGrants bounds a set for all containers together. Each one's share is bounded by the caller.
+	// mostGrants is the maximum size of a grant set, for all containers together. The caller limits each container's
+	// share.
 	mostGrants = 1 << 22
-	// retireTime outlasts any packet's way from its bridge port to the last hook.
+	// retireTime is how long a removed policy stays in setRetired: longer than any packet takes from its bridge port to
+	// the last hook.
 	retireTime = time.Minute
 	// namePriority marks a packet that only a grant allows. The inet table drops it if it is for the host.
 	namePriority = 0xfffb << 16
-	// icmp6LastError is the highest type of an error (RFC 4443 section 2.1).
+	// icmp6LastError is the highest ICMPv6 error type (RFC 4443 section 2.1).
 	icmp6LastError, icmp6EchoReply = 127, 129
 )
 
-// reachProtocols have a set each, as in destinations. Zero is all of them.
+// reachProtocols returns the protocols that each have their own destination sets: see destinations for why. Zero means
+// any protocol.
 func reachProtocols() []netstate.Protocol {
 	return []netstate.Protocol{0, netstate.TCP, netstate.UDP, netstate.SCTP, netstate.ICMP}
 }
@@ -126,7 +129,7 @@ func egressShapes() []setShape {
 	return out
 }
 
-// egressFrames is the bridge table.
+// egressFrames returns the layout of the bridge-family egress table.
 func (o Options) egressFrames() layout {
 	l := layout{
 		table: &nftables.Table{Name: o.Table + egressSuffix, Family: nftables.TableFamilyBridge}, only: netstate.Intent.IsEgress, shapes: egressShapes(),
@@ -134,10 +137,10 @@ func (o Options) egressFrames() layout {
 			allows(), places(), byName(), granted(), allowed(), reports(), sends(), replies(), tagged("", forwardedReports()...), hearsPorts(), hears(),
 			base("prerouting", nftables.ChainHookPrerouting, beside(bridgeFilter(), 2), nftables.ChainTypeFilter,
 				static("tag what a container with egress policies sends", tag(), goTo(chainSends))),
-			// Before the policies of the receiver, which use the priority too.
+			// Run before the receiver's inbound policies, which also use the packet priority.
 			base("forward", nftables.ChainHookForward, beside(bridgeFilter(), -1), nftables.ChainTypeFilter,
 				static("what conntrack has not judged", hasPriority(), goTo(chainTagged))),
-			// After all policies, which end their chains with an accept.
+			// Run after all policy chains, so that only accepted frames are recorded.
 			base("delivered", nftables.ChainHookForward, beside(bridgeFilter(), 1), nftables.ChainTypeFilter,
 				static("who sends to containers with egress policies?", policyAt(expr.MetaKeyOIFNAME, 0), inSet(setPlaced), goTo(chainHears))),
 		},
@@ -146,7 +149,7 @@ func (o Options) egressFrames() layout {
 	return l
 }
 
-// egressPackets is the inet table. Its hook is after conntrack and before DNAT.
+// egressPackets returns the layout of the inet egress table. It hooks in after conntrack and before DNAT.
 func (o Options) egressPackets() layout {
 	toLink := all(meta(expr.MetaKeyPKTTYPE, register1), differs(unix.PACKET_HOST))
 	l := layout{
@@ -170,7 +173,8 @@ func (o Options) egressPackets() layout {
 	return l
 }
 
-// addDenied adds the chain for tagged packets that may not pass. What quiet matches is not logged.
+// addDenied adds the chains that count, log and drop denied packets, or pass them under an audit-only policy. Packets
+// that match quiet are neither counted nor logged.
 func (o Options) addDenied(l *layout, suffix string, quiet match) {
 	policy := types(nftables.TypeClassID)
 	l.shapes = append(l.shapes, setShape{name: setTags + suffix, key: policy}, setShape{name: setAudited + suffix, key: policy},
@@ -193,7 +197,7 @@ func (o Options) addDenied(l *layout, suffix string, quiet match) {
 	audits.addTo(l)
 }
 
-// tag matches the frames of confined ports, and tags them.
+// tag matches frames from ports with egress policies, and sets their priority to the port's tag.
 func tag() match {
 	return all(meta(expr.MetaKeyIIFNAME, register1), inMap(setConfined), storePriority())
 }
@@ -202,7 +206,7 @@ func storePriority() match {
 	return match{&expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1}}
 }
 
-// pass removes the tag, and accepts.
+// pass clears the tag and accepts the packet.
 func pass() match { return all(setPriority(0), accept()) }
 
 func differs(value ...byte) match {
@@ -213,7 +217,7 @@ func hasPriority() match { return all(meta(expr.MetaKeyPRIORITY, register1), dif
 
 func isProtocol(number byte) match { return all(transport(), equals(number)) }
 
-// midStream matches TCP, but for the first segment of a connection.
+// midStream matches all TCP segments except an initial SYN.
 func midStream() match {
 	return all(isProtocol(unix.IPPROTO_TCP), masked(tcpFlags, tcpSyn|tcpAck), differs(tcpSyn))
 }
@@ -228,17 +232,18 @@ func priorityIs(value uint32) match {
 	return all(meta(expr.MetaKeyPRIORITY, register1), equals(native(value)...))
 }
 
-// isAudited matches the tags of policies that drop nothing.
+// isAudited matches packets tagged with an audit-only policy.
 func isAudited(suffix string) match {
 	return all(meta(expr.MetaKeyPRIORITY, register1), inSet(setAudited+suffix))
 }
 
-// isTag tells the tags of policies from other priorities.
+// isTag matches packets whose priority is a policy's tag.
 func isTag(suffix string) match {
 	return all(meta(expr.MetaKeyPRIORITY, register1), inSet(setTags+suffix))
 }
 
-// tagged judges packets with a priority. More are the rules of one table only.
+// tagged returns the chain for packets with a nonzero priority. more holds the rules that only one of the two tables
+// has.
 func tagged(suffix string, more ...rule) chain {
 	return chain{name: chainTagged, rules: slices.Concat([]rule{
 		static("the tag of a policy", isTag(suffix), goTo(chainReplies)),
@@ -247,8 +252,8 @@ func tagged(suffix string, more ...rule) chain {
 	}, more, []rule{static("an allowed name", priorityIs(namePriority), pass())})}
 }
 
-// sends removes the tag from allowed frames. That includes TCP in mid-stream, so that an allowed connection does not depend on its
-// conntrack entry.
+// sends returns the chain that clears the tag of allowed frames. That includes mid-stream TCP, so that an allowed
+// connection does not depend on its conntrack entry.
 func sends() chain {
 	return chain{name: chainSends, rules: slices.Concat([]rule{
 		static("who has this address?", etherType(unix.ETH_P_ARP), atMost(longestARP), pass()),
@@ -259,7 +264,8 @@ func sends() chain {
 	})}
 }
 
-// allowed passes what a grant or one of the port's policies allows. Otherwise it returns, with another priority.
+// allowed returns the chain that passes frames allowed by a grant or by one of the port's policies. Other frames return
+// to the calling chain with their priority overwritten.
 func allowed() chain {
 	c, link := chain{name: chainAllowed}, meta(expr.MetaKeyIIFNAME, register1)
 	for _, f := range families() {
@@ -277,7 +283,8 @@ func allowed() chain {
 	return c
 }
 
-// granted returns if the grant of a frame's address has expired.
+// granted returns the chain that checks whether the grant for a frame's destination is still live. If it has expired,
+// the frame returns to the calling chain.
 func granted() chain {
 	c := chain{name: chainGranted}
 	for _, f := range families() {
@@ -293,7 +300,8 @@ func (f family) grantAddress() match {
 	return all(etherType(f.etherType()), meta(expr.MetaKeyIIFNAME, register1), f.address(f.destination, behindName))
 }
 
-// byName accepts a frame that has a grant. The host may have gained the address since, which only the inet table can tell.
+// byName returns the chain that accepts frames with a live grant. It marks new connections with namePriority, because
+// the address may since have become the host's, which only the inet table can tell.
 func byName() chain {
 	c := chain{name: chainByName}
 	for _, f := range families() {
@@ -307,7 +315,8 @@ func byName() chain {
 	return c
 }
 
-// places passes what one of the port's policies allows by address. Otherwise it returns, with another priority.
+// places returns the chain that tries each of the port's policies in turn, and passes frames that one allows by
+// address. Other frames return to the calling chain with their priority overwritten.
 func places() chain {
 	c := chain{name: chainPlaces}
 	for place := range netstate.MostPolicies {
@@ -319,7 +328,7 @@ func places() chain {
 	return c
 }
 
-// allows passes what the policy allows whose number is the priority.
+// allows returns the chain that passes frames allowed by one policy, whose number is in the packet's priority.
 func allows() chain {
 	c := chain{name: chainAllows}
 	for _, f := range families() {
@@ -338,7 +347,7 @@ func allows() chain {
 	return c
 }
 
-// ourPorts returns a match for each kind of port that leads to containers only, and never to a router.
+// ourPorts returns a match for each kind of bridge port that leads only to containers, and never to a router.
 func ourPorts(link expr.MetaKey) (out []match) {
 	for _, prefix := range []string{netstate.VethPrefix, netstate.TunnelPrefix} {
 		out = append(out, all(meta(link, register1), equals([]byte(prefix)...)))
@@ -346,7 +355,8 @@ func ourPorts(link expr.MetaKey) (out []match) {
 	return out
 }
 
-// replies judges tagged frames that stay on the bridge. To containers it passes all that cannot begin a connection.
+// replies returns the chain for tagged frames that stay on the bridge. It passes replies to recorded senders, and
+// frames to containers that cannot start a connection.
 func replies() chain {
 	c := chain{name: chainReplies}
 	harmless := []match{
@@ -373,7 +383,8 @@ func replies() chain {
 	return c
 }
 
-// hears remembers who has sent to a confined port, unless replies passes the reply anyway.
+// hears returns the chain that records who has sent to a port with egress policies, so that it may reply. It skips
+// traffic whose replies the replies chain passes anyway.
 func hears() chain {
 	c := chain{name: chainHears}
 	for _, protocol := range []byte{unix.IPPROTO_TCP, unix.IPPROTO_ICMP, unix.IPPROTO_ICMPV6} {
@@ -409,7 +420,7 @@ func (f *Filter) retire(gone []entry) (err error) {
 	return err
 }
 
-// egressElements renders the intents for these tables.
+// egressElements returns the set elements for an egress intent.
 func egressElements(i netstate.Intent) (out []element) {
 	number, suffix := native(i.PolicyNumber), ipv4
 	if i.Is6() {

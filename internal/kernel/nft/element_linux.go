@@ -11,19 +11,19 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// element is what an intent is in the kernel.
+// element is a set element that implements an intent, or part of one.
 type element struct {
 	set  string
 	item nftables.SetElement
-	// end, in an interval of single addresses, is the first address behind; in others a
-	// key has its end with it.
+	// end is the first address past the interval, in an interval set keyed by address alone. Concatenated keys use
+	// item.KeyEnd instead.
 	end []byte
 }
 
-// policyChains are where packets to a bridge are judged.
+// policyChain returns the name of the chain that applies an inbound policy to packets for a bridge.
 func policyChain(policy netstate.Policy) string { return "inbound-" + string(policy) }
 
-// elementsOf renders an intent. It must have been validated.
+// elementsOf returns the set elements that implement an intent, which must have been validated.
 func elementsOf(i netstate.Intent) ([]element, error) {
 	if i.Restricts() {
 		return restriction(i), nil
@@ -85,7 +85,7 @@ func elementOf(i netstate.Intent) (element, error) {
 	case netstate.Isolate:
 		e.set, e.item.Key = setIsolate, linkName(i.Link)
 	case netstate.Guard, netstate.Bound, netstate.Encrypting:
-		e.set, e.item.Key = string(i.Kind), linkName(i.Link) // the sets are called like these kinds
+		e.set, e.item.Key = string(i.Kind), linkName(i.Link) // each of these sets is named after its kind
 	case netstate.Sender:
 		e.set, e.item.Key = setSender+suffix, join(linkName(i.Link), i.MAC[:], i.Source.AsSlice())
 	case netstate.Count:
@@ -123,7 +123,7 @@ func (e *element) publish(i netstate.Intent, suffix string) {
 	}
 }
 
-// items returns the element as the library wants it.
+// items converts the element to the nftables library's form, in which an interval's end is a second element.
 func (e element) items(comment string) []nftables.SetElement {
 	item := e.item
 	item.Comment = comment
@@ -133,8 +133,7 @@ func (e element) items(comment string) []nftables.SetElement {
 	return []nftables.SetElement{item, {Key: e.end, IntervalEnd: true}}
 }
 
-// join puts fields behind each other as the kernel loads them into registers: each is
-// filled up to 4 bytes.
+// join concatenates key fields as the kernel lays them out in registers, padding each to a multiple of 4 bytes.
 func join(fields ...[]byte) []byte {
 	var out []byte
 	for _, f := range fields {
@@ -152,7 +151,7 @@ func linkName(name string) []byte {
 
 func number(p netstate.Protocol) []byte { return []byte{byte(p)} }
 
-// tunnelID has the 24 bits of the number in the header of VXLAN.
+// tunnelID encodes a VNI as the 24 bits in a VXLAN header.
 func tunnelID(id int) []byte { return []byte{byte(id >> 16), byte(id >> 8), byte(id)} }
 
 func port(p uint16) []byte { return binary.BigEndian.AppendUint16(nil, p) }

@@ -8,16 +8,18 @@ import (
 	"github.com/google/nftables/expr"
 )
 
-// elements are those of a set, by their keys.
+// elements holds a set's elements, by key.
 type elements map[string]nftables.SetElement
 
-// elementsAtOnce fit into one message of netlink, whose lists have 64 KiB at most.
+// elementsAtOnce is the number of elements per netlink message, whose attributes are limited to 64 KiB.
 const elementsAtOnce = 500
 
-// batchElements is how many elements change at once. The kernel takes a batch as a whole, from a buffer of some megabytes.
+// batchElements is the number of element changes per transaction. The whole batch must fit into a socket buffer of a
+// few megabytes.
 const batchElements = 32 * elementsAtOnce
 
-// replace changes what differs in a set. The last changes wait for the next Flush: so a few happen at once, whatever set they are in.
+// replace queues the changes that turn a set's elements from before into after, flushing after every batchElements. The
+// caller must flush the rest, so that small changes to several sets are atomic.
 func replace(conn *nftables.Conn, set *nftables.Set, before, after elements) error {
 	same := func(a, b nftables.SetElement) bool {
 		return slices.Equal(a.Val, b.Val) && (a.VerdictData == b.VerdictData || a.VerdictData != nil && b.VerdictData != nil && *a.VerdictData == *b.VerdictData)
@@ -34,7 +36,7 @@ func replace(conn *nftables.Conn, set *nftables.Set, before, after elements) err
 		}
 	}
 	order := slices.Sorted(maps.Keys(changed))
-	if set.Interval { // a new interval may overlap one that is deleted
+	if set.Interval { // deletions first: a new interval may overlap a deleted one
 		slices.SortStableFunc(order, func(a, b string) int { return len(before[b].Key) - len(before[a].Key) })
 	}
 	queued := 0
@@ -75,12 +77,12 @@ func (e elements) putInterval(value, first, end []byte) {
 	e[string(join(first, end))] = nftables.SetElement{Key: first, KeyEnd: end, Val: value}
 }
 
-// lead makes a key one that leads to a chain: by a jump, which comes back, or not.
+// lead adds a verdict map element that sends a key to a chain, by jump or goto.
 func (e elements) lead(how expr.VerdictKind, chain string, key ...[]byte) {
 	e.add(nftables.SetElement{VerdictData: &expr.Verdict{Kind: how, Chain: chain}}, key)
 }
 
-// add adds an element. Only fields of a key that has several are filled up.
+// add adds an element under key. Only concatenated keys are padded.
 func (e elements) add(one nftables.SetElement, key [][]byte) {
 	if one.Key = key[0]; len(key) > 1 {
 		one.Key = join(key...)

@@ -8,14 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Registers. Those of 16 bytes are numbered from 1; each is also four of 4 bytes,
+// nftables registers. The 16-byte registers are numbered from 1. Each overlaps four 4-byte registers, which are
 // numbered from 8 (include/uapi/linux/netfilter/nf_tables.h).
 const (
-	register1      = unix.NFT_REG_1    // also the first of 4 bytes
-	register2      = unix.NFT_REG_2    // behind 16 bytes
-	behindOne      = unix.NFT_REG32_01 // behind one field of 4 bytes
+	register1      = unix.NFT_REG_1    // also the first 4-byte register
+	register2      = unix.NFT_REG_2    // after 16 bytes
+	behindOne      = unix.NFT_REG32_01 // after one 4-byte field
 	behindTwo      = unix.NFT_REG32_02
-	behindOneAnd16 = unix.NFT_REG32_05 // behind a field of 4 and one of 16 bytes
+	behindOneAnd16 = unix.NFT_REG32_05 // after a 4-byte and a 16-byte field
 )
 
 // Bits of ct state and ct status (include/uapi/linux/netfilter/nf_conntrack_common.h).
@@ -28,18 +28,18 @@ const (
 	statusDNAT       = 1 << 5
 )
 
-// family describes one of the two for expressions.
+// family holds the constants that expressions need for IPv4 or IPv6.
 type family struct {
 	suffix               string
 	protocol             byte // NFPROTO_*
-	ping                 byte // the protocol number of its control messages
+	ping                 byte // the protocol number of ICMP or ICMPv6
 	source, destination  uint32
-	bytes                uint32 // of an address
-	afterAddress         uint32 // the register behind an address in register1
-	afterProtocolAddress uint32 // behind a protocol and an address
+	bytes                uint32 // address length
+	afterAddress         uint32 // the register after an address in register1
+	afterProtocolAddress uint32 // the register after a protocol and an address
 }
 
-// families have the offsets of addresses in the headers of RFC 791 and RFC 8200.
+// families returns IPv4 and IPv6, in that order. The address offsets are from RFC 791 and RFC 8200.
 func families() []family {
 	return []family{
 		{ipv4, unix.NFPROTO_IPV4, unix.IPPROTO_ICMP, 12, 16, 4, behindOne, behindTwo},
@@ -47,10 +47,10 @@ func families() []family {
 	}
 }
 
-// match is a piece of a rule.
+// match is a sequence of expressions that forms part of a rule.
 type match = []expr.Any
 
-// all puts pieces behind each other.
+// all concatenates matches.
 func all(pieces ...match) match {
 	var out match
 	for _, p := range pieces {
@@ -73,12 +73,12 @@ func (f family) address(offset, register uint32) match {
 	return match{&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: f.bytes, DestRegister: register}}
 }
 
-// destinationPort loads the port of tcp, udp or sctp, which have it in one place.
+// destinationPort loads the destination port, which TCP, UDP and SCTP have at the same offset.
 func destinationPort(register uint32) match {
 	return match{&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2, DestRegister: register}}
 }
 
-// loopbackDestination matches 127.0.0.0/8 or ::1 (RFC 1122 section 3.2.1.3, RFC 4291).
+// loopback matches if the address at offset is in 127.0.0.0/8 or is ::1 (RFC 1122 section 3.2.1.3, RFC 4291).
 func (f family) loopback(offset uint32) match {
 	if f.suffix == ipv4 {
 		first := &expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: 1, DestRegister: register1}
@@ -147,7 +147,7 @@ func mark(value, mask uint32) match {
 // toHost matches packets to an address of the host.
 func toHost() match { return isLocal(&expr.Fib{FlagDADDR: true}) }
 
-// isLocal matches if the address that the lookup is about is one of the host's.
+// isLocal matches if the address that lookup selects belongs to the host.
 func isLocal(lookup *expr.Fib) match {
 	lookup.Register, lookup.ResultADDRTYPE = register1, true
 	return append(match{lookup}, equals(binary.NativeEndian.AppendUint32(nil, unix.RTN_LOCAL)...)...)

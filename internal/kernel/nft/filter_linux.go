@@ -16,39 +16,39 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// socketBuffer is what a batch of ten thousand elements needs, in bytes: the kernel takes
-// a batch in one datagram only.
+// socketBuffer is the socket buffer size in bytes for a batch of ten thousand elements. The kernel accepts a batch only
+// as a single datagram.
 const socketBuffer = 16 << 20
 
-// attempts bounds how often a batch is tried again because the table was not what it was
-// thought to be, or because the kernel was busy.
+// attempts is the maximum number of tries for a batch that fails because the table differs from the cached state, or
+// because the kernel is busy.
 const attempts = 4
 
-// Filter is our tables. It is safe for concurrent use.
+// Filter manages this library's nftables tables in one namespace. It is safe for concurrent use.
 type Filter struct {
 	options Options
 	layouts []layout
-	// sets are those of all tables, by name.
+	// sets holds the sets of all tables, by name.
 	sets map[string]*nftables.Set
 	socket
 
 	upgraded  sync.Once
-	observing sync.Mutex // held while the tables are read beside changes
-	mu        sync.Mutex // guards what follows, and is held while a batch is under way
-	// present holds the intents that are in the tables, with their owners; nil while it
-	// is not known.
+	observing sync.Mutex // held while the tables are read without mu
+	mu        sync.Mutex // guards what follows; held while a batch is in flight
+	// present caches the intents that are in the tables, with their owners. It is nil until the tables have been read.
 	present map[entry]bool
-	// filled is how many of them each optional table has. There may be a remnant of one without any, which another version has made.
+	// filled counts the intents in each optional table. remnant means that an optional table with a count of zero may
+	// still exist, left by another version.
 	filled  map[*nftables.Table]int
 	remnant bool
 	// broken has the names of the tables that the next batch must create, as the main one after a change of the back end.
 	broken map[string]bool
-	// changed, if it is not nil, takes note of the intents that come or go.
+	// changed, if not nil, records the intents that are added or removed during observeBeside.
 	changed map[entry]bool
 	traces  traces
 	hooks   hooks
 	routing routing
-	// limit is the connection limit in the layouts, and limitErr why the kernel cannot have one.
+	// limit is the connection limit in the layouts. limitErr is set if the kernel cannot enforce one.
 	limit    int
 	limitErr error
 }
@@ -61,12 +61,12 @@ type entry struct {
 
 func (e entry) split() (owner string, intent netstate.Intent) { return e.owner, e.intent }
 
-// maxComment is the longest comment, in bytes: NFT_USERDATA_MAXLEN, less the head and the
-// closing zero of its one field.
+// maxComment is the maximum length in bytes of an element's comment: NFT_USERDATA_MAXLEN minus the attribute header and
+// the terminating zero.
 const maxComment = 253
 
-// Open opens a socket in the namespace; it changes nothing there. Without nftables in the
-// kernel it is Unsupported.
+// Open opens a netlink socket in the namespace, without changing any table. It returns Unsupported if the kernel lacks
+// nftables.
 func Open(options Options) (*Filter, error) {
 	f := &Filter{options: options, layouts: options.layouts(), sets: make(map[string]*nftables.Set)}
 	var err error
@@ -82,7 +82,7 @@ func Open(options Options) (*Filter, error) {
 		err = cnm.E("open nftables", cnm.Unsupported, fmt.Errorf("this kernel has no nftables of family inet (CONFIG_NF_TABLES_INET, module nf_tables): %w", err))
 		return nil, errors.Join(err, f.conn.CloseLasting())
 	}
-	if !options.Brief { // otherwise when the tables are first read, which most such processes never do
+	if !options.Brief { // a brief process probes only if it reads the tables, which is rare
 		f.settleLimit(limitChains)
 	} else {
 		f.routing = routingBySource // nobody would notice a later routing rule
@@ -93,9 +93,8 @@ func Open(options Options) (*Filter, error) {
 // Close closes the socket; the tables stay.
 func (f *Filter) Close() error { return f.conn.CloseLasting() }
 
-// Apply makes all the changes at once, or none: each is the addition or removal of an
-// intent. With the first the tables are made, and with the last they go. Only changes that
-// exceed the socket's buffer take several transactions; see [Filter.commitInSteps].
+// Apply adds and removes intents atomically. The tables are created with the first intent and deleted with the last.
+// Only changes that exceed the socket's buffer take several transactions; see [Filter.commitInSteps].
 func (f *Filter) Apply(ctx context.Context, changes netstate.Changes) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -114,7 +113,7 @@ func (f *Filter) apply(ctx context.Context, changes netstate.Changes) error {
 		adds := slices.ContainsFunc(changes, func(c netstate.Change) bool { return c.Verb == netstate.Add })
 		switch {
 		case adds && errors.Is(err, unix.ENOENT):
-			// To make a table of these changes alone would leave out everything before.
+			// Do not create the table here: it would hold only these changes, and lack all earlier intents.
 			return cnm.E("nftables", cnm.NotFound, fmt.Errorf("table %q: is not as it was made; repair it", f.options.Table))
 		case err == nil || !mayPass(err) && !errors.Is(err, unix.EMSGSIZE):
 			return errno.Wrap("nftables", err)
@@ -133,13 +132,13 @@ func (f *Filter) apply(ctx context.Context, changes netstate.Changes) error {
 		if err = f.attempt(changes); err == nil || !mayPass(err) {
 			break
 		}
-		// What the table holds is not what was thought.
+		// The cached state may be stale, so read the tables again.
 		f.present = nil
 	}
 	return errno.Wrap("nftables", err)
 }
 
-// mayPass reports whether a batch may succeed when it is made again, on what is there.
+// mayPass reports whether a failed batch may succeed if it is rebuilt from the tables' current contents.
 func mayPass(err error) bool {
 	for _, number := range []unix.Errno{unix.ENOENT, unix.EEXIST, unix.EBUSY, unix.EINTR, unix.EAGAIN, unix.ENOBUFS} {
 		if errors.Is(err, number) {
@@ -149,9 +148,8 @@ func mayPass(err error) bool {
 	return false
 }
 
-// attemptUnseen makes the changes without knowing what there is: to read that takes longer
-// than everything else, and the more the more there is. The kernel refuses the batch if the
-// table is missing, or something that is to go.
+// attemptUnseen applies changes without first reading the tables, which is the slowest step and grows with their size.
+// The kernel rejects the batch if a table, or an element to be deleted, is missing.
 func (f *Filter) attemptUnseen(changes netstate.Changes) error {
 	var gone, come []entry
 	for _, c := range changes {
@@ -182,7 +180,7 @@ func (f *Filter) attempt(changes netstate.Changes) error {
 	return f.commit(gone, come)
 }
 
-// commit sends the changes in one batch if that fits.
+// commit sends the changes in one batch, or in several steps if they are too large.
 func (f *Filter) commit(gone, come []entry) error {
 	if err := f.commitBatch(gone, come); !errors.Is(err, unix.EMSGSIZE) {
 		return err
@@ -190,7 +188,7 @@ func (f *Filter) commit(gone, come []entry) error {
 	return f.commitInSteps(gone, come)
 }
 
-// commitBatch sends one batch, and notes its effect.
+// commitBatch sends one batch and updates the cached state.
 func (f *Filter) commitBatch(gone, come []entry) error {
 	if len(gone)+len(come) == 0 {
 		return nil
@@ -216,7 +214,7 @@ func (f *Filter) commitBatch(gone, come []entry) error {
 	return nil
 }
 
-// filledAfter returns what filled is after a change.
+// filledAfter returns the value that f.filled will have after a change.
 func (f *Filter) filledAfter(gone, come []entry) map[*nftables.Table]int {
 	out := make(map[*nftables.Table]int)
 	for _, l := range f.layouts {
@@ -227,7 +225,7 @@ func (f *Filter) filledAfter(gone, come []entry) map[*nftables.Table]int {
 	return out
 }
 
-// count returns how many of the entries belong into an optional table.
+// count returns how many of the entries belong in this optional table.
 func (l layout) count(entries []entry) (count int) {
 	for _, e := range entries {
 		if l.only(e.intent) {
@@ -250,10 +248,10 @@ func (f *Filter) send(empty bool, gone, come []entry, n needs) error {
 		if l.only != nil {
 			there, wanted = f.filled[l.table] > 0, left[l.table] > 0
 			if f.remnant && !wanted {
-				f.conn.AddTable(l.table) // it may have gone meanwhile
+				f.conn.AddTable(l.table) // so that deleting it cannot fail
 				there = true
 			}
-			if !wanted { // their elements go with the table
+			if !wanted { // deleting the table deletes its elements
 				gone = slices.DeleteFunc(slices.Clone(gone), func(e entry) bool { return l.only(e.intent) })
 			}
 		}
@@ -274,16 +272,16 @@ func (f *Filter) send(empty bool, gone, come []entry, n needs) error {
 	return f.flushElements(gone, come)
 }
 
-// flushElements adds the changes of elements to the batch, and sends it.
+// flushElements queues the element changes and sends the batch.
 func (f *Filter) flushElements(gone, come []entry) error {
 	err := errors.Join(f.queue(gone, f.conn.SetDeleteElements, false), f.retire(gone), f.queue(come, f.conn.SetAddElements, true))
-	if err != nil { // the library keeps what was queued when an element is not valid; none goes out
+	if err != nil { // flush, or the library would keep the queued messages
 		return errors.Join(err, f.conn.Flush())
 	}
 	return f.conn.Flush()
 }
 
-// elementsPerMessage keeps a message within what its 16-bit length can say.
+// elementsPerMessage keeps a message's element list within its 16-bit length field.
 const elementsPerMessage = 128
 
 func (f *Filter) queue(entries []entry, do func(*nftables.Set, []nftables.SetElement) error, commented bool) error {
@@ -320,8 +318,8 @@ func (f *Filter) queue(entries []entry, do func(*nftables.Set, []nftables.SetEle
 	return nil
 }
 
-// Obstacles names the chains of others that drop what is forwarded and that nobody accepts
-// there, whatever our table says: a packet lives only if all accept it.
+// Obstacles lists other programs' forward chains whose policy is drop. They can block container traffic whatever our
+// table says, because a packet must be accepted by every chain.
 func (f *Filter) Obstacles(context.Context) ([]string, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -340,7 +338,7 @@ func (f *Filter) Obstacles(context.Context) ([]string, error) {
 	var out []string
 	for _, c := range chains {
 		if c.Name == "FORWARD" && has(c.Table, "DOCKER-USER") && !has(c.Table, "ufw") {
-			continue // the policy is Docker's, and the firewall adds accepts before it
+			continue // Docker's drop policy; our firewall adds accept rules before it
 		}
 		family, ours := families[c.Table.Family], c.Table.Name == f.options.Table
 		forwards := c.Hooknum != nil && *c.Hooknum == *nftables.ChainHookForward
@@ -351,7 +349,7 @@ func (f *Filter) Obstacles(context.Context) ([]string, error) {
 	return out, nil
 }
 
-// Delete removes the tables; none is no error.
+// Delete removes the tables. It is not an error if they do not exist.
 func (f *Filter) Delete(context.Context) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

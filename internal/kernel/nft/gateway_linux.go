@@ -18,8 +18,8 @@ const (
 	portDNS      = 53
 )
 
-// Gateway replaces the gateway table in the namespace of the calling thread, atomically. The function closeSocket may take 10 ms,
-// so callers run it in the background; it is nil if there is an error.
+// Gateway atomically replaces the gateway table in the calling thread's namespace. closeSocket may take 10 ms, so
+// callers run it in the background. It is nil if there is an error.
 func Gateway(want netstate.Gateway) (closeSocket func() error, err error) {
 	opened, err := dial(Options{})
 	if err != nil {
@@ -27,7 +27,7 @@ func Gateway(want netstate.Gateway) (closeSocket func() error, err error) {
 	}
 	gatewayLayout(want).make(opened.conn, nil)
 	if err := opened.conn.Flush(); err != nil {
-		_ = opened.conn.CloseLasting() // the error that matters is the other one
+		_ = opened.conn.CloseLasting() // report the earlier error instead
 		return nil, errno.Wrap("nftables: gateway", err)
 	}
 	return opened.conn.CloseLasting, nil

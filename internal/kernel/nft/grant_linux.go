@@ -18,13 +18,14 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// A grant has an element without a timeout for each port, and the address is in setAnswered or setUsed until it expires. A packet needs
-// both. Packets refresh only setUsed, so one that races with a revocation cannot bring the grant back.
+// A grant consists of one permanent element per port, and an expiring element for the address in setAnswered or
+// setUsed. A packet must match both. Packets refresh only setUsed, so one that races with a revocation cannot bring the
+// grant back.
 
-// portsAtOnce bounds a batch, and so how long other changes wait for it.
+// portsAtOnce limits the size of a batch of grants, and so how long it blocks other changes.
 const portsAtOnce = 1024
 
-// Grant adds, renews or revokes grants. It uses the socket of the filter, whose changes Watch does not report.
+// Grant adds, renews or revokes grants. It uses the filter's own socket, so Watch does not report these changes.
 func (f *Filter) Grant(grants []netstate.Grant) error { return inBatches(grants, f.grant) }
 
 // inBatches calls send with about portsAtOnce ports at a time. It does not split a grant.
@@ -54,7 +55,7 @@ func (f *Filter) grant(grants []netstate.Grant) error {
 		if slices.ContainsFunc(grants, func(g netstate.Grant) bool { return g.Life > 0 }) {
 			return cnm.E("nftables", cnm.NotFound, errors.New("no egress policy is in force"))
 		}
-		return nil // they have gone with their table
+		return nil // the grants were deleted with their table
 	}
 	err := f.sendGrants(grants)
 	if errors.Is(err, unix.ENOENT) { // an element has expired within the batch
@@ -63,8 +64,8 @@ func (f *Filter) grant(grants []netstate.Grant) error {
 	return errno.Wrap("nftables: allow addresses", err)
 }
 
-// sendGrants replaces elements, because Linux before 6.12 does not change the timeout of one. It adds each first, because the
-// deletion of a missing one fails the batch.
+// sendGrants sends one batch of grants. It deletes and re-adds each element, because Linux before 6.12 cannot update a
+// timeout. It also adds each element first, because deleting a missing one fails the batch.
 func (f *Filter) sendGrants(grants []netstate.Grant) error {
 	keys, kept := make(map[string][]nftables.SetElement), make(map[string][]nftables.SetElement)
 	remove := func(set string, key []byte) { keys[set] = append(keys[set], nftables.SetElement{Key: key}) }
@@ -87,7 +88,7 @@ func (f *Filter) sendGrants(grants []netstate.Grant) error {
 			set, key := family.grantKey(address, p)
 			replace(set, nftables.SetElement{Key: key, Comment: comment})
 		}
-		replace(setAnswered+family.suffix, nftables.SetElement{Key: address, Timeout: max(g.Life, 10*time.Millisecond)}) // less than a tick would be for ever
+		replace(setAnswered+family.suffix, nftables.SetElement{Key: address, Timeout: max(g.Life, 10*time.Millisecond)}) // under a tick never expires
 	}
 	var err error
 	each := func(do func(*nftables.Set, []nftables.SetElement) error, set string, all []nftables.SetElement) {
@@ -113,7 +114,7 @@ func namesComment(names []string) (comment string) {
 	return comment
 }
 
-// grantKey returns the element for a port. Address is the key of its link and address.
+// grantKey returns the set and key of a granted port. address is the encoded link and address.
 func (f family) grantKey(address []byte, p netstate.GrantPort) (set string, key []byte) {
 	switch p.Protocol {
 	case 0:
@@ -124,15 +125,17 @@ func (f family) grantKey(address []byte, p netstate.GrantPort) (set string, key 
 	return setGranted + f.suffix, join(address, number(p.Protocol), port(p.Port))
 }
 
-// Granted returns all grants, with the time that each has left. That is zero for one that has expired and was not revoked yet.
+// Granted returns all grants with their remaining lifetimes. A grant that has expired but has not been revoked has a
+// lifetime of zero.
 func (f *Filter) Granted() ([]netstate.Grant, error) {
 	return f.readApart(setGranted, setPinged, setOpened, setAnswered, setUsed)
 }
 
-// GrantsInUse returns the addresses that packets went to within netstate.GrantIdleTime. Life is what is left of that time.
+// GrantsInUse returns the granted addresses that packets were sent to within the last netstate.GrantIdleTime. Each
+// one's Life is the remainder of that time.
 func (f *Filter) GrantsInUse() ([]netstate.Grant, error) { return f.readApart(setUsed) }
 
-// readApart reads grants by a socket of its own, so that no change waits for it.
+// readApart reads grants over a separate socket, so that it does not block changes.
 func (f *Filter) readApart(sets ...string) (out []netstate.Grant, err error) {
 	reader, err := dial(f.options)
 	if err != nil {
@@ -176,7 +179,7 @@ func (f *Filter) readGrants(reader socket, sets ...string) (out []netstate.Grant
 	return out, nil
 }
 
-// mergeElement adds an element of a set to its grant. Rest is the part of its key behind the address.
+// mergeElement merges a set element into its grant. rest is the part of the element's key after the address.
 func mergeElement(g *netstate.Grant, set string, e nftables.SetElement, rest []byte) {
 	g.Life = max(g.Life, e.Expires)
 	for name := range strings.FieldsSeq(e.Comment) {

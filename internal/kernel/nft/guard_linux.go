@@ -10,16 +10,16 @@ import (
 
 // Sets of the guard tables.
 const (
-	setGuard      = "guard"      // bridges that containers are behind
-	setLinks      = "links"      // our links, to what becomes of packets that come in by them
-	setBound      = "bound"      // ports of bridges that use their own addresses only
-	setSender     = "sender"     // port, MAC address and IP address that go together
+	setGuard      = "guard"      // bridges with containers
+	setLinks      = "links"      // our links, to the verdict for packets arriving on them
+	setBound      = "bound"      // bridge ports restricted to their own addresses
+	setSender     = "sender"     // allowed combinations of port, MAC address and IP address
 	setTarget     = "target6"    // the same for IPv6, typed as ndTarget loads it
 	setTunnelIn   = "tunnelin"   // UDP port and VNI of a tunnel, to the chain for its incoming frames
 	setTunnelOut  = "tunnelout"  // the same for outgoing frames
-	setAdmit      = "admit"      // host that may send by a tunnel, and the tunnel's number
+	setAdmit      = "admit"      // a host allowed to send through a tunnel, and the VNI
 	setEncrypting = "encrypting" // links that encrypt
-	setRelay      = "relay"      // ports of bridges that have back what came from them, twice
+	setRelay      = "relay"      // ports that may get their own frames back, as input and output link
 	// setIsolate has the ports of bridges that reach each other only by the host. Earlier releases call it "isolate": after a
 	// rollback, their daemonless programs must not fill a set whose rule may be missing.
 	setIsolate = "isolated"
@@ -34,7 +34,7 @@ const (
 	chainSpoofed = "spoofed"
 )
 
-// Numbers of protocols and messages that would change how others send.
+// Ports and ICMP types of messages that can reconfigure a container's neighbours.
 const (
 	portDHCPServer   = 67  // RFC 2131 section 4.1
 	portDHCPv6Server = 547 // RFC 8415 section 7.2
@@ -45,8 +45,8 @@ const (
 	icmp6Redirect    = 137
 )
 
-// replies is the table for packets that leave a bridge by the host. All of the host's traffic passes its base chains, so these
-// do one lookup at most for a packet that is not ours.
+// replies returns the layout of the inet guard table, which checks packets that pass from a bridge to the host. All of
+// the host's traffic traverses its base chains, so they do at most one lookup for an unrelated packet.
 func (o Options) replies() layout {
 	name, verdict := types(nftables.TypeIFName), types(nftables.TypeVerdict)
 	l := layout{
@@ -54,7 +54,8 @@ func (o Options) replies() layout {
 		shapes: append(tunnelShapes(), setShape{name: setGuard, key: name}, setShape{name: setLinks, key: name, data: verdict}),
 	}
 	l.shapes = append(l.shapes, limitShapes()...)
-	// Behind all who check by which link packets with such a source may come, as firewalld does.
+	// Run after other programs' reverse path checks, such as firewalld's, because this chain rewrites the source
+	// address.
 	answers := base("answers", nftables.ChainHookPrerouting, nftables.ChainPriorityNATSource, nftables.ChainTypeFilter)
 	for _, f := range families() {
 		answers.rules = append(answers.rules, static("route IPv"+f.suffix+" replies of published ports by the address that the client used",
@@ -77,14 +78,16 @@ func (o Options) replies() layout {
 	return l
 }
 
-// byLink checks the source of what comes from a bridge. It drops what a bridge hands to the port that it came in by, past all rules
-// for frames, and what other hosts send through WireGuard outside our tunnels.
+// byLink returns the rule that dispatches on the input link. It checks the source of packets from a bridge. It drops
+// packets that a bridge hands back to their input port, which bypass all bridge rules, and packets that other hosts
+// send through WireGuard outside our tunnels.
 func byLink() rule {
 	return static("check packets from bridges, bridge ports and WireGuard links", meta(expr.MetaKeyIIFNAME, register1), verdictMap(setLinks))
 }
 
-// notHandedOver excludes IPv4 packets on their way to an ingress tunnel, whose destination is in the reserved range 240.0.0.0/4. The
-// address that was asked is another host's, and without a route to it they would fail the reverse path check.
+// notHandedOver excludes IPv4 packets on their way to an ingress tunnel, whose destination is in the reserved range
+// 240.0.0.0/4. Their original destination is another host's address, and as a source without a route it would fail the
+// reverse path check.
 func (f family) notHandedOver() match {
 	if f.suffix == ipv6 {
 		return nil
@@ -94,8 +97,8 @@ func (f family) notHandedOver() match {
 		&expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: []byte{0xf0, 0, 0, 0}})
 }
 
-// senders is the table for frames that come in by ports of bridges. It is asked before the
-// bridge learns where a MAC address is.
+// senders returns the layout of the bridge guard table, which checks the source addresses of frames from bridge ports.
+// It runs before the bridge learns the source MAC address.
 func (o Options) senders() layout {
 	l := layout{
 		table: &nftables.Table{Name: o.Table + guardSuffix, Family: nftables.TableFamilyBridge},
@@ -135,14 +138,15 @@ func isolated() rule {
 		meta(expr.MetaKeyPKTTYPE, register1), match{&expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: []byte{unix.PACKET_HOST}}}, drop())
 }
 
-// relayedHops is the time to live of a packet that a host has sent on to another one. Programs begin with more (64 is
-// the least in use, RFC 1340), and routers between containers are few.
+// relayedHops is the TTL given to a packet that one host relays to another, so that it is not relayed twice. Senders
+// start higher (64 is the lowest in use, RFC 1340), and there are few routers between containers.
 const relayedHops = 31
 
-// relayed judges what goes back to the port of a bridge that it came from.
+// relayed returns the rules for frames that a bridge sends back out of their input port. They accept a unicast IP
+// packet only once.
 func relayed() []rule {
-	// The time to live is a byte, and the checksum of IPv4 is of two. Newer kernels let no rule write the byte before the
-	// hop limit of IPv6.
+	// IPv4 writes two bytes, because its checksum works on 16-bit words. IPv6 writes one: newer kernels refuse a write
+	// to the byte before the hop limit.
 	v4 := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 8, Len: 2, CsumType: expr.CsumTypeInet, CsumOffset: 10}
 	v6 := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 7, Len: 1}
 	return []rule{
@@ -152,7 +156,7 @@ func relayed() []rule {
 	}
 }
 
-// toOne matches frames that are for a single receiver (IEEE 802.3 section 3.2.3).
+// toOne matches unicast frames (IEEE 802.3 section 3.2.3).
 func toOne() match {
 	const group = 1
 	return append(match{
@@ -161,8 +165,8 @@ func toOne() match {
 	}, equals(0)...)
 }
 
-// cutShort matches packets whose time to live is longer than relayedHops, and makes it that. It is the first byte of a field
-// of one or two.
+// cutShort matches packets whose TTL exceeds relayedHops, and lowers it to that. The TTL is the first byte of field,
+// which is one or two bytes long.
 func cutShort(field expr.Payload) match {
 	load := func(bytes uint32) expr.Any {
 		return &expr.Payload{Base: field.Base, Offset: field.Offset, Len: bytes, DestRegister: register1}
@@ -176,8 +180,8 @@ func cutShort(field expr.Payload) match {
 		&expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 2, Mask: []byte{0, 0xff}, Xor: []byte{relayedHops, 0}}, &field)
 }
 
-// bound drops what it does not know. A frame of another protocol than IP and ARP is of no
-// use to a container's neighbours, and would fill the bridge's table of MAC addresses.
+// bound returns the chain that accepts only IP and ARP frames from a port's own addresses. Other protocols are of no
+// use to a container's neighbours, and could fill the bridge's forwarding database.
 func bound() chain {
 	v4, v6 := families()[0], families()[1]
 	return chain{name: chainBound, rules: []rule{
@@ -207,14 +211,14 @@ func checkedIPv6() chain {
 	}}
 }
 
-// Registers of a sender: the name of the port has 16 bytes, its MAC address 6 that take 8.
+// Registers of a sender key. The port name takes 16 bytes, and the MAC address 6, padded to 8.
 const (
 	afterName  = unix.NFT_REG32_04
 	afterEther = unix.NFT_REG32_06
 )
 
-// Where MAC addresses are: in the Ethernet header (IEEE 802.3 section 3.1.1), and in an ARP
-// message for Ethernet and IPv4, with the IP address that goes with it (RFC 826).
+// Locations of the sender's MAC address: in the Ethernet header (IEEE 802.3 section 3.1.1), and in an ARP message for
+// Ethernet and IPv4 (RFC 826).
 var (
 	etherSource = expr.Payload{Base: expr.PayloadBaseLLHeader, Offset: 6, Len: 6, DestRegister: afterName}
 	arpEther    = expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 8, Len: 6, DestRegister: afterName}
@@ -229,8 +233,8 @@ func arpAddress() match {
 	return match{&expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 14, Len: 4, DestRegister: afterEther}}
 }
 
-// ndTarget is the address that a neighbour solicitation or advertisement is about (RFC 4861
-// sections 4.3 and 4.4). It is loaded in halves, which are integers to every nft program: only some know the whole as an address.
+// ndTarget loads the target address of a neighbour solicitation or advertisement (RFC 4861 sections 4.3 and 4.4). It
+// loads two halves, which every nft version types as integers; only some versions type the whole field as an address.
 func ndTarget() match {
 	return match{
 		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 8, Len: 8, DestRegister: afterEther},
@@ -259,19 +263,19 @@ func unspecifiedSource() match {
 	return append(v6.address(v6.source, register1), equals(make([]byte, 16)...)...)
 }
 
-// replying matches packets of the connection's server (IP_CT_DIR_REPLY in
+// replying matches packets in a connection's reply direction (IP_CT_DIR_REPLY in
 // include/uapi/linux/netfilter/nf_conntrack_tuple_common.h).
 func replying() match {
 	return append(match{&expr.Ct{Key: expr.CtKeyDIRECTION, Register: register1}}, equals(1)...)
 }
 
-// originalDestination loads the address that the client asked. In a table for both families
-// it takes 16 bytes, of which an IPv4 address is the first 4.
+// originalDestination loads the connection's destination address before DNAT. In an inet table it takes 16 bytes, of
+// which an IPv4 address is the first 4.
 func (f family) originalDestination() match {
 	return match{&expr.Ct{Key: expr.CtKeyDST, Register: register1, Direction: 0}}
 }
 
-// write writes the address in the first register into the packet, as its source or destination.
+// write stores the address in the first register into the packet at offset, and updates the checksums.
 func (f family) write(offset uint32) match {
 	write := &expr.Payload{
 		OperationType: expr.PayloadWrite, Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: f.bytes, SourceRegister: register1,
@@ -280,8 +284,8 @@ func (f family) write(offset uint32) match {
 	if f.suffix == ipv4 {
 		return match{write}
 	}
-	// IPv6 has no checksum of its own, and the library asks for that of the transport only
-	// together with it: what the kernel writes over the flow label is taken back.
+	// IPv6 has no header checksum, but the library can request a transport checksum update only together with one. So
+	// let the kernel write it over the flow label, and restore the label afterwards.
 	write.CsumOffset = 2
 	label := expr.Payload{Base: expr.PayloadBaseNetworkHeader, Offset: 2, Len: 2}
 	load, restore := label, label

@@ -14,12 +14,13 @@ import (
 const (
 	holdSuffix = "-hold"
 	setKnown   = "known" // ports that are not held
-	// knownPriority is that of their frames until the host has them.
+	// knownPriority marks frames from known ports until they reach the inet table.
 	knownPriority = 0xfffc << 16
 )
 
-// holding returns the tables of a hold. Not every kernel can match a port's bridge, so the bridge table marks the frames of known
-// ports, and the inet table drops the others. The chains come between those of the two egress tables.
+// holding returns the two tables of a hold. Not every kernel can match a port's bridge, so the bridge table marks
+// frames from known ports, and the inet table drops the others. Their chains run between the chains of the two egress
+// tables.
 func (o Options) holding(bridge string) (frames, packets layout) {
 	priority := func(value uint32) match { return all(meta(expr.MetaKeyPRIORITY, register1), equals(native(value)...)) }
 	frames = layout{
@@ -37,7 +38,8 @@ func (o Options) holding(bridge string) (frames, packets layout) {
 	return frames, packets
 }
 
-// Hold begins or continues a hold; nil ends it. Ports is called when it begins, and returns those that the bridge has.
+// Hold starts or updates a hold, which drops traffic from a bridge's unknown ports. A nil want ends it. When the hold
+// starts, ports is called to list the bridge's existing ports, which count as known.
 func (f *Filter) Hold(want *netstate.Hold, ports func() ([]string, error)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

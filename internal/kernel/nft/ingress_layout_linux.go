@@ -11,12 +11,12 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// ingressLayout is the static part of a family's table for ports of services.
+// ingressLayout is the static part of one IP family's table for published service ports.
 //
-// A packet that is handed over is the client's, unchanged, in a frame to the host with the member. The kernel routes by
-// addresses, and that host's is not in the packet: so it gets an address that leads there before it is routed, and its own
-// back behind that. What came by a tunnel is routed as if it were from the host that has sent it, so that it passes
-// the check of reverse paths (rp_filter), however strict. Nobody else sees those addresses.
+// A packet for a backend on another host is tunnelled there unchanged. The kernel routes by destination address, and
+// that host's is not in the packet, so the destination is temporarily rewritten to an address that leads there, and
+// restored after routing. Likewise a packet from a tunnel temporarily gets the sending host's address as its source, so
+// that it passes even a strict reverse path check (rp_filter). These addresses never leave the host.
 type ingressLayout struct {
 	layout
 	family
@@ -37,7 +37,8 @@ const (
 // icmp6TooBig is the ICMPv6 type of Packet Too Big (RFC 4443 section 3.2).
 const icmp6TooBig = 2
 
-// newIngressLayout returns the table of a family. One for both would ask each packet of which it is, again and again.
+// newIngressLayout returns the table for one IP family. A single inet table would have to test each packet's family in
+// rule after rule.
 func newIngressLayout(f family, name string, want *netstate.Ingress) ingressLayout {
 	l := ingressLayout{family: f, links: want.Links, mark: markFields{want.Mask}}
 	address := nftables.TypeIPAddr
@@ -64,8 +65,8 @@ func newIngressLayout(f family, name string, want *netstate.Ingress) ingressLayo
 	return l
 }
 
-// noting are chains that write into a connection's mark whose it is. There are as many as the next power of two of hosts, so
-// that few changes of hosts change the layout.
+// noting returns the chains that record in a connection's mark which host it comes from or goes to. Their number is
+// rounded up to a power of two, so that adding a host rarely changes the layout.
 func (l ingressLayout) noting(hosts []netstate.IngressHost) []chain {
 	last := 7
 	for _, h := range hosts {
@@ -80,7 +81,7 @@ func (l ingressLayout) noting(hosts []netstate.IngressHost) []chain {
 	return out
 }
 
-// came has packets of tunnels routed as if they were from the host that hands them over.
+// came returns the chain that gives a packet from a tunnel the sending host's address as its temporary source.
 func (l ingressLayout) came() chain {
 	return chain{name: chainCame, rules: append(l.sparingTooBig(),
 		static("mark the connection with the host that forwarded it", isOriginal(), sourceMAC(), verdictMap(setFrom)),
@@ -97,7 +98,7 @@ func (l ingressLayout) sparingTooBig() []rule {
 	return []rule{static("Packet Too Big keeps its source", icmp6(icmp6TooBig), bits(expr.CtKeySTATE, stateRelated), isOriginal(), leave())}
 }
 
-// back translates to the member of this host that has the slot.
+// back returns the chain that applies DNAT to the local backend that owns the connection's slot.
 func (l ingressLayout) back() chain {
 	return chain{name: chainBack, rules: append([]rule{static("DNAT to the local backend of the client's slot", l.slot(), inMap(setBack), match{
 		&expr.NAT{Type: expr.NATTypeDestNAT, Family: uint32(l.protocol), RegAddrMin: register1, RegProtoMin: l.afterAddress},
@@ -107,8 +108,8 @@ func (l ingressLayout) back() chain {
 // returningZone is the conntrack zone of this host's own connections when another host hands them back. The number is arbitrary.
 const returningZone = 0x6c6e
 
-// returning tracks such a connection a second time. Conntrack would otherwise take its packets for those that the host has
-// sent, and apply no DNAT.
+// returning returns the chain that tracks this host's own connections in returningZone when another host hands them
+// back. Conntrack would otherwise match them to the outgoing connection, and apply no DNAT.
 func (l ingressLayout) returning() chain {
 	rules := []rule{
 		static("skip packets that come from no tunnel", l.notOver(expr.MetaKeyIIFNAME), accept()),
@@ -129,7 +130,7 @@ func (l ingressLayout) returning() chain {
 	return base(chainReturning, nftables.ChainHookPrerouting, nftables.ChainPriorityRaw, nftables.ChainTypeFilter, rules...)
 }
 
-// decide finds new connections to published ports.
+// decide returns the chain that matches new connections to published ports.
 func (l ingressLayout) decide() chain {
 	return chain{name: chainDecide, rules: []rule{
 		static("ports published on all addresses", transport(), destinationPort(behindOne), inSet(setServices), goTo(chainTake)),
@@ -138,7 +139,7 @@ func (l ingressLayout) decide() chain {
 	}}
 }
 
-// take looks who takes a new connection.
+// take returns the chain that assigns a new connection to another host or to a local backend.
 func (l ingressLayout) take() chain {
 	return chain{name: chainTake, rules: []rule{
 		static("skip packets to other addresses than the host's", isNotLocal(&expr.Fib{FlagDADDR: true}), leave()),
@@ -148,7 +149,8 @@ func (l ingressLayout) take() chain {
 	}}
 }
 
-// deciding is for the first packet of a connection only: the kernel asks chains that translate for no other one.
+// deciding returns the base chains that pick a backend. They are of type nat, so they see only a connection's first
+// packet.
 func (l ingressLayout) deciding() []chain {
 	return []chain{
 		base(chainDecideIn, nftables.ChainHookPrerouting, beside(nftables.ChainPriorityNATDest, -1), nftables.ChainTypeNAT,
@@ -186,7 +188,7 @@ func (l ingressLayout) routing() []chain {
 // marked matches connections to published services. It is the cheapest test that tells them from other traffic, also untracked.
 func (l ingressLayout) marked() match { return bits(expr.CtKeyMARK, l.mark.mask) }
 
-// restoring gives packets their own addresses back.
+// restoring returns the base chains that restore packets' real addresses after routing.
 func (l ingressLayout) restoring(mtu int) []chain {
 	const headerTCP = 20 // RFC 9293 section 3.1
 	const forward, leaving = "marked-forward", "marked-leave"
@@ -202,7 +204,8 @@ func (l ingressLayout) restoring(mtu int) []chain {
 			static("skip packets that enter no tunnel", l.notOver(expr.MetaKeyOIFNAME), accept()),
 			static("clamp the MSS to the tunnel's MTU", transport(), equals(byte(netstate.TCP)), synFlag(), match{
 				immediate(binary.BigEndian.AppendUint16(nil, uint16(mtu-headerIP-headerTCP))),
-				// The kernel never makes it longer. The option has kind 2, and the number behind two bytes (RFC 9293 section 3.2).
+				// Clamp the MSS; the kernel never raises it. The option has kind 2, and its value is at offset 2 (RFC
+				// 9293 section 3.2).
 				&expr.Exthdr{Op: expr.ExthdrOpTcpopt, Type: 2, Offset: 2, Len: 2, SourceRegister: register1},
 			}),
 			static("restore the destination that the client used", isOriginal(), l.originalDestination(), l.lend(l.destination), accept()),
@@ -217,7 +220,7 @@ func (l ingressLayout) restoring(mtu int) []chain {
 	}
 }
 
-// trueSource gives packets of tunnels the address back that they are from.
+// trueSource returns the chain that restores the real source address of packets from tunnels.
 func (l ingressLayout) trueSource() chain {
 	return chain{name: chainTrue, rules: append(l.sparingTooBig(),
 		static("restore the client as the source", isOriginal(), l.originalSource(), l.lend(l.source), leave()),
@@ -225,22 +228,23 @@ func (l ingressLayout) trueSource() chain {
 	)}
 }
 
-// lend writes an address that the packet has for a while, or its own again. The checksum of the transport stays as it is: it is
-// right again when the packet has its own address, and nobody asks before.
+// lend writes a temporary address into the packet, or restores the real one. It leaves the transport checksum alone,
+// which is correct again after the restore and is not checked before.
 func (f family) lend(offset uint32) match {
 	write := &expr.Payload{OperationType: expr.PayloadWrite, Base: expr.PayloadBaseNetworkHeader, Offset: offset, Len: f.bytes, SourceRegister: register1}
-	if f.suffix == ipv4 { // whose header has one of its own, which the kernel checks if a bridge has shown the packet to these rules
+	if f.suffix == ipv4 { // the kernel verifies the IPv4 header checksum if the packet came through br_netfilter
 		write.CsumType, write.CsumOffset = expr.CsumTypeInet, 10
 	}
 	return match{write}
 }
 
-// over matches packets that come in or leave by the tunnels, and notOver all others.
+// over matches packets that enter or leave through the ingress tunnels, and notOver all others.
 func (l ingressLayout) over(link expr.MetaKey) match { return l.compareLink(link, expr.CmpOpEq) }
 
 func (l ingressLayout) notOver(link expr.MetaKey) match { return l.compareLink(link, expr.CmpOpNeq) }
 
-// compareLink needs no lookup, which all of the host's traffic would pay for: the name of one tunnel is a prefix of the other's.
+// compareLink compares a link's name with the tunnels' names. One name is a prefix of the other, which avoids a set
+// lookup that all of the host's traffic would pay for.
 func (l ingressLayout) compareLink(link expr.MetaKey, op expr.CmpOp) match {
 	name := []byte(netstate.IngressLink)
 	if len(l.links) == 1 {
@@ -249,29 +253,30 @@ func (l ingressLayout) compareLink(link expr.MetaKey, op expr.CmpOp) match {
 	return append(meta(link, register1), &expr.Cmp{Op: op, Register: register1, Data: name})
 }
 
-// slotSeed makes all hosts choose the same slot: without one, the kernel takes a number by chance for each rule.
+// slotSeed is the hash seed that makes all hosts choose the same slot. Without a seed the kernel picks a random one for
+// each rule.
 const slotSeed = 1
 
-// slot loads the protocol, the port that is asked, and the slot that the sender's address and port choose.
+// slot loads the protocol, the destination port, and a slot number hashed from the source address and port.
 func (l ingressLayout) slot() match { return l.slotBy(destinationPort(behindOne)) }
 
 // slotBy is slot with another second field.
 func (l ingressLayout) slotBy(second match) match {
-	const chooser = unix.NFT_REG32_08 // behind the key of the map
+	const chooser = unix.NFT_REG32_08 // past the registers of the map's key
 	sourcePort := &expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: offsetSourcePort, Len: 2, DestRegister: chooser + l.bytes/4}
 	return all(l.address(l.source, chooser), match{sourcePort}, transport(), second, match{
 		&expr.Hash{SourceRegister: chooser, DestRegister: behindTwo, Length: l.bytes + 4, Modulus: netstate.IngressSlots, Seed: slotSeed, Type: expr.HashTypeJenkins},
 	})
 }
 
-// sourceMAC loads the address of the frame's sender. The nft program can show the rule only if that asks first whether the link is
-// of Ethernet (ARPHRD_ETHER in include/uapi/linux/if_arp.h).
+// sourceMAC loads the frame's source MAC address. It first tests for an Ethernet link (ARPHRD_ETHER in
+// include/uapi/linux/if_arp.h), without which the nft program cannot list the rule.
 func sourceMAC() match {
 	ethernet := all(meta(expr.MetaKeyIIFTYPE, register1), equals(binary.NativeEndian.AppendUint16(nil, unix.ARPHRD_ETHER)...))
 	return append(ethernet, match{&expr.Payload{Base: expr.PayloadBaseLLHeader, Offset: etherSource.Offset, Len: etherSource.Len, DestRegister: register1}}...)
 }
 
-// toLoopback matches what is for 127.0.0.0/8 or ::1 (RFC 1122 section 3.2.1.3, RFC 4291).
+// toLoopback matches packets to 127.0.0.0/8 or ::1 (RFC 1122 section 3.2.1.3, RFC 4291).
 func (l ingressLayout) toLoopback() match {
 	if l.suffix == ipv6 {
 		return append(l.address(l.destination, register1), equals(append(make([]byte, 15), 1)...)...)
@@ -292,12 +297,12 @@ func and(register, mask uint32) expr.Any {
 	return &expr.Bitwise{SourceRegister: register, DestRegister: register, Len: 4, Mask: native(mask), Xor: make([]byte, 4)}
 }
 
-// is matches connections whose mark has a value in the bits of a mask.
+// is matches connections whose mark, masked with mask, equals value.
 func (m markFields) is(value, mask uint32) match {
 	return append(match{&expr.Ct{Key: expr.CtKeyMARK, Register: register1}, and(register1, mask)}, equals(native(value)...)...)
 }
 
-// set writes the connection's mark, and leaves the bits of others as they are.
+// set writes units into our bits of the connection's mark, and keeps the other bits.
 func (m markFields) set(units uint32) match {
 	return match{
 		&expr.Ct{Key: expr.CtKeyMARK, Register: register1},
@@ -306,7 +311,7 @@ func (m markFields) set(units uint32) match {
 	}
 }
 
-// synFlag matches the first segments of both sides of a connection (RFC 9293 section 3.1).
+// synFlag matches TCP segments with SYN set (RFC 9293 section 3.1).
 func synFlag() match {
 	return match{
 		&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 13, Len: 1, DestRegister: register1},

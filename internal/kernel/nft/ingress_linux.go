@@ -15,40 +15,41 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Ingress carries out a netstate.Ingress. It is not safe for concurrent use.
+// Ingress manages the tables that implement a netstate.Ingress. It is not safe for concurrent use.
 type Ingress struct {
 	// Table is the table's name, in families ip and ip6.
 	Table string
-	// Filter is Options.Table of the filter whose log gets the drops.
+	// Filter is the Options.Table of the Filter whose nflog group receives the drops.
 	Filter string
-	// made is what this process has made, by family.
+	// made caches the tables that this process has written, by IP family.
 	made [2]madeIngress
 	// noZones is set for a kernel without CONFIG_NF_CONNTRACK_ZONES.
 	noZones bool
 }
 
-// madeIngress is the layout of a table by its mark, and what is in its sets, by their names.
+// madeIngress records a table's layout mark, and its elements by set name.
 type madeIngress struct {
 	mark     string
 	elements map[string]elements
 }
 
-// Sets and maps of the table.
+// Sets and maps of an ingress table.
 const (
-	setFrom      = "from"      // a host's MAC address to the chain that notes the host
-	setFromAs    = "fromas"    // the same to the address that its packets are routed as
-	setTo        = "to"        // mark and direction of a connection to the address that it is routed to
+	setFrom      = "from"      // a host's MAC address, to the chain that marks connections from it
+	setFromAs    = "fromas"    // a host's MAC address, to its packets' temporary source
+	setTo        = "to"        // connection mark and direction, to the temporary destination
 	setServices  = "services"  // ports published on all addresses
 	setAddresses = "addresses" // ports published on one address, with that address
 	setHostOnly  = "hostonly"  // ports published on the loopback
-	setPorts     = "ports"     // all of these, and those that only other hosts publish
-	setFront     = "front"     // port and slot to the chain that notes whom the connection is handed to
-	setBack      = "back"      // port and slot to the member of this host
+	setPorts     = "ports"     // all of these, and ports that only other hosts publish
+	setFront     = "front"     // port and slot, to the chain that marks the target host
+	setBack      = "back"      // port and slot, to the local backend
 )
 
-// Apply makes the table in the namespace of the calling thread what it is to be; nil removes it. With check, rules are
-// looked for that other programs have taken away. It reports whether the table was made anew. The function closeSocket may
-// take 10 ms, so callers run it in the background; it is nil if there is an error.
+// Apply updates the tables in the calling thread's namespace, or removes them if want is nil. With check, it also looks
+// for rules that other programs have removed. made reports whether a table was recreated.
+//
+// closeSocket may take 10 ms, so callers run it in the background. It is nil if there is an error.
 func (i *Ingress) Apply(want *netstate.Ingress, check bool) (made bool, closeSocket func() error, err error) {
 	made, closeSocket, err = i.applyFamilies(want, check)
 	if errors.Is(err, cnm.Unsupported) && !i.noZones {
@@ -65,7 +66,7 @@ func HasIngress(table string) (bool, error) {
 	return there, errno.Wrap("nftables: look for ports of services", ignoreAbsent(err))
 }
 
-// Forget has the next Apply create the table anew.
+// Forget drops the cached state, so that the next Apply recreates the tables.
 func (i *Ingress) Forget() { i.made = [2]madeIngress{} }
 
 func (i *Ingress) layout(f family, want *netstate.Ingress) ingressLayout {
@@ -99,7 +100,7 @@ func (i *Ingress) applyFamilies(want *netstate.Ingress, check bool) (made bool, 
 	}
 	if err != nil {
 		i.made = [2]madeIngress{}
-		_ = opened.conn.CloseLasting() // the error that matters is the other one
+		_ = opened.conn.CloseLasting() // report the earlier error instead
 		return false, nil, errno.Wrap("nftables: ports of services", err)
 	}
 	return made, opened.conn.CloseLasting, nil
@@ -114,7 +115,7 @@ func (i *Ingress) apply(opened socket, f family, state *madeIngress, want *netst
 			return false, err
 		}
 		table := newIngressLayout(f, i.Table, &netstate.Ingress{}).table
-		conn.AddTable(table) // so that there is one to delete
+		conn.AddTable(table) // so that deleting it cannot fail
 		conn.DelTable(table)
 		return false, conn.Flush()
 	}
@@ -146,9 +147,8 @@ func (i *Ingress) apply(opened socket, f family, state *madeIngress, want *netst
 	return made, conn.Flush()
 }
 
-// markFields are how a connection's mark says whose it is, in the bits of a mask: 0 is none of a published port, and
-// that of this host's member is one unit. The host with number n has 2n units where connections come from there, and
-// one more where they go there.
+// markFields encodes a connection's route in the masked bits of its conntrack mark. 0 means that it is not for a
+// published port, and 1 that its backend is local. 2n means that it came from host n, and 2n+1 that it goes to host n.
 type markFields struct{ mask uint32 }
 
 const hereUnits = 1
@@ -168,7 +168,7 @@ func HandedTo(mark, mask uint32) int {
 
 func native(value uint32) []byte { return binary.NativeEndian.AppendUint32(nil, value) }
 
-// Chains that note who a connection is handed to, or comes from.
+// chainFrom and chainTo name the chains that mark a connection as coming from or going to a host.
 func chainFrom(host int) string { return fmt.Sprint("from-", host) }
 func chainTo(host int) string   { return fmt.Sprint("to-", host) }
 
@@ -191,7 +191,7 @@ func (l ingressLayout) elements(want *netstate.Ingress) map[string]elements {
 		out[setTo].put(address, native(l.mark.value(fromUnits(h.Number))), []byte{reply})
 	}
 	for _, i := range want.Filters {
-		if e := clientElement(i); out[e.set] != nil { // or it is of the other family
+		if e := clientElement(i); out[e.set] != nil { // nil for the other IP family
 			out[e.set].putInterval(nil, e.item.Key, e.item.KeyEnd)
 		}
 	}
@@ -226,7 +226,7 @@ func (l ingressLayout) elements(want *netstate.Ingress) map[string]elements {
 	return out
 }
 
-// open adds the elements that make a port take new connections.
+// open adds the elements that make a port accept new connections.
 func (l ingressLayout) open(sets map[string]elements, p netstate.IngressPort) {
 	if len(p.Addresses) == 0 {
 		sets[setServices].put(nil, number(p.Protocol), port(p.Port))

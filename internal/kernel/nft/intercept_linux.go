@@ -26,7 +26,8 @@ type baseChain struct {
 	rules    []rule
 }
 
-// layouts returns the chains of the table, and then those for a kernel that has no tproxy or refuses payload writes.
+// layouts returns the preferred chains of the table, and then the fallback for a kernel that has no tproxy or refuses
+// payload writes.
 func (i Intercept) layouts() [][]baseChain {
 	filter, output, ports := nftables.ChainTypeFilter, nftables.ChainHookOutput, i.chain()
 	translate := baseChain{"translate-" + ports, nftables.ChainTypeNAT, output, beside(nftables.ChainPriorityNATDest, -10), i.translation()}
@@ -41,13 +42,14 @@ func (i Intercept) layouts() [][]baseChain {
 	}, {translate}}
 }
 
-// ownQueries can be forged, which gains nothing: a container without the guard may ask the engine's server anyway.
+// ownQueries returns the rule that lets dnet's own queries reach the engine's DNS server. A container could forge their
+// priority but gains nothing: in this mode it may query that server anyway.
 func ownQueries() rule {
 	return static("queries that dnet passes to the engine's DNS server", meta(expr.MetaKeyPRIORITY, register1), equals(native(CheckedPriority)...), accept())
 }
 
-// steering hands queries to our sockets after the engine's DNAT. tproxy does nothing without a socket, so the engine's server answers
-// while ours is stopped.
+// steering returns the rules that hand queries to our sockets after the engine's DNAT. tproxy does nothing without a
+// socket, so the engine's server answers while ours is stopped.
 func (i Intercept) steering() []rule {
 	v4 := families()[0]
 	out := []rule{static("not for the DNS server", v4.address(v4.destination, register1), differs(i.Address.AsSlice()...), accept()), ownQueries()}
@@ -63,7 +65,8 @@ func (i Intercept) steering() []rule {
 	return out
 }
 
-// replies is for UDP only. An accepted TCP socket has the port that the engine's DNAT chose, so conntrack translates its replies.
+// replies returns the rule that rewrites the source port of UDP replies. TCP needs none: an accepted socket has the
+// port that the engine's DNAT chose, so conntrack translates its replies.
 func (i Intercept) replies() []rule {
 	v4 := families()[0]
 	return []rule{static("replies come from the port that was asked",
@@ -72,7 +75,8 @@ func (i Intercept) replies() []rule {
 		match{&expr.Notrack{}, immediate(port(i.Port)), writePort(offsetSourcePort, offsetChecksumUDP)})}
 }
 
-// guard makes the engine's server unreachable. It has no exemption: with CAP_NET_RAW a container can forge any address, mark or priority.
+// guard returns the rules that make the engine's DNS server unreachable. They have no exemption, because with
+// CAP_NET_RAW a container can forge any address, mark or priority.
 func (i Intercept) guard() []rule {
 	v4 := families()[0]
 	out := []rule{static("not for the DNS server", v4.address(v4.destination, register1), differs(i.Address.AsSlice()...), accept())}
@@ -82,7 +86,8 @@ func (i Intercept) guard() []rule {
 	return append(out, static("the engine's DNS server would bypass egress policies", drop()))
 }
 
-// Apply writes the table in the namespace of the calling thread, unless it is there. closeSocket is as for Redirect.Apply.
+// Apply writes the table in the calling thread's namespace, unless it is already correct. closeSocket is as for
+// Redirect.Apply.
 func (i Intercept) Apply() (closeSocket func() error, err error) {
 	if there, err := i.Present(); there || err != nil {
 		return nil, err
@@ -99,11 +104,12 @@ func (i Intercept) Apply() (closeSocket func() error, err error) {
 	return closeSocket, errno.Wrap("nftables: redirect "+i.Address.String(), err)
 }
 
-// Present reports whether the namespace of the calling thread needs no Apply.
+// Present reports whether the calling thread's namespace is already in the state that Apply would create.
 func (i Intercept) Present() (there bool, err error) {
 	layouts := i.layouts()
 	if i.Mode == netstate.RedirectOff {
-		// The tproxy rules can stay, since they end with the sockets. Deleting them would delay each container's stop.
+		// The tproxy rules can stay, since they do nothing once our sockets are closed. Deleting them would delay each
+		// container's stop.
 		if there, err = i.has(layouts[0]); there || err != nil {
 			return there, err
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// guardSuffix is what the names of the guard tables end with.
+// guardSuffix ends the names of the guard tables.
 const guardSuffix = "-guard"
 
 // markPrefix starts the name of the chain that identifies a layout.
@@ -27,13 +27,14 @@ type layout struct {
 	table  *nftables.Table
 	shapes []setShape
 	chains []chain
-	// only, if it is set, makes the table optional: it is there only as long as there are such intents. Tables of one name agree in it.
+	// only, if set, makes the table optional: it exists only while some intent satisfies only. Tables of the same name
+	// must use the same function.
 	only func(netstate.Intent) bool
 	// marked, if it is set, returns the result of mark, which takes milliseconds to compute.
 	marked func() string
 }
 
-// layouts returns our tables.
+// layouts returns the layouts of the tables that o selects.
 func (o Options) layouts() []layout {
 	var out []layout
 	if o.Tables != GuardTables {
@@ -56,8 +57,8 @@ func (l layout) withCachedMark() layout {
 	return cached
 }
 
-// mark is the name of an empty chain that says which static part the table has, so that one
-// of another version, or of other options, is made anew.
+// mark returns the name of an empty chain that holds a hash of the layout. A table created by another version or with
+// other options lacks that chain, and is recreated.
 func (l layout) mark() string {
 	if l.marked != nil {
 		return l.marked()
@@ -82,9 +83,9 @@ func (l layout) mark() string {
 	return fmt.Sprintf("%s%x", markPrefix, hash.Sum(nil)[:6])
 }
 
-// describe writes all that an expression says.
+// describe writes all fields of an expression, for hashing.
 func describe(to io.Writer, e expr.Any) {
-	if d, is := e.(*expr.Dynset); is { // it has others, which would be written as where they are in memory
+	if d, is := e.(*expr.Dynset); is { // its nested expressions would print as pointers
 		for _, inner := range d.Exprs {
 			describe(to, inner)
 		}
@@ -95,8 +96,8 @@ func describe(to io.Writer, e expr.Any) {
 	_, _ = fmt.Fprintf(to, "%T %+v;", e, e)
 }
 
-// make queues the static part. What there may be of a table of that name goes: it is of
-// another layout, or a part of it is missing.
+// make queues the creation of the table with its sets and chains. It replaces any existing table of that name, which is
+// outdated or incomplete.
 func (l layout) make(conn *nftables.Conn, sets map[string]*nftables.Set) { l.makeFor(conn, sets, 0) }
 
 // makeFor is make, with the conditional rules for these needs.
@@ -132,7 +133,7 @@ func (r rule) add(conn *nftables.Conn, to *nftables.Chain) {
 	conn.AddRule(&nftables.Rule{Table: to.Table, Chain: to, Exprs: r.expressions, UserData: r.userData()})
 }
 
-// whole reports whether the table is there with its static part.
+// whole reports whether the table exists with all its chains and rules.
 func (l layout) whole(conn *nftables.Conn, socket *netlink.Conn) (bool, error) {
 	return l.inspect(conn, socket, make(map[chainID]selection))
 }
@@ -167,7 +168,7 @@ func (l layout) inspect(conn *nftables.Conn, socket *netlink.Conn, installed map
 			}
 		}
 		if c.conditions() == 0 {
-			// By its comment each rule says which one it is.
+			// A rule's comment identifies it.
 			same := func(got nftrules.Rule, want rule) bool { return bytes.Equal(got.UserData, want.userData()) }
 			if !names[c.name] || !slices.EqualFunc(rules, c.rules, same) {
 				return false, nil

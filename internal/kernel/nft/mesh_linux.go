@@ -9,11 +9,13 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// setTargets maps a published port and a turn to a target.
+// setTargets maps a published port and a round-robin index to a target.
 const setTargets = "targets"
 
-// Mesh replaces a table of family ip in the namespace of the calling thread; the zero Mesh removes it. Open connections keep
-// their targets. The function closeSocket may take 10 ms, so callers run it in the background; it is nil if there is an error.
+// Mesh replaces a swarm routing mesh table, of family ip, in the calling thread's namespace. The zero Mesh removes it.
+// Open connections keep their targets.
+//
+// closeSocket may take 10 ms, so callers run it in the background. It is nil if there is an error.
 func Mesh(table string, want netstate.Mesh) (closeSocket func() error, err error) {
 	opened, err := dial(Options{})
 	if err != nil {
@@ -22,7 +24,7 @@ func Mesh(table string, want netstate.Mesh) (closeSocket func() error, err error
 	conn := opened.conn
 	l, targets := meshLayout(table, want)
 	if want.IsZero() {
-		conn.AddTable(l.table) // so that there is one to delete
+		conn.AddTable(l.table) // so that deleting it cannot fail
 		conn.DelTable(l.table)
 	} else {
 		set := l.shapes[0].set(l.table, 1)
@@ -33,14 +35,14 @@ func Mesh(table string, want netstate.Mesh) (closeSocket func() error, err error
 		err = conn.Flush()
 	}
 	if err != nil {
-		_ = conn.CloseLasting() // the error that matters is the other one
+		_ = conn.CloseLasting() // report the earlier error instead
 		return nil, errno.Wrap("nftables: ports of a swarm", err)
 	}
 	return conn.CloseLasting, nil
 }
 
-// meshLayout returns the table, and the elements of its map. Chains that translate see the first packet of a connection
-// only, so their drops leave answers alone.
+// meshLayout returns the table and the elements of its map. NAT chains see only a connection's first packet, so their
+// drop rules do not affect replies.
 func meshLayout(table string, want netstate.Mesh) (layout, elements) {
 	v4 := families()[0]
 	l := layout{table: &nftables.Table{Name: table, Family: nftables.TableFamilyIPv4}, shapes: []setShape{{
@@ -72,7 +74,7 @@ func meshLayout(table string, want netstate.Mesh) (layout, elements) {
 	return l, targets
 }
 
-// meshPorts returns the chain that leads published ports to their targets, and the elements that it looks up.
+// meshPorts returns the chain that balances published ports over their targets, and the map elements that it looks up.
 func meshPorts(ports []netstate.MeshPort) (chain, elements) {
 	out, targets := chain{name: chainPublish}, make(elements)
 	for _, p := range ports {

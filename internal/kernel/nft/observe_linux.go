@@ -27,8 +27,9 @@ func (f *Filter) Observe(ctx context.Context) ([]netstate.Part, error) {
 	return f.parts(), nil
 }
 
-// observeBeside reads the tables while others change them by the same filter: for a thousand containers that
-// takes 50 ms, for which no container should wait. It reports whether nobody else has changed them.
+// observeBeside reads the tables without holding f.mu, because for a thousand containers that takes 50 ms and would
+// block changes. It returns false unless the tables match the cached state, apart from this Filter's concurrent
+// changes.
 func (f *Filter) observeBeside() ([]netstate.Part, bool) {
 	f.observing.Lock()
 	defer f.observing.Unlock()
@@ -69,7 +70,7 @@ func (f *Filter) parts() []netstate.Part {
 	return netstate.IntentParts(slices.Values(all), entry.split)
 }
 
-// noteChanges has Apply note what it changes; it reports false if it is not known what there is.
+// noteChanges starts recording Apply's changes in f.changed. It returns false if there is no cached state yet.
 func (f *Filter) noteChanges() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -80,7 +81,7 @@ func (f *Filter) noteChanges() bool {
 	return true
 }
 
-// load reads the tables.
+// load reads the tables into the cached state. The first call also upgrades outdated tables.
 func (f *Filter) load() error {
 	f.upgraded.Do(func() {
 		if f.options.Brief {
@@ -98,7 +99,7 @@ func (f *Filter) load() error {
 	return err
 }
 
-// contents is what the kernel's tables hold.
+// contents is the result of reading the kernel's tables.
 type contents struct {
 	present map[entry]bool
 	// broken has the names of tables that are missing or lack some of their static part. Tables of one name share their intents.
@@ -117,7 +118,7 @@ func (c contents) differs(installed map[chainID]selection) bool {
 	return false
 }
 
-// readAll reads the tables anew if they change meanwhile.
+// readAll reads the tables, and retries if they change during the read.
 func (f *Filter) readAll(s socket) (contents, error) {
 	var err error
 	for range attempts {
@@ -153,7 +154,8 @@ func (f *Filter) read(s socket, into contents) error {
 		return err
 	}
 	for e, n := range found {
-		// An intent of which a part is missing is made again: what is there is no obstacle.
+		// An intent with missing elements counts as absent, so that it is added again. Re-adding its other elements is
+		// harmless.
 		if elements, err := elementsOf(e.intent); err == nil && n == len(elements) {
 			present[e] = true
 		}
@@ -181,7 +183,7 @@ func (f *Filter) countAll(s socket, broken map[string]bool) (map[entry]int, erro
 	found := make(map[entry]int)
 	for _, set := range f.sets {
 		if set.Dynamic || broken[set.Table.Name] {
-			continue // rules fill it, or there is none
+			continue // filled by rules, or missing
 		}
 		if err := s.count(set, found); err != nil {
 			return nil, err
@@ -190,7 +192,7 @@ func (f *Filter) countAll(s socket, broken map[string]bool) (map[entry]int, erro
 	return found, nil
 }
 
-// count adds how many elements each intent has in a set.
+// count adds to found the number of elements that each intent has in a set.
 func (s socket) count(set *nftables.Set, found map[entry]int) error {
 	elements, err := s.conn.GetSetElements(set)
 	for _, e := range elements {

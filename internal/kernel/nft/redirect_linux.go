@@ -14,26 +14,24 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Redirect leads what is sent within a namespace to a port of one of its own IPv4
-// addresses to other ports there, and answers back. So a server can be reached at a port
-// that others may bind at all addresses. No connection is tracked for it: only the ports in
-// the packets are changed.
+// Redirect redirects traffic within a namespace from one port of a local IPv4 address to other ports, and rewrites the
+// replies. It makes a server reachable on a port that other programs may bind on all addresses. It rewrites the ports
+// statelessly, without conntrack.
 type Redirect struct {
 	// Table is the table's name, in family ip.
 	Table   string
 	Address netip.Addr
 	Port    uint16
-	// UDP and TCP are the ports where the server is.
+	// UDP and TCP are the ports that the server listens on.
 	UDP, TCP uint16
 }
 
-// Apply makes the table in the namespace of the calling thread, in place of one that there
-// may be, unless it is there as it should be: to replace one takes the kernel 15 ms, in which
-// nothing else can be changed. The function closeSocket may take 10 ms, so callers run it in
-// the background; it is nil if nothing was changed, or if there is an error.
+// Apply creates or replaces the table in the calling thread's namespace. It leaves a correct table alone, because
+// replacing one blocks all other changes for 15 ms. closeSocket may take 10 ms, so callers run it in the background. It
+// is nil if nothing was changed, or if there is an error.
 //
-// Newer kernels let no rule write into packets in a namespace that belongs to another user
-// namespace than the first. There the connections are tracked and translated.
+// Newer kernels refuse rules that write into packets in a namespace not owned by the initial user namespace. There
+// Apply falls back to DNAT.
 func (r Redirect) Apply() (closeSocket func() error, err error) {
 	chain := r.chain()
 	if there, err := hasRules(unix.NFPROTO_IPV4, r.Table, chain); there || err != nil {
@@ -46,7 +44,7 @@ func (r Redirect) Apply() (closeSocket func() error, err error) {
 	return closeSocket, errno.Wrap("nftables: redirect "+r.Address.String(), err)
 }
 
-// chain is named after the server's ports.
+// chain returns the chain's name, which contains the server's ports.
 func (r Redirect) chain() string { return fmt.Sprintf("udp-%d-tcp-%d", r.UDP, r.TCP) }
 
 // Present reports whether the namespace of the calling thread has the redirect.
@@ -55,7 +53,7 @@ func (r Redirect) Present() (bool, error) {
 	return there, errno.Wrap("nftables: look for a redirect", err)
 }
 
-// hasChain looks for a chain in the namespace of the calling thread.
+// hasChain reports whether a chain exists in the calling thread's namespace.
 func hasChain(family byte, table, chain string) (bool, error) {
 	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_NFTABLES<<8|unix.NFT_MSG_GETCHAIN, 0)
 	request.AddData(&nl.Nfgenmsg{NfgenFamily: family, Version: unix.NFNETLINK_V0})
@@ -75,7 +73,7 @@ func (r Redirect) make(chains ...baseChain) (closeSocket func() error, err error
 		return nil, err
 	}
 	table := &nftables.Table{Name: r.Table, Family: nftables.TableFamilyIPv4}
-	// A new namespace has no table, and the kernel takes long to delete one.
+	// First try without deleting: a new namespace has no table, and deleting one is slow.
 	for _, replace := range []bool{false, true} {
 		if replace {
 			conn.AddTable(table)
@@ -93,13 +91,13 @@ func (r Redirect) make(chains ...baseChain) (closeSocket func() error, err error
 		}
 	}
 	if err != nil {
-		_ = conn.CloseLasting() // the error that matters is the other one
+		_ = conn.CloseLasting() // report the earlier error instead
 		return nil, err
 	}
 	return conn.CloseLasting, nil
 }
 
-// translation has the kernel translate connections to the server.
+// translation returns the DNAT rules that are used if the kernel refuses payload writes.
 func (r Redirect) translation() []rule {
 	v4 := families()[0]
 	var out []rule
@@ -116,7 +114,7 @@ func (r Redirect) translation() []rule {
 	return out
 }
 
-// Where the ports and the checksum are in the headers of RFC 768 and RFC 9293.
+// Offsets of the ports and checksums in UDP (RFC 768) and TCP (RFC 9293) headers.
 const (
 	offsetSourcePort      = 0
 	offsetDestinationPort = 2
@@ -124,7 +122,7 @@ const (
 	offsetChecksumTCP     = 16
 )
 
-// server is where one protocol is served, and where its checksum is.
+// server holds the server's port for one protocol, and the offset of that protocol's checksum.
 type server struct {
 	protocol netstate.Protocol
 	port     uint16

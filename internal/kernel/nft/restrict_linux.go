@@ -10,21 +10,21 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// policySuffix is what the name of the table for users' policies ends with.
+// policySuffix ends the names of the tables for users' inbound policies.
 const policySuffix = "-policy"
 
-// Sets of that table.
+// Sets of the inbound policy table. Each comment describes the set's elements.
 const (
-	setRestricted  = "restricted" // place of a policy, and its port of a bridge
+	setRestricted  = "restricted" // a policy's index, and its bridge port
 	setPolicies    = "policies"   // the same, to the number of the policy
-	setNeighbour   = "neighbour"  // policy, and an address on the same bridge that may send by it
-	setPermitted   = "permitted"  // policy, and addresses that may, wherever they are
-	setDestination = "allowports" // policy and ports, of TCP; see destinations for the others
+	setNeighbour   = "neighbour"  // policy, and a permitted sender on the same bridge
+	setPermitted   = "permitted"  // policy, and permitted source addresses anywhere
+	setDestination = "allowports" // policy and TCP ports; see destinations for other protocols
 	setAllowICMP   = "allowicmp"  // policies that permit ICMP
 	setAllowAll    = "allowall"   // policies that permit every protocol
-	setAsked       = "asked"      // port of a bridge, and whom it has sent to: address, protocol, port there, port here
+	setAsked       = "asked"      // bridge port, and a destination it sent to: address, protocol, remote and local port
 	setAskedBare   = "askedbare"  // the same, for protocols without ports
-	setAsking      = "asking"     // port of a bridge, with how fast it begins to send to others
+	setAsking      = "asking"     // bridge port, with its rate of new flows
 )
 
 // Chains that others jump to.
@@ -41,18 +41,19 @@ const (
 )
 
 const (
-	// answerTime is how long answers are let in after the last packet that the container has sent: twice as long as the
-	// kernel remembers a first datagram of UDP (nf_conntrack_udp_timeout).
+	// answerTime is how long replies are accepted after the container's last packet. It is twice conntrack's timeout
+	// for unreplied UDP (nf_conntrack_udp_timeout).
 	answerTime = time.Minute
-	// mostAsked bounds the memory of all ports of a family; an entry takes some 150 bytes.
+	// mostAsked is the maximum number of remembered flows per IP family, for all ports together. Each takes about 150
+	// bytes.
 	mostAsked = 1 << 19
-	// A port begins to send to so many others in a second, and so many at once: what one alone can take of mostAsked is
-	// an eighth.
+	// The rate per second and the burst of new flows from one port. They limit one port to about an eighth of
+	// mostAsked.
 	askedEach, askedAtOnce = 1000, 1000
 )
 
-// Offsets and bits of headers: the flags of TCP (RFC 9293 section 3.1), and where the fragments of a packet begin (RFC 791
-// section 3.1, RFC 8200 section 4.5).
+// Header offsets and values: the TCP flags (RFC 9293 section 3.1), the fragment offset (RFC 791 section 3.1, RFC 8200
+// section 4.5), and ICMP types.
 const (
 	tcpFlags         = 13
 	tcpSyn, tcpAck   = 2, 16
@@ -63,13 +64,13 @@ const (
 	icmpTimeExceeded = 11
 	icmpParameter    = 12
 	icmp6EchoRequest = 128
-	behindName       = unix.NFT_REG32_04 // behind the name of a link, in the first register
+	behindName       = unix.NFT_REG32_04 // the register after a link name in the first register
 )
 
-// restrictions is the table that lets in only what users' policies permit. It judges frames where they leave a bridge for a
-// container, so that it does not matter whence and how they came. It does without the kernel's tracking of connections,
-// which not all kernels have for bridges: the first segment of a TCP connection is known by its flags, and of other
-// protocols the table remembers whom a container has sent to.
+// restrictions returns the layout of the bridge table that enforces users' inbound policies. It filters frames as they
+// leave a bridge for a container, so their origin and path do not matter. It avoids conntrack, which not all kernels
+// have for bridges: it recognises a new TCP connection by its flags, and for other protocols remembers where the
+// container has sent packets.
 func (o Options) restrictions() layout {
 	number, name := []nftables.SetDatatype{nftables.TypeClassID}, nftables.TypeIFName
 	l := layout{
@@ -114,16 +115,17 @@ func (o Options) restrictions() layout {
 	return l
 }
 
-// answerPriority is the priority of answers from published ports between the hook where the kernel knows them and the bridge. Its
-// last bits are those of usual packets, and no queue has a class of that number.
+// answerPriority marks replies from published ports between the IP hook, where conntrack identifies them, and the
+// bridge. Its low bits are the same as in ordinary packets, and no qdisc has a class with that number.
 const answerPriority = 0xfffe << 16
 
 // CheckedPriority is the socket priority (SO_PRIORITY) that exempts a connection of the host from policies. Setting it takes
 // CAP_NET_ADMIN or CAP_NET_RAW on the host, and a veth resets it.
 const CheckedPriority = 0x7ffd << 16
 
-// published is a second table, for packets: where bridges filter by the rules for IP (br_netfilter), an answer from a neighbour's
-// published port has neither its old addresses and ports nor its new ones when the bridge sends it on.
+// published returns the layout of the inet policy table, which holds the client filter and marks replies from a
+// neighbour's published port. With br_netfilter, the bridge forwards such a reply half translated, so it would match no
+// remembered flow.
 func (o Options) published() layout {
 	l := layout{
 		table: &nftables.Table{Name: o.Table + policySuffix, Family: tableFamily}, only: netstate.Intent.Restricts,
@@ -139,30 +141,33 @@ func setPriority(value uint32) match {
 	return match{&expr.Immediate{Register: register1, Data: native(value)}, &expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1}}
 }
 
-// policyAt loads the place of a policy, and its link. The nft program cannot load a constant in a key, so the place is
-// written over the packet's mark, in the register. That is valid in a statement only as the first field.
+// policyAt loads a key of a policy's index, place, and a link's name. The nft program cannot load a constant into a
+// key, so the packet's mark is loaded and overwritten with the index in the register. In a statement, that is valid
+// only as the first field.
 func policyAt(link expr.MetaKey, place int) match {
 	return all(meta(expr.MetaKeyMARK, register1), match{
 		&expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 4, Mask: native(0), Xor: native(uint32(place))},
 	}, meta(link, behindOne))
 }
 
-// choose makes the policy at a place of a port the one that byPolicy is about. It is known by the packet's priority, as
-// the nft program cannot show a rule that looks something up with what it has from a map. No queue has the packet yet.
+// choose returns a rule that selects the port's policy at index place for byPolicy. It stores the policy's number in
+// the packet's priority, because the nft program cannot list a rule that uses a map's result in another lookup. That is
+// safe because no qdisc has seen the packet yet.
 func choose(place int) rule {
 	return static("select the port's next policy", policyAt(expr.MetaKeyOIFNAME, place), inMap(setPolicies), match{
 		&expr.Meta{Key: expr.MetaKeyPRIORITY, SourceRegister: true, Register: register1},
 	})
 }
 
-// byPolicy accepts packets that the chosen policy permits from an address in one of the sets.
+// byPolicy returns a rule that accepts a packet if the chosen policy permits its source address, according to set, and
+// its port.
 func (f family) byPolicy(comment, set string) rule {
 	return static(comment, etherType(f.etherType()),
 		meta(expr.MetaKeyPRIORITY, register1), f.address(f.source, behindOne), inSet(set+f.suffix), jump(chainPorts))
 }
 
-// destinations names the set with the ports of a protocol. The protocol cannot be in the key: see
-// trackedProtocol, which bridges lack.
+// destinations returns the name of the set of permitted ports for a protocol. Each protocol has its own set, because an
+// interval key would need trackedProtocol, which bridges lack.
 func destinations(protocol netstate.Protocol) string {
 	if protocol == netstate.TCP {
 		return setDestination
@@ -170,7 +175,7 @@ func destinations(protocol netstate.Protocol) string {
 	return setDestination + "-" + protocol.String()
 }
 
-// permittedPorts accepts the protocols and ports of the chosen policy.
+// permittedPorts returns the chain that accepts the chosen policy's protocols and ports.
 func permittedPorts() chain {
 	policy, permit := meta(expr.MetaKeyPRIORITY, register1), all(setPriority(0), accept())
 	c := chain{name: chainPorts, rules: []rule{static("accept if the policy allows all protocols", policy, inSet(setAllowAll), permit)}}
@@ -190,13 +195,15 @@ func (f family) etherType() uint16 {
 	return unix.ETH_P_IP
 }
 
-// forwarded judges what came by another port of the same bridge, where nobody sends from an address that is not its own.
+// forwarded returns the chain for frames from another port of the same bridge, whose source address cannot be spoofed.
 func forwarded() chain { return judge(chainForwarded, setNeighbour, goTo(chainPermitted)) }
 
-// permitted judges by addresses alone, and drops what no policy permits.
+// permitted returns the chain that checks the source against the policies' address ranges, and drops the packet if none
+// permits it.
 func permitted() chain { return judge(chainPermitted, setPermitted, goTo(chainDenied)) }
 
-// denied drops a packet, and counts it for each policy of the port: none of them allowed it.
+// denied returns the chain that drops a packet. It counts the drop for each of the port's policies, since none of them
+// allowed it.
 func denied(drops verdictLog) chain {
 	c := chain{name: chainDenied, rules: []rule{static("drop broadcasts and multicasts without logging", toMany(), drop())}}
 	for place := range netstate.MostPolicies {
@@ -206,14 +213,15 @@ func denied(drops verdictLog) chain {
 	return c
 }
 
-// toMany matches the frames that toOne does not.
+// toMany matches broadcast and multicast frames.
 func toMany() match {
 	out := toOne()
 	out[len(out)-1].(*expr.Cmp).Op = expr.CmpOpNeq
 	return out
 }
 
-// judge accepts what one of the port's policies permits to an address in a set.
+// judge returns a chain that tries each of the port's policies with the source addresses in set. If none accepts the
+// packet, the verdict is otherwise.
 func judge(name, set string, otherwise match) chain {
 	c := chain{name: name}
 	for place := range netstate.MostPolicies {
@@ -229,7 +237,8 @@ func judge(name, set string, otherwise match) chain {
 	return c
 }
 
-// answersToPort lets in what needs no policy. What is frequent comes first.
+// answersToPort returns the chain that accepts traffic that needs no policy, such as replies. The most frequent cases
+// come first.
 func answersToPort() chain {
 	c := chain{name: chainAnswers, rules: []rule{
 		static("accept TCP other than the initial SYN", transport(), equals(byte(netstate.TCP)), masked(tcpFlags, tcpSyn|tcpAck),
@@ -261,12 +270,13 @@ func answersToPort() chain {
 	return c
 }
 
-// noTCP matches all protocols but that one.
+// noTCP matches all protocols except TCP.
 func noTCP() match {
 	return append(transport(), &expr.Cmp{Op: expr.CmpOpNeq, Register: register1, Data: []byte{byte(netstate.TCP)}})
 }
 
-// asks remembers whom a container has sent to, but by TCP and ICMP, whose answers are known without that.
+// asks returns the chain that remembers a container's outgoing flows, so that their replies are accepted. It skips TCP
+// and ICMP, whose replies can be recognised without state.
 func asks() chain {
 	c := chain{name: chainAsks}
 	for _, protocol := range []netstate.Protocol{netstate.UDP, netstate.SCTP} {
@@ -285,13 +295,13 @@ func asksPorts() chain {
 	})}
 }
 
-// remember keeps what is known longer, and adds what is new unless the container begins too much at a time: so it takes
-// no room from others.
+// remember returns rules that refresh a known flow in the set asked, or add a new one. New flows are rate-limited per
+// port, so that one container cannot fill the set.
 func remember(asked string, load func(family) match) []rule {
 	return rememberBy(setAsking, asked, load)
 }
 
-// rememberBy is remember with the set that has the senders' rates.
+// rememberBy is like remember, but keeps the rate limits in the set named rates.
 func rememberBy(rates, asked string, load func(family) match) []rule {
 	update := func(set string, expressions ...expr.Any) match { return updateSet(set, answerTime, expressions...) }
 	var known, fresh []rule
@@ -304,7 +314,7 @@ func rememberBy(rates, asked string, load func(family) match) []rule {
 	return append(known, fresh...)
 }
 
-// conversation loads a link, the other side's address, the protocol and both ports, that of the other side first.
+// conversation loads a flow key: a link's name, the remote address, the protocol, the remote port and the local port.
 func (f family) conversation(link expr.MetaKey, address, there, here uint32) match {
 	protocol := behindName + f.bytes/4
 	load := func(offset, register uint32) *expr.Payload {
@@ -313,17 +323,18 @@ func (f family) conversation(link expr.MetaKey, address, there, here uint32) mat
 	return append(f.portless(link, address), load(there, protocol+1), load(here, protocol+2))
 }
 
-// portless loads the same without ports. Links go by name: a saved ruleset with an index loads only while the link exists.
+// portless loads a link's name, the remote address and the protocol. It uses the name because a saved ruleset with a
+// link index loads only while the link exists.
 func (f family) portless(link expr.MetaKey, address uint32) match {
 	return all(meta(link, register1), f.address(address, behindName), meta(expr.MetaKeyL4PROTO, behindName+f.bytes/4))
 }
 
-// masked loads bits of a byte behind the header of IP.
+// masked loads one byte of the transport header and applies mask to it.
 func masked(offset uint32, mask byte) match {
 	return append(transportByte(offset), &expr.Bitwise{SourceRegister: register1, DestRegister: register1, Len: 1, Mask: []byte{mask}, Xor: []byte{0}})
 }
 
-// anyOf matches if one of the bits is set of what is loaded.
+// anyOf matches if the first register has any of the bits in mask set.
 func anyOf(mask ...byte) match {
 	none := make([]byte, len(mask))
 	return match{
@@ -332,7 +343,7 @@ func anyOf(mask ...byte) match {
 	}
 }
 
-// restriction renders the intents for this table.
+// restriction returns the set elements for an inbound policy intent.
 func restriction(i netstate.Intent) []element {
 	number := native(i.PolicyNumber)
 	suffix := ipv4

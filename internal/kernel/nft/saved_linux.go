@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Operators save the whole ruleset with "nft list ruleset" and load it at boot. One line of ours that the nft program
-// refuses would cost them all their own rules.
+// Operators save the whole ruleset with "nft list ruleset" and load it at boot. If the nft program rejected a single
+// line of ours, none of their own rules would load.
 
 // sealType is an attribute in the user data of our rules that the nft program neither shows nor keeps. It tells our
 // tables from reloaded copies, which are out of date and need not compile to the same rules.
@@ -27,7 +27,8 @@ func (l layout) reloaded(socket *netlink.Conn) (bool, error) {
 const (
 	// loadableComment is the longest comment that the nft program loads, in bytes.
 	loadableComment = 128
-	// shortened ends an owner whose rest follows the comment, after a zero byte. The nft program stops there.
+	// shortened marks a truncated owner name in an element's comment. The rest of the name follows the comment after a
+	// zero byte, where the nft program stops reading.
 	shortened = "~"
 )
 
@@ -36,7 +37,7 @@ func loadable(comment string) bool {
 	return len(comment) <= loadableComment && !strings.Contains(comment, `"`)
 }
 
-// comment is what an element says of itself.
+// comment returns the comment stored with the entry's elements: its owner and intent.
 func (e entry) comment() string {
 	text := ": " + e.intent.String()
 	if len(e.owner)+len(text) <= loadableComment {
@@ -46,7 +47,8 @@ func (e entry) comment() string {
 	return e.owner[:shown] + shortened + text + "\x00" + e.owner[shown:]
 }
 
-// parseComment fails for elements that end an interval, that are another program's, or whose owner a reload has cut.
+// parseComment decodes an element's comment. It fails for interval ends, for other programs' elements, and if reloading
+// a saved ruleset has truncated the owner.
 func parseComment(comment string) (e entry, ok bool) {
 	visible, rest, complete := strings.Cut(comment, "\x00")
 	owner, text, _ := strings.Cut(visible, ": ")

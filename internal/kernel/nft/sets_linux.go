@@ -5,37 +5,37 @@ import (
 	"github.com/google/nftables/binaryutil"
 )
 
-// Names of the sets and maps, without the family.
+// Names of the filter table's sets and maps, without the IP family suffix.
 const (
 	setPort        = "port"       // host address and port to container
-	setAnyPort     = "anyport"    // port of whatever host address to container
+	setAnyPort     = "anyport"    // port on any host address, to container
 	setRange       = "range"      // the same for ports mapped one to one
 	setOpen        = "open"       // container address and port
 	setOpenRange   = "openrange"  // the same for ranges
 	setInbound     = "inbound"    // bridge to the chain of its policy
-	setConfine     = "confine"    // bridges that nothing leaves
-	setPairs       = "pairs"      // pairs of links, to whether packets pass between them
-	setLoopback    = "loopback"   // bridges that the loopback reaches
+	setConfine     = "confine"    // bridges from which nothing is forwarded
+	setPairs       = "pairs"      // pairs of links, to the verdict for packets between them
+	setLoopback    = "loopback"   // bridges that the host reaches from loopback addresses
 	setHairpin     = "hairpin"    // subnets with their bridges
-	setMasquerade  = "masquerade" // subnets that get the address of the way out
-	setSource      = "source"     // subnets to the address they get
-	ipv4, ipv6     = "4", "6"     // are appended, but to what is of no family
-	interfaceBytes = 16           // of a link's name (IFNAMSIZ)
+	setMasquerade  = "masquerade" // subnets that are masqueraded
+	setSource      = "source"     // subnet, to its SNAT address
+	ipv4, ipv6     = "4", "6"     // suffixes of the sets that are specific to a family
+	interfaceBytes = 16           // size of a link name (IFNAMSIZ)
 )
 
-// setShape is what a set or map looks like.
+// setShape declares the name and types of a set or map.
 type setShape struct {
 	name     string
 	key      []nftables.SetDatatype
 	data     []nftables.SetDatatype // none for a set
 	interval bool
-	// learned, if it is not zero, is how many elements there can be that rules add, and that end by themselves.
+	// learned, if not zero, makes the set dynamic and is its maximum size. Rules add its elements, which expire.
 	learned uint32
-	// untimed says that such elements have no timeout, because their expression ends them.
+	// untimed means that a dynamic set has no timeout, because each element's expression removes it.
 	untimed bool
 }
 
-// shapes lists all sets, those of both families.
+// shapes returns the filter table's sets for both IP families.
 func shapes() []setShape {
 	proto, port, name := nftables.TypeInetProto, nftables.TypeInetService, nftables.TypeIFName
 	all := []setShape{
@@ -65,7 +65,7 @@ func shapes() []setShape {
 
 func types(list ...nftables.SetDatatype) []nftables.SetDatatype { return list }
 
-// set returns the shape as one of the table's. The id tells the sets of a batch apart.
+// set returns the nftables set for this shape in table. id identifies it within a batch.
 func (s setShape) set(table *nftables.Table, id uint32) *nftables.Set {
 	out := &nftables.Set{
 		Table: table, ID: id, Name: s.name, KeyType: joined(s.key), Interval: s.interval,
@@ -75,7 +75,7 @@ func (s setShape) set(table *nftables.Table, id uint32) *nftables.Set {
 	if out.IsMap {
 		out.DataType = joined(s.data)
 	}
-	// The nft program shows a name right only if it is told that it is no number.
+	// Without this byte order, the nft program lists link names incorrectly.
 	if s.key[0].Name == nftables.TypeIFName.Name && !s.interval {
 		out.KeyByteOrder = binaryutil.NativeEndian
 	}

@@ -15,12 +15,12 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/errno"
 )
 
-// socket leads to the packet filter of a namespace.
+// socket is a netlink connection to a namespace's nftables.
 type socket struct {
 	conn *nftables.Conn
-	// raw is the one below conn, for what the library cannot ask.
+	// raw is the connection under conn, for requests that the library cannot make.
 	raw *netlink.Conn
-	// portID is the socket's address, which notifications bear that it caused.
+	// portID is the socket's netlink address. Notifications of changes made through this socket carry it.
 	portID uint32
 }
 
@@ -38,7 +38,7 @@ func dial(options Options) (s socket, err error) {
 			}))
 	}
 	if err != nil {
-		_ = s.raw.Close() // the error that matters is the other one
+		_ = s.raw.Close() // report the earlier error instead
 	}
 	return s, errno.Wrap("nftables socket", err)
 }
@@ -57,10 +57,11 @@ func (s *socket) prepare() error {
 	return errors.Join(controlErr, err, s.raw.SetReadBuffer(socketBuffer), s.raw.SetWriteBuffer(socketBuffer))
 }
 
-// passthrough is a netlink.Socket that changes nothing but what the library cannot express: see [verbatim], [setOriginalZone] and [ownTraceTable].
+// passthrough is a netlink.Socket that forwards the library's messages, and patches in features that the library cannot
+// express: see [verbatim], [setOriginalZone] and [ownTraceTable].
 //
-// It also asks for no acknowledgements within a batch. The library wants one for each message, and those of a few hundred rules
-// overflow the receive buffer in a user namespace, after the kernel has committed them.
+// It also turns off acknowledgements within a batch. The library requests one for each message, and in a user namespace
+// a few hundred of them overflow the receive buffer, after the kernel has committed the batch.
 type passthrough struct {
 	to *netlink.Conn
 	// acks is how many acknowledgements the library still expects for a batch that has succeeded.
@@ -110,7 +111,7 @@ func (p *passthrough) refusals() error {
 	var errs []error
 	var lost error
 	err = raw.Control(func(fd uintptr) {
-		var head [unix.SizeofNlMsghdr + 4]byte // up to the number in struct nlmsgerr; the rest repeats the request
+		var head [unix.SizeofNlMsghdr + 4]byte // up to the errno in struct nlmsgerr; the rest repeats the request
 		for {
 			_, _, err := unix.Recvfrom(int(fd), head[:], unix.MSG_DONTWAIT)
 			switch {

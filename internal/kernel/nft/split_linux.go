@@ -19,11 +19,12 @@ func onlyAllows(e entry) bool {
 	return false
 }
 
-// commitInSteps applies changes that exceed one datagram, which net.core.wmem_max limits in a user namespace. It removes the
-// allowances, changes all else in one transaction, and adds the new allowances. So no packet passes that both the old and the new
-// state would drop. To keep allowed traffic flowing, a policy that is not in force yet is filled first, and one that goes is emptied last.
+// commitInSteps applies changes that exceed one datagram, which net.core.wmem_max limits in a user namespace. It first
+// removes the old allow intents, then changes everything else in one transaction, and then adds the new allow intents.
+// So no packet passes that both the old and the new state would drop. To keep allowed traffic flowing, a policy that is
+// not yet in force is filled first, and one that is being removed is emptied last.
 //
-// After an error some steps have been made. Applying the reverse changes undoes them.
+// After an error, some steps may have been applied. Applying the reverse changes undoes them.
 func (f *Filter) commitInSteps(gone, come []entry) error {
 	revoked, restGone := partition(gone, onlyAllows)
 	granted, restCome := partition(come, onlyAllows)
@@ -42,7 +43,8 @@ func (f *Filter) commitInSteps(gone, come []entry) error {
 		after[e.intent.PolicyNumber] = true
 	}
 	last, revoked := partition(revoked, func(e entry) bool { return e.intent.PolicyNumber != 0 && !after[e.intent.PolicyNumber] })
-	// The first batch replaces a remnant, which may still enforce something. That must be the atomic one.
+	// The first batch replaces any leftover table, which may still enforce something. In that case nothing may be sent
+	// before the atomic batch.
 	ahead, granted := partition(granted, func(e entry) bool { return e.intent.PolicyNumber != 0 && !before[e.intent.PolicyNumber] && !f.remnant })
 
 	remove := func(some []entry) error { return f.commitBatch(some, nil) }
@@ -62,7 +64,7 @@ func (f *Filter) commitInSteps(gone, come []entry) error {
 	return inHalves(last, remove)
 }
 
-// inHalves commits the entries at once, or else each half of them in the same way.
+// inHalves commits entries in one batch. If that is too large, it splits them in half, recursively.
 func inHalves(entries []entry, commit func([]entry) error) error {
 	if err := commit(entries); !errors.Is(err, unix.EMSGSIZE) || len(entries) == 1 {
 		return err

@@ -31,28 +31,28 @@ const (
 
 	setTraced = "traced" // bridge ports
 	setOthers = "others" // EtherTypes that are traced at all other ports
-	setLogged = "logged" // port, and the address, protocol and ports of a UDP or SCTP flow that was logged
+	setLogged = "logged" // port, and the address, protocol and ports of a logged UDP or SCTP flow
 )
 
 const (
-	// connectionsEach is how many connections of one port and direction are logged in a second, and at once.
+	// connectionsEach is the rate per second, and the burst, of connections logged for one port and direction.
 	connectionsEach = 20000
-	// knownTime is how long a flow without packets stays known (nf_conntrack_udp_timeout).
+	// knownTime is how long an idle flow is remembered (nf_conntrack_udp_timeout).
 	knownTime = 30 * time.Second
-	// mostKnown bounds the flows of a family; an entry takes some 150 bytes.
+	// mostKnown is the maximum number of remembered flows per IP family. Each takes about 150 bytes.
 	mostKnown = 1 << 17
-	// tracePriority follows all filter chains and br_netfilter.
+	// tracePriority runs after all filter chains and br_netfilter.
 	tracePriority   = 250
 	icmpEchoRequest = 8
 )
 
-// traces is the state of the table. Only this socket changes it, so it is never read back.
+// traces is the state of the trace table. Only this socket can change the table, so it is never read back.
 type traces struct {
 	present map[entry]bool
 	// table and sets are nil while no port is traced.
 	table *nftables.Table
 	sets  map[string]*nftables.Set
-	// unlogged is what earlier tables have counted.
+	// unlogged is the number of unlogged packets that earlier trace tables counted.
 	unlogged uint64
 }
 
@@ -95,7 +95,8 @@ func (o Options) tracing() layout {
 	return l
 }
 
-// firstPackets returns the chains that log what begins a connection in one direction. Flow loads a key that both directions share.
+// firstPackets returns the chains that log the first packet of each connection in one direction. flow loads a key that
+// both directions share.
 func firstPackets(v verdictLog, flow func(family) match) []chain {
 	is := func(protocol netstate.Protocol) match { return all(transport(), equals(byte(protocol))) }
 	datagrams, fresh := chain{name: string(v.reason) + "-datagrams"}, []rule(nil)
@@ -118,7 +119,8 @@ func firstPackets(v verdictLog, flow func(family) match) []chain {
 	}}}
 }
 
-// trace makes the changes that are traces, in one batch. The table comes with the first and goes with the last.
+// trace applies the Trace intents among changes in one batch. The table is created with the first and deleted with the
+// last.
 func (f *Filter) trace(changes netstate.Changes) error {
 	next := f.traces
 	next.present = make(map[entry]bool)
@@ -134,7 +136,7 @@ func (f *Filter) trace(changes netstate.Changes) error {
 	case len(next.present) == 0 && next.table == nil:
 		return nil
 	case len(next.present) == 0:
-		last, _ := f.readCounters(maps.Values(next.sets)) // the table must go, even without its count
+		last, _ := f.readCounters(maps.Values(next.sets)) // delete the table even if its counters are unreadable
 		f.conn.DelTable(next.table)
 		next = traces{unlogged: next.unlogged + last.Unlogged}
 	case next.table == nil:
@@ -158,7 +160,7 @@ func (f *Filter) trace(changes netstate.Changes) error {
 	return err
 }
 
-// elements returns those of each set, by its name.
+// elements returns the trace table's elements, by set name.
 func (t traces) elements() map[string]elements {
 	out := map[string]elements{setTraced: {}, setOthers: {}}
 	for e := range t.present {

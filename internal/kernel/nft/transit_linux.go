@@ -31,8 +31,9 @@ type Transit struct {
 	Instance string
 }
 
-// layout flags packets when they are forwarded, and drops them only after source NAT. A connection that another program
-// translates is one that it wants forwarded, so that program works even if no daemon runs to remove the table.
+// layout returns the table, which flags transit packets in the forward hook and drops them only after source NAT. A
+// connection that another program translates is one that it wants forwarded, so that program works even if no daemon
+// runs to remove the table.
 func (t Transit) layout() layout {
 	table := &nftables.Table{Name: TransitTable, Family: nftables.TableFamilyIPv4}
 	if t.IPv6 {
@@ -65,8 +66,8 @@ func (t Transit) Present() (bool, error) {
 	return there, ignoreAbsent(err)
 }
 
-// Apply makes links the instance's links in the table, and returns how many links all instances have. A missing or damaged
-// table is created if there are links; routed then returns the links whose incoming packets are all forwarded.
+// Apply sets this instance's links in the table, and returns the total number of links of all instances. If there are
+// any, it creates a missing or damaged table, and calls routed for the links whose incoming packets are all forwarded.
 func (t Transit) Apply(links []string, routed func() ([]string, error)) (total int, err error) {
 	const op = "nftables: limit forwarding to containers"
 	opened, err := dial(Options{})
@@ -108,7 +109,7 @@ func (t Transit) Apply(links []string, routed func() ([]string, error)) (total i
 	return len(after), opened.conn.Flush()
 }
 
-// create queues the table, without its links.
+// create queues the creation of the table, without the instances' links.
 func (t Transit) create(conn *nftables.Conn, sets map[string]*nftables.Set, routed func() ([]string, error)) error {
 	links, err := routed()
 	if err != nil {

@@ -7,15 +7,16 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Each tunnel leads to one chain for incoming frames and one for outgoing frames, by how it is protected.
+// Each tunnel is mapped to one chain for incoming frames and one for outgoing frames. A chain's name is the direction
+// followed by the kind of encryption.
 const (
 	chainIn, chainOut             = "in-", "out-"
 	byNothing, byWireGuard, byESP = "clear", "wireguard", "ipsec"
 	chainAdmitted                 = "admitted"
 )
 
-// What the library has no names for: whether a packet was in IPsec, and whether it will be (NFT_META_SECPATH and NFT_RT_XFRM in
-// include/uapi/linux/netfilter/nf_tables.h).
+// Keys that the library lacks: whether a packet arrived through IPsec, and whether it will leave through it
+// (NFT_META_SECPATH and NFT_RT_XFRM in include/uapi/linux/netfilter/nf_tables.h).
 const (
 	metaIPsec  expr.MetaKey = 25
 	routeIPsec expr.RtKey   = 4
@@ -30,7 +31,7 @@ func tunnelShapes() []setShape {
 	}
 }
 
-// tunnelElements renders a Tunneled.
+// tunnelElements returns the map elements for a Tunneled intent.
 func tunnelElements(i netstate.Intent) []element {
 	key, protection := join(port(i.Port), tunnelID(i.TunnelID)), byNothing
 	if i.Channeled {
@@ -41,12 +42,12 @@ func tunnelElements(i netstate.Intent) []element {
 	return []element{leading(setTunnelIn, key, expr.VerdictGoto, chainIn+protection), leading(setTunnelOut, key, expr.VerdictGoto, chainOut+protection)}
 }
 
-// byTunnel hands datagrams with frames of our networks to their chain.
+// byTunnel dispatches VXLAN datagrams of our networks to their chain, by UDP port and VNI.
 func byTunnel(set string) match {
 	return all(transport(), equals(byte(netstate.UDP)), destinationPort(register1), loadTunnelID(behindOne), verdictMap(set))
 }
 
-// tunnelChains returns those chains, each before any that leads to it.
+// tunnelChains returns the chains for tunnel traffic, each before any chain that jumps to it.
 func (o Options) tunnelChains() []chain {
 	admitted := chain{name: chainAdmitted}
 	for _, f := range families() {
@@ -55,7 +56,7 @@ func (o Options) tunnelChains() []chain {
 	}
 	admitted.rules = append(admitted.rules, static("drop VXLAN from other hosts", drop()))
 	inClear := func(link expr.MetaKey) match { return all(meta(link, register1), notInSet(setEncrypting)) }
-	var cameClear, leavesClear match // without IPsec, all frames
+	var cameClear, leavesClear match // without IPsec, these match all frames
 	if o.IPsec {
 		cameClear, leavesClear = all(meta(metaIPsec, register1), equals(0)), all(match{&expr.Rt{Key: routeIPsec, Register: register1}}, equals(0))
 	}
@@ -71,7 +72,7 @@ func (o Options) tunnelChains() []chain {
 			static("accept VXLAN that carries the host's connections to published services", meta(expr.MetaKeyPRIORITY, register1), equals(native(netstate.TunnelPriority)...),
 				setPriority(0), match{&expr.Notrack{}}, accept()),
 			static("drop VXLAN that a local process sends", ofProcess(), drop()),
-			// The frame inside is tracked where it matters.
+			// The inner frame is tracked separately where needed.
 			static("skip conntrack for VXLAN", match{&expr.Notrack{}}),
 		}},
 		unless(chainOut+byWireGuard, "drop VXLAN that would not leave through WireGuard", inClear(expr.MetaKeyOIFNAME), chainOut+byNothing),
@@ -79,13 +80,12 @@ func (o Options) tunnelChains() []chain {
 	}
 }
 
-// ofProcess matches what a socket of the host sends; the kernel's own tunnels have none of a user.
+// ofProcess matches packets sent by a process on the host. Packets from the kernel's own tunnels have no socket owner.
 func ofProcess() match {
 	return append(meta(expr.MetaKeySKUID, register1), &expr.Cmp{Op: expr.CmpOpGte, Register: register1, Data: make([]byte, 4)})
 }
 
-// loadTunnelID loads the number of a network: it is behind the headers of UDP, and the flags of VXLAN (RFC 7348
-// section 5).
+// loadTunnelID loads the VNI, which follows the UDP header and the VXLAN flags (RFC 7348 section 5).
 func loadTunnelID(register uint32) match {
 	return match{&expr.Payload{Base: expr.PayloadBaseTransportHeader, Offset: 12, Len: 3, DestRegister: register}}
 }

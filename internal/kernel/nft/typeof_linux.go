@@ -9,11 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Key types for what the nft program takes for a plain integer. It has no name for such a type, and refuses to load a
-// lookup in a set of any other. A set with one of these is therefore declared by example, with "typeof". The kernel and
-// older nft programs see another type of that size.
+// Key types for values that the nft program treats as plain integers. It has no name for such a type, and refuses to
+// load a lookup in a set of any other type. A set with one of these is therefore declared with "typeof" and an example
+// expression. The kernel and older nft programs see another type of the same size.
 var (
-	// typeTunnelID is the 24 bits of a VXLAN header, followed by a zero byte.
+	// typeTunnelID is the 24-bit VNI of a VXLAN header, followed by a zero byte.
 	typeTunnelID = integerType("tunnel ID", nftables.TypeMark)
 	// typeNumber is the result of a hash or of a number generator.
 	typeNumber = integerType("number", nftables.TypeMark)
@@ -26,8 +26,8 @@ func integerType(name string, t nftables.SetDatatype) nftables.SetDatatype {
 	return t
 }
 
-// What the nft program stores for an expression: enum expr_types in its include/expression.h, and enum proto_desc_id with
-// the header fields in include/proto.h.
+// Numbers by which the nft program stores an expression: enum expr_types in its include/expression.h, and enum
+// proto_desc_id with the header fields in include/proto.h.
 const (
 	exprVerdict, exprPayload, exprMeta, exprConcat, exprNumgen = 1, 7, 9, 13, 23
 
@@ -38,7 +38,7 @@ const (
 	baseTransport                = 3
 )
 
-// typeof returns the user data that declares the set by example, or nil if the names of its types will do.
+// typeof returns the user data that declares the set with "typeof", or nil if its type names are sufficient.
 func (s setShape) typeof() []byte {
 	if !slices.ContainsFunc(s.key, func(t nftables.SetDatatype) bool { return t == typeTunnelID || t == typeNumber || t == typeHalfAddress }) {
 		return nil
@@ -89,10 +89,12 @@ func example(of ...nftables.SetDatatype) []byte {
 	return userdata.Append(userdata.Append(nil, 0, native(kind)), 1, data)
 }
 
-// verbatim starts a set's comment that is really its user data. The library has no field for that, so [passthrough] unwraps it.
+// verbatim is the prefix of a set comment that really carries the set's raw user data. The library has no field for
+// that, so [passthrough] unwraps it.
 const verbatim = "\x00verbatim"
 
-// unwrapUserData returns the user data that a set's comment carries, if it does.
+// unwrapUserData extracts the raw user data from a set comment, and reports whether the comment had the verbatim
+// prefix.
 func unwrapUserData(data []byte) ([]byte, bool) {
 	comment, _ := userdata.GetString(data, userdata.NFTNL_UDATA_SET_COMMENT)
 	return bytes.CutPrefix([]byte(comment), []byte(verbatim))

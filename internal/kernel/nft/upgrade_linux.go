@@ -40,7 +40,7 @@ func (f *Filter) upgrade() error {
 	return f.keepingGrants(func() error { return f.commit(nil, slices.Collect(maps.Keys(found))) })
 }
 
-// existing returns those of our tables that the kernel has, and whether one of them has another layout or was reloaded.
+// existing returns the Filter's tables that exist in the kernel, and whether any has another layout or was reloaded.
 func (f *Filter) existing() (tables []*nftables.Table, outdated bool, err error) {
 	chains, err := f.conn.ListChains()
 	for _, l := range f.layouts {

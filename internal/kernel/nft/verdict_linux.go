@@ -18,7 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Prefixes of the names that a verdictLog adds to a table; its reason follows.
+// Prefixes of the chain and sets that a verdictLog adds to a table. Its reason is appended.
 const (
 	chainLog    = "log-"
 	setCounted  = "counted-"  // policy, with the packets that it decided
@@ -27,13 +27,15 @@ const (
 )
 
 const (
-	// verdictsEach is how many verdicts of one link are logged in a second, and at once. One container cannot silence others.
+	// verdictsEach is the rate per second, and the burst, of verdicts logged for one link. The limit is per link so
+	// that one container cannot crowd out others.
 	verdictsEach = 1000
-	// counterLife is how long a counter outlives its last packet, and so its policy.
+	// counterLife is how long a counter is kept after its last packet, even if its policy is gone.
 	counterLife = 7 * 24 * time.Hour
-	// mostCounters bounds each set of a verdictLog.
+	// mostCounters is the maximum size of each set of a verdictLog.
 	mostCounters = 1 << 14
-	// loggedBytes hold the IP header, usual IPv6 extension headers and the ports.
+	// loggedBytes is how much of each packet is logged: enough for the IP header, usual IPv6 extension headers and the
+	// ports.
 	loggedBytes = 128
 )
 
@@ -45,15 +47,15 @@ func (o Options) LogGroup() uint16 {
 	return uint16(first + hash.Sum32()%count)
 }
 
-// verdictLog counts and logs the packets of one reason. Without a reader the kernel discards the log at no cost. Its table is of
-// any family.
+// verdictLog builds the rules that count and log packets for one reason, in a table of any family. Without a reader the
+// kernel discards the log at no cost.
 type verdictLog struct {
 	reason netstate.LogReason
-	// link is the container's: expr.MetaKeyIIFNAME or expr.MetaKeyOIFNAME.
+	// link selects the container's link: expr.MetaKeyIIFNAME or expr.MetaKeyOIFNAME.
 	link  expr.MetaKey
 	group uint16
 	rate  uint32
-	// suffix ends the names in a second table with the same reason.
+	// suffix distinguishes the names in a second table with the same reason.
 	suffix string
 }
 
@@ -93,7 +95,7 @@ func updateSet(set string, timeout time.Duration, expressions ...expr.Any) match
 	return match{&expr.Dynset{SrcRegKey: register1, SetName: set, Operation: unix.NFT_DYNSET_OP_UPDATE, Timeout: timeout, Exprs: expressions}}
 }
 
-// Counters returns what the verdict logs of all tables have counted, and those of the Ingress tables of these names.
+// Counters returns the verdict counters of the Filter's tables and of the named Ingress tables.
 func (f *Filter) Counters(ingress ...string) (netstate.VerdictCounters, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -116,7 +118,8 @@ func (s socket) readCounters(sets iter.Seq[*nftables.Set]) (netstate.VerdictCoun
 		if !byPolicy && !strings.HasPrefix(name, setUnlogged) {
 			continue
 		}
-		// The library's error for the elements does not tell a missing table from others.
+		// Look up the set first: the library's error for elements does not distinguish a missing table from other
+		// failures.
 		if _, err := s.conn.GetSetByName(set.Table, name); errors.Is(err, unix.ENOENT) {
 			continue
 		}

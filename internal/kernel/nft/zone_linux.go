@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// zoneStandIn replaces the key of the zone, for which the library sends no direction. It has one for this key, which no
-// valid rule can write.
+// zoneStandIn is a placeholder for the conntrack zone key, for which the library sends no direction. It does send one
+// for this key, which no valid rule can write.
 const zoneStandIn = expr.CtKeyPROTOSRC
 
 // setOriginalZone is "ct original zone set": the connection's replies stay in the default zone.
@@ -22,7 +22,7 @@ func setOriginalZone(zone uint16) match {
 	}
 }
 
-// rewriteZone puts the real key into a rule with [setOriginalZone].
+// rewriteZone replaces zoneStandIn with the real key in a rule that uses [setOriginalZone].
 func rewriteZone(m *netlink.Message) {
 	attribute := func(kind uint16, value uint32) []byte {
 		const length = unix.SizeofNlAttr + 4
