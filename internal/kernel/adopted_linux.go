@@ -14,19 +14,19 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// adoptedFrom stands, in the alias of a link that another program made, between its owner and
-// the name that it had on the host. Neither holds blanks.
+// adoptedFrom separates the owner from the link's original name on the host, in the alias of an adopted link (one that
+// another program created). Neither contains spaces.
 const adoptedFrom = " from "
 
-// adopt moves a link of the host, under its new name, into its namespace. It is marked before
-// it moves, so that it is found again if this process is killed in between.
+// adopt moves a host link into the target namespace and renames it. The link is marked before the move, so that it can
+// be found again if this process is killed in between.
 func (a *application) adopt(link netstate.Link, attributes rtnl.Attributes) error {
 	if err := a.lookUp([]string{link.Name}); err != nil {
 		return err
 	}
 	if there, ok := a.known[a.key(link.Name)]; ok {
 		if there.Alias == attributes.Alias {
-			return nil // it was moved before
+			return nil // already moved
 		}
 		return cnm.E("", cnm.Exists, fmt.Errorf("link %q: the container has another one of that name", link.Name))
 	}
@@ -62,8 +62,8 @@ func (a *application) adopt(link netstate.Link, attributes rtnl.Attributes) erro
 	return nil
 }
 
-// checkAdoptable refuses links that the host or another program uses: a driver that names one
-// may be mistaken, or malicious.
+// checkAdoptable returns an error if the host or another program is using the link. The driver that named it may be
+// mistaken or malicious.
 func (a *application) checkAdoptable(host *space, source rtnl.Link, alias string) error {
 	refuse := func(why string) error {
 		return cnm.E("", cnm.Forbidden, fmt.Errorf("link %q: %s; the network's driver must name one that it created for the container", source.Name, why))
@@ -93,8 +93,8 @@ func (a *application) checkAdoptable(host *space, source rtnl.Link, alias string
 		return err
 	}
 	for _, l := range links {
-		// The kernel deletes a VLAN, or a macvlan, with the link that it hangs on, whatever addresses it has. The
-		// two ends of a pair name each other, and that is no use of either.
+		// Deleting a link also deletes the VLAN and macvlan links on top of it, whatever addresses they have. The ends
+		// of a veth pair also refer to each other, but that does not mean that either is in use.
 		if l.Kind != string(netstate.Veth) && l.Peer == source.Index && !l.HasPeerNamespace {
 			return refuse(fmt.Sprintf("is the parent of the host's link %q", l.Name))
 		}
@@ -102,7 +102,7 @@ func (a *application) checkAdoptable(host *space, source rtnl.Link, alias string
 	return nil
 }
 
-// disown removes our mark from a link that stays.
+// disown removes our ownership mark (the alias) from a link without deleting the link.
 func (s *space) disown(ctx context.Context, name string) error {
 	err := s.conn.Execute(ctx, rtnl.ClearAlias(name))
 	if err != nil && gone(err) {
@@ -111,8 +111,7 @@ func (s *space) disown(ctx context.Context, name string) error {
 	return err
 }
 
-// giveBack moves an adopted link to the host again, under the name that it had there, and
-// takes our mark away.
+// giveBack moves an adopted link back to the host, restores its original name and removes our ownership mark.
 func (a *application) giveBack(c netstate.Change, link netstate.Link) error {
 	found, err := a.space.links(a.ctx, []string{link.Name})
 	if err != nil {
@@ -143,15 +142,15 @@ func (a *application) giveBack(c netstate.Change, link netstate.Link) error {
 	err = a.space.conn.Execute(a.ctx, rtnl.MoveLink(there.Index, name, host.namespace.FD()))
 	switch {
 	case errors.Is(err, unix.ENODEV):
-		return nil // it has gone by itself
+		return nil // the link was already deleted
 	case err != nil:
 		return errno.Wrap(fmt.Sprintf("move link %q back to the host", link.Name), err)
 	}
 	return host.disown(a.ctx, name)
 }
 
-// adoptedName returns what a link of ours was called on the host before it was adopted;
-// empty if it was not.
+// adoptedName returns the name that one of our links had on the host before it was adopted, or "" if it was not
+// adopted.
 func (h *host) adoptedName(link rtnl.Link) string {
 	if !strings.HasPrefix(link.Alias, h.mark) {
 		return ""

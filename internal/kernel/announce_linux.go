@@ -109,8 +109,8 @@ func sendAnnouncements(fd, link int, macs map[netip.Addr]netstate.MAC) error {
 	return nil
 }
 
-// arpAnnouncement is an ARP request for an address by its own holder, broadcast (RFC
-// 5227 section 2.3).
+// arpAnnouncement returns a gratuitous ARP frame: a broadcast request for the sender's own address (RFC 5227 section
+// 2.3).
 func arpAnnouncement(mac netstate.MAC, address netip.Addr) []byte {
 	ip := address.As4()
 	frame := append([]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, mac[:]...)
@@ -118,7 +118,7 @@ func arpAnnouncement(mac netstate.MAC, address netip.Addr) []byte {
 		0x08, 0x06, // EtherType ARP
 		0, 1, // Ethernet
 		0x08, 0x00, // IPv4
-		6, 4, // lengths of the addresses
+		6, 4, // hardware and protocol address lengths
 		0, 1, // request
 	)
 	frame = append(append(frame, mac[:]...), ip[:]...)
@@ -126,15 +126,15 @@ func arpAnnouncement(mac netstate.MAC, address netip.Addr) []byte {
 	return append(frame, ip[:]...)
 }
 
-// Sizes of what follows, in bytes.
+// Sizes of the parts of a neighbour advertisement frame, in bytes.
 const (
 	ethernetHeader = 14
 	ipv6Header     = 40
 	advertisement  = 32 // with the link-layer address option
 )
 
-// neighborAdvertisement is an unsolicited one to all nodes, with the override flag (RFC
-// 4861 sections 4.4 and 7.2.6).
+// neighborAdvertisement returns a frame with an unsolicited neighbour advertisement to all nodes, with the override
+// flag set (RFC 4861 sections 4.4 and 7.2.6).
 func neighborAdvertisement(mac netstate.MAC, address netip.Addr) []byte {
 	source := address.As16()
 	allNodes := netip.IPv6LinkLocalAllNodes().As16()
@@ -160,13 +160,13 @@ func neighborAdvertisement(mac netstate.MAC, address netip.Addr) []byte {
 	return frame
 }
 
-// checksum is that of ICMPv6, over the pseudo-header too (RFC 4443 section 2.3).
+// checksum returns the ICMPv6 checksum, which includes the IPv6 pseudo-header (RFC 4443 section 2.3).
 func checksum(source, destination [16]byte, icmp []byte) uint16 {
 	rest := binary.BigEndian.AppendUint32(nil, uint32(len(icmp))+unix.IPPROTO_ICMPV6)
 	return internetChecksum(source[:], destination[:], rest, icmp)
 }
 
-// internetChecksum is that of RFC 1071, over parts of an even length.
+// internetChecksum returns the RFC 1071 checksum of the concatenated parts. Each part must have an even length.
 func internetChecksum(parts ...[]byte) uint16 {
 	var sum uint32
 	for _, b := range parts {

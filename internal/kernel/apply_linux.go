@@ -17,10 +17,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Apply packs consecutive changes of one namespace into one datagram. The kernel
-// carries out the rest of a datagram when it refuses a request in it, so some
-// changes behind the one that failed may have been made; taking the whole list back
-// takes these back too.
+// Apply implements Host. It batches consecutive changes to one namespace into one netlink datagram. The kernel keeps
+// processing a datagram after a request fails, so changes after the failed one may have been applied. Rolling back the
+// whole list undoes those too.
 func (h *host) Apply(ctx context.Context, changes netstate.Changes) error {
 	if err := h.validate(changes); err != nil {
 		return err
@@ -36,7 +35,7 @@ func (h *host) Apply(ctx context.Context, changes netstate.Changes) error {
 	for len(changes) > 0 {
 		n := runLength(changes)
 		if err := a.apply(changes[:n]); err != nil {
-			// Changes that wait for their datagram come before the one that failed.
+			// Queued changes precede the one that failed, so their error takes priority.
 			return cmp.Or(a.flush(), err)
 		}
 		changes = changes[n:]
@@ -44,48 +43,48 @@ func (h *host) Apply(ctx context.Context, changes netstate.Changes) error {
 	return a.flush()
 }
 
-// application is one list of changes being applied.
+// application holds the state of one Apply call.
 type application struct {
 	h   *host
 	ctx context.Context
-	// space is the namespace of the steps; nil at first.
+	// space is the namespace that the queued steps apply to. It is nil at first.
 	space *space
-	// steps wait for more, to share their datagram. With marksOnly they may wait
-	// until sysctls are written: the marks of links that were just made.
+	// steps are the netlink requests queued for the next datagram. marksOnly is set if they only mark newly created
+	// links, in which case sysctls may be written before they are sent.
 	steps     []step
 	marksOnly bool
-	// known holds links by namespace and name, as they will be after the steps.
+	// known caches links by namespace and name, as they will be once the queued steps have run.
 	known map[netstate.Peer]rtnl.Link
-	// all is the whole list. The host links that it deletes, and the tc blocks of links, are read when they are needed.
+	// all is the full list of changes. deleted (the host links that it deletes) and blocks (the tc blocks by link
+	// index) are filled in on first use.
 	all     netstate.Changes
 	deleted map[string]bool
 	blocks  map[int]rtnl.Blocks
 }
 
-// step is a request with the change it is for.
+// step is a netlink request and the change that it implements.
 type step struct {
 	change  netstate.Change
 	request rtnl.Request
-	// tolerate reports whether a refusal means that the change is done already; nil for
-	// none.
+	// tolerate, if set, reports whether an error can be ignored because the change is already in effect.
 	tolerate func(error) bool
-	// feature is what the kernel needs for the request; empty if every kernel has it.
+	// feature is the optional kernel feature that the request needs, if any.
 	feature Feature
 	// explain, if it is set, turns the kernel's error into one that an operator
 	// understands.
 	explain func(error) error
 }
 
-// stage is how a change is carried out.
+// stage identifies the mechanism that applies a change.
 type stage int
 
 const (
-	stageSysctl  stage = iota // a file is written
-	stageFilter               // the packet filter changes, at once
-	stageDelete               // links go, with a wait
-	stageChannel              // what encrypts changes
-	stageTable                // a table is written
-	stagePacket               // all else, by rtnetlink
+	stageSysctl  stage = iota // writes a sysctl file
+	stageFilter               // changes the firewall atomically
+	stageDelete               // deletes links and waits for that
+	stageChannel              // changes IPsec SAs and policies
+	stageTable                // writes a netstate.Table
+	stagePacket               // everything else, as batched rtnetlink requests
 )
 
 func stageOf(c netstate.Change) stage {
@@ -106,7 +105,7 @@ func stageOf(c netstate.Change) stage {
 	return stagePacket
 }
 
-// runLength returns how many changes from the first are of its namespace and stage.
+// runLength returns the number of leading changes that share the first one's namespace and stage.
 func runLength(changes netstate.Changes) int {
 	n := 1
 	for n < len(changes) && changes[n].Namespace == changes[0].Namespace && stageOf(changes[n]) == stageOf(changes[0]) {
@@ -115,7 +114,7 @@ func runLength(changes netstate.Changes) int {
 	return n
 }
 
-// apply takes a run of changes of one namespace and stage.
+// apply applies a run of changes that share a namespace and stage.
 func (a *application) apply(run netstate.Changes) error {
 	switch stageOf(run[0]) {
 	case stageSysctl:
@@ -129,7 +128,7 @@ func (a *application) apply(run netstate.Changes) error {
 		return a.filter(run)
 	}
 	if err := a.enter(run[0].Namespace); err != nil {
-		// If the namespace is gone, so is all that was to be deleted in it.
+		// If the namespace is gone, there is nothing left to delete in it.
 		comes := slices.IndexFunc(run, func(c netstate.Change) bool {
 			return c.Verb != netstate.Delete && c.Verb != netstate.Remove
 		})
@@ -150,7 +149,7 @@ func (a *application) apply(run netstate.Changes) error {
 	return a.deleteLinks(run)
 }
 
-// enter makes the namespace of that name the current one.
+// enter switches to the named namespace, after flushing the steps queued for the previous one.
 func (a *application) enter(name string) error {
 	if a.space != nil && a.space.name == name {
 		return nil
@@ -180,7 +179,7 @@ func (a *application) add(s step, isMark bool) {
 	a.steps = append(a.steps, s)
 }
 
-// flush takes the steps and reports the first that was refused.
+// flush sends the queued steps and returns the first error that is not tolerated.
 func (a *application) flush() error {
 	steps := a.steps
 	a.steps, a.marksOnly = nil, false
@@ -242,8 +241,8 @@ func (a *application) writeSysctls(run netstate.Changes) error {
 	return nil
 }
 
-// wasThere reports whether a link was there before its owner adopted it. An empty name is no
-// link.
+// wasThere reports whether the named link exists without our mark, which means that its owner adopted it rather than
+// created it. It returns false for an empty name.
 func (a *application) wasThere(s *space, name string) (bool, error) {
 	if name == "" {
 		return false, nil
@@ -262,8 +261,8 @@ func (a *application) wasThere(s *space, name string) (bool, error) {
 	return known && !ours, nil
 }
 
-// hasIPv6 reports whether there are settings of IPv6 at all. The settings of a link go
-// with the link.
+// hasIPv6 reports whether the namespace has any IPv6 sysctls. A link's own sysctls cannot show that, because they
+// disappear with the link.
 func (s *space) hasIPv6() bool {
 	_, err := s.sysctls.Read("net/ipv6/conf/all/forwarding")
 	return !errors.Is(err, cnm.NotFound)
@@ -274,7 +273,7 @@ func (s *space) hasIPv6() bool {
 func (h *host) writeSysctl(ctx context.Context, s *space, setting netstate.Sysctl) error {
 	if setting.Warning == "" {
 		write := func() error { return s.sysctls.Write(setting.Key, setting.Value) }
-		if strings.HasSuffix(setting.Key, "/disable_ipv6") { // it needs the kernel's lock for links
+		if strings.HasSuffix(setting.Key, "/disable_ipv6") { // this write takes the kernel's RTNL lock
 			return rtnl.InTurn(write)
 		}
 		return write()
@@ -286,7 +285,7 @@ func (h *host) writeSysctl(ctx context.Context, s *space, setting netstate.Sysct
 	if err != nil || before == setting.Value {
 		return err
 	}
-	// In a user namespace all links are for containers, so there is nothing to warn of.
+	// In a user namespace all links serve containers, so no warning is needed.
 	if err := s.sysctls.Write(setting.Key, setting.Value); err != nil || process.InUserNamespace() {
 		return err
 	}
@@ -294,7 +293,7 @@ func (h *host) writeSysctl(ctx context.Context, s *space, setting netstate.Sysct
 	return nil
 }
 
-// filter changes the packet filter, all at once.
+// filter applies a run of firewall changes atomically.
 func (a *application) filter(run netstate.Changes) error {
 	if err := a.h.firewall.apply(a.ctx, run); err != nil {
 		return changeError(run[0], blameOldKernel(err, Release()))
@@ -311,8 +310,8 @@ func blameOldKernel(err error, release string) error {
 	return cnm.E("", cnm.Unsupported, fmt.Errorf("the firewall rules need Linux 5.6 or later, and this is %s: %w", release, err))
 }
 
-// changeError names the change, unless the error names one. Errors of the kernel get
-// their kind here.
+// changeError wraps err with the change that caused it, unless err already names one. It also maps kernel errors to
+// error kinds.
 func changeError(c netstate.Change, err error) error {
 	var named *applyError
 	if errors.As(err, &named) {
@@ -327,7 +326,7 @@ func changeError(c netstate.Change, err error) error {
 	return cnm.E("apply", cnm.KindOf(err), &applyError{c, err})
 }
 
-// applyError is the error of a change.
+// applyError is an error together with the change that caused it.
 type applyError struct {
 	change netstate.Change
 	cause  error
@@ -346,7 +345,7 @@ func gone(err error) bool {
 		errors.Is(err, unix.EADDRNOTAVAIL)
 }
 
-// links returns those of the names that exist.
+// links looks up links by name. Links that do not exist are left out of the result.
 func (s *space) links(ctx context.Context, names []string) (map[string]rtnl.Link, error) {
 	out := make(map[string]rtnl.Link, len(names))
 	if len(names) == 0 {

@@ -30,7 +30,8 @@ const (
 // probes is how many requests Probe sends (PROBE_NUM, RFC 5227 section 1.1).
 const probes = 3
 
-// Probe implements cnm.ClientSocket. The requests have no sender address, so they change nobody's ARP cache (RFC 5227 section 2.1.1).
+// Probe implements cnm.ClientSocket. The requests have no sender address, so they do not change any ARP cache (RFC 5227
+// section 2.1.1).
 func (s *clientSocket) Probe(ctx context.Context, address netip.Addr, wait time.Duration) (netstate.MAC, error) {
 	op := fmt.Sprintf("probe %s by link %q", address, s.link.Name)
 	var packets *os.File

@@ -20,11 +20,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// underWayTime is more than a packet takes from where its state is chosen to where it is encrypted by it.
+// underWayTime is an upper bound on the time between the kernel selecting an SA for a packet and encrypting the packet.
 const underWayTime = 10 * time.Millisecond
 
-// ipsec returns the socket for states and policies of the host. With asked false, there is none where the kernel has none of
-// its own: then nobody has made any, and to ask would have it load a module.
+// ipsec returns the namespace's XFRM netlink socket, and opens it on first use. If asked is false and the kernel has no
+// XFRM socket of its own, it returns nil: no SAs can exist then, and opening one would load a module.
 func (h *host) ipsec(s *space, asked bool) (conn *rtnl.Conn, err error) {
 	s.ipsecMu.Lock()
 	defer s.ipsecMu.Unlock()
@@ -52,14 +52,14 @@ func (h *host) ipsec(s *space, asked bool) (conn *rtnl.Conn, err error) {
 	return conn, err
 }
 
-// watchIPsec reports to those who watch the host when another program takes states or policies away.
+// watchIPsec notifies the host's watchers when another program deletes our IPsec SAs or policies.
 func (h *host) watchIPsec(socket *os.File) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed {
 		return errors.Join(cnm.E("", cnm.Unavailable, errors.New("the host is closed")), socket.Close())
 	}
-	// Closing the socket ends the read that the watcher waits in.
+	// Closing the socket interrupts the goroutine's blocked read.
 	context.AfterFunc(h.ctx, func() { _ = socket.Close() })
 	h.watchers.Go(func() {
 		for buffer := make([]byte, nlsocket.DatagramSize); ; {
@@ -82,13 +82,13 @@ func (h *host) watchIPsec(socket *os.File) error {
 	return nil
 }
 
-// hasIPsec reports whether the kernel has IPsec, and the packet filter can ask for it.
+// hasIPsec reports whether the kernel supports IPsec and firewall rules can match on it.
 func (s *space) hasIPsec() bool {
 	_, err := s.sysctls.Read("net/core/xfrm_acq_expires")
 	return err == nil && atLeast(Release(), 5, 0)
 }
 
-// hasSocket reports whether there is any socket of a netlink protocol in the namespace of this thread.
+// hasSocket reports whether the calling thread's namespace has any socket of the given netlink protocol.
 func hasSocket(protocol int) bool {
 	list, err := os.ReadFile("/proc/thread-self/net/netlink")
 	for line := range bytes.Lines(list) {
@@ -97,15 +97,15 @@ func hasSocket(protocol int) bool {
 			return true
 		}
 	}
-	return err != nil // ask the kernel
+	return err != nil // if the list is unreadable, assume that there is one
 }
 
-// Who made a state is said by its request number. Those by which this host takes have the one behind the number of those by
-// which it sends, which links of ours have as their group.
+// sending returns the reqid that marks our outbound SAs, which equals the group number of our links. Our inbound SAs
+// have the next number; see taking.
 func (h *host) sending() uint32 { return h.group }
 func (h *host) taking() uint32  { return h.group + 1 }
 
-// ipsecTables is what the host has of ours, and the states of others.
+// ipsecTables holds our outbound SAs (sends), inbound SAs (takes) and policies, and the SAs of other programs.
 type ipsecTables struct {
 	sends, takes, others []rtnl.State
 	policies             []rtnl.Policy
@@ -131,7 +131,7 @@ func (h *host) readIPsec(ctx context.Context, conn *rtnl.Conn) (t ipsecTables, e
 	return t, err
 }
 
-// observeChannels returns the channels that are there, also those that lack something.
+// observeChannels returns the IPsec channels that exist in the kernel, including incomplete ones.
 func (h *host) observeChannels(ctx context.Context, s *space) ([]netstate.Part, error) {
 	var t ipsecTables
 	conn, err := h.ipsec(s, false)
@@ -139,7 +139,7 @@ func (h *host) observeChannels(ctx context.Context, s *space) ([]netstate.Part, 
 		t, err = h.readIPsec(ctx, conn)
 	}
 	if errors.Is(err, unix.EPERM) {
-		return nil, nil // who may not see them may not change them either
+		return nil, nil // without permission to read SAs, we cannot have created any
 	}
 	if err != nil {
 		return nil, err
@@ -150,7 +150,7 @@ func (h *host) observeChannels(ctx context.Context, s *space) ([]netstate.Part, 
 	return nil, nil
 }
 
-// channels puts together what belongs together.
+// channels groups the SAs and policies into one channel per pair of hosts.
 func (t ipsecTables) channels() (out []netstate.Channel) {
 	find := func(local, remote netip.Addr) *netstate.Channel {
 		i := slices.IndexFunc(out, func(c netstate.Channel) bool { return c.Local == local && c.Remote == remote })
@@ -179,8 +179,8 @@ func (t ipsecTables) channels() (out []netstate.Channel) {
 	return out
 }
 
-// channels carries out changes of channels. What is new is there before the host sends by it, and what is old goes when nothing
-// is sent by it any more.
+// channels applies changes to IPsec channels. New SAs are installed before the host sends with them, and old SAs are
+// deleted only once no packet uses them.
 func (a *application) channels(run netstate.Changes) error {
 	conn, err := a.h.ipsec(a.space, slices.ContainsFunc(run, func(c netstate.Change) bool { return c.Verb == netstate.Add }))
 	if err != nil {
@@ -227,7 +227,7 @@ func (a *application) execute(conn *rtnl.Conn, steps []step) error {
 	return nil
 }
 
-// lacksESP turns the kernel's error into one that says what it is built without.
+// lacksESP turns a kernel error that indicates missing ESP support into one that names the missing build options.
 func lacksESP(err error) error {
 	for _, absent := range []error{unix.EPROTONOSUPPORT, unix.ENOSYS, unix.ENOENT} {
 		if errors.Is(err, absent) {
@@ -237,11 +237,12 @@ func lacksESP(err error) error {
 	return errno.Wrap("", err)
 }
 
-// channelPlan is what leads from what is there to channels.
+// channelPlan collects the XFRM requests that turn the current SAs and policies into the desired channels.
 type channelPlan struct {
 	there ipsecTables
 	host  *host
-	// comes is carried out before goes, and replaces says that goes has states by which packets may be on their way.
+	// comes holds the requests that run first, and goes the deletions that follow. replaces is set if goes deletes SAs
+	// that packets in flight may still use.
 	comes, goes []step
 	replaces    bool
 }
@@ -265,7 +266,7 @@ func (p *channelPlan) remove(change netstate.Change, c netstate.Channel) {
 	p.leave(change, c, nil, nil, 0)
 }
 
-// addStates adds those of the wanted states that are not there.
+// addStates plans the addition of each wanted SA that does not exist yet.
 func (p *channelPlan) addStates(change netstate.Change, wanted, there []rtnl.State) {
 	for _, s := range wanted {
 		if slices.ContainsFunc(there, func(o rtnl.State) bool { return sameState(o, s) && o.From == s.From && o.Same(s.Association) }) {
@@ -273,7 +274,7 @@ func (p *channelPlan) addStates(change netstate.Change, wanted, there []rtnl.Sta
 		}
 		for _, all := range [][]rtnl.State{p.there.sends, p.there.takes, p.there.others} {
 			if slices.ContainsFunc(all, func(o rtnl.State) bool { return sameState(o, s) }) {
-				// The number follows from the key: only an engine that this one comes after can have made it.
+				// The SPI is derived from the key, so only an engine that this one succeeds can have created the SA.
 				p.comes = append(p.comes, step{change: change, request: rtnl.RemoveState(s), tolerate: gone})
 			}
 		}
@@ -281,10 +282,11 @@ func (p *channelPlan) addStates(change netstate.Change, wanted, there []rtnl.Sta
 	}
 }
 
-// sameState reports whether the kernel can have only one of two states.
+// sameState reports whether two SAs have the same destination and SPI, so that the kernel can hold only one of them.
 func sameState(a, b rtnl.State) bool { return a.To == b.To && a.SPI == b.SPI }
 
-// leave removes what there is between the two hosts, but for the wanted states and the policy for a port.
+// leave plans the deletion of all SAs and policies between the channel's two hosts, except the SAs in sends and takes
+// and the policy for port.
 func (p *channelPlan) leave(change netstate.Change, c netstate.Channel, sends, takes []rtnl.State, port uint16) {
 	for _, policy := range p.there.policies {
 		if policy.From == c.Local && policy.To == c.Remote && policy.Port != port {

@@ -9,8 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// CheckParented returns an error for a link whose options do not fit a link of its kind
-// on a parent.
+// CheckParented returns an error if a link's parent, mode, flag, VLAN ID or tunnel is invalid for its kind.
 func CheckParented(link netstate.Link) error {
 	var modes, flags []netstate.Mode
 	switch link.Kind {
@@ -53,14 +52,14 @@ func checkTunnel(t netstate.Tunnel) error {
 	return nil
 }
 
-// Bounds of a limit's burst: bytes that the kernel has room for beside what waits, and
-// seconds, of which it counts 2^32 times 64 ns.
+// Upper bounds on the burst of a bandwidth limit. mostBurst, in bytes, leaves the kernel room for the queue as well.
+// longestSeconds, the burst's duration, fits the kernel's counter of 2^32 ticks of 64 ns.
 const (
 	mostBurst      = 1 << 30
 	longestSeconds = 270
 )
 
-// CheckLimit refuses a limit that is out of bounds.
+// CheckLimit returns an error if a bandwidth limit's rate or burst is out of range.
 func CheckLimit(l netstate.Limit) error {
 	switch {
 	case l.Rate < netstate.LeastRate || l.Rate > netstate.MostRate || l.Rate%8 != 0:
@@ -71,14 +70,14 @@ func CheckLimit(l netstate.Limit) error {
 	return nil
 }
 
-// choiceError is about something that the user chose, and needs no further context.
+// choiceError wraps an error about a value that the user chose. Its message needs no further context.
 type choiceError struct{ error }
 
-// Unwrap returns the error itself.
+// Unwrap returns the wrapped error.
 func (e choiceError) Unwrap() error { return e.error }
 
-// Choice returns an error of Apply without the change that it names, if it is about something
-// that the user chose, such as a parent; others are returned as they are, and so is nil.
+// Choice strips the description of the failed change from an Apply error, if the error is about a value that the user
+// chose, such as a parent link. Other errors and nil are returned unchanged.
 func Choice(err error) error {
 	var choice choiceError
 	if !errors.As(err, &choice) {

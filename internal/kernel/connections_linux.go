@@ -14,34 +14,32 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// connections makes the kernel forget connections that became obsolete when published
-// ports changed or a container was deleted. To find them the kernel walks over its whole
-// table, for up to 10 ms: so that is done in the background, once for all changes that
-// came meanwhile. Until then no container gets an address to which such connections still
-// lead.
+// connections deletes conntrack entries that became stale when published ports changed or a container was deleted. Each
+// deletion scans the whole conntrack table, for up to 10 ms, so a background worker handles them in batches. A
+// container address is not reused while stale entries still point to it.
 type connections struct {
 	h *host
 
-	mu             sync.Mutex // guards what follows
+	mu             sync.Mutex // guards the fields below
 	removed, added []conntrack.Publication
 	released       []netip.Addr
 	changedPath    []fastpath.Entry
-	// leading holds the addresses to which obsolete connections may still lead.
+	// leading holds the addresses that stale entries may still point to.
 	leading map[netip.Addr]bool
 	// backends are this host's TCP backends of published services, whose connections have a bit of serviceMask in their mark.
 	// The map is replaced, never changed.
 	backends    map[netip.Addr]bool
 	serviceMask uint32
-	// idle is closed when the worker has ended; nil while there is none.
+	// idle is closed when the worker exits. It is nil while no worker runs.
 	idle chan struct{}
-	// unable is set once the kernel was found not to support this.
+	// unable is set once the kernel has turned out not to support deleting entries.
 	unable bool
 	conn   *conntrack.Conn
 }
 
-// follow notes changes of the packet filter. When a TCP port goes from one container to
-// another, new connections go there, and those that the first one has begun to answer go
-// on until it is done with them or leaves its network: no client is cut off.
+// follow queues the conntrack deletions that firewall changes call for. When a published TCP port moves to another
+// container, only new connections go there. Established ones stay with the old container until they end or it leaves
+// its network, so no client is cut off.
 func (c *connections) follow(changes netstate.Changes) {
 	moved := taken(changes)
 	var removed, added []conntrack.Publication
@@ -60,7 +58,7 @@ func (c *connections) follow(changes netstate.Changes) {
 				removed = append(removed, p)
 			}
 		case i.Protocol == netstate.UDP:
-			// Clients of other protocols that got no answer begin a new connection.
+			// Only UDP needs this: with other protocols, a client that gets no answer opens a new connection.
 			added = append(added, p)
 		}
 	}
@@ -95,7 +93,7 @@ func (c *connections) followIngress(before, after *netstate.Ingress) {
 		if p.Protocol != netstate.UDP || !opens && !loses {
 			continue
 		}
-		// Flows to the userland proxy stay, and so each family has a publication.
+		// Flows to the userland proxy are valid too. Listing them also gives each address family a publication.
 		targets := []netip.AddrPort{netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), p.Port), netip.AddrPortFrom(netip.IPv6Loopback(), p.Port)}
 		for _, b := range p.Backends {
 			if b.Target.IsValid() {
@@ -111,13 +109,13 @@ func (c *connections) followIngress(before, after *netstate.Ingress) {
 	c.order(nil, func() { c.added = append(c.added, valid...) }, len(valid))
 }
 
-// hostPorts are TCP ports of the host that are published together.
+// hostPorts is a range of TCP host ports that are published together.
 type hostPorts struct {
 	host       netip.Addr
 	first, end uint16
 }
 
-// taken returns the TCP ports that containers get by the changes.
+// taken returns the TCP host ports that the changes publish.
 func taken(changes netstate.Changes) map[hostPorts]bool {
 	ports := make(map[hostPorts]bool)
 	for _, change := range changes {
@@ -128,13 +126,13 @@ func taken(changes netstate.Changes) map[hostPorts]bool {
 	return ports
 }
 
-// release notes the addresses of deleted containers.
+// release queues the deletion of the conntrack entries for the addresses of deleted containers.
 func (c *connections) release(addresses []netip.Addr) {
 	c.order(addresses, func() { c.released = append(c.released, addresses...) }, len(addresses))
 }
 
-// order adds connections to be forgotten, and starts the worker if there is none.
-// Connections may lead to the addresses until then.
+// order calls add under the lock to queue count deletions, and starts the worker if needed. The addresses count as
+// targets of stale entries until the worker is done.
 func (c *connections) order(addresses []netip.Addr, add func(), count int) {
 	if count == 0 {
 		return
@@ -154,7 +152,7 @@ func (c *connections) order(addresses []netip.Addr, add func(), count int) {
 	}
 }
 
-// work forgets until there is nothing left to forget.
+// work deletes conntrack entries in batches until the queue is empty.
 func (c *connections) work() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -169,7 +167,7 @@ func (c *connections) work() {
 		c.mu.Lock()
 		switch {
 		case errors.Is(err, cnm.Unsupported) && c.unable:
-			// This was logged once.
+			// Already logged.
 		case err != nil:
 			c.unable = errors.Is(err, cnm.Unsupported)
 			c.h.log.Error("cannot flush conntrack entries; connections to removed or new container ports and addresses may keep their old destination", "error", err)
@@ -180,7 +178,7 @@ func (c *connections) work() {
 	c.idle = nil
 }
 
-// forget is called by the worker alone.
+// forget deletes one batch of conntrack entries. Only the worker calls it.
 func (c *connections) forget(removed, added []conntrack.Publication, released []netip.Addr) error {
 	ctx := context.Background()
 	if c.conn == nil {
@@ -222,8 +220,9 @@ func (c *connections) local(ctx context.Context) (func(netip.Addr) bool, error) 
 	return func(a netip.Addr) bool { return a.IsLoopback() || own[a] }, err
 }
 
-// waitForForgetting waits for pending conntrack deletions if the changes add an address that they concern, or publish a port at
-// one. Stale entries would lead to the address's new owner, and a late deletion would cut the port's new connections.
+// waitForForgetting waits for pending conntrack deletions if the changes assign an affected address, or publish a port
+// to one. Otherwise stale entries would send traffic to the address's new owner, and a late deletion would cut the
+// port's new connections.
 func (c *connections) waitForForgetting(ctx context.Context, changes netstate.Changes) error {
 	c.mu.Lock()
 	idle := c.idle
@@ -248,7 +247,7 @@ func (c *connections) waitForForgetting(ctx context.Context, changes netstate.Ch
 	}
 }
 
-// wait returns when all that was ordered is forgotten. That needs the host to be open.
+// wait blocks until all queued deletions are done. The host must still be open.
 func (c *connections) wait() {
 	c.mu.Lock()
 	idle := c.idle
@@ -258,7 +257,7 @@ func (c *connections) wait() {
 	}
 }
 
-// close waits for what is under way. Nothing is added any more.
+// close waits for queued deletions and closes the conntrack socket. Nothing may be queued afterwards.
 func (c *connections) close() {
 	c.wait()
 	if c.conn != nil {

@@ -70,7 +70,8 @@ func (c container) Subnets(ctx context.Context, namespace string) ([]netstate.Ro
 	return out, cnm.Wrap("look for routes", err)
 }
 
-// subnets returns what the namespace reaches. The names of links are by index.
+// subnets returns the prefixes that the namespace reaches through its addresses and non-default routes. names maps link
+// indexes to names.
 func (s *space) subnets(ctx context.Context, names map[int]string) ([]netstate.Route, error) {
 	addrs, err := s.conn.Addrs(ctx)
 	if err != nil {

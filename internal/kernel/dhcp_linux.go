@@ -20,28 +20,29 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Ports of DHCP (RFC 2131 section 4.1).
+// DHCP's UDP ports (RFC 2131 section 4.1).
 const (
 	dhcpServerPort = 67
 	dhcpClientPort = 68
 )
 
-// Lengths in bytes, without options.
+// Header and frame lengths in bytes. Header lengths exclude options.
 const (
 	ipv4Header = 20
 	udpHeader  = 8
-	// longestFrame is more than what a client takes that does not say otherwise: 576 (RFC 2131 section 2).
+	// longestFrame is the receive buffer size. It is well above 576 bytes, the default maximum of a DHCP message (RFC
+	// 2131 section 2).
 	longestFrame = 9000
 )
 
-// clientSocket implements cnm.ClientSocket. An address is asked for before any link has it, so that answers are not for
-// the host, and no UDP socket would get them: frames are read as they pass the link.
+// clientSocket implements cnm.ClientSocket. It reads frames from a packet socket, because no link has the requested
+// address yet, so a UDP socket would not receive the replies.
 type clientSocket struct {
 	link    rtnl.Link
 	mac     netstate.MAC
 	packets *os.File
-	// byHost sends by way of the host's IP layer, which gives broadcasts to the host's own sockets too; nil if there is no
-	// server on the host. Served are the links that it does so on.
+	// byHost is a raw IP socket, whose broadcasts also reach a DHCP server on this host. It is nil if the host runs
+	// none. served holds the indexes of the links that it sends on.
 	byHost *os.File
 	served []int
 	// onHost runs a function on a thread in the host's namespace.
@@ -75,8 +76,8 @@ func (p ports) DHCP(ctx context.Context, link string, transaction uint32) (cnm.C
 	return s, nil
 }
 
-// findServed finds out where a server on the host may listen: at the link, or at one of the host's own that hangs on it,
-// by which it talks to its containers there.
+// findServed sets s.served to the links on which a DHCP server on this host may listen: the link itself, and the host's
+// macvlan links on top of it, through which the host reaches its containers.
 func (s *clientSocket) findServed(ctx context.Context, conn *rtnl.Conn, p ports) error {
 	servers, err := p.InUse(ctx, netstate.UDP, netstate.PortRange{First: dhcpServerPort, Last: dhcpServerPort})
 	if err != nil || len(servers) == 0 {
@@ -108,7 +109,7 @@ func listenPackets(link rtnl.Link, etherType uint16, program []bpf.Instruction) 
 	for i, r := range raw {
 		filter[i] = unix.SockFilter{Code: r.Op, Jt: r.Jt, Jf: r.Jf, K: r.K}
 	}
-	// Without a protocol it takes in nothing before it has its filter.
+	// With protocol 0, the socket receives nothing until it is bound, after the filter is attached.
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return nil, fmt.Errorf("packet socket: %w", err)
@@ -124,7 +125,7 @@ func listenPackets(link rtnl.Link, etherType uint16, program []bpf.Instruction) 
 	return file, nil
 }
 
-// open makes the sockets on a thread in the host's namespace.
+// open creates the sockets. It must run on a thread in the host's namespace.
 func (s *clientSocket) open(transaction uint32) (err error) {
 	if s.packets, err = s.listen(dhcpAnswers(transaction)); err != nil || len(s.served) == 0 {
 		return err
@@ -137,13 +138,13 @@ func (s *clientSocket) open(transaction uint32) (err error) {
 	return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_BROADCAST, 1)
 }
 
-// dhcpAnswers is a filter for the answers to one transaction: containers and neighbours cannot fill the socket with
-// anything else.
+// dhcpAnswers returns a BPF filter that passes only the replies to one DHCP transaction, so that containers and
+// neighbours cannot fill the socket with other traffic.
 func dhcpAnswers(transaction uint32) []bpf.Instruction {
 	const (
 		etherType, ipv4              = 12, 0x0800
 		fragment, protocol           = ethernetHeader + 6, ethernetHeader + 9
-		port                         = ethernetHeader + 2 // and those behind it: from the end of the IPv4 header on
+		port                         = ethernetHeader + 2 // this and the following offsets exclude the IPv4 header's length
 		message, reply, idOfExchange = ethernetHeader + udpHeader, 2, ethernetHeader + udpHeader + 4
 	)
 	return []bpf.Instruction{
@@ -187,12 +188,12 @@ func (s *clientSocket) Send(m cnm.ClientMessage) error {
 	return errno.Wrap(fmt.Sprintf("send to DHCP servers by link %q", s.link.Name), err)
 }
 
-// nobody is a source in "this network" (RFC 1122 section 3.2.1.3). The IP layer would put an address of the host in the
-// place of none, and the packet filter drops packets that come in by a bridge with one of these.
+// nobody is a placeholder source address in "this network" (RFC 1122 section 3.2.1.3). The IP layer would replace
+// 0.0.0.0 with a host address, and the firewall drops packets that arrive on a bridge with such a source.
 var nobody = netip.AddrFrom4([4]byte{0, 0, 0, 1})
 
-// sendByHost sends a message to the host's own sockets at a link. The IP layer lets no broadcast stay on the host: others
-// on the segment see it twice.
+// sendByHost broadcasts a message on a link through the IP layer, so that the host's own sockets receive it. The
+// broadcast also leaves the host, so other hosts on the segment see the message twice.
 func (s *clientSocket) sendByHost(m cnm.ClientMessage, link int) error {
 	m.Source = cmp.Or(m.Source, nobody)
 	packet, at := toServers(m), unix.PktInfo4(&unix.Inet4Pktinfo{Ifindex: int32(link)})
@@ -201,7 +202,8 @@ func (s *clientSocket) sendByHost(m cnm.ClientMessage, link int) error {
 	})
 }
 
-// control calls a function with a file's descriptor. It does not wait: a broadcast that finds no room is lost, as any may be.
+// control calls do with the file's descriptor. It does not wait for the socket to become writable: if the buffer is
+// full the packet is dropped, as any broadcast may be.
 func control(file *os.File, do func(fd int) error) error {
 	raw, err := file.SyscallConn()
 	if err != nil {
@@ -212,7 +214,8 @@ func control(file *os.File, do func(fd int) error) error {
 	return errors.Join(err, failed)
 }
 
-// toServers returns a packet to one server or to all. Its UDP has no checksum, which RFC 768 leaves open.
+// toServers returns m as an IPv4 UDP packet to m.Server, or as a broadcast if that is unset. It omits the UDP checksum,
+// as RFC 768 allows.
 func toServers(m cnm.ClientMessage) []byte {
 	packet := make([]byte, ipv4Header+udpHeader, ipv4Header+udpHeader+len(m.Data))
 	packet[0] = 4<<4 | ipv4Header/4
@@ -254,7 +257,7 @@ func (s *clientSocket) Receive(ctx context.Context, until time.Time) ([]byte, er
 	}
 }
 
-// payload returns what a frame that has passed the filter holds; nil if its lengths are not true.
+// payload returns the UDP payload of a frame that passed the filter, or nil if its length fields are invalid.
 func payload(frame []byte) []byte {
 	if len(frame) < ethernetHeader+ipv4Header {
 		return nil
@@ -272,8 +275,8 @@ func payload(frame []byte) []byte {
 	return udp[udpHeader:length]
 }
 
-// Close implements cnm.ClientSocket. To close a packet socket takes the kernel some milliseconds, until all processors
-// have let go of it; nobody waits for that.
+// Close implements cnm.ClientSocket. It closes the sockets in the background, because closing a packet socket waits
+// several milliseconds for an RCU grace period.
 func (s *clientSocket) Close() error {
 	for _, file := range []*os.File{s.packets, s.byHost} {
 		if file != nil {

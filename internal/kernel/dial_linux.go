@@ -31,14 +31,14 @@ func (p socketPriority) dialer() *net.Dialer {
 	}}
 }
 
-// dial connects from a namespace. A thread enters it to make the socket only, and not to
-// wait for the other side: thousands may wait for one that does not answer, and a program
-// that needs more than 10,000 threads is ended by its runtime (debug.SetMaxThreads).
+// dial opens a connection from a namespace. A thread enters the namespace only to create the socket, and does not wait
+// there for the peer. Thousands of dials may be waiting for a dead peer, and the Go runtime aborts a process with more
+// than 10,000 threads (debug.SetMaxThreads).
 func dial(ctx context.Context, namespace *netns.Namespace, network string, to netip.AddrPort, priority socketPriority) (conn net.Conn, err error) {
-	// Datagrams need no answer, and a zone is the name of a link there.
+	// Dial inside the namespace: UDP does not wait for the peer, and a zone names a link in that namespace.
 	if network != "tcp" || to.Addr().Zone() != "" {
 		err = namespace.Do(func() (err error) {
-			// To a plain address the dialer makes its socket on the goroutine that calls it.
+			// For a literal address, the dialer creates its socket on the calling goroutine.
 			conn, err = priority.dialer().DialContext(ctx, network, to.String())
 			return err
 		})
@@ -60,7 +60,7 @@ func dial(ctx context.Context, namespace *netns.Namespace, network string, to ne
 	return conn, nil
 }
 
-// beginConnecting returns a socket that is about to be connected.
+// beginConnecting creates a non-blocking socket and starts connecting it.
 func beginConnecting(open socketCall, kind int, to netip.AddrPort, priority socketPriority) (*os.File, error) {
 	family, address := unix.AF_INET6, unix.Sockaddr(&unix.SockaddrInet6{Port: int(to.Port()), Addr: to.Addr().As16()})
 	if to.Addr().Is4() {
@@ -81,7 +81,7 @@ func beginConnecting(open socketCall, kind int, to netip.AddrPort, priority sock
 	return socket, nil
 }
 
-// awaitConnection returns when the socket is connected, or cannot be, or ctx is done.
+// awaitConnection blocks until the connection attempt succeeds or fails, or ctx is done.
 func awaitConnection(ctx context.Context, socket *os.File) error {
 	raw, err := socket.SyscallConn()
 	if err != nil {
@@ -92,7 +92,7 @@ func awaitConnection(ctx context.Context, socket *os.File) error {
 	reason := 0
 	waitErr := raw.Write(func(fd uintptr) (done bool) {
 		state := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}
-		if n, _ := unix.Poll(state, 0); n == 0 { // an error makes it ready, too
+		if n, _ := unix.Poll(state, 0); n == 0 { // a failed connect also makes the socket writable
 			return false
 		}
 		reason, err = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_ERROR)

@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// drift names the attributes of one of our host links that no longer have their fixed value.
+// drift returns the names of the fixed attributes of one of our host links that were changed, separated by spaces.
 func (h *host) drift(link rtnl.Link) string {
 	names := strings.Fields(link.Drift + " " + link.PortDrift)
 	if h.leftGroup(link) {
@@ -26,7 +26,7 @@ func (h *host) leftGroup(link rtnl.Link) bool {
 	return ours && link.Group != h.group && h.adoptedName(link) == "" && (link.Kind != string(netstate.Veth) || link.Master != 0)
 }
 
-// undoDrift restores what drift names, except for port attributes, which every update sets.
+// undoDrift resets the attributes that drift reports, except bridge port attributes, which every update sets anyway.
 func (a *application) undoDrift(c netstate.Change, existing rtnl.Link, want netstate.Link) {
 	if _, ours := a.h.owner(existing); !ours || a.space.name != "" || want.Kind == netstate.Adopted {
 		return
@@ -74,7 +74,7 @@ func (t *linkTracker) scan(ctx context.Context) error {
 	return nil
 }
 
-// followHooks notes the deletion of a qdisc or a filter of the fast path.
+// followHooks records the links affected by the deletion of a fast path qdisc or filter.
 func (t *linkTracker) followHooks(e rtnl.LinkEvent) {
 	if ours := t.h.fastPaths.blocks(rtnl.Link{}); e.Block == ours.Ingress || e.Block == ours.Egress {
 		maps.Copy(t.unhooked, t.links)
@@ -83,7 +83,7 @@ func (t *linkTracker) followHooks(e rtnl.LinkEvent) {
 	}
 }
 
-// yield takes the unhooked links off the fast path, or leaves that to a repair.
+// yield takes the unhooked links off the fast path. If that fails, it requests a repair.
 func (t *linkTracker) yield(ctx context.Context) {
 	if len(t.unhooked) > 0 && t.h.fastPaths.yield(ctx, t.unhooked) != nil {
 		t.lost[""] = true
@@ -104,7 +104,7 @@ func (t *linkTracker) follow(e rtnl.LinkEvent) {
 	} else if e.Port != nil {
 		is.SetPort(e.Port)
 	}
-	// A port's new qdisc needs its fast path to end in the queue.
+	// When a bridge port gets a new qdisc, its fast path must be changed to deliver through that qdisc.
 	isPort := was.Kind == string(netstate.Veth) && was.Master != 0
 	requeued := e.Queue && (was.Queue == bucketKind || isPort)
 	if tracked && (e.Deleted || e.ReversePath || requeued || e.Unpinned && isPort || !sameAttributes(was, is)) {

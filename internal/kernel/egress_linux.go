@@ -11,7 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// egressFilter returns the filter that has the tables of egress policies. Without one it is Unsupported.
+// egressFilter returns the nftables filter that holds the egress policy tables, or an Unsupported error if there is
+// none.
 func (f *firewall) egressFilter(ctx context.Context) (*nft.Filter, error) {
 	used, err := f.use(ctx)
 	if err != nil {
@@ -66,7 +67,7 @@ func (f *firewall) Hold(ctx context.Context, want *netstate.Hold) error {
 	return own.Hold(want, func() ([]string, error) { return f.portsOf(ctx, want.Bridge) })
 }
 
-// portsOf returns the ports of a bridge; none if there is no such link.
+// portsOf returns the names of a bridge's ports, or nil if the bridge does not exist.
 func (f *firewall) portsOf(ctx context.Context, bridge string) (names []string, _ error) {
 	s, err := f.h.space("")
 	if err != nil {

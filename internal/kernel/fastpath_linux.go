@@ -20,8 +20,8 @@ import (
 type fastPaths struct {
 	h *host
 
-	mu sync.Mutex // guards what follows, and is held for no longer than a few system calls
-	// table is nil while there is none; looked says that the kernel was asked for one.
+	mu sync.Mutex // guards the fields below; held for a few system calls at most
+	// table is nil until one is found or created. looked is set once the kernel has been searched for an existing one.
 	table  *fastpath.Table
 	looked bool
 	// unable is why this host has no fast path, once that is known.
@@ -30,7 +30,7 @@ type fastPaths struct {
 	countsDirect func() bool
 }
 
-// blocks returns those of a link; their indexes follow from the instance.
+// blocks returns the shared tc blocks that a link should have. Their indexes are derived from the instance.
 func (f *fastPaths) blocks(link rtnl.Link) rtnl.Blocks {
 	if link.Kind == string(netstate.Bridge) {
 		return rtnl.Blocks{Egress: f.h.group}
@@ -55,7 +55,7 @@ func (f *fastPaths) find(ctx context.Context, conn *rtnl.Conn) error {
 	return nil
 }
 
-// prepare finds or creates the table, unless the host is unable to. The caller holds mu.
+// prepare finds or creates the table, unless the host does not support the fast path. The caller holds mu.
 func (f *fastPaths) prepare(ctx context.Context, conn *rtnl.Conn) error {
 	if err := f.find(ctx, conn); err != nil || f.table != nil || f.unable != nil {
 		return err
@@ -101,7 +101,7 @@ func (f *fastPaths) close() {
 	f.table, f.looked, f.unable = nil, true, cnm.E("", cnm.Unavailable, errors.New("the host is closed"))
 }
 
-// applyFastPath adds, updates or removes one.
+// applyFastPath adds, updates or removes a link's fast path.
 func (a *application) applyFastPath(c netstate.Change, want netstate.FastPath) error {
 	if err := a.lookUp(slices.DeleteFunc([]string{want.Link, want.Bridge}, func(name string) bool {
 		_, known := a.known[a.key(name)]
@@ -114,7 +114,7 @@ func (a *application) applyFastPath(c netstate.Change, want netstate.FastPath) e
 		return a.removeFastPath(c, want, link, bridge)
 	}
 	if link.Index == 0 || want.Bridge != "" && bridge.Index == 0 {
-		return nil // a link that has gone needs none, and its repair adds one
+		return nil // the link is gone; the repair that re-creates it adds its fast path
 	}
 	newPort := !link.Up && link.Kind == string(netstate.Veth)
 	if !newPort {
@@ -146,7 +146,8 @@ func (a *application) applyFastPath(c netstate.Change, want netstate.FastPath) e
 	if !newPort {
 		return a.addToLink(requests, entries, link, bridge)
 	}
-	// These share the datagram that raises the port. If they fail, it sends by the full path, and a repair tries again.
+	// These requests share the datagram that brings the port up. If they fail, the port uses the full path until a
+	// repair tries again.
 	for _, r := range requests {
 		a.add(step{change: c, request: r, tolerate: func(error) bool { return true }}, false)
 	}
@@ -187,8 +188,8 @@ func (f *fastPaths) put(entries []fastpath.Entry) error {
 	return f.table.Delete(entries...)
 }
 
-// attachment returns the requests that give a link its qdisc, and then the blocks their programs. Setting a program that is
-// there already is cheaper than asking for it.
+// attachment returns the requests that add a link's clsact qdisc and attach the programs to its blocks. Attaching a
+// program again is cheaper than checking for it.
 func (f *fastPaths) attachment(ctx context.Context, conn *rtnl.Conn, link rtnl.Link) ([]rtnl.Request, error) {
 	blocks := f.blocks(link)
 	out := []rtnl.Request{rtnl.AddBlocks(link.Index, blocks), rtnl.SetProgram(blocks.Egress, f.table.Learner().FD, fastpath.Version)}
@@ -199,7 +200,8 @@ func (f *fastPaths) attachment(ctx context.Context, conn *rtnl.Conn, link rtnl.L
 	return append(out, rtnl.SetProgram(blocks.Ingress, forwarder.FD, fastpath.Version)), err
 }
 
-// attach gives a link the programs. It reports false if the kernel lacks what that takes, or another program's qdisc is in the way.
+// attach runs the requests that attach the programs to a link. It reports false if the kernel lacks support or another
+// program's qdisc is in the way.
 func (f *fastPaths) attach(ctx context.Context, conn *rtnl.Conn, link rtnl.Link, requests []rtnl.Request) (attached bool, err error) {
 	if err = conn.Execute(ctx, requests[0]); errors.Is(err, unix.EEXIST) {
 		var all map[int]rtnl.Blocks
@@ -215,13 +217,14 @@ func (f *fastPaths) attach(ctx context.Context, conn *rtnl.Conn, link rtnl.Link,
 		return false, nil
 	case errors.Is(err, unix.ENOENT), errors.Is(err, unix.EOPNOTSUPP):
 		f.giveUp(err)
-		_ = conn.Execute(ctx, rtnl.RemoveBlocks(link.Index)) // there may be none
+		_ = conn.Execute(ctx, rtnl.RemoveBlocks(link.Index)) // the qdisc may not exist
 		return false, nil
 	}
 	return err == nil, err
 }
 
-// removeFastPath deletes the entries of a link, which may be gone, and its qdisc unless the link is about to go.
+// removeFastPath deletes a link's table entries, even if the link is gone. It also deletes the qdisc, unless the link
+// is about to be deleted.
 func (a *application) removeFastPath(c netstate.Change, have netstate.FastPath, link, bridge rtnl.Link) error {
 	gone := link.Index == 0 || a.deletes(have.Link) && (have.Bridge != "" || !a.isForeign(link))
 	f := &a.h.fastPaths
@@ -264,14 +267,14 @@ func (a *application) deletes(name string) bool {
 	return a.deleted[name]
 }
 
-// remove deletes and returns the entries of a link. Without the index of the link or its bridge, zero, some may be left to prune.
-// The caller holds mu.
+// remove deletes and returns a link's table entries. If the link's or bridge's index is unknown (zero), some entries
+// may be left for prune. The caller holds mu.
 func (f *fastPaths) remove(ctx context.Context, conn *rtnl.Conn, have netstate.FastPath, link, bridge int) ([]fastpath.Entry, error) {
 	if err := f.find(ctx, conn); err != nil || f.table == nil {
 		return nil, err
 	}
 	entries := fastpath.Entries(have, link, bridge)
-	if last := entries[len(entries)-1]; link == 0 && last.Receiver { // the port has gone with its container
+	if last := entries[len(entries)-1]; link == 0 && last.Receiver { // the port was deleted with its container
 		if found, there := f.table.Find(last); there {
 			entries = fastpath.Entries(have, found.Link, bridge)
 		}
@@ -285,7 +288,7 @@ func (f *fastPaths) remove(ctx context.Context, conn *rtnl.Conn, have netstate.F
 	return entries, f.table.Delete(entries...)
 }
 
-// followForward keeps the fast path of a tunnel, if it has one, in step with its forwarding table.
+// followForward mirrors a change to a tunnel's FDB in the fast path table, if the tunnel is on the fast path.
 func (a *application) followForward(verb netstate.Verb, tunnel rtnl.Link, mac netstate.MAC) error {
 	f := &a.h.fastPaths
 	f.mu.Lock()

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// observe adds the fast paths to a picture of the host that has its forwarding tables.
+// observe adds the links' fast paths to p, which must already hold the FDB entries.
 func (f *fastPaths) observe(ctx context.Context, conn *rtnl.Conn, p *picture) error {
 	qdiscs, err := conn.Blocks(ctx)
 	if err != nil {
@@ -55,7 +55,7 @@ func agingPorts(ctx context.Context, conn *rtnl.Conn, entries map[int][]fastpath
 			ports = append(ports, port)
 		}
 	}
-	_, err := conn.ExecuteAll(ctx, requests...) // a refusal means that there is no entry
+	_, err := conn.ExecuteAll(ctx, requests...) // a failed lookup means that there is no entry
 	aging := make(map[int]bool, len(ports))
 	for i, port := range ports {
 		aging[port] = !pinned[i]
@@ -63,10 +63,11 @@ func agingPorts(ctx context.Context, conn *rtnl.Conn, entries map[int][]fastpath
 	return aging, err
 }
 
-// programs says which of the table's programs are in their blocks.
+// programs records which of the fast path's eBPF programs are attached to their tc blocks.
 type programs struct{ learner, forwarder bool }
 
-// read returns the entries by link, and prunes those of links that no longer exist, which nobody could name to remove them.
+// read returns the table's entries by link index, and which programs are attached. It prunes the entries of deleted
+// links, which no change could refer to any more.
 func (f *fastPaths) read(ctx context.Context, conn *rtnl.Conn, known map[int]rtnl.Link) (map[int][]fastpath.Entry, programs, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -84,7 +85,7 @@ func (f *fastPaths) read(ctx context.Context, conn *rtnl.Conn, known map[int]rtn
 	return entries, running, f.prune(ctx, conn, entries, known)
 }
 
-// running asks the kernel for the programs. The caller holds mu, and there is a table.
+// running reports which programs are attached. The caller holds mu, and f.table must not be nil.
 func (f *fastPaths) running(ctx context.Context, conn *rtnl.Conn) (programs, error) {
 	blocks := f.blocks(rtnl.Link{})
 	learner, err := conn.Program(ctx, blocks.Egress, fastpath.Version)
@@ -95,9 +96,9 @@ func (f *fastPaths) running(ctx context.Context, conn *rtnl.Conn) (programs, err
 	return programs{learner == f.table.Learner().ID, f.table.Uses(forwarder)}, err
 }
 
-// yield takes those of the links off the fast path whose qdisc or program another program has deleted. Otherwise one direction of
-// their connections would bypass conntrack, which would find the other invalid. Only a repair puts the qdisc back, because
-// the other program is probably about to add its own.
+// yield takes a link off the fast path if another program has deleted its qdisc or filter. Otherwise one direction of
+// its connections would bypass conntrack, which would then treat the other as invalid. Only a repair restores the
+// qdisc, because the other program is probably about to add its own.
 func (f *fastPaths) yield(ctx context.Context, links map[int]rtnl.Link) error {
 	s, err := f.h.space("")
 	if err != nil {
@@ -137,7 +138,7 @@ func (f *fastPaths) prune(ctx context.Context, conn *rtnl.Conn, entries map[int]
 	if maps.DeleteFunc(stale, func(index int, _ []fastpath.Entry) bool { return known[index].Index != 0 }); len(stale) == 0 {
 		return nil
 	}
-	links, err := conn.Links(ctx) // some may be newer than those that are known
+	links, err := conn.Links(ctx) // links may have been created since known was read
 	if err != nil {
 		return err
 	}
@@ -147,7 +148,8 @@ func (f *fastPaths) prune(ctx context.Context, conn *rtnl.Conn, entries map[int]
 	return f.table.Delete(slices.Concat(slices.Collect(maps.Values(stale))...)...)
 }
 
-// fastPath describes a link by its entries. It is damaged unless they are exactly those that the description leads to.
+// fastPath reconstructs a link's fast path from its table entries. It sets Damaged unless the result would produce
+// exactly those entries.
 func (p *picture) fastPath(link rtnl.Link, entries []fastpath.Entry) netstate.FastPath {
 	out, bridge := netstate.FastPath{Link: link.Name}, 0
 	there := make(map[fastpath.Entry]bool, len(entries))
@@ -172,21 +174,23 @@ func (p *picture) fastPath(link rtnl.Link, entries []fastpath.Entry) netstate.Fa
 	return out
 }
 
-// switched notes that links with open connections have entered or left the fast path. With br_netfilter, conntrack has seen only
-// a part of those connections, and would take the rest for invalid or never see them end. The caller holds fastPaths.mu,
-// so that forgetNeighbours finds a link that has just left either in the table or here.
+// switched queues conntrack deletions for links that entered or left the fast path with open connections. With
+// br_netfilter, conntrack has seen only part of those connections, and would treat the rest as invalid or never see
+// them end. The caller holds fastPaths.mu, so that forgetNeighbours finds a link that has just left either in the table
+// or in this queue.
 func (c *connections) switched(entries []fastpath.Entry) {
 	c.order(nil, func() { c.changedPath = append(c.changedPath, entries...) }, len(entries))
 }
 
-// pendingSwitches returns the entries that were noted after the worker took its current batch.
+// pendingSwitches returns the entries that switched has queued since the worker took its current batch.
 func (c *connections) pendingSwitches() []fastpath.Entry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.changedPath)
 }
 
-// forgetNeighbours deletes the conntrack entries between the members of the bridges that the switched entries are of.
+// forgetNeighbours deletes the conntrack entries of connections between the members of each bridge that has a switched
+// entry.
 func (f *fastPaths) forgetNeighbours(ctx context.Context, tracker *conntrack.Conn, switched []fastpath.Entry) error {
 	s, err := f.h.space("")
 	if err != nil {

@@ -6,13 +6,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// keepsAddrProtocol reports whether the kernel keeps IFA_PROTO, as it does since
-// Linux 5.18. Only an address that has one would show it, and there may be none yet; so
-// the version decides.
+// keepsAddrProtocol reports whether the kernel stores IFA_PROTO, as it does since Linux 5.18. It goes by the version,
+// because there may be no address with a protocol to inspect yet.
 func keepsAddrProtocol() bool { return atLeast(Release(), 5, 18) }
 
-// Release returns that of the running kernel, such as "6.1.0-18-amd64"; empty if that
-// is unknown.
+// Release returns the running kernel's release, such as "6.1.0-18-amd64", or "" if it is unknown.
 func Release() string {
 	var name unix.Utsname
 	if unix.Uname(&name) != nil {
@@ -21,7 +19,7 @@ func Release() string {
 	return unix.ByteSliceToString(name.Release[:])
 }
 
-// atLeast compares the beginning of a release such as "6.1.0-18-amd64".
+// atLeast reports whether a kernel release such as "6.1.0-18-amd64" is major.minor or later.
 func atLeast(release string, major, minor int) bool {
 	var haveMajor, haveMinor int
 	if _, err := fmt.Sscanf(release, "%d.%d", &haveMajor, &haveMinor); err != nil {

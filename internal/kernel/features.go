@@ -7,7 +7,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Features.
+// Optional kernel features that networks may need.
 const (
 	FeatureBridge    Feature = Feature(netstate.Bridge)
 	FeatureVeth      Feature = Feature(netstate.Veth)
@@ -26,7 +26,7 @@ const (
 	FeatureMirred    Feature = "mirred"
 )
 
-// KnownFeatures returns the table of features, as if none were present.
+// KnownFeatures returns the list of all features, with Present unset.
 func KnownFeatures() []FeatureStatus {
 	row := func(feature Feature, purpose, since, config, module string) FeatureStatus {
 		return FeatureStatus{Feature: feature, Purpose: purpose, Since: since, Config: config, Module: module}
@@ -65,7 +65,7 @@ func noFeature(feature Feature) error {
 	return fmt.Errorf("this kernel has no %s", feature)
 }
 
-// RequireOf is Prober.Require on what List returns.
+// RequireOf implements Prober.Require for the given result of Prober.List.
 func RequireOf(list []FeatureStatus, features ...Feature) error {
 	for _, wanted := range features {
 		for _, f := range list {

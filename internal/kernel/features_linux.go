@@ -14,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Features returns what this kernel has and what it lacks, found out by trying, in a
-// temporary namespace. The kernel may load modules for that.
+// Features probes the kernel for each known feature by trying it in a temporary namespace. This may load kernel
+// modules.
 func Features(ctx context.Context) ([]FeatureStatus, error) {
 	list := KnownFeatures()
 	err := netns.Scratch(func() error {
@@ -37,7 +37,7 @@ func Features(ctx context.Context) ([]FeatureStatus, error) {
 	return list, nil
 }
 
-// loopback is the index of a namespace's first link.
+// loopback is the interface index of the loopback link in every namespace.
 const loopback = 1
 
 // probe tries one feature in a scratch namespace.
@@ -57,7 +57,7 @@ func probe(ctx context.Context, conn *rtnl.Conn, feature Feature) (bool, error) 
 	case FeatureDummy, FeatureIFB:
 		requests = append(requests, rtnl.NewPlain("p-"+string(feature), none, netstate.Kind(feature)))
 	case FeatureMacvlan, FeatureIPvlan, FeatureVLAN:
-		// Without a parent it is refused, but not for its kind.
+		// Without a parent the request fails anyway, but the error shows whether the kernel knows the link kind.
 		requests = append(requests, rtnl.NewPlain("p-"+string(feature), none, netstate.Kind(feature)))
 	case FeatureVXLAN:
 		requests = append(requests, rtnl.NewVXLAN("p-vxlan", none, netstate.Tunnel{ID: 1, Port: 1, Local: netip.AddrFrom4([4]byte{127, 0, 0, 1})}))
@@ -77,7 +77,7 @@ func probe(ctx context.Context, conn *rtnl.Conn, feature Feature) (bool, error) 
 	return tried(ctx, conn, requests...)
 }
 
-// probeL3S needs a parent, which is one end of a pair.
+// probeL3S reports whether the kernel supports ipvlan in l3s mode. It creates a veth pair to serve as the parent.
 func probeL3S(ctx context.Context, conn *rtnl.Conn) (bool, error) {
 	var parent rtnl.Link
 	errs, err := conn.ExecuteAll(ctx, rtnl.NewPlain("p-parent", rtnl.Attributes{}, netstate.Veth), rtnl.GetLink("p-parent", &parent))
@@ -88,7 +88,8 @@ func probeL3S(ctx context.Context, conn *rtnl.Conn) (bool, error) {
 		rtnl.Parented{Kind: netstate.IPvlan, Parent: parent.Index, Mode: netstate.ModeL3S}, -1))
 }
 
-// requireESP is Prober.Require for one feature: to look for all has the kernel load modules that nobody needs.
+// requireESP returns an error if the kernel lacks ESP. Unlike Prober.Require it probes no other feature, which would
+// load modules needlessly.
 func requireESP(ctx context.Context) error {
 	return netns.Scratch(func() error {
 		present, err := probeESP(ctx)
@@ -99,7 +100,8 @@ func requireESP(ctx context.Context) error {
 	})
 }
 
-// probeESP makes a state. That frames leave by one can be seen by the packet filter since Linux 5.0.
+// probeESP reports whether the kernel supports ESP, by adding an SA. It also requires Linux 5.0, since which firewall
+// rules can match on a packet's outbound SA.
 func probeESP(ctx context.Context) (bool, error) {
 	conn, err := rtnl.DialIPsec()
 	if errors.Is(err, unix.EPROTONOSUPPORT) || !atLeast(Release(), 5, 0) {
@@ -121,7 +123,7 @@ func probeESP(ctx context.Context) (bool, error) {
 	return errs[0] == nil, errs[0]
 }
 
-// tried reports whether the kernel supports what the requests need.
+// tried runs the requests and reports whether the kernel supports them.
 func tried(ctx context.Context, conn *rtnl.Conn, requests ...rtnl.Request) (bool, error) {
 	errs, err := conn.ExecuteAll(ctx, requests...)
 	if err != nil {
@@ -139,12 +141,12 @@ func tried(ctx context.Context, conn *rtnl.Conn, requests ...rtnl.Request) (bool
 	return true, nil
 }
 
-// unknown reports whether the kernel says that it does not have what a request names:
-// kinds of links are refused in one way, those of traffic control in the other.
+// unknown reports whether err means that the kernel lacks a link kind (EOPNOTSUPP) or a traffic control module
+// (ENOENT).
 func unknown(err error) bool { return errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.ENOENT) }
 
-// prober implements Prober. What the kernel has does not change while it runs, but for
-// modules that are installed, so it looks once.
+// prober implements Prober. It probes once and caches the result, since kernel features change only when modules are
+// installed.
 type prober struct {
 	fastPaths *fastPaths
 

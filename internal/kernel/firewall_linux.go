@@ -17,23 +17,23 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// filter is a back end of the packet filter.
+// filter is a firewall backend.
 type filter interface {
 	Apply(context.Context, netstate.Changes) error
 	Observe(context.Context) ([]netstate.Part, error)
 	Delete(context.Context) error
-	// Watch calls notify after another program has changed what is ours, until ctx is done,
-	// and then done. It is called on a thread in the host's namespace.
+	// Watch calls notify whenever another program changes our rules. Once ctx is done, it calls done. It must be called
+	// on a thread in the host's namespace.
 	Watch(ctx context.Context, notify, done func()) error
 	Close() error
 }
 
-// firewall is the host's packet filter. The back end is opened when it is first needed.
+// firewall is the host's firewall. Its backend is opened on first use.
 type firewall struct {
 	h        *host
 	options  FirewallOptions
 	instance string
-	// connections are those that the kernel shall forget.
+	// connections deletes stale conntrack entries.
 	connections connections
 	wanted      wanted
 	ingress     ingress
@@ -41,10 +41,10 @@ type firewall struct {
 	transit     transit
 	docker      dockerRules
 
-	mu      sync.Mutex // guards what follows
-	backend string     // empty until it is chosen
+	mu      sync.Mutex // guards the fields below
+	backend string     // empty until a backend is chosen
 	filter  filter
-	zone    *zone // nil where there is no firewalld to care for
+	zone    *zone // nil if there is no firewalld to configure
 }
 
 func checkFirewall(o FirewallOptions) error {
@@ -55,7 +55,7 @@ func checkFirewall(o FirewallOptions) error {
 	return fmt.Errorf("firewall backend %q: want %q, %q, %q, %q or %q", o.Backend, NFTables, IPTables, IPTablesNFT, IPTablesLegacy, NoFirewall)
 }
 
-// use returns the back end, opened and chosen if it is the first time.
+// use returns the backend. The first call chooses and opens it.
 func (f *firewall) use(ctx context.Context) (filter, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -92,17 +92,17 @@ func (f *firewall) use(ctx context.Context) (filter, error) {
 	return opened, nil
 }
 
-// warn logs rules of other programs that drop what is accepted here.
+// warn logs a warning if another program's rules drop forwarded packets that our rules accept.
 func (f *firewall) warn(ctx context.Context, opened filter) {
 	own, ok := opened.(*nft.Filter)
 	if !ok || f.options.Brief {
-		return // the rules of iptables come first in the chain
+		return // with iptables, our rules come first in the chain
 	}
 	obstacles, err := own.Obstacles(ctx)
 	if err != nil || len(obstacles) == 0 {
-		return // the filter works as well without the warning
+		return // the check is only advisory
 	}
-	parts, _ := opened.Observe(ctx) // without them the advice has the built-in names
+	parts, _ := opened.Observe(ctx) // on error, the advice lists only the built-in link names
 	f.h.log.Warn("another program's firewall rules drop forwarded packets by default, including container traffic; "+
 		`they must accept these links (dnet doctor checks that and prints the commands), or choose the firewall backend "iptables" if they are iptables rules`,
 		"rules", strings.Join(obstacles, ", "), "links", strings.Join(forwardedLinks(parts), " "))
@@ -146,8 +146,7 @@ func (f *firewall) iptables(backend string) iptables.Options {
 
 func (f *firewall) table() string { return "libnetwork-" + f.instance }
 
-// inside runs fn on a thread in the host's namespace, which processes that it starts are
-// in too.
+// inside runs fn on a thread in the host's namespace. Processes that fn starts inherit that namespace.
 func (f *firewall) inside(fn func() error) error {
 	s, err := f.h.space("")
 	if err != nil {
@@ -181,15 +180,15 @@ func (f *firewall) apply(ctx context.Context, changes netstate.Changes) error {
 	return errors.Join(f.followShared(ctx, changes), zone.follow(ctx, changes))
 }
 
-// channeled reports whether a change makes a network that needs IPsec.
+// channeled reports whether a change adds a network that needs IPsec.
 func channeled(c netstate.Change) bool {
 	i, ok := c.Object.(netstate.Intent)
 	return ok && i.Channeled && c.Verb == netstate.Add
 }
 
-// zoneFor returns the zone that has to follow the changes. In a process that ends with one
-// operation it is opened, and the filter read, when a network comes or goes: that concerns
-// the zone, and may make the filter's table or end it.
+// zoneFor returns the firewalld zone to update for the changes. A short-lived process (options.Brief) opens the zone
+// and reads the rules only when a network is added or removed, because that affects the zone and may create or delete
+// our table.
 func (f *firewall) zoneFor(ctx context.Context, filter filter, changes netstate.Changes) (*zone, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -207,7 +206,7 @@ func (f *firewall) zoneFor(ctx context.Context, filter filter, changes netstate.
 func (f *firewall) observe(ctx context.Context) ([]netstate.Part, error) {
 	filter, err := f.use(ctx)
 	if errors.Is(err, cnm.Unsupported) {
-		return nil, nil // a host without filter holds no intents
+		return nil, nil // a host without a firewall has no intents
 	}
 	if err != nil {
 		return nil, err
@@ -246,7 +245,7 @@ func (f *firewall) Clean(ctx context.Context) error {
 	return cnm.Wrap("clean firewall", errors.Join(append(errs, f.cleanTransit(ctx))...))
 }
 
-// cleanIPTables removes our rules. No process is started if there are none.
+// cleanIPTables removes our rules from one iptables backend. It starts no process if there are none.
 func (f *firewall) cleanIPTables(ctx context.Context, backend string) error {
 	var present bool
 	err := f.inside(func() (err error) {
@@ -263,7 +262,7 @@ func (f *firewall) cleanIPTables(ctx context.Context, backend string) error {
 	return errors.Join(other.Delete(ctx), other.Close())
 }
 
-// cleanNFT leaves the guard tables to a back end that has them too.
+// cleanNFT deletes our nftables tables. It keeps the guard tables if the backend in use needs them too.
 func (f *firewall) cleanNFT(ctx context.Context, used string) error {
 	tables := nft.FilterTable
 	if used == NoFirewall {
@@ -271,7 +270,7 @@ func (f *firewall) cleanNFT(ctx context.Context, used string) error {
 	}
 	other, err := f.openNFT(tables)
 	if errors.Is(err, cnm.Unsupported) {
-		return nil // a kernel without it holds nothing
+		return nil // a kernel without nftables has no tables
 	}
 	if err != nil {
 		return err
@@ -302,13 +301,13 @@ func (f *firewall) close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.filter != nil {
-		// Closing a socket that nothing waits on says nothing.
+		// Closing an idle socket returns no error of interest.
 		_ = f.filter.Close()
 	}
 	f.zone.close()
 }
 
-// none is the back end of a host that filters nothing.
+// none is the backend that is used when the firewall is turned off.
 type none struct{}
 
 func (none) Apply(_ context.Context, changes netstate.Changes) error {

@@ -10,8 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 )
 
-// RemoveBridge deletes a bridge that another program has left in the namespace at path; an empty path is the process's own. A
-// link that is no bridge, or has a port other than a container's, stays: that is Forbidden. It is no error if there is none.
+// RemoveBridge deletes a bridge that another program left in the namespace at path, or in the process's own if path is
+// empty. It returns Forbidden if the link is not a bridge or has a port other than a veth. A missing link is not an
+// error.
 func RemoveBridge(ctx context.Context, path, name string) error {
 	op := fmt.Sprintf("remove bridge %q", name)
 	namespace, err := netns.Open(path)

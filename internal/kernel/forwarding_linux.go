@@ -51,16 +51,16 @@ func forwardedLinks(parts []netstate.Part) netstate.LinkPatterns {
 	return netstate.FirewallLinks("forward", bridges...)
 }
 
-// forwardingAdvice returns the end of the warning that forwarding was enabled.
+// forwardingAdvice returns the advice that is appended to the warning about having enabled IP forwarding.
 func (h *host) forwardingAdvice(ctx context.Context) string {
 	var parts []netstate.Part
 	if filter, err := h.firewall.use(ctx); err == nil {
-		parts, _ = filter.Observe(ctx) // without them the advice has the built-in names
+		parts, _ = filter.Observe(ctx) // on error, the advice lists only the built-in link names
 	}
 	return "; to let it forward for containers only in any case (dnet doctor reports bridges that the rule misses): " + forwardedLinks(parts).ForwardOnly()
 }
 
-// addsNamedBridge reports whether a change adds a bridge that the built-in names do not match.
+// addsNamedBridge reports whether a change adds a bridge whose name matches none of the built-in link name patterns.
 func addsNamedBridge(c netstate.Change) bool {
 	i, ok := c.Object.(netstate.Intent)
 	return ok && c.Verb == netstate.Add && i.Kind == netstate.Inbound && !netstate.FirewallLinks("forward").Match(i.Link)

@@ -13,15 +13,15 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// guarded is the packet filter of iptables with the guard tables of nftables, and that of policies, beside it:
-// iptables sees no ARP, and frames between neighbours only where bridges ask it.
+// guarded is the iptables backend combined with nftables tables for source checks (guards) and policies. iptables
+// cannot do these: it sees no ARP, and sees bridged frames only with br_netfilter.
 type guarded struct {
 	filter
 	// guard is nil on a kernel that has no nftables.
 	guard *nft.Filter
 }
 
-// withGuard opens the guard tables for a packet filter that has none.
+// withGuard adds the nftables guard tables to a backend that has none.
 func (f *firewall) withGuard(opened filter) (filter, error) {
 	guard, err := f.openNFT(nft.GuardTables)
 	if errors.Is(err, cnm.Unsupported) {
@@ -33,8 +33,8 @@ func (f *firewall) withGuard(opened filter) (filter, error) {
 	return guarded{opened, guard}, nil
 }
 
-// Apply changes the guard tables first: sources are checked before anything becomes
-// reachable. Client filters of an address are removed last, when no DNAT leads there any more.
+// Apply changes the guard tables first, so that sources are checked before anything becomes reachable. It removes an
+// address's client filters last, once no DNAT rule points to the address.
 func (g guarded) Apply(ctx context.Context, changes netstate.Changes) error {
 	sources, rest, last := splitGuarded(changes)
 	if len(sources) > 0 {
@@ -56,7 +56,7 @@ func (g guarded) Apply(ctx context.Context, changes netstate.Changes) error {
 	return g.guard.Apply(ctx, last)
 }
 
-// keepLead keeps Docker's rules from accepting what ours would drop.
+// keepLead keeps Docker's rules from accepting packets that ours would drop.
 func (g guarded) keepLead(ctx context.Context) error {
 	if tables, is := g.filter.(*iptables.Filter); is {
 		return tables.KeepLead(ctx)
@@ -64,7 +64,7 @@ func (g guarded) keepLead(ctx context.Context) error {
 	return nil
 }
 
-// splitGuarded sorts changes into those of nftables before iptables, of iptables, and of nftables after it.
+// splitGuarded splits changes into three phases: sources go to nftables, then rest to iptables, then last to nftables.
 func splitGuarded(changes netstate.Changes) (sources, rest, last netstate.Changes) {
 	replaced := make(map[netip.Addr]bool) // the new ranges may overlap the old ones
 	for _, c := range changes {
@@ -85,7 +85,8 @@ func splitGuarded(changes netstate.Changes) (sources, rest, last netstate.Change
 	return sources, rest, last
 }
 
-// errNoGuard is nil if nothing is to be added.
+// errNoGuard returns an Unsupported error if the changes add an intent, which needs the guard tables. Otherwise it
+// returns nil.
 func errNoGuard(changes netstate.Changes) error {
 	for _, c := range changes {
 		if i := c.Object.(netstate.Intent); c.Verb == netstate.Add && (i.Restricts() || i.IsEgress()) {

@@ -14,13 +14,13 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/sysctl"
 )
 
-// host is the real Host.
+// host implements Host on Linux.
 type host struct {
-	mark         string // what starts the alias of our links
-	group        uint32 // of our links
-	path         string // of the host's namespace; empty for the process's
+	mark         string // alias prefix of our links
+	group        uint32 // interface group of our links
+	path         string // path of the host's namespace; empty for the process's own
 	ipv6         bool   // the kernel has IPv6
-	addrProtocol bool   // the kernel keeps IFA_PROTO
+	addrProtocol bool   // the kernel stores IFA_PROTO
 	reaper       *reaper
 	resident     *resident
 	pool         *pool
@@ -29,11 +29,11 @@ type host struct {
 	prober       prober
 	sysctls      sysctl.Root
 	log          *slog.Logger
-	// wireGuard has the links of the host; both are nil in a program without encryption.
+	// wireGuard configures the host's WireGuard links, and openWireGuard those of any namespace. Both are nil in a
+	// binary built without encryption.
 	wireGuard     WireGuard
 	openWireGuard OpenWireGuard
-	// ctx ends when the host is closed; watchers counts the goroutines that wait for
-	// that.
+	// ctx is cancelled when the host is closed. watchers counts the goroutines that run until then.
 	ctx      context.Context
 	cancel   context.CancelFunc
 	watchers sync.WaitGroup
@@ -41,19 +41,19 @@ type host struct {
 	// precedence is held while routing rules are compared and changed.
 	precedence sync.Mutex
 
-	mu     sync.Mutex // guards all below
+	mu     sync.Mutex // guards the fields below
 	open   map[string]*space
 	closed bool
-	// watching are those who want to know what others take away.
+	// watching holds the callers of Watch.
 	watching []watching
-	spaces   sync.WaitGroup // counts what has been in open and is not yet closed
+	spaces   sync.WaitGroup // counts the spaces that were added to open and are not closed yet
 }
 
-// longestInstance is the most bytes that an instance's name has.
+// longestInstance is the maximum length of an instance name, in bytes.
 const longestInstance = 64
 
-// validInstance uses no regular expression: compiling one would slow down the start of
-// programs that run for one operation.
+// validInstance reports whether name is a valid instance name. It avoids a regular expression, because compiling one
+// would slow the start of short-lived processes.
 func validInstance(name string) bool {
 	for _, b := range []byte(name) {
 		letter := b >= 'a' && b <= 'z' || b >= 'A' && b <= 'Z'
@@ -64,9 +64,8 @@ func validInstance(name string) bool {
 	return name != "" && len(name) <= longestInstance
 }
 
-// Open returns the machine that the options name. It needs no permission; most
-// changes take CAP_NET_ADMIN, and other namespaces than the process's
-// CAP_SYS_ADMIN.
+// Open returns the Host that the options describe. Opening needs no privileges. Most changes need CAP_NET_ADMIN, and
+// namespaces other than the process's own need CAP_SYS_ADMIN.
 func Open(options Options) (Host, error) {
 	if !validInstance(options.Instance) {
 		return nil, cnm.E("open host", cnm.Invalid, fmt.Errorf("instance %q: want 1 to 64 letters, digits, '-' or '_'", options.Instance))
@@ -101,9 +100,8 @@ func Open(options Options) (Host, error) {
 	return h, nil
 }
 
-// space returns the namespace of that name, opened if it is the first time, or if
-// another one has taken its path. The caller releases it. A missing one is
-// NotFound.
+// space returns the named namespace, which the caller must release. It opens the namespace on first use, and again if
+// the path now refers to a different one. It returns NotFound if there is none.
 func (h *host) space(name string) (*space, error) {
 	path := name
 	if name == "" {
@@ -134,7 +132,7 @@ func (h *host) space(name string) (*space, error) {
 	return h.keep(fresh)
 }
 
-// isOpen reports whether the namespace at a path is one that is held open.
+// isOpen reports whether the host holds the namespace at path open.
 func (h *host) isOpen(path string) bool {
 	id, err := identify(path)
 	h.mu.Lock()
@@ -143,8 +141,8 @@ func (h *host) isOpen(path string) bool {
 	return err == nil && s != nil && s.identity == id
 }
 
-// keep remembers the space and returns it acquired. If another goroutine was
-// faster, its one is returned.
+// keep adds s to the open namespaces and returns it acquired. If another goroutine opened the same namespace first,
+// keep closes s and returns that one.
 func (h *host) keep(s *space) (*space, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -159,7 +157,7 @@ func (h *host) keep(s *space) (*space, error) {
 		return old, nil
 	}
 	h.spaces.Add(1)
-	s.users.Store(2) // the table and the caller
+	s.users.Store(2) // one reference for h.open, one for the caller
 	s.closed = h.spaces.Done
 	h.open[s.name] = s
 	if old != nil {
@@ -168,7 +166,7 @@ func (h *host) keep(s *space) (*space, error) {
 	return s, nil
 }
 
-// forget closes what is open of a namespace, once it is unused.
+// forget drops the host's reference to a namespace, which is closed once it is unused.
 func (h *host) forget(name string) {
 	h.mu.Lock()
 	s := h.open[name]
@@ -192,8 +190,8 @@ func (h *host) Close() error {
 	for _, s := range open {
 		s.release()
 	}
-	// Whatever is under way, deletions too, holds the space that it is in. The packet filter
-	// closes after them: see freeTime.
+	// Every running operation holds its space, and so do background deletions. The firewall is closed after them; see
+	// freeTime.
 	h.spaces.Wait()
 	h.sysctls.Close()
 	h.firewall.close()

@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// applyPackets applies changes to links, and to the addresses, routes and neighbours on
-// them, which need the link's index.
+// applyPackets applies rtnetlink changes: to links, and to the addresses, routes and neighbours on them, which need the
+// link's index.
 func (a *application) applyPackets(run netstate.Changes) error {
 	if err := a.lookUp(a.unknown(run)); err != nil {
 		return changeError(run[0], err)
@@ -41,9 +41,8 @@ func (a *application) key(name string) netstate.Peer {
 	return netstate.Peer{Namespace: a.space.name, Name: name}
 }
 
-// unknown returns the links that must be looked at before the run: masters, those
-// that may be found to be another program's, and those that carry something. New links
-// become known when they are made.
+// unknown returns the names of the links to look up before a run: masters, links that may belong to another program,
+// and links that the run configures. Links that the run creates are cached when they are created.
 func (a *application) unknown(run netstate.Changes) []string {
 	var names []string
 	made := make(map[string]bool)
@@ -80,7 +79,7 @@ func (a *application) unknown(run netstate.Changes) []string {
 	return names
 }
 
-// lookUp reads links, if they exist.
+// lookUp adds those of the named links that exist to a.known.
 func (a *application) lookUp(names []string) error {
 	links, err := a.space.links(a.ctx, names)
 	if err != nil {
@@ -92,7 +91,7 @@ func (a *application) lookUp(names []string) error {
 	return nil
 }
 
-// onLink is an address, of a link or of a neighbour, on a link.
+// onLink identifies an interface address or a neighbour by link index and prefix.
 type onLink struct {
 	link   int
 	prefix netip.Prefix
@@ -102,12 +101,12 @@ func neighborOn(link int, ip netip.Addr) onLink {
 	return onLink{link, netip.PrefixFrom(ip, ip.BitLen())}
 }
 
-// foreign are addresses and neighbours that another program put on a link: they are
-// neither taken over nor removed.
+// foreign holds the addresses and neighbour entries that another program added. They are neither taken over nor
+// removed.
 type foreign struct{ addrs, neighbors map[onLink]bool }
 
-// foreign returns the foreign objects that matter to a run: addresses on links that are
-// not ours, and neighbours that are to be removed.
+// foreign returns the other programs' objects that a run could affect: addresses on links that are not ours, and
+// neighbour entries that the run would remove.
 func (a *application) foreign(run netstate.Changes) (out foreign, err error) {
 	var addrs bool
 	var neighbors []onLink
@@ -154,7 +153,8 @@ func (a *application) foreignAddrs() (map[onLink]bool, error) {
 	return out, nil
 }
 
-// foreignNeighbors asks for each entry: a dump would take longer with every container of other hosts.
+// foreignNeighbors reports which of the given neighbour entries another program added. It queries each one, because a
+// dump grows with the number of remote containers.
 func (a *application) foreignNeighbors(among []onLink) (map[onLink]bool, error) {
 	rows, requests := make([]rtnl.Neighbor, len(among)), make([]rtnl.Request, len(among))
 	for i, at := range among {
@@ -171,10 +171,11 @@ func (a *application) foreignNeighbors(among []onLink) (map[onLink]bool, error) 
 	return out, nil
 }
 
-// lastResort is the metric of a route that refuses packets: every other one to the destination comes before it.
+// lastResort is the metric of our unreachable routes, so high that any other route to the same destination wins.
 const lastResort = 1<<31 - 1
 
-// stopOthers keeps packets to a destination from other routes while the one by its link is gone.
+// stopOthers adds or removes an unreachable route to the route's destination. It keeps packets from taking a wider
+// route while the route's link is gone.
 func (a *application) stopOthers(c netstate.Change, route netstate.Route) {
 	stop := rtnl.Route{Destination: route.Destination, Metric: lastResort, Unreachable: true}
 	if c.Verb == netstate.Add {
@@ -244,7 +245,7 @@ func (a *application) applyForward(s step, tunnel rtnl.Link, f netstate.Forward)
 	return a.followForward(s.change.Verb, tunnel, f.MAC)
 }
 
-// leaveBridge removes the entry that leads the frames for a MAC address from a bridge to its tunnel.
+// leaveBridge removes the bridge FDB entry that sends a MAC address's frames to the tunnel.
 func (a *application) leaveBridge(c netstate.Change, tunnel rtnl.Link, mac netstate.MAC) {
 	a.h.removals.add(rtnl.Entry{Link: tunnel.Index, MAC: mac})
 	if tunnel.Master != 0 && !mac.IsZero() {

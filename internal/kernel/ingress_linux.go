@@ -14,18 +14,18 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// ingress is the host's part in publishing ports of services on all hosts.
+// ingress holds this host's nftables table for service ports that are published on all hosts.
 type ingress struct {
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	table nft.Ingress
-	// want is nil as long as the host has no part in it.
+	// want is the desired table, or nil while there are no such ports.
 	want *netstate.Ingress
 }
 
 func (f *firewall) ingressTable() string { return f.table() + "-ingress" }
 
-// setIngress writes the table, or deletes it if there are no ports. It needs nftables, whatever filters the rest. Anew does not rely
-// on what was written before.
+// setIngress writes the ingress table, or deletes it if there are no ports. It uses nftables with every firewall
+// backend. If anew is set, it rewrites the table without relying on earlier writes.
 func (f *firewall) setIngress(table netstate.Ingress, anew bool) error {
 	var want *netstate.Ingress
 	if len(table.Ports) > 0 {
@@ -48,7 +48,7 @@ func (f *firewall) setIngress(table netstate.Ingress, anew bool) error {
 		f.syncDockerOrWarn(f.h.ctx)
 	}
 	if f.connections.followIngress(before, want); anew && before != nil {
-		f.connections.followIngress(nil, want) // flows that began without the rules
+		f.connections.followIngress(nil, want) // reset flows that started while the rules were missing
 	}
 	if anew && want != nil {
 		before = nil
@@ -73,7 +73,7 @@ func (f *firewall) holdsIngress(want netstate.Ingress, deep bool) (same bool, er
 	return same, err
 }
 
-// applyIngress is called with the lock held.
+// applyIngress writes the desired ingress table. The caller holds f.ingress.mu.
 func (f *firewall) applyIngress(check bool) (made bool, err error) {
 	f.ingress.table.Table, f.ingress.table.Filter = f.ingressTable(), f.table()
 	err = f.inside(func() error {
@@ -85,7 +85,7 @@ func (f *firewall) applyIngress(check bool) (made bool, err error) {
 	return made, err
 }
 
-// restoreIngress returns 1 if another program had taken something away.
+// restoreIngress rewrites the ingress table if another program damaged it. It returns 1 if it did, and 0 otherwise.
 func (f *firewall) restoreIngress(context.Context) (int, error) {
 	f.ingress.mu.Lock()
 	defer f.ingress.mu.Unlock()
@@ -95,7 +95,7 @@ func (f *firewall) restoreIngress(context.Context) (int, error) {
 	if made, err := f.applyIngress(true); err != nil || !made {
 		return 0, err
 	}
-	f.connections.followIngress(&netstate.Ingress{}, f.ingress.want) // flows that began without the rules
+	f.connections.followIngress(&netstate.Ingress{}, f.ingress.want) // reset flows that started while the rules were missing
 	return 1, nil
 }
 

@@ -33,7 +33,7 @@ func (c container) ListenAhead(ctx context.Context, namespace string, address ne
 	return packets, streams, nil
 }
 
-// setTransparent lets tproxy hand packets to a socket.
+// setTransparent sets IP_TRANSPARENT, so that tproxy rules can deliver packets to the socket.
 func setTransparent(socket syscall.Conn) error {
 	raw, err := socket.SyscallConn()
 	if err != nil {
@@ -48,7 +48,7 @@ func (c container) DialBehind(ctx context.Context, namespace, network, address s
 	return c.dial(ctx, namespace, network, address, nft.CheckedPriority)
 }
 
-// intercept is nftables with every firewall back end, as the rules for VIPs are.
+// intercept converts a redirect to its nftables form. Like VIP rules, it uses nftables with every firewall backend.
 func intercept(r netstate.Redirect) nft.Intercept {
 	return nft.Intercept{Mode: r.Mode, Redirect: nft.Redirect{Table: redirectTable, Address: r.Address.Addr(), Port: r.Address.Port(), UDP: r.UDP, TCP: r.TCP}}
 }

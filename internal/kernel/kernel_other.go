@@ -14,18 +14,18 @@ func Open(Options) (Host, error) {
 	return nil, cnm.E("open host", cnm.Unsupported, errors.New("this system has no network namespaces; run on Linux"))
 }
 
-// Release returns nothing.
+// Release returns "" on systems other than Linux.
 func Release() string { return "" }
 
-// Features returns Unsupported too.
+// Features returns Unsupported on systems other than Linux.
 func Features(context.Context) ([]FeatureStatus, error) {
 	return nil, cnm.E("look for features of the kernel", cnm.Unsupported, errors.New("this system is not Linux"))
 }
 
-// RemoveBridge returns Unsupported too.
+// RemoveBridge returns Unsupported on systems other than Linux.
 func RemoveBridge(_ context.Context, _, name string) error {
 	return cnm.E("remove bridge "+name, cnm.Unsupported, errors.New("this system is not Linux"))
 }
 
-// GrowNeighborTables changes nothing.
+// GrowNeighborTables does nothing on systems other than Linux.
 func GrowNeighborTables(string) ([]string, error) { return nil, nil }

@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// applyLimit bounds what a link sends by a token bucket. For what it receives the bucket
-// is at another link, through which all of it is sent.
+// applyLimit adds or removes a bandwidth limit. Outgoing traffic is limited by a token bucket on the link itself.
+// Incoming traffic is redirected through an IFB link, which has the bucket.
 func (a *application) applyLimit(c netstate.Change, limit netstate.Limit, link rtnl.Link) error {
 	add := func(feature Feature, tolerate func(error) bool, request rtnl.Request) {
 		a.add(step{change: c, request: request, tolerate: tolerate, feature: feature}, false)
@@ -48,16 +48,16 @@ func (a *application) applyLimit(c netstate.Change, limit netstate.Limit, link r
 	return nil
 }
 
-// refused reports whether the kernel's error says that another object has that place.
+// refused reports whether the kernel's error means that another qdisc is already attached there.
 func refused(err error) bool { return errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EEXIST) }
 
 // notThere reports whether the kernel's error says that the object does not exist.
 func notThere(err error) bool { return gone(err) || errors.Is(err, unix.EINVAL) }
 
-// bucketKind is what a link reports as its queueing discipline if it has a limit.
+// bucketKind is the qdisc of a link that has a bandwidth limit.
 const bucketKind = "tbf"
 
-// addLimits adds the limits of ours. A namespace without any is not asked.
+// addLimits adds our bandwidth limits to p. It skips the query if no link has a token bucket.
 func (p *picture) addLimits(ctx context.Context, conn *rtnl.Conn) error {
 	limited := false
 	for _, link := range p.links {
@@ -76,7 +76,7 @@ func (p *picture) addLimits(ctx context.Context, conn *rtnl.Conn) error {
 		if p.links[b.Link].Kind == string(netstate.IFB) {
 			i := slices.IndexFunc(redirects, func(r rtnl.Redirect) bool { return r.To == b.Link })
 			if i < 0 {
-				continue // limits nothing
+				continue // no traffic is redirected to this IFB link
 			}
 			link = redirects[i].Link
 			limit.Link, limit.Through = p.links[link].Name, limit.Link

@@ -15,11 +15,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// markPrefix starts the alias of the links of every instance.
+// markPrefix is the alias prefix that the links of all instances share.
 const markPrefix = "libnetwork "
 
-// owner returns the owner of a link, if the link is ours. It is unknown, and empty, for
-// a link whose alias could not be written any more, or was overwritten.
+// owner reports whether a link is ours, and returns its owner. The owner is empty if the link's alias was never written
+// or was overwritten.
 func (h *host) owner(link rtnl.Link) (owner string, ours bool) {
 	if owner, ok := strings.CutPrefix(link.Alias, h.mark); ok {
 		owner, _, _ = strings.Cut(owner, adoptedFrom)
@@ -28,14 +28,13 @@ func (h *host) owner(link rtnl.Link) (owner string, ours bool) {
 	return "", !strings.HasPrefix(link.Alias, markPrefix) && link.Group == h.group
 }
 
-// mayTake reports whether an existing link can be used as the one that the owner wants
-// to make or delete.
+// mayTake reports whether the owner may reuse or delete an existing link: the link is ours, and has that owner or none.
 func (h *host) mayTake(link rtnl.Link, owner string) bool {
 	found, ours := h.owner(link)
 	return ours && (found == owner || found == "")
 }
 
-// applyLink applies a change to a link other than its deletion.
+// applyLink creates, updates or brings up a link.
 func (a *application) applyLink(c netstate.Change, link netstate.Link) error {
 	switch c.Verb {
 	case netstate.Create:
@@ -51,14 +50,14 @@ func (a *application) updateLink(c netstate.Change, link netstate.Link) error {
 	attributes := a.h.attributes(c.Owner, link)
 	existing, known := a.known[a.key(link.Name)]
 	if _, ours := a.h.owner(existing); link.Adopt && known && !ours {
-		return nil // another program's: as it stands
+		return nil // another program's link is left as it is
 	}
 	if err := a.setMaster(&attributes, link); err != nil {
 		return err
 	}
 	a.dropSameMAC(&attributes, link)
 	if small := !known || existing.MTU > 0 && existing.MTU < netstate.LeastIPv6MTU; small && attributes.MTU >= netstate.LeastIPv6MTU {
-		// IPv6 may come back with the MTU, and has no settings before.
+		// Raise the MTU first: that may re-enable IPv6, whose settings do not exist until then.
 		a.add(step{change: c, request: rtnl.SetLink(link.Name, rtnl.Attributes{MTU: attributes.MTU})}, false)
 	}
 	a.add(step{change: c, request: rtnl.SetLink(link.Name, attributes)}, false)
@@ -77,15 +76,14 @@ func portOf(link netstate.Link) rtnl.BridgePort {
 	return rtnl.BridgePort{Isolated: link.Isolated, Hairpin: link.Hairpin, Static: link.Kind == netstate.VXLAN && link.Master != ""}
 }
 
-// dropSameMAC leaves out a MAC address that the link has already, since setting it
-// empties the neighbour tables.
+// dropSameMAC omits the MAC address if the link already has it, because setting it flushes the neighbour tables.
 func (a *application) dropSameMAC(out *rtnl.Attributes, link netstate.Link) {
 	if bytes.Equal(a.known[a.key(link.Name)].MAC, out.MAC) {
 		out.MAC = nil
 	}
 }
 
-// attributes returns the settings of a link, without the master.
+// attributes returns the netlink attributes for a link, except its master.
 func (h *host) attributes(owner string, link netstate.Link) rtnl.Attributes {
 	out := rtnl.Attributes{MAC: link.MAC.HardwareAddr(), MTU: link.MTU, Group: h.group}
 	if link.Kind == netstate.Existing {
@@ -104,7 +102,7 @@ func (h *host) attributes(owner string, link netstate.Link) rtnl.Attributes {
 	return out
 }
 
-// setMaster adds the master that a link asks for, which must be known.
+// setMaster sets the link's master in out. The master must be in a.known.
 func (a *application) setMaster(out *rtnl.Attributes, link netstate.Link) error {
 	if link.Kind == netstate.Existing || link.Kind != netstate.Veth && link.Master == "" {
 		return nil
@@ -117,9 +115,9 @@ func (a *application) setMaster(out *rtnl.Attributes, link netstate.Link) error 
 	return nil
 }
 
-// createLink makes a link and lets its mark wait for the next datagram: had the name
-// been taken, the mark would land on another program's link. The master is looked up
-// in the datagram that makes the link, and set with the mark.
+// createLink creates a link and queues its ownership mark for the next datagram. In the same datagram, the mark would
+// land on another program's link if the name were taken. The master is looked up along with the creation, and set along
+// with the mark.
 func (a *application) createLink(c netstate.Change, link netstate.Link) error {
 	if !a.marksOnly {
 		if err := a.flush(); err != nil {
@@ -129,7 +127,7 @@ func (a *application) createLink(c netstate.Change, link netstate.Link) error {
 	attributes := a.h.attributes(c.Owner, link)
 	err := a.makeLink(link, attributes)
 	if errors.Is(err, unix.EEXIST) && a.h.reaper.finish() {
-		err = a.makeLink(link, attributes) // one of that name was on its way out
+		err = a.makeLink(link, attributes) // a link of that name was still being deleted
 	}
 	taken := errors.Is(err, unix.EEXIST)
 	switch {
@@ -149,14 +147,14 @@ func (a *application) createLink(c netstate.Change, link netstate.Link) error {
 		return errors.Join(err, a.unmake(link))
 	}
 	a.add(step{change: c, request: rtnl.SetLink(link.Name, attributes)}, true)
-	// A new port has none of these settings.
+	// A new port starts with all these flags off.
 	if portOf(link) != (rtnl.BridgePort{}) || taken && link.Master != "" {
 		a.add(step{change: c, request: rtnl.SetBridgePort(link.Name, portOf(link))}, true)
 	}
 	return nil
 }
 
-// makeLink makes the link and gets to know it, its peer and its master.
+// makeLink creates a link, and records it, its peer and its master in a.known.
 func (a *application) makeLink(link netstate.Link, attributes rtnl.Attributes) error {
 	switch {
 	case link.Kind == netstate.WireGuard && a.space.name != "":
@@ -196,7 +194,7 @@ func (a *application) makeLink(link netstate.Link, attributes rtnl.Attributes) e
 	case errs[0] != nil || errs[1] != nil:
 		return cmp.Or(errs[0], errs[1])
 	}
-	// For the changes that follow, both ends are ours from now on.
+	// Later changes must see both ends as ours, although the mark is not sent yet.
 	made.Alias = attributes.Alias
 	a.known[a.key(link.Name)] = made
 	if link.Peer.Name != "" {
@@ -205,14 +203,12 @@ func (a *application) makeLink(link netstate.Link, attributes rtnl.Attributes) e
 	return nil
 }
 
-// newLink returns the request that makes a link. Release is called when it has been
-// sent.
+// newLink returns the request that creates a link. The caller must call release after sending it.
 func (a *application) newLink(link netstate.Link, attributes rtnl.Attributes) (request rtnl.Request, release func(), err error) {
 	switch link.Kind {
 	case netstate.Bridge:
-		// A bridge follows the smallest MTU among its ports until its own has been
-		// changed (br_mtu_auto_adjust in net/bridge/br_if.c). So it is made with
-		// another one, and the update that comes next is a change.
+		// A bridge takes the smallest MTU of its ports until its own MTU is changed (br_mtu_auto_adjust in
+		// net/bridge/br_if.c). So create it with a different MTU, which makes the following update such a change.
 		attributes.MTU ^= 1
 		return rtnl.NewBridge(link.Name, attributes), func() {}, nil
 	case netstate.Veth:
@@ -232,7 +228,7 @@ func (a *application) newLink(link netstate.Link, attributes rtnl.Attributes) (r
 	return request, nil, cnm.E("", cnm.Unsupported, fmt.Errorf("link %q: cannot create a link of kind %q", link.Name, link.Kind))
 }
 
-// unmake takes back what makeLink made for a link that cannot be completed.
+// unmake deletes a link that makeLink created but whose setup failed.
 func (a *application) unmake(link netstate.Link) error {
 	made := a.known[a.key(link.Name)]
 	delete(a.known, a.key(link.Name))
@@ -244,8 +240,8 @@ func (a *application) unmake(link netstate.Link) error {
 	return err
 }
 
-// checkExisting checks a link that has the name of one that was to be made. The error
-// is nil if it can be used, and adopted is true if it must stay as it is.
+// checkExisting returns an error unless the existing link of that name can be used instead of a new one. adopted is
+// true if the link belongs to another program and must be left unchanged.
 func (a *application) checkExisting(owner string, link netstate.Link) (adopted bool, err error) {
 	if err := a.lookUp([]string{link.Name}); err != nil {
 		return false, err
@@ -259,7 +255,8 @@ func (a *application) checkExisting(owner string, link netstate.Link) (adopted b
 	case kindOf(existing) == link.Kind && a.h.mayTake(existing, owner):
 		return false, nil
 	case link.Kind == netstate.WireGuard && existing.Kind == programKind && existing.Alias == "":
-		// Its name follows from this host's key. A process was killed while it had the program start.
+		// The name is derived from this host's key, so the link is ours: an earlier process was killed while it started
+		// the userspace WireGuard.
 		return false, a.space.conn.Execute(a.ctx, rtnl.SetLinkGroup(existing.Index, a.h.group))
 	case link.Adopt && (link.Kind == netstate.VLAN || existing.Kind == string(link.Kind)) && !ours:
 		return true, nil
@@ -267,7 +264,7 @@ func (a *application) checkExisting(owner string, link netstate.Link) (adopted b
 	return false, cnm.E("", cnm.Exists, fmt.Errorf("link %q: exists and is not managed by libnetwork; remove it or choose another name", link.Name))
 }
 
-// deleteLinks deletes those links that are ours.
+// deleteLinks deletes the links of a run that are ours, and returns adopted links to the host.
 func (a *application) deleteLinks(run netstate.Changes) error {
 	var names []string
 	run = slices.Clone(run)
@@ -304,7 +301,7 @@ func (a *application) deleteLinks(run netstate.Changes) error {
 	if len(ours) == 0 {
 		return nil
 	}
-	// The other ends of pairs go too.
+	// Deleting a veth also deletes its peer, so the cache is stale.
 	clear(a.known)
 	d, err := a.h.reaper.start(a.ctx, a.space, ours)
 	if err == nil && slices.ContainsFunc(run, func(c netstate.Change) bool { return !c.NoWait }) {

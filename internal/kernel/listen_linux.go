@@ -19,16 +19,15 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// redirectTable and redirectChain are in containers' namespaces.
+// The nftables table and the iptables chain that hold the DNS redirect in a container's namespace.
 const (
 	redirectTable = "libnetwork-resolver"
 	redirectChain = "LN-RESOLVER"
 )
 
-// freeTime is after how long the kernel is done with a change of nftables: it frees the
-// old state some 10 ms later, once it is unreferenced. Closing a netfilter socket before
-// that waits for it, and links of the namespace can be neither made nor deleted meanwhile
-// (nft_rcv_nl_event and nf_tables_netdev_event in the kernel's nf_tables_api.c and
+// freeTime is how long to keep a netfilter socket open after an nftables change. The kernel frees the old state about
+// 10 ms later, once it is unreferenced. Closing the socket earlier waits for that, and blocks the creation and deletion
+// of links in the namespace meanwhile (nft_rcv_nl_event in nf_tables_api.c and nf_tables_netdev_event in
 // nft_chain_filter.c take the same lock).
 const freeTime = 100 * time.Millisecond
 
@@ -51,7 +50,7 @@ func (c container) Listen(ctx context.Context, namespace string, address netip.A
 	if ready := s.takeServer(address); ready != nil {
 		return ready.packets, ready.streams, nil
 	}
-	// A UDP socket that was bound while the loopback was down would answer from another address than the one that was asked.
+	// A UDP socket that is bound while the loopback is down would reply from the wrong source address.
 	if err := s.conn.Execute(ctx, rtnl.SetLink("lo", rtnl.Attributes{Up: true})); err != nil {
 		return nil, nil, cnm.Wrap(op, errno.Wrap("", err))
 	}
@@ -65,9 +64,9 @@ func (c container) Listen(ctx context.Context, namespace string, address netip.A
 	return packets, streams, nil
 }
 
-// listenInside is Listen on a thread in the namespace.
+// listenInside opens the sockets and installs the redirect for Listen. It must run on a thread in the namespace.
 func (c container) listenInside(ctx context.Context, backend string, s *space, address netip.AddrPort) (packets net.PacketConn, streams net.Listener, err error) {
-	if backend == NoFirewall { // nothing can lead there from another port
+	if backend == NoFirewall { // without a firewall there is no redirect, so bind the port itself
 		packets, streams, err = listen(ctx, address)
 	} else {
 		packets, streams, err = s.listenBehind(ctx, address.Addr())
@@ -81,7 +80,7 @@ func (c container) listenInside(ctx context.Context, backend string, s *space, a
 	return packets, streams, nil
 }
 
-// redirecting returns the back end that redirects packets to the port of the socket.
+// redirecting returns the firewall backend to use for redirects, or NoFirewall if the host supports none.
 func (c container) redirecting(ctx context.Context) (string, error) {
 	backend, err := c.h.firewall.Backend(ctx)
 	if errors.Is(err, cnm.Unsupported) {
@@ -103,7 +102,7 @@ func (c container) Resume(ctx context.Context, namespace string, address netip.A
 	}
 	defer s.release()
 	for socket, at := range map[any]net.Addr{packets: packets.LocalAddr(), streams: streams.Addr()} {
-		bound, _ := netip.ParseAddrPort(at.String()) // it is one of a socket
+		bound, _ := netip.ParseAddrPort(at.String()) // a socket's address always parses
 		if bound.Addr() != address.Addr() || (bound.Port() == address.Port()) != (backend == NoFirewall) {
 			return cnm.E(op, cnm.Invalid, fmt.Errorf("the socket is bound to %s", bound))
 		}
@@ -138,15 +137,15 @@ func namespaceOf(socket any) (is identity, err error) {
 	return is, errors.Join(controlErr, err)
 }
 
-// Servers behind a redirect have ports from firstServerPort: the kernel gives programs that name none
-// lower ones (ip_local_port_range in the kernel's ip-sysctl document).
+// The port range of servers behind a redirect. It lies above the kernel's default range of ephemeral ports
+// (ip_local_port_range in the kernel's ip-sysctl document).
 const (
 	firstServerPort = 61000
 	serverPorts     = 1<<16 - firstServerPort
 )
 
-// listenBehind makes the sockets of a server that a redirect leads to, on the calling thread. The port is the
-// same for as long as the namespace lives, if it is free, so that the next process finds the redirect right.
+// listenBehind opens the sockets that a redirect points to, on the calling thread. The port is derived from the
+// namespace's inode, if it is free, so that the redirect is still correct after a restart.
 func (s *space) listenBehind(ctx context.Context, address netip.Addr) (net.PacketConn, net.Listener, error) {
 	packets, streams, err := listen(ctx, netip.AddrPortFrom(address, firstServerPort+uint16(s.identity.inode%serverPorts)))
 	if errors.Is(err, unix.EADDRINUSE) {
@@ -155,10 +154,10 @@ func (s *space) listenBehind(ctx context.Context, address netip.Addr) (net.Packe
 	return packets, streams, err
 }
 
-// listen makes its sockets on the calling thread.
+// listen opens a UDP socket and a TCP listener in the calling thread's namespace.
 func listen(ctx context.Context, at netip.AddrPort) (net.PacketConn, net.Listener, error) {
 	var config net.ListenConfig
-	config.SetMultipathTCP(false) // there is only one path to a loopback
+	config.SetMultipathTCP(false) // Multipath TCP is of no use on the loopback
 	packets, err := config.ListenPacket(ctx, "udp4", at.String())
 	if err != nil {
 		return nil, nil, err
@@ -170,8 +169,8 @@ func listen(ctx context.Context, at netip.AddrPort) (net.PacketConn, net.Listene
 	return packets, streams, nil
 }
 
-// redirect makes the packet filter redirect packets for the address to the sockets, in
-// the namespace of the calling thread.
+// redirect installs the firewall rules that redirect want.Address to the sockets' ports, in the calling thread's
+// namespace.
 func (c container) redirect(ctx context.Context, backend string, want netstate.Redirect) error {
 	address, udp, tcp := want.Address, want.UDP, want.TCP
 	switch backend {
@@ -188,7 +187,7 @@ func (c container) redirect(ctx context.Context, backend string, want netstate.R
 	return nil
 }
 
-// closeLater closes a socket that nftables were changed by, if there is one, when the kernel is done with that.
+// closeLater calls closeSocket, unless it is nil, in the background after freeTime or when the host is closed.
 func (c container) closeLater(closeSocket func() error) {
 	if closeSocket == nil {
 		return

@@ -39,7 +39,7 @@ func (n namespaces) Bind(ctx context.Context, path, source string) error {
 	if err := ctx.Err(); err != nil {
 		return cnm.E(op, cnm.Timeout, err)
 	}
-	// The links of a container would be among the host's, and its default route too.
+	// Otherwise the container's links and default route would be added to the host.
 	if there, err := os.Stat(source); err == nil {
 		if own, err := os.Stat(n.HostPath()); err == nil && os.SameFile(there, own) {
 			return cnm.E(op, cnm.Invalid, errors.New("it is the host's own namespace; the container needs one of its own"))
@@ -60,7 +60,7 @@ func (n namespaces) Delete(ctx context.Context, path string) error {
 	return nil
 }
 
-// Forget closes what is open of a namespace that stays.
+// Forget closes the host's descriptors for a namespace without deleting the namespace.
 func (n namespaces) Forget(path string) { n.h.forget(path) }
 
 func (n namespaces) List(_ context.Context, folder, prefix string) ([]string, error) {

@@ -58,8 +58,8 @@ func (h *host) Observe(ctx context.Context, names ...string) ([]netstate.Part, e
 	return parts, nil
 }
 
-// existing returns the namespaces that exist, each once, sorted. The caller releases
-// them, those that come with an error too.
+// existing opens those of the named namespaces that exist, sorted and without duplicates. The caller must release them,
+// even if an error is returned too.
 func (h *host) existing(names []string) ([]*space, error) {
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	spaces, errs := make([]*space, len(names)), make([]error, len(names))
@@ -74,8 +74,8 @@ func (h *host) existing(names []string) ([]*space, error) {
 // peerFinder finds the other end of the host's veth pairs.
 type peerFinder struct {
 	links map[string][]rtnl.Link // by namespace
-	byID  map[int32]string       // namespaces by the number that the host has for them
-	// hostID is the number that a namespace has for the host, by its name.
+	byID  map[int32]string       // namespace names by their netnsid on the host
+	// hostID maps a namespace's name to the host's netnsid in that namespace.
 	hostID map[string]int32
 }
 
@@ -107,10 +107,9 @@ func (p *peerFinder) identify(ctx context.Context, spaces []*space) error {
 	return nil
 }
 
-// of returns the other end of a link of the host, if this one is the end that
-// creates the pair. That is always the host's end; of a pair with both ends on the
-// host it is the one with the higher index, since the kernel registers the peer
-// first (veth_newlink in drivers/net/veth.c).
+// of returns the peer of a host veth, if this end is the one that created the pair. That is always the host's end. If
+// both ends are on the host it is the one with the higher index, since the kernel registers the peer first
+// (veth_newlink in drivers/net/veth.c).
 func (p *peerFinder) of(link rtnl.Link) netstate.Peer {
 	namespace := ""
 	if link.HasPeerNamespace {
@@ -131,12 +130,12 @@ func (p *peerFinder) of(link rtnl.Link) netstate.Peer {
 	return netstate.Peer{}
 }
 
-// picture gathers the parts of one namespace.
+// picture collects the observed parts of one namespace.
 type picture struct {
 	namespace    string
-	addrProtocol bool              // see host
+	addrProtocol bool              // the kernel stores IFA_PROTO
 	links        map[int]rtnl.Link // by index
-	owners       map[int]string    // by index of the link
+	owners       map[int]string    // by link index
 	parts        map[string]*netstate.Part
 }
 
@@ -147,8 +146,8 @@ func (p *picture) part(owner string) *netstate.Part {
 	return p.parts[owner]
 }
 
-// partOf returns where something on a link belongs: with the link's owner if it is
-// marked as ours.
+// partOf returns the part for an address, route or neighbour on a link: the link owner's part if the object has our
+// protocol number, and otherwise the part without an owner.
 func (p *picture) partOf(link int, protocol uint8) *netstate.Part {
 	if protocol != rtnl.Protocol {
 		return p.part("")
@@ -156,8 +155,8 @@ func (p *picture) partOf(link int, protocol uint8) *netstate.Part {
 	return p.part(p.owners[link])
 }
 
-// acceptRedirects is for all links of a namespace. The kernel reports a link's own
-// settings with the link.
+// acceptRedirects is the namespace-wide sysctl. Per-link sysctls need not be read, because the kernel reports them with
+// the link.
 const acceptRedirects = "net/ipv4/conf/all/accept_redirects"
 
 func (h *host) observeSpace(ctx context.Context, s *space, peers *peerFinder) ([]netstate.Part, error) {
@@ -195,7 +194,7 @@ func (h *host) observeSpace(ctx context.Context, s *space, peers *peerFinder) ([
 	for _, key := range keys {
 		if value, err := s.sysctls.Read(key); err == nil {
 			if s.name == "" && value == netstate.ForwardingForContainers {
-				value = "1" // it is what networks ask for
+				value = "1" // report the value that networks ask for
 			}
 			part := p.part("")
 			part.Sysctls = append(part.Sysctls, netstate.Sysctl{Key: key, Value: value})
@@ -260,7 +259,7 @@ func (p *picture) addTables(ctx context.Context, conn *rtnl.Conn) error {
 		}
 		part := p.partOf(a.Link, a.Protocol)
 		if !p.addrProtocol {
-			// Only the link says who owns the address.
+			// Without IFA_PROTO, the address is attributed to the link's owner.
 			part = p.part(p.owners[a.Link])
 		}
 		part.Addrs = append(part.Addrs, netstate.Addr{Link: p.links[a.Link].Name, Prefix: a.Prefix})
@@ -275,7 +274,7 @@ func (p *picture) addTables(ctx context.Context, conn *rtnl.Conn) error {
 	}
 	for _, r := range routes {
 		if r.Protocol == unix.RTPROT_KERNEL || r.Link == 0 || r.Unreachable {
-			continue // the second has several next hops, as none of ours
+			continue // a route without a link is multipath, and none of ours is
 		}
 		part := p.partOf(r.Link, r.Protocol)
 		part.Routes = append(part.Routes, netstate.Route{
@@ -284,7 +283,7 @@ func (p *picture) addTables(ctx context.Context, conn *rtnl.Conn) error {
 		})
 	}
 	if p.namespace != "" {
-		return nil // containers have neither neighbours nor tunnels of ours
+		return nil // we add no neighbours or tunnels in containers
 	}
 	neighbors, err := conn.Neighbors(ctx)
 	if err != nil {
@@ -297,7 +296,7 @@ func (p *picture) addTables(ctx context.Context, conn *rtnl.Conn) error {
 	return p.addForwards(ctx, conn)
 }
 
-// addForwards adds the forwarding tables of tunnels. Those of ours have no entries but ours.
+// addForwards adds the FDB entries of our VXLAN links to p. All entries of those links count as ours.
 func (p *picture) addForwards(ctx context.Context, conn *rtnl.Conn) error {
 	for _, link := range p.links {
 		if link.Kind != string(netstate.VXLAN) || p.owners[link.Index] == "" {
@@ -315,9 +314,8 @@ func (p *picture) addForwards(ctx context.Context, conn *rtnl.Conn) error {
 	return nil
 }
 
-// routes returns the routes that may be ours: a container may have any number of its
-// own. If the container has replaced our default route, another one may serve the same
-// purpose.
+// routes returns the routes to observe. In a container, which may have any number of its own, these are only ours, plus
+// any default routes that may have replaced ours.
 func (p *picture) routes(ctx context.Context, conn *rtnl.Conn) ([]rtnl.Route, error) {
 	if p.namespace == "" {
 		return conn.Routes(ctx)
@@ -330,8 +328,8 @@ func (p *picture) routes(ctx context.Context, conn *rtnl.Conn) ([]rtnl.Route, er
 	return append(own, others...), err
 }
 
-// kernelMade reports whether the kernel gives the address by itself: those of the
-// loopback, and the link-local one of every IPv6 link.
+// kernelMade reports whether the kernel assigned the address itself: a loopback address, or a link's IPv6 link-local
+// address.
 func kernelMade(a rtnl.Addr) bool {
 	address := a.Prefix.Addr()
 	return a.Protocol != rtnl.Protocol && (address.IsLoopback() || address.Is6() && address.IsLinkLocalUnicast())

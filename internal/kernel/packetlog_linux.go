@@ -16,7 +16,7 @@ type packetLog struct{ *firewall }
 // PacketLog implements Host.
 func (h *host) PacketLog() sys.PacketLog { return packetLog{&h.firewall} }
 
-// tables returns the nftables that have the policies.
+// tables returns the nftables filter that holds the policy rules.
 func (l packetLog) tables(ctx context.Context) (*nft.Filter, error) {
 	filter, err := l.use(ctx)
 	if err != nil {

@@ -15,9 +15,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// makeParented makes a link that hangs on one of the host, and notes it. It is created
-// directly in its namespace: the request on the host's socket names the parent by index,
-// and the namespace by descriptor.
+// makeParented creates a macvlan, ipvlan or VLAN link on a host link, and records it in a.known. The link is created
+// directly in its namespace: the request on the host's socket names the parent by index, and the namespace by
+// descriptor.
 func (a *application) makeParented(link netstate.Link, attributes rtnl.Attributes) error {
 	host, err := a.h.space("")
 	if err != nil {
@@ -55,8 +55,8 @@ func (a *application) makeParented(link netstate.Link, attributes rtnl.Attribute
 	return nil
 }
 
-// bear creates the link in its namespace. Kernels before 6.14 refuse a name that a link
-// of the host has; so the link is created under another name and renamed.
+// bear creates a link on a parent, in the target namespace. Kernels before 6.14 refuse a name that exists on the host,
+// so the link is created under a temporary name and then renamed.
 func (a *application) bear(host *space, name string, attributes rtnl.Attributes, p rtnl.Parented) (made rtnl.Link, err error) {
 	if a.space.name == "" {
 		errs, err := host.conn.ExecuteAll(a.ctx, rtnl.NewParented(name, attributes, p, -1), rtnl.GetLink(name, &made))
@@ -86,15 +86,14 @@ func (a *application) bear(host *space, name string, attributes rtnl.Attributes,
 	return made, nil
 }
 
-// interimName depends only on the link's owner and its final name, so that the next
-// attempt finds what one that was killed has left.
+// interimName returns a temporary link name. It depends only on the link's owner and final name, so that a retry finds
+// what a killed process left behind.
 func interimName(mark, name string) string {
 	sum := sha256.Sum256([]byte(mark + "\x00" + name))
 	return "lnw-" + hex.EncodeToString(sum[:5])
 }
 
-// unmakeInterim deletes the link of an attempt that was killed before it renamed the
-// link.
+// unmakeInterim deletes the link that a process left behind if it was killed before renaming it.
 func (a *application) unmakeInterim(interim string) error {
 	left, err := a.space.links(a.ctx, []string{interim})
 	if err != nil {
@@ -122,7 +121,7 @@ func firstError(errs []error) error {
 
 const noParent = "there is no such link on the host; list links with ip link"
 
-// aboutParent is an error that concerns the parent, which the user has named.
+// aboutParent returns an error about the parent link that the user chose.
 func aboutParent(kind cnm.Kind, name, format string, values ...any) error {
 	return cnm.E("", kind, choiceError{fmt.Errorf("parent %q: "+format, append([]any{name}, values...)...)})
 }
@@ -146,7 +145,8 @@ func explainParented(link netstate.Link, err error) error {
 	return errno.Wrap("", err)
 }
 
-// checkParent refuses a parent that cannot carry the load, with the reason.
+// checkParent returns an error that explains why the parent cannot carry links such as load describes, or nil if it
+// can.
 func (a *application) checkParent(host *space, parent rtnl.Link, load netstate.Load) error {
 	refuse := func(kind cnm.Kind, format string, values ...any) error {
 		return aboutParent(kind, parent.Name, format, values...)
@@ -171,7 +171,7 @@ func (a *application) checkParent(host *space, parent rtnl.Link, load netstate.L
 	return nil
 }
 
-// raiseLink brings a link up. A VLAN cannot be up while its parent is down.
+// raiseLink brings a link up. For a VLAN it first brings up the parent, without which the VLAN cannot be up.
 func (a *application) raiseLink(c netstate.Change, link netstate.Link) error {
 	if link.Carries != (netstate.Load{}) {
 		found, ok := a.known[a.key(link.Name)]
@@ -204,8 +204,7 @@ func hangs(link rtnl.Link) bool {
 	return slices.Contains([]string{string(netstate.Macvlan), string(netstate.IPvlan), string(netstate.VLAN)}, link.Kind)
 }
 
-// parentOf returns the name of the host's link that one hangs on; empty for one of
-// another namespace than the host's.
+// parentOf returns the name of a link's parent, or "" if the parent is not in the host's namespace.
 func (p *peerFinder) parentOf(namespace string, link rtnl.Link) string {
 	if namespace == "" && link.HasPeerNamespace {
 		return ""

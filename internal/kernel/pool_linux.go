@@ -13,33 +13,33 @@ import (
 )
 
 const (
-	// poolPause is how long no namespace must have been made before the pool is filled: a burst of
-	// containers needs the processors itself.
+	// poolPause is how long refilling waits after a namespace was taken, so that it does not compete for CPU with a
+	// burst of container starts.
 	poolPause = 20 * time.Millisecond
-	// serverIdle is how long the sockets of a server that no call of Listen has asked for stay open: a
-	// container without one gets no answer from them, where it should get a refusal.
+	// serverIdle is how long pre-opened DNS sockets stay open if Listen does not claim them. Until they close, a
+	// container without a DNS server sees timeouts instead of refusals.
 	serverIdle = 5 * time.Second
 )
 
-// pool holds namespaces that are ready for containers: with the loopback up, the sockets of a DNS server,
-// and the redirect that leads there. To make one takes 3 ms, for which no container should wait. They are
-// pinned nowhere, so that they go with the process.
+// pool holds namespaces prepared for containers: the loopback is up, and the DNS server's sockets and redirect exist.
+// This saves each container the 3 ms that creating one takes. They are not bind-mounted, so they disappear with the
+// process.
 type pool struct {
 	h    *host
 	size int
-	// taken has room for one; start is for the goroutine that fills the pool.
+	// taken (capacity 1) wakes the goroutine that refills the pool, and start starts that goroutine.
 	taken chan struct{}
 	start sync.Once
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	ready []*space
-	// address is where the last server listened; containers' servers are all at the same one.
+	// address is the address of the last Listen call. The DNS servers of all containers use the same one.
 	address netip.AddrPort
 }
 
 func newPool(h *host, size int) *pool { return &pool{h: h, size: size, taken: make(chan struct{}, 1)} }
 
-// take returns a namespace that is ready, or nil.
+// take returns a prepared namespace, or nil if there is none.
 func (p *pool) take() *space {
 	if p.size == 0 {
 		return nil
@@ -52,22 +52,22 @@ func (p *pool) take() *space {
 		p.ready = p.ready[1:]
 	}
 	p.mu.Unlock()
-	// The goroutine is told only now: it would find the pool full before, and wait for the next time.
+	// Signal only after taking one. Otherwise the goroutine could find the pool still full and go back to waiting.
 	select {
 	case p.taken <- struct{}{}:
-	default: // it knows
+	default: // already signalled
 	}
 	return s
 }
 
-// listened says where a server listens.
+// listened records the DNS server's address, for the namespaces that are prepared next.
 func (p *pool) listened(address netip.AddrPort) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.address = address
 }
 
-// run fills the pool, a pause after each time that a namespace was taken, until the host is closed.
+// run refills the pool once no namespace has been taken for poolPause, until the host is closed.
 func (p *pool) run() {
 	defer p.close()
 	timer := time.NewTimer(poolPause)
@@ -79,13 +79,13 @@ func (p *pool) run() {
 			timer.Reset(poolPause)
 		case <-timer.C:
 			if p.add() {
-				timer.Reset(0) // another one, unless one is taken meanwhile
+				timer.Reset(0) // add another at once, unless one is taken meanwhile
 			}
 		}
 	}
 }
 
-// add makes a namespace, and reports whether there may be room for another.
+// add adds one namespace to the pool. It reports false if the pool was full or creation failed.
 func (p *pool) add() bool {
 	p.mu.Lock()
 	full, address := len(p.ready) >= p.size, p.address
@@ -100,7 +100,7 @@ func (p *pool) add() bool {
 		return p.serve(s, address)
 	})
 	if err != nil {
-		return false // the next container that needs one has the error
+		return false // the next container that needs a namespace gets the error
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -108,7 +108,7 @@ func (p *pool) add() bool {
 	return true
 }
 
-// serve opens the sockets of a server, on a thread in the namespace.
+// serve opens the DNS server's sockets. It must run on a thread in the namespace.
 func (p *pool) serve(s *space, address netip.AddrPort) error {
 	backend, err := container{p.h}.redirecting(p.h.ctx)
 	if err != nil {
@@ -130,14 +130,14 @@ func (p *pool) close() {
 	p.ready = nil
 }
 
-// server is the sockets of one that is ready in a namespace.
+// server holds the pre-opened sockets of a namespace's DNS server.
 type server struct {
 	address netip.AddrPort
 	packets net.PacketConn
 	streams net.Listener
 }
 
-// takeServer returns the server that is ready at the address, or nil.
+// takeServer returns the sockets that were pre-opened for the address, or nil.
 func (s *space) takeServer(address netip.AddrPort) *server {
 	ready := s.server.Swap(nil)
 	if ready != nil && ready.address != address {
@@ -153,14 +153,14 @@ func (s *server) close() {
 	}
 }
 
-// makeSpace makes a namespace that is pinned nowhere yet. Inside runs on a thread in it.
+// makeSpace creates a namespace without bind-mounting it, and calls inside on a thread in it.
 func (h *host) makeSpace(inside func(*space) error) (*space, error) {
 	s := &space{name: "new"}
 	_, err := netns.Make(func(namespace *netns.Namespace) error {
 		if err := s.furnish(namespace, &h.sysctls); err != nil {
 			return err
 		}
-		s.sysctls.Prepare("net/ipv4", "net/ipv6") // the first link has settings of both
+		s.sysctls.Prepare("net/ipv4", "net/ipv6") // the first link needs sysctls of both families
 		err := inside(s)
 		if err != nil {
 			_ = errors.Join(s.conn.Close(), s.sysctls.Close()) // Make closes the namespace
@@ -173,7 +173,7 @@ func (h *host) makeSpace(inside func(*space) error) (*space, error) {
 	return s, nil
 }
 
-// pinned returns a namespace, made or taken from the pool, that is pinned at path.
+// pinned takes a namespace from the pool, or creates one, and bind-mounts it at path.
 func (h *host) pinned(ctx context.Context, path string) (*space, error) {
 	s := h.pool.take()
 	if s == nil {

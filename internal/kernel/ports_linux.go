@@ -64,7 +64,7 @@ func bind(open socketCall, protocol netstate.Protocol, address netip.AddrPort, a
 	} else {
 		family, to = unix.AF_INET6, &unix.SockaddrInet6{Port: int(address.Port()), Addr: address.Addr().As16()}
 	}
-	// The socket is not read here: the runtime need not watch it.
+	// Leave the socket blocking: it is not read here, so the runtime's poller need not watch it.
 	fd, err := open(family, kind|unix.SOCK_CLOEXEC, int(protocol))
 	if err != nil {
 		return nil, err
@@ -78,9 +78,8 @@ func bind(open socketCall, protocol netstate.Protocol, address netip.AddrPort, a
 	return os.NewFile(uintptr(fd), fmt.Sprintf("%s port %s", protocol, address)), nil
 }
 
-// prepare sets what must be set before the socket is bound. Without a listener the kernel
-// refuses connections by itself; datagrams would wait for a reader, so a filter drops
-// them.
+// prepare sets the socket options that are needed before bind. The kernel refuses TCP connections until the socket
+// listens, but would queue UDP datagrams, so a filter drops those.
 func prepare(fd, family int, protocol netstate.Protocol, admit bool) error {
 	if family == unix.AF_INET6 {
 		if err := unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 1); err != nil {
@@ -92,7 +91,7 @@ func prepare(fd, family int, protocol netstate.Protocol, admit bool) error {
 		dropAll := []unix.SockFilter{{Code: unix.BPF_RET | unix.BPF_K}}
 		return unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: 1, Filter: &dropAll[0]})
 	case admit && protocol == netstate.TCP:
-		// Connections of a former listener may still be waiting for their end.
+		// Connections of an earlier listener may still be in TIME_WAIT.
 		return unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
 	}
 	return nil
@@ -111,7 +110,7 @@ func (p ports) Admit(protocol netstate.Protocol, socket *os.File) error {
 		case netstate.UDP:
 			err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0)
 			if errors.Is(err, unix.ENOENT) {
-				err = nil // admitted before
+				err = nil // already admitted
 			}
 		default:
 			err = unix.EPROTONOSUPPORT

@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// socketCall is socket(2), in some namespace.
+// socketCall is a function like socket(2), which may create the socket in another namespace.
 type socketCall func(family, kind, protocol int) (int, error)
 
 // pastaRelease is how long pasta may keep a port after its listener has closed: it looks once a second.

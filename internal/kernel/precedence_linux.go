@@ -13,12 +13,13 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// mainPriority is that of the kernel's rule for the main table.
+// mainPriority is the priority of the kernel's routing rule for the main table.
 const mainPriority = 32766
 
-// keepPrecedence keeps our routes in force where a routing rule, such as that of a VPN's exit node, asks another table before the
-// main one. Each subnet of ours then gets a rule just before it. Other hosts get none, because each rule slows down all route lookups.
-// A failure is only logged: networks work without these rules wherever they did before.
+// keepPrecedence keeps our routes in effect if a routing rule, such as a VPN exit node's, consults another table before
+// the main one. Each of our subnets then gets a rule just before that one. Hosts without such a rule get none, because
+// each rule slows down all route lookups. A failure is only logged, since without these rules networks work as well as
+// before.
 func (h *host) keepPrecedence(ctx context.Context) {
 	h.precedence.Lock()
 	defer h.precedence.Unlock()
@@ -64,8 +65,8 @@ func (h *host) updateRules(ctx context.Context) error {
 	return nil
 }
 
-// ownSubnets returns the destinations of the host's routes to containers and tunnels. They are those of all instances, since a
-// rule cannot name its owner.
+// ownSubnets returns the destinations of the host's routes to containers and tunnels. It includes those of all
+// instances, since a routing rule cannot record its owner.
 func (s *space) ownSubnets(ctx context.Context) (out []netip.Prefix, err error) {
 	links, err := s.conn.Links(ctx)
 	if err != nil {
@@ -86,8 +87,8 @@ func (s *space) ownSubnets(ctx context.Context) (out []netip.Prefix, err error) 
 	return out, err
 }
 
-// precedingRules returns a rule for each subnet that another rule takes from the main table. A rule for that very subnet, or a part
-// of it, is the operator's choice.
+// precedingRules returns a rule for each subnet that a wider rule diverts from the main table. A rule for exactly that
+// subnet, or part of it, is left in effect as the operator's choice.
 func precedingRules(rules []rtnl.Rule, subnets []netip.Prefix) (out []rtnl.Rule) {
 	covers := func(wide, narrow netip.Prefix) bool {
 		return wide.Bits() < narrow.Bits() && wide.Contains(narrow.Addr())

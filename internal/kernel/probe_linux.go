@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// mostProbeFrames are read at once, and probeRoom is the size of the socket's buffer in bytes.
+// mostProbeFrames is the most frames that one Receive reads. probeRoom is the socket's receive buffer size in bytes.
 const mostProbeFrames, probeRoom = 4096, 1 << 20
 
 // probeSocket implements ProbeSocket. It is bound to one tunnel, so ARP traffic of containers cannot fill it.
@@ -51,7 +51,7 @@ func (p ports) Probes(ctx context.Context, link string) (ProbeSocket, error) {
 	if err != nil {
 		return nil, errno.Wrap(op, err)
 	}
-	_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, probeRoom) // the default holds fewer hosts
+	_ = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, probeRoom) // best effort: the default holds fewer replies
 	if err = unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_PRIORITY, netstate.TunnelPriority); err == nil {
 		err = unix.Bind(s.fd, &unix.SockaddrLinklayer{Protocol: arpProtocol(), Ifindex: s.link})
 	}
@@ -61,8 +61,8 @@ func (p ports) Probes(ctx context.Context, link string) (ProbeSocket, error) {
 	return s, nil
 }
 
-// Send implements ProbeSocket. The request is an ARP probe (RFC 5227 section 2.1.1), which leaves no neighbour entry. Receivers
-// ignore its target MAC address, which carries the flag.
+// Send implements ProbeSocket. It sends an ARP probe (RFC 5227 section 2.1.1), which creates no neighbour entry. The
+// target MAC field, which the receiving kernel ignores, carries the synced flag.
 func (s *probeSocket) Send(to netstate.MAC, synced bool) error {
 	message := make([]byte, arpLength)
 	copy(message, []byte{0, 1, 0x08, 0x00, 6, 4, 0, arpRequest})
@@ -76,7 +76,7 @@ func (s *probeSocket) Send(to netstate.MAC, synced bool) error {
 	if err := unix.Sendto(s.fd, message, 0, address); errors.Is(err, unix.ENXIO) || errors.Is(err, unix.ENETDOWN) || errors.Is(err, unix.ENODEV) {
 		return errno.Wrap("send a probe", err)
 	}
-	return nil // other errors are those of the path
+	return nil // other errors concern the path, and count as a lost probe
 }
 
 // Receive implements ProbeSocket.

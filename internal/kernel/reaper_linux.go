@@ -13,14 +13,13 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// reaperWorkers bounds how many deletions wait in the kernel at a time, each in a
-// thread. Their waits pass together: the kernel's grace periods are shared.
+// reaperWorkers limits the concurrent link deletions, each of which blocks a thread in the kernel. Concurrent deletions
+// share their RCU grace periods.
 const reaperWorkers = 32
 
-// reaper deletes links. The kernel answers the request only after about 17 ms, until
-// the links are unreferenced, though they are no longer listed much sooner. So a worker
-// waits, and the caller looks. Medians on 2 cores, Linux 6.18, ports of a bridge that
-// is up, in milliseconds:
+// reaper deletes links in the background. RTM_DELLINK returns only once the links are unreferenced, after about 17 ms,
+// although they are unlisted much sooner. So a worker waits for the reply while the caller polls. Medians in
+// milliseconds on 2 cores, Linux 6.18, for ports of a bridge that is up:
 //
 //	links                         1     4    16    64   200
 //	no longer listed, one by one    1.2   5.6    29   131   473
@@ -29,9 +28,9 @@ const reaperWorkers = 32
 type reaper struct {
 	slots chan struct{}
 
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	idle []*rtnl.Conn
-	// dying are the indexes of links of the host that are being deleted.
+	// dying holds the indexes of the host links that are being deleted.
 	dying map[int]bool
 	ended *sync.Cond // signalled when a deletion has ended
 }
@@ -42,7 +41,7 @@ func newReaper() *reaper {
 	return r
 }
 
-// note remembers links of the host that are being deleted, or forgets them.
+// note adds host links to r.dying or removes them. It ignores links in other namespaces.
 func (r *reaper) note(s *space, indexes []int, dying bool) {
 	if s.name != "" {
 		return
@@ -66,7 +65,7 @@ func (r *reaper) isDying(index int) bool {
 	return r.dying[index]
 }
 
-// finish waits until the links of the host that are being deleted have gone, and reports whether there were any.
+// finish waits for the pending deletions of host links, and reports whether there were any.
 func (r *reaper) finish() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -77,18 +76,18 @@ func (r *reaper) finish() bool {
 	return len(now) > 0
 }
 
-// deletion is a deletion under way.
+// deletion is a link deletion in progress.
 type deletion struct {
 	space   *space
 	indexes []int
 	result  chan error
 }
 
-// start begins to delete links of the space.
+// start starts deleting links of a namespace in the background.
 func (r *reaper) start(ctx context.Context, s *space, indexes []int) (*deletion, error) {
 	request := rtnl.DeleteLink(indexes[0])
 	if len(indexes) > 1 {
-		// High numbers, since other programs that use groups count from 0.
+		// Use a high group number, since other programs count from 0.
 		group := rand.Uint32() | 1<<31
 		marks := make([]rtnl.Request, len(indexes))
 		for i, index := range indexes {
@@ -118,7 +117,7 @@ func (r *reaper) start(ctx context.Context, s *space, indexes []int) (*deletion,
 	return d, nil
 }
 
-// execute uses a socket of its own: the one of the space must stay free for others.
+// execute runs a deletion request on a separate socket, so that the namespace's main socket is not blocked.
 func (r *reaper) execute(s *space, request rtnl.Request) error {
 	conn, err := r.conn(s)
 	if err != nil {
@@ -138,7 +137,7 @@ func (r *reaper) execute(s *space, request rtnl.Request) error {
 	return err
 }
 
-// conn returns a socket in the space; those of the host are used again.
+// conn returns a netlink socket in the namespace. Sockets in the host's namespace are reused.
 func (r *reaper) conn(s *space) (conn *rtnl.Conn, err error) {
 	if s.name == "" {
 		r.mu.Lock()
@@ -155,8 +154,8 @@ func (r *reaper) conn(s *space) (conn *rtnl.Conn, err error) {
 	return conn, err
 }
 
-// wait returns when the links are no longer listed, or could not be deleted. Asking for
-// a link waits for the lock that its removal holds, so few questions are needed.
+// wait polls until the links are no longer listed or the deletion fails. Few polls are needed, because a lookup blocks
+// on the lock that the deletion holds.
 func (d *deletion) wait(ctx context.Context) error {
 	left := d.indexes
 	for pause := (backoff.Backoff{First: 50 * time.Microsecond, Max: time.Millisecond}); len(left) > 0; {
@@ -188,7 +187,7 @@ func (d *deletion) wait(ctx context.Context) error {
 	return nil
 }
 
-// close closes the sockets, after the last deletion.
+// close closes the idle sockets. It must be called after the last deletion.
 func (r *reaper) close() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -12,18 +12,18 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Of include/uapi/linux/sock_diag.h and inet_diag.h.
+// Constants and offsets from include/uapi/linux/sock_diag.h and inet_diag.h.
 const (
 	diagDestroy    = 21 // SOCK_DESTROY
-	diagLocalPort  = 8  // where struct inet_diag_sockid begins in a request
+	diagLocalPort  = 8  // offset of struct inet_diag_sockid in a request
 	diagRemotePort = 10
 	diagLocal      = 12
 	diagRemote     = 28
-	diagCookie     = 48 // all ones stand for any
+	diagCookie     = 48 // a cookie of all ones matches any socket
 )
 
-// resetSocket ends a connection by TCP of the calling thread's namespace: its program gets an error, and the other side a reset
-// (RFC 9293 section 3.10.5). One that has ended is no error.
+// resetSocket aborts a TCP connection in the calling thread's namespace. Its process gets an error, and the peer a
+// reset (RFC 9293 section 3.10.5). A connection that no longer exists is not an error.
 func resetSocket(local, remote netip.AddrPort) error {
 	request := nl.NewNetlinkRequest(diagDestroy, unix.NLM_F_ACK)
 	body := make([]byte, diagRequestSize)

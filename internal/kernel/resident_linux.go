@@ -9,16 +9,15 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// resident is a thread that stays in the host's namespace, for what is done there often
-// and takes no time: to enter takes longer than to bind a port, and so does to wake the
-// thread. What runs there may call do again, at no cost.
+// resident is a thread that stays in the host's namespace, for frequent, short operations. Entering the namespace takes
+// longer than binding a port, and so does waking this thread. A function that runs on it may call do again at no cost.
 type resident struct {
 	h     *host
 	once  sync.Once
 	calls chan call
 	ended chan struct{}
-	err   error // why there is none
-	id    int   // of the thread
+	err   error // why the thread could not start
+	id    int   // thread ID
 }
 
 type call struct {
@@ -30,8 +29,8 @@ func newResident(h *host) *resident {
 	return &resident{h: h, calls: make(chan call), ended: make(chan struct{})}
 }
 
-// do runs fn, which must not wait for anything, on the thread. Where the host's namespace is that of the
-// process, any thread will do.
+// do runs fn on the thread. fn must not block. If the host's namespace is the process's own, fn runs on the calling
+// goroutine.
 func (r *resident) do(fn func() error) error {
 	if r.h.path == "" && r.h.ctx.Err() == nil {
 		return fn()
@@ -59,7 +58,7 @@ func (r *resident) start() {
 		close(r.ended)
 		return
 	}
-	entered := make(chan error, 2) // one more than is read
+	entered := make(chan error, 2) // room for the final result, which is never read
 	go func() {
 		defer close(r.ended)
 		defer s.release()
@@ -75,7 +74,7 @@ func (r *resident) start() {
 	}
 }
 
-// serve takes calls until the host is closed.
+// serve runs the submitted functions until the host is closed.
 func (r *resident) serve() {
 	for {
 		select {
@@ -87,7 +86,7 @@ func (r *resident) serve() {
 	}
 }
 
-// close waits until the thread has left. The host's context is done.
+// close waits until the thread has left the namespace. The host's context must be done.
 func (r *resident) close() {
 	r.once.Do(func() { close(r.ended) })
 	<-r.ended

@@ -11,17 +11,16 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// wanted is what the packet filter shall hold: what it held when it was read first, and each
-// change since. With it the filter can be restored without the records, which operations
-// under way are about to change.
+// wanted is the firewall's desired state: the intents first observed, plus every change since. It allows restoring the
+// firewall without the records, which running operations may be about to change.
 type wanted struct {
-	// mu is held while the filter is changed, so that the two never differ for others. It
-	// waits for nothing but the kernel's packet filter.
+	// mu is held while the firewall is changed, so that other goroutines never see it differ from intents. Its holder
+	// waits only for the kernel's firewall.
 	mu sync.Mutex
-	// read says that the filter has been read.
+	// read is set once the firewall has been observed.
 	read bool
-	// intents have the number by which they came, the last of which is count: where rules
-	// are tried one after the other, they come back in that order.
+	// intents maps each intent to its sequence number, and count is the last number used. Intents are restored in that
+	// order, which matters where rules are evaluated in sequence.
 	intents map[owned]int
 	count   int
 }
@@ -42,7 +41,7 @@ func (w *wanted) add(o owned) {
 	}
 }
 
-// parts returns the intents, a part for each owner.
+// parts returns the intents as one part per owner.
 func (w *wanted) parts() []netstate.Part {
 	inOrder := slices.SortedFunc(maps.Keys(w.intents), func(a, b owned) int { return cmp.Compare(w.intents[a], w.intents[b]) })
 	var parts []netstate.Part
@@ -59,7 +58,7 @@ func (w *wanted) parts() []netstate.Part {
 	return parts
 }
 
-// change makes changes in the back end, and notes them.
+// change applies changes to the backend and records them.
 func (w *wanted) change(ctx context.Context, filter filter, changes netstate.Changes) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -76,7 +75,7 @@ func (w *wanted) change(ctx context.Context, filter filter, changes netstate.Cha
 	return nil
 }
 
-// observe reads the back end. Changes need not wait for it, but for the first time.
+// observe reads the backend's intents. Only the first call, which initialises the desired state, blocks changes.
 func (w *wanted) observe(ctx context.Context, filter filter) ([]netstate.Part, error) {
 	w.mu.Lock()
 	if w.read {
@@ -97,10 +96,10 @@ func (w *wanted) observe(ctx context.Context, filter filter) ([]netstate.Part, e
 	return parts, nil
 }
 
-// restore makes the back end match the wanted state, and returns what it changed. Rules with
-// the mark of an unknown owner stay: this host has not added them.
+// restore makes the backend match the desired state, and returns what it changed. Rules marked with an unknown owner
+// are left alone, since this host did not add them.
 func (w *wanted) restore(ctx context.Context, filter filter) (netstate.Changes, error) {
-	// Mostly there is nothing to do, and changes that come meanwhile need not wait to hear that.
+	// Check without the lock first. Usually nothing is missing, and concurrent changes should not wait for the check.
 	if observed, err := filter.Observe(ctx); err != nil {
 		return nil, err
 	} else if w.mu.Lock(); len(w.missing(observed)) == 0 {
@@ -119,7 +118,7 @@ func (w *wanted) restore(ctx context.Context, filter filter) (netstate.Changes, 
 	return changes, filter.Apply(ctx, changes)
 }
 
-// missing returns the changes from what was observed to what there shall be.
+// missing returns the changes that turn the observed parts into the desired state.
 func (w *wanted) missing(observed []netstate.Part) netstate.Changes {
 	all := w.parts()
 	owners := make(map[string]bool, len(all))

@@ -20,7 +20,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// within calls do on a thread that is in the namespace.
+// within runs do on a thread in the named namespace, and wraps any error with op.
 func (c container) within(op, namespace string, do func() error) error {
 	s, err := c.h.space(namespace)
 	if err != nil {
@@ -30,7 +30,8 @@ func (c container) within(op, namespace string, do func() error) error {
 	return cnm.Wrap(op, s.namespace.Do(do))
 }
 
-// balance writes the VIPs of the calling thread's namespace: what differs from before, if the namespace still has that.
+// balance writes the VIP rules in the calling thread's namespace. It writes only the difference from before, unless the
+// namespace no longer matches that.
 func (c container) balance(ctx context.Context, want netstate.Balancers, before netstate.Table) error {
 	write := func(was, is map[netip.Addr][]netip.Addr) error {
 		fresh, closeSocket, err := nft.Balance{Table: balanceTable, Targets: is, Was: was}.Apply()
@@ -38,7 +39,7 @@ func (c container) balance(ctx context.Context, want netstate.Balancers, before 
 		if err != nil {
 			return err
 		}
-		return forgetFlows(ctx, fresh) // those that began while the VIP led nowhere
+		return forgetFlows(ctx, fresh) // reset flows that started before the VIP had backends
 	}
 	if was, known := before.(netstate.Balancers); known && len(was.Groups) > 0 {
 		if err := write(was.Except(want), want.Except(was)); !errors.Is(err, nft.ErrOtherwise) {
@@ -127,7 +128,8 @@ func steadyAddresses(addrs []rtnl.Addr, ipv6 bool) []netip.Addr {
 	return inSubnet
 }
 
-// forgetDatagrams deletes the UDP flows to addresses in the calling thread's namespace.
+// forgetDatagrams deletes the conntrack entries of UDP flows that were DNATed to the addresses, in the calling thread's
+// namespace.
 func forgetDatagrams(ctx context.Context, to []netip.Addr) error {
 	if len(to) == 0 {
 		return nil
@@ -140,7 +142,7 @@ func forgetDatagrams(ctx context.Context, to []netip.Addr) error {
 	return errors.Join(err, connections.Close())
 }
 
-// forgetFlows deletes the connections to addresses in the calling thread's namespace.
+// forgetFlows deletes all conntrack entries of the addresses, in the calling thread's namespace.
 func forgetFlows(ctx context.Context, gone []netip.Addr) error {
 	if len(gone) == 0 {
 		return nil
@@ -203,8 +205,8 @@ func (c container) Run(ctx context.Context, namespace string, command []string) 
 	cmd.Env, cmd.Dir = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}, "/"
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGKILL) }
-	cmd.WaitDelay = 100 * time.Millisecond // for who has left the group, and holds the output
-	// The program is in the namespace of the thread that starts it.
+	cmd.WaitDelay = 100 * time.Millisecond // in case a child left the process group and holds the output pipe open
+	// The process inherits the namespace of the thread that starts it.
 	if err := c.within("run "+command[0], namespace, cmd.Start); err != nil {
 		return err
 	}
@@ -224,7 +226,7 @@ type firstLine struct {
 	done bool
 }
 
-// longestLine is how much of a program's output is of any interest, in bytes.
+// longestLine is how much of a command's output is kept, in bytes.
 const longestLine = 200
 
 // Write implements io.Writer.

@@ -20,7 +20,7 @@ import (
 // Shared rules are those outside this instance's own tables and chains: the transit tables, and the accepts in Docker's chains.
 // They follow from the intents in force and from what other programs have done, so no record describes them.
 
-// dockerRules are the accepts in Docker's iptables chains.
+// dockerRules holds our accept rules in Docker's iptables chains.
 type dockerRules struct {
 	mu    sync.Mutex // guards rules
 	rules iptables.DockerRules
@@ -51,7 +51,7 @@ func changesInbound(c netstate.Change) bool {
 	return ok && i.Kind == netstate.Inbound
 }
 
-// followShared updates the shared rules after changes of the filter.
+// followShared updates the transit tables and our accepts in Docker's chains after firewall changes.
 func (f *firewall) followShared(ctx context.Context, changes netstate.Changes) error {
 	if slices.ContainsFunc(changes, changesInbound) {
 		f.syncDockerOrWarn(ctx)
@@ -87,7 +87,8 @@ func (f *firewall) syncDocker(ctx context.Context) error {
 	})
 }
 
-// syncDockerOrWarn is for operations, which succeed without the accepts: Docker's rules then drop more, never less.
+// syncDockerOrWarn calls syncDocker and only logs a failure. Operations may succeed without the accepts, since Docker's
+// rules then drop more, never less.
 func (f *firewall) syncDockerOrWarn(ctx context.Context) {
 	if err := f.syncDocker(ctx); err != nil {
 		f.h.log.Warn("cannot add accepts to Docker's firewall chains, which may drop container traffic", "error", err)
@@ -103,7 +104,8 @@ const (
 	pollSharedIdle = 20 * time.Second
 )
 
-// watchShared calls notify after changes that may outdate the shared rules.
+// watchShared calls notify after any change that may require updating the transit tables or our accepts in Docker's
+// chains.
 func (f *firewall) watchShared(ctx context.Context, notify func()) error {
 	concerns := func(m nftevents.Message) bool {
 		deletes := m.Kind == unix.NFT_MSG_DELTABLE || m.Kind == unix.NFT_MSG_DELRULE || m.Kind == unix.NFT_MSG_DELSETELEM
@@ -127,7 +129,7 @@ func (f *firewall) watchShared(ctx context.Context, notify func()) error {
 	}
 	context.AfterFunc(ctx, func() { _ = netconf.Close() }) // which ends the read
 	sizes := func() (out iptables.LegacySizes) {
-		if backend != IPTablesLegacy { // that back end polls the tables itself
+		if backend != IPTablesLegacy { // that backend polls the tables itself
 			_ = f.inside(func() error { out = iptables.ReadLegacySizes(); return nil }) // fails only when the host is closed
 		}
 		return out

@@ -16,14 +16,13 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// boundSocket is a socket that may be in the way of a port: one that listens, or any of a
-// protocol without connections.
+// boundSocket is a socket that occupies a port: a TCP listener, or any socket of another protocol.
 type boundSocket struct {
 	local netip.AddrPort
 	inode uint32
 }
 
-// Of sock_diag(7) and include/uapi/linux/inet_diag.h.
+// Constants and offsets from sock_diag(7) and include/uapi/linux/inet_diag.h.
 const (
 	diagRequestSize  = 56     // struct inet_diag_req_v2
 	diagMessageSize  = 72     // struct inet_diag_msg
@@ -32,19 +31,18 @@ const (
 	diagPortAtLeast  = 2      // INET_DIAG_BC_S_GE
 	diagPortAtMost   = 3      // INET_DIAG_BC_S_LE
 	stateListen      = 10     // TCP_LISTEN (include/net/tcp_states.h)
-	anyState         = 0xffff // more than there are
-	diagStates       = 4      // where the states are in a request
-	diagPort         = 4      // where the port is in a message, in the network's order
-	diagAddress      = 8      // where the address is
-	diagPeerPort     = 6      // the same for the peer
+	anyState         = 0xffff // mask of all socket states
+	diagStates       = 4      // offset of the state mask in a request
+	diagPort         = 4      // offset of the local port (big-endian) in a reply
+	diagAddress      = 8      // offset of the local address
+	diagPeerPort     = 6      // offset of the peer's port
 	diagPeerAddress  = 24
-	diagInode        = 68 // where the inode is
+	diagInode        = 68 // offset of the socket's inode
 	lengthOfBytecode = 16
 )
 
-// socketsAt asks for the sockets in the calling thread's namespace that have one of the
-// ports. The kernel chooses: there may be many others. Of a protocol that it has no
-// sockets for there are none.
+// socketsAt lists the sockets in the calling thread's namespace that are bound to one of the ports. The kernel does the
+// filtering, since there may be many others. A kernel without SCTP has no SCTP sockets.
 func socketsAt(protocol netstate.Protocol, ports netstate.PortRange) ([]boundSocket, error) {
 	var all []boundSocket
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
@@ -68,7 +66,7 @@ func socketsAt(protocol netstate.Protocol, ports netstate.PortRange) ([]boundSoc
 	return all, nil
 }
 
-// socketDump returns a request for the sockets in some states, which are a bit each.
+// socketDump returns a sock_diag request for the sockets whose state is in the bit mask states.
 func socketDump(family uint8, protocol netstate.Protocol, states uint32) *nl.NetlinkRequest {
 	request := nl.NewNetlinkRequest(unix.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP)
 	body := make([]byte, diagRequestSize)
@@ -78,8 +76,8 @@ func socketDump(family uint8, protocol netstate.Protocol, states uint32) *nl.Net
 	return request
 }
 
-// portFilter is a program of two instructions, each with the port in a second one. To jump
-// 4 bytes behind the end is to refuse.
+// portFilter returns inet_diag bytecode that matches local ports in the range. Each of its two comparisons is followed
+// by a word with the port. A jump to 4 bytes past the end rejects the socket.
 func portFilter(ports netstate.PortRange) []byte {
 	out := make([]byte, 0, lengthOfBytecode)
 	for i, op := range []struct {
@@ -94,7 +92,7 @@ func portFilter(ports netstate.PortRange) []byte {
 	return out
 }
 
-// parseSocket returns the socket of a message; one of both families is two.
+// parseSocket parses a sock_diag reply. It returns a dual-stack socket twice, once per family.
 func parseSocket(message []byte) []boundSocket {
 	if len(message) < diagMessageSize {
 		return nil
@@ -123,7 +121,8 @@ func socketEnd(message []byte, addressAt, portAt int) netip.AddrPort {
 	return netip.AddrPortFrom(address.Unmap(), binary.BigEndian.Uint16(message[portAt:]))
 }
 
-// holder names the process that has a socket, as well as it can be found.
+// holder describes the process that holds the socket with that inode, or returns "another process" if it cannot be
+// found.
 func holder(inode uint32) string {
 	const unknown = "another process"
 	target := "socket:[" + strconv.FormatUint(uint64(inode), 10) + "]"

@@ -14,23 +14,22 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/sysctl"
 )
 
-// space is one namespace with what is kept open in it. Each user acquires it, and
-// the last to release it closes it: a descriptor that was closed while in use could
-// come to stand for another namespace.
+// space is an open network namespace and the sockets kept open in it. It is reference-counted, because a descriptor
+// closed while in use could be reused for another namespace.
 type space struct {
-	name      string // as in netstate: empty is the host
+	name      string // the namespace's path; empty for the host
 	namespace *netns.Namespace
 	conn      *rtnl.Conn
 	sysctls   *sysctl.Dir
 	identity  identity
-	// ipsec is nil until the host has states of IPsec; ipsecMu guards it.
+	// ipsec is the XFRM socket, or nil until IPsec is in use. ipsecMu guards it.
 	ipsecMu sync.Mutex
 	ipsec   *rtnl.Conn
-	// server is one that no call of Listen has asked for yet.
+	// server holds pre-opened DNS sockets that Listen has not claimed yet.
 	server atomic.Pointer[server]
 
 	users  atomic.Int64
-	closed func() // called when it has been closed
+	closed func() // called after the last release has closed the space
 }
 
 // identity identifies a namespace, whatever path it is pinned at. The kernel does not
@@ -58,8 +57,8 @@ func (h *host) openSpace(name, path string) (*space, error) {
 	return s, nil
 }
 
-// furnish opens what is kept, on a thread in the namespace. On success the
-// namespace's descriptor is the space's.
+// furnish opens the space's netlink socket and sysctl directory. It must run on a thread in the namespace. On success
+// the space owns namespace.
 func (s *space) furnish(namespace *netns.Namespace, sysctls *sysctl.Root) error {
 	var stat unix.Stat_t
 	if err := unix.Fstat(namespace.FD(), &stat); err != nil {
@@ -75,8 +74,7 @@ func (s *space) furnish(namespace *netns.Namespace, sysctls *sysctl.Root) error 
 	return nil
 }
 
-// acquire may be called by a goroutine that has the space already, or holds the lock of
-// the table that it is in.
+// acquire adds a reference. The caller must already hold one, or hold the host's mu.
 func (s *space) acquire() { s.users.Add(1) }
 
 func (s *space) release() {
@@ -86,7 +84,7 @@ func (s *space) release() {
 	}
 }
 
-// close closes all; errors of closing sockets that nothing was lost on say nothing.
+// close closes the sockets and the namespace. It ignores errors, since no data can be lost.
 func (s *space) close() {
 	s.server.Swap(nil).close()
 	_ = s.conn.Close()

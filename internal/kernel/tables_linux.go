@@ -10,7 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Names of tables in containers' namespaces: for the services that they ask, and for those of a swarm that they serve.
+// The nftables tables in a container's namespace: one balances the VIPs that it connects to, the other serves its Swarm
+// services.
 const (
 	balanceTable = "libnetwork-services"
 	meshTable    = "libnetwork-swarm"
@@ -29,7 +30,7 @@ func validateTable(c netstate.Change, table netstate.Table) error {
 	return nil
 }
 
-// tables writes tables, each as a whole.
+// tables applies a run of netstate.Table changes. Each replaces a whole table.
 func (a *application) tables(run netstate.Changes) error {
 	if err := a.flush(); err != nil {
 		return err
@@ -105,7 +106,7 @@ func (h *host) Compare(ctx context.Context, wanted []netstate.Part, deep bool) (
 	return out, nil
 }
 
-// holds reports whether the kernel has the table of a change. It may note in the change what differs.
+// holds reports whether the kernel already has the change's table. It may record the difference in c.Cause.
 func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same bool, err error) {
 	inside := container{h}
 	read := func(do func() (bool, error)) (same bool, err error) {
@@ -135,13 +136,13 @@ func (h *host) holds(ctx context.Context, c *netstate.Change, deep bool) (same b
 		if table.Mode != 0 {
 			return read(intercept(table).Present)
 		}
-		// Reading iptables takes a process, so its rules count as there.
+		// Reading iptables needs a subprocess, so assume that its rules are present.
 		if backend, err := inside.redirecting(ctx); backend != NFTables {
 			return true, err
 		}
 		return read(nft.Redirect{Table: redirectTable, UDP: table.UDP, TCP: table.TCP}.Present)
 	case netstate.Gateway:
-		// The link to the client may be in the namespace only, where no watcher sees it go.
+		// The link to the client may exist only in this namespace, where no watcher notices its deletion.
 		if links, err := inside.Statistics(ctx, c.Namespace, []string{table.Link}); len(links) == 0 {
 			return false, err
 		}

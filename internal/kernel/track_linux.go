@@ -24,7 +24,7 @@ func (f *firewall) Track(ctx context.Context, namespace string, addresses []neti
 	if err != nil || len(addresses) == 0 {
 		return err
 	}
-	f.connections.wait() // for the deletion of the entries that the fast path has left behind
+	f.connections.wait() // wait until the entries left behind by the fast path are deleted
 	// The namespace may be another engine's, so it is not kept open.
 	container, err := netns.Open(namespace)
 	if err != nil {

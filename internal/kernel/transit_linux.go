@@ -13,11 +13,12 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// transit keeps the host from routing for others while only container networks need forwarding. The sysctl's value,
-// netstate.ForwardingForContainers, is the only record of that state: see docs/internals/decisions/0039-forwarding.md.
+// transit keeps the host from routing third-party traffic while only container networks need IP forwarding. The sysctl
+// value netstate.ForwardingForContainers is the only record of that state: see
+// docs/internals/decisions/0039-forwarding.md.
 type transit struct {
 	mu sync.Mutex // held while the sysctls or the tables change
-	// limited says, for IPv4 and IPv6, that the sysctl had that value when it was last read.
+	// limited records, for IPv4 and IPv6, whether the sysctl was netstate.ForwardingForContainers when last read.
 	limited [2]atomic.Bool
 }
 
@@ -49,7 +50,7 @@ func (f *firewall) enableForwarding(ctx context.Context, s *space, setting netst
 	} else if setting.Warning, err = f.enableLimited(ctx, s, setting); err != nil {
 		return err
 	}
-	// In a user namespace all links are for containers, so there is nothing to warn of.
+	// In a user namespace all links serve containers, so no warning is needed.
 	if err != nil || process.InUserNamespace() {
 		return err
 	}
@@ -57,8 +58,9 @@ func (f *firewall) enableForwarding(ctx context.Context, s *space, setting netst
 	return f.syncTransitFamily(ctx, s, setting.Key, false)
 }
 
-// forwardingValue returns the value that enables forwarding. It is 1 where the operator has turned our filtering off, and
-// inside Docker Engine, which takes any other value for off and warns every container's user.
+// forwardingValue returns the sysctl value that enables forwarding, normally netstate.ForwardingForContainers. It is 1
+// if the operator has turned our filtering off, and inside Docker Engine, which treats any other value as off and warns
+// every container's user.
 func (f *firewall) forwardingValue(ctx context.Context, key string) (string, error) {
 	if insideDocker || process.InUserNamespace() {
 		return "1", nil
@@ -163,7 +165,8 @@ func (f *firewall) cleanTransit(ctx context.Context) error {
 	})
 }
 
-// liftTransit is the cheap half of syncTransit: it only removes the tables of families that another program has enabled.
+// liftTransit removes the transit table of each family for which another program has enabled forwarding. It is the
+// cheap part of syncTransit.
 func (f *firewall) liftTransit() error {
 	return f.eachForwarding(func(s *space, key string) error {
 		if f.limits(s, key) {
@@ -196,7 +199,7 @@ func (f *firewall) syncTransitFamily(ctx context.Context, s *space, key string, 
 	if f.limits(s, key) {
 		total, err := f.applyTransit(ctx, s, key)
 		if errors.Is(err, cnm.Unsupported) {
-			return nil // the warning has said that all links forward
+			return nil // already logged as a warning that all links forward
 		}
 		if err != nil || total > 0 || !release {
 			return err
@@ -208,7 +211,8 @@ func (f *firewall) syncTransitFamily(ctx context.Context, s *space, key string, 
 	return s.namespace.Do(f.transitTable(key).Delete)
 }
 
-// forwardingTakenOver reports whether another program has written a sysctl that enabled forwarding for containers only.
+// forwardingTakenOver reports whether another program has overwritten a forwarding sysctl that we had set to
+// netstate.ForwardingForContainers.
 func (f *firewall) forwardingTakenOver() (taken bool) {
 	if !f.transit.limited[0].Load() && !f.transit.limited[1].Load() {
 		return false

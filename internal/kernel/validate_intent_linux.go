@@ -8,8 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// validateIntent returns an error for intents that no back end can render, or that are
-// ambiguous.
+// validateIntent returns an error for an intent that is ambiguous, or that no backend can render.
 func validateIntent(verb netstate.Verb, i netstate.Intent) error {
 	if verb != netstate.Add && verb != netstate.Remove {
 		return fmt.Errorf("there is no verb %q for an intent", verb)

@@ -12,12 +12,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// maxAlias is the longest alias of a link, in bytes (IFALIASZ in
-// include/uapi/linux/if.h, less the zero).
+// maxAlias is the maximum length of a link alias in bytes (IFALIASZ in include/uapi/linux/if.h, minus the NUL).
 const maxAlias = 255
 
-// validate returns an error, before anything is changed, for changes that the kernel
-// would refuse half way or misinterpret.
+// validate rejects, before anything is changed, changes that the kernel would refuse halfway through or misinterpret.
 func (h *host) validate(changes netstate.Changes) error {
 	for _, c := range changes {
 		if err := h.validateChange(c); err != nil {
@@ -128,7 +126,7 @@ func validateIndexed(verb netstate.Verb, link string) error {
 func (h *host) validateLink(c netstate.Change, link netstate.Link) error {
 	switch c.Verb {
 	case netstate.Create, netstate.Update, netstate.Delete:
-		// Without an owner, one link of ours would pass for another.
+		// Without an owner, our links could not be told apart.
 		if link.Kind != netstate.Existing && (c.Owner == "" || len(h.mark)+len(c.Owner) > maxAlias) {
 			return fmt.Errorf("owner %q: want 1 to %d bytes", c.Owner, maxAlias-len(h.mark))
 		}
@@ -153,8 +151,8 @@ func (h *host) validateLink(c netstate.Change, link netstate.Link) error {
 	return nil
 }
 
-// validateName knows what the kernel takes for a link's name (dev_valid_name in
-// net/core/dev.c). Of a pattern such as "eth%d" it would make another.
+// validateName checks a link name by the kernel's rules (dev_valid_name in net/core/dev.c). It also rejects patterns
+// such as "eth%d", which the kernel would expand.
 func validateName(name string) error {
 	if name == "" || len(name) >= unix.IFNAMSIZ || name == "." || name == ".." || strings.ContainsAny(name, "/:% \t\n\v\f\r\x00") {
 		return fmt.Errorf("link name %q: want 1 to %d bytes without '/', ':', '%%' and blanks", name, unix.IFNAMSIZ-1)

@@ -16,11 +16,11 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/rtnl"
 )
 
-// watchPause is how long a watcher gathers changes before it reports them at once:
-// a container's attachment makes some twenty within a millisecond or two.
+// watchPause is how long a watcher collects events before it reports them together. Attaching a container causes about
+// twenty within a millisecond or two.
 const watchPause = 5 * time.Millisecond
 
-// watchGroups are the multicast groups of what Watch reports.
+// watchGroups are the rtnetlink multicast groups that Watch subscribes to.
 const watchGroups = 1<<(unix.RTNLGRP_LINK-1) | 1<<(unix.RTNLGRP_IPV4_IFADDR-1) | 1<<(unix.RTNLGRP_IPV6_IFADDR-1) |
 	1<<(unix.RTNLGRP_IPV4_ROUTE-1) | 1<<(unix.RTNLGRP_IPV6_ROUTE-1) | 1<<(unix.RTNLGRP_NEIGH-1) |
 	1<<(unix.RTNLGRP_TC-1) | 1<<(unix.RTNLGRP_IPV4_NETCONF-1) | 1<<(unix.RTNLGRP_IPV4_RULE-1) | 1<<(unix.RTNLGRP_IPV6_RULE-1)
@@ -52,7 +52,7 @@ func (h *host) Watch(ctx context.Context, notify func([]string)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	h.watching = append(h.watching, watching{ctx, notify})
 	stopOnClose := context.AfterFunc(h.ctx, cancel)
-	// Closing the socket ends the read that the watcher waits in.
+	// Closing the socket interrupts the goroutine's blocked read.
 	stopReading := context.AfterFunc(ctx, func() { _ = socket.Close() })
 	h.watchers.Go(func() {
 		h.watch(ctx, socket, links, notify)
@@ -65,13 +65,14 @@ func (h *host) Watch(ctx context.Context, notify func([]string)) error {
 	return nil
 }
 
-// watching is a call of Watch.
+// watching is an active Watch subscription.
 type watching struct {
 	ctx    context.Context
 	notify func([]string)
 }
 
-// watchBuffer holds a few thousand notifications, in bytes. The default overruns at about two hundred.
+// watchBuffer is the receive buffer size in bytes, enough for a few thousand notifications. The default overruns at
+// about two hundred.
 const watchBuffer = 4 << 20
 
 // watchSocket subscribes to multicast groups of a protocol in the namespace of the calling thread.
@@ -83,7 +84,8 @@ func watchSocket(protocol int, groups uint32) (*os.File, error) {
 	return socket.File(), nil
 }
 
-// watch waits for a loss, gathers more for a moment, and reports them once.
+// watch reads netlink events until the socket is closed. After a loss it collects events for watchPause, and then calls
+// notify once.
 func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, notify func([]string)) {
 	buffer := make([]byte, nlsocket.DatagramSize)
 	lost, overrun, rules := links.lost, false, false
@@ -93,7 +95,7 @@ func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, n
 		gathering := pending()
 		switch {
 		case errors.Is(err, unix.ENOBUFS):
-			lost[""], overrun, rules = true, true, true // some messages were
+			lost[""], overrun, rules = true, true, true // some events were dropped
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			if socket.SetReadDeadline(time.Time{}) != nil || ctx.Err() != nil {
 				return
@@ -126,17 +128,18 @@ func (h *host) watch(ctx context.Context, socket *os.File, links *linkTracker, n
 	}
 }
 
-// removals are entries by which the host reached containers elsewhere, and which it takes away itself: that
-// happens with each container that ends on another host, and is no loss.
+// removals tracks the neighbour and FDB entries of remote containers that this host is deleting itself, so that Watch
+// does not report them as lost. That happens whenever a container stops on another host.
 type removals struct {
 	mu      sync.Mutex // guards entries
 	entries map[rtnl.Entry]time.Time
 }
 
 const (
-	// manyRemovals is how many are kept before those are dropped of which the kernel has not told: there was none.
+	// manyRemovals is the number of tracked entries at which expired ones are dropped. The kernel sends no event for an
+	// entry that did not exist.
 	manyRemovals = 1024
-	// removalTold is how long the kernel may take to tell of one.
+	// removalTold is how long to expect the kernel's event for a deleted entry.
 	removalTold = 10 * time.Second
 )
 
@@ -152,7 +155,7 @@ func (r *removals) add(entry rtnl.Entry) {
 	r.entries[entry] = time.Now()
 }
 
-// take reports whether the host itself takes an entry away, once for each.
+// take reports whether this host deleted the entry itself, and stops tracking it.
 func (r *removals) take(entry rtnl.Entry) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

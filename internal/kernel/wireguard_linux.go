@@ -19,16 +19,16 @@ import (
 )
 
 const (
-	// wireGuardProgram makes a link of kind WireGuard, and carries its packets, where the kernel cannot. It goes
-	// on in the background until the link is deleted.
+	// wireGuardProgram is the userspace WireGuard, used if the kernel has none. It creates the link, and runs in the
+	// background until the link is deleted.
 	wireGuardProgram = "dnet-wireguard"
-	// programKind is what the kernel calls a link whose packets a program carries.
+	// programKind is the kernel's link kind for a userspace WireGuard link.
 	programKind = "tun"
-	// programTime is enough for the program's start, on a machine that is busy.
+	// programTime is the timeout for starting wireGuardProgram, long enough for a busy machine.
 	programTime = 10 * time.Second
 )
 
-// findWireGuard returns the path of the program, which is looked for beside this one first.
+// findWireGuard returns the path of wireGuardProgram. It looks next to the running executable first, then in PATH.
 func findWireGuard() (string, error) {
 	if own, err := os.Executable(); err == nil {
 		beside := filepath.Join(filepath.Dir(own), wireGuardProgram)
@@ -44,7 +44,7 @@ func findWireGuard() (string, error) {
 	return path, nil
 }
 
-// startWireGuard has the program make a link in a namespace.
+// startWireGuard starts wireGuardProgram in a namespace and returns the link that it creates.
 func (a *application) startWireGuard(in *space, name string) (made rtnl.Link, err error) {
 	program, err := findWireGuard()
 	if err != nil {
@@ -53,7 +53,7 @@ func (a *application) startWireGuard(in *space, name string) (made rtnl.Link, er
 	ctx, cancel := context.WithTimeout(a.ctx, programTime)
 	defer cancel()
 	err = in.namespace.Do(func() error {
-		// A process that is started here is in the namespace of this thread.
+		// The process inherits this thread's namespace.
 		command := exec.CommandContext(ctx, program, name)
 		command.WaitDelay = time.Second
 		said, err := command.CombinedOutput()
@@ -62,15 +62,17 @@ func (a *application) startWireGuard(in *space, name string) (made rtnl.Link, er
 		}
 		return nil
 	})
-	// Another one may have been faster, that a process has started which was killed meanwhile.
+	// Check for the link even after an error: a helper started by a process that was since killed may have created it
+	// first.
 	if there := in.conn.Execute(a.ctx, rtnl.GetLink(name, &made)); there != nil || made.Kind != programKind {
 		return made, cnm.E("", cnm.Internal, fmt.Errorf("%s: %w", program, errors.Join(err, there)))
 	}
-	// The kernel's own links have the group from the start.
+	// Unlike links that we create by netlink, this one is not in our group yet.
 	return made, in.conn.Execute(a.ctx, rtnl.SetLinkGroup(made.Index, a.h.group))
 }
 
-// moveWireGuard creates a link on the host and moves it into the current namespace. Its UDP socket stays the host's.
+// moveWireGuard creates a WireGuard link on the host and moves it into the current namespace. Its UDP socket stays in
+// the host's namespace.
 func (a *application) moveWireGuard(link netstate.Link, attributes rtnl.Attributes) error {
 	if err := a.lookUp([]string{link.Name}); err != nil {
 		return err
@@ -104,7 +106,7 @@ func (a *application) moveWireGuard(link netstate.Link, attributes rtnl.Attribut
 	return nil
 }
 
-// kindOf returns the kind of a link of ours.
+// kindOf returns the kind of one of our links. A TUN device counts as WireGuard.
 func kindOf(link rtnl.Link) netstate.Kind {
 	if link.Kind == programKind {
 		return netstate.WireGuard
@@ -112,7 +114,8 @@ func kindOf(link rtnl.Link) netstate.Kind {
 	return netstate.Kind(link.Kind)
 }
 
-// wireGuardOf returns the links of a namespace. Those of the host have one instance, which orders the calls for a link.
+// wireGuardOf returns the WireGuard for a namespace. The host's is a shared instance, which serialises the calls for
+// each link.
 func (h *host) wireGuardOf(namespace string) (WireGuard, error) {
 	switch {
 	case h.openWireGuard == nil:

@@ -9,8 +9,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// zone keeps our links in a zone of firewalld, which would otherwise reject packets that
-// are forwarded to them, and the VXLAN that arrives by WireGuard.
+// zone keeps our links in a firewalld zone. Otherwise firewalld would reject packets forwarded to them, and VXLAN
+// packets that arrive over WireGuard.
 type zone struct {
 	client *firewalld.Client
 	log    *slog.Logger
@@ -20,8 +20,8 @@ type zone struct {
 	links map[string]map[netstate.Intent]bool
 }
 
-// openZone returns the zone with the links that the filter holds already, nil if the host
-// can have no firewalld.
+// openZone connects to firewalld and adds the links that the firewall already has rules for. It returns nil if the host
+// has no D-Bus to find firewalld on.
 func (f *firewall) openZone(ctx context.Context, filter filter) (*zone, error) {
 	if f.options.Bus == "" && f.h.path != "" {
 		return nil, nil
@@ -42,15 +42,15 @@ func (f *firewall) openZone(ctx context.Context, filter filter) (*zone, error) {
 			held = append(held, netstate.Change{Verb: netstate.Add, Owner: p.Owner, Object: i})
 		}
 	}
-	// If firewalld refuses the links now, all else works.
+	// Everything else still works if firewalld refuses the links, so only log it.
 	if err := z.follow(ctx, held); err != nil {
 		z.log.Error("firewalld rejects traffic to containers", "error", err)
 	}
 	return z, nil
 }
 
-// follow updates the zone after a change of the filter. It is no error if firewalld does
-// not release a link: the link is about to be deleted.
+// follow updates the zone after firewall changes. A failure to remove a link is only logged, since the link is about to
+// be deleted.
 func (z *zone) follow(ctx context.Context, changes netstate.Changes) error {
 	if z == nil {
 		return nil
@@ -88,8 +88,7 @@ func (z *zone) follow(ctx context.Context, changes netstate.Changes) error {
 	return z.client.Add(ctx, come...)
 }
 
-// watch calls notify when firewalld has reloaded: it may have taken away more than its
-// own.
+// watch calls notify after each firewalld reload, which may have flushed our rules too.
 func (z *zone) watch(ctx context.Context, group *sync.WaitGroup, notify func()) {
 	if z == nil {
 		return
@@ -108,7 +107,7 @@ func (z *zone) watch(ctx context.Context, group *sync.WaitGroup, notify func()) 
 
 func (z *zone) close() {
 	if z != nil {
-		// Nothing waits on it any more, and it returns nil.
+		// Close always returns nil.
 		_ = z.client.Close()
 	}
 }

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// batchSize is how many requests go in one datagram. Their refusals, each charged up to 1.3 KiB, must fit into the socket's
-	// receive buffer.
+	// batchSize is the maximum number of requests in one datagram. Their error replies, each charged up to 1.3 KiB,
+	// must fit into the socket's receive buffer.
 	batchSize = 128
 	// attempts is how often an exchange is tried.
 	attempts = 20
@@ -22,7 +22,7 @@ const (
 // Conn is a netlink socket for the conntrack subsystem. It is safe for concurrent use.
 type Conn struct{ conn *nlsocket.Conn }
 
-// Dial opens a socket in the namespace of the calling thread. It stays there, on whatever thread it is used.
+// Dial opens a conntrack socket in the calling thread's namespace. It can then be used from any thread.
 func Dial() (*Conn, error) {
 	conn, err := nlsocket.Dial(unix.NETLINK_NETFILTER)
 	if err != nil {

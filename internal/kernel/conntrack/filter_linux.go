@@ -7,20 +7,17 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// filter says which entries of a family are meant. Zero fields match anything; ports need
-// a protocol.
+// filter selects conntrack entries of one address family. Zero fields match anything, and ports need a protocol.
 //
-// It has no IPv6 addresses, which the kernel compares the wrong way round: it leaves out
-// what is equal, and takes what is not (ctnetlink_filter_match_tuple in
-// net/netfilter/nf_conntrack_netlink.c, as of Linux 6.18).
+// It never holds IPv6 addresses, because the kernel inverts their comparison: it skips equal addresses and matches
+// unequal ones (ctnetlink_filter_match_tuple in net/netfilter/nf_conntrack_netlink.c, as of Linux 6.18).
 type filter struct {
 	ipv6            bool
 	original, reply tuple
 	translated      bool
 }
 
-// Flags of a filter say which parts of its tuples count
-// (net/netfilter/nf_internals.h).
+// Flags that tell the kernel which fields of a filter's tuple to compare (net/netfilter/nf_internals.h).
 const (
 	flagSource          = 1 << 0
 	flagDestination     = 1 << 1
@@ -29,8 +26,8 @@ const (
 	flagDestinationPort = 1 << 5
 )
 
-// translation returns a filter for connections that were translated to the publication.
-// If it has more than one port, the filter has no ports.
+// translation returns a filter for connections that were DNATed to the publication. For a port range, the filter omits
+// the ports.
 func translation(p Publication) filter {
 	f := filter{ipv6: p.Target.Is6(), translated: true}
 	f.original.protocol, f.reply.protocol = p.Protocol, p.Protocol
@@ -51,8 +48,7 @@ func arrival(p Publication) filter {
 	return filter{ipv6: f.ipv6, original: f.original}
 }
 
-// common returns a filter with what the connections of all the publications have in
-// common. They are of one family.
+// common returns the narrowest filter that covers like(p) for all the publications, which must be of one family.
 func common(publications []Publication, like func(Publication) filter) filter {
 	out := like(publications[0])
 	for _, p := range publications[1:] {
@@ -83,10 +79,9 @@ func commonEnd(a, b netip.AddrPort) netip.AddrPort {
 	return netip.AddrPortFrom(address, port)
 }
 
-// exact returns filters for just what was translated to the publications, one for each
-// port. There are none if they would be more than limit, for IPv6, since the kernel does
-// not compare its addresses, and for SCTP: the kernel compares the ports of TCP and UDP
-// only, and treats all others as equal.
+// exact returns one filter per port that together match exactly the connections DNATed to the publications. It returns
+// nil if that takes more than limit filters, and for IPv6 and SCTP: the kernel cannot filter by IPv6 address, and
+// compares only TCP and UDP ports.
 func exact(publications []Publication, limit int) []filter {
 	var out []filter
 	for _, p := range publications {
@@ -102,8 +97,8 @@ func exact(publications []Publication, limit int) []filter {
 	return out
 }
 
-// ends returns filters for just what goes from and to the addresses, of one family. There are none if
-// they would be more than limit, and for IPv6.
+// ends returns filters that match exactly the connections from and to the addresses, which must be of one family. It
+// returns nil for IPv6, or if that takes more than limit filters.
 func ends(addresses []netip.Addr, limit int) []filter {
 	if addresses[0].Is6() || 2*len(addresses) > limit {
 		return nil
@@ -116,10 +111,10 @@ func ends(addresses []netip.Addr, limit int) []filter {
 	return out
 }
 
-// message returns a request about the entries that the filter is for.
+// message returns a request of the given kind for the entries that the filter matches.
 //
-// As a deletion, kernels before 6.11 take it for one by name, and refuse it: no tuple of
-// ours has both addresses. Without a tuple it would be one of all there are.
+// Kernels before 6.11 read such a deletion as naming one entry, and refuse it because none of our tuples has both
+// addresses. A deletion without any tuple would flush the whole table.
 func (f filter) message(kind uint16) []byte {
 	m := newMessage(kind, f.ipv6)
 	var which []byte

@@ -9,22 +9,19 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Count returns how many entries the namespace's table has now, of all protocols. It
-// takes the kernel no time that grows with them. Without the conntrack subsystem the
-// error is Unsupported.
+// Count returns the number of entries in the namespace's table, in constant time. It returns Unsupported if the kernel
+// has no conntrack.
 func (c *Conn) Count(ctx context.Context) (int, error) {
 	count, err := c.count(ctx)
 	return count, cnm.Wrap("conntrack: count entries", err)
 }
 
-// Removed deletes the connections that were translated to a publication that is no
-// more: the destination was its host address, if it has one, and one of its ports, and
-// the answers come from its target.
+// Removed deletes the connections that were DNATed to ports that are no longer published. A connection matches if it
+// was sent to a publication's host port, and host address if set, and its replies come from the publication's target.
 //
-// About as many as deleted went: the number is exact while no others come and go. The
-// context is looked at between exchanges with the kernel. Publications that make no sense
-// are Invalid, and then nothing is deleted; for other errors what could be deleted is, and
-// counted.
+// The count is exact unless other connections come and go meanwhile. ctx is checked between exchanges with the kernel.
+// An invalid publication returns Invalid, and nothing is deleted. After other errors, whatever could be deleted is
+// deleted and counted.
 func (c *Conn) Removed(ctx context.Context, publications []Publication) (deleted int, err error) {
 	all, err := byFamily(publications, Publication.normal)
 	if err == nil {
@@ -39,15 +36,14 @@ func (c *Conn) Removed(ctx context.Context, publications []Publication) (deleted
 	return deleted, cnm.Wrap("conntrack: forget connections of removed ports", err)
 }
 
-// Added deletes UDP connections that began before a publication existed: the
-// destination is its host address, or if it has none an address that isLocal accepts,
-// with one of its ports, but the answers do not come from its target. A publication with a
-// host address goes before one without. Connections that merely pass through the host
-// stay, unless they match the publication's MarkMask. So do those of other protocols, whose
-// clients get no answer and connect again.
+// Added deletes the UDP flows that started before a port was published. A flow matches if it was sent to a
+// publication's host port and host address, or without one to an address that isLocal accepts, but its replies do not
+// come from the target. A publication with a host address takes precedence over one without. Flows that only pass
+// through the host are kept, unless they match the publication's MarkMask. Other protocols are kept too, since their
+// clients reconnect when they get no answer.
 //
-// isLocal is called with destinations, of the publications' families, and must not use c;
-// a nil one accepts none. The number and errors are as for [Conn.Removed].
+// isLocal is called with addresses of the publications' families, and must not use c. A nil isLocal accepts nothing.
+// The count and errors are as for [Conn.Removed].
 func (c *Conn) Added(ctx context.Context, publications []Publication, isLocal func(netip.Addr) bool) (deleted int, err error) {
 	all, err := byFamily(publications, Publication.normal)
 	if err == nil {
@@ -61,9 +57,8 @@ func (c *Conn) Added(ctx context.Context, publications []Publication, isLocal fu
 	return deleted, cnm.Wrap("conntrack: forget connections from before ports were added", err)
 }
 
-// Released deletes all connections from and to the addresses of containers, of whatever
-// protocol: those whose first packet came from one of them, and those whose answers do.
-// The number and errors are as for [Conn.Removed].
+// Released deletes the connections of any protocol whose first packet, or whose replies, came from one of the given
+// container addresses. The count and errors are as for [Conn.Removed].
 func (c *Conn) Released(ctx context.Context, addresses []netip.Addr) (deleted int, err error) {
 	all, err := byFamily(addresses, normalAddress)
 	if err == nil {
@@ -94,15 +89,14 @@ func (c *Conn) Stranded(ctx context.Context, addresses []netip.Addr) (deleted in
 	return deleted, cnm.Wrap("conntrack: forget UDP flows to unreachable backends", err)
 }
 
-// Costs of an entry in a dump, relative to a deletion with a filter: the kernel compares
-// it, or sends it to this process, which compares it.
+// The cost per table entry of a dump, relative to a filtered deletion. In a narrow dump the kernel filters the entries;
+// in a whole dump it sends them all to this process.
 const (
 	narrowDump = 1
 	wholeDump  = 5
 )
 
-// affordable returns how many deletions with a filter cost the kernel no more than one
-// dump of a table with so many entries. What both cost without entries is in the time of
-// 600 and of 12,000: see the table at the top of the package. Entries of other namespaces
-// cost both the same, and are not counted.
+// affordable returns how many filtered deletions cost no more than one dump of a table with count entries. Their fixed
+// costs equal those of 600 and 12,000 entries; see the table in the package comment. Entries of other namespaces cost
+// both the same, and are not counted.
 func affordable(count, dump int) int { return (12000 + dump*count) / (600 + count) }

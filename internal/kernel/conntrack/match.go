@@ -7,20 +7,20 @@ import (
 	"sort"
 )
 
-// tuple is one direction of a connection. Ports are 0 for a protocol without.
+// tuple is one direction of a connection. The ports are 0 if the protocol has none.
 type tuple struct {
 	source, destination netip.AddrPort
 	protocol            uint8
 }
 
-// entry has the parts of an entry of the kernel's table that matter here.
+// entry holds the fields of a conntrack entry that this package uses.
 type entry struct {
-	// original is the direction of the first packet, reply that of the answers: they come
-	// from where the first packet was led to.
+	// original is the tuple of the first packet, and reply the tuple of the replies, whose source is the destination
+	// after DNAT.
 	original, reply tuple
-	// translated says that the kernel changed the destination.
+	// translated is set if the connection was DNATed.
 	translated bool
-	// lasting says that the connection is more than a question and an answer, and state is that of its protocol.
+	// lasting is set if the entry is ASSURED, that is, more than one request and reply. state is the TCP or SCTP state.
 	lasting bool
 	state   uint8
 	// replied says that a packet was seen in the reply direction.
@@ -38,29 +38,28 @@ func (e *entry) fromOtherHost(markMask uint32, isLocal func(netip.Addr) bool) bo
 	return e.mark&markMask != 0 || markMask != 0 && untranslated && !e.replied && !isLocal(e.original.source.Addr())
 }
 
-// name has the attributes that name an entry when it is to be deleted, as the kernel gave
-// them, in the message that it gave them in. A zone may be missing: then the entry is in
-// zone 0, or its tuples have the zone.
+// name holds the raw attributes that identify an entry in a deletion request. They point into the kernel's message.
+// zone is nil if the entry is in zone 0, or if its tuples carry the zone.
 type name struct{ original, zone, id []byte }
 
-// key is what a publication is filed under: its protocol, and an address of it.
+// key is the index key of a publication: its protocol and one of its addresses.
 type key struct {
 	protocol uint8
 	address  netip.Addr
 }
 
-// index finds publications by key and the host's port. The time does not grow with their
-// number, unless they share both.
+// index looks up publications by key and host port. Lookups slow down only with the number of publications that share
+// both.
 type index map[key][]span
 
 // span is a publication in a list that is sorted by HostPort.
 type span struct {
 	Publication
-	// reach is the last port of this span and those before it.
+	// reach is the highest host port of this span and all earlier ones.
 	reach uint16
 }
 
-// newIndex files the publications under the address that by returns.
+// newIndex indexes the publications by protocol and by the address that by returns.
 func newIndex(publications []Publication, by func(Publication) netip.Addr) index {
 	x := make(index)
 	for _, p := range publications {
@@ -76,8 +75,7 @@ func newIndex(publications []Publication, by func(Publication) netip.Addr) index
 	return x
 }
 
-// visit calls each with the publications that are filed under the key and have the port,
-// until it returns false.
+// visit calls each for the publications that have the key and cover the host port, until it returns false.
 func (x index) visit(k key, port uint16, each func(*Publication) bool) {
 	spans := x[k]
 	behind := sort.Search(len(spans), func(i int) bool { return spans[i].HostPort > port })
@@ -105,9 +103,8 @@ func removedMatcher(publications []Publication) func(*entry) bool {
 	}
 }
 
-// addedMatcher returns a function that reports whether a connection goes elsewhere than
-// the publications say. As in the packet filter, publications with a host address go
-// before those without.
+// addedMatcher returns a function that reports whether a connection to a published port goes somewhere other than its
+// target. As in the firewall, publications with a host address take precedence.
 func addedMatcher(publications []Publication, isLocal func(netip.Addr) bool) func(*entry) bool {
 	x := newIndex(publications, func(p Publication) netip.Addr { return p.HostAddr })
 	return func(e *entry) bool {
@@ -143,8 +140,8 @@ func releasedMatcher(addresses []netip.Addr) func(*entry) bool {
 // families has a list for IPv4 and one for IPv6.
 type families[T any] [2][]T
 
-// byFamily checks things and sorts them by family. Normal returns a thing in the form
-// that matching needs, and an address of it.
+// byFamily validates items and groups them by address family. normal returns an item's canonical form, and an address
+// that gives its family.
 func byFamily[T any](things []T, normal func(T) (T, netip.Addr, error)) (out families[T], err error) {
 	for _, thing := range things {
 		thing, address, err := normal(thing)

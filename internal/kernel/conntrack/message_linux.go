@@ -59,14 +59,15 @@ const (
 // include/uapi/linux/netfilter/nf_conntrack_common.h).
 const statusTranslated = 1 << 5
 
-// statusReplied is set once there was a packet in the reply direction (IPS_SEEN_REPLY in the same header).
+// statusReplied is set once a reply was seen (IPS_SEEN_REPLY in nf_conntrack_common.h).
 const statusReplied = 1 << 1
 
-// statusAssured is set once there were packets both ways; for UDP, if they went on for two seconds (IPS_ASSURED in the same header).
+// statusAssured is set once packets have flowed both ways, for UDP for two seconds (IPS_ASSURED in
+// nf_conntrack_common.h).
 const statusAssured = 1 << 2
 
-// headerSize is the length of what stands before the attributes: struct nlmsghdr and
-// struct nfgenmsg (include/uapi/linux/netfilter/nfnetlink.h).
+// headerSize is the length of the headers before the attributes: struct nlmsghdr and struct nfgenmsg
+// (include/uapi/linux/netfilter/nfnetlink.h).
 const headerSize = unix.SizeofNlMsghdr + familySize
 
 const familySize = 4
@@ -96,8 +97,8 @@ func appendNested(m []byte, kind uint16, value []byte) []byte {
 	return appendAttribute(m, kind|unix.NLA_F_NESTED, value)
 }
 
-// deletion returns the request that deletes the entry. Without a tuple it would delete all
-// there are.
+// deletion returns the request that deletes the entry. It must include a tuple, or the kernel would flush the whole
+// table.
 func deletion(e *entry, ipv6 bool) []byte {
 	m := appendNested(newMessage(messageDelete, ipv6), attributeOriginal, e.name.original)
 	if e.name.zone != nil {
@@ -106,9 +107,8 @@ func deletion(e *entry, ipv6 bool) []byte {
 	return appendAttribute(m, attributeID, e.name.id)
 }
 
-// parseEntry reads the part of a message behind struct nlmsghdr. An entry that cannot be
-// named, for want of an original tuple or an id, is an error: deleting it would delete
-// others.
+// parseEntry parses the message body after struct nlmsghdr. An entry without an original tuple or an ID is an error,
+// because a request to delete it would delete others.
 func parseEntry(body []byte) (entry, error) {
 	if len(body) < familySize {
 		return entry{}, nlsocket.ErrTruncated
@@ -145,7 +145,7 @@ func parseEntry(body []byte) (entry, error) {
 	return e, err
 }
 
-// parseState reads the state of a connection by TCP or SCTP; zero for other protocols.
+// parseState returns the state of a TCP or SCTP connection, and zero for other protocols.
 func parseState(value []byte) (state uint8) {
 	_ = nlsocket.EachAttribute(value, func(_ uint16, nested []byte) error {
 		return nlsocket.EachAttribute(nested, func(kind uint16, value []byte) error {
@@ -165,8 +165,7 @@ func parseUint32(value []byte) (uint32, error) {
 	return binary.BigEndian.Uint32(value), nil
 }
 
-// parseStats reads how many entries there are from the part of a message behind struct
-// nlmsghdr.
+// parseStats returns the number of entries from the body of a statistics message.
 func parseStats(body []byte) (int, error) {
 	if len(body) < familySize {
 		return 0, nlsocket.ErrTruncated

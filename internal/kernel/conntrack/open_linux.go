@@ -8,14 +8,14 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Connection is an open connection: From has begun it.
+// Connection is an open connection that From initiated.
 type Connection struct {
 	Protocol uint8 // IANA protocol number
 	From, To netip.AddrPort
 }
 
-// Open returns the open connections that others have begun to the addresses: those of TCP and SCTP that a side may still send
-// something by, and what goes both ways by UDP for more than two seconds.
+// Open returns the open inbound connections to the addresses: TCP and SCTP connections on which a side may still send,
+// and UDP flows with traffic both ways for more than two seconds.
 func (c *Conn) Open(ctx context.Context, addresses []netip.Addr) (out []Connection, err error) {
 	all, err := byFamily(addresses, normalAddress)
 	if err != nil {

@@ -1,20 +1,16 @@
-// Package conntrack forgets connections of published ports that came or went, and of
-// containers whose address another program is to get.
+// Package conntrack deletes stale conntrack entries when ports are published or unpublished, and before a container's
+// address is reused.
 //
-// The kernel translates the addresses of a connection as it did for the first packet,
-// whatever the rules say later. So packets of a port that is published no more still
-// reach the container that had it, and packets of a client that sent before a port was
-// published still do not reach the container. Forgetting the connection makes its next
-// packet the first one.
+// The kernel applies the NAT of a connection's first packet to all its packets, whatever the rules say later. So
+// packets for a port that is no longer published still reach the old container, and a client that started before a port
+// was published never reaches the new one. Once the entry is deleted, the next packet is evaluated as a first packet.
 //
-// # What it costs
+// # Cost
 //
-// The kernel finds a connection by all of its addresses and ports, and those of the
-// client are not known. So it has to walk over its table, which is one for all network
-// namespaces, in one of two ways. A deletion with a filter looks at the buckets that are
-// not empty, one by one. A dump locks each bucket, and as long as the answer has room, of
-// 32 KiB, the processor takes no packets. With the 262,144 buckets of a machine of more
-// than 4 GiB (BenchmarkForget; Linux 6.18, 2026):
+// The kernel looks up a connection by all its addresses and ports, and the client's are unknown. So it must scan its
+// table, which all network namespaces share, in one of two ways. A filtered deletion visits the non-empty buckets one
+// by one. A dump locks each bucket, and the CPU handles no packets while it fills a reply of 32 KiB. With the 262,144
+// buckets of a machine with more than 4 GiB (BenchmarkForget; Linux 6.18, 2026):
 //
 //	entries                          10      1,000     50,000
 //	Count                         10 µs      10 µs      10 µs
@@ -22,16 +18,13 @@
 //	one dump with a filter       2.4 ms     2.5 ms      13 ms
 //	one dump without             2.4 ms     3.2 ms      55 ms
 //
-// Nothing is walked for an empty table, nor for other ports than of UDP that were added,
-// and for an address that was released there is nothing to remove. Otherwise there is one
-// dump for each family, whatever the number of ports and addresses. [Conn.Removed] and
-// [Conn.Released] take deletions with a filter instead as long as they cost less, if the
-// kernel has them (Linux 6.11), and if filters can express exactly what is meant: IPv4
-// addresses, and ports of TCP and UDP. [Conn.Added] cannot, since no filter says where
-// connections do not go. Dumps have a filter that leaves out most of what is not meant
-// (Linux 5.8).
+// No scan is needed if the table is empty or the added ports are not UDP, and a released address has no entries left to
+// remove. Otherwise there is one dump per family, however many ports and addresses there are. [Conn.Removed] and
+// [Conn.Released] use filtered deletions instead if these are cheaper, the kernel supports them (Linux 6.11), and
+// filters can match exactly, which means IPv4 addresses and TCP or UDP ports. [Conn.Added] cannot use them, because
+// filters have no negation. Dumps carry a filter that excludes most irrelevant entries (Linux 5.8).
 //
-// On systems other than Linux there is [Publication] only.
+// On systems other than Linux the package has only [Publication].
 package conntrack
 
 import (
@@ -42,29 +35,26 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Publication is a published port, or a range of ports mapped one to one, as far as
-// connections are concerned. The zero value is invalid.
+// Publication is a published port, or a range of ports mapped one to one. The zero value is invalid.
 type Publication struct {
 	// Protocol is the IANA number: 6 for TCP, 17 for UDP, 132 for SCTP.
 	Protocol uint8
 	// HostAddr is the address that is published, of the same family as Target. Zero
 	// and unspecified (0.0.0.0 or ::) mean any address of the host.
 	HostAddr netip.Addr
-	// HostPort and HostPortEnd are the first and last port of the host. A zero
-	// HostPortEnd means that there is just one.
+	// HostPort and HostPortEnd are the first and last host port. A zero HostPortEnd means a single port.
 	HostPort, HostPortEnd uint16
-	// Target is the container's address. Its family is that of the publication.
+	// Target is the container's address. It determines the publication's IP family.
 	Target netip.Addr
-	// TargetPort is the container's port for HostPort; the ports behind follow one by
-	// one.
+	// TargetPort is the container port that HostPort maps to. The rest of a range maps to consecutive ports.
 	TargetPort uint16
 	// MarkMask is set if other hosts forward the port's flows to this one. Such flows keep the other host's address as their
 	// destination, and have one of these bits in their connection mark. Only [Conn.Added] uses it.
 	MarkMask uint32
 }
 
-// normal returns p in the form that matching wants: addresses as the kernel has them, no
-// HostAddr where any will do, and HostPortEnd set. The address is of its family.
+// normal validates p and returns its canonical form: plain addresses, a zero HostAddr for any address, and HostPortEnd
+// set. The second result is the target, which gives the family.
 func (p Publication) normal() (Publication, netip.Addr, error) {
 	invalid := func(format string, args ...any) (Publication, netip.Addr, error) {
 		return p, p.Target, cnm.E(fmt.Sprintf("publication of port %d", p.HostPort), cnm.Invalid, fmt.Errorf(format, args...))
@@ -95,7 +85,7 @@ func (p Publication) normal() (Publication, netip.Addr, error) {
 	return p, p.Target, nil
 }
 
-// normalAddress does the same for the address of a container.
+// normalAddress validates a container address and returns its canonical form twice, as byFamily expects.
 func normalAddress(a netip.Addr) (netip.Addr, netip.Addr, error) {
 	a = plain(a)
 	if !a.IsValid() || a.IsUnspecified() {
@@ -104,14 +94,13 @@ func normalAddress(a netip.Addr) (netip.Addr, netip.Addr, error) {
 	return a, a, nil
 }
 
-// plain returns the address as the kernel's table has it.
+// plain returns the address as conntrack stores it: unmapped and without a zone.
 func plain(a netip.Addr) netip.Addr { return a.Unmap().WithZone("") }
 
 // ports returns how many ports p has.
 func (p *Publication) ports() int { return int(p.HostPortEnd) - int(p.HostPort) + 1 }
 
-// leads reports whether p takes packets for the host's port to the container's address
-// and port. The host's port is one of p's.
+// leads reports whether p maps the host port to the given container address and port. port must be in p's range.
 func (p *Publication) leads(port uint16, to netip.AddrPort) bool {
 	return to == netip.AddrPortFrom(p.Target, p.TargetPort+(port-p.HostPort))
 }

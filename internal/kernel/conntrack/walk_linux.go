@@ -11,18 +11,17 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/errno"
 )
 
-// job says which entries of a family are to go.
+// job describes the entries of one family to delete.
 type job struct {
-	// exact filters match, together, exactly these connections. There are none if filters
-	// cannot express that, or if there would be too many.
+	// exact holds filters that together match exactly those entries. It is nil if filters cannot express that, or too
+	// many would be needed.
 	exact []filter
-	// rough matches these connections and others, and match reports whether one is among
-	// these.
+	// rough is a dump filter for a superset of the entries, and match selects the ones to delete.
 	rough filter
 	match func(*entry) bool
 }
 
-// forget carries out the job for each family that there is something of.
+// forget plans and runs a deletion job for each family that has items, and returns the number of deleted entries.
 func forget[T any](ctx context.Context, c *Conn, all families[T], plan func(things []T, count int) job) (deleted int, err error) {
 	if len(all[0])+len(all[1]) == 0 {
 		return 0, nil
@@ -64,13 +63,13 @@ func (c *Conn) carryOut(ctx context.Context, j job) (int, error) {
 	return deleted, cnm.Wrap("delete entries", explain(err))
 }
 
-// unknown reports whether the kernel says that it does not know filters, or not these.
+// unknown reports whether err means that the kernel does not support the filter.
 func unknown(err error) bool {
 	return errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EOPNOTSUPP)
 }
 
-// deleteFiltered deletes all that the filters are for. The kernel does not report how
-// many.
+// deleteFiltered deletes the entries that match the filters. The kernel reports no count, so it compares the table's
+// size before and after.
 func (c *Conn) deleteFiltered(ctx context.Context, filters []filter) (deleted int, err error) {
 	before, err := c.count(ctx)
 	if err != nil {
@@ -92,11 +91,10 @@ func (c *Conn) deleteFiltered(ctx context.Context, filters []filter) (deleted in
 	return max(before-after, 0), err
 }
 
-// read calls each with the entries that the filter is for, from the beginning after
-// restart. The entry is valid during the call. A kernel before 5.8 sends all of the
-// family, and so does one that refuses the filter.
+// read dumps the entries that match the filter and calls each for them. It calls restart whenever the dump starts over.
+// The entry is valid only during the call. Kernels before 5.8, and those that refuse the filter, send the whole family.
 func (c *Conn) read(ctx context.Context, f filter, restart func(), each func(*entry)) error {
-	var e entry // one for all: it would be an allocation for each
+	var e entry // reused, to avoid an allocation per entry
 	dump := func(f filter) error {
 		return retry(ctx, func() error {
 			restart()
@@ -115,8 +113,8 @@ func (c *Conn) read(ctx context.Context, f filter, restart func(), each func(*en
 	return err
 }
 
-// deleteNamed sends the requests in batches and returns how many entries are gone by
-// them. It is no error if some were gone already.
+// deleteNamed sends deletion requests in batches and returns how many entries they deleted. Entries that are already
+// gone are not an error.
 func (c *Conn) deleteNamed(ctx context.Context, requests [][]byte) (deleted int, err error) {
 	var refused error
 	for len(requests) > 0 {
@@ -151,8 +149,8 @@ func (c *Conn) count(ctx context.Context) (count int, err error) {
 	return count, explain(errors.Join(err, failed))
 }
 
-// explain gives a refusal its kind, if it has none. EINVAL is the kernel's word for a
-// subsystem that it does not have.
+// explain assigns an error kind to a kernel error that has none. EINVAL means that the kernel lacks the conntrack
+// netlink subsystem.
 func explain(err error) error {
 	var known *cnm.Error
 	switch {

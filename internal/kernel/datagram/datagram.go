@@ -1,5 +1,4 @@
-// Package datagram takes several datagrams from a UDP socket with one system call, and answers them with
-// another.
+// Package datagram reads a batch of UDP datagrams with one system call, and sends the replies with another.
 package datagram
 
 import (
@@ -9,27 +8,27 @@ import (
 )
 
 const (
-	// Largest is how long a datagram may be that is read whole, in bytes.
+	// Largest is the size in bytes of the largest datagram that is read without truncation.
 	Largest = 4096
-	// most is how many are read at once.
+	// most is the maximum number of datagrams in a batch.
 	most = 16
 )
 
-// Conn is a UDP socket that answers.
+// Conn is the UDP socket of a request-response server.
 type Conn interface {
-	// Exchange waits for datagrams and has each answered. An answer takes the place of out, which may
-	// grow; an empty one is not sent. Of a datagram that is longer than Largest the beginning is given.
-	// The error is net.ErrClosed after Close.
+	// Exchange waits for datagrams, calls answer for each, and sends the replies. answer appends its reply to out; an
+	// empty reply is not sent. Datagrams longer than Largest are truncated. After Close, Exchange returns
+	// net.ErrClosed.
 	Exchange(answer func(out, msg []byte, from netip.AddrPort) []byte) error
-	// WriteToUDPAddrPort sends an answer that was not there at once, from any goroutine.
+	// WriteToUDPAddrPort sends a delayed reply. It may be called from any goroutine.
 	WriteToUDPAddrPort(msg []byte, to netip.AddrPort) (int, error)
-	// SetReadDeadline ends the wait for datagrams at a time.
+	// SetReadDeadline sets the time at which Exchange stops waiting.
 	SetReadDeadline(time.Time) error
 	Close() error
 }
 
-// New uses the socket. One that has no descriptor, and any on other systems than Linux, takes a system call
-// for each datagram.
+// New wraps a socket in a Conn. Without a file descriptor, or on systems other than Linux, it makes one system call per
+// datagram.
 func New(conn net.PacketConn) Conn {
 	if c := newBursting(conn); c != nil {
 		return c
@@ -55,7 +54,7 @@ func (s *single) Exchange(answer func(out, msg []byte, from netip.AddrPort) []by
 	}
 	if out := answer(s.out[:0], s.in[:n], sender.AddrPort()); len(out) > 0 {
 		s.out = out
-		_, _ = s.WriteTo(out, from) // the sender asks again
+		_, _ = s.WriteTo(out, from) // the client retries
 	}
 	return nil
 }

@@ -18,12 +18,11 @@ type header struct {
 	length uint32
 }
 
-// burst is what a system call takes or gives. It is used only while there is traffic, so that a socket
-// that waits has no memory of its own.
+// burst holds the buffers for one recvmmsg and sendmmsg. It is pooled, so that an idle socket holds no buffers.
 type burst struct {
 	headers [most]header
 	vectors [most]unix.Iovec
-	names   [most]unix.RawSockaddrInet6 // has room for those of IPv4
+	names   [most]unix.RawSockaddrInet6 // also large enough for IPv4
 	in      [most][Largest]byte
 	out     [most][]byte
 }
@@ -93,7 +92,8 @@ func (c *bursting) Exchange(answer func(out, msg []byte, from netip.AddrPort) []
 	return c.send(b, answers)
 }
 
-// send gives up on a datagram that the kernel refuses, as for a client that has gone.
+// send sends the first answers replies in b. It skips any that the kernel refuses, for example because the client is
+// gone.
 func (c *bursting) send(b *burst, answers int) error {
 	for first := 0; first < answers; {
 		err := c.raw.Write(func(fd uintptr) bool {

@@ -6,5 +6,5 @@ import "net"
 
 func newBursting(net.PacketConn) Conn { return nil }
 
-// PathMTU returns zero: it is not known.
+// PathMTU returns zero, for unknown, on systems other than Linux.
 func PathMTU(net.Conn) int { return 0 }

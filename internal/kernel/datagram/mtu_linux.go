@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// PathMTU returns how large packets may be on the way that a connected UDP socket sends by, in bytes; zero if
-// that is not known. Nothing is sent.
+// PathMTU returns the kernel's path MTU for a connected UDP socket, in bytes, or zero if it is unknown. It sends
+// nothing.
 func PathMTU(conn net.Conn) int {
 	socket, ok := conn.(syscall.Conn)
 	if !ok {

@@ -1,4 +1,4 @@
-// Package echo asks whether packets from a namespace arrive somewhere, and come back (RFC 792, RFC 4443).
+// Package echo pings addresses from a network namespace, with ICMP echo requests (RFC 792, RFC 4443).
 package echo
 
 import (
@@ -19,35 +19,35 @@ import (
 )
 
 const (
-	// Limit is how long the other side may take to answer.
+	// Limit is the total time to wait for a reply.
 	Limit = 500 * time.Millisecond
-	// tries is how often a request is sent: one packet may be lost without that something is wrong.
+	// tries is how many times a request is sent, so that one lost packet does not count as a failure.
 	tries = 2
 	// steps divide the wait after each try. A stall of this process then uses up one step, not the whole
 	// limit, and answers that arrived meanwhile are still read.
 	steps = 5
-	// What is before the data of a request, in bytes: the headers of IP and ICMP.
+	// The combined size of the IP and ICMP headers in bytes, for IPv4 and IPv6.
 	headers4, headers6 = 28, 48
-	// longestPacket is what IP can carry.
+	// longestPacket is the maximum size of an IP packet.
 	longestPacket = 1<<16 - 1
-	// readBuffer holds the answers that arrive before the reader gets to run, in bytes.
+	// readBuffer is the socket's receive buffer size in bytes. It holds the replies that arrive before the reader runs.
 	readBuffer = 1 << 20
 )
 
-// Request is one to be answered.
+// Request is one ping.
 type Request struct {
 	To netip.Addr
-	// Size is the length of the whole packet, in bytes; a packet has its headers at least.
+	// Size is the length of the whole packet in bytes. Smaller values are raised to the size of the headers.
 	Size int
 }
 
-// Ask sends requests from a namespace, all at once, and returns how long the answer to each took; zero for one that was
-// not answered within Limit. An error means that nothing could be sent.
+// Ask sends the pings from a namespace, all at once, and returns each one's round-trip time, or zero if no reply came
+// within Limit. An error means that nothing could be sent.
 func Ask(ctx context.Context, namespace string, requests []Request) ([]time.Duration, error) {
 	return ask(ctx, namespace, requests, false)
 }
 
-// AskWhole is Ask with requests that must not be fragmented, whatever path MTU the kernel knows.
+// AskWhole is like Ask, but forbids fragmentation and ignores the kernel's cached path MTU.
 func AskWhole(ctx context.Context, namespace string, requests []Request) ([]time.Duration, error) {
 	return ask(ctx, namespace, requests, true)
 }
@@ -71,7 +71,7 @@ func ask(ctx context.Context, namespace string, requests []Request, whole bool) 
 	return out, errors.Join(errs...)
 }
 
-// asking is Ask for one family of addresses.
+// asking holds the state of an Ask call for one address family.
 type asking struct {
 	requests []Request
 	is6      bool
@@ -79,8 +79,8 @@ type asking struct {
 	id       int
 	conn     *net.IPConn
 
-	mu sync.Mutex // guards what follows
-	// sent has the time of each try, by the number that is in the packet.
+	mu sync.Mutex // guards the fields below
+	// sent holds the send time of each try, by ICMP sequence number.
 	sent     map[int]time.Time
 	answered []time.Duration
 	left     int
@@ -100,7 +100,7 @@ func (a *asking) run(ctx context.Context, namespace string) error {
 		return err
 	}
 	defer a.conn.Close()                 //nolint:errcheck // nothing to lose
-	_ = a.conn.SetReadBuffer(readBuffer) // the default works for fewer requests
+	_ = a.conn.SetReadBuffer(readBuffer) // on failure, the default buffer just holds fewer replies
 	if a.whole {
 		if err := dontFragment(a.conn, a.is6); err != nil {
 			return err
@@ -124,12 +124,12 @@ func (a *asking) run(ctx context.Context, namespace string) error {
 			}
 		}
 	}
-	_ = a.conn.SetDeadline(time.Now()) // it is open
+	_ = a.conn.SetDeadline(time.Now()) // cannot fail on an open socket
 	<-done
 	return nil
 }
 
-// send sends what was not answered yet. What cannot be sent is not answered.
+// send sends the requests that have no reply yet. A request that cannot be sent stays unanswered.
 func (a *asking) send(try int) {
 	kind := icmp.Type(ipv4.ICMPTypeEcho)
 	headers := headers4
@@ -155,7 +155,7 @@ func (a *asking) send(try int) {
 	}
 }
 
-// read takes answers until there are all, or the time is over.
+// read receives replies until all have arrived or the deadline passes.
 func (a *asking) read() {
 	reply, protocol := icmp.Type(ipv4.ICMPTypeEchoReply), 1
 	if a.is6 {
@@ -165,7 +165,7 @@ func (a *asking) read() {
 	for {
 		n, from, err := a.conn.ReadFrom(buffer)
 		if errors.Is(err, syscall.EMSGSIZE) {
-			continue // a router has refused a long request
+			continue // a router rejected a request as too large
 		}
 		if err != nil {
 			return
@@ -173,7 +173,7 @@ func (a *asking) read() {
 		now := time.Now()
 		answer, err := icmp.ParseMessage(protocol, buffer[:n])
 		if err != nil || answer.Type != reply {
-			continue // a raw socket has all packets
+			continue // a raw socket receives all ICMP packets
 		}
 		body, ok := answer.Body.(*icmp.Echo)
 		if !ok || body.ID != a.id {

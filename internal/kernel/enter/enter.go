@@ -1,21 +1,20 @@
-// Package enter runs a program inside the network namespace of a container, with files of
-// the container's, such as resolv.conf, in the place of the host's.
+// Package enter runs a command in a container's network namespace, with container files such as resolv.conf mounted
+// over the host's.
 //
-// The program is a child of this process. It gets a mount namespace of its own, in which
-// the files are bound over those of the host; other processes do not see that. On
-// systems other than Linux nothing can be run.
+// The command is a child of this process. It gets its own mount namespace, so other processes do not see those mounts.
+// On systems other than Linux nothing can be run.
 package enter
 
 import "os"
 
-// Place is where a program runs.
+// Place is the environment that a command runs in: a network namespace, bind mounts and a hostname.
 type Place struct {
-	// Namespace is the path of a network namespace; empty is that of this process.
+	// Namespace is the path of a network namespace. Empty means this process's own.
 	Namespace string
-	// Files are bound, each over the path that it is named for. The paths must exist. A
-	// symbolic link is followed: what it points to is covered.
+	// Files maps each target path to the file that is bind-mounted over it. The targets must exist. If a target is a
+	// symbolic link, the file that it points to is covered.
 	Files map[string]string
-	// Hostname, if not empty, is what the program sees as the host's name.
+	// Hostname, if not empty, is the hostname that the command sees.
 	Hostname string
 }
 
@@ -23,16 +22,16 @@ type Place struct {
 type Command struct {
 	Place
 
-	// Path is the program's, and Args its arguments, the first of which is its name.
+	// Path is the executable's path. Args are its arguments, starting with its name.
 	Path string
 	Args []string
-	// Env nil is the environment of this process, and an empty Dir is its folder.
+	// Env and Dir default to this process's environment and working directory.
 	Env []string
 	Dir string
-	// Stdin, Stdout and Stderr nil are /dev/null.
+	// Stdin, Stdout and Stderr default to /dev/null.
 	Stdin, Stdout, Stderr *os.File
-	// Started, if it is not nil, is called when the program runs.
+	// Started, if not nil, is called once the command has started.
 	Started func()
-	// Signals are passed on to the program until it ends. The channel is not closed.
+	// Signals are forwarded to the command until it exits. The channel must not be closed.
 	Signals <-chan os.Signal
 }

@@ -16,9 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/plainfile"
 )
 
-// Run runs a program and waits for its end. Its exit code is what a shell would say: 128
-// and the number of the signal if that ended it. An error means that it did not start.
-// When this process dies, the program is killed.
+// Run runs a command and waits for it to exit. As in a shell, the exit code is 128 plus the signal number if a signal
+// killed it. An error means that it did not start. The command is killed if this process dies.
 func Run(c Command) (code int, err error) {
 	command := &exec.Cmd{
 		Path: c.Path, Args: c.Args, Env: c.Env, Dir: c.Dir,
@@ -43,20 +42,19 @@ func Run(c Command) (code int, err error) {
 	return c.wait(command)
 }
 
-// Start is command.Start at a place. All else that a command can do is done to it as usual.
+// Start is like command.Start, but starts the command in the given Place. The command is otherwise used as usual.
 func Start(at Place, command *exec.Cmd) error {
 	if command.Err != nil {
 		return command.Err
 	}
 	started := make(chan error, 1)
 	go func() {
-		// The thread cannot leave the namespaces that it enters. Since the goroutine ends
-		// without unlocking it, the runtime throws it away.
+		// The thread cannot leave the namespaces again, so the goroutine exits without unlocking it and the runtime
+		// discards it.
 		runtime.LockOSThread()
 		if unix.Gettid() == unix.Getpid() {
-			// Other programs take the namespaces of this process's first thread for the
-			// process's own, so that thread must not change them. While this goroutine holds
-			// it, another goroutine cannot get it.
+			// Other programs treat the main thread's namespaces as the process's, so it must not change them. Keep it
+			// locked while Start runs again, which forces that call onto another thread.
 			err := Start(at, command)
 			runtime.UnlockOSThread()
 			started <- err
@@ -80,7 +78,7 @@ func Start(at Place, command *exec.Cmd) error {
 	return <-started
 }
 
-// awaitEnd returns when a child has ended, and leaves its exit code to who waits for it.
+// awaitEnd blocks until a child exits, without reaping it.
 func awaitEnd(pid int) {
 	for {
 		err := unix.Waitid(unix.P_PID, pid, nil, unix.WEXITED|unix.WNOWAIT, nil)
@@ -90,14 +88,14 @@ func awaitEnd(pid int) {
 	}
 }
 
-// wait passes signals on until the program ends.
+// wait forwards signals to the command until it exits, and returns its exit code.
 func (c *Command) wait(command *exec.Cmd) (int, error) {
 	ended := make(chan error, 1)
 	go func() { ended <- command.Wait() }()
 	for {
 		select {
 		case s := <-c.Signals:
-			// A program that ends at this moment needs it no more.
+			// This fails only if the command has just exited.
 			_ = command.Process.Signal(s)
 		case err := <-ended:
 			var exit *exec.ExitError
@@ -113,7 +111,7 @@ func (c *Command) wait(command *exec.Cmd) (int, error) {
 	}
 }
 
-// enter moves the calling thread to the place, for good.
+// enter permanently moves the calling thread into the network namespace, and sets up the mounts and the hostname.
 func (c Place) enter() error {
 	if c.Namespace != "" {
 		namespace, err := netns.Open(c.Namespace)
@@ -129,7 +127,7 @@ func (c Place) enter() error {
 		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 			return errno.Wrap("create mount namespace", err)
 		}
-		// What is mounted on the host later is still seen; what is bound here is not seen there.
+		// Later mounts on the host still propagate here, but ours do not propagate to the host.
 		if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
 			return errno.Wrap("isolate mounts from the host", err)
 		}
@@ -149,8 +147,8 @@ func (c Place) enter() error {
 	return errno.Wrap("set hostname", unix.Sethostname([]byte(c.Hostname)))
 }
 
-// bind mounts a regular file over another. The container may have put something else in its
-// place: a pipe would have the program wait, and a link could lead it to a file of the host.
+// bind bind-mounts source over target, if source is a regular file. The container may have replaced it: a FIFO would
+// block the command, and a symbolic link could expose a host file.
 func bind(source, target string) error {
 	folder, err := plainfile.OpenFolder(filepath.Dir(source), false)
 	if err != nil {

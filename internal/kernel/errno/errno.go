@@ -10,8 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Kind returns the kind of error that a caller can act on; Internal for what is not a
-// system call's.
+// Kind maps the errno in err to an error kind. It returns Internal for any other error.
 func Kind(err error) cnm.Kind {
 	for _, c := range []struct {
 		errno syscall.Errno
@@ -51,8 +50,8 @@ func Kind(err error) cnm.Kind {
 	return cnm.Internal
 }
 
-// Wrap gives err its kind, and says what is missing where permission is. A nil err
-// stays nil.
+// Wrap adds op and an error kind to err, and a hint if privileges, a newer kernel or a writable mount are needed. It
+// returns nil if err is nil.
 func Wrap(op string, err error) error {
 	if err == nil {
 		return nil

@@ -42,7 +42,8 @@ func (a *attributes) name(text string) *attributes {
 	return a
 }
 
-// call is bpf(2). The verifier gives up with EAGAIN when a signal arrives, as those of Go's scheduler do.
+// call invokes bpf(2). It retries on EAGAIN, which the verifier returns when a signal arrives, such as one from Go's
+// scheduler.
 func (a *attributes) call(command uintptr) (int, error) {
 	defer a.pinner.Unpin()
 	const attempts = 10
@@ -66,7 +67,7 @@ func withLockedMemory(create func() (int, error)) (int, error) {
 	if !errors.Is(err, unix.EPERM) || unix.Prlimit(0, unix.RLIMIT_MEMLOCK, &unlimited, &before) != nil {
 		return fd, err
 	}
-	if before != unlimited { // or else another call has lifted it, and restores it
+	if before != unlimited { // otherwise a concurrent call has lifted the limit and will restore it
 		defer unix.Setrlimit(unix.RLIMIT_MEMLOCK, &before) //nolint:errcheck // lowering a limit needs no privilege
 	}
 	return create()
@@ -84,7 +85,7 @@ func createMap(name string, kind, keySize, valueSize, entries, flags uint32) (in
 	return fd, nil
 }
 
-// onElement runs a command that takes a key and a value. An update creates or replaces.
+// onElement runs a bpf(2) command that takes a map key and value. An update creates or replaces the element.
 func onElement(command uintptr, fd int, key, value []byte) error {
 	_, err := begin(uint32(fd), 0).pointer(key).pointer(value).call(command)
 	return err
@@ -127,7 +128,7 @@ func load(name string, program asm.Instructions) (int, error) {
 	return fd, nil
 }
 
-// describe returns the id of a program, and those of its first two maps in the order in which it uses them.
+// describe returns the ID of a program, and the IDs of its first two maps in order of use.
 func describe(program int) (id uint32, maps [2]uint32, err error) {
 	const idOffset, countOffset = 4, 52 // in struct bpf_prog_info; the pointer to the ids follows their count
 	ids := make([]byte, 4*len(maps))

@@ -27,18 +27,18 @@ const (
 // Entry is a row of the table of members. A container's address has two: one by its port, for what it sends, and one by the bridge,
 // for what it receives.
 type Entry struct {
-	// Link is the index of the member, and Bridge that of its bridge; zero for the bridge itself.
+	// Link is the member's interface index, and Bridge its bridge's. Bridge is zero in the entry of a bridge itself.
 	Link, Bridge int
-	// MAC and Address are zero where any will do.
+	// MAC and Address are zero to match any.
 	MAC      netstate.MAC
 	Address  netip.Addr
 	Receiver bool
 	TCPOnly  bool
-	// Direct delivers to the other end of a veth pair, past the port's queue.
+	// Direct delivers straight to the veth's peer, bypassing the port's qdisc.
 	Direct bool
 }
 
-// Entries returns those of a link. A tunnel also needs a [Remote] for each MAC address behind it.
+// Entries returns the table entries for a link. A tunnel also needs a [Remote] for each MAC address behind it.
 func Entries(f netstate.FastPath, link, bridge int) (out []Entry) {
 	if len(f.Addresses) == 0 {
 		return []Entry{{Link: link, Bridge: bridge}}
@@ -53,7 +53,7 @@ func Entries(f netstate.FastPath, link, bridge int) (out []Entry) {
 	return out
 }
 
-// Remote leads the frames for a MAC address to a tunnel.
+// Remote returns the entry that sends the frames for a MAC address to a tunnel.
 func Remote(mac netstate.MAC, tunnel, bridge int) Entry {
 	return Entry{Link: tunnel, Bridge: bridge, MAC: mac, Receiver: true}
 }

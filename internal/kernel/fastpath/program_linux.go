@@ -39,12 +39,12 @@ const (
 	longest    = ethernet + headerIPv6 + headerTCP
 )
 
-// The stack. The keys of sender and receiver, followed by the ports, are the key of a flow.
+// Offsets in the programs' stack frame. The sender's key, the receiver's key and the ports together form a flow's key.
 const (
 	atSender   = -64
 	atReceiver = atSender + keySize
 	atPorts    = atReceiver + keySize
-	atScratch  = -96 // a key
+	atScratch  = -96 // a temporary key
 	atTime     = -104
 	atHeaders  = -182 // aligns the IP header
 	flowSize   = 2*keySize + 4
@@ -54,14 +54,15 @@ const (
 const (
 	skb       = asm.R6
 	protocol  = asm.R7
-	flags     = asm.R8 // of both members
+	flags     = asm.R8 // the sender's and receiver's flags, combined
 	otherLink = asm.R9
 )
 
-// probe, in a packet's tc_index, asks the learner to note its flow. Forging it gains nothing: the packet has been delivered.
+// probe is the tc_index value that asks the learner to record a packet's flow. Forging it gains nothing, since the
+// packet has already been delivered.
 const probe = 0x6c6e
 
-// Labels.
+// Jump labels.
 const (
 	toBridge = "full path"
 	parsed   = "parsed"
@@ -74,7 +75,7 @@ func label(name string, c code) code {
 	return c
 }
 
-// asLoaded returns the value that a load of a number in network order yields.
+// asLoaded returns the value that a native load of a big-endian 16-bit field yields.
 func asLoaded(value uint16) int32 {
 	return int32(binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, value)))
 }
@@ -97,8 +98,8 @@ func zero(offset, length int16) code {
 // unlessHas jumps if the frame, whose length is in R3, is shorter than length.
 func unlessHas(length int32, target string) code { return code{asm.JLT.Imm(asm.R3, length, target)} }
 
-// copyHeaders leaves the address of a copy of the frame's beginning in R2, and its length in R3. Reading the frame in place would
-// need bpf_skb_pull_data for headers in pages, which reallocates those of every TCP segment.
+// copyHeaders copies the start of the frame, and leaves the copy's address in R2 and its length in R3. Reading the
+// frame in place would need bpf_skb_pull_data for headers in pages, which reallocates the headers of every TCP segment.
 func copyHeaders() code {
 	return slices.Concat(zero(atHeaders-2, longest+6), code{
 		asm.LoadMem(asm.R4, skb, skbLength, asm.Word),
@@ -118,8 +119,8 @@ func copyHeaders() code {
 	}, stackAddress(asm.R2, atHeaders))
 }
 
-// parse fills both keys but for their links, the ports, and the register protocol. It goes on at the label parsed with UDP, and
-// TCP without SYN. IPv4 options, fragments, IPv6 extension headers and VLAN tags take the full path.
+// parse fills in both keys except their link indexes, the ports, and the protocol register. UDP, and TCP without SYN,
+// continue at the label parsed. IPv4 options, fragments, IPv6 extension headers and VLAN tags take the full path.
 func parse() code {
 	const versionAndLength, moreFragmentsAndOffset = 0x45, 0x3fff
 	return slices.Concat(
@@ -140,7 +141,8 @@ func parse() code {
 		parseFamily(familyIPv6, 6, 8, 16, headerIPv6))
 }
 
-// parseFamily takes offsets in the IP header, where the destination follows the source.
+// parseFamily emits the part of parse for one IP version. The offsets are relative to the IP header, in which the
+// destination follows the source.
 func parseFamily(family int64, protocolAt, sourceAt, addressSize, headerSize int16) code {
 	transport := ethernet + headerSize
 	return slices.Concat(
@@ -161,12 +163,13 @@ func stackAddress(to asm.Register, offset int32) code {
 	return code{asm.Mov.Reg(to, asm.RFP), asm.Add.Imm(to, offset)}
 }
 
-// lookUp leaves a pointer to the value, or zero, in R0.
+// lookUp emits a map lookup, which leaves a pointer to the value, or zero, in R0.
 func lookUp(table int, key int32) code {
 	return slices.Concat(code{asm.LoadMapPtr(asm.R1, table)}, stackAddress(asm.R2, key), code{asm.FnMapLookupElem.Call()})
 }
 
-// lookUpPart looks for a member by the link of a key and length bytes at an offset in it, and takes the full path without one.
+// lookUpPart emits a member lookup with a partial key: the link index, plus length bytes at offset. If there is no such
+// member, it jumps to the full path.
 func lookUpPart(members int, key, offset, length int16) code {
 	return slices.Concat(zero(atScratch, keySize), move(asm.RFP, atScratch, asm.RFP, key, 4, asm.Word),
 		move(asm.RFP, atScratch+offset, asm.RFP, key+offset, length, asm.Half),
@@ -176,7 +179,7 @@ func lookUpPart(members int, key, offset, length int16) code {
 // fullPath ends a program with TC_ACT_UNSPEC, which leaves the frame to further filters.
 func fullPath() code { return code{asm.Mov.Imm(asm.R0, -1).WithSymbol(toBridge), asm.Return()} }
 
-// forwarder is the program for what a port receives.
+// forwarder returns the program for the tc ingress of ports.
 func forwarder(members, flows int) code {
 	return slices.Concat(
 		code{asm.Mov.Reg(skb, asm.R1)}, parse(),
@@ -195,7 +198,7 @@ func forwarder(members, flows int) code {
 			asm.LoadMem(asm.R1, skb, skbLink, asm.Word),
 			asm.JEq.Reg(otherLink, asm.R1, toBridge),
 		},
-		// The bridge takes part, in this family.
+		// The bridge itself must be a member for this address family.
 		lookUpPart(members, atReceiver, keyFamily, 2),
 		code{
 			asm.JEq.Imm(protocol, unix.IPPROTO_TCP, "redirect"),
@@ -205,7 +208,7 @@ func forwarder(members, flows int) code {
 		lookUp(flows, atSender),
 		code{
 			asm.JEq.Imm(asm.R0, 0, "probe"),
-			asm.LoadMem(protocol, asm.R0, 0, asm.DWord), // which is not needed any more
+			asm.LoadMem(protocol, asm.R0, 0, asm.DWord), // reuse the register; the protocol is no longer needed
 			asm.FnKtimeGetNs.Call(),
 			asm.Sub.Reg(asm.R0, protocol),
 			asm.JGT.Imm(asm.R0, int32(FlowTime), "probe"),
@@ -217,7 +220,7 @@ func forwarder(members, flows int) code {
 			asm.FnRedirect.Call(),
 			asm.Return(),
 
-			// What a veth would do on the way.
+			// Clear the mark and set the packet type, as crossing a veth would.
 			asm.StoreMem(skb, skbMark, asm.R2, asm.Word).WithSymbol("direct"),
 			asm.Mov.Reg(asm.R1, skb),
 			asm.Mov.Imm(asm.R2, unix.PACKET_HOST),
@@ -232,7 +235,8 @@ func forwarder(members, flows int) code {
 		}, fullPath())
 }
 
-// learner is the program for what a port sends. It names the table of members only so that another process can find it.
+// learner returns the program for the tc egress of ports, which records UDP flows. It refers to the member table only
+// so that another process can find that map.
 func learner(members, flows int) code {
 	return slices.Concat(
 		code{

@@ -8,13 +8,15 @@ import (
 )
 
 const (
-	// mostEntries takes 1 MiB of buckets. A member that finds no room takes the full path.
+	// mostEntries is the capacity of the member table, whose buckets take 1 MiB. A member that does not fit takes the
+	// full path.
 	mostEntries = 1 << 16
-	// mostFlows takes about 1 MiB. The least recently used flow makes room, and its next datagram takes the full path.
+	// mostFlows is the capacity of the flow map, about 1 MiB. When it is full the least recently used flow is evicted,
+	// and its next datagram takes the full path.
 	mostFlows = 1 << 13
 )
 
-// Program is a loaded program.
+// Program is a loaded eBPF program.
 type Program struct {
 	FD int
 	ID uint32
@@ -23,7 +25,7 @@ type Program struct {
 // Table is the maps and programs of one host. It is not safe for concurrent use.
 type Table struct {
 	members, flows     int
-	learner, forwarder Program // the latter has no ID until it is needed
+	learner, forwarder Program // the forwarder's ID is zero until it is needed
 }
 
 // New creates an empty table and loads both programs. It needs CAP_BPF and CAP_NET_ADMIN outside user namespaces.
@@ -46,7 +48,8 @@ func New() (*Table, error) {
 	return t, nil
 }
 
-// Open returns the table of a learner that an earlier process of this [Version] has loaded. It needs CAP_SYS_ADMIN.
+// Open opens the table that an earlier process of the same [Version] created, given the ID of its learner program. It
+// needs CAP_SYS_ADMIN.
 func Open(learnerID uint32) (*Table, error) {
 	t := &Table{members: -1, flows: -1, learner: Program{ID: learnerID}, forwarder: Program{FD: -1}}
 	var maps [2]uint32
@@ -78,7 +81,8 @@ func identify(fd int, err error) (Program, error) {
 // Learner returns the program for the egress of ports.
 func (t *Table) Learner() Program { return t.learner }
 
-// Forwarder returns the program for their ingress: the attached one if that uses this table, or else a new one.
+// Forwarder returns the program for the ingress of ports: the attached one if it uses this table, or else a newly
+// loaded one.
 func (t *Table) Forwarder(attached func() (id uint32, err error)) (Program, error) {
 	if t.forwarder.ID != 0 {
 		return t.forwarder, nil
@@ -113,7 +117,7 @@ func (t *Table) Uses(forwarderID uint32) bool {
 	return true
 }
 
-// Put adds entries, or replaces those with the same keys. A full table is unix.E2BIG.
+// Put adds entries, or replaces those with the same keys. It returns unix.E2BIG if the table is full.
 func (t *Table) Put(entries ...Entry) error {
 	for _, e := range entries {
 		key, value := e.encode()
@@ -164,11 +168,11 @@ func (t *Table) All() (map[int][]Entry, error) {
 	}
 }
 
-// Close releases the descriptors. Attached programs go on.
+// Close releases the descriptors. Attached programs keep running.
 func (t *Table) Close() {
 	for _, fd := range []int{t.members, t.flows, t.learner.FD, t.forwarder.FD} {
 		if fd >= 0 {
-			_ = unix.Close(fd) // closing these reports nothing
+			_ = unix.Close(fd) // closing a BPF descriptor reports no useful error
 		}
 	}
 }

@@ -1,6 +1,5 @@
-// Package filelock excludes other processes by a lock on a file (flock(2)). Waiting
-// processes get the lock in the order of coming, as soon as it is free and without
-// polling. When a process ends, however it ends, its lock is free.
+// Package filelock provides an exclusive lock between processes, using flock(2). Waiting processes get the lock in
+// order of arrival, without polling. The lock is released when its holder exits, however that happens.
 //
 // On systems other than Linux every function returns an error of kind Unsupported.
 package filelock

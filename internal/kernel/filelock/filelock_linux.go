@@ -12,14 +12,14 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/errno"
 )
 
-// Lock is a lock that is held. Release gives it up; the end of the process does too.
+// Lock is a held file lock. It lasts until Release is called or the process exits.
 type Lock struct{ file *os.File }
 
-// Acquire waits for the lock of the file at path, which is made with mode 0600 if it is
-// missing. When ctx ends before, the error is of kind Timeout.
+// Acquire waits for the lock on the file at path, which it creates with mode 0600 if needed. If ctx is done first, it
+// returns a Timeout error.
 //
-// The kernel has no way to give up waiting for such a lock. A goroutine goes on to wait
-// then, and lets the lock go as soon as it has it; it ends with the process at the latest.
+// A blocked flock call cannot be cancelled. After a timeout a goroutine keeps waiting, at most until the process exits,
+// and releases the lock as soon as it gets it.
 func Acquire(ctx context.Context, path string) (*Lock, error) {
 	op := fmt.Sprintf("lock %q", path)
 	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
@@ -33,7 +33,7 @@ func Acquire(ctx context.Context, path string) (*Lock, error) {
 	if !errors.Is(err, unix.EWOULDBLOCK) {
 		return nil, errno.Wrap(op, errors.Join(err, file.Close()))
 	}
-	acquired := make(chan error) // not buffered: the lock is handed over or let go
+	acquired := make(chan error) // unbuffered, so that the lock is either received or released
 	go func() {
 		err := flock(file, unix.LOCK_EX)
 		select {
@@ -62,5 +62,5 @@ func flock(file *os.File, how int) error {
 	}
 }
 
-// Release lets the next in.
+// Release releases the lock.
 func (l *Lock) Release() error { return errno.Wrap("release lock", l.file.Close()) }

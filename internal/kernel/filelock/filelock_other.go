@@ -11,7 +11,7 @@ import (
 
 var errUnsupported = cnm.E("lock", cnm.Unsupported, errors.New("file locks are for Linux, as are the networks behind them"))
 
-// Lock is a lock that is held; there is none.
+// Lock is a held file lock. None can be acquired on this system.
 type Lock struct{}
 
 // Acquire returns Unsupported.

@@ -12,8 +12,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// call calls a method of firewalld and stores what it answers. It never makes the bus
-// start firewalld: whether it runs is the operator's choice.
+// call calls a firewalld method and stores the reply in answer. It never lets the bus auto-start firewalld, since
+// running it is the operator's choice.
 func (c *Client) call(ctx context.Context, limit time.Duration, path dbus.ObjectPath, method string, answer any, args ...any) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -24,7 +24,7 @@ func (c *Client) call(ctx context.Context, limit time.Duration, path dbus.Object
 	return call.Store(answer)
 }
 
-// explain gives the error of a call its kind, and says what can be done about it.
+// explain adds an error kind and advice to the error of a D-Bus call.
 func (c *Client) explain(what string, err error) error {
 	if err == nil {
 		return nil
@@ -63,9 +63,8 @@ func classifyCode(code string) (kind cnm.Kind, hint string) {
 	case code == codePanicMode:
 		return cnm.Unavailable, `end the panic mode with "firewall-cmd --panic-off"`
 	case code == codeCommandFailed:
-		// After it was killed, firewalld starts on top of the rules it had, and then cannot
-		// delete some (seen with 1.3.3). When firewalld ends in order, it deletes its
-		// rules.
+		// After being killed, firewalld starts on top of its old rules and then fails to delete some (seen with 1.3.3).
+		// A clean shutdown deletes them.
 		return cnm.Unavailable, `"systemctl restart firewalld" rebuilds its rules`
 	case code == codeAccessDenied, code == codeNotAuthorized:
 		return cnm.Forbidden, `firewalld is locked down: "firewall-cmd --lockdown-off", or put this program on the allow list, then "firewall-cmd --reload"`
@@ -75,8 +74,8 @@ func classifyCode(code string) (kind cnm.Kind, hint string) {
 	return cnm.Unavailable, `see "journalctl -u firewalld"`
 }
 
-// shorten keeps the first line of an answer of firewalld: after it may come all the
-// rules that it tried, which are in its log.
+// shorten truncates a firewalld error to its first line. The rest may list all the rules that it tried, which are also
+// in its log.
 func shorten(err error) error {
 	var answer dbus.Error
 	if !errors.As(err, &answer) || len(answer.Body) == 0 {
@@ -90,7 +89,7 @@ func shorten(err error) error {
 	return dbus.Error{Name: answer.Name, Body: []any{line}}
 }
 
-// code returns that of an error of firewalld; for any other error it is empty.
+// code returns the error code of a firewalld exception, or "" for any other error.
 func code(err error) string {
 	var answer dbus.Error
 	if !errors.As(err, &answer) || answer.Name != errorFirewalld || len(answer.Body) == 0 {
@@ -101,7 +100,7 @@ func code(err error) string {
 	return code
 }
 
-// temporary reports whether the same call may succeed later by itself.
+// temporary reports whether retrying the call may succeed.
 func temporary(err error) bool {
 	return errors.Is(err, cnm.Timeout) || errors.Is(err, cnm.Unavailable)
 }

@@ -14,57 +14,53 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// DefaultTimeout is how long firewalld may take to answer one call. When it starts or
-// reloads, and answers no other call meanwhile, it may take reloadFactor times as long.
+// DefaultTimeout is how long firewalld may take to answer one call. While it starts or reloads it answers nothing, and
+// is allowed reloadFactor times as long.
 const DefaultTimeout = 5 * time.Second
 
 const reloadFactor = 6
 
-// Options say where firewalld is.
+// Options configures Open.
 type Options struct {
-	// Address is that of the bus, in the form of the D-Bus specification. Empty means
-	// the one in DBUS_SYSTEM_BUS_ADDRESS, or else the usual one of the system bus.
+	// Address is the D-Bus address. Empty means DBUS_SYSTEM_BUS_ADDRESS, or else the system bus's default.
 	Address string
-	// Timeout is the limit of one call. Zero means DefaultTimeout.
+	// Timeout limits each call. Zero means DefaultTimeout.
 	Timeout time.Duration
-	// Log gets errors after a reload or a restart, which have no caller to return to.
-	// Nil means that they are dropped.
+	// Log receives errors that follow a reload or restart, which have no caller to return to. If it is nil, they are
+	// discarded.
 	Log *slog.Logger
 }
 
-// Client keeps links in our zone of firewalld. While firewalld does not run, it is
-// dormant: it only remembers the links, and puts them in when firewalld appears. It is
-// safe for concurrent use.
+// Client keeps links in our firewalld zone. While firewalld is not running, the client only remembers the links, and
+// adds them once it starts. It is safe for concurrent use.
 type Client struct {
 	timeout time.Duration
 	log     *slog.Logger
 	conn    *dbus.Conn // nil without a bus
 
-	// closing ends when the client is closed.
+	// closing is cancelled when the client is closed.
 	closing context.Context
 	cancel  context.CancelFunc
 	done    sync.WaitGroup
 
 	reloaded chan struct{}
 	running  atomic.Bool
-	// echo says that the next signal of a reload is the answer to our own. It belongs
-	// to Open, and after that to the goroutine that follows firewalld.
+	// echo is set if the next Reloaded signal comes from our own reload. Only Open uses it, and after that only the
+	// follow goroutine.
 	echo bool
 
-	// turn holds a token while a call about links is under way, and guards what
-	// follows. It is a lock that can be waited for with a context.
+	// turn is a lock that can be awaited with a context. It is held during calls about links, and guards the fields
+	// below.
 	turn  chan struct{}
 	links map[string]struct{}
 	// trouble is the reason why a running firewalld could not be set up.
 	trouble error
 }
 
-// Open connects to firewalld, and makes zone and policy where they are missing, which
-// takes one reload of firewalld; its runtime configuration is put back after that. It is
-// no error if there is no bus, or no firewalld on it:
-// the client is dormant then, and without a bus it remains so. It is an error if
-// there is a firewalld that refuses or does not answer: Timeout, Unavailable, Forbidden
-// or Unsupported. The context is for opening alone.
+// Open connects to firewalld and creates the zone and policy if they are missing. That needs one reload of firewalld,
+// after which its runtime configuration is restored. A missing bus or firewalld is not an error: the client then stays
+// idle, permanently if there is no bus. If firewalld refuses or does not answer, Open returns Timeout, Unavailable,
+// Forbidden or Unsupported. ctx applies only to opening.
 func Open(ctx context.Context, options Options) (*Client, error) {
 	c := &Client{
 		timeout:  cmp.Or(options.Timeout, DefaultTimeout),
@@ -109,20 +105,19 @@ func (c *Client) open(ctx context.Context, address string) error {
 	return nil
 }
 
-// Reloaded returns the channel that is written to after firewalld reloaded or started,
-// when the links are back in the zone, or when firewalld has refused that. It holds one
-// signal: several reloads may cause one signal. It is never closed.
+// Reloaded returns a channel that receives a value after firewalld has reloaded or started, once the links are back in
+// the zone or firewalld has refused them. Several reloads may be merged into one value. The channel is never closed.
 func (c *Client) Reloaded() <-chan struct{} { return c.reloaded }
 
-// Running reports whether firewalld runs and has what we want it to have.
+// Running reports whether firewalld is running and our zone and policy are set up.
 func (c *Client) Running() bool { return c.running.Load() }
 
-// Close stops following firewalld. The links stay in the zone: the containers behind
-// them go on. The client is of no use after that; closing it again is no error.
+// Close disconnects from firewalld. The links stay in the zone, because their containers keep running. The client
+// cannot be used afterwards, but may be closed again.
 func (c *Client) Close() error {
 	c.cancel()
 	if c.conn != nil {
-		// Nothing is lost with the connection: each call was answered or given up.
+		// Every call has finished or been abandoned, so closing loses nothing.
 		_ = c.conn.Close()
 	}
 	c.done.Wait()
@@ -130,7 +125,7 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// take acquires the token.
+// take acquires c.turn. It fails if ctx is done or the client is closed.
 func (c *Client) take(ctx context.Context) error {
 	if c.closing.Err() != nil {
 		return errClosed()

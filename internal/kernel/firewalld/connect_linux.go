@@ -13,12 +13,12 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// usualAddress is that of the system bus where nothing else is set. The specification
-// has /var/run, which is a link to /run or the other way round.
+// usualAddress is the default address of the system bus. The specification says /var/run, which is the same directory
+// as /run.
 const usualAddress = "unix:path=/run/dbus/system_bus_socket"
 
-// connect returns the connection to the bus; none, and no error, where there is no bus.
-// It returns in time even if the bus accepts the connection and never answers.
+// connect connects to the bus, or returns nil and no error if there is none. It times out even if the bus accepts the
+// connection and never answers.
 func (c *Client) connect(ctx context.Context, address string) (*dbus.Conn, error) {
 	address = cmp.Or(address, os.Getenv("DBUS_SYSTEM_BUS_ADDRESS"), usualAddress)
 	type result struct {
@@ -26,8 +26,8 @@ func (c *Client) connect(ctx context.Context, address string) (*dbus.Conn, error
 		err  error
 	}
 	results := make(chan result, 1)
-	// Close ends this, but does not wait for it: connecting to a bus that is at its
-	// limit of connections can take any time.
+	// Close cancels this goroutine without waiting for it: connecting to a bus that is at its connection limit can
+	// block indefinitely.
 	go func() {
 		conn, err := dbus.Connect(address, dbus.WithContext(c.closing), dbus.WithSignalHandler(dbus.NewSequentialSignalHandler()))
 		results <- result{conn, err}
@@ -51,7 +51,7 @@ func checkConnect(address string, err error) error {
 	}
 }
 
-// listen asks the bus for the signals that follow understands.
+// listen subscribes to the D-Bus signals that follow handles.
 func (c *Client) listen(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -64,7 +64,7 @@ func (c *Client) listen(ctx context.Context) error {
 	return c.explain("listen to the bus", err)
 }
 
-// present asks the bus whether there is a firewalld.
+// present reports whether firewalld is on the bus.
 func (c *Client) present(ctx context.Context) (present bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -72,9 +72,8 @@ func (c *Client) present(ctx context.Context) (present bool, err error) {
 	return present, c.explain("ask the bus for "+service, err)
 }
 
-// stillThere distinguishes an error of firewalld from one that only says that
-// firewalld, or the bus, went away meanwhile: that is no error, as its rules went with
-// it.
+// stillThere reports whether firewalld is still on the bus. If it or the bus is gone, a failed call is not an error,
+// since its rules are gone too.
 func (c *Client) stillThere() bool {
 	present, err := c.present(c.closing)
 	return present || err != nil && c.conn.Connected()

@@ -1,19 +1,14 @@
-// Package firewalld makes a running firewalld accept the packets that our own packet
-// filter accepts.
+// Package firewalld makes a running firewalld accept the packets that our own firewall accepts.
 //
-// The kernel asks every table on a hook, and a packet lives only if all of them accept
-// it. firewalld's table rejects what is forwarded between links that none of its zones
-// and policies allow, so an accept of ours is not enough. This package therefore keeps
-// in firewalld a zone with the target ACCEPT that holds our bridges, and a policy with
-// the target ACCEPT for what is forwarded to that zone from anywhere. With them
-// firewalld has no opinion about our bridges, and our own table alone decides.
+// A packet must be accepted by every table on a netfilter hook. firewalld rejects forwarded packets that none of its
+// zones and policies allow, so our accept is not enough. This package therefore gives firewalld a zone for our bridges,
+// and a policy for traffic forwarded to that zone from anywhere, both with the target ACCEPT. Our own table then
+// decides alone.
 //
-// Zone and policy are in firewalld's permanent configuration, which is the only place
-// where they can be made; the links are in the zone at run time only, as they come and
-// go with networks. firewalld forgets those when it restarts, so the client puts them
-// back, and then signals it: the packet filter restores then what firewalld may have
-// flushed.
+// The zone and policy are in firewalld's permanent configuration, the only place where they can be created. The links
+// are added at run time only, since they come and go with networks. firewalld forgets them when it restarts, so the
+// client adds them again and then signals its user, which restores any rules that firewalld flushed.
 //
-// All of it is over D-Bus (https://firewalld.org/documentation/man-pages/firewalld.dbus.html).
-// On systems other than Linux the package is empty.
+// All calls use D-Bus (https://firewalld.org/documentation/man-pages/firewalld.dbus.html). On systems other than Linux
+// the package is empty.
 package firewalld

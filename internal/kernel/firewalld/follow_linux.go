@@ -8,23 +8,23 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// Waits between attempts to set firewalld up: each doubles the last.
+// Bounds of the exponential backoff between attempts to set up firewalld.
 const (
 	firstWait   = 250 * time.Millisecond
 	longestWait = time.Minute
 )
 
-// news is the meaning of a signal about firewalld.
+// news is what a D-Bus signal says about firewalld.
 type news int
 
 const (
 	nothing news = iota
 	gone
-	fresh // it started, or has forgotten its links in a reload
+	fresh // firewalld started or reloaded, and has lost our links
 	echo  // the reload that we asked for
 )
 
-// follow acts on the bus's signals until it is gone or the client is closed.
+// follow handles D-Bus signals until the bus connection or the client is closed.
 func (c *Client) follow(signals <-chan *dbus.Signal) {
 	retry := backoff.Backoff{First: firstWait, Max: longestWait}
 	var again <-chan time.Time
@@ -59,7 +59,7 @@ func (c *Client) follow(signals <-chan *dbus.Signal) {
 			continue
 		}
 		if err == nil && !c.Running() {
-			continue // it is gone again, as the next signal will say
+			continue // firewalld has stopped again, as the next signal will say
 		}
 		if err != nil {
 			c.log.Error("firewalld is not set up, and rejects traffic to containers", "error", err)
@@ -90,7 +90,7 @@ func (c *Client) read(signal *dbus.Signal) news {
 	return nothing
 }
 
-// sleep makes the client dormant.
+// sleep records that firewalld is not running.
 func (c *Client) sleep() {
 	c.running.Store(false)
 	if c.take(c.closing) == nil {
@@ -99,7 +99,7 @@ func (c *Client) sleep() {
 	}
 }
 
-// signal signals a reload, unless one is still to be read.
+// signal notifies the Reloaded channel, unless a notification is already pending.
 func (c *Client) signal() {
 	select {
 	case c.reloaded <- struct{}{}:

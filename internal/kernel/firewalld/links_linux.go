@@ -10,14 +10,12 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// longestName is that of a link without the closing zero: IFNAMSIZ - 1 (linux/if.h).
+// longestName is the maximum length of a link name: IFNAMSIZ - 1 (linux/if.h).
 const longestName = 15
 
-// Add remembers the links, and puts them in the zone if firewalld runs, out of any other
-// zone that they are in. A link need not exist yet. Links that are in the zone already
-// are no error. A name that firewalld cannot take is Invalid, and then none is
-// remembered; after any other error all are, and Add can be repeated. It is an error if
-// firewalld runs and does not do it: Timeout, Unavailable, Forbidden, ...
+// Add remembers the links and, if firewalld is running, moves them into our zone from any other. A link need not exist
+// yet, and may already be in the zone. If a name is not valid for firewalld, Add returns Invalid and remembers none.
+// After any other error (Timeout, Unavailable, Forbidden, ...) all are remembered, and Add can be retried.
 func (c *Client) Add(ctx context.Context, links ...string) error {
 	for _, link := range links {
 		if err := check(link); err != nil {
@@ -37,9 +35,8 @@ func (c *Client) Add(ctx context.Context, links ...string) error {
 	return c.whileRunning(ctx, "add to firewalld", c.putIn, links)
 }
 
-// Remove forgets the links, and takes them out of the zone if firewalld runs. Links that
-// are not in the zone are no error; those in another zone stay there. After an error the
-// links are forgotten all the same, and Remove can be repeated.
+// Remove forgets the links and, if firewalld is running, removes them from our zone. Links that are in no zone or
+// another zone are ignored. The links are forgotten even after an error, and Remove can be retried.
 func (c *Client) Remove(ctx context.Context, links ...string) error {
 	if err := c.take(ctx); err != nil {
 		return cnm.Wrap("remove from firewalld", err)
@@ -51,8 +48,7 @@ func (c *Client) Remove(ctx context.Context, links ...string) error {
 	return c.whileRunning(ctx, "remove from firewalld", c.takeOut, links)
 }
 
-// whileRunning does something with links if firewalld runs. If firewalld ends meanwhile,
-// that is no error.
+// whileRunning calls do with the links if firewalld is running. It ignores the error if firewalld stops meanwhile.
 func (c *Client) whileRunning(ctx context.Context, op string, do func(context.Context, ...string) error, links []string) error {
 	if !c.running.Load() {
 		return nil
@@ -69,10 +65,10 @@ func (c *Client) whileRunning(ctx context.Context, op string, do func(context.Co
 	return cnm.Wrap(op, err)
 }
 
-// putIn puts links in the zone. It goes on after a link that firewalld refuses, and
-// stops when firewalld does not answer.
+// putIn adds links to the zone. It continues after a link that firewalld refuses, and stops if firewalld does not
+// answer.
 func (c *Client) putIn(ctx context.Context, links ...string) error {
-	// This method also puts in what is in no zone, and is silent about what is there.
+	// This method also adds links that are in no zone, and accepts those already in ours.
 	return c.each(ctx, "changeZoneOfInterface", "add", []string{codeZoneAlreadySet, codeAlreadyEnabled}, links)
 }
 
@@ -81,8 +77,7 @@ func (c *Client) takeOut(ctx context.Context, links ...string) error {
 	return c.each(ctx, "removeInterface", "remove", fine, links)
 }
 
-// each calls a method of the zone for each link. Errors with the codes that are fine are
-// none.
+// each calls a zone method for each link. It ignores errors whose code is in fine.
 func (c *Client) each(ctx context.Context, method, verb string, fine, links []string) error {
 	var refusals []error
 	for _, link := range links {
@@ -99,8 +94,7 @@ func (c *Client) each(ctx context.Context, method, verb string, fine, links []st
 	return errors.Join(refusals...)
 }
 
-// check refuses names that are none to firewalld, or stand for more than one link: it
-// takes one that ends in + for all links that begin like that.
+// check rejects link names that firewalld considers invalid or treats as a pattern, such as one that ends in +.
 func check(link string) error {
 	if link == "" || len(link) > longestName || strings.ContainsAny(link, "/ !*+") {
 		return cnm.E("", cnm.Invalid, fmt.Errorf("link %q: want a name of 1 to %d bytes, without blanks and any of / ! * +", link, longestName))

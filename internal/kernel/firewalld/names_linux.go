@@ -2,8 +2,8 @@ package firewalld
 
 import "github.com/godbus/dbus/v5"
 
-// What we keep in firewalld. A policy's name may have 17 characters: firewalld makes
-// chains of iptables of it (max_policy_name_len in its functions.py).
+// The names of our objects in firewalld. A policy's name is limited to 17 characters, because firewalld derives
+// iptables chain names from it (max_policy_name_len in its functions.py).
 const (
 	// Zone is the name of the zone that holds our bridges.
 	Zone = "libnetwork"
@@ -11,7 +11,7 @@ const (
 	Policy = "libnetwork-entry"
 )
 
-// Names on the bus (firewall/config/dbus.py of firewalld).
+// firewalld's D-Bus names (firewall/config/dbus.py).
 const (
 	service         = "org.fedoraproject.FirewallD1"
 	zoneInterface   = service + ".zone"
@@ -36,8 +36,8 @@ const (
 	errorUnknownPath = busService + ".Error.UnknownObject"
 )
 
-// Errors of firewalld. Those of the first kind begin their text with a code, such as
-// "ZONE_ALREADY_SET: ..." (firewall/errors.py).
+// firewalld's error names and codes. The text of an errorFirewalld starts with a code, such as "ZONE_ALREADY_SET: ..."
+// (firewall/errors.py).
 const (
 	errorFirewalld     = service + ".Exception"
 	errorNotAuthorized = service + ".NotAuthorizedException"

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// runtime is the configuration that a reload replaces by the permanent one.
+// runtime is firewalld's runtime configuration, which a reload replaces with the permanent one.
 type runtime struct {
 	zones, policies map[string]settings
 	ipsets          map[string][]string
@@ -22,7 +22,7 @@ type runtime struct {
 	passthroughs    []passthrough
 }
 
-// settings are those of a zone or a policy.
+// settings holds the settings of a zone or a policy, by name.
 type settings = map[string]dbus.Variant
 
 // Structures of firewalld.dbus(5).
@@ -48,7 +48,7 @@ func (c *Client) readRuntime(ctx context.Context) (r runtime, err error) {
 	if r.policies, err = readEach[settings](ctx, c, policyInterface+".getPolicies", policyInterface+".getPolicySettings"); err != nil {
 		return r, err
 	}
-	// A firewalld may lack the rest: the direct interface is deprecated.
+	// The remaining interfaces may be missing; the direct interface is deprecated.
 	optional := func(err error) error {
 		if err != nil && errors.Is(c.explain("", err), cnm.Unsupported) {
 			return nil
@@ -79,7 +79,7 @@ func readEach[T settings | []string](ctx context.Context, c *Client, list, get s
 	return out, nil
 }
 
-// restoreRuntime puts back what a reload has changed. It goes on after an error.
+// restoreRuntime restores the runtime configuration that a reload discarded. It continues after errors.
 func (c *Client) restoreRuntime(ctx context.Context, before runtime) error {
 	after, err := c.readRuntime(ctx)
 	if err != nil {
@@ -95,7 +95,7 @@ func (c *Client) restoreRuntime(ctx context.Context, before runtime) error {
 			do(ipsetInterface+".setEntries", name, entries)
 		}
 	}
-	// Settings cannot take an interface or a source from another zone.
+	// Move interfaces and sources first: setZoneSettings2 cannot take them from another zone.
 	for name, was := range before.zones {
 		for key, method := range map[string]string{"interfaces": ".changeZoneOfInterface", "sources": ".changeZoneOfSource"} {
 			for _, one := range lost(names(was[key]), names(after.zones[name][key])) {
@@ -126,7 +126,7 @@ func (c *Client) restoreRuntime(ctx context.Context, before runtime) error {
 	return err
 }
 
-// lost returns what was there before and is not after.
+// lost returns the elements of before that are not in after.
 func lost[T any](before, after []T) []T {
 	return slices.DeleteFunc(slices.Clone(before), func(one T) bool {
 		return slices.ContainsFunc(after, func(other T) bool { return reflect.DeepEqual(one, other) })

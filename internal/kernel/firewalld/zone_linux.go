@@ -12,16 +12,16 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// thing is a zone or a policy: how firewalld lists and makes it.
+// thing describes a firewalld zone or policy, and the D-Bus methods that list and create it.
 type thing struct {
 	kind, name string
-	// permanent lists those of the permanent configuration, current those in force.
+	// permanent and current are the methods that list the names in the permanent and in the runtime configuration.
 	permanent, current string
 	create             string
 	settings           map[string]dbus.Variant
 }
 
-// things are what setUp makes, in this order: the policy is for the zone.
+// things returns the zone and the policy that setUp creates. The zone comes first, because the policy refers to it.
 func things() []thing {
 	return []thing{{
 		kind: "zone", name: Zone,
@@ -46,8 +46,8 @@ func things() []thing {
 	}}
 }
 
-// setUp makes zone and policy where they are missing, and has them put in force. It
-// leaves existing ones alone: the operator may have changed them on purpose.
+// setUp creates the zone and policy if they are missing, and reloads firewalld to activate them. It leaves existing
+// ones alone, since the operator may have changed them on purpose.
 func (c *Client) setUp(ctx context.Context) error {
 	for _, t := range things() {
 		if err := c.create(ctx, t); err != nil {
@@ -75,8 +75,8 @@ func (c *Client) setUp(ctx context.Context) error {
 	return err
 }
 
-// create puts the thing in the permanent configuration. Its first call may find
-// firewalld starting.
+// create adds a zone or policy to the permanent configuration. Its first call has a longer timeout, since firewalld may
+// be starting.
 func (c *Client) create(ctx context.Context, t thing) error {
 	what := fmt.Sprintf("create %s %q", t.kind, t.name)
 	var names []string
@@ -93,7 +93,7 @@ func (c *Client) create(ctx context.Context, t thing) error {
 	return c.explain(what, err)
 }
 
-// missing returns which of the things is not in force.
+// missing names the first of our zone and policy that is not active, or returns "" if both are.
 func (c *Client) missing(ctx context.Context) (string, error) {
 	for _, t := range things() {
 		var names []string
@@ -107,9 +107,8 @@ func (c *Client) missing(ctx context.Context) (string, error) {
 	return "", nil
 }
 
-// reload makes firewalld read the permanent configuration. A reload that firewalld
-// refuses is Internal, and so not tried again by itself: each costs the machine its
-// connections for a moment.
+// reload makes firewalld load its permanent configuration. A refused reload is returned as Internal so that it is not
+// retried, since each one briefly interrupts the machine's connections.
 func (c *Client) reload(ctx context.Context) error {
 	err := c.call(ctx, reloadFactor*c.timeout, objectPath, service+".reload", nil)
 	c.echo = err == nil
@@ -139,8 +138,7 @@ func (c *Client) restore(ctx context.Context) error {
 	return err
 }
 
-// putBack puts all links in the zone. If firewalld refuses a link, that is logged, and
-// the others are put back all the same.
+// putBack adds all remembered links to the zone. A link that firewalld refuses is logged and skipped.
 func (c *Client) putBack(ctx context.Context) error {
 	err := c.putIn(ctx, slices.Sorted(maps.Keys(c.links))...)
 	if err == nil || temporary(err) {

@@ -1,5 +1,5 @@
-// Package hangup reports whether the other side of an open connection has closed it, without
-// reading from it and without waiting, so that a sender does not send in vain.
+// Package hangup detects, without reading or blocking, whether the peer has closed a connection, so that a sender can
+// avoid writing to it.
 //
-// On systems other than Linux it always reports false: there the next read fails.
+// On systems other than Linux it always reports false, and the next read fails instead.
 package hangup

@@ -8,10 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Seen reports whether the other side has closed a connection that is open here, or reset
-// it. It reads nothing from the connection, so another reader is not disturbed, and it
-// stays false while there is something left to read. It is also false if conn is no
-// socket, or is closed here.
+// Seen reports whether the peer has closed or reset conn. It consumes no data, so other readers are not disturbed, and
+// it returns false while unread data remains. It also returns false if conn is not a socket, or is closed locally.
 func Seen(conn net.Conn) bool {
 	socket, ok := conn.(syscall.Conn)
 	if !ok {
@@ -26,7 +24,7 @@ func Seen(conn net.Conn) bool {
 	return err == nil && seen
 }
 
-// peek looks at the next byte: none at all is the end (recv(2)).
+// peek reports whether a non-blocking MSG_PEEK finds EOF or a connection error (recv(2)).
 func peek(fd int) bool {
 	var b [1]byte
 	n, _, err := unix.Recvfrom(fd, b[:], unix.MSG_PEEK|unix.MSG_DONTWAIT)

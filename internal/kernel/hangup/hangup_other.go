@@ -4,5 +4,5 @@ package hangup
 
 import "net"
 
-// Seen is false: only Linux is asked.
+// Seen always returns false on systems other than Linux.
 func Seen(net.Conn) bool { return false }

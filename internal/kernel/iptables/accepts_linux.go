@@ -20,7 +20,7 @@ import (
 
 // DockerAccepts is the traffic that Docker's iptables rules must let pass.
 type DockerAccepts struct {
-	// Services says that the host publishes services. Their packets carry netstate.ServiceMark.
+	// Services means that the host publishes services. Their packets carry netstate.ServiceMark.
 	Services bool
 	// Inbound names the links that are filtered outside iptables, so that Docker's DROP policy would block them.
 	Inbound []netstate.Intent
@@ -79,7 +79,7 @@ func dockerVariants() (out []string, err error) {
 func (d *DockerRules) syncFamily(ctx context.Context, f family, variant string, accepts DockerAccepts) error {
 	p, err := find(f, variant)
 	if err != nil {
-		p, err = find(f, "") // before version 1.8 the programs have one name
+		p, err = find(f, "") // before version 1.8 the commands have no variant in their names
 	}
 	if errors.Is(err, errNoIPv6) {
 		return nil
@@ -104,7 +104,7 @@ func (d *DockerRules) syncFamily(ctx context.Context, f family, variant string, 
 // commentPrefix begins the comments of all instances' rules in Docker's chains.
 const commentPrefix = "libnetwork "
 
-// accepts returns the script that brings the rules up to date; an empty one if they are.
+// accepts returns the iptables-restore script that updates our rules in Docker's chains, or "" if they are up to date.
 func (o Options) accepts(f family, saved string, want DockerAccepts) string {
 	chains, lines := parseSave(saved)
 	in := func(chain string) []line {
@@ -131,7 +131,7 @@ func (o Options) accepts(f family, saved string, want DockerAccepts) string {
 	return s.String()
 }
 
-// dropsForDocker reports whether the policy of FORWARD is DROP, and not that of ufw.
+// dropsForDocker reports whether the FORWARD policy is DROP on a host that does not use ufw.
 func dropsForDocker(saved string, forward []line) bool {
 	_, filter, _ := strings.Cut(saved, "*"+tableFilter+"\n")
 	filter, _, _ = strings.Cut(filter, "\nCOMMIT")

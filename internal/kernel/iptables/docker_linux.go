@@ -10,9 +10,10 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// SucceedDocker removes the rules that a Docker Engine with another library has left, for one family, and makes the chain
-// DOCKER-USER if there is none. The policies of chains stay, and so do all rules of others. Without the programs, or without
-// IPv6 in the kernel, it is Unsupported. It must be called on a thread in the host's namespace.
+// SucceedDocker removes one family's rules that a Docker Engine with a different network library left behind, and
+// creates the DOCKER-USER chain if it is missing. Chain policies and other programs' rules are kept. It returns
+// Unsupported if the iptables commands or the kernel's IPv6 are missing. It must be called on a thread in the host's
+// namespace.
 func SucceedDocker(ctx context.Context, ipv6 bool) error {
 	const op = "take over the rules of a Docker Engine"
 	p, err := find(familyOf(ipv6), "")
@@ -28,14 +29,14 @@ func SucceedDocker(ctx context.Context, ipv6 bool) error {
 	}))
 }
 
-// dockerTable is what an engine has left in a table.
+// dockerTable holds what a Docker Engine may have left in one iptables table.
 type dockerTable struct {
 	chains []string
-	// rules are those in chains that stay.
+	// rules are the rules of the chains that are not Docker's, which are kept.
 	rules []string
 }
 
-// succession reads what iptables-save prints, and returns the script that removes the chains and the rules of an engine.
+// succession parses iptables-save output and returns the script that removes Docker's chains and rules.
 func succession(saved string) string {
 	var order []string
 	left := make(map[string]*dockerTable)
@@ -75,7 +76,8 @@ func succession(saved string) string {
 	return out.String()
 }
 
-// removal returns the lines that remove what is left in a table: rules before the chains that they lead to.
+// removal returns the commands that remove Docker's leftovers from a table. Rules come before the chains that they jump
+// to.
 func (t *dockerTable) removal(bridges map[string]bool) string {
 	var out strings.Builder
 	for _, rule := range t.rules {
@@ -91,13 +93,12 @@ func (t *dockerTable) removal(bridges map[string]bool) string {
 	return out.String()
 }
 
-// dockerChain reports whether a chain is one that engines make for themselves.
+// dockerChain reports whether a chain is one of Docker's own. DOCKER-USER is not.
 func dockerChain(name string) bool {
 	return name == "DOCKER" || strings.HasPrefix(name, "DOCKER-") && name != chainUser
 }
 
-// The forms of an engine's rules in chains that it has not made: what its bridges forward, what leaves them, and what a container
-// sends to a port of its own.
+// Patterns of the rules that Docker adds to built-in chains: forwarding for its bridges, outbound NAT, and hairpin NAT.
 var (
 	ruleLink     = lazily(` -[io] (\S+)`)
 	ruleForwards = lazily(`^FORWARD(?: !? ?-[io] \S+){1,2}(?: -m conntrack --ctstate RELATED,ESTABLISHED)? -j (?:ACCEPT|DROP)$`)
@@ -105,7 +106,7 @@ var (
 	ruleReturns  = lazily(`^POSTROUTING -s (\S+) -d (\S+) -p \S+ -m \S+ --dport \d+ -j MASQUERADE$`)
 )
 
-// ofBridge reports whether a rule in a chain that stays is one of an engine's.
+// ofBridge reports whether a rule in a built-in chain is one that Docker added for the given bridges.
 func ofBridge(rule string, bridges map[string]bool) bool {
 	if found := ruleReturns().FindStringSubmatch(rule); found != nil {
 		return found[1] == found[2] && len(bridges) > 0
@@ -121,7 +122,7 @@ func ofBridge(rule string, bridges map[string]bool) bool {
 	return true
 }
 
-// lazily compiles an expression when it is first used. Each call of a CNI plugin would pay for it at the start.
+// lazily compiles a regular expression on first use, so that each CNI plugin call does not pay for it at startup.
 func lazily(expression string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expression) })
 }

@@ -15,37 +15,36 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Filter is our chains. It is safe for concurrent use.
+// Filter manages our iptables chains. It is safe for concurrent use.
 type Filter struct {
 	options Options
-	// variant is the one in use.
+	// variant is the iptables variant in use.
 	variant string
-	// families are those that can be used.
+	// families holds the commands of each usable address family.
 	families []programs
-	// missing says why a family cannot be used, by whether it is IPv6.
+	// missing holds the reason why a family is unusable. The key is true for IPv6.
 	missing map[bool]error
 	// inside runs a function in the host's namespace.
 	inside   func(func() error) error
 	children children
 
-	mu sync.Mutex // guards what follows, and is held while a process is under way
-	// states has what each family holds, in the order of families; nil while that is not
-	// known, or nothing is in force.
+	mu sync.Mutex // guards the fields below, and is held while a subprocess runs
+	// states caches each family's rules, in the order of families. An element is nil if they are unknown or there are
+	// none.
 	states []*state
-	// wanted has what each family shall hold, as far as it was applied or observed.
+	// wanted holds each family's desired intents, as applied or observed so far.
 	wanted []map[entry]bool
-	// seal is nil until it is needed; seen is how many changes it had counted when states
-	// was right.
+	// seal detects changes by other programs, and is nil until needed. seen is its count when states was last valid.
 	seal seal
 	seen int
 	// own counts the changes made by us.
 	own int
-	// leadDue says that the leading jumps were found to be outdated.
+	// leadDue is set when the jumps that precede Docker's rules need an update; see KeepLead.
 	leadDue bool
 }
 
-// Open looks for the programs; it changes nothing. Without any it is Unsupported, and
-// Invalid with options that cannot be.
+// Open locates the iptables commands without changing anything. It returns Unsupported if there are none, and Invalid
+// for bad options.
 func Open(options Options) (*Filter, error) {
 	const op = "open iptables"
 	if err := options.check(); err != nil {
@@ -91,7 +90,7 @@ func (o Options) check() error {
 // Variant returns which iptables is in use.
 func (f *Filter) Variant() string { return f.variant }
 
-// forget drops what is known of the kernel's state and of the wanted one.
+// forget discards the cached kernel state and the desired state.
 func (f *Filter) forget() {
 	clear(f.states)
 	for i := range f.wanted {
@@ -99,8 +98,8 @@ func (f *Filter) forget() {
 	}
 }
 
-// Close closes the sockets by which changes of others are noticed; the chains stay. No
-// operation may be under way.
+// Close closes the sockets that detect other programs' changes, and leaves the chains in place. No operation may be
+// running.
 func (f *Filter) Close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -113,12 +112,10 @@ func (f *Filter) Close() error {
 	return errno.Wrap("close iptables", err)
 }
 
-// Apply makes all the changes: each is the addition or removal of an intent, and one that
-// changes nothing is no error. Those of one table come into force at once, or none. With
-// the first intent of a family the chains are made, and with the last they go. What others
-// took of a family that a change is about, since it was made or last observed, is put back
-// with it. A port that is published twice is Exists; an intent of a family without programs
-// is Unsupported.
+// Apply adds and removes intents. A change that has no effect is not an error. The changes to one table are atomic. A
+// family's chains are created with its first intent and deleted with its last. Rules that another program has deleted
+// from an affected family since they were added or last observed are restored too. Publishing a port twice returns
+// Exists, and an intent for a family without iptables commands returns Unsupported.
 func (f *Filter) Apply(ctx context.Context, changes netstate.Changes) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -130,14 +127,13 @@ func (f *Filter) Apply(ctx context.Context, changes netstate.Changes) error {
 }
 
 const (
-	// attempts bounds how often something is tried again while others change the tables.
+	// attempts limits the tries of an operation while other programs change the tables.
 	attempts = 7
-	// pause is how long the second attempt waits; each further one waits twice as long.
+	// pause is the delay before the first retry. It doubles with each further one.
 	pause = 5 * time.Millisecond
 )
 
-// persist tries again what failed because the kernel did not hold what it was left with,
-// or was busy with another program's change.
+// persist calls try, and retries if the cached state may have been stale or another program was changing the tables.
 func (f *Filter) persist(ctx context.Context, try func(context.Context) error) error {
 	for n := 1; ; n++ {
 		known := slices.ContainsFunc(f.states, func(s *state) bool { return s != nil })
@@ -177,7 +173,7 @@ func (f *Filter) wants(changes netstate.Changes) ([]want, error) {
 		}
 		if c.Verb == netstate.Add && !f.serves(intent) {
 			if closes(intent) && errors.Is(f.missing[intent.Is6()], errNoIPv6) {
-				continue // no packets of the family come in or go out
+				continue // without IPv6 there is no traffic to block
 			}
 			return nil, cnm.E(c.String(), cnm.Unsupported, f.missing[intent.Is6()])
 		}
@@ -191,17 +187,17 @@ func (f *Filter) wants(changes netstate.Changes) ([]want, error) {
 	return out, nil
 }
 
-// closes reports whether the intent only keeps packets away.
+// closes reports whether the intent only blocks traffic.
 func closes(i netstate.Intent) bool {
 	return i.Kind == netstate.Confine || i.Kind == netstate.Inbound && i.Policy == netstate.Nothing
 }
 
-// serves reports whether any family that can be used has rules of the intent.
+// serves reports whether the intent has rules in any usable family.
 func (f *Filter) serves(i netstate.Intent) bool {
 	return slices.ContainsFunc(f.families, func(p programs) bool { return p.concerns(i) })
 }
 
-// attempt makes the changes in each family that they concern.
+// attempt applies the changes once to each affected family.
 func (f *Filter) attempt(ctx context.Context, wants []want) error {
 	if err := f.inspect(); err != nil {
 		return err
@@ -263,8 +259,7 @@ func (f *Filter) prepare(ctx context.Context, i int, wants []want) ([]want, erro
 	return here, f.states[i].conflict(here)
 }
 
-// conflict returns an error if an intent to be added contradicts one that stays, or
-// another new one.
+// conflict returns an error if a new intent conflicts with an existing one that stays, or with another new one.
 func (s *state) conflict(wants []want) error {
 	going := make(map[entry]bool)
 	leaving := make(map[netstate.Intent]int)
@@ -297,7 +292,7 @@ func (s *state) conflict(wants []want) error {
 	return nil
 }
 
-// overlapping returns a range that stays, or is added, and has a port in common with i.
+// overlapping returns a port range that overlaps i, among the intents that stay or are being added.
 func (s *state) overlapping(i netstate.Intent, going map[entry]bool, added map[netstate.Intent]netstate.Intent) (netstate.Intent, bool) {
 	for e := range s.present {
 		if !going[e] && ranges(e.intent) && overlap(e.intent, i) {
@@ -325,7 +320,7 @@ func (f *Filter) restore(ctx context.Context, p programs, text string) error {
 	return err
 }
 
-// load reads what the kernel holds of ours.
+// load reads our rules of one family from the kernel.
 func (f *Filter) load(ctx context.Context, p programs) (*state, error) {
 	text, err := f.run(ctx, "", p.save)
 	if err != nil {
@@ -339,7 +334,7 @@ func (f *Filter) load(ctx context.Context, p programs) (*state, error) {
 	return s, nil
 }
 
-// loadAll reads what all families hold.
+// loadAll reads our rules of all families from the kernel.
 func (f *Filter) loadAll(ctx context.Context) ([]*state, error) {
 	states := make([]*state, len(f.families))
 	err := f.persist(ctx, func(ctx context.Context) error {
@@ -354,9 +349,8 @@ func (f *Filter) loadAll(ctx context.Context) ([]*state, error) {
 	return states, err
 }
 
-// Observe returns the intents that are in force, one part for each owner. Of a family in
-// which another program removed chains or static rules, or in which they are another
-// version's, it returns nothing, so that they are made anew.
+// Observe returns the intents in effect, as one part per owner. It returns none for a family whose chains or static
+// rules are damaged or from another version, so that they are re-created.
 func (f *Filter) Observe(ctx context.Context) ([]netstate.Part, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -394,8 +388,7 @@ func (f *Filter) inForce(states []*state) map[entry]bool {
 	return all
 }
 
-// Delete removes all chains of this instance and what leads to them. Nothing there is no
-// error.
+// Delete removes this instance's chains and the jumps to them. It is not an error if there are none.
 func (f *Filter) Delete(ctx context.Context) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

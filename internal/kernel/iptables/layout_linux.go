@@ -21,39 +21,38 @@ const (
 	builtinPostrouting = "POSTROUTING"
 )
 
-// Our chains, without what the names start with.
+// The names of our chains, without the instance's prefix.
 const (
 	chainRaw      = "RAW"       // raw: keeps containers from the host's loopback
-	chainForward  = "FWD"       // filter: the stages of what is forwarded
-	chainKeep     = "KEEP"      // filter: what may not leave its bridge, or not come back to it
-	chainConfined = "CONFINED"  // filter: the way out of a bridge that nothing leaves
-	chainInbound  = "IN"        // filter: bridges to the chain of their policy
-	chainOutbound = "OUTBOUND"  // filter: bridges that something leaves
-	chainAllow    = "ALLOW"     // filter: pairs of links
-	chainOpen     = "OPEN"      // filter: containers' ports
-	chainUnknown  = "UNKNOWN"   // filter: what containers send on no known connection
-	chainReset    = "RESET"     // filter: the host's answers to what it does not know
-	chainPre      = "PRE"       // nat: what comes from outside
-	chainOut      = "OUT"       // nat: what the host itself sends
+	chainForward  = "FWD"       // filter: entry point for forwarded packets
+	chainKeep     = "KEEP"      // filter: blocks traffic that must not leave or re-enter its bridge
+	chainConfined = "CONFINED"  // filter: traffic that tries to leave a confined bridge
+	chainInbound  = "IN"        // filter: dispatches by bridge to its inbound policy's chain
+	chainOutbound = "OUTBOUND"  // filter: bridges that allow outbound traffic
+	chainAllow    = "ALLOW"     // filter: allowed pairs of links
+	chainOpen     = "OPEN"      // filter: open container ports
+	chainUnknown  = "UNKNOWN"   // filter: container packets that belong to no tracked connection
+	chainReset    = "RESET"     // filter: the host's replies to packets of unknown connections
+	chainPre      = "PRE"       // nat: packets from outside
+	chainOut      = "OUT"       // nat: packets that the host sends
 	chainPublish  = "PUB"       // nat: published ports
-	chainAddress  = "PUB-ONE"   // nat: those of one address of the host
-	chainAny      = "PUB-ANY"   // nat: those of whatever address
-	chainRange    = "PUB-RANGE" // nat: ranges of them
-	chainPost     = "POST"      // nat: what leaves
-	chainHome     = "HOME"      // nat: what goes back to the bridge it came from
-	chainSource   = "SRC"       // nat: subnets that get an address of the host
+	chainAddress  = "PUB-ONE"   // nat: ports published on one host address
+	chainAny      = "PUB-ANY"   // nat: ports published on all addresses
+	chainRange    = "PUB-RANGE" // nat: published port ranges
+	chainPost     = "POST"      // nat: outgoing packets
+	chainHome     = "HOME"      // nat: hairpin packets that return to their own bridge
+	chainSource   = "SRC"       // nat: subnets that are masqueraded or SNATed
 )
 
-// chainUser is the operators' own chain, under the name that they know.
+// chainUser is the chain for operators' own rules, under the name that Docker gives it.
 const chainUser = "DOCKER-USER"
 
-// prefixLength is how much of the name of a chain may be the instance. A name has 28
-// bytes at most (XT_EXTENSION_MAXNAMELEN in include/uapi/linux/netfilter/x_tables.h, less
-// the closing zero).
+// prefixLength is the maximum length of the instance's part of a chain name. A name has at most 28 bytes
+// (XT_EXTENSION_MAXNAMELEN in include/uapi/linux/netfilter/x_tables.h, minus the NUL).
 const prefixLength = 12
 
-// prefix is what the names of our chains start with. It is no other instance's, nor what
-// another's starts with: no instance has a '+' or a '.' in it.
+// prefix returns the prefix of our chain names. It is never a prefix of another instance's, because instance names
+// contain neither '+' nor '.'.
 func (o Options) prefix() string {
 	instance := o.Instance
 	if len(instance) > prefixLength {
@@ -62,26 +61,25 @@ func (o Options) prefix() string {
 	return "LN-" + instance + "."
 }
 
-// rule is one line for a family.
+// rule is one iptables rule.
 type rule struct {
 	table, chain string
-	// front puts it before the rules that are there, otherwise behind them.
+	// front inserts the rule at the top of its chain instead of appending it.
 	front bool
 	match string
-	// jump is -j, or -g to come back to the caller of this chain.
+	// jump is -j, or -g (goto), which returns to this chain's caller.
 	jump string
-	// target is what happens to what matches, with its arguments. If it is one of our
-	// chains, own is set, and it is without what the name starts with.
+	// target and arguments are the rule's action. If own is set, target is one of our chains, without the prefix.
 	target, arguments string
 	own               bool
 }
 
-// to is a rule that leads to a chain of ours.
+// to returns a rule that jumps to one of our chains.
 func to(table, chain, match, target string) rule {
 	return rule{table: table, chain: chain, match: match, jump: "-j", target: target, own: true}
 }
 
-// does is a rule that ends with a target of iptables.
+// does returns a rule with a target that is not one of our chains, such as ACCEPT.
 func does(table, chain, match, target string) rule {
 	return rule{table: table, chain: chain, match: match, jump: "-j", target: target}
 }
@@ -96,7 +94,7 @@ func (r rule) first() rule {
 	return r
 }
 
-// forGood makes a rule one that does not come back.
+// forGood returns the rule with a goto instead of a jump.
 func (r rule) forGood() rule {
 	r.jump = "-g"
 	return r
@@ -110,7 +108,7 @@ func (r rule) goal(prefix string) string {
 	return r.target
 }
 
-// where returns the name of the rule's chain as the kernel has it.
+// where returns the full name of the rule's chain.
 func (r rule) where(prefix string) string {
 	switch r.chain {
 	case builtinPrerouting, builtinForward, builtinOutput, builtinPostrouting:
@@ -119,7 +117,7 @@ func (r rule) where(prefix string) string {
 	return prefix + r.chain
 }
 
-// text returns the rule as a line for a restore, from the chain on.
+// text returns the rule in iptables-restore syntax, starting with the chain name.
 func (r rule) text(prefix, comment string) string {
 	match := r.match
 	if match != "" {
@@ -131,8 +129,8 @@ func (r rule) text(prefix, comment string) string {
 // family is IPv4 or IPv6.
 type family struct {
 	six      bool
-	loopback string // addresses of this host only
-	ping     string // the protocol of its control messages
+	loopback string // the loopback prefix
+	ping     string // the name of its ICMP protocol
 }
 
 func familyOf(six bool) family {
@@ -149,8 +147,8 @@ func (f family) String() string {
 	return "iptables"
 }
 
-// tables lists those that we have chains in. The first keep packets away; ports are
-// published in the last.
+// tables returns the tables that we have chains in. Those that block traffic come first, and nat, which publishes
+// ports, last.
 func (f family) tables() []string {
 	if f.six {
 		return []string{tableFilter, tableNAT}
@@ -176,7 +174,8 @@ func (f family) chains(table string) []string {
 	}
 }
 
-// jumps are the rules in built-in chains, in the order in which they shall stand.
+// jumps returns our rules in a table's built-in chains, in order. If operators is set, they include the jump to
+// DOCKER-USER.
 func (f family) jumps(table string, operators bool) []rule {
 	switch table {
 	case tableRaw:
@@ -199,14 +198,14 @@ func (f family) jumps(table string, operators bool) []rule {
 // static returns the fixed rules of our chains.
 func (o Options) static(f family) []rule { return slices.Concat(o.filtering(f), o.translating(f)) }
 
-// translating returns those of the table nat. Of what is published, a port of one address
-// goes before one of whatever address, and that before a range.
+// translating returns the static rules of the nat table. A port published on one address takes precedence over one on
+// all addresses, and that over a range.
 func (o Options) translating(f family) []rule {
 	const table, local = tableNAT, "-m addrtype --dst-type LOCAL"
 	var rules []rule
-	// Nothing from outside may get to the host's loopback. Linux routes no packet with
-	// the source ::1 to another link, whatever is set, and forwards none with one that is
-	// valid on its link only (RFC 4291 section 2.5.6): the userland proxy serves them.
+	// Packets from outside must not reach the host's loopback. Linux never routes a packet from ::1 to another link,
+	// and never forwards one with a link-local source (RFC 4291 section 2.5.6), so the userland proxy serves those
+	// clients.
 	if f.six {
 		rules = append(rules, does(table, chainPre, "-s fe80::/10", "RETURN"))
 	} else {
@@ -222,20 +221,19 @@ func (o Options) translating(f family) []rule {
 		to(table, chainPublish, "", chainAny),
 		to(table, chainPublish, "", chainRange),
 		to(table, chainPost, "", chainSource),
-		// A bridge's own packets are sent here for good: no other rule of ours sees them.
+		// Hairpin packets reach this chain by a goto, so no other rule of ours sees them.
 		does(table, chainHome, matchTranslated, "MASQUERADE"),
 	)
 }
 
-// layout identifies our rules' version and options: rules of another version have another
-// one.
+// layout returns a hash of our chains and rule templates, which differs between versions and options.
 func (o Options) layout(f family) string {
 	hash := sha256.New()
 	for _, table := range f.tables() {
 		_, _ = fmt.Fprintln(hash, f.chains(table), f.jumps(table, true))
 	}
 	_, _ = fmt.Fprintln(hash, o.static(f))
-	// How intents are rendered counts too: a rule is deleted by what it is made of.
+	// Include how intents are rendered, since a rule is deleted by its exact text.
 	for _, i := range []netstate.Intent{
 		{Kind: netstate.Inbound}, {Kind: netstate.Inbound, Policy: netstate.Nothing}, {Kind: netstate.Confine}, {Kind: netstate.Allow}, {Kind: netstate.Separate},
 		{Kind: netstate.Loopback}, {Kind: netstate.Hairpin}, {Kind: netstate.Masquerade},
@@ -251,5 +249,5 @@ func (o Options) layout(f family) string {
 // staticMark is the beginning of the comments of our static rules, in all versions.
 func (o Options) staticMark() string { return "libnetwork " + o.Instance + " layout " }
 
-// staticComment is what static rules say of themselves.
+// staticComment returns the comment of our static rules, which includes the layout hash.
 func (o Options) staticComment(f family) string { return o.staticMark() + o.layout(f) }

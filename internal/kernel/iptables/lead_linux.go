@@ -9,13 +9,15 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Docker inserts rules at the top of FORWARD that accept all traffic from its bridges, to ours too. While they precede our jump, leading
-// jumps have that traffic judged by our inbound policies first. Our whole chain stays behind: it accepts what Docker 28 would drop.
+// Docker inserts rules at the top of FORWARD that accept all traffic from its bridges, including traffic to ours. While
+// they precede our jump, we insert "leading jumps" above them, so that our inbound policies see that traffic first. Our
+// main chain stays behind Docker's rules, because it accepts packets that Docker 28 would drop.
 
-// Chains of Docker. The second holds the jumps to the first since version 28.
+// Docker's chains. Since version 28, DOCKER-BRIDGE holds the jumps to DOCKER.
 const chainDocker, chainDockerBridge = "DOCKER", "DOCKER-BRIDGE"
 
-// leadComment begins with staticMark, so that a leading jump is deleted with our other jumps.
+// leadComment returns the comment of the leading jumps. It starts with staticMark, so that they are deleted with our
+// other jumps.
 func (o Options) leadComment() string { return o.staticMark() + "lead" }
 
 // linkAfter returns the argument of an option such as -o; empty if the rule lacks or negates it.
@@ -39,7 +41,7 @@ func dockerBridges(lines []line) (out []string) {
 	return out
 }
 
-// lead returns the script that gives each of Docker's bridges its leading jumps; an empty one if they are as they should be.
+// lead returns the script that adds the leading jumps for each of Docker's bridges, or "" if they are up to date.
 func (o Options) lead(f family, saved string) string {
 	chains, lines := parseSave(saved)
 	var led []string
@@ -79,7 +81,7 @@ func (o Options) lead(f family, saved string) string {
 	return s.String()
 }
 
-// KeepLead updates the leading jumps, if Observe has found them outdated.
+// KeepLead updates the jumps that precede Docker's rules in FORWARD, if Observe has found them outdated.
 func (f *Filter) KeepLead(ctx context.Context) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -91,7 +93,7 @@ func (f *Filter) KeepLead(ctx context.Context) error {
 	for i, p := range f.families {
 		saved, err := f.run(ctx, "", p.save)
 		if script := f.options.lead(p.family, saved); err == nil && script != "" {
-			f.states[i] = nil // it has other jumps now
+			f.states[i] = nil // the cached jumps are stale
 			err = f.restore(ctx, p, script)
 		}
 		errs = append(errs, err)

@@ -41,7 +41,7 @@ func presentNFT(prefix string) (bool, error) {
 	}
 	for _, family := range []nftables.TableFamily{nftables.TableFamilyIPv4, nftables.TableFamilyIPv6} {
 		chains, err := conn.ListChainsOfTableFamily(family)
-		// This is what a kernel says that has no netfilter, no nf_tables, or not the family.
+		// These errors mean that the kernel lacks netfilter, nf_tables or the family.
 		if errors.Is(err, unix.EPROTONOSUPPORT) || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EAFNOSUPPORT) {
 			continue
 		}
@@ -63,10 +63,10 @@ func presentLegacy(prefix string) (bool, error) {
 		if six {
 			list = "/proc/thread-self/net/ip6_tables_names"
 		}
-		// Only the tables in use: to look at another would make it.
+		// Read only the tables in use, since querying another would create it.
 		names, err := os.ReadFile(list)
 		if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) && process.InUserNamespace() {
-			continue // a kernel that does not show the list there has no such tables there either, unless the user makes some
+			continue // a kernel that hides the list there has no tables there, unless the user creates some
 		}
 		if err != nil {
 			return false, err
@@ -80,9 +80,8 @@ func presentLegacy(prefix string) (bool, error) {
 	return false, nil
 }
 
-// getEntries is IPT_SO_GET_ENTRIES, and IP6T_SO_GET_ENTRIES. What it reads begins with
-// struct ipt_get_entries: the name of the table, and the size of the entries, which are
-// aligned like their counters.
+// getEntries is IPT_SO_GET_ENTRIES and IP6T_SO_GET_ENTRIES. The other constants are offsets in its struct
+// ipt_get_entries: the table's name, the size of the entries, and the entries, which are aligned like their counters.
 const (
 	getEntries     = 65
 	entriesSizeAt  = unix.IFNAMSIZ * 2
@@ -90,8 +89,8 @@ const (
 	entriesAlign   = unsafe.Alignof(struct{ counter uint64 }{})
 )
 
-// inTable reports whether a table has a chain whose name starts with prefix. The names are
-// in the entries as they are.
+// inTable reports whether a legacy table has a chain whose name starts with prefix. It searches the raw entries, which
+// contain the names verbatim.
 func inTable(six bool, table, prefix string) (bool, error) {
 	fd, err := tableSocket(six)
 	if err != nil {

@@ -17,16 +17,16 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// programs are the ones of a family.
+// programs holds the iptables-save and iptables-restore commands of one family.
 type programs struct {
 	family
 	save, restore string // paths
 }
 
-// errNoIPv6 says that there are no packets of the family.
+// errNoIPv6 means that the kernel has no IPv6, so there are no IPv6 packets to filter.
 var errNoIPv6 = errors.New("this kernel has no IPv6, or it is switched off")
 
-// find looks for the programs of a family. Without them it returns what is missing.
+// find locates a family's save and restore commands. Its error names what is missing.
 func find(f family, variant string) (programs, error) {
 	name := f.String()
 	if variant != "" {
@@ -46,8 +46,7 @@ func find(f family, variant string) (programs, error) {
 	return p, nil
 }
 
-// lookFor looks for a program, also where administrators have theirs and services may not
-// look.
+// lookFor finds a command in PATH, or in the sbin directories that a service's PATH may lack.
 func lookFor(name string) (string, error) {
 	for _, folder := range []string{"", "/usr/sbin", "/sbin"} {
 		if path, err := exec.LookPath(filepath.Join(folder, name)); err == nil {
@@ -57,14 +56,14 @@ func lookFor(name string) (string, error) {
 	return "", fmt.Errorf("the program %q is missing; install the package iptables", name)
 }
 
-// hasIPv6 reports whether the kernel runs IPv6, whatever its links are set to.
+// hasIPv6 reports whether the kernel has IPv6, regardless of any link's settings.
 func hasIPv6() bool {
 	_, err := os.Stat("/proc/net/if_inet6")
 	return err == nil
 }
 
-// variantOf asks a program which one it is. Before version 1.8 there was only one, which
-// does not say it.
+// variantOf runs an iptables command with --version to find its variant. Before version 1.8 there was only legacy,
+// which does not name itself.
 func variantOf(program string) (string, error) {
 	out, err := exec.Command(program, "--version").Output()
 	if err != nil {
@@ -76,14 +75,14 @@ func variantOf(program string) (string, error) {
 	return VariantLegacy, nil
 }
 
-// knownFor is how long a process that has ended is known as one of ours. What it did was
-// reported before it ended; that is read within a moment.
+// knownFor is how long an exited subprocess still counts as ours. Its events are queued before it exits, and read
+// shortly afterwards.
 const knownFor = 5 * time.Second
 
-// children are the last processes that were started.
+// children tracks the iptables subprocesses that we started recently.
 type children struct {
-	mu sync.Mutex // held while one is started, so that nothing it does is seen before it is known
-	// ended says when; zero for one that is under way.
+	mu sync.Mutex // held while a process starts, so that its PID is known before its events are seen
+	// ended maps each PID to its exit time, which is zero while it runs.
 	ended map[int]time.Time
 }
 
@@ -122,12 +121,10 @@ func (c *children) has(pid uint32) bool {
 	return known && (ended.IsZero() || time.Since(ended) <= knownFor)
 }
 
-// lockSeconds is how long to wait for others' changes by the older interface, which takes
-// a lock for each.
+// lockSeconds is how long to wait for the xtables lock, which iptables-legacy takes for each change.
 const lockSeconds = "30"
 
-// run runs a program in the host's namespace, as one of our processes, and returns what it
-// prints.
+// run runs a command in the host's namespace, tracks it as our subprocess, and returns its output.
 func (f *Filter) run(ctx context.Context, input, program string, arguments ...string) (string, error) {
 	return execute(ctx, input, func(command *exec.Cmd) error {
 		err := f.inside(func() error { return f.children.start(command) })
@@ -138,12 +135,12 @@ func (f *Filter) run(ctx context.Context, input, program string, arguments ...st
 	}, program, arguments...)
 }
 
-// execute has a program run and returns what it prints.
+// execute runs a command through run, with input on its stdin, and returns its output.
 func execute(ctx context.Context, input string, run func(*exec.Cmd) error, program string, arguments ...string) (string, error) {
 	var out, complaint bytes.Buffer
 	command := exec.CommandContext(ctx, program, arguments...)
 	command.Stdin, command.Stdout, command.Stderr = strings.NewReader(input), &out, &complaint
-	// A helper that loads a module has the pipes too, and is not killed.
+	// A helper that loads a kernel module inherits the pipes, and is not killed with the command.
 	command.WaitDelay = time.Second
 	err := run(command)
 	if ctx.Err() != nil {
@@ -155,10 +152,10 @@ func execute(ctx context.Context, input string, run func(*exec.Cmd) error, progr
 	return out.String(), nil
 }
 
-// errBusy marks what failed because another program changed the tables at the same time.
+// errBusy marks a failure caused by another program changing the tables at the same time.
 var errBusy = errors.New("the tables were changed concurrently")
 
-// explain makes an error of what a program complains about, with the line of its input.
+// explain builds an error from a command's stderr, and quotes the input line that it refers to.
 func explain(program, input, complaint string, err error) error {
 	var says []string
 	for l := range strings.Lines(complaint) {

@@ -10,22 +10,21 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Redirect leads what is sent within a namespace to a port of one of its own IPv4
-// addresses to other ports there. So a server can be reached at a port that other
-// programs can still bind at all other addresses.
+// Redirect DNATs traffic within a namespace from a port of a local IPv4 address to other ports of that address. This
+// makes a server reachable on a port that other processes can still bind on all other addresses.
 type Redirect struct {
-	// Variant says which iptables, as in [Options].
+	// Variant selects the iptables variant, as in [Options].
 	Variant string
 	// Chain is the name of the chain that has the rules.
 	Chain   string
 	Address netip.Addr
 	Port    uint16
-	// UDP and TCP are the ports where the server is.
+	// UDP and TCP are the ports that the server listens on.
 	UDP, TCP uint16
 }
 
-// Apply makes the rules in the namespace of the calling thread, in place of those that
-// there may be. It takes two processes, and one if they are there.
+// Apply installs the rules in the calling thread's namespace, replacing earlier ones. It runs two subprocesses, or one
+// if the rules are already in place.
 func (r Redirect) Apply(ctx context.Context) error {
 	p, err := find(familyOf(false), r.Variant)
 	if err != nil {

@@ -28,7 +28,7 @@ func (f family) concerns(i netstate.Intent) bool {
 	return i.Is6() == f.six
 }
 
-// rules renders an intent that concerns the family; none is a kind that is not known.
+// rules returns the family's rules for an intent, or nil for an unknown kind.
 func (f family) rules(i netstate.Intent) []rule {
 	switch i.Kind {
 	case netstate.Inbound:
@@ -73,8 +73,8 @@ func (f family) rules(i netstate.Intent) []rule {
 	return nil
 }
 
-// publish renders a port, or a range that is mapped one to one: without a port in the
-// target, each keeps its own.
+// publish returns the DNAT rule for a published port or range. For a range the target has no port, so each port maps to
+// itself.
 func publish(i netstate.Intent) rule {
 	chain, match, target := chainAddress, service(i), i.Target.String()
 	if i.Wildcard() {
@@ -98,8 +98,8 @@ func service(i netstate.Intent) string {
 	return text
 }
 
-// claim returns what an intent claims exclusively, such as a host's port, without its
-// other fields; ok is false for an intent without such a claim.
+// claim reduces an intent to the resource that it claims exclusively, such as a host port. ok is false if it claims
+// none.
 func claim(i netstate.Intent) (key netstate.Intent, ok bool) {
 	switch {
 	case i.Kind == netstate.Inbound:
@@ -116,15 +116,14 @@ func claim(i netstate.Intent) (key netstate.Intent, ok bool) {
 
 func ranges(i netstate.Intent) bool { return i.Kind == netstate.Publish && i.Port != i.PortEnd }
 
-// overlap reports whether two ranges have a port in common: which of them counts would
-// depend on their order.
+// overlap reports whether two published ranges share a port, in which case rule order would decide between them.
 func overlap(a, b netstate.Intent) bool {
 	return a.Protocol == b.Protocol && a.Host.Is4() == b.Host.Is4() &&
 		(a.Host == b.Host || a.Wildcard() || b.Wildcard()) && a.Port <= b.PortEnd && b.Port <= a.PortEnd
 }
 
-// maxComment is the longest comment, in bytes. iptables-nft has room for NFT_USERDATA_MAXLEN
-// (include/uapi/linux/netfilter/nf_tables.h) less the head and the closing zero.
+// maxComment is the maximum length of a rule comment in bytes: for iptables-nft, NFT_USERDATA_MAXLEN
+// (include/uapi/linux/netfilter/nf_tables.h) minus the header and the NUL.
 const maxComment = 253
 
 // comment is the text in the rules' comments that identifies the intent.
@@ -170,7 +169,7 @@ func (e entry) check() error {
 	return nil
 }
 
-// plain reports whether a word may stand in a line for a restore without quotes.
+// plain reports whether a word needs no quoting in iptables-restore input.
 func plain(word string) bool {
 	return !strings.ContainsFunc(word, func(r rune) bool {
 		return r <= ' ' || r > '~' || strings.ContainsRune("\"'\\#;", r)

@@ -2,19 +2,19 @@ package iptables
 
 import "strings"
 
-// line is a rule as a save prints it.
+// line is a rule as iptables-save prints it.
 type line struct {
 	table, chain string
-	// spec is the rule from the chain on.
+	// spec is the rule's text, starting with the chain name.
 	spec            string
 	comment, target string
 }
 
-// place is a chain of a table.
+// place identifies a chain by table and name.
 type place struct{ table, chain string }
 
-// parseSave reads what iptables-save prints: the chains, and the rules in their order.
-// What is not of that form, such as a remark about tables of others, is passed over.
+// parseSave parses iptables-save output into its chains, and its rules in order. It skips all other lines, such as
+// warnings.
 func parseSave(text string) (map[place]bool, []line) {
 	chains := make(map[place]bool)
 	var lines []line
@@ -54,8 +54,7 @@ func parseLine(table, spec string) line {
 	return out
 }
 
-// words splits at blanks outside of double quotes; a backslash inside them takes the next
-// character as it is.
+// words splits text at spaces outside double quotes. Inside quotes, a backslash escapes the next character.
 func words(text string) []string {
 	var out []string
 	var word strings.Builder

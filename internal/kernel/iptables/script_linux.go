@@ -9,19 +9,18 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// rewriteFrom is how many rules of one chain are deleted one by one at most. From there on
-// the chain is written anew: to find a rule takes time for each that stands before it.
+// rewriteFrom is the number of deletions in one chain at which the chain is rewritten instead. Each single deletion
+// searches the chain linearly.
 const rewriteFrom = 32
 
-// script is what a restore reads, for one family.
+// script builds the iptables-restore input for one family.
 type script struct {
 	options Options
 	family  family
-	// prefix and static are those of the options.
+	// prefix is our chain name prefix, and static the comment of our static rules.
 	prefix, static string
 	tables         map[string]*strings.Builder
-	// opens is set if intents are added: then rules that drop packets are written first,
-	// and last otherwise.
+	// opens is set if the script adds intents. The tables that drop packets are then written first, and otherwise last.
 	opens bool
 }
 
@@ -36,7 +35,7 @@ func (s *script) add(table string, words ...string) {
 	s.tables[table].WriteString(strings.Join(words, " ") + "\n")
 }
 
-// String returns the text, empty if there is nothing to do.
+// String returns the script's text, which is empty if there is nothing to do.
 func (s *script) String() string {
 	tables := s.family.tables()
 	if !s.opens {
@@ -60,7 +59,7 @@ func (s *script) put(r rule, comment string) {
 	s.add(r.table, command, r.text(s.prefix, comment))
 }
 
-// empty makes a chain, or flushes the one that is there.
+// empty creates a chain, or flushes it if it exists.
 func (s *script) empty(p place) { s.add(p.table, ":"+p.chain, "- [0:0]") }
 
 // want is the wanted state of an intent.
@@ -69,8 +68,8 @@ type want struct {
 	verb netstate.Verb
 }
 
-// plan writes the changes that lead from the family's state to the wanted one, and updates
-// the state. Broken intents are deleted, and made anew if they are wanted.
+// plan writes the commands that turn the state st into the wanted one, and updates st. Incomplete intents are deleted,
+// and re-created if they are wanted.
 func (s *script) plan(st *state, wants []want) {
 	gone, come := slices.SortedFunc(maps.Keys(st.broken), entry.compare), []entry(nil)
 	for _, w := range wants {
@@ -98,8 +97,7 @@ func (s *script) plan(st *state, wants []want) {
 	}
 }
 
-// clear takes everything of ours out of the kernel, but for the chains to keep, which are
-// emptied or made.
+// clear removes all our rules and chains. The chains in keep are flushed or created instead.
 func (s *script) clear(st *state, keep map[place]bool) {
 	var all []place
 	for p := range st.chains {
@@ -129,7 +127,7 @@ func (s *script) clear(st *state, keep map[place]bool) {
 	st.operators = operators
 }
 
-// build makes all chains with their static rules.
+// build creates all our chains with their static rules.
 func (s *script) build(st *state) {
 	chains := make(map[place]bool)
 	for _, table := range s.family.tables() {
@@ -143,7 +141,7 @@ func (s *script) build(st *state) {
 		s.put(r, s.static)
 	}
 	for _, table := range s.family.tables() {
-		// Of those that go to the front, the last goes first.
+		// Insert in reverse order, since each insertion goes to the top.
 		for _, r := range slices.Backward(s.family.jumps(table, st.operators)) {
 			s.put(r, s.static)
 			st.jumps = append(st.jumps, line{table: table, spec: r.text(s.prefix, s.static)})
@@ -151,8 +149,8 @@ func (s *script) build(st *state) {
 	}
 }
 
-// remove deletes the rules of intents: of those that are present as they are rendered, and
-// of broken ones, which go all at once, as they were found.
+// remove deletes the rules of intents. A complete intent's rules are rendered again for that, and an incomplete one's
+// are deleted as they were found.
 func (s *script) remove(st *state, gone []entry) {
 	var order []place
 	specs := make(map[place][]string)
@@ -183,7 +181,7 @@ func (s *script) remove(st *state, gone []entry) {
 	}
 }
 
-// rewrite makes a chain anew, with what is present.
+// rewrite flushes a chain, and adds back its static rules and those of the present intents.
 func (s *script) rewrite(p place, st *state) {
 	s.empty(p)
 	put := func(r rule, comment string) {

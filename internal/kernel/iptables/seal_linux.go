@@ -10,18 +10,18 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/nlsocket"
 )
 
-// seal notices, without a process, whether others changed our tables.
+// seal detects, without a subprocess, whether another program has changed our tables.
 type seal interface {
-	// broken returns how many changes by others were seen up to now.
+	// broken returns the number of changes by other programs seen so far.
 	broken() int
-	// use says that there are chains of ours in a family.
+	// use tells the seal that we have chains in a family.
 	use(family)
 	// ours is called when one of our processes has changed something.
 	ours()
 	close() error
 }
 
-// inspect forgets what the kernel is thought to hold if others changed it.
+// inspect discards the cached kernel state if another program has changed the tables.
 func (f *Filter) inspect() error {
 	if f.seal == nil {
 		err := f.inside(func() (err error) {
@@ -39,7 +39,7 @@ func (f *Filter) inspect() error {
 	return nil
 }
 
-// newSeal must be called on a thread in the namespace.
+// newSeal returns the seal for the iptables variant in use. It must be called on a thread in the host's namespace.
 func (f *Filter) newSeal() (seal, error) {
 	if f.variant == VariantLegacy {
 		return newSizeSeal()
@@ -51,12 +51,11 @@ func (f *Filter) newSeal() (seal, error) {
 	return &eventSeal{socket: socket, buffer: make([]byte, 64<<10), foreign: f.foreign}, nil
 }
 
-// sealBuffer has room for the events of a thousand rules or so, in bytes. If more are
-// lost, what the kernel holds is read again.
+// sealBuffer is the event socket's buffer size in bytes, enough for about a thousand rules. After an overrun, the rules
+// are read again.
 const sealBuffer = 1 << 20
 
-// eventSeal has a socket that gets the events of nf_tables. What a process does is
-// reported before it ends.
+// eventSeal is the seal for iptables-nft, based on nf_tables events. A process's events are queued before it exits.
 type eventSeal struct {
 	socket  *nlsocket.Socket
 	buffer  []byte

@@ -12,10 +12,10 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// lookEvery is how often the older interface is looked at: it reports nothing by itself.
+// lookEvery is the polling interval for iptables-legacy, which sends no events.
 const lookEvery = 250 * time.Millisecond
 
-// watchSizes is Watch for the older interface.
+// watchSizes implements Watch for iptables-legacy, by polling the tables' sizes.
 func (f *Filter) watchSizes(ctx context.Context, notify, done func()) error {
 	seen, own, err := f.changes()
 	if err != nil {
@@ -35,8 +35,7 @@ func (f *Filter) watchSizes(ctx context.Context, notify, done func()) error {
 			if err != nil {
 				continue
 			}
-			// If we changed the tables too, the sizes do not show a change by others:
-			// then the rules are read.
+			// If we changed the tables too, the sizes cannot reveal another program's change, so read the rules.
 			if nowSeen != seen || nowOwn != own && !f.verify(ctx) {
 				notify()
 			}
@@ -46,8 +45,7 @@ func (f *Filter) watchSizes(ctx context.Context, notify, done func()) error {
 	return nil
 }
 
-// changes looks for changes by others, and returns how many were seen up to now, and how
-// many were made by us.
+// changes checks for new changes, and returns the running totals of other programs' changes and of ours.
 func (f *Filter) changes() (seen, own int, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -55,8 +53,8 @@ func (f *Filter) changes() (seen, own int, err error) {
 	return f.seen, f.own, err
 }
 
-// verify reports whether the kernel holds what it was left with, as far as it can be
-// read.
+// verify reports whether the kernel's rules still match the cached state. A family that cannot be read counts as
+// matching.
 func (f *Filter) verify(ctx context.Context) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -73,18 +71,18 @@ func (f *Filter) verify(ctx context.Context) bool {
 	return true
 }
 
-// sizeSeal notices changes of the older interface's tables by their sizes. A change that
-// leaves all sizes as they were, such as a rule in another's place, is not seen.
+// sizeSeal is the seal for iptables-legacy, based on the tables' sizes. It misses a change that keeps all sizes, such
+// as a replaced rule.
 type sizeSeal struct {
-	sockets map[bool]int // by whether it is IPv6
-	// used are the families that were seen to have our chains. To look at a table makes
-	// it: those that we do not use are left alone.
+	sockets map[bool]int // the key is true for IPv6
+	// used holds the families known to have our chains. The others are not queried, because querying a table creates
+	// it.
 	used  map[bool]bool
 	last  map[tableOf]tableInfo
 	count int
 }
 
-// tableOf is a table of a family.
+// tableOf identifies a table by family and name.
 type tableOf struct {
 	six  bool
 	name string
@@ -102,7 +100,7 @@ type tableInfo struct {
 // getInfo is IPT_SO_GET_INFO, and IP6T_SO_GET_INFO.
 const getInfo = 64
 
-// newSizeSeal must be called on a thread in the namespace.
+// newSizeSeal creates a sizeSeal for the calling thread's namespace.
 func newSizeSeal() (seal, error) {
 	s := &sizeSeal{sockets: make(map[bool]int), used: make(map[bool]bool)}
 	for _, six := range []bool{false, true} {
@@ -161,7 +159,7 @@ func (s *sizeSeal) read() map[tableOf]tableInfo {
 	return out
 }
 
-// tableSocket opens a socket in the namespace of the calling thread.
+// tableSocket opens a raw socket for querying legacy tables, in the calling thread's namespace.
 func tableSocket(six bool) (int, error) {
 	domain := unix.AF_INET
 	if six {
@@ -177,7 +175,7 @@ func readInfo(fd int, six bool, table string) (tableInfo, error) {
 	return info, err
 }
 
-// getOption reads what begins with the name of a table.
+// getOption calls getsockopt with an x_tables request, whose buffer starts with the table's name.
 func getOption(fd int, six bool, option int, into unsafe.Pointer, length uintptr) error {
 	level := unix.SOL_IP
 	if six {

@@ -20,7 +20,7 @@ func policies() []netstate.Policy {
 	return []netstate.Policy{netstate.Published, netstate.Opened, netstate.Everything, netstate.Nothing}
 }
 
-// policyChain is where packets to a bridge are judged.
+// policyChain returns the chain that filters packets to bridges with that inbound policy.
 func policyChain(policy netstate.Policy) string {
 	switch policy {
 	case netstate.Published:
@@ -34,21 +34,20 @@ func policyChain(policy netstate.Policy) string {
 	}
 }
 
-// filtering returns the stages of what is forwarded: first what is kept on its bridge,
-// answers too, then what is let in, and then what leaves. What neither comes from nor goes
-// to a bridge of ours falls through. What leaves is accepted, since the host's policy may
-// be to drop: that is about what is not ours.
+// filtering returns the static rules of the filter table. Forwarded packets first pass confinement, which also covers
+// replies, then the inbound policies, then the outbound accept. Packets that involve none of our bridges fall through.
+// Outbound packets are accepted explicitly, because the host's policy for other traffic may be DROP.
 func (o Options) filtering(f family) []rule {
 	rules := []rule{
 		to(tableFilter, chainForward, "", chainKeep),
 		to(tableFilter, chainForward, matchInvalid, chainUnknown),
 		to(tableFilter, chainForward, "", chainInbound),
 		to(tableFilter, chainForward, "", chainOutbound),
-		// Only what goes to another program's bridge gets here.
+		// Only service traffic to another program's bridge gets this far.
 		does(tableFilter, chainForward, matchService(), "ACCEPT"),
 		does(tableFilter, chainConfined, "", "DROP"),
-		// A segment outside of the window is not translated, so that the host gets it, knows
-		// no such connection, and would end that of the container.
+		// An out-of-window segment is not NATed. The host receives it, finds no such connection, and would send a reset
+		// that ends the container's.
 		does(tableFilter, chainReset, "-p tcp -m tcp --tcp-flags RST RST "+matchInvalid, "DROP"),
 	}
 	for _, p := range policies() {
@@ -57,7 +56,7 @@ func (o Options) filtering(f family) []rule {
 	return rules
 }
 
-// policy is the end of what goes to a bridge: packets that no rule accepted are dropped.
+// policy returns the rules of an inbound policy's chain. Packets that none of them accepts are dropped.
 func (o Options) policy(f family, p netstate.Policy) []rule {
 	chain := policyChain(p)
 	var rules []rule

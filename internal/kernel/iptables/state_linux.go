@@ -8,23 +8,22 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// state is what a family of ours holds in the kernel.
+// state describes our chains and rules of one family in the kernel.
 type state struct {
-	// whole is set if all static rules are there. Without them nothing is in force.
+	// whole is set if all static rules exist. Without them no intent is in effect.
 	whole bool
-	// present holds the intents that are in force: all their rules of this family are
-	// there.
+	// present holds the intents whose rules in this family all exist.
 	present map[entry]bool
 	// claims has the exclusive claims of the present intents, and how many owners have
 	// each.
 	claims map[netstate.Intent]claimed
 	// broken has the rules of incomplete intents, which are to be deleted.
 	broken map[entry][]line
-	// jumps are the rules in others' chains that lead to ours.
+	// jumps are the rules in other chains that jump to ours.
 	jumps []line
-	// chains are ours.
+	// chains holds our chains.
 	chains map[place]bool
-	// operators is set if they have a chain of their own.
+	// operators is set if the DOCKER-USER chain exists.
 	operators bool
 }
 
@@ -40,7 +39,7 @@ func newState() *state {
 	}
 }
 
-// put notes that an intent is in force.
+// put records that an intent is in effect.
 func (s *state) put(e entry) {
 	if s.present[e] {
 		return
@@ -51,7 +50,7 @@ func (s *state) put(e entry) {
 	}
 }
 
-// drop notes that an intent has no rules any more.
+// drop records that an intent's rules were deleted.
 func (s *state) drop(e entry) {
 	delete(s.broken, e)
 	if !s.present[e] {
@@ -80,7 +79,7 @@ func (s *state) confirm(inForce map[entry]bool, f family, prefix string) {
 	}
 }
 
-// lines are the rules of an intent, as they are to be deleted.
+// lines returns an intent's rules in the form needed to delete them.
 func (f family) lines(e entry, prefix string) []line {
 	var out []line
 	for _, r := range f.rules(e.intent) {
@@ -89,7 +88,7 @@ func (f family) lines(e entry, prefix string) []line {
 	return out
 }
 
-// read finds what is ours in what a save printed.
+// read extracts our chains and rules from iptables-save output.
 func (o Options) read(f family, text string) *state {
 	s, prefix, static := newState(), o.prefix(), o.staticComment(f)
 	chains, lines := parseSave(text)
@@ -124,8 +123,8 @@ func (o Options) read(f family, text string) *state {
 	return s
 }
 
-// whole reports whether all our chains are there, and that the static rules, of which
-// fixed has the targets, are those that shall be, in their order.
+// whole reports whether all our chains exist and the static rules are complete and in order. fixed holds the targets of
+// the static rules that were found, by chain.
 func (o Options) whole(f family, s *state, fixed map[place][]string) bool {
 	prefix := o.prefix()
 	want := make(map[place][]string)
@@ -157,8 +156,7 @@ func (o Options) whole(f family, s *state, fixed map[place][]string) bool {
 	return true
 }
 
-// complete reports whether the rules of an intent are where they belong, no more and no
-// less.
+// complete reports whether lines are exactly the intent's rules, compared by table, chain and target.
 func (f family) complete(e entry, lines []line, prefix string) bool {
 	if !f.concerns(e.intent) {
 		return false

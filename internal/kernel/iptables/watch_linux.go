@@ -10,10 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/nftevents"
 )
 
-// Watch calls notify, from one goroutine, after another program has changed what may be
-// ours, or what leads to it: within a third of a second, and bursts once. The older
-// interface only shows that the tables were changed. It ends, and done is called, when
-// ctx is done. If it returns an error, done is not called.
+// Watch calls notify, from one goroutine, within a third of a second after another program may have changed our chains
+// or the jumps to them. A burst is reported once. With iptables-legacy, any change to the tables counts. When ctx is
+// done, Watch stops and calls done. If it returns an error, done is not called.
 func (f *Filter) Watch(ctx context.Context, notify, done func()) error {
 	if f.variant == VariantLegacy {
 		return f.watchSizes(ctx, notify, done)
@@ -21,21 +20,19 @@ func (f *Filter) Watch(ctx context.Context, notify, done func()) error {
 	return f.inside(func() error { return nftevents.Watch(ctx, 0, f.foreign, notify, done) })
 }
 
-// Attributes of messages of nf_tables, by what they are about
-// (include/uapi/linux/netfilter/nf_tables.h).
+// Attributes of nf_tables rule and chain messages (include/uapi/linux/netfilter/nf_tables.h).
 const (
 	attributeRuleChain = 2 // NFTA_RULE_CHAIN
 	attributeChainName = 3 // NFTA_CHAIN_NAME
 )
 
-// foreign reports whether a message is about what may be ours, and not sent by one of our
-// processes. A program has one socket, and the kernel gives it the number of its process
-// for an address.
+// foreign reports whether an event may affect our rules and was not caused by one of our subprocesses. These have one
+// netlink socket each, whose port ID is their PID.
 func (f *Filter) foreign(m nftevents.Message) bool {
 	return f.options.concerned(m) && !f.children.has(m.Sender)
 }
 
-// concerned reports whether a message is about what may be ours.
+// concerned reports whether an event may affect our rules.
 func (o Options) concerned(m nftevents.Message) bool {
 	if m.Family != unix.NFPROTO_IPV4 && m.Family != unix.NFPROTO_IPV6 {
 		return false

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Conda returns the folder of a program that Debian lacks and scripts/install-conda installs: "podman",
-// "consul" or "compose". Where that is not done, it skips the test.
+// Conda returns the directory of a program that Debian lacks and scripts/install-conda installs: "podman", "consul" or
+// "compose". It skips the test if the program is not installed.
 func Conda(t testing.TB, name string) string {
 	t.Helper()
 	folder, err := CondaDir(name)

@@ -17,7 +17,8 @@ func NeedLong(t testing.TB) {
 	}
 }
 
-// Count returns how often a test repeats something: long if LIBNETWORK_LONG is set, as `make long` does.
+// Count returns long if LIBNETWORK_LONG is set, as by `make long`, and short otherwise. Tests use it for repetition
+// counts.
 func Count(short, long int) int {
 	if os.Getenv("LIBNETWORK_LONG") != "" {
 		return long
@@ -25,8 +26,8 @@ func Count(short, long int) int {
 	return short
 }
 
-// Seed returns the seed for a test's random input, and logs it. It is fixed in the short form, so that the result depends on the
-// code alone. The long form takes it from the clock.
+// Seed returns and logs the seed for a test's random input. It is fixed by default, so that the result depends only on
+// the code. With LIBNETWORK_LONG it comes from the clock.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
 	seed := uint64(1)

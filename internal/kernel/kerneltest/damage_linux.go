@@ -44,8 +44,7 @@ func flushFirewall(t testing.TB, host kernel.Host) {
 	}
 }
 
-// foreignPairs makes pairs of links as another program would: each has one end of the name,
-// and another to keep.
+// foreignPairs creates unmarked veth pairs, as another program would. Each pair's ends are called name and name-far.
 func foreignPairs(t testing.TB, host kernel.Host, names ...string) {
 	t.Helper()
 	err := Do(host.Namespaces().HostPath(), func() error {

@@ -1,4 +1,3 @@
-// Package kerneltest is for tests of packages that use package kernel: a fake host,
-// namespaces for experiments, the contract that every [kernel.Host] fulfils, and hosts
-// that fail on demand.
+// Package kerneltest provides test helpers for users of package kernel: a fake host, scratch namespaces, the test suite
+// that every [kernel.Host] must pass, and hosts that fail on demand.
 package kerneltest

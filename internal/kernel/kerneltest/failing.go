@@ -16,12 +16,12 @@ import (
 type FailingHost struct {
 	kernel.Host
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	steps  int
 	failAt int
 }
 
-// Failing returns a host that works on another one.
+// Failing wraps a host in a FailingHost.
 func Failing(host kernel.Host) *FailingHost { return &FailingHost{Host: host} }
 
 // FailAt makes the n-th step from now fail before it does anything, once. Zero makes
@@ -48,7 +48,7 @@ func (f *FailingHost) step() error {
 	return nil
 }
 
-// Apply implements kernel.Host: one change after the other.
+// Apply implements kernel.Host. It applies the changes one at a time, each as a step.
 func (f *FailingHost) Apply(ctx context.Context, changes netstate.Changes) error {
 	for _, change := range changes {
 		if err := f.step(); err != nil {

@@ -16,27 +16,26 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Fake is a Host in memory, with the behaviour of the kernel that matters to its users:
-// the two ends of a pair are deleted together, also with a namespace; addresses and
-// routes are deleted with their link; a route needs a link that is up and a gateway in
-// its subnet.
+// Fake is an in-memory kernel.Host. It models the kernel behaviour that callers depend on: both ends of a veth pair are
+// deleted together, also with their namespace; addresses and routes are deleted with their link; a route needs a link
+// that is up and a gateway in its subnet.
 type Fake struct {
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	spaces map[string]*fakeSpace
-	// pinned says which paths are namespaces that Create or Bind made.
+	// pinned holds the paths of the namespaces that Create or Bind made.
 	pinned map[string]bool
-	next   byte // of the MAC addresses of links that ask for none
+	next   byte // last byte of the latest generated MAC address
 	notify map[int]func([]string)
 	// Announced counts the addresses that were announced.
 	announced int
 	closed    bool
-	// intents are what the packet filter holds, by owner, and wanted what it shall hold.
+	// intents holds the firewall's current intents by owner, and wanted the ones that Restore restores.
 	intents, wanted map[string][]netstate.Intent
-	// disturbed is called when another program changes the packet filter.
+	// disturbed holds the callbacks to run when another program changes the firewall.
 	disturbed []func()
-	// channels are between this host and others.
+	// channels holds the IPsec channels to other hosts.
 	channels []netstate.Channel
-	// lacks are features that the kernel does not have.
+	// lacks holds the features that the fake kernel does not have.
 	lacks map[kernel.Feature]bool
 }
 
@@ -59,14 +58,14 @@ type ownedAddr struct {
 type fakeLink struct {
 	netstate.Link
 	owner string
-	// was is what kind an adopted link is.
+	// was is an adopted link's original kind.
 	was netstate.Kind
 	// peer is the other end of a pair, in the namespace peerSpace.
 	peer      *fakeLink
 	peerSpace *fakeSpace
 }
 
-// NewFake returns a machine with a host and nothing in it but the loopback.
+// NewFake returns a Fake whose host namespace has only the loopback.
 func NewFake() *Fake {
 	return &Fake{
 		spaces: map[string]*fakeSpace{"": newFakeSpace()}, pinned: make(map[string]bool), notify: make(map[int]func([]string)),
@@ -79,7 +78,7 @@ func newFakeSpace() *fakeSpace {
 	return &fakeSpace{links: map[string]*fakeLink{"lo": lo}, sysctls: make(map[string]string)}
 }
 
-// Plant puts a link of another program into a namespace, up.
+// Plant adds a link and its addresses to a namespace, as another program would.
 func (f *Fake) Plant(namespace string, link netstate.Link, addresses ...netip.Prefix) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -303,8 +302,7 @@ func (f *Fake) update(s *fakeSpace, have *fakeLink, owner string, want netstate.
 	return nil
 }
 
-// delete takes a link away with its other end, with what hangs on it, and with all that
-// is on them.
+// delete deletes a link, its veth peer, the links that have it as their parent, and everything configured on them.
 func (f *Fake) delete(s *fakeSpace, name string) {
 	s.delete(name)
 	if s != f.spaces[""] {
@@ -349,7 +347,7 @@ func (s *fakeSpace) applyAddr(verb netstate.Verb, a netstate.Addr, link *fakeLin
 		s.addrs = append(s.addrs, ownedAddr{Addr: a})
 		return
 	}
-	// With the last IPv4 address of a link its IPv4 routes go.
+	// Removing a link's last IPv4 address also removes its IPv4 routes.
 	if a.Prefix.Addr().Is4() && !slices.ContainsFunc(s.addrs, func(o ownedAddr) bool { return o.Link == a.Link && o.Prefix.Addr().Is4() }) {
 		s.routes = slices.DeleteFunc(s.routes, func(r netstate.Route) bool { return r.Link == a.Link && r.Destination.Addr().Is4() })
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// adopt takes a link from the host, with nothing on it.
+// adopt takes a link from the host, without its addresses and routes.
 func (f *Fake) adopt(want netstate.Link) (*fakeLink, error) {
 	host := f.spaces[""]
 	source, ok := host.links[want.Source]
@@ -27,7 +27,7 @@ func (f *Fake) adopt(want netstate.Link) (*fakeLink, error) {
 	return &adopted, nil
 }
 
-// giveBack puts an adopted link back.
+// giveBack returns an adopted link to the host.
 func (f *Fake) giveBack(s *fakeSpace, link *fakeLink) {
 	s.delete(link.Name)
 	f.spaces[""].links[link.Source] = &fakeLink{Link: netstate.Link{Name: link.Source, Kind: link.was, MAC: link.MAC, MTU: link.MTU, Down: true}}

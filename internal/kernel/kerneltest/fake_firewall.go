@@ -95,7 +95,7 @@ type fakePorts struct{ f *Fake }
 
 func (fakePorts) Do(fn func() error) error { return fn() }
 
-// Bind returns a pipe, and ignores its closing: Fake forgets no port.
+// Bind returns a pipe in place of a socket. The fake does not track ports.
 func (p fakePorts) Bind(_ context.Context, protocol netstate.Protocol, address netip.AddrPort, _ bool) (*os.File, error) {
 	read, write, err := os.Pipe()
 	if err != nil {

@@ -159,8 +159,7 @@ func (c fakeContainer) Subnets(_ context.Context, namespace string) ([]netstate.
 	return out, nil
 }
 
-// Listen listens on this machine, at a port of the kernel's choice: a fake namespace has no
-// traffic.
+// Listen listens on an ephemeral port of the real machine, since a fake namespace carries no traffic.
 func (c fakeContainer) Listen(_ context.Context, namespace string, address netip.AddrPort) (net.PacketConn, net.Listener, error) {
 	c.f.mu.Lock()
 	defer c.f.mu.Unlock()
@@ -180,7 +179,7 @@ func (c fakeContainer) Listen(_ context.Context, namespace string, address netip
 	return packets, streams, nil
 }
 
-// Resume takes any sockets: those of Listen are in no namespace of the fake.
+// Resume accepts any sockets, since those from Listen belong to no fake namespace.
 func (c fakeContainer) Resume(ctx context.Context, namespace string, address netip.AddrPort, packets net.PacketConn, streams net.Listener) error {
 	return c.f.Apply(ctx, netstate.Changes{{Verb: netstate.Add, Namespace: namespace, Object: netstate.RedirectTo(address, packets.LocalAddr(), streams.Addr())}})
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Lack makes the kernel one that was built without the features.
+// Lack makes the fake kernel report the features as missing.
 func (f *Fake) Lack(features ...kernel.Feature) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -41,7 +41,7 @@ func (p fakeProber) Require(features ...kernel.Feature) error {
 	return kernel.RequireOf(list, features...)
 }
 
-// hang makes a link that is being made hang on its parent, as far as the kernel allows.
+// hang attaches a new link to its parent, or returns the error that the kernel would.
 func (f *Fake) hang(made *fakeLink, want netstate.Link) error {
 	parent, ok := f.spaces[""].links[want.Parent]
 	if !ok {
@@ -63,7 +63,7 @@ func (f *Fake) hang(made *fakeLink, want netstate.Link) error {
 	return nil
 }
 
-// checkOthers looks at what hangs on the parent already.
+// checkOthers returns an error if the parent's existing macvlan or ipvlan links conflict with want.
 func (f *Fake) checkOthers(want netstate.Link) error {
 	for _, s := range f.spaces {
 		for _, other := range s.links {

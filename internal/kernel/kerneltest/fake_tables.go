@@ -17,14 +17,14 @@ func (s *fakeSpace) applyTable(table netstate.Table) {
 	s.tables = append(s.tables, table)
 }
 
-// Tables returns those of a namespace.
+// Tables returns the netstate tables of a namespace.
 func (f *Fake) Tables(namespace string) []netstate.Table {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.spaces[namespace].tables)
 }
 
-// FlushTables deletes those of a namespace, as a container would.
+// FlushTables deletes the netstate tables of a namespace, as a container might.
 func (f *Fake) FlushTables(namespace string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

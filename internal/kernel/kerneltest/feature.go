@@ -6,8 +6,7 @@ import (
 	"strings"
 )
 
-// Feature is something that a kernel is built with or not, by the name that people
-// know it by.
+// Feature is an optional kernel feature, under its common name.
 type Feature string
 
 // The features that tests ask for with NeedFeature.
@@ -18,24 +17,24 @@ const (
 	FeatureVLAN      Feature = "8021q"     // links with an IEEE 802.1Q tag
 	FeatureIPVS      Feature = "ipvs"      // load balancing in the kernel
 	FeatureESP       Feature = "esp"       // IPsec, with AES-GCM
-	FeatureWireGuard Feature = "wireguard" // links that encrypt
-	FeatureNetem     Feature = "netem"     // a queue that delays and loses
-	FeatureTBF       Feature = "tbf"       // a queue with a token bucket
-	FeatureHTB       Feature = "htb"       // a tree of queues with token buckets
-	FeatureIFB       Feature = "ifb"       // links that give what comes in a queue
-	FeatureMirred    Feature = "mirred"    // the action that sends a packet to another link
-	FeatureSCTP      Feature = "sctp"      // sockets of the protocol
+	FeatureWireGuard Feature = "wireguard" // WireGuard links
+	FeatureNetem     Feature = "netem"     // a qdisc that delays and drops packets
+	FeatureTBF       Feature = "tbf"       // a token bucket qdisc
+	FeatureHTB       Feature = "htb"       // a hierarchical token bucket qdisc
+	FeatureIFB       Feature = "ifb"       // links for shaping incoming traffic
+	FeatureMirred    Feature = "mirred"    // the tc action that redirects packets
+	FeatureSCTP      Feature = "sctp"      // SCTP sockets
 )
 
-// source is where a kernel has a feature from.
+// source names the kernel option and module that provide a feature.
 type source struct {
-	// symbol is the one of the kernel's configuration.
+	// symbol is the kernel configuration option.
 	symbol string
-	// module is the one that it is built as, if it is not built in.
+	// module is the module's name, if the feature is not built in.
 	module string
 }
 
-// source returns false for what is no feature.
+// source returns the feature's kernel option and module. known is false for an unknown feature.
 func (f Feature) source() (s source, known bool) {
 	s, known = map[Feature]source{
 		FeatureMacvlan:   {"CONFIG_MACVLAN", "macvlan"},
@@ -55,7 +54,7 @@ func (f Feature) source() (s source, known bool) {
 	return s, known
 }
 
-// String says also what the kernel must be built with.
+// String returns the feature's name with its kernel option and module.
 func (f Feature) String() string {
 	s, known := f.source()
 	if !known {
@@ -64,14 +63,13 @@ func (f Feature) String() string {
 	return fmt.Sprintf("%q (%s, module %s)", string(f), s.symbol, s.module)
 }
 
-// needs begins the line with which NeedFeature skips a test, and parts the features
-// in it.
+// needs is the prefix of NeedFeature's skip message, and betweenThem separates the features in it.
 const (
 	needs       = "needs kernel feature "
 	betweenThem = ", and "
 )
 
-// needsLine is the reason for skipping a test for lack of features.
+// needsLine returns the skip message for missing features.
 func needsLine(missing []Feature) string {
 	names := make([]string, len(missing))
 	for i, f := range missing {
@@ -80,9 +78,8 @@ func needsLine(missing []Feature) string {
 	return needs + strings.Join(names, betweenThem)
 }
 
-// MissingFeatures reads the reason for skipping a test: the features that NeedFeature
-// has not found, or none if the test was skipped for something else. What "go test"
-// puts before the reason, the file and the line, may be there.
+// MissingFeatures returns the features named in a skip message of NeedFeature, or nil if the test was skipped for
+// another reason. The message may have the file and line prefix of "go test".
 func MissingFeatures(reason string) []Feature {
 	_, list, found := strings.Cut(strings.TrimRight(reason, "\n"), needs)
 	if !found {

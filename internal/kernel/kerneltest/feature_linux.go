@@ -12,10 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// NeedFeature skips a test that needs what this kernel lacks, and says what. It finds
-// out by making the thing in a namespace of its own; an error that says anything but
-// "I do not know that" fails the test. The rig in test/guest reads the reason and runs
-// the test in a kernel that has the feature, where skipping is an error.
+// NeedFeature skips the test if this kernel lacks one of the features, and names them. It probes each in a scratch
+// namespace, and fails the test on any error other than "unsupported". The runner in test/guest reads the skip message
+// and reruns the test on a kernel that has the feature, where skipping is an error.
 //
 // Without root it skips as RequireRoot does.
 func NeedFeature(t testing.TB, features ...Feature) {
@@ -36,8 +35,8 @@ func NeedFeature(t testing.TB, features ...Feature) {
 	}
 }
 
-// HasFeature reports whether this kernel has the feature, or loads it when asked. An
-// error means that this is unknown. It needs root.
+// HasFeature reports whether this kernel has the feature or can load it. An error means that it could not tell. It
+// needs root.
 func HasFeature(f Feature) (bool, error) {
 	probe := f.probe()
 	if probe == nil {
@@ -50,8 +49,7 @@ func HasFeature(f Feature) (bool, error) {
 		result <- inNewNamespace(probe)
 	}()
 	err := <-result
-	// How the kernel says that it does not know a kind of link, a queue or an action, a
-	// protocol, or a cipher.
+	// These errors mean that the kernel does not know a link kind, qdisc, action, protocol or cipher.
 	for _, unknown := range []error{unix.EOPNOTSUPP, unix.ENOENT, unix.EPROTONOSUPPORT, unix.ENOSYS} {
 		if errors.Is(err, unknown) {
 			return false, nil
@@ -63,11 +61,10 @@ func HasFeature(f Feature) (bool, error) {
 	return true, nil
 }
 
-// inNewNamespace takes the calling thread into a new namespace, where there is a pair
-// of links, and leaves it there.
+// inNewNamespace moves the calling thread into a new namespace for good, creates a veth pair there and calls probe.
 func inNewNamespace(probe func(h *netlink.Handle, parent netlink.LinkAttrs) error) error {
 	if unix.Gettid() == unix.Getpid() {
-		// The first thread's namespace is what others see as that of the process.
+		// Use another thread: other programs treat the main thread's namespace as the process's.
 		result := make(chan error, 1)
 		go func() {
 			runtime.LockOSThread()
@@ -96,7 +93,7 @@ func inNewNamespace(probe func(h *netlink.Handle, parent netlink.LinkAttrs) erro
 	return probe(h, *parent.Attrs())
 }
 
-// probe returns what makes the thing; nil for what is no feature.
+// probe returns a function that tries to use the feature, or nil for an unknown feature.
 func (f Feature) probe() func(h *netlink.Handle, parent netlink.LinkAttrs) error {
 	switch f {
 	case FeatureESP:
@@ -159,7 +156,7 @@ func (f Feature) qdisc(link int) netlink.Qdisc {
 	}
 }
 
-// probeESP also finds out whether the cipher is there.
+// probeESP adds an IPsec SA, which also tests for the AES-GCM cipher.
 func probeESP(h *netlink.Handle, _ netlink.LinkAttrs) error {
 	return h.XfrmStateAdd(&netlink.XfrmState{
 		Src: net.IPv4(192, 0, 2, 1), Dst: net.IPv4(192, 0, 2, 2),

@@ -7,14 +7,14 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Ethernet types of frames (IEEE 802 Numbers, IANA).
+// EtherType values (IEEE 802 Numbers, IANA).
 const (
 	typeIPv4 = 0x0800
 	typeARP  = 0x0806
 	typeIPv6 = 0x86dd
 )
 
-// Protocols above IP (IANA Assigned Internet Protocol Numbers).
+// IP protocol numbers (IANA Assigned Internet Protocol Numbers).
 const (
 	protocolICMP   = 1
 	protocolTCP    = 6
@@ -46,7 +46,7 @@ func ethernet(to, from netstate.MAC, kind uint16, payload []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(out, kind), payload...)
 }
 
-// ARPReply returns a frame which says that an IPv4 address is at a MAC address.
+// ARPReply returns an ARP reply frame that maps the IPv4 address to the MAC address where.
 func ARPReply(to, from, where netstate.MAC, address, asked netip.Addr) []byte {
 	// Ethernet, IPv4, 6 and 4 bytes long, an answer (RFC 826).
 	body := append([]byte{0, 1, 8, 0, 6, 4, 0, 2}, where[:]...)
@@ -54,25 +54,25 @@ func ARPReply(to, from, where netstate.MAC, address, asked netip.Addr) []byte {
 	return ethernet(to, from, typeARP, append(body, asked.AsSlice()...))
 }
 
-// NeighbourReply returns an IPv6 packet which says that an address is at a MAC address.
+// NeighbourReply returns an IPv6 neighbour advertisement that maps address to the MAC address where.
 func NeighbourReply(from, to, address netip.Addr, where netstate.MAC) []byte {
 	body := append([]byte{solicitedOverride, 0, 0, 0}, address.AsSlice()...)
 	return ICMP(from, to, NeighbourAdvertisement, 0, append(append(body, optionTargetLinkAddress, 1), where[:]...))
 }
 
-// RouterAdvert returns an IPv6 packet that makes its sender a default router and has all that
-// believe it take an address from a prefix of 64 bits.
+// RouterAdvert returns a router advertisement that offers its sender as the default router, and a /64 prefix for
+// autoconfiguration.
 func RouterAdvert(from, to netip.Addr, prefix netip.Prefix) []byte {
 	const lifetime, hour = 1800, 3600
 	body := binary.BigEndian.AppendUint16([]byte{64, 0}, lifetime)
 	body = append(body, make([]byte, 8)...)
-	// The option for a prefix, on the link and for addresses (RFC 4861 section 4.6.2).
+	// Prefix information option, with the on-link and autonomous flags (RFC 4861 section 4.6.2).
 	body = append(body, 3, 4, 64, 0xc0)
 	body = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(body, hour), hour)
 	return ICMP(from, to, RouterAdvertisement, 0, append(append(body, 0, 0, 0, 0), prefix.Masked().Addr().AsSlice()...))
 }
 
-// ICMP returns a packet of ICMP or ICMPv6, without the four bytes of its head in the body.
+// ICMP returns an ICMP or ICMPv6 packet. body is what follows the 4-byte header.
 func ICMP(from, to netip.Addr, kind, code byte, body []byte) []byte {
 	message := append([]byte{kind, code, 0, 0}, body...)
 	protocol := byte(protocolICMP)
@@ -82,7 +82,7 @@ func ICMP(from, to netip.Addr, kind, code byte, body []byte) []byte {
 	return ip(from, to, protocol, message, 2, from.Is6())
 }
 
-// Datagram returns a packet of UDP.
+// Datagram returns an IP packet with a UDP datagram.
 func Datagram(from, to netip.AddrPort, text string) []byte {
 	head := binary.BigEndian.AppendUint16(nil, from.Port())
 	head = binary.BigEndian.AppendUint16(head, to.Port())
@@ -98,19 +98,19 @@ const (
 	ACK = 1 << 4
 )
 
-// Segment returns a packet of TCP.
+// Segment returns an IP packet with a TCP segment.
 func Segment(from, to netip.AddrPort, sequence, acknowledged uint32, flags byte, text string) []byte {
 	head := binary.BigEndian.AppendUint16(nil, from.Port())
 	head = binary.BigEndian.AppendUint16(head, to.Port())
 	head = binary.BigEndian.AppendUint32(head, sequence)
 	head = binary.BigEndian.AppendUint32(head, acknowledged)
-	// A head of five words, a small window, no checksum yet, and nothing urgent.
+	// Data offset of five words, a small window, no checksum yet, and no urgent pointer.
 	head = append(head, 5<<4, flags, 1, 0, 0, 0, 0, 0)
 	return ip(from.Addr(), to.Addr(), protocolTCP, append(head, text...), 16, true)
 }
 
-// Next returns the ends of the TCP connection that a frame belongs to, as the one that sent
-// it sees them, and the numbers with which the other one goes on.
+// Next returns the source and destination of the TCP segment in a frame, and the sequence and acknowledgement numbers
+// for the receiver's next segment.
 func Next(frame []byte) (from, to netip.AddrPort, sequence, acknowledge uint32) {
 	packet := frame[14:]
 	addresses, length, segment := packet[12:20], 4, packet[20:]
@@ -127,8 +127,8 @@ func Next(frame []byte) (from, to netip.AddrPort, sequence, acknowledge uint32) 
 	return from, to, binary.BigEndian.Uint32(segment[8:]), binary.BigEndian.Uint32(segment[4:]) + uint32(data)
 }
 
-// ip puts a message behind a head of RFC 791 or RFC 8200, and the checksum into the message,
-// at the offset. That of some protocols counts the addresses too.
+// ip prepends an IPv4 (RFC 791) or IPv6 (RFC 8200) header to a message, and writes the message's checksum at offset. If
+// addresses is set, the checksum includes the pseudo-header.
 func ip(from, to netip.Addr, protocol byte, message []byte, offset int, addresses bool) []byte {
 	var pseudo []byte
 	if addresses {
@@ -136,7 +136,7 @@ func ip(from, to netip.Addr, protocol byte, message []byte, offset int, addresse
 		pseudo = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(pseudo, uint32(len(message))), uint32(protocol))
 	}
 	binary.BigEndian.PutUint16(message[offset:], checksum(append(pseudo, message...)))
-	const hops = 255 // what neighbour discovery asks for
+	const hops = 255 // required by neighbour discovery
 	if from.Is6() {
 		head := binary.BigEndian.AppendUint16([]byte{0x60, 0, 0, 0}, uint16(len(message)))
 		head = append(append(append(head, protocol, hops), from.AsSlice()...), to.AsSlice()...)
@@ -148,7 +148,7 @@ func ip(from, to netip.Addr, protocol byte, message []byte, offset int, addresse
 	return append(head, message...)
 }
 
-// checksum is that of RFC 1071.
+// checksum returns the Internet checksum (RFC 1071).
 func checksum(data []byte) uint16 {
 	var sum uint32
 	for i, b := range data {

@@ -9,12 +9,12 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Lan is a host with others around it: a neighbor on the same Ethernet segment, and a
-// remote machine behind the neighbor, which is a router.
+// Lan is a small test network: a host, a neighbor on the same Ethernet segment, and a remote machine that is routed
+// through the neighbor.
 //
 //	remote --- neighbor --- host
 //
-// Each is a namespace, by its path.
+// Each field is the path of a namespace.
 type Lan struct {
 	Host, Neighbor, Remote string
 	machine                kernel.Host
@@ -37,7 +37,7 @@ const (
 	routerIPv6 = "2001:db8:2::1"
 )
 
-// NewLan makes one. It goes when the test ends.
+// NewLan creates a Lan, which is removed when the test ends.
 func NewLan(t testing.TB) *Lan {
 	t.Helper()
 	l := &Lan{Host: NewNamespace(t), Neighbor: NewNamespace(t), Remote: NewNamespace(t)}
@@ -71,8 +71,8 @@ func (l *Lan) Route(t testing.TB, namespace, destination, gateway, link string) 
 	}}})
 }
 
-// Expose makes the neighbor, and with it the remote machine, send what is for the prefix
-// to the host: as an attacker does who knows or guesses the addresses of containers.
+// Expose routes the prefix from the neighbor, and so from the remote machine, to the host. It simulates an attacker who
+// knows or guesses container addresses.
 func (l *Lan) Expose(t testing.TB, prefix netip.Prefix) {
 	t.Helper()
 	host := HostIPv4
@@ -89,8 +89,8 @@ func (l *Lan) apply(t testing.TB, parts ...netstate.Part) {
 	}
 }
 
-// Uplink gives the host a second way out, by a link of that name to a machine of its own. It
-// returns that machine's namespace.
+// Uplink connects the host to a new namespace through a link of the given name, as a second uplink. It returns that
+// namespace.
 func (l *Lan) Uplink(t testing.TB, link string, host, other []string) string {
 	t.Helper()
 	namespace := NewNamespace(t)
@@ -98,7 +98,7 @@ func (l *Lan) Uplink(t testing.TB, link string, host, other []string) string {
 	return namespace
 }
 
-// connect joins two namespaces by a cable.
+// connect joins two namespaces with a veth pair.
 func (l *Lan) connect(t testing.TB, one, oneLink string, oneAddresses []string, other, otherLink string, otherAddresses []string) {
 	t.Helper()
 	end := func(namespace, link string, addresses []string) netstate.Part {

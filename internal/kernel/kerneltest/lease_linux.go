@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Lease takes a lease on a file, as a process in a container can on its own: until the test
-// ends, opening it waits (fcntl(2), F_SETLEASE).
+// Lease takes a read lease on a file until the test ends, as a process in a container could. Opening the file for
+// writing then blocks (fcntl(2), F_SETLEASE).
 func Lease(t testing.TB, path string) {
 	t.Helper()
 	file, err := os.Open(path)

@@ -11,15 +11,15 @@ import (
 	"testing"
 )
 
-// Log collects what a process of a test writes. It may be read meanwhile.
+// Log collects the output of a test's subprocess. It may be read while the process runs.
 type Log struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 	file *os.File
 }
 
-// File returns a file for a process to write to. What it has written is in the log at once: a Log as the process's output
-// gets it a little later, from a goroutine.
+// File returns a file for a process to write to, whose contents appear in the log immediately. With the Log itself as
+// the process's output, a goroutine copies them a little later.
 func (l *Log) File(t testing.TB) *os.File {
 	t.Helper()
 	l.mu.Lock()

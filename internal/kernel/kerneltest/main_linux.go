@@ -12,14 +12,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inside, in the environment, marks a test binary that runs in its own namespaces.
+// inside is the environment variable that marks a test binary already running in its own namespaces.
 const inside = "LIBNETWORK_KERNELTEST_INSIDE"
 
-// Main runs a package's tests in network and mount namespaces of their own, so that
-// nothing they do reaches the machine: it starts the test binary again, in there.
-// Without root the tests run where they are, and RequireRoot skips what needs more.
-// A data race in any process that the tests start fails the run.
-// It is called from TestMain and does not return.
+// Main runs a package's tests in new network and mount namespaces, by re-executing the test binary, so that they cannot
+// affect the machine. Without root the tests run directly, and RequireRoot skips those that need it. A data race in any
+// subprocess of the tests fails the run. Call it from TestMain; it does not return.
 func Main(m *testing.M) {
 	if os.Geteuid() != 0 {
 		os.Exit(m.Run())
@@ -38,8 +36,8 @@ func Main(m *testing.M) {
 	os.Exit(status)
 }
 
-// Enter is Main for programs that are not tests: it returns in the process that has
-// namespaces of its own, and not at all in the one that was started.
+// Enter is like Main, for programs that are not tests. It returns only in the re-executed process, which has its own
+// namespaces.
 func Enter() error {
 	if os.Geteuid() != 0 {
 		return errors.New("this needs root, to make network namespaces")
@@ -50,7 +48,7 @@ func Enter() error {
 	return furnish()
 }
 
-// again starts this program in new namespaces and returns its exit status.
+// again re-executes this program in new namespaces and returns its exit status.
 func again() int {
 	command := exec.Command("/proc/self/exe", os.Args[1:]...)
 	command.Args[0] = os.Args[0]
@@ -58,7 +56,7 @@ func again() int {
 	command.Env = append(os.Environ(), inside+"=1")
 	command.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWNS,
-		// What is mounted in there must not outlive this process.
+		// Mounts in there must not outlive this process.
 		Pdeathsig: syscall.SIGKILL,
 	}
 	if err := errors.Join(adoptOrphans(), command.Start()); err != nil {
@@ -84,14 +82,13 @@ func again() int {
 	return status.ExitStatus()
 }
 
-// furnish makes the new mount namespace private, with a /run of its own and a machine
-// that has no name servers, and brings the loopback up.
+// furnish prepares the new namespaces: private mounts, an empty /run, /var/lib and resolv.conf, and the loopback up.
 func furnish() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)
 	}
 	folders := []string{"/run", "/var/lib"}
-	if _, err := os.Stat("/etc/docker"); err == nil { // an engine writes its key there, and reads the machine's settings
+	if _, err := os.Stat("/etc/docker"); err == nil { // dockerd writes its key there, and would read the machine's settings
 		folders = append(folders, "/etc/docker")
 	}
 	for _, folder := range folders {
@@ -109,7 +106,7 @@ func furnish() error {
 	return loopbackUp()
 }
 
-// loopbackUp works in the namespace of the calling thread.
+// loopbackUp brings up the loopback in the calling thread's namespace.
 func loopbackUp() error {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

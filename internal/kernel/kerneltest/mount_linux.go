@@ -7,19 +7,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SmallFolder returns a folder with room for size bytes, that a test can fill.
+// SmallFolder returns a directory on a file system of size bytes, for tests that fill it.
 func SmallFolder(t testing.TB, size int) string {
 	t.Helper()
 	return mountFolder(t, 0, fmt.Sprintf("size=%d", size))
 }
 
-// ReadOnlyFolder returns a folder that not even root can write to.
+// ReadOnlyFolder returns a directory that not even root can write to.
 func ReadOnlyFolder(t testing.TB) string {
 	t.Helper()
 	return mountFolder(t, unix.MS_RDONLY, "")
 }
 
-// mountFolder works in the mount namespace that Main has made.
+// mountFolder mounts a tmpfs on a temporary directory, in the mount namespace that Main created.
 func mountFolder(t testing.TB, flags uintptr, options string) string {
 	t.Helper()
 	RequireRoot(t)

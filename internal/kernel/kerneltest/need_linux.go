@@ -2,7 +2,7 @@ package kerneltest
 
 import "testing"
 
-// need is NeedFeature where the suite runs on Linux; the fake has all.
+// need calls NeedFeature. Its counterpart on other systems does nothing.
 func need(t testing.TB, features ...Feature) {
 	t.Helper()
 	NeedFeature(t, features...)

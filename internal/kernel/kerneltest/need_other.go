@@ -11,13 +11,13 @@ import (
 // need does nothing: only the fake runs here, and it has all features.
 func need(testing.TB, ...Feature) {}
 
-// flushFirewall is for Linux too.
+// flushFirewall fails the test, since only Linux has a real firewall.
 func flushFirewall(t testing.TB, _ kernel.Host) {
 	t.Helper()
 	t.Fatal("there is no packet filter on this system")
 }
 
-// foreignPairs is for Linux: elsewhere there are only fakes.
+// foreignPairs fails the test, since only Linux has real links.
 func foreignPairs(t testing.TB, _ kernel.Host, _ ...string) {
 	t.Helper()
 	t.Fatal("there are no links on this system")

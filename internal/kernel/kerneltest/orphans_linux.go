@@ -15,7 +15,7 @@ import (
 
 func adoptOrphans() error { return unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
 
-// reapUntil reaps children, as init would, until one of them has ended.
+// reapUntil reaps children, as init would, until the one with the given PID has exited.
 func reapUntil(pid int) (status unix.WaitStatus, _ error) {
 	for {
 		ended, err := unix.Wait4(-1, &status, 0, nil)
@@ -25,7 +25,7 @@ func reapUntil(pid int) (status unix.WaitStatus, _ error) {
 	}
 }
 
-// killOrphans kills all children, and those that it adopts from them.
+// killOrphans kills all children, including the orphans that this process inherits from them.
 func killOrphans() {
 	for all := children(); len(all) > 0; all = children() {
 		for _, pid := range all {
@@ -39,8 +39,8 @@ func killOrphans() {
 	}
 }
 
-// children returns none if /proc is that of another PID namespace, whose numbers mean other processes. The tests of such a namespace
-// end with its first process.
+// children returns the PIDs of this process's children. It returns none if /proc belongs to another PID namespace,
+// whose numbers mean other processes. Tests in their own PID namespace end with its first process anyway.
 func children() (pids []int) {
 	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
 		return nil
@@ -49,7 +49,7 @@ func children() (pids []int) {
 	parent := "\nPPid:\t" + strconv.Itoa(os.Getpid()) + "\n"
 	for _, file := range files {
 		if status, err := os.ReadFile(file); err == nil && strings.Contains(string(status), parent) {
-			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(file))) // it is digits
+			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(file))) // the name is numeric
 			pids = append(pids, pid)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Picture renders parts, one object a line.
+// Picture renders parts as text, one object per line.
 func Picture(parts []netstate.Part) string {
 	var b strings.Builder
 	for _, p := range parts {

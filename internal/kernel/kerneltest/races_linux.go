@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 )
 
-// watchRaces calls run and returns its exit status, or 1 if a process that it started has reported a data race.
-// Reports go to files, because a daemon that a test kills has no exit status to tell of them.
+// watchRaces calls run and returns its exit status, or 1 if a subprocess reported a data race. Reports go to files,
+// because a daemon that a test kills cannot signal them by its exit status.
 func watchRaces(out io.Writer, run func() int) (int, error) {
 	dir, err := os.MkdirTemp("", "races")
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/netns"
 )
 
-// RequireRoot skips a test that the machine does not allow.
+// RequireRoot skips the test unless it runs as root.
 func RequireRoot(t testing.TB) {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -24,8 +24,7 @@ func RequireRoot(t testing.TB) {
 	}
 }
 
-// NewNamespace makes a namespace with the loopback up and returns its path. It goes
-// when the test ends.
+// NewNamespace creates a namespace with the loopback up and returns its path. It is deleted when the test ends.
 func NewNamespace(t testing.TB) string {
 	t.Helper()
 	RequireRoot(t)
@@ -41,8 +40,7 @@ func NewNamespace(t testing.TB) string {
 	return path
 }
 
-// NewHost opens a machine whose host is a namespace made for the test. When the
-// test ends, the host is closed.
+// NewHost opens a kernel.Host on a new scratch namespace. It is closed when the test ends.
 func NewHost(t testing.TB) kernel.Host {
 	t.Helper()
 	host, err := kernel.Open(kernel.Options{HostNamespace: NewNamespace(t), Instance: "test"})
@@ -78,8 +76,8 @@ func Snapshot(t testing.TB, host kernel.Host, namespaces ...string) string {
 	return Picture(parts)
 }
 
-// Limit bounds the wait for what must happen. Only a failure takes so long, so that it can be
-// more than a busy machine needs. The emulated guest is several times slower.
+// Limit is the timeout for things that must happen in a test. Only a failing test waits that long, so it can be
+// generous for a busy machine. It is longer in the emulated guest, which is several times slower.
 var Limit = func() time.Duration {
 	if inGuest() {
 		return 150 * time.Second
@@ -104,9 +102,8 @@ func PingWithin(namespace string, target netip.Addr, limit time.Duration) error 
 	})
 }
 
-// pingOnce waits a quarter of a second for the answer, in the namespace of the
-// calling thread. The kernel fills in the checksum and matches the answer: the
-// socket is of the kind that is for pinging.
+// pingOnce sends one ping from the calling thread's namespace and waits 250 ms for the reply. It uses an ICMP datagram
+// socket, so the kernel computes the checksum and matches the reply.
 func pingOnce(target netip.Addr) error {
 	if err := os.WriteFile("/proc/thread-self/root/proc/sys/net/ipv4/ping_group_range", []byte("0 0"), 0); err != nil {
 		return err
@@ -130,7 +127,7 @@ func pingOnce(target netip.Addr) error {
 	}
 	message := []byte{request, 0, 0, 0, 0, 0, 0, 1, 'l', 'i', 'b', 'n'}
 	if err := unix.Sendto(fd, message, 0, to); err != nil {
-		time.Sleep(10 * time.Millisecond) // there may be no route yet: ask again, not at once
+		time.Sleep(10 * time.Millisecond) // there may be no route yet; pause before the retry
 		return fmt.Errorf("ping %s: %w", target, err)
 	}
 	answer := make([]byte, 128)

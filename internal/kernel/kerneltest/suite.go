@@ -18,8 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Run runs the contract of kernel.Host. Open returns a machine with nothing on its
-// host but the loopback.
+// Run runs the test suite that every kernel.Host must pass. open must return a host that has only the loopback.
 func Run(t *testing.T, open func(t *testing.T) kernel.Host) {
 	tests := map[string]func(*testing.T, *world){
 		"attach and detach":                  testAttach,
@@ -60,14 +59,14 @@ func Run(t *testing.T, open func(t *testing.T) kernel.Host) {
 	}
 }
 
-// world is a host with short ways to say things.
+// world bundles a test and its host with helper methods.
 type world struct {
 	*testing.T
 	host   kernel.Host
 	folder string
 }
 
-// namespace makes one and removes it when the test ends.
+// namespace creates a namespace that is deleted when the test ends, and returns its path.
 func (w *world) namespace(name string) string {
 	w.Helper()
 	path := filepath.Join(w.folder, name)
@@ -103,8 +102,8 @@ func (w *world) observe(namespaces ...string) []netstate.Part {
 	return parts
 }
 
-// wantParts fails unless what is there is what is wanted, but for sysctls, which
-// cannot be observed.
+// wantParts fails the test unless the observed state matches the wanted parts. It ignores sysctls, which cannot be
+// observed.
 func (w *world) wantParts(wanted []netstate.Part, namespaces ...string) {
 	w.Helper()
 	observed := w.observe(namespaces...)
@@ -301,7 +300,7 @@ func testNamespaceGone(_ *testing.T, w *world) {
 	if err := w.host.Namespaces().Delete(w.Context(), a); err != nil {
 		w.Fatal(err)
 	}
-	// What is to go has gone with it, or goes now.
+	// Objects that were not deleted with the namespace are deleted now.
 	w.lead(wanted, nil)
 	if got := Picture(w.observe(a)); strings.Contains(got, "v1") {
 		w.Errorf("still there:\n%s", got)
@@ -334,7 +333,7 @@ func testSecondary(_ *testing.T, w *world) {
 
 func testAdopt(_ *testing.T, w *world) {
 	theirs := []netstate.Part{bridgePart("br1", "192.0.2.1/24")}
-	w.lead(nil, theirs) // ours at first, but of another owner of this very instance
+	w.lead(nil, theirs) // created by this instance, but for another owner
 	mine := []netstate.Part{bridgePart("br1", "192.0.2.1/24")}
 	mine[0].Owner, mine[0].Links[0].Adopt = "network/mine", true
 	w.wantKind(netstate.Diff(nil, mine), cnm.Exists)
@@ -368,7 +367,7 @@ func testConcurrent(_ *testing.T, w *world) {
 	w.lead([]netstate.Part{bridgePart("br1")}, nil)
 }
 
-// testWalk goes from one random state to the next and compares what is there with each.
+// testWalk applies a series of random states and checks the observed state after each.
 func testWalk(_ *testing.T, w *world) {
 	a, b := w.namespace("a"), w.namespace("b")
 	random := rand.New(rand.NewPCG(7, 7))
@@ -419,7 +418,7 @@ func randomParts(random *rand.Rand, namespaces ...string) []netstate.Part {
 			pair[1].Links[0].MAC[4] = byte(random.IntN(3))
 		}
 		if i == 1 {
-			pair[1].Routes = nil // two default routes of one metric are one
+			pair[1].Routes = nil // a second default route with the same metric would replace the first
 		}
 		parts = append(parts, pair...)
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// foreignLinks makes links of no owner on the host, as a plugin would.
+// foreignLinks creates unmarked links on the host, as a plugin would.
 func (w *world) foreignLinks(names ...string) {
 	w.Helper()
 	if fake, ok := w.host.(*Fake); ok {
@@ -21,7 +21,7 @@ func (w *world) foreignLinks(names ...string) {
 	foreignPairs(w.T, w.host, names...)
 }
 
-// adopting is an endpoint's part with a link that another program made.
+// adopting returns an endpoint's part that adopts a link created by another program.
 func adopting(id, namespace, name, source string, addresses ...string) netstate.Part {
 	p := netstate.Part{
 		Owner: "endpoint/" + id, Namespace: namespace,

@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// channel is one to a host, with keys of these numbers, the first one to send by.
+// channel returns an IPsec channel to 192.0.2.host with the numbered keys. It sends with the first one.
 func channel(host byte, keys ...byte) netstate.Channel {
 	association := func(direction, key byte) netstate.Association {
 		return netstate.Association{SPI: uint32(direction)<<16 | uint32(host)<<8 | uint32(key) + 1<<24, Key: netstate.Secret(strings.Repeat(string(rune(key)), 20))}
@@ -44,7 +44,7 @@ func testChannels(_ *testing.T, w *world) {
 		}
 		before = after
 	}
-	// The number of a key that is another one now.
+	// Keep the SPI but change its key.
 	w.lead(nil, states[0])
 	other := channel(2, 1, 2, 3)
 	other.Sends.Key = netstate.Secret(strings.Repeat("x", 20))

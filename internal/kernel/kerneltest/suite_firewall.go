@@ -7,7 +7,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// testRestore has another program empty the packet filter, between changes of ours.
+// testRestore checks Restore after another program flushes the firewall between our changes.
 func testRestore(_ *testing.T, w *world) {
 	network := func(id, subnet string) []netstate.Part {
 		return []netstate.Part{{Owner: "network/" + id, Intents: []netstate.Intent{

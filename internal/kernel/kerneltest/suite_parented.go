@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// need skips a test that Linux cannot run without the features; the fake has all.
+// need skips the test if the real kernel lacks the features. The fake has them all.
 func (w *world) need(features ...Feature) {
 	w.Helper()
 	if _, fake := w.host.(*Fake); !fake {
@@ -21,7 +21,7 @@ func (w *world) need(features ...Feature) {
 	}
 }
 
-// segment is a pair on the host: phys0 is to be a parent, and far0 is what is behind it.
+// segment returns a veth pair on the host: phys0 serves as a parent link, and far0 as the rest of its segment.
 func segment() netstate.Part {
 	return netstate.Part{Owner: "network/segment", Links: []netstate.Link{
 		{Name: "phys0", Kind: netstate.Veth, MAC: netstate.MAC{2, 0, 0, 0, 9, 1}, Peer: netstate.Peer{Name: "far0"}},
@@ -29,7 +29,7 @@ func segment() netstate.Part {
 	}}
 }
 
-// hanging is an endpoint's part with a link on a parent.
+// hanging returns an endpoint's part with a macvlan or ipvlan link.
 func hanging(id, namespace string, link netstate.Link, addresses ...string) netstate.Part {
 	link.Name = "eth0"
 	if link.Kind == netstate.Macvlan && link.Mode != netstate.ModePassthru {
@@ -53,8 +53,8 @@ func ipvlanOn(parent string, mode, flag netstate.Mode) netstate.Link {
 	return netstate.Link{Kind: netstate.IPvlan, Parent: parent, Mode: mode, Flag: flag}
 }
 
-// attached leads to the state and back, step by step and each step twice, and then to it
-// as a whole, looks whether it is there, and takes it all away.
+// attached applies and removes the wanted parts change by change, each twice. It then applies them at once, checks the
+// result and removes them.
 func (w *world) attached(base, wanted []netstate.Part, namespaces ...string) {
 	w.Helper()
 	w.lead(nil, base)
@@ -88,7 +88,7 @@ func testMacvlan(_ *testing.T, w *world) {
 		hanging("2", b, second, "192.0.2.3/24"),
 		{Owner: "network/shim", Links: []netstate.Link{{Name: "shim0", Kind: netstate.Macvlan, Parent: "phys0", Mode: netstate.ModeBridge, NoIPv6: true}}},
 	}, a, b)
-	// With the parent all that hangs on it goes.
+	// Deleting the parent deletes all links on it.
 	base := []netstate.Part{segment()}
 	wanted := append(slices.Clone(base), hanging("1", a, macvlanOn("phys0", netstate.ModeBridge), "192.0.2.2/24"))
 	w.lead(nil, wanted)
@@ -181,7 +181,7 @@ func testVLAN(_ *testing.T, w *world) {
 	}, a, b)
 	first := []netstate.Part{segment(), vlanPart("phys0.10", 10), hanging("1", a, macvlanOn("phys0.10", netstate.ModeBridge), "192.0.2.2/24")}
 	w.lead(nil, first)
-	// Another number is another link, and what hangs on it is made anew.
+	// A new VLAN ID replaces the link, so the links on it are re-created.
 	other := slices.Clone(first)
 	other[1] = vlanPart("phys0.10", 11)
 	w.lead(first, other)
@@ -193,8 +193,7 @@ func testVLAN(_ *testing.T, w *world) {
 	w.wantKind(netstate.Diff(nil, []netstate.Part{vlanPart("phys0.10", 10)}), cnm.NotFound)
 }
 
-// testAdoptVLAN has a link of another owner in the place of a VLAN, and then one without
-// an owner.
+// testAdoptVLAN checks that a VLAN cannot adopt another owner's link, but can adopt an unmarked one.
 func testAdoptVLAN(_ *testing.T, w *world) {
 	w.need(FeatureVLAN)
 	base := []netstate.Part{segment()}
@@ -207,7 +206,7 @@ func testAdoptVLAN(_ *testing.T, w *world) {
 	w.lead(base, nil)
 	fake, isFake := w.host.(*Fake)
 	if !isFake {
-		return // the kernel's own tests have one that was made by hand
+		return // the kernel's own tests cover a link that was created by hand
 	}
 	fake.Plant("", netstate.Link{Name: "wan.10", Kind: "physical", MTU: 1500})
 	mine := []netstate.Part{vlanPart("wan.10", 10)}
@@ -287,7 +286,7 @@ func testLimits(_ *testing.T, w *world) {
 	w.apply(one(netstate.Remove, "", netstate.Limit{Link: "v1"}))
 }
 
-// testParentWalk goes from one random state to the next and compares what is there with each.
+// testParentWalk applies a series of random states of links with parents, and checks the observed state after each.
 func testParentWalk(_ *testing.T, w *world) {
 	w.need(FeatureMacvlan, FeatureTBF)
 	a, b := w.namespace("a"), w.namespace("b")

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Tap sends frames by a link as they are, and keeps all that come in by it.
+// Tap sends raw frames on a link, and records all frames that the link receives.
 type Tap struct {
 	t      testing.TB
 	socket *os.File
@@ -24,7 +24,7 @@ type Tap struct {
 	seen [][]byte
 }
 
-// NewTap opens a link of a namespace. It closes when the test ends.
+// NewTap opens a Tap on a link in a namespace. It is closed when the test ends.
 func NewTap(t testing.TB, namespace, link string) *Tap {
 	t.Helper()
 	tap := &Tap{t: t}
@@ -51,7 +51,7 @@ func NewTap(t testing.TB, namespace, link string) *Tap {
 	return tap
 }
 
-// Close ends the capture before the test ends. What has come in is kept.
+// Close stops the capture early. The recorded frames are kept.
 func (tap *Tap) Close() { _ = tap.socket.Close() }
 
 func htons(n uint16) uint16 { return n<<8 | n>>8 }
@@ -72,7 +72,7 @@ func (tap *Tap) read() {
 		if failed != nil {
 			return
 		}
-		// What leaves by the link is shown, too.
+		// The socket also sees outgoing frames; skip them.
 		if sender, ok := from.(*unix.SockaddrLinklayer); err == nil && ok && sender.Pkttype != unix.PACKET_OUTGOING {
 			tap.mu.Lock()
 			tap.seen = append(tap.seen, bytes.Clone(buffer[:n]))
@@ -81,7 +81,7 @@ func (tap *Tap) read() {
 	}
 }
 
-// Send sends frames, at least as long as Ethernet wants them.
+// Send sends frames, padded to Ethernet's minimum length.
 func (tap *Tap) Send(frames ...[]byte) {
 	tap.t.Helper()
 	const shortest = 60 // bytes, without the checksum (IEEE 802.3 section 3.2.8)
@@ -93,15 +93,15 @@ func (tap *Tap) Send(frames ...[]byte) {
 	}
 }
 
-// Saw reports whether a frame with the text in it has come in.
+// Saw reports whether a received frame contains the text.
 func (tap *Tap) Saw(text string) bool { return tap.Frame(text) != nil }
 
-// Frame returns the first frame with the text in it that has come in, or nil.
+// Frame returns the first received frame that contains the text, or nil.
 func (tap *Tap) Frame(text string) []byte {
 	return tap.Find(func(frame []byte) bool { return bytes.Contains(frame, []byte(text)) })
 }
 
-// Datagram returns the first frame that has come in with a datagram of UDP to a port, or nil.
+// Datagram returns the first received frame with a UDP datagram to the port, or nil.
 func (tap *Tap) Datagram(port uint16) []byte {
 	return tap.Find(func(frame []byte) bool {
 		const ethernet, head4, head6 = 14, 20, 40
@@ -116,7 +116,7 @@ func (tap *Tap) Datagram(port uint16) []byte {
 	})
 }
 
-// Find returns the first frame that is wanted and has come in, or nil.
+// Find returns the first received frame for which wanted returns true, or nil.
 func (tap *Tap) Find(wanted func(frame []byte) bool) []byte {
 	tap.mu.Lock()
 	defer tap.mu.Unlock()

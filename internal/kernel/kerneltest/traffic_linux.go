@@ -20,8 +20,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Serve answers on a port of a namespace, at all addresses, by TCP and by UDP, until the
-// test ends: with its name and the client's address.
+// Serve runs a TCP and UDP server on a port of all addresses in a namespace, until the test ends. It replies with its
+// name and the client's address.
 func Serve(t testing.TB, namespace, name string, port uint16) {
 	t.Helper()
 	stop, err := StartServer(namespace, name, fmt.Sprintf(":%d", port))
@@ -31,7 +31,7 @@ func Serve(t testing.TB, namespace, name string, port uint16) {
 	t.Cleanup(stop)
 }
 
-// StartServer is Serve at one address, until stop is called.
+// StartServer is like Serve, but listens on the given address until stop is called.
 func StartServer(namespace, name, address string) (stop func(), err error) {
 	var listener net.Listener
 	var packets net.PacketConn
@@ -76,9 +76,8 @@ func answer(name string, client net.Addr) string {
 	return name + " " + address.Addr().Unmap().WithZone("").String()
 }
 
-// Ask connects from a namespace to a server and returns its answer: its name, and the
-// client address that it saw. The network is "tcp" or "udp". Without an answer within the
-// limit it is an error.
+// Ask connects from a namespace to a server started by Serve, and returns its reply: its name and the client address
+// that it saw. network is "tcp" or "udp". It returns an error if no reply arrives within limit.
 func Ask(namespace, network, address string, limit time.Duration) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
@@ -95,13 +94,13 @@ func Ask(namespace, network, address string, limit time.Duration) (string, error
 	return converse(conn, network, limit)
 }
 
-// converse asks again by UDP, where a packet may get lost while neighbours are looked for.
+// converse reads the server's reply. Over UDP it repeats the request, which may be lost during neighbour resolution.
 func converse(conn net.Conn, network string, limit time.Duration) (string, error) {
 	deadline := time.Now().Add(limit)
 	buffer := make([]byte, 128)
 	for {
 		if network == "udp" {
-			// This may return the error of the previous datagram: it is not the end.
+			// Ignore the error, which may belong to the previous datagram.
 			_, _ = conn.Write([]byte("?"))
 		}
 		wait := time.Now().Add(min(limit/3, time.Second))
@@ -119,7 +118,7 @@ func converse(conn net.Conn, network string, limit time.Duration) (string, error
 			return "", err
 		}
 		if !errors.Is(err, context.DeadlineExceeded) && !isTimeout(err) {
-			time.Sleep(min(limit/10, 100*time.Millisecond)) // refused: not again at once
+			time.Sleep(min(limit/10, 100*time.Millisecond)) // refused; pause before the retry
 		}
 	}
 }
@@ -129,7 +128,7 @@ func isTimeout(err error) bool {
 	return errors.As(err, &timeout) && timeout.Timeout()
 }
 
-// Pings are sent by IPv4 from a namespace, one each few milliseconds, until WantAll is called.
+// Pings is a continuous stream of IPv4 pings from a namespace, one every few milliseconds, until WantAll is called.
 type Pings struct {
 	t              testing.TB
 	sent, answered atomic.Int64
@@ -138,7 +137,7 @@ type Pings struct {
 
 const pingEach = 5 * time.Millisecond
 
-// StartPings begins to ping an address. The text is in each packet.
+// StartPings starts pinging an address, with the text as the payload.
 func StartPings(t testing.TB, namespace string, to netip.Addr, text string) *Pings {
 	t.Helper()
 	var conn *net.IPConn
@@ -152,7 +151,7 @@ func StartPings(t testing.TB, namespace string, to netip.Addr, text string) *Pin
 	p, done := &Pings{t: t}, make(chan struct{})
 	var group sync.WaitGroup
 	group.Go(func() {
-		answered := make(map[int]bool) // one may come twice
+		answered := make(map[int]bool) // a reply may be duplicated
 		for buffer := make([]byte, netstate.DefaultMTU); ; {
 			n, _, err := conn.ReadFrom(buffer)
 			if err != nil {
@@ -196,8 +195,8 @@ func StartPings(t testing.TB, namespace string, to netip.Addr, text string) *Pin
 	return p
 }
 
-// listenAnswers opens a socket that has room for all answers that come while this process waits for a processor, and for nothing
-// else: the pings of others would fill it, too.
+// listenAnswers opens an ICMP socket whose buffer holds all replies that arrive while this process waits for a CPU. It
+// receives only replies, since other pings would fill the buffer too.
 func listenAnswers() (*net.IPConn, error) {
 	conn, err := net.ListenIP("ip4:icmp", nil)
 	if err != nil {

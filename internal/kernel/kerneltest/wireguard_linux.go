@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/test/binaries"
 )
 
-// NeedWireGuard has links of kind WireGuard work in a test: where the kernel has none, it puts the program that
-// takes its place into PATH. What the program carries ends with the test.
+// NeedWireGuard makes WireGuard links available to a test. If the kernel has no WireGuard, it puts dnet-wireguard into
+// PATH, and kills its processes when the test ends.
 func NeedWireGuard(t *testing.T) {
 	t.Helper()
 	RequireRoot(t)

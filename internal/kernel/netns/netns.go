@@ -1,9 +1,8 @@
-// Package netns makes, pins, opens and enters network namespaces.
+// Package netns creates, pins, opens and enters network namespaces.
 //
-// A namespace lives as long as something refers to it; pinning it at a path, by a
-// bind mount over an empty file, keeps it without a process. No process is started
-// for any of this: a thread of this one goes into the namespace and comes back. A
-// thread that cannot come back ends.
+// A namespace lives as long as something refers to it. Pinning it, by a bind mount over an empty file, keeps it alive
+// without a process. The package starts no processes: a thread enters the namespace and returns, and a thread that
+// cannot return is terminated.
 //
 // On systems other than Linux every function returns an error of kind Unsupported.
 package netns

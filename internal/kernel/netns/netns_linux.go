@@ -15,11 +15,11 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/process"
 )
 
-// threadNamespace is the namespace of the thread that opens it.
+// threadNamespace is the path of the calling thread's network namespace.
 const threadNamespace = "/proc/thread-self/ns/net"
 
-// ProcessPath stands for the namespace of this process, for other processes too: it
-// is the one of its first thread, which never leaves it (see onThread).
+// ProcessPath returns a path to this process's network namespace that other processes can use too. It refers to the
+// main thread, which never changes its namespace (see onThread).
 func ProcessPath() string { return processPath(os.Getpid()) }
 
 func processPath(pid int) string { return fmt.Sprintf("/proc/%d/ns/net", pid) }
@@ -27,15 +27,14 @@ func processPath(pid int) string { return fmt.Sprintf("/proc/%d/ns/net", pid) }
 // Namespace is an open network namespace. It is safe for concurrent use.
 type Namespace struct{ file *os.File }
 
-// Open opens the namespace that the file at path stands for; an empty path means
-// the namespace of this process. A missing file is NotFound, one that is no network
-// namespace Invalid.
+// Open opens the network namespace at path, or this process's own if path is empty. It returns NotFound if the file is
+// missing, and Invalid if it is not a network namespace.
 func Open(path string) (*Namespace, error) {
 	if path == "" {
 		path = "/proc/self/ns/net"
 	}
-	// Opening a device or a pipe could have effects, or wait. What is looked at is what is
-	// opened then: the folder may be a container's.
+	// Opening a device or FIFO could block or have side effects, and a container may control the directory. So inspect
+	// the file through O_PATH first, and then reopen that descriptor.
 	fd, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, errno.Wrap("open namespace", &os.PathError{Op: "open", Path: path, Err: err})
@@ -52,7 +51,7 @@ func Open(path string) (*Namespace, error) {
 	if err != nil {
 		return nil, errno.Wrap("open namespace", err)
 	}
-	// There are other namespaces than of networks.
+	// nsfs also holds other kinds of namespaces.
 	kind, err := unix.IoctlRetInt(int(file.Fd()), unix.NS_GET_NSTYPE)
 	if err != nil || kind != unix.CLONE_NEWNET {
 		return nil, errors.Join(notNamespace(path), file.Close())
@@ -60,15 +59,14 @@ func Open(path string) (*Namespace, error) {
 	return &Namespace{file}, nil
 }
 
-// OpenPID opens the namespace of a process, as numbered in this one's PID namespace.
-// A process that has gone is NotFound.
+// OpenPID opens the network namespace of a process in our PID namespace. It returns NotFound if the process has exited.
 func OpenPID(pid int) (*Namespace, error) { return Open(processPath(pid)) }
 
 func notNamespace(path string) error {
 	return cnm.E("open namespace", cnm.Invalid, fmt.Errorf("%q is not a network namespace", path))
 }
 
-// onNSFS reports whether a descriptor is of the kernel's file system of namespaces.
+// onNSFS reports whether a descriptor is on nsfs, the kernel's file system for namespaces.
 func onNSFS(fd int) (bool, error) {
 	var stat unix.Statfs_t
 	for {
@@ -82,27 +80,25 @@ func onNSFS(fd int) (bool, error) {
 	}
 }
 
-// FD returns the descriptor, which stays the Namespace's.
+// FD returns the namespace's descriptor, which the caller must not close.
 func (n *Namespace) FD() int { return int(n.file.Fd()) }
 
 // Close closes the descriptor.
 func (n *Namespace) Close() error { return n.file.Close() }
 
-// Do runs fn on a thread that is in the namespace. To enter one that this process is
-// not in takes CAP_SYS_ADMIN.
+// Do runs fn on a thread in the namespace. That needs CAP_SYS_ADMIN, unless it is this process's own.
 func (n *Namespace) Do(fn func() error) error {
 	return onThread(n.enter, fn)
 }
 
-// enter takes the calling thread into the namespace; moved is false if it is there
-// already, which takes no permission.
+// enter moves the calling thread into the namespace. moved is false if it was already there, which needs no privileges.
 func (n *Namespace) enter() (moved bool, err error) {
 	conn, err := n.file.SyscallConn()
 	if err != nil {
 		return false, err
 	}
 	var enterErr error
-	// Control keeps the descriptor open meanwhile, even if the connection is closed.
+	// Control keeps the descriptor valid even if Close is called meanwhile.
 	err = conn.Control(func(fd uintptr) {
 		var there unix.Stat_t
 		if unix.Fstat(int(fd), &there) == nil && there.Dev == home.device && there.Ino == home.inode {
@@ -114,9 +110,8 @@ func (n *Namespace) enter() (moved bool, err error) {
 	return moved, errors.Join(err, enterErr)
 }
 
-// home is the namespace that threads of this process are in, but for those that visit another: the
-// runtime throws away a thread that cannot go back. It is opened once, as that takes longer than to
-// enter it.
+// home is the namespace of all this process's threads, except those temporarily in another; the runtime discards a
+// thread that cannot return. It is opened only once, because opening takes longer than entering.
 var home struct {
 	once          sync.Once
 	fd            int
@@ -133,15 +128,14 @@ func openHome() {
 	home.device, home.inode = stat.Dev, stat.Ino
 }
 
-// onThread enters a namespace on a thread of its own, runs fn, and goes back. If it
-// cannot go back, the goroutine ends with its thread locked, so that the runtime
-// throws the thread away.
+// onThread runs enter and then fn on a locked thread, and moves the thread back. If that fails, the goroutine exits
+// with the thread locked, so that the runtime discards it.
 func onThread(enter func() (moved bool, err error), fn func() error) error {
 	result := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread()
-		// The first thread's namespace is what others see as that of the process, in
-		// /proc/PID. While this goroutine holds it, another cannot be given it.
+		// Other programs see the main thread's namespace as the process's, in /proc/PID. Keep that thread locked while
+		// recursing, which forces the work onto another.
 		if unix.Gettid() == unix.Getpid() {
 			result <- onThread(enter, fn)
 			runtime.UnlockOSThread()
@@ -156,8 +150,7 @@ func onThread(enter func() (moved bool, err error), fn func() error) error {
 	return <-result
 }
 
-// visit enters a namespace with the calling thread and runs fn; back is false if the
-// thread is still there.
+// visit moves the calling thread into a namespace, runs fn and moves it back. back is false if it could not return.
 func visit(enter func() (moved bool, err error), fn func() error) (back bool, err error) {
 	if home.once.Do(openHome); home.err != nil {
 		return true, errno.Wrap("open the thread's namespace", home.err)
@@ -170,7 +163,7 @@ func visit(enter func() (moved bool, err error), fn func() error) (back bool, er
 	return !moved || unix.Setns(home.fd, unix.CLONE_NEWNET) == nil, err
 }
 
-// Create makes a namespace, runs inside in it, and pins it at path. A path in use is Exists.
+// Create creates a namespace, runs inside in it, and pins it at path. It returns Exists if the path is taken.
 func Create(path string, inside func() error) error {
 	namespace, err := Make(func(*Namespace) error { return inside() })
 	if err != nil {
@@ -179,8 +172,8 @@ func Create(path string, inside func() error) error {
 	return errors.Join(namespace.Pin(path), namespace.Close())
 }
 
-// Make makes a namespace that is pinned nowhere. Before the thread leaves it, inside runs there; its
-// error undoes the creation.
+// Make creates a namespace without pinning it, and calls inside on a thread in it. If inside fails, the namespace is
+// discarded.
 func Make(inside func(*Namespace) error) (namespace *Namespace, err error) {
 	err = onThread(unshare, func() error {
 		if namespace, err = Open(threadNamespace); err != nil {
@@ -194,8 +187,7 @@ func Make(inside func(*Namespace) error) (namespace *Namespace, err error) {
 	return namespace, err
 }
 
-// Scratch runs fn on a thread in a new namespace, which goes with all that is in it when
-// the thread leaves.
+// Scratch runs fn on a thread in a new namespace, which is destroyed with its contents afterwards.
 func Scratch(fn func() error) error { return onThread(unshare, fn) }
 
 func unshare() (moved bool, err error) {
@@ -203,24 +195,24 @@ func unshare() (moved bool, err error) {
 	return err == nil, err
 }
 
-// Bind pins the namespace that source stands for at path. A path in use is Exists,
-// a source that is no network namespace Invalid.
+// Bind pins the namespace at source at another path. It returns Exists if the path is taken, and Invalid if source is
+// not a network namespace.
 func Bind(path, source string) error {
 	namespace, err := Open(source)
 	if err != nil {
 		return err
 	}
 	defer namespace.Close() //nolint:errcheck // read only
-	// Use the descriptor: another file may be at the path of source by now.
+	// Use the descriptor, since the file at source may have been replaced by now.
 	return namespace.Pin(path)
 }
 
-// Pin pins the namespace at path. A path in use is Exists.
+// Pin bind-mounts the namespace at path. It returns Exists if the path is taken.
 func (n *Namespace) Pin(path string) error {
 	return pin(path, func() error { return mount(fmt.Sprintf("/proc/self/fd/%d", n.FD()), path) })
 }
 
-// pin makes the file that a namespace is mounted over.
+// pin creates an empty file at path and calls mount, and removes the file again if that fails.
 func pin(path string, mount func() error) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return errno.Wrap("create namespace directory", err)
@@ -245,11 +237,11 @@ func mount(source, path string) error {
 	return nil
 }
 
-// Delete unpins what is at path. A missing path is no error; a file that was not made
-// for pinning is Invalid, and stays.
+// Delete unmounts and removes the namespace file at path. A missing path is not an error. Anything but an empty file is
+// left in place, and returns Invalid.
 func Delete(path string) error {
 	err := unix.Unmount(path, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
-	// EINVAL: a plain file, as after a crash between making the file and mounting.
+	// EINVAL means that nothing is mounted, as after a crash between creating the file and mounting.
 	if err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) {
 		return errno.Wrap(fmt.Sprintf("unpin namespace at %q", path), err)
 	}
@@ -279,9 +271,8 @@ func Alive(path string) (bool, error) {
 	}
 }
 
-// AliveIn is Alive for a path as a process with this root folder sees it, such as
-// /proc/PID/root: symbolic links, absolute ones too, lead where they lead for that
-// process. Unsupported is for kernels before 5.6, which have no openat2(2).
+// AliveIn is like Alive, but resolves path and its symbolic links inside root, such as /proc/PID/root. It returns
+// Unsupported on kernels before 5.6, which lack openat2(2).
 func AliveIn(root, path string) (bool, error) {
 	const op = "look for namespace"
 	folder, err := unix.Open(root, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
@@ -303,12 +294,11 @@ func AliveIn(root, path string) (bool, error) {
 	return Alive(fmt.Sprintf("/proc/self/fd/%d", fd))
 }
 
-// Identity returns text that identifies the namespace at path, to be compared later: the
-// path of a process, /proc/PID/ns/net, is another process's when the number is reused, and
-// each boot reuses inode numbers. The text has no other meaning.
+// Identity returns an opaque string that identifies the namespace at path, for comparing later. Neither the path nor
+// the inode suffices: /proc/PID/ns/net changes when the PID is reused, and each boot reuses inode numbers.
 //
-// The kernel numbers namespaces by the lowest number that is free, so one that took the
-// place of another of the same boot, at the same path and with the same number, passes.
+// The kernel assigns the lowest free inode number, so a namespace that replaces another during the same boot may get
+// the same identity.
 func Identity(path string) (string, error) {
 	namespace, err := Open(path)
 	if err != nil {
@@ -326,8 +316,8 @@ func Identity(path string) (string, error) {
 	return fmt.Sprintf("%s/%d:%d", boot, stat.Dev, stat.Ino), nil
 }
 
-// Same reports whether path stands for the namespace with an identity. A missing path does
-// not; for an empty identity any namespace does.
+// Same reports whether the namespace at path has the given identity. It returns false for a missing path. An empty
+// identity matches any namespace.
 func Same(path, identity string) (bool, error) {
 	is, err := Identity(path)
 	switch {

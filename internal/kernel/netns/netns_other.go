@@ -10,7 +10,7 @@ import (
 
 var errUnsupported = cnm.E("network namespaces", cnm.Unsupported, errors.New("only Linux has them"))
 
-// ProcessPath stands for the namespace of this process; there is none.
+// ProcessPath returns "" on systems other than Linux.
 func ProcessPath() string { return "" }
 
 // Namespace is an open network namespace.

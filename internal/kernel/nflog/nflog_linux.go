@@ -22,12 +22,13 @@ const (
 	attributePortIn, attributePortOut                    = 6, 7
 	attributePayload, attributePrefix, attributeSequence = 9, 10, 12
 
-	// genericSize is that of struct nfgenmsg, which precedes the attributes.
+	// genericSize is the size of struct nfgenmsg, which precedes the attributes.
 	genericSize = 4
 )
 
 const (
-	// socketBuffer, in bytes, holds a second or two of the highest rate that the rules log.
+	// socketBuffer is the receive buffer size in bytes, enough for a second or two at the highest rate that the rules
+	// log.
 	socketBuffer = 4 << 20
 	// The kernel sends a batch when it has batchBytes, or batchTime hundredths of a second after its first packet.
 	batchBytes, batchTime = 16 << 10, 1
@@ -35,16 +36,16 @@ const (
 	mostNames = 1 << 13
 )
 
-// Reader is the one reader of a group.
+// Reader reads the packets of an nflog group. A group can have only one.
 type Reader struct {
 	conn *netlink.Conn
-	// names are those of bridge ports, by index. The kernel does not reuse an index.
+	// names caches the names of bridge ports by index. The kernel does not reuse an index.
 	names map[uint32]string
 	// next is the sequence number that the next packet has if none is lost.
 	next uint32
 }
 
-// Open binds a group in the namespace of the calling thread.
+// Open binds to an nflog group in the calling thread's namespace.
 func Open(group uint16) (*Reader, error) {
 	const op = "read the firewall's log (CONFIG_NETFILTER_NETLINK_LOG, module nfnetlink_log)"
 	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
@@ -71,10 +72,10 @@ func Open(group uint16) (*Reader, error) {
 	return &Reader{conn: conn, names: make(map[uint32]string)}, nil
 }
 
-// Close ends Read.
+// Close closes the socket, which interrupts Read.
 func (r *Reader) Close() error { return r.conn.Close() }
 
-// Read waits for packets, and returns them with the number that the kernel has lost before them.
+// Read waits for packets and returns them, with the number of packets that the kernel dropped before them.
 func (r *Reader) Read() (packets []netstate.LoggedPacket, lost uint64, err error) {
 	messages, err := r.conn.Receive()
 	for _, m := range messages {
@@ -114,7 +115,7 @@ func (r *Reader) decode(attributes []byte) (p netstate.LoggedPacket, sequence ui
 	return p, sequence, valid
 }
 
-// name returns that of a link; empty if it was deleted before its first packet was read.
+// name returns a link's name, or "" if the link was deleted before its first packet was read.
 func (r *Reader) name(index uint32) string {
 	name, known := r.names[index]
 	if known {

@@ -12,8 +12,8 @@ import (
 // Sizes of the fixed headers (RFC 791 section 3.1, RFC 8200 section 3).
 const header4, header6 = 20, 40
 
-// parse reads the addresses, protocol and ports of the beginning of an IP packet, which a container may have made up. It reports false
-// for anything else, and for fragments but the first.
+// parse reads the addresses, protocol and ports from the start of an untrusted IP packet. It reports false if that is
+// malformed, or is a fragment other than the first.
 func parse(packet []byte, p *netstate.LoggedPacket) bool {
 	var from, to netip.Addr
 	var protocol byte
@@ -48,7 +48,8 @@ func parse(packet []byte, p *netstate.LoggedPacket) bool {
 	return true
 }
 
-// skipExtensions returns what follows the extension headers of IPv6 (RFC 8200 section 4), or the one in which the data ends.
+// skipExtensions skips IPv6 extension headers (RFC 8200 section 4), as far as data reaches, and returns the next
+// protocol and its bytes. first is false for a fragment other than the first.
 func skipExtensions(next byte, data []byte) (protocol byte, rest []byte, first bool) {
 	const unit = 8
 	for len(data) >= unit {

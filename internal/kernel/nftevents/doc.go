@@ -1,6 +1,5 @@
-// Package nftevents reports changes of nf_tables and the process that made them: both back
-// ends of the packet filter that live there must know when another program changes their
-// rules.
+// Package nftevents reports changes to nf_tables, and which process made them. The nftables and iptables-nft backends
+// use it to notice when another program changes their rules.
 //
 // On systems other than Linux it is empty.
 package nftevents

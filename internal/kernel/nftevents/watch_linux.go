@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	// gather is how long a watcher gathers changes before it reports them at once.
+	// gather is how long a watcher collects events before it reports them together.
 	gather = 15 * time.Millisecond
-	// watchBuffer is what a few ten thousand events need, in bytes.
+	// watchBuffer is the receive buffer size in bytes, enough for tens of thousands of events.
 	watchBuffer = 16 << 20
 )
 
-// Watch calls notify, from one goroutine, after a change that concerns it, or when some
-// were lost, and bursts once. Changes by the socket with the netlink address own are left out;
-// zero is no socket. It ends, and done is called, when ctx is done. It must be called on a
-// thread in the namespace. If it returns an error, done is not called.
+// Watch calls notify, from one goroutine, after an event for which concerns returns true, or after events were lost. A
+// burst is reported once. Changes made by the socket with the port ID own are ignored; zero ignores none. When ctx is
+// done, Watch stops and calls done. If it returns an error, done is not called. It must be called on a thread in the
+// namespace.
 func Watch(ctx context.Context, own uint32, concerns func(Message) bool, notify, done func()) error {
 	subscribed, err := Subscribe(watchBuffer, own)
 	if err != nil {
@@ -40,14 +40,14 @@ func Watch(ctx context.Context, own uint32, concerns func(Message) bool, notify,
 	return nil
 }
 
-// Subscribe opens a socket for the events in the namespace of the calling thread, except those that the socket with the port ID own
-// causes; zero is no socket. The buffer is in bytes.
+// Subscribe opens a socket for the nf_tables events of the calling thread's namespace, with a buffer of that many
+// bytes. It omits events caused by the socket with the port ID own; zero omits none.
 func Subscribe(buffer int, own uint32) (*nlsocket.Socket, error) {
 	socket, err := nlsocket.Subscribe(nlsocket.Subscription{Protocol: unix.NETLINK_NETFILTER, Groups: 1 << (unix.NFNLGRP_NFTABLES - 1), Buffer: buffer, Ignore: own})
 	return socket, cnm.Wrap("nf_tables events", err)
 }
 
-// watch ends when the socket is closed.
+// watch reads events and calls notify until the socket is closed.
 func watch(socket *os.File, concerns func(Message) bool, notify func()) {
 	buffer := make([]byte, 64<<10)
 	for {
@@ -71,7 +71,7 @@ func watch(socket *os.File, concerns func(Message) bool, notify func()) {
 	}
 }
 
-// next reads a datagram. If some were lost, they may have been of concern.
+// next reads a datagram and reports whether any of its events is relevant. Lost events count as relevant.
 func next(socket *os.File, buffer []byte, concerns func(Message) bool) (concerned bool, err error) {
 	n, err := socket.Read(buffer)
 	if errors.Is(err, unix.ENOBUFS) {
@@ -83,18 +83,18 @@ func next(socket *os.File, buffer []byte, concerns func(Message) bool) (concerne
 	return Any(buffer[:n], concerns), nil
 }
 
-// Message is one event.
+// Message is an nf_tables event.
 type Message struct {
 	// Kind is NFT_MSG_NEWTABLE and so on, without the subsystem.
 	Kind uint16
-	// Sender is the netlink address of the process that caused it.
+	// Sender is the netlink port ID of the socket that made the change.
 	Sender uint32
-	// Family is that of the table (NFPROTO_IPV4 and so on).
+	// Family is the table's family, such as NFPROTO_IPV4.
 	Family     byte
 	attributes []byte
 }
 
-// AttributeTable is the name of the table, in messages of all kinds that have one
+// AttributeTable is the attribute with the table's name, in all messages that have one
 // (include/uapi/linux/netfilter/nf_tables.h).
 const AttributeTable = 1
 

@@ -8,21 +8,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Rule is one rule.
+// Rule is an nf_tables rule.
 type Rule struct {
 	// Handle identifies the rule in its table.
 	Handle uint64
-	// UserData is what its maker keeps with it, such as a comment.
+	// UserData is opaque data stored with the rule, such as a comment.
 	UserData []byte
-	// Expressions are what it is made of, in their order.
+	// Expressions are the rule's expressions, in order.
 	Expressions []Expression
 }
 
-// Expression is a piece of a rule.
+// Expression is one expression of a rule.
 type Expression struct {
 	// Name is its kind, such as "payload" or "immediate".
 	Name string
-	// Verdict is what an immediate one decides; Decides says that there is a verdict.
+	// Verdict is the verdict of an "immediate" expression. It is valid only if Decides is set.
 	Verdict expr.VerdictKind
 	Decides bool
 	// Chain is the target of a jump or goto.
@@ -31,7 +31,7 @@ type Expression struct {
 	Data []byte
 }
 
-// List returns the rules of a chain, in their order. The socket is one of NETLINK_NETFILTER.
+// List returns a chain's rules in order. socket must be a NETLINK_NETFILTER socket.
 func List(socket *netlink.Conn, family byte, table, chain string) ([]Rule, error) {
 	attributes, err := netlink.MarshalAttributes([]netlink.Attribute{
 		{Type: unix.NFTA_RULE_TABLE, Data: append([]byte(table), 0)},

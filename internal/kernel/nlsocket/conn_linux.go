@@ -14,13 +14,14 @@ import (
 )
 
 var (
-	// ErrLost means that a reply is missing. The kernel queues replies while it is sent to or read from, so waiting would not help.
+	// ErrLost means that a reply is missing. The kernel queues replies during our send and receive calls, so waiting
+	// would not help.
 	ErrLost = errors.New("replies were lost: out of buffer space or memory")
 	// ErrInconsistent means that a dump ended, but may have missed or repeated entries.
 	ErrInconsistent = errors.New("the table changed while it was read")
 )
 
-// buffers are shared, because each container has a Conn.
+// buffers pools the receive buffers, because there is one Conn per container.
 var buffers = sync.Pool{New: func() any { return new([DatagramSize]byte) }}
 
 // Transport carries a Conn's datagrams. It is a Socket, or wraps one.
@@ -42,7 +43,7 @@ type Conn struct {
 // Dial opens a socket in the namespace of the calling thread.
 func Dial(protocol int) (*Conn, error) {
 	socket, err := open(protocol, func(fd int) error {
-		// These give errors a text, keep them short, and have the kernel filter dumps. All are optional.
+		// These optional settings add a text to errors, keep error replies short, and let the kernel filter dumps.
 		for _, option := range []int{unix.NETLINK_EXT_ACK, unix.NETLINK_CAP_ACK, unix.NETLINK_GET_STRICT_CHK} {
 			_ = unix.SetsockoptInt(fd, unix.SOL_NETLINK, option, 1)
 		}
@@ -70,9 +71,9 @@ func (c *Conn) Close() error {
 	return transport.Close()
 }
 
-// Exchange sends one or more encoded requests in one datagram, and calls each with every reply and the index of its request. A reply
-// of type NLMSG_ERROR is a refusal, or the acknowledgement of the last request. The kernel goes on after a refusal.
-// All replies must fit into the receive buffer, by default 208 KiB. A message is valid only during the call.
+// Exchange sends one or more encoded requests in one datagram, and calls each with every reply and the index of its
+// request. An NLMSG_ERROR reply is an error, or the acknowledgement of the last request. The kernel continues after an
+// error. All replies must fit into the receive buffer, by default 208 KiB. A message is valid only during the call.
 func (c *Conn) Exchange(requests [][]byte, each func(index int, reply Message)) error {
 	return c.locked(func(buffer []byte) error {
 		first, last := c.sequence+1, len(requests)-1
@@ -86,7 +87,7 @@ func (c *Conn) Exchange(requests [][]byte, each func(index int, reply Message)) 
 		err := c.send(slices.Concat(requests...))
 		for done := false; !done && err == nil; {
 			err = c.receive(buffer, func(m Message) {
-				if index := m.Sequence - first; index <= uint32(last) { // or it is left over from a failed exchange
+				if index := m.Sequence - first; index <= uint32(last) { // otherwise it is left over from a failed exchange
 					done = done || m.Type == unix.NLMSG_ERROR && m.Sequence == c.sequence
 					each(int(index), m)
 				}
@@ -119,7 +120,7 @@ func (c *Conn) Dump(request []byte, each func(body []byte) error) error {
 					failed = each(m.Body)
 				}
 			})
-			if errors.Is(err, unix.ENOBUFS) { // the kernel goes on after the gap
+			if errors.Is(err, unix.ENOBUFS) { // the dump continues after the lost messages
 				inconsistent = ErrInconsistent
 			} else if err != nil {
 				return err

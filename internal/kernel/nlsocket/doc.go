@@ -1,5 +1,5 @@
-// Package nlsocket is the netlink socket of the packages that encode their own messages: requests in batches, dumps, and
-// subscriptions to multicast groups.
+// Package nlsocket provides a netlink socket for packages that encode their own messages. It supports batched requests,
+// dumps and multicast subscriptions.
 //
 // On systems other than Linux it is empty.
 package nlsocket

@@ -91,7 +91,7 @@ type RequestError struct {
 	Text  string
 }
 
-// Error returns the kernel's words.
+// Error returns the errno's text, and the kernel's explanation if there is one.
 func (e *RequestError) Error() string {
 	if e.Text != "" {
 		return fmt.Sprintf("%s (%s)", e.Errno, e.Text)
@@ -102,7 +102,8 @@ func (e *RequestError) Error() string {
 // Unwrap returns the errno.
 func (e *RequestError) Unwrap() error { return e.Errno }
 
-// Err returns the *RequestError in an NLMSG_ERROR or NLMSG_DONE about the request at an index, or nil if it reports success.
+// Err returns the *RequestError that an NLMSG_ERROR or NLMSG_DONE message carries, or nil if it reports success. index
+// is the request's position in its batch.
 func (m Message) Err(index int) error {
 	const errnoSize = 4
 	if len(m.Body) < errnoSize {

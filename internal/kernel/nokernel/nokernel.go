@@ -60,7 +60,7 @@ func emptyTable(object netstate.Object) bool {
 // Observe implements kernel.Host.
 func (Host) Observe(context.Context, ...string) ([]netstate.Part, error) { return nil, nil }
 
-// Watch implements kernel.Host: there is nothing to lose.
+// Watch implements kernel.Host. It never calls notify.
 func (Host) Watch(context.Context, func([]string)) error { return nil }
 
 // Steer implements kernel.Host.

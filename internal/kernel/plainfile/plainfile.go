@@ -1,26 +1,23 @@
-// Package plainfile opens regular files by paths that a container may have changed.
+// Package plainfile safely opens regular files at paths that a container controls.
 //
-// A container owns the folders that it was given. At any moment it can put something else
-// in the place of a file: a symbolic link, which leads root to a file of the host; a second
-// name (hard link) of a file that it may not write to; a pipe, whose opening waits for the
-// other end; a device, whose opening has effects. So a file is looked at before it is
-// opened, and what is opened is the very thing that was looked at.
+// A container can replace a file in its directories at any moment: with a symbolic link that leads root to a host file,
+// a hard link to a file that it may not write, a FIFO that blocks on open, or a device whose opening has side effects.
+// So a file is inspected before it is opened, through the same descriptor.
 //
-// Nothing here waits for a process: where one holds a lease on the file, the error is
-// [ErrLeased].
+// No call blocks on another process: if one holds a lease on the file, the error is [ErrLeased].
 package plainfile
 
 import "syscall"
 
-// Causes of refusals.
+// Reasons for refusing to open a file.
 const (
-	// ErrLink is for a symbolic link where none may be. It is an ELOOP, as the kernel has it.
+	// ErrLink is returned for a symbolic link where none is allowed. It wraps ELOOP.
 	ErrLink = refusal("is a symbolic link, which the container may have created: replace it with a file or directory")
-	// ErrNotRegular is for folders, pipes, sockets and devices; it is an EINVAL.
+	// ErrNotRegular is returned for directories, FIFOs, sockets and devices. It wraps EINVAL.
 	ErrNotRegular = refusal("is not a regular file: name another path")
-	// ErrNames is for a file with several names; it is an EINVAL.
+	// ErrNames is returned for a file with more than one hard link. It wraps EINVAL.
 	ErrNames = refusal("has a second name (hard link), so that a write would change a file elsewhere: put a copy in its place")
-	// ErrLeased is for a file that a process holds a lease on; it is an EAGAIN.
+	// ErrLeased is returned for a file that a process holds a lease on. It wraps EAGAIN.
 	ErrLeased = refusal("is held by a process with a lease (fcntl(2), F_SETLEASE), which has to give it up now: try again in a minute")
 )
 
@@ -29,7 +26,7 @@ type refusal string
 // Error says what is wrong with a file, and what to do.
 func (r refusal) Error() string { return string(r) }
 
-// Unwrap returns the system's number for it.
+// Unwrap returns the matching errno.
 func (r refusal) Unwrap() error {
 	switch r {
 	case ErrLink:
@@ -41,7 +38,7 @@ func (r refusal) Unwrap() error {
 	}
 }
 
-// Modes of what is made.
+// Permissions of new directories and files.
 const (
 	folderMode  = 0o755
 	newFileMode = 0o600

@@ -18,14 +18,14 @@ func Open(path string) (*os.File, error) {
 	return reopen(fd, path, os.O_RDONLY)
 }
 
-// Folder is an open folder.
+// Folder is an open directory.
 type Folder struct{ fd int }
 
 // Close closes the descriptor.
 func (f Folder) Close() error { return unix.Close(f.fd) }
 
-// Open opens a regular file by its name in the folder. Flag is os.O_RDONLY or os.O_RDWR; for
-// the latter the file must have no other name.
+// Open opens a regular file in the directory. flag is os.O_RDONLY or os.O_RDWR; for the latter, the file must have no
+// other hard link.
 func (f Folder) Open(name string, flag int) (*os.File, error) {
 	fd, err := unix.Openat(f.fd, name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -34,7 +34,7 @@ func (f Folder) Open(name string, flag int) (*os.File, error) {
 	return reopen(fd, name, flag)
 }
 
-// Create makes a file that only its owner may use. A name in use is an EEXIST.
+// Create creates a file with mode 0600. It returns EEXIST if the name is taken.
 func (f Folder) Create(name string) (*os.File, error) {
 	fd, err := unix.Openat(f.fd, name, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, newFileMode)
 	if err != nil {
@@ -43,7 +43,7 @@ func (f Folder) Create(name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// Rename gives a file another name in the folder, in place of what has that name.
+// Rename renames a file within the directory, replacing any file of the new name.
 func (f Folder) Rename(from, to string) error {
 	if err := unix.Renameat(f.fd, from, f.fd, to); err != nil {
 		return &os.LinkError{Op: "rename", Old: from, New: to, Err: err}
@@ -59,8 +59,7 @@ func (f Folder) Remove(name string) error {
 	return nil
 }
 
-// reopen opens what the descriptor stands for, if it is a regular file, and closes the
-// descriptor.
+// reopen opens the file behind an O_PATH descriptor if it is a regular file, and closes the descriptor.
 func reopen(fd int, path string, flag int) (*os.File, error) {
 	defer unix.Close(fd) //nolint:errcheck // nothing is written
 	var stat unix.Stat_t
@@ -75,7 +74,7 @@ func reopen(fd int, path string, flag int) (*os.File, error) {
 	case flag != os.O_RDONLY && stat.Nlink > 1:
 		return nil, &os.PathError{Op: "open", Path: path, Err: ErrNames}
 	}
-	// O_NONBLOCK is for leases; reading and writing take no notice of it.
+	// O_NONBLOCK keeps the open from waiting for a lease. It has no effect on reads and writes.
 	file, err := os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", fd), flag|unix.O_NONBLOCK, 0)
 	switch {
 	case errors.Is(err, unix.EAGAIN):
@@ -86,14 +85,14 @@ func reopen(fd int, path string, flag int) (*os.File, error) {
 	return file, nil
 }
 
-// OpenFolder opens the folder at an absolute path on which there is no symbolic link. If
-// missing is set, what is missing of it is made.
+// OpenFolder opens the directory at an absolute path that contains no symbolic link. If missing is set, it creates
+// missing directories.
 func OpenFolder(path string, missing bool) (Folder, error) {
 	if fd, err := openStraight(path); err == nil {
 		return Folder{fd}, nil
 	}
 	path = filepath.Join("/", path)
-	if path == "/" { // on a kernel that cannot open it straight
+	if path == "/" { // reached only on a kernel without openat2
 		fd, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
 		if err != nil {
 			return Folder{}, &os.PathError{Op: "open", Path: path, Err: err}
@@ -112,15 +111,14 @@ func OpenFolder(path string, missing bool) (Folder, error) {
 	return Folder{fd}, nil
 }
 
-// openStraight opens a folder in one call. Kernels before 5.6 do not have it (ENOSYS).
+// openStraight opens a directory with one openat2 call, refusing symbolic links. Kernels before 5.6 return ENOSYS.
 func openStraight(path string) (int, error) {
 	return unix.Openat2(unix.AT_FDCWD, "/"+path, &unix.OpenHow{
 		Flags: unix.O_PATH | unix.O_DIRECTORY | unix.O_CLOEXEC, Resolve: unix.RESOLVE_NO_SYMLINKS,
 	})
 }
 
-// Straight reports whether it is known that no symbolic link is on the absolute path of a
-// folder, as far as there is one.
+// Straight reports whether the existing part of a directory's absolute path is known to contain no symbolic link.
 func Straight(path string) bool {
 	fd, err := openStraight(path)
 	if err == nil {
@@ -129,7 +127,8 @@ func Straight(path string) bool {
 	return err == nil || errors.Is(err, unix.ENOENT)
 }
 
-// enter opens the folder of that name in another one.
+// enter opens a subdirectory without following a symbolic link. If missing is set, it creates the subdirectory if
+// needed.
 func enter(folder int, name string, missing bool) (int, error) {
 	const flags = unix.O_PATH | unix.O_NOFOLLOW | unix.O_CLOEXEC
 	fd, err := unix.Openat(folder, name, flags, 0)

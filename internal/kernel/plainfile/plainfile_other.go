@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// There are no containers here that could change a path between two looks at it.
+// On these systems there are no containers that could change a path between checking and opening it.
 
 // Open opens a regular file for reading; symbolic links are followed.
 func Open(path string) (*os.File, error) {
@@ -21,10 +21,10 @@ func Open(path string) (*os.File, error) {
 	return os.Open(path)
 }
 
-// Folder is an open folder.
+// Folder is an open directory.
 type Folder struct{ *os.Root }
 
-// Open opens a regular file by its name in the folder.
+// Open opens a regular file in the directory.
 func (f Folder) Open(name string, flag int) (*os.File, error) {
 	info, err := f.Lstat(name)
 	if err != nil {
@@ -39,13 +39,12 @@ func (f Folder) Open(name string, flag int) (*os.File, error) {
 	return f.OpenFile(name, flag, 0)
 }
 
-// Create makes a file that only its owner may use.
+// Create creates a file with mode 0600.
 func (f Folder) Create(name string) (*os.File, error) {
 	return f.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, newFileMode)
 }
 
-// OpenFolder opens the folder at an absolute path. If missing is set, what is missing of it
-// is made.
+// OpenFolder opens the directory at an absolute path. If missing is set, it creates missing directories.
 func OpenFolder(path string, missing bool) (Folder, error) {
 	if missing {
 		if err := os.MkdirAll(path, folderMode); err != nil {
@@ -56,5 +55,5 @@ func OpenFolder(path string, missing bool) (Folder, error) {
 	return Folder{root}, err
 }
 
-// Straight reports whether it is known that no symbolic link is on the path of a folder.
+// Straight always returns false on systems other than Linux, where it cannot rule out symbolic links.
 func Straight(string) bool { return false }

@@ -1,6 +1,5 @@
-// Package process finds out what a service must know of processes: which one is at the
-// other end of a Unix socket, when it ends, which ports it has bound, which one holds the
-// lock of a file, and how many descriptors this one may have.
+// Package process inspects processes: the peer of a Unix socket, when a process exits, which ports it has bound, which
+// one holds a file lock, and this one's descriptor limit.
 //
 // On systems other than Linux every function returns an error of kind Unsupported, or zero.
 package process
@@ -20,8 +19,8 @@ type Socket struct {
 	Address  netip.AddrPort
 }
 
-// startField is the number of the start time in /proc/PID/stat, counted from the field
-// behind the name (proc_pid_stat(5): the name is the 2nd field, the start the 22nd).
+// startField is the index of the start time in /proc/PID/stat, counted from the field after the name (proc_pid_stat(5):
+// the name is the 2nd field, the start time the 22nd).
 const startField = 22 - 3
 
 // parseStart takes the start time out of the content of /proc/PID/stat. The name, which is
@@ -38,8 +37,8 @@ func parseStart(stat string) (uint64, error) {
 	return strconv.ParseUint(fields[startField], 10, 64)
 }
 
-// lockHolder looks in the content of /proc/locks for the process that holds a lock on the
-// file with the device and inode; 0 means no process, or none of this PID namespace.
+// lockHolder searches the contents of /proc/locks for the PID that holds a lock on the given file. It returns 0 if
+// there is none in this PID namespace.
 func lockHolder(locks string, major, minor uint32, inode uint64) int {
 	file := fmt.Sprintf("%02x:%02x:%d", major, minor, inode)
 	for line := range strings.Lines(locks) {

@@ -18,19 +18,18 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/errno"
 )
 
-// Process is a process that was found, held by a descriptor: its number being used again
-// for another one does no harm. Close it after use.
+// Process is a handle to a process. It holds a pidfd, so PID reuse does not affect it. Close it after use.
 type Process struct {
-	// PID is its number in this process's PID namespace.
+	// PID is the process's ID in our PID namespace.
 	PID int
-	// Start is when it started, in clock ticks since boot. The number and the start
-	// together name a process for as long as the machine runs.
+	// Start is the start time in clock ticks since boot. PID and Start together identify a process until the next
+	// reboot.
 	Start uint64
 
 	file *os.File
 }
 
-// Open finds a process by its number. A process that has ended is NotFound.
+// Open returns the process with the given PID, or NotFound if it has exited.
 func Open(pid int) (*Process, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
@@ -39,8 +38,8 @@ func Open(pid int) (*Process, error) {
 	return hold(pid, fd)
 }
 
-// Peer finds the process that made the other end of the connection. A process that has
-// ended, or that this process's PID namespace does not show, is NotFound.
+// Peer returns the process that created the other end of the connection. It returns NotFound if that has exited, or is
+// not visible in our PID namespace.
 func Peer(conn *net.UnixConn) (*Process, error) {
 	raw, err := conn.SyscallConn()
 	if err != nil {
@@ -55,8 +54,7 @@ func Peer(conn *net.UnixConn) (*Process, error) {
 	return hold(pid, fd)
 }
 
-// PeerUser returns the number of the user that the process which made the other end of the
-// connection had when it connected (SO_PEERCRED of unix(7)).
+// PeerUser returns the UID that the peer had when it connected (SO_PEERCRED in unix(7)).
 func PeerUser(conn *net.UnixConn) (int, error) {
 	raw, err := conn.SyscallConn()
 	if err != nil {
@@ -73,8 +71,8 @@ func PeerUser(conn *net.UnixConn) (int, error) {
 	return int(credentials.Uid), nil
 }
 
-// peer asks the socket for a descriptor of its peer. Kernels before 6.5 give its number
-// only, which may be used again between the two calls.
+// peer returns the PID and a pidfd of the socket's peer. Kernels before 6.5 give only the PID, which could be reused
+// before the pidfd is opened.
 func peer(socket int) (pid, fd int, err error) {
 	credentials, err := unix.GetsockoptUcred(socket, unix.SOL_SOCKET, unix.SO_PEERCRED)
 	if err != nil {
@@ -91,11 +89,11 @@ func peer(socket int) (pid, fd int, err error) {
 	return pid, fd, err
 }
 
-// hold takes over the descriptor. The start time is that of the process the descriptor
-// stands for, if this one still lives when it has been read.
+// hold returns a Process that owns the pidfd. It checks that the process is still alive after reading its start time,
+// so that the time cannot belong to another one.
 func hold(pid, fd int) (*Process, error) {
 	unix.CloseOnExec(fd)
-	// The runtime's poller waits for what does not block; a wait takes no thread then.
+	// A non-blocking descriptor goes through the runtime's poller, so Wait does not occupy a thread.
 	if err := unix.SetNonblock(fd, true); err != nil {
 		return nil, errors.Join(errno.Wrap("hold process", err), unix.Close(fd))
 	}
@@ -132,7 +130,7 @@ func ended(fd int) bool {
 	}
 }
 
-// Wait returns nil when the process has ended, in whichever way, or the error of ctx.
+// Wait blocks until the process exits, or returns ctx's error.
 func (p *Process) Wait(ctx context.Context) error {
 	raw, err := p.file.SyscallConn()
 	if err != nil {
@@ -150,11 +148,11 @@ func (p *Process) Wait(ctx context.Context) error {
 	return nil
 }
 
-// Close gives the descriptor back. The process is not touched.
+// Close closes the pidfd. The process is not affected.
 func (p *Process) Close() error { return p.file.Close() }
 
-// LockHolder returns the number and the name of the process that holds a lock on the file
-// at path; 0 means no process, or one of another PID namespace.
+// LockHolder returns the PID and name of the process that holds a lock on the file at path. The PID is 0 if there is
+// none in our PID namespace.
 func LockHolder(path string) (pid int, name string, err error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -181,9 +179,8 @@ func Name(pid int) string {
 	return strings.TrimSpace(string(text))
 }
 
-// InNamespace returns the number of a process whose network namespace is the one at path; 0
-// means that there is none, or none that is to be seen from here. Each process costs one
-// system call.
+// InNamespace returns the PID of a process in the network namespace at path, or 0 if none is visible. It makes one
+// system call per process.
 func InNamespace(path string) (pid int, err error) {
 	const op = "look for processes in a namespace"
 	var wanted, found unix.Stat_t
@@ -211,8 +208,8 @@ func InNamespace(path string) (pid int, err error) {
 	return 0, nil
 }
 
-// BootID returns the identity that each boot of the machine makes anew (random(4)): numbers of
-// processes, and of other things of the kernel's, begin again with it.
+// BootID returns the random ID of the current boot (random(4)). PIDs and other kernel numbers are unique only within
+// one boot.
 func BootID() (string, error) {
 	text, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
@@ -221,10 +218,10 @@ func BootID() (string, error) {
 	return strings.TrimSpace(string(text)), nil
 }
 
-// InUserNamespace reports whether this process is in a user namespace that another one has made, as an ordinary user may: then it is
-// root over what is inside, and the kernel refuses what concerns the machine (user_namespaces(7)).
+// InUserNamespace reports whether this process runs in a user namespace other than the initial one. Root there controls
+// only what is inside it, and the kernel refuses machine-wide changes (user_namespaces(7)).
 func InUserNamespace() bool {
-	const all = "0 0 4294967295" // users, each of which is itself
+	const all = "0 0 4294967295" // the identity mapping of all UIDs
 	text, err := os.ReadFile("/proc/self/uid_map")
 	return err == nil && strings.Join(strings.Fields(string(text)), " ") != all
 }
@@ -239,8 +236,8 @@ func Descriptors() int {
 	return int(min(limit.Cur, math.MaxInt32)) // it may be infinite
 }
 
-// Become makes this process run another program, with the same arguments, environment and output, and
-// with an input of its own. It returns only if that cannot be done.
+// Become replaces this process with another executable, with the same arguments, environment and output, and with input
+// as its stdin. It returns only on failure.
 func Become(path string, input []byte) error {
 	fd, err := unix.MemfdCreate("input", unix.MFD_CLOEXEC)
 	if err != nil {
@@ -252,7 +249,7 @@ func Become(path string, input []byte) error {
 		_, err = file.Seek(0, 0)
 	}
 	if err == nil {
-		err = unix.Dup3(fd, 0, 0) // which stays open
+		err = unix.Dup3(fd, 0, 0) // the duplicate stays open across exec
 	}
 	if err == nil {
 		err = unix.Exec(path, append([]string{path}, os.Args[1:]...), os.Environ())

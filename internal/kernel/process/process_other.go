@@ -12,11 +12,11 @@ import (
 
 var errUnsupported = cnm.E("processes", cnm.Unsupported, errors.New("this needs Linux"))
 
-// Process is a process that was found.
+// Process is a handle to a process.
 type Process struct {
-	// PID is its number.
+	// PID is the process's ID.
 	PID int
-	// Start is when it started.
+	// Start is the process's start time.
 	Start uint64
 }
 

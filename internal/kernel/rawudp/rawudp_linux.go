@@ -18,13 +18,13 @@ const (
 )
 
 const (
-	// longest is the most that is read of a datagram, in bytes.
+	// longest is the size in bytes at which received datagrams are truncated.
 	longest = 512
 	// queued is how many datagrams may wait for the reader. More are dropped.
 	queued = 1024
 )
 
-// Conn is a raw socket for each family. Open makes one.
+// Conn holds a raw UDP socket for each address family. Create one with Open.
 type Conn struct {
 	four, six *net.IPConn // six is nil on a kernel without IPv6
 	received  chan Datagram
@@ -60,7 +60,7 @@ func open(network string, filter Filter) (*net.IPConn, error) {
 	if err == nil {
 		err = raw.Control(func(fd uintptr) {
 			optionErr = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &unix.SockFprog{Len: uint16(len(program)), Filter: &program[0]})
-			if six && optionErr == nil { // IPv4 does without a checksum
+			if six && optionErr == nil { // the UDP checksum is optional in IPv4
 				optionErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_CHECKSUM, checksumOffset)
 			}
 		})

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 )
 
-// Conn is for Linux.
+// Conn is a placeholder on systems other than Linux.
 type Conn struct{}
 
 // Open returns an error.

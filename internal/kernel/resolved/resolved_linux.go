@@ -24,7 +24,7 @@ const (
 	timeout   = 5 * time.Second
 )
 
-// Link is a link with the DNS server behind it.
+// Link describes a link's DNS server and routing domains.
 type Link struct {
 	// Namespace is the path of the network namespace in which the link has Index.
 	Namespace string
@@ -34,8 +34,8 @@ type Link struct {
 	Domains []string
 }
 
-// Route sets a link's DNS server and routing domains, which last as long as the link. It does nothing unless systemd-resolved runs
-// in the link's namespace: in another, the index is that of another link.
+// Route sets a link's DNS server and routing domains, which last as long as the link. It does nothing unless
+// systemd-resolved runs in the link's namespace, since elsewhere the index would mean a different link.
 func Route(ctx context.Context, link Link) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -50,7 +50,7 @@ func Route(ctx context.Context, link Link) error {
 	return nil
 }
 
-// connect returns a connection to the system bus that ends with ctx; nil if there is no bus.
+// connect connects to the system bus until ctx is done. It returns nil if there is no bus.
 func connect(ctx context.Context) (*dbus.Conn, error) {
 	conn, err := dbus.Connect(cmp.Or(os.Getenv("DBUS_SYSTEM_BUS_ADDRESS"), systemBus), dbus.WithContext(ctx))
 	if errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ECONNREFUSED) {

@@ -1,6 +1,6 @@
-// Package rootless lets an ordinary user have networks without the help of root: in a user namespace, where the user may do
-// what else only root may. The daemon runs there, and so does each command that asks it. The program pasta connects the
-// network namespace with the machine's, and relays the ports that containers publish.
+// Package rootless lets an unprivileged user run container networks, in a user namespace in which that user is root.
+// The daemon runs there, and so does each command that talks to it. The program pasta connects its network namespace to
+// the machine's, and relays the ports that containers publish.
 //
-// The namespaces are there as long as something runs in them, whatever becomes of the daemon.
+// The namespaces last as long as any process runs in them, even if the daemon exits.
 package rootless

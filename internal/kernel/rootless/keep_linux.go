@@ -18,8 +18,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// roleVariable, in the environment, says what this program is started for that is no command of a user's: keeper is the process that
-// makes the namespaces and waits for their end, and holder the one in them that keeps them there.
+// roleVariable is the environment variable that makes this executable run as a helper. The keeper creates the
+// namespaces and waits until they are unused. The holder runs inside them to keep them alive.
 const (
 	roleVariable = "DNET_ROOTLESS"
 	keeper       = "keeper"
@@ -27,15 +27,15 @@ const (
 )
 
 const (
-	// report is the descriptor at which the keeper says what was wrong; nothing if the namespaces are there.
+	// report is the descriptor on which the keeper writes its startup error. On success it is closed without output.
 	report = 3 // the first of exec.Cmd.ExtraFiles
-	// connectTime is how long pasta may take.
+	// connectTime is how long pasta may take to set up the network.
 	connectTime = 10 * time.Second
-	// lookEach is how often the keeper looks whether something runs in the namespaces.
+	// lookEach is how often the keeper checks whether any process still runs in the namespaces.
 	lookEach = 5 * time.Second
 )
 
-// play does what the process is there for, and returns only if that fails.
+// play runs this process as the keeper or the holder. It returns only on failure.
 func play(role string) error {
 	if err := os.Unsetenv(roleVariable); err != nil {
 		return err
@@ -53,7 +53,8 @@ func play(role string) error {
 	return nil
 }
 
-// start has a process in the background make the namespaces, and returns the number of one in them.
+// start launches the keeper in the background, waits for it to create the namespaces, and returns the PID of a process
+// in them.
 func start(folder string) (pid int, err error) {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return 0, err
@@ -90,9 +91,10 @@ func start(folder string) (pid int, err error) {
 	return pid, err
 }
 
-// keep makes the namespaces, says so by closing the report, and returns when nothing runs there any more.
+// keep is the keeper's main loop. It creates the namespaces, closes ready, and returns once no process runs in them any
+// more.
 func keep(folder string, ready io.Closer) error {
-	runtime.LockOSThread() // or what it starts would end with the thread
+	runtime.LockOSThread() // Pdeathsig would kill the children if this thread exited
 	file, err := os.OpenFile(filepath.Join(folder, nameOfFile), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
@@ -121,7 +123,7 @@ func keep(folder string, ready io.Closer) error {
 	}
 	for idle := 0; idle < 2; time.Sleep(lookEach) {
 		select {
-		case <-ended: // it was killed: what containers have sent is lost, and new connections work
+		case <-ended: // pasta was killed: restart it, so that at least new connections work
 			if relay, ended, err = connect(pid); err != nil {
 				return err
 			}
@@ -134,7 +136,8 @@ func keep(folder string, ready io.Closer) error {
 	return os.Remove(file.Name())
 }
 
-// lock waits a moment: commands that look whether there are namespaces hold the lock, too.
+// lock takes the file's exclusive lock. It retries for a second, because commands that check for the namespaces hold
+// the lock briefly.
 func lock(file *os.File) error {
 	for end := time.Now().Add(time.Second); ; time.Sleep(10 * time.Millisecond) {
 		if err := unix.Flock(int(file.Fd()), unix.LOCK_EX|unix.LOCK_NB); err == nil {
@@ -150,7 +153,7 @@ func writeAt(file *os.File, text string) error {
 	return err
 }
 
-// startHolder starts a process in new namespaces, where this user is root.
+// startHolder starts the holder in new user, network and mount namespaces, in which this user is root.
 func startHolder() (*exec.Cmd, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -170,9 +173,9 @@ func startHolder() (*exec.Cmd, error) {
 	return command, nil
 }
 
-// hold becomes a process that does nothing.
+// hold replaces this process with "sleep infinity", which keeps the namespaces alive.
 func hold() error {
-	// What is mounted on the machine later is seen in the namespaces, and not the other way round.
+	// Later mounts on the machine propagate into the namespaces, but not the other way round.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
 		return err
 	}
@@ -183,7 +186,8 @@ func hold() error {
 	return syscall.Exec(sleep, []string{"sleep", "infinity"}, os.Environ())
 }
 
-// connect starts the program that connects the network namespace of a process with the machine's, and returns when it does.
+// connect starts pasta for the network namespace of a process, and waits until the namespace has a route. ended is
+// closed when pasta exits.
 func connect(pid int) (command *exec.Cmd, ended chan struct{}, err error) {
 	// By default pasta exposes the machine's loopback, at the gateway's address and by forwarding its ports.
 	// The daemon relays published UDP ports itself: older versions of pasta look for them only once.
@@ -234,7 +238,7 @@ func connected(pid int) bool {
 	return false
 }
 
-// used reports whether anything but the holder runs in its user namespace.
+// used reports whether any process other than the holder runs in the holder's user namespace.
 func used(holder int) bool {
 	own, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/user", holder))
 	if err != nil {

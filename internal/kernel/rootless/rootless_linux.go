@@ -20,12 +20,14 @@ import (
 const (
 	daemonCommand = "daemon"
 	hostVariable  = "DNET_HOST"
-	// nameOfFile is that of the file that is locked as long as there are namespaces. It has the number of a process in them.
+	// nameOfFile is the name of the file that is locked while the namespaces exist. It contains the PID of a process in
+	// them.
 	nameOfFile = "namespaces"
 )
 
-// Enter has an ordinary user's command go on in the user's own namespaces, by becoming another program. It returns if there is nothing to do,
-// as for root, and for a command that is for another daemon. The command "daemon" makes the namespaces if there are none.
+// Enter re-executes an unprivileged user's command inside that user's namespaces. It returns if that is not needed: for
+// root, and for a command addressed to another daemon. The "daemon" command creates the namespaces if they do not
+// exist.
 func Enter(args []string) error {
 	if role := os.Getenv(roleVariable); role != "" {
 		return play(role)
@@ -60,7 +62,7 @@ func Enter(args []string) error {
 	return cnm.Wrap("enter the namespaces of this user", enter(pid, folder, args))
 }
 
-// runtimeFolder returns where a user's daemon has its socket; empty if the system gives users no folder for such things.
+// runtimeFolder returns the directory for the socket of a user's daemon, or "" if the user has no runtime directory.
 func runtimeFolder() string {
 	parent := os.Getenv("XDG_RUNTIME_DIR")
 	if parent == "" {
@@ -72,7 +74,8 @@ func runtimeFolder() string {
 	return filepath.Join(parent, "dnet")
 }
 
-// dataFolder returns where a user's daemon has its records (XDG Base Directory Specification).
+// dataFolder returns the data directory of a user's daemon (XDG Base Directory Specification), and creates it if
+// needed.
 func dataFolder() (string, error) {
 	parent := os.Getenv("XDG_DATA_HOME")
 	if parent == "" {
@@ -86,7 +89,7 @@ func dataFolder() (string, error) {
 	return folder, os.MkdirAll(folder, 0o700)
 }
 
-// elsewhere reports whether the user names a daemon.
+// elsewhere reports whether the user selected a daemon explicitly, by flag or environment.
 func elsewhere(args []string) bool {
 	if os.Getenv(hostVariable) != "" {
 		return true
@@ -102,7 +105,7 @@ func elsewhere(args []string) bool {
 	return false
 }
 
-// there returns the number of a process in the user's namespaces; 0 if there are none.
+// there returns the PID of a process in the user's namespaces, or 0 if they do not exist.
 func there(path string) (pid int, err error) {
 	file, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -112,18 +115,18 @@ func there(path string) (pid int, err error) {
 	}
 	defer file.Close() //nolint:errcheck // read only
 	if err := unix.Flock(int(file.Fd()), unix.LOCK_SH|unix.LOCK_NB); err == nil {
-		return 0, nil // who made them has ended
+		return 0, nil // the lock is free, so the keeper has exited
 	}
 	text, err := io.ReadAll(file)
 	if err != nil {
 		return 0, err
 	}
-	pid, _ = strconv.Atoi(string(text)) // nothing yet if they are being made
+	pid, _ = strconv.Atoi(string(text)) // empty while the namespaces are being created
 	return pid, nil
 }
 
-// enter becomes this program in the namespaces of a process. The program nsenter does it, as only a process with a single thread may enter
-// a user namespace.
+// enter re-executes this program in the namespaces of a process. It uses nsenter, because only a single-threaded
+// process may enter a user namespace.
 func enter(pid int, folder string, args []string) error {
 	nsenter, err := exec.LookPath("nsenter")
 	if err != nil {

@@ -2,7 +2,7 @@
 
 package rootless
 
-// Enter does nothing on other systems.
+// Enter does nothing on systems other than Linux.
 func Enter([]string) error { return nil }
 
 // Active returns false.

@@ -27,7 +27,7 @@ func Active() bool { return os.Getenv(socketsVariable) != "" }
 // serveSockets answers requests until the listener is closed.
 func serveSockets(folder string) (io.Closer, error) {
 	path := filepath.Join(folder, socketsFile)
-	_ = os.Remove(path) // of a keeper that was killed; Listen reports what remains wrong
+	_ = os.Remove(path) // left by a keeper that was killed; Listen reports any remaining problem
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: path})
 	if err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func serveSockets(folder string) (io.Closer, error) {
 	return listener, nil
 }
 
-// giveSocket answers one request. The client notices any failure.
+// giveSocket serves one socket request. It ignores errors, since the client notices them.
 func giveSocket(conn *net.UnixConn) {
 	defer conn.Close() //nolint:errcheck // see above
 	_ = conn.SetDeadline(time.Now().Add(socketsTime))

@@ -23,7 +23,7 @@ type Addr struct {
 	Metric   uint32
 }
 
-// AddAddr sets an address, without duplicate address detection.
+// AddAddr returns a request that adds an address to a link, without duplicate address detection.
 func AddAddr(link int, prefix netip.Prefix) Request {
 	r := addrRequest(unix.RTM_NEWADDR, unix.NLM_F_CREATE|unix.NLM_F_REPLACE, link, prefix)
 	r.AddData(nl.NewRtAttr(ifaProto, []byte{Protocol}))
@@ -46,7 +46,7 @@ func AddFloatingAddr(link int, address netip.Addr, metric uint32) Request {
 	return Request{message: r}
 }
 
-// RemoveAddr takes an address away.
+// RemoveAddr returns a request that removes an address from a link.
 func RemoveAddr(link int, prefix netip.Prefix) Request {
 	return Request{message: addrRequest(unix.RTM_DELADDR, 0, link, prefix)}
 }
@@ -82,7 +82,7 @@ func broadcast(prefix netip.Prefix) []byte {
 	return binary.BigEndian.AppendUint32(nil, binary.BigEndian.Uint32(b[:])|host)
 }
 
-// GetAddr6 asks for an IPv6 address, on any link. The kernel refuses if there is none.
+// GetAddr6 returns a request that looks up an IPv6 address on any link. It fails if no link has it.
 func GetAddr6(address netip.Addr) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_GETADDR, 0)
 	r.AddData(nl.NewIfAddrmsg(unix.AF_INET6))
@@ -121,7 +121,7 @@ func parseAddr(body []byte) (Addr, bool) {
 			}
 		}
 	}
-	// On point-to-point links IFA_ADDRESS is the other side.
+	// On point-to-point links IFA_ADDRESS is the peer's address.
 	if local.IsValid() {
 		address = local
 	}
@@ -140,7 +140,7 @@ type Neighbor struct {
 // ndaProtocol is NDA_PROTOCOL (include/uapi/linux/neighbour.h), since Linux 5.0.
 const ndaProtocol = 12
 
-// AddNeighbor sets a permanent entry.
+// AddNeighbor returns a request that adds or replaces a permanent neighbour entry.
 func AddNeighbor(link int, ip netip.Addr, mac netstate.MAC) Request {
 	r := neighborRequest(unix.RTM_NEWNEIGH, unix.NLM_F_CREATE|unix.NLM_F_REPLACE, link, ip)
 	r.AddData(nl.NewRtAttr(unix.NDA_LLADDR, mac[:]))
@@ -148,12 +148,12 @@ func AddNeighbor(link int, ip netip.Addr, mac netstate.MAC) Request {
 	return Request{message: r}
 }
 
-// RemoveNeighbor takes an entry away.
+// RemoveNeighbor returns a request that deletes a neighbour entry.
 func RemoveNeighbor(link int, ip netip.Addr) Request {
 	return Request{message: neighborRequest(unix.RTM_DELNEIGH, 0, link, ip)}
 }
 
-// GetNeighbor reads an entry into out, if it is a permanent one.
+// GetNeighbor returns a request that reads a neighbour entry into out, if the entry is permanent.
 func GetNeighbor(link int, ip netip.Addr, out *Neighbor) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_GETNEIGH, 0)
 	r.AddData(&neighborHeader{family: uint8(family(ip)), index: uint32(link)})
@@ -199,7 +199,7 @@ func allNeighbors() Request {
 	return Request{message: r}
 }
 
-// permanentNeighbor is parseNeighbor for entries that stay until somebody deletes them.
+// permanentNeighbor is like parseNeighbor, but accepts only permanent entries.
 func permanentNeighbor(body []byte) (Neighbor, bool) {
 	n, ok := parseNeighbor(body)
 	return n, ok && binary.NativeEndian.Uint16(body[8:])&unix.NUD_PERMANENT != 0

@@ -2,13 +2,13 @@ package rtnl
 
 import "github.com/docker/libnetwork/internal/kernel/nlsocket"
 
-// attribute is one rtattr of an answer.
+// attribute is one rtattr of a reply.
 type attribute struct {
 	kind  uint16 // without flags
 	value []byte
 }
 
-// usualAttributes is how many an address, a route or a neighbour has at most, as a rule.
+// usualAttributes is the initial capacity for parsed attributes, enough for a typical address, route or neighbour.
 const usualAttributes = 12
 
 // parseAttributes returns the attributes that follow a message's fixed header.

@@ -16,11 +16,12 @@ const (
 	anyLinkOfBlock        = -1 // TCM_IFINDEX_MAGIC_BLOCK
 )
 
-// Blocks are the indexes of the shared tc blocks of a link's clsact qdisc; zero is a block of its own. All links with a block
-// share its filters, which go with the last of them.
+// Blocks holds the indexes of the shared tc blocks of a link's clsact qdisc; zero means not shared. All links with a
+// block share its filters, which are deleted with the last such link.
 type Blocks struct{ Ingress, Egress uint32 }
 
-// AddBlocks gives a link a clsact qdisc. If it has that or an ingress qdisc, the kernel refuses with EEXIST.
+// AddBlocks returns a request that adds a clsact qdisc with shared blocks to a link. It fails with EEXIST if the link
+// has a clsact or ingress qdisc.
 func AddBlocks(link int, b Blocks) Request {
 	r := qdisc(unix.RTM_NEWQDISC, unix.NLM_F_CREATE|unix.NLM_F_EXCL, link, handleIngress, ingressMajor, "clsact")
 	if b.Ingress != 0 {
@@ -35,7 +36,7 @@ func RemoveBlocks(link int) Request {
 	return Request{message: qdisc(unix.RTM_DELQDISC, 0, link, handleIngress, ingressMajor, "clsact")}
 }
 
-// Blocks returns those of all links with a clsact or ingress qdisc, by index.
+// Blocks returns the tc blocks of all links that have a clsact or ingress qdisc, by link index.
 func (c *Conn) Blocks(ctx context.Context) (map[int]Blocks, error) {
 	out := make(map[int]Blocks)
 	return out, c.Dump(ctx, allQdiscs(), func() { clear(out) }, func(body []byte) {
@@ -49,7 +50,8 @@ func parseBlocks(data []byte) Blocks {
 	return Blocks{number(findAttribute(data, attributeIngressBlock)), number(findAttribute(data, attributeEgressBlock))}
 }
 
-// SetProgram makes an eBPF program our filter in a shared block, which a link must have.
+// SetProgram returns a request that installs an eBPF program as our filter in a shared block. Some link must already
+// use the block.
 func SetProgram(block uint32, fd int, name string) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_NEWTFILTER, unix.NLM_F_CREATE|unix.NLM_F_REPLACE)
 	all := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_ALL))

@@ -14,14 +14,12 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/nlsocket"
 )
 
-// MaxRequests is how many requests go in one datagram. The answers wait in the
-// socket's receive buffer, by default of 208 KiB, until the last request is carried
-// out; an answer that describes a link is charged up to 5 KiB there, and those that
-// do not fit are lost.
+// MaxRequests is the maximum number of requests in one datagram. Their replies queue in the socket's receive buffer, by
+// default 208 KiB, until the last request is done. A reply that describes a link is charged up to 5 KiB, and replies
+// that do not fit are lost.
 const MaxRequests = 32
 
-// These bound how often a dump is begun again because the tables changed meanwhile
-// (NLM_F_DUMP_INTR), or because part of it was lost (ENOBUFS).
+// Limits on restarting a dump because the tables changed meanwhile (NLM_F_DUMP_INTR) or part of it was lost (ENOBUFS).
 const (
 	dumpAttempts     = 20
 	restlessAttempts = 3
@@ -30,18 +28,17 @@ const (
 // Request is one rtnetlink request.
 type Request struct {
 	message *nl.NetlinkRequest
-	// reply, for requests that ask, is called with the answer's body.
+	// reply, if set, is called with the body of the kernel's reply.
 	reply func(body []byte)
 }
 
-// RequestError is the kernel's refusal of one of several requests.
+// RequestError is the kernel's error for one request of a batch.
 type RequestError = nlsocket.RequestError
 
 // Conn is an rtnetlink socket. It is safe for concurrent use.
 type Conn struct {
-	// Restless is for the namespace of a container, which may keep changing its tables
-	// so that they cannot be read consistently: after a few attempts an inconsistent
-	// dump is accepted. It is set before the Conn is used.
+	// Restless makes Dump accept an inconsistent result after a few attempts. It is set for container namespaces, whose
+	// tables may never stop changing. Set it before using the Conn.
 	Restless bool
 
 	conn  *nlsocket.Conn
@@ -67,9 +64,8 @@ func (c *Conn) Close() error { return c.conn.Close() }
 // Sends returns how many datagrams have been sent.
 func (c *Conn) Sends() uint64 { return c.sends.Load() }
 
-// Execute sends the requests, [MaxRequests] to a datagram, and waits until each is
-// answered. The kernel carries out all of them, also those behind one that it
-// refuses; the first refusal is returned, as a *RequestError.
+// Execute sends the requests, [MaxRequests] per datagram, and waits for their replies. The kernel runs all of them,
+// even after one fails. The first failure is returned as a *RequestError.
 func (c *Conn) Execute(ctx context.Context, requests ...Request) error {
 	errs, err := c.ExecuteAll(ctx, requests...)
 	if err != nil {
@@ -83,8 +79,8 @@ func (c *Conn) Execute(ctx context.Context, requests ...Request) error {
 	return nil
 }
 
-// ExecuteAll is Execute with the refusal of each request, or nil. The context is
-// looked at before each datagram; one that is sent is always waited for.
+// ExecuteAll is like Execute, but returns each request's error, or nil. It checks ctx before each datagram, and always
+// waits for the replies to one that was sent.
 func (c *Conn) ExecuteAll(ctx context.Context, requests ...Request) ([]error, error) {
 	errs := make([]error, len(requests))
 	for start := 0; start < len(requests); start += MaxRequests {
@@ -99,8 +95,7 @@ func (c *Conn) ExecuteAll(ctx context.Context, requests ...Request) ([]error, er
 	return errs, nil
 }
 
-// exchange sends one datagram and fills errs. Offset is the index of the first
-// request in what the caller sees.
+// exchange sends one datagram and fills errs. offset is the index of its first request in the caller's list.
 func (c *Conn) exchange(requests []Request, offset int, errs []error) error {
 	encoded := make([][]byte, len(requests))
 	for i, r := range requests {
@@ -134,25 +129,25 @@ func (c *Conn) Dump(ctx context.Context, request Request, restart func(), each f
 	return cnm.E("", cnm.Conflict, fmt.Errorf("rtnetlink dump: the table changed %d times while it was read", dumpAttempts))
 }
 
-// Types come in fours: new, delete, get and set (include/uapi/linux/rtnetlink.h).
+// rtnetlink message types come in groups of four: new, delete, get and set (include/uapi/linux/rtnetlink.h).
 const (
 	kindMask = 3
 	question = unix.RTM_GETLINK & kindMask
 )
 
-// turn is of whoever changes links, addresses or routes.
+// turn serialises this process's changes to links, addresses and routes; see InTurn.
 var turn sync.Mutex
 
-// InTurn calls a function that has the kernel take its lock for links (RTNL), when no other of this process does
-// so. Who waits for that lock in the kernel takes processor time from who has it, above all those who write
-// settings: the kernel has them try again and again.
+// InTurn calls do, which takes the kernel's RTNL lock, while no other goroutine of this process does so. Waiting for
+// that lock in the kernel takes CPU time from its holder, especially for sysctl writes, which the kernel retries in a
+// loop.
 func InTurn(do func() error) error {
 	turn.Lock()
 	defer turn.Unlock()
 	return do()
 }
 
-// turnTaker is a transport that sends changes InTurn, and counts datagrams.
+// turnTaker is a transport that sends changes through InTurn, and counts datagrams.
 type turnTaker struct {
 	nlsocket.Transport
 	sends *atomic.Uint64

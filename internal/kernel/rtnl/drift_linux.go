@@ -23,12 +23,12 @@ func flag(on bool) []byte {
 	return []byte{0}
 }
 
-// kindOptions are attributes of IFLA_INFO_DATA.
+// kindOptions returns the fixed IFLA_INFO_DATA attributes for a link kind.
 func kindOptions(kind string) []option {
 	switch netstate.Kind(kind) {
 	case netstate.Bridge:
 		return []option{
-			// The value and the mask of what is set (struct br_boolopt_multi).
+			// The option values, and the mask of the options to set (struct br_boolopt_multi).
 			{"no_linklocal_learn", bridgeBooleans, append(nl.Uint32Attr(noLearningLinks), nl.Uint32Attr(noLearningLinks)...)},
 			{"fdb_max_learned", bridgeMostMACs, nl.Uint32Attr(mostLearned)},
 		}
@@ -38,7 +38,7 @@ func kindOptions(kind string) []option {
 	return nil
 }
 
-// portOptions are attributes of a bridge port. See BridgePort for static.
+// portOptions returns the fixed attributes of a bridge port. See BridgePort for static.
 func portOptions(static bool) []option {
 	return []option{
 		{"learning", unix.IFLA_BRPORT_LEARNING, flag(!static)},
@@ -55,9 +55,10 @@ func addOptions(to *nl.RtAttr, options []option) {
 	}
 }
 
-// drifted names the options that have another value. One that the kernel does not report has none.
+// drifted returns the names of the options whose value in data differs, separated by spaces. Options that the kernel
+// does not report are skipped.
 func drifted(data []byte, options []option) string {
-	attributes, _ := parseAttributes(data) // what cannot be read is not reported
+	attributes, _ := parseAttributes(data) // malformed attributes count as absent
 	var names []string
 	for _, o := range options {
 		for _, a := range attributes {
@@ -84,7 +85,7 @@ func kindInfo(kind netstate.Kind) *nl.RtAttr {
 	return info
 }
 
-// ResetOptions restores what Link.Drift names.
+// ResetOptions returns a request that restores the options named in Link.Drift.
 func ResetOptions(link Link) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_NEWLINK, 0)
 	r.AddData(nl.NewIfInfomsg(unix.AF_UNSPEC))
@@ -93,7 +94,7 @@ func ResetOptions(link Link) Request {
 	return Request{message: r}
 }
 
-// SetPort reads the attributes of a bridge port.
+// SetPort sets l.Port and l.PortDrift from the netlink attributes of a bridge port.
 func (l *Link) SetPort(data []byte) {
 	l.Port, l.PortDrift = bridgePort(data), drifted(data, portOptions(l.Kind == string(netstate.VXLAN)))
 }

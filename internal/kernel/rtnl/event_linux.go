@@ -15,8 +15,7 @@ type Deletion struct {
 	Entry Entry
 }
 
-// Entry is one of a table of neighbours, which has an IP address, or of the forwarding table of a tunnel, which
-// has a MAC address.
+// Entry identifies a neighbour entry by its IP address, or a tunnel's FDB entry by its MAC address.
 type Entry struct {
 	Link int // index
 	IP   netip.Addr
@@ -42,8 +41,8 @@ func ParseDeletions(datagram []byte) (out []Deletion) {
 	return out
 }
 
-// lostEntry returns the entry that a message is about, if it can be one of ours. Only those of tunnels say to
-// which host they lead.
+// lostEntry returns the entry in an RTM_DELNEIGH message, if it can be one of ours. Of FDB entries only a tunnel's
+// count, which are those with a remote host.
 func lostEntry(body []byte) (Entry, bool) {
 	if len(body) < unix.SizeofNdMsg {
 		return Entry{}, false

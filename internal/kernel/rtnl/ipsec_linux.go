@@ -13,10 +13,10 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// The kernel calls IPsec xfrm (include/uapi/linux/xfrm.h).
+// IPsec constants. The kernel calls IPsec xfrm (include/uapi/linux/xfrm.h).
 const (
 	cipher = "rfc4106(gcm(aes))"
-	// checkBits is the length of the check value behind each packet (RFC 4106 section 6), as Docker Engines have it.
+	// checkBits is the length in bits of each packet's ICV (RFC 4106 section 6), the same as Docker Engine uses.
 	checkBits = 64
 	// unlimited is XFRM_INF.
 	unlimited = ^uint64(0)
@@ -25,14 +25,14 @@ const (
 	modeTransport = 0
 )
 
-// DialIPsec is Dial for the requests and tables of this file. The kernel may load a module for it.
+// DialIPsec is like Dial, but opens an XFRM socket for IPsec states and policies. This may load a kernel module.
 func DialIPsec() (*Conn, error) { return dial(unix.NETLINK_XFRM) }
 
-// GroupsIPsec are the multicast groups that tell of states and policies.
+// GroupsIPsec are the XFRM multicast groups for changes to states and policies.
 const GroupsIPsec = 1<<(nl.XFRMNLGRP_SA-1) | 1<<(nl.XFRMNLGRP_POLICY-1)
 
-// LosesIPsec reports whether a datagram of notifications says that another program has taken away states or policies with one
-// of these request numbers, or may have done so.
+// LosesIPsec reports whether a datagram of notifications shows that another program may have deleted states or policies
+// with one of our reqids.
 func LosesIPsec(datagram []byte, ours ...uint32) (loses bool) {
 	err := nlsocket.EachMessage(datagram, func(m nlsocket.Message) {
 		deletesOurs := func(head int) bool {
@@ -50,7 +50,8 @@ func LosesIPsec(datagram []byte, ours ...uint32) (loses bool) {
 	return loses || err != nil
 }
 
-// requestOf returns the request number of what a notification is about, which is in the attributes behind the head.
+// requestOf returns the reqid of the state or policy in a notification. head is the length of the fixed header before
+// the attributes.
 func requestOf(body []byte, head int) uint32 {
 	attributes, err := parseAttributes(body[min(head, len(body)):])
 	if err != nil {
@@ -71,21 +72,22 @@ func requestOf(body []byte, head int) uint32 {
 type State struct {
 	From, To netip.Addr
 	netstate.Association
-	// Request says whose the state is (reqid).
+	// Request is the reqid, which identifies the state's owner.
 	Request uint32
 }
 
-// Policy says by which State frames of tunnels leave, those with source ports of netstate.ChannelPorts.
+// Policy is an outbound IPsec policy. It selects the State that encrypts VXLAN packets with a source port in
+// netstate.ChannelPorts.
 type Policy struct {
 	From, To netip.Addr
-	// Port is that of UDP to which the frames go.
+	// Port is the UDP destination port of the VXLAN packets.
 	Port uint16
-	// SPI and Request are those of the State.
+	// SPI and Request identify the State.
 	SPI, Request uint32
 }
 
-// AddState adds a state. It has no window against replays: a host that starts anew counts its packets from the first one again,
-// with the same key, and a window would drop them.
+// AddState returns a request that adds an SA. It has no replay window: a restarted host numbers its packets from the
+// start again with the same key, and a window would drop them.
 func AddState(s State) Request {
 	r := nl.NewNetlinkRequest(nl.XFRM_MSG_NEWSA, unix.NLM_F_CREATE|unix.NLM_F_EXCL)
 	info := &nl.XfrmUsersaInfo{Reqid: s.Request, Family: unix.AF_INET, Mode: modeTransport, Lft: forever()}
@@ -98,22 +100,22 @@ func AddState(s State) Request {
 	return Request{message: r}
 }
 
-// RemoveState removes the state with the address and SPI.
+// RemoveState returns a request that deletes the SA with that destination and SPI.
 func RemoveState(s State) Request {
 	r := nl.NewNetlinkRequest(nl.XFRM_MSG_DELSA, 0)
-	r.Pid = s.Request // which the kernel repeats to those who listen
+	r.Pid = s.Request // the kernel echoes this in the notification, which marks the deletion as ours
 	r.AddData(&nl.XfrmUsersaId{Daddr: xfrmAddress(s.To), Spi: nl.Swap32(s.SPI), Family: unix.AF_INET, Proto: unix.IPPROTO_ESP})
 	return Request{message: r}
 }
 
-// SetPolicy puts a policy in place, of which there is one for two addresses and a port.
+// SetPolicy returns a request that adds or replaces the policy for a pair of addresses and a port.
 func SetPolicy(p Policy) Request {
 	r := nl.NewNetlinkRequest(nl.XFRM_MSG_UPDPOLICY, 0)
 	r.AddData(&nl.XfrmUserpolicyInfo{Sel: p.selector(), Lft: forever(), Dir: outwards})
 	template := &nl.XfrmUserTmpl{
 		XfrmId: nl.XfrmId{Daddr: xfrmAddress(p.To), Spi: nl.Swap32(p.SPI), Proto: unix.IPPROTO_ESP},
 		Family: unix.AF_INET, Saddr: xfrmAddress(p.From), Reqid: p.Request, Mode: modeTransport,
-		Aalgos: ^uint32(0), Ealgos: ^uint32(0), Calgos: ^uint32(0), // whatever the state has
+		Aalgos: ^uint32(0), Ealgos: ^uint32(0), Calgos: ^uint32(0), // allow any algorithm
 	}
 	r.AddData(nl.NewRtAttr(nl.XFRMA_TMPL, template.Serialize()))
 	return Request{message: r}
@@ -136,7 +138,7 @@ func (p Policy) selector() nl.XfrmSelector {
 	}
 }
 
-// States returns all states of ESP between IPv4 addresses.
+// States returns all IPv4 ESP security associations.
 func (c *Conn) States(ctx context.Context) ([]State, error) {
 	return dump(ctx, c, Request{message: nl.NewNetlinkRequest(nl.XFRM_MSG_GETSA, 0)}, parseState)
 }
@@ -164,13 +166,13 @@ func parseState(body []byte) (s State, ok bool) {
 	return s, true
 }
 
-// struct xfrm_algo_aead has a name, the lengths of the key and of the check value, in bits, and the key.
+// Layout of struct xfrm_algo_aead: a name, the key and ICV lengths in bits, and the key.
 const (
 	nameBytes = 64
 	keyOffset = nameBytes + 8
 )
 
-// Policies returns those that have the form of SetPolicy's.
+// Policies returns the IPsec policies of the form that SetPolicy creates.
 func (c *Conn) Policies(ctx context.Context) ([]Policy, error) {
 	return dump(ctx, c, Request{message: nl.NewNetlinkRequest(nl.XFRM_MSG_GETPOLICY, 0)}, parsePolicy)
 }

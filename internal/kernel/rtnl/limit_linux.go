@@ -7,20 +7,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Marks of what is ours in traffic control: the handle of queueing disciplines, and the
-// preference of filters.
+// The qdisc handle and filter preference that mark traffic control objects as ours.
 const (
-	limitHandle = Group << 24 // 6c00: as tc writes it
+	limitHandle = Group << 24 // shown by tc as 6c00:
 	limitFilter = Group
 )
 
-// Handles with a meaning (include/uapi/linux/pkt_sched.h).
+// Special tc handles (include/uapi/linux/pkt_sched.h).
 const (
 	handleRoot    = 0xffffffff
 	handleIngress = 0xfffffff1
 	ingressMajor  = 0xffff0000
-	// ingressHook is where what is received passes filters, whether the discipline there
-	// is "ingress" or "clsact".
+	// ingressHook is the parent of filters on received packets, under both the "ingress" and the "clsact" qdisc.
 	ingressHook = ingressMajor | 0xfff2
 )
 
@@ -31,21 +29,21 @@ const (
 	actionStolen   = 4
 )
 
-// mirredSize is that of struct tc_mirred, in bytes; the last number is where to.
+// mirredSize is the size of struct tc_mirred in bytes. Its last field is the target link's index.
 const mirredSize = 28
 
-// Limit is a token bucket (tc-tbf(8)) on what a link sends.
+// Limit is a token bucket (tc-tbf(8)) on a link's outgoing traffic.
 type Limit struct {
 	Link  int    // index
 	Rate  uint64 // bytes per second
 	Burst uint32 // bytes
 }
 
-// Redirect sends what a link receives to another one.
+// Redirect is a tc filter that sends all of a link's incoming traffic to another link.
 type Redirect struct{ Link, To int } // indexes
 
-// queue is how many bytes may wait: the bucket, and what passes in 50 ms. The kernel
-// returns it as it was set, unlike the size of the bucket, which it turns into time.
+// queue returns the tbf queue limit in bytes: the burst plus 50 ms of traffic. The kernel reports it back unchanged,
+// unlike the burst, which it converts to time.
 func queue(rate uint64, burst uint32) uint64 { return uint64(burst) + queueOf(rate) }
 
 func queueOf(rate uint64) uint64 { return rate/20 + 10_000 }
@@ -54,14 +52,13 @@ func queueOf(rate uint64) uint64 { return rate/20 + 10_000 }
 // include/net/pkt_sched.h).
 const tick = 64
 
-// SetLimit bounds what a link sends, in place of any other queueing discipline at its
-// root.
+// SetLimit returns a request that sets a token bucket as a link's root qdisc, replacing any other.
 func SetLimit(l Limit) Request {
 	r := qdisc(unix.RTM_NEWQDISC, unix.NLM_F_CREATE|unix.NLM_F_REPLACE, l.Link, handleRoot, limitHandle, "tbf")
 	options := nl.NewRtAttr(nl.TCA_OPTIONS, nil)
 	parameters := nl.TcTbfQopt{Limit: uint32(min(queue(l.Rate, l.Burst), 1<<32-1)), Buffer: l.Burst}
 	parameters.Rate.Rate = uint32(min(l.Rate, 1<<32-1))
-	// Otherwise the kernel wants a table of how long packets of each size take.
+	// Without a link layer, the kernel requires a table of transmission times by packet size.
 	parameters.Rate.Linklayer = nl.LINKLAYER_ETHERNET
 	options.AddRtAttr(nl.TCA_TBF_PARMS, parameters.Serialize())
 	options.AddRtAttr(nl.TCA_TBF_BURST, nl.Uint32Attr(l.Burst))
@@ -72,25 +69,25 @@ func SetLimit(l Limit) Request {
 	return Request{message: r}
 }
 
-// RemoveLimit takes it away, if it is ours. Otherwise the kernel refuses, with EINVAL or
-// ENOENT.
+// RemoveLimit returns a request that deletes our token bucket from a link. It fails with EINVAL or ENOENT if the root
+// qdisc is not ours.
 func RemoveLimit(link int) Request {
 	return Request{message: qdisc(unix.RTM_DELQDISC, 0, link, handleRoot, limitHandle, "tbf")}
 }
 
-// OpenIngress gives a link the place where filters see what it receives. With "clsact"
-// there it has one, and the kernel refuses, with EINVAL.
+// OpenIngress returns a request that adds an ingress qdisc to a link. It fails with EINVAL if the link has a clsact
+// qdisc, which serves the same purpose.
 func OpenIngress(link int) Request {
 	return Request{message: qdisc(unix.RTM_NEWQDISC, unix.NLM_F_CREATE, link, handleIngress, ingressMajor, "ingress")}
 }
 
-// CloseIngress takes that place away. The kernel refuses, with EINVAL or ENOENT, if there
-// is another or none.
+// CloseIngress returns a request that deletes a link's ingress qdisc. It fails with EINVAL or ENOENT if there is none,
+// or another kind.
 func CloseIngress(link int) Request {
 	return Request{message: qdisc(unix.RTM_DELQDISC, 0, link, handleIngress, ingressMajor, "ingress")}
 }
 
-// qdisc begins a request about a queueing discipline.
+// qdisc starts a request about a queueing discipline.
 func qdisc(kind, flags, link int, parent, handle uint32, name string) *nl.NetlinkRequest {
 	r := nl.NewNetlinkRequest(kind, flags)
 	r.AddData(&nl.TcMsg{Ifindex: int32(link), Parent: parent, Handle: handle})
@@ -107,15 +104,15 @@ func filter(kind, flags, link int) *nl.NetlinkRequest {
 	return r
 }
 
-// AddRedirect adds the filter; the link must have been given the place for it.
+// AddRedirect returns a request that adds the redirect filter. The link must have an ingress or clsact qdisc.
 func AddRedirect(d Redirect) Request {
 	r := filter(unix.RTM_NEWTFILTER, unix.NLM_F_CREATE|unix.NLM_F_EXCL, d.Link)
 	options := nl.NewRtAttr(nl.TCA_OPTIONS, nil)
 	options.AddRtAttr(nl.TCA_U32_SEL, everything())
 	action := options.AddRtAttr(nl.TCA_U32_ACT, nil).AddRtAttr(1, nil)
 	action.AddRtAttr(nl.TCA_ACT_KIND, nl.ZeroTerminated("mirred"))
-	// Struct tc_mirred (include/uapi/linux/tc_act/tc_mirred.h) has seven numbers: index,
-	// capabilities, what becomes of the packet, two counters, what is done, and where.
+	// struct tc_mirred (include/uapi/linux/tc_act/tc_mirred.h) has seven fields: index, capabilities, action, two
+	// counters, mirror or redirect, and the target link.
 	var mirred []byte
 	for _, number := range []uint32{0, 0, actionStolen, 0, 0, egressRedirect, uint32(d.To)} {
 		mirred = binary.NativeEndian.AppendUint32(mirred, number)
@@ -125,7 +122,7 @@ func AddRedirect(d Redirect) Request {
 	return Request{message: r}
 }
 
-// AddClassifier adds a filter that fits all and does nothing.
+// AddClassifier returns a request that adds a u32 filter which matches all packets and has no action.
 func AddClassifier(link int) Request {
 	r := filter(unix.RTM_NEWTFILTER, unix.NLM_F_CREATE|unix.NLM_F_EXCL, link)
 	options := nl.NewRtAttr(nl.TCA_OPTIONS, nil)
@@ -134,14 +131,13 @@ func AddClassifier(link int) Request {
 	return Request{message: r}
 }
 
-// everything is a selector whose only key, without a mask, fits all.
+// everything returns a u32 selector that matches all packets, by a single key with a zero mask.
 func everything() []byte {
 	all := nl.TcU32Sel{Flags: nl.TC_U32_TERMINAL, Nkeys: 1, Keys: []nl.TcU32Key{{}}}
 	return all.Serialize()
 }
 
-// RemoveRedirect takes our filter away. The kernel refuses, with EINVAL or ENOENT, if
-// there is none.
+// RemoveRedirect returns a request that deletes our ingress filter. It fails with EINVAL or ENOENT if there is none.
 func RemoveRedirect(link int) Request {
 	return Request{message: filter(unix.RTM_DELTFILTER, 0, link)}
 }
@@ -158,8 +154,7 @@ func filtersOf(link int) Request {
 	return Request{message: r}
 }
 
-// discipline is what matters of a queueing discipline: a limit of ours, or a place for
-// filters.
+// discipline is a parsed qdisc: either one of our token buckets, or an ingress hook.
 type discipline struct {
 	limit   Limit
 	ingress bool
@@ -184,8 +179,8 @@ func parseQdisc(body []byte) (discipline, bool) {
 	return d, ours || d.ingress
 }
 
-// parse reads the options of a token bucket. If the size of the bucket does not fit its
-// queue, another program changed it, and it counts as none.
+// parse reads the options of a token bucket. If the bucket's size does not match its queue limit, another program has
+// changed it, and Burst stays zero.
 func (l *Limit) parse(data []byte) bool {
 	attributes, err := parseAttributes(data)
 	if err != nil {
@@ -206,7 +201,7 @@ func (l *Limit) parse(data []byte) bool {
 	}
 	if waiting := queueOf(l.Rate); uint64(parameters.Limit) > waiting {
 		burst := uint64(parameters.Limit) - waiting
-		// The kernel rounds, and has 32 bits for the time.
+		// The kernel rounds the bucket's time, and stores it in 32 bits.
 		filled := burst * 1_000_000_000 / l.Rate / tick
 		if have := uint64(parameters.Buffer); filled >= 1<<32 || have <= filled+filled/50+2 && filled <= have+have/50+2 {
 			l.Burst = uint32(burst)
@@ -215,7 +210,7 @@ func (l *Limit) parse(data []byte) bool {
 	return true
 }
 
-// parseFilter returns where a filter of ours sends everything to.
+// parseFilter parses one of our redirect filters.
 func parseFilter(body []byte) (Redirect, bool) {
 	if len(body) < nl.SizeofTcMsg {
 		return Redirect{}, false

@@ -14,11 +14,11 @@ type LinkEvent struct {
 	Deleted bool
 	// Port holds the attributes of a bridge port, for Link.SetPort.
 	Port []byte
-	// Queue says that the root qdisc has changed, and ReversePath that rp_filter has.
+	// Queue is true if the root qdisc has changed, and ReversePath if rp_filter has.
 	Queue, ReversePath bool
-	// Unhooked says that the link's clsact or ingress qdisc was deleted.
+	// Unhooked is true if the link's clsact or ingress qdisc was deleted.
 	Unhooked bool
-	// Unpinned says that the bridge has deleted a static FDB entry of this port.
+	// Unpinned is true if the bridge has deleted a static FDB entry of this port.
 	Unpinned bool
 	// Block is a shared tc block that has lost a filter. Index is zero then.
 	Block uint32
@@ -75,7 +75,7 @@ func parseLinkEvent(kind uint16, body []byte) (LinkEvent, bool) {
 }
 
 func findAttribute(data []byte, kind uint16) []byte {
-	attributes, _ := parseAttributes(data) // what cannot be read is not there
+	attributes, _ := parseAttributes(data) // malformed attributes count as absent
 	for _, a := range attributes {
 		if a.kind == kind {
 			return a.value

@@ -27,26 +27,25 @@ type Link struct {
 	Group  uint32
 	Up     bool
 	Loop   bool // the loopback
-	// Ethernet links have MAC addresses and Ethernet frames.
+	// Ethernet is set for links that have MAC addresses and carry Ethernet frames.
 	Ethernet bool
 	// Carrier is true if the link is up and connected. NoARP is true if it resolves no neighbours.
 	Carrier, NoARP bool
-	// Queue is the kind of the queueing discipline for what the link sends.
+	// Queue is the kind of the link's root qdisc.
 	Queue  string
-	NoIPv6 bool // the kernel gives it no IPv6 address of its own
-	// Settings are those that linkSettings names.
+	NoIPv6 bool // the kernel generates no IPv6 address for it
+	// Settings holds the per-link sysctls that linkSettings lists.
 	Settings []Setting
-	// Port is zero for what is no port of a bridge.
+	// Port is zero unless the link is a bridge port.
 	Port BridgePort
-	// Drift and PortDrift name the options of the kind, and of a bridge port, that are not as we set them.
+	// Drift and PortDrift name the link's and the bridge port's fixed options that no longer have the value we set.
 	Drift, PortDrift string
-	// Mode, Flag and VLANID are of links that hang on another one.
+	// Mode, Flag and VLANID are set for macvlan, ipvlan and VLAN links.
 	Mode, Flag netstate.Mode
 	VLANID     int
 	Tunnel     netstate.Tunnel // of a VXLAN link
-	// Peer is the index of a veth's other end, or of the link that one of the kinds
-	// Macvlan, IPvlan or VLAN hangs on, in the namespace that this one knows
-	// as PeerNamespaceID; without HasPeerNamespace it is this very namespace.
+	// Peer is the index of a veth's other end, or of the parent of a macvlan, ipvlan or VLAN link. If HasPeerNamespace
+	// is set, that link is in the namespace with the netnsid PeerNamespaceID, and otherwise in this one.
 	Peer             int
 	PeerNamespaceID  int32
 	HasPeerNamespace bool
@@ -55,29 +54,27 @@ type Link struct {
 	TxBytes, TxPackets, TxErrors, TxDropped uint64
 }
 
-// BridgePort is what a port of a bridge is besides. The zero value is that of a new one.
+// BridgePort holds the flags of a bridge port. A new port has the zero value.
 type BridgePort struct {
-	// Isolated: it does not reach other isolated ports.
+	// Isolated ports cannot reach each other.
 	Isolated bool
-	// Hairpin: what came from it may go back to it.
+	// Hairpin lets frames leave by the port that they arrived on.
 	Hairpin bool
-	// Static: no address is learned from its frames, and the bridge answers for neighbours behind it that
-	// it has permanent entries for.
+	// Static turns off MAC learning on the port, and makes the bridge answer ARP and NDP for its permanent neighbours.
 	Static bool
 }
 
-// Attributes are what can be set on a link; nil and zero leave things as they are.
+// Attributes are the settable properties of a link. Nil and zero values leave a property unchanged.
 type Attributes struct {
 	Alias string
 	MAC   net.HardwareAddr
 	MTU   int
-	// Master is the index of the bridge; a pointer to zero takes it out of its
-	// bridge.
+	// Master is the index of the link's bridge. A pointer to zero detaches the link.
 	Master *int
-	// NoIPv6 says whether the kernel may give the link an IPv6 address of its own.
+	// NoIPv6, if true, keeps the kernel from generating an IPv6 address for the link.
 	NoIPv6 *bool
 	Up     bool
-	// Group is that of a new link; zero means the constant of that name.
+	// Group is the interface group of a new link. Zero means the constant Group.
 	Group uint32
 }
 
@@ -111,8 +108,7 @@ const (
 	generateNone  = 1
 )
 
-// Options of a bridge (include/uapi/linux/if_link.h and if_bridge.h). Kernels that do not
-// know one leave it aside.
+// Bridge options (include/uapi/linux/if_link.h and if_bridge.h). Kernels ignore those that they do not know.
 const (
 	bridgeBooleans  = 46 // IFLA_BR_MULTI_BOOLOPT, since Linux 5.0
 	bridgeMostMACs  = 49 // IFLA_BR_FDB_MAX_LEARNED, since Linux 6.7
@@ -120,17 +116,16 @@ const (
 	mostLearned     = 8192
 )
 
-// NewBridge makes a bridge, down, in our group. It does not learn where a MAC address is
-// from frames that are for bridges alone, which no packet filter sees, and learns no more
-// than 8192 addresses.
+// NewBridge returns a request that creates a bridge, down and in our group. The bridge learns at most 8192 MAC
+// addresses, and none from link-local frames, which no firewall sees.
 func NewBridge(name string, a Attributes) Request {
 	r := newLink(name, a)
 	r.AddData(kindInfo(netstate.Bridge))
 	return Request{message: r}
 }
 
-// NewVeth makes a pair, down, with the peer in the namespace of the descriptor:
-// moving it there later would cost the kernel 20 ms.
+// NewVeth returns a request that creates a veth pair, down, with the peer in the namespace of the given descriptor.
+// Moving the peer there later would take the kernel 20 ms.
 func NewVeth(name string, a Attributes, peer string, namespace int) Request {
 	r := newLink(name, a)
 	info := nl.NewRtAttr(unix.IFLA_LINKINFO, nil)
@@ -148,7 +143,7 @@ func newLink(name string, a Attributes) *nl.NetlinkRequest {
 	r.AddData(nl.NewIfInfomsg(unix.AF_UNSPEC))
 	r.AddData(nl.NewRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated(name)))
 	r.AddData(nl.NewRtAttr(unix.IFLA_GROUP, nl.Uint32Attr(cmp.Or(a.Group, Group))))
-	// These two the kernel takes for a link that is there already only.
+	// The kernel accepts these two only for an existing link.
 	a.Alias, a.NoIPv6 = "", nil
 	a.add(r)
 	return r
@@ -167,8 +162,8 @@ func SetLink(name string, a Attributes) Request {
 	return Request{message: r}
 }
 
-// IFLA_INFO_SLAVE_KIND and IFLA_INFO_SLAVE_DATA, and of the latter for a port of a bridge
-// IFLA_BRPORT_MODE and IFLA_BRPORT_ISOLATED (include/uapi/linux/if_link.h).
+// IFLA_INFO_SLAVE_KIND and IFLA_INFO_SLAVE_DATA, and the bridge port attributes IFLA_BRPORT_MODE and
+// IFLA_BRPORT_ISOLATED (include/uapi/linux/if_link.h).
 const (
 	infoSlaveKind      = 4
 	infoSlaveData      = 5
@@ -187,7 +182,7 @@ func MoveLink(index int, name string, namespace int) Request {
 	return Request{message: r}
 }
 
-// ClearAlias takes a link's alias away, by name.
+// ClearAlias returns a request that clears the named link's alias.
 func ClearAlias(name string) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_SETLINK, 0)
 	r.AddData(nl.NewIfInfomsg(unix.AF_UNSPEC))
@@ -196,7 +191,7 @@ func ClearAlias(name string) Request {
 	return Request{message: r}
 }
 
-// SetBridgePort says what a port of a bridge, by name, is. It must be in its bridge already.
+// SetBridgePort returns a request that sets the flags of the named bridge port. The link must already be in its bridge.
 func SetBridgePort(name string, port BridgePort) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_NEWLINK, 0)
 	r.AddData(nl.NewIfInfomsg(unix.AF_UNSPEC))
@@ -258,7 +253,7 @@ func GetLinkByIndex(index int, out *Link) Request {
 // skipStatistics is RTEXT_FILTER_SKIP_STATS (include/uapi/linux/rtnetlink.h).
 const skipStatistics = 1 << 3
 
-// allLinks asks for the table of links, without the counters, which the kernel adds up from all processors.
+// allLinks returns a request for all links. It omits the counters, which the kernel would sum over all CPUs.
 func allLinks() Request {
 	r := nl.NewNetlinkRequest(unix.RTM_GETLINK, 0)
 	r.AddData(nl.NewIfInfomsg(unix.AF_UNSPEC))
@@ -319,7 +314,7 @@ func (l *Link) parseAttribute(kind uint16, value []byte) {
 			switch a.kind {
 			case nl.IFLA_INFO_KIND:
 				l.Kind = text(a.value)
-			case nl.IFLA_INFO_DATA: // comes behind the kind
+			case nl.IFLA_INFO_DATA: // always follows IFLA_INFO_KIND
 				l.Drift = drifted(a.value, kindOptions(l.Kind))
 				if l.Kind == string(netstate.VXLAN) {
 					l.Tunnel = parseTunnel(a.value)
@@ -337,8 +332,8 @@ func (l *Link) parseAttribute(kind uint16, value []byte) {
 	}
 }
 
-// bridgePort reads the attributes of a port; other masters than a bridge may have
-// something else under those numbers, but no other is ours.
+// bridgePort parses the attributes of a bridge port. Other kinds of master use these numbers differently, but ours are
+// always bridges.
 func bridgePort(data []byte) (port BridgePort) {
 	attributes, err := parseAttributes(data)
 	if err != nil {

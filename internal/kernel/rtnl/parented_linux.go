@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Parented is a link that hangs on another one.
+// Parented describes a macvlan, ipvlan or VLAN link and its parent.
 type Parented struct {
 	Kind   netstate.Kind // Macvlan, IPvlan or VLAN
 	Parent int           // index
@@ -18,8 +18,7 @@ type Parented struct {
 	VLANID int
 }
 
-// Modes in numbers (enum macvlan_mode, enum ipvlan_mode and IPVLAN_F_ in
-// include/uapi/linux/if_link.h).
+// The kernel's mode numbers (enum macvlan_mode, enum ipvlan_mode and IPVLAN_F_ in include/uapi/linux/if_link.h).
 const (
 	macvlanPrivate  = 1
 	macvlanVEPA     = 2
@@ -33,9 +32,8 @@ const (
 	ipvlanVEPA    = 2
 )
 
-// NewParented makes a link that hangs on one of the socket's namespace, down, in our
-// group. A namespace that is not negative is the descriptor of the one that the link is
-// born in; otherwise that is the socket's too.
+// NewParented returns a request that creates a link, down and in our group, on a parent in the socket's namespace.
+// namespace is the descriptor of the namespace to create it in, or negative for the socket's own.
 func NewParented(name string, a Attributes, p Parented, namespace int) Request {
 	r := newLink(name, a)
 	r.AddData(nl.NewRtAttr(unix.IFLA_LINK, nl.Uint32Attr(uint32(p.Parent))))
@@ -50,7 +48,7 @@ func NewParented(name string, a Attributes, p Parented, namespace int) Request {
 		data.AddRtAttr(nl.IFLA_MACVLAN_MODE, nl.Uint32Attr(macvlanMode(p.Mode)))
 	case netstate.IPvlan:
 		data.AddRtAttr(nl.IFLA_IPVLAN_MODE, nl.Uint16Attr(ipvlanMode(p.Mode)))
-		// Kernels before 4.15 do not know it, nor anything but its absence.
+		// Omit the default flag, since kernels before 4.15 do not know the attribute.
 		if flag := ipvlanFlag(p.Flag); flag != 0 {
 			data.AddRtAttr(nl.IFLA_IPVLAN_FLAG, nl.Uint16Attr(flag))
 		}
@@ -61,7 +59,7 @@ func NewParented(name string, a Attributes, p Parented, namespace int) Request {
 	return Request{message: r}
 }
 
-// NewPlain makes a link of a kind that needs nothing else, down, in our group.
+// NewPlain returns a request that creates a link of a kind that needs no options, down and in our group.
 func NewPlain(name string, a Attributes, kind netstate.Kind) Request {
 	r := newLink(name, a)
 	info := nl.NewRtAttr(unix.IFLA_LINKINFO, nil)
@@ -112,8 +110,7 @@ func ipvlanFlag(flag netstate.Mode) uint16 {
 	return 0
 }
 
-// parseParented reads IFLA_INFO_DATA of a link that hangs on another. A mode that we
-// know no name for stays empty.
+// parseParented reads the IFLA_INFO_DATA of a macvlan, ipvlan or VLAN link. An unknown mode is left empty.
 func (l *Link) parseParented(data []byte) {
 	attributes, err := parseAttributes(data)
 	if err != nil {

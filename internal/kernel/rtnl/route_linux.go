@@ -15,16 +15,16 @@ type Route struct {
 	Gateway     netip.Addr
 	Metric      uint32
 	Protocol    uint8
-	// Unreachable has the kernel refuse packets to the destination. Only routes of ours are reported that do.
+	// Unreachable marks a route that rejects packets. Only our own such routes are reported.
 	Unreachable bool
 }
 
-// AddRoute sets a route, in place of another of the same destination and metric.
+// AddRoute returns a request that adds a route, replacing any with the same destination and metric.
 func AddRoute(route Route) Request {
 	return Request{message: routeRequest(unix.RTM_NEWROUTE, unix.NLM_F_CREATE|unix.NLM_F_REPLACE, route)}
 }
 
-// RemoveRoute takes away a route of ours that is equal in all it says.
+// RemoveRoute returns a request that deletes our route that matches in all fields.
 func RemoveRoute(route Route) Request {
 	return Request{message: routeRequest(unix.RTM_DELROUTE, 0, route)}
 }
@@ -69,11 +69,10 @@ func routeRequest(kind, flags int, route Route) *nl.NetlinkRequest {
 	return r
 }
 
-// allRoutes asks for the routes of a protocol, or of all.
+// allRoutes returns a request for the routes with the given protocol, or for all if it is zero.
 func allRoutes(protocol uint8) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_GETROUTE, 0)
-	// Kernels that check requests strictly return these only; others return all, and
-	// parseRoute chooses again.
+	// Kernels with strict checking filter the dump. Others return everything, so parseRoute filters too.
 	table := uint8(unix.RT_TABLE_MAIN)
 	if protocol == Protocol {
 		table = unix.RT_TABLE_UNSPEC // see tableOf
@@ -82,8 +81,7 @@ func allRoutes(protocol uint8) Request {
 	return Request{message: r}
 }
 
-// defaultMetric6 is what the kernel gives an IPv6 route without one
-// (IP6_RT_PRIO_USER in include/uapi/linux/ipv6_route.h).
+// defaultMetric6 is the kernel's default metric for IPv6 routes (IP6_RT_PRIO_USER in include/uapi/linux/ipv6_route.h).
 const defaultMetric6 = 1024
 
 func parseRoute(body []byte) (Route, bool) {

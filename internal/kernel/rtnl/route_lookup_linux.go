@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// GetOutputLink reads the index of the link by which UDP packets for a destination leave into out. Routing rules apply.
+// GetOutputLink returns a route lookup that stores in out the index of the link for UDP packets to a destination.
+// Routing rules apply.
 func GetOutputLink(to netip.AddrPort, out *int) Request {
 	r := nl.NewNetlinkRequest(unix.RTM_GETROUTE, 0)
 	r.AddData(&nl.RtMsg{RtMsg: unix.RtMsg{Family: uint8(family(to.Addr())), Dst_len: uint8(to.Addr().BitLen())}})
@@ -16,7 +17,7 @@ func GetOutputLink(to netip.AddrPort, out *int) Request {
 	r.AddData(nl.NewRtAttr(unix.RTA_IP_PROTO, []byte{unix.IPPROTO_UDP}))
 	r.AddData(nl.NewRtAttr(unix.RTA_DPORT, binary.BigEndian.AppendUint16(nil, to.Port())))
 	return Request{message: r, reply: func(body []byte) {
-		attributes, _ := parseAttributes(body[min(len(body), unix.SizeofRtMsg):]) // out stays as it is
+		attributes, _ := parseAttributes(body[min(len(body), unix.SizeofRtMsg):]) // on error, out is unchanged
 		for _, a := range attributes {
 			if a.kind == unix.RTA_OIF {
 				*out = int(number(a.value))

@@ -1,9 +1,7 @@
-// Package rtnl speaks rtnetlink: it makes and reads links, addresses, routes and
-// neighbours.
+// Package rtnl creates and reads links, addresses, routes and neighbours over rtnetlink.
 //
-// A [Conn] is a socket in one namespace. It sends any number of requests in one
-// datagram and reads all the answers, so that attaching a container costs a few
-// system calls. Requests are values built by the functions of this package.
+// A [Conn] is a socket in one namespace. It sends many requests in one datagram and reads all the replies, so that
+// attaching a container costs only a few system calls. Requests are values built by the functions of this package.
 package rtnl
 
 import "hash/crc32"
@@ -13,9 +11,8 @@ import "hash/crc32"
 // (include/uapi/linux/rtnetlink.h); this one is not in iproute2's rt_protos.
 const Protocol = 108
 
-// Group is the interface group of the links that we make (IFLA_GROUP). Unlike the
-// alias it is set in the very request that makes the link, so that a link is known to
-// be ours even if the process died before it could write the alias.
+// Group is the interface group of the links that we create (IFLA_GROUP). Unlike the alias, it is set in the request
+// that creates the link, so a link is recognisable as ours even if the process died before writing the alias.
 const Group = 108
 
 // GroupOf returns the group of one instance's links: Group is its lowest byte. Two instances share one by a

@@ -15,28 +15,30 @@ import (
 // Rule is a routing policy rule (ip-rule(8)).
 type Rule struct {
 	Priority uint32
-	// Destination is 0.0.0.0/0 or ::/0 in a rule for all.
+	// Destination is 0.0.0.0/0 or ::/0 if the rule matches all destinations.
 	Destination netip.Prefix
-	// Ours says that AddRule has added it.
+	// Ours is set for a rule that AddRule added.
 	Ours bool
-	// Diverts says that it leads away from the main table whatever the sender is: it selects by no source, firewall mark, VRF or
-	// link other than the loopback, or is inverted.
+	// Diverts is set if the rule sends packets to a table other than the standard ones regardless of their sender: it
+	// is inverted, or matches no source, fwmark, VRF or link other than the loopback.
 	Diverts bool
 	// BySource says that it selects by source address.
 	BySource bool
 }
 
-// AddRule has packets to a destination routed by the main table, if that has a route which is at least as specific.
+// AddRule returns a request that adds a rule to route a destination by the main table, if that has a route at least as
+// specific.
 func AddRule(priority uint32, destination netip.Prefix) Request {
 	return Request{message: ruleRequest(unix.RTM_NEWRULE, unix.NLM_F_CREATE|unix.NLM_F_EXCL, priority, destination)}
 }
 
-// RemoveRule deletes a rule of AddRule.
+// RemoveRule returns a request that deletes a rule added by AddRule.
 func RemoveRule(priority uint32, destination netip.Prefix) Request {
 	return Request{message: ruleRequest(unix.RTM_DELRULE, 0, priority, destination)}
 }
 
-// ruleRequest uses struct rtmsg for struct fib_rule_hdr, which has the action in the place of the type.
+// ruleRequest builds a request about one of our routing rules. It uses struct rtmsg for struct fib_rule_hdr, whose
+// action is in the type field.
 func ruleRequest(kind, flags int, priority uint32, destination netip.Prefix) *nl.NetlinkRequest {
 	r := nl.NewNetlinkRequest(kind, flags)
 	r.AddData(&nl.RtMsg{RtMsg: unix.RtMsg{
@@ -49,7 +51,7 @@ func ruleRequest(kind, flags int, priority uint32, destination netip.Prefix) *nl
 	return r
 }
 
-// Rules returns those of IPv4 and IPv6.
+// Rules returns the IPv4 and IPv6 routing rules.
 func (c *Conn) Rules(ctx context.Context) ([]Rule, error) {
 	r := nl.NewNetlinkRequest(unix.RTM_GETRULE, 0)
 	r.AddData(&nl.RtMsg{})

@@ -6,15 +6,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Setting is a file below /proc/sys/net/FAMILY/conf/LINK.
+// Setting is a per-link sysctl, from /proc/sys/net/FAMILY/conf/LINK.
 type Setting struct {
 	Family string // "ipv4" or "ipv6"
 	Name   string
 	Value  int32
 }
 
-// Attributes of a family in IFLA_AF_SPEC (include/uapi/linux/if_link.h): the first two hold all settings
-// of the link, a number each.
+// Per-family attributes in IFLA_AF_SPEC (include/uapi/linux/if_link.h). The first two are arrays of all the link's
+// sysctls.
 const (
 	inetConf         = 1 // IFLA_INET_CONF
 	inet6Conf        = 2 // IFLA_INET6_CONF
@@ -24,8 +24,8 @@ const (
 // addrGenModePlace is DEVCONF_ADDR_GEN_MODE. Kernels from before April 2025 omit IFLA_INET6_ADDR_GEN_MODE from a dump without statistics.
 const addrGenModePlace = 47
 
-// linkSettings are those that are read, with their places: IPV4_DEVCONF_ in include/uapi/linux/ip.h less
-// one, and DEVCONF_ in include/uapi/linux/ipv6.h.
+// linkSettings lists the per-link sysctls to read, with their array indexes: IPV4_DEVCONF_ in include/uapi/linux/ip.h
+// minus one, and DEVCONF_ in include/uapi/linux/ipv6.h.
 var linkSettings = map[uint16][]struct {
 	name  string
 	place int
@@ -34,7 +34,7 @@ var linkSettings = map[uint16][]struct {
 	unix.AF_INET6: {{"accept_ra", 3}, {"accept_redirects", 4}, {"disable_ipv6", 26}, {"accept_dad", 27}},
 }
 
-// parseFamilies reads what a link has for IPv4 and IPv6.
+// parseFamilies reads a link's IPv4 and IPv6 settings from IFLA_AF_SPEC.
 func (l *Link) parseFamilies(spec []byte) {
 	families, err := parseAttributes(spec)
 	if err != nil {

@@ -23,8 +23,8 @@ func (c *Conn) Routes(ctx context.Context) ([]Route, error) {
 	return dump(ctx, c, allRoutes(unix.RTPROT_UNSPEC), parseRoute)
 }
 
-// OwnRoutes returns those of Routes that are ours. The kernel leaves out the others, of which
-// a container may have any number; before Linux 5.0 they are thrown away here.
+// OwnRoutes returns only our routes. The kernel filters out the others, of which a container may have any number;
+// before Linux 5.0 they are dropped here.
 func (c *Conn) OwnRoutes(ctx context.Context) ([]Route, error) {
 	return dump(ctx, c, allRoutes(Protocol), func(body []byte) (Route, bool) {
 		route, ok := parseRoute(body)
@@ -32,7 +32,7 @@ func (c *Conn) OwnRoutes(ctx context.Context) ([]Route, error) {
 	})
 }
 
-// DefaultRoutes returns those of Routes that lead everywhere.
+// DefaultRoutes returns the default routes of the main table.
 func (c *Conn) DefaultRoutes(ctx context.Context) ([]Route, error) {
 	return dump(ctx, c, allRoutes(unix.RTPROT_UNSPEC), func(body []byte) (Route, bool) {
 		if len(body) < unix.SizeofRtMsg || nl.DeserializeRtMsg(body).Dst_len > 0 {
@@ -47,8 +47,7 @@ func (c *Conn) Neighbors(ctx context.Context) ([]Neighbor, error) {
 	return dump(ctx, c, allNeighbors(), permanentNeighbor)
 }
 
-// Limits returns the limits of ours on what links send, and where what they receive is
-// sent to.
+// Limits returns our token buckets and ingress redirects.
 func (c *Conn) Limits(ctx context.Context) ([]Limit, []Redirect, error) {
 	disciplines, err := dump(ctx, c, allQdiscs(), parseQdisc)
 	if err != nil {
@@ -86,8 +85,8 @@ const (
 	netnsaFD   = 3
 )
 
-// NamespaceIDs returns the numbers by which this namespace knows those of the
-// descriptors; -1 for one that it has no number for.
+// NamespaceIDs returns the netnsids that this namespace has for the namespaces of the descriptors, or -1 where it has
+// none.
 func (c *Conn) NamespaceIDs(ctx context.Context, fds ...int) ([]int32, error) {
 	ids := make([]int32, len(fds))
 	requests := make([]Request, len(fds))

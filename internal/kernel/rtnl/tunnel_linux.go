@@ -11,9 +11,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// NewVXLAN makes the end of a tunnel, down. It learns nothing: AddForward says where frames go. The kernel
-// is told to leave out the checksum of UDP (RFC 7348 section 5): the packet inside has one of its own, and a second one takes a
-// fifth of the throughput.
+// NewVXLAN returns a request that creates a VXLAN link, down. Learning is off, so AddForward must say where frames go.
+// The outer UDP checksum is omitted (RFC 7348 section 5): the inner packet has its own, and a second one costs a fifth
+// of the throughput.
 func NewVXLAN(name string, a Attributes, t netstate.Tunnel) Request {
 	r := newLink(name, a)
 	info := nl.NewRtAttr(unix.IFLA_LINKINFO, nil)
@@ -43,7 +43,7 @@ func parseTunnel(data []byte) (t netstate.Tunnel) {
 	if err != nil {
 		return t
 	}
-	t.Local = netip.IPv6Unspecified() // which the kernel does not name
+	t.Local = netip.IPv6Unspecified() // the kernel omits an unspecified address
 	for _, a := range attributes {
 		switch {
 		case a.kind == nl.IFLA_VXLAN_ID && len(a.value) >= 4:
@@ -66,8 +66,8 @@ type Forward struct {
 	Host netip.Addr
 }
 
-// AddForward sends frames for a MAC address to a host: one request is for the table of the link and for that
-// of the bridge that it is a port of. The zero MAC stands for all without an entry, and has several hosts.
+// AddForward returns a request that sends the frames for a MAC address to a remote host. It updates the FDBs of both
+// the VXLAN link and its bridge. The zero MAC covers all addresses without an entry, and can have several hosts.
 func AddForward(link int, mac netstate.MAC, host netip.Addr) Request {
 	if mac.IsZero() { // the bridge floods by itself
 		return forwardRequest(unix.RTM_NEWNEIGH, unix.NLM_F_CREATE|unix.NLM_F_APPEND, unix.NTF_SELF, link, mac, host)
@@ -75,13 +75,15 @@ func AddForward(link int, mac netstate.MAC, host netip.Addr) Request {
 	return forwardRequest(unix.RTM_NEWNEIGH, unix.NLM_F_CREATE|unix.NLM_F_REPLACE, unix.NTF_SELF|unix.NTF_MASTER, link, mac, host)
 }
 
-// RemoveForward takes the link's entry of a MAC address away; of the zero MAC only the host.
+// RemoveForward returns a request that deletes a MAC address from the VXLAN link's FDB. For the zero MAC it removes
+// only the given host.
 func RemoveForward(link int, mac netstate.MAC, host netip.Addr) Request {
 	return forwardRequest(unix.RTM_DELNEIGH, 0, unix.NTF_SELF, link, mac, host)
 }
 
-// RemoveBridgeForward takes the bridge's entry for that link away. It is a request of its own because the kernel stops at the
-// first table that lacks the entry, and the bridge moves its entry to any port that sends from the MAC address.
+// RemoveBridgeForward returns a request that deletes a MAC address of the VXLAN link from the bridge's FDB. It is
+// separate from RemoveForward because the kernel stops at the first table that lacks the entry, and the bridge moves
+// its entry to any port that sends from that address.
 func RemoveBridgeForward(link int, mac netstate.MAC) Request {
 	return forwardRequest(unix.RTM_DELNEIGH, 0, unix.NTF_MASTER, link, mac, netip.Addr{})
 }
@@ -89,7 +91,7 @@ func RemoveBridgeForward(link int, mac netstate.MAC) Request {
 func forwardRequest(kind, flags int, tables uint8, link int, mac netstate.MAC, host netip.Addr) Request {
 	r := nl.NewNetlinkRequest(kind, flags)
 	header := &neighborHeader{
-		// An entry that is permanent, and not only static, would be an address of the host itself to the bridge.
+		// Static, not permanent: the bridge treats a permanent entry as an address of the host itself.
 		family: unix.AF_BRIDGE, index: uint32(link), state: unix.NUD_NOARP | unix.NUD_REACHABLE, flags: tables,
 	}
 	r.AddData(header)

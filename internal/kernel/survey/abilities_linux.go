@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/netns"
 )
 
-// abilities tries out what the kernel can do, in a namespace that is gone afterwards.
+// abilities probes the kernel's features in a temporary namespace.
 func (t *taking) abilities(context.Context) error {
 	var tried []Ability
 	err := netns.Scratch(func() error {
@@ -36,10 +36,10 @@ func (t *taking) abilities(context.Context) error {
 	return nil
 }
 
-// has reports whether there is something below /proc/sys of the host's namespace.
+// has reports whether a path exists below /proc/sys in the host's namespace, and if not, why.
 func (t *taking) has(key string) (present bool, reason string) {
 	err := t.host.Do(func() error {
-		// By way of net, this is what the thread's own namespace has.
+		// Paths below net refer to the calling thread's namespace.
 		_, err := os.Stat("/proc/sys/" + key)
 		return err
 	})
@@ -49,7 +49,7 @@ func (t *taking) has(key string) (present bool, reason string) {
 	return true, ""
 }
 
-// probe is a piece of a packet filter that a kernel may be able to do.
+// probe tests one nftables feature by adding objects that need it.
 type probe struct {
 	ability Ability
 	add     func(*nftables.Conn, *nftables.Table) error
@@ -63,7 +63,7 @@ func (p probe) try() Ability {
 		if err = p.add(conn, table); err == nil {
 			err = conn.Flush()
 		}
-		// What was added stays until the namespace goes; none of it has the same name.
+		// The objects stay until the namespace is destroyed, so their names are unique.
 	}
 	if a.Present = err == nil; err != nil {
 		a.Reason = err.Error()

@@ -22,7 +22,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/nftrules"
 )
 
-// families are those of nf_tables, as nft(8) calls them.
+// families returns the nf_tables families with their nft(8) names.
 func families() map[nftables.TableFamily]string {
 	return map[nftables.TableFamily]string{
 		nftables.TableFamilyIPv4: "ip", nftables.TableFamilyIPv6: "ip6", nftables.TableFamilyINet: "inet",
@@ -30,13 +30,13 @@ func families() map[nftables.TableFamily]string {
 	}
 }
 
-// hooks are those of the families of IP.
+// hooks returns the names of the IP hooks, indexed by hook number.
 func hooks() []string { return []string{"prerouting", "input", "forward", "output", "postrouting"} }
 
-// userChain is where operators have their rules if they work with iptables.
+// userChain is the iptables chain for operators' own rules.
 const userChain = "DOCKER-USER"
 
-// Chains returns the base chains of packet filters in the namespace at path, without those of iptables-legacy.
+// Chains returns the nftables base chains in the namespace at path. It omits iptables-legacy.
 func Chains(ctx context.Context, path string) ([]Chain, error) {
 	namespace, err := netns.Open(path)
 	if err != nil {
@@ -51,14 +51,14 @@ func Chains(ctx context.Context, path string) ([]Chain, error) {
 }
 
 func (t *taking) chains(context.Context) error {
-	// The socket is opened in the namespace that the descriptor stands for.
+	// The socket is opened in the host's namespace.
 	conn, err := nftables.New(nftables.WithNetNSFd(t.host.FD()))
 	if err != nil {
 		return errno.Wrap("nftables", err)
 	}
 	chains, err := conn.ListChains()
 	if errors.Is(err, unix.EPROTONOSUPPORT) || errors.Is(err, unix.EINVAL) {
-		return nil // a kernel without it has no chains
+		return nil // a kernel without nftables has no chains
 	}
 	if err != nil {
 		return errno.Wrap("nftables: list chains", err)
@@ -80,7 +80,7 @@ func (t *taking) chains(context.Context) error {
 		}
 		rules, err := nftrules.List(socket, byte(c.Table.Family), c.Table.Name, c.Name)
 		if errors.Is(err, unix.ENOENT) {
-			continue // it went meanwhile
+			continue // deleted meanwhile
 		}
 		if err != nil {
 			return errno.Wrap(fmt.Sprintf("nftables: read chain %q", c.Name), err)
@@ -101,8 +101,8 @@ func (t *taking) chains(context.Context) error {
 	return nil
 }
 
-// drops reports whether a chain refuses what no rule of it accepts: by its policy, or by a
-// rule that concerns everything.
+// drops reports whether a chain drops packets that no rule accepts, by its policy or by an unconditional rule, and says
+// which.
 func drops(c *nftables.Chain, rules []nftrules.Rule) (bool, string) {
 	if c.Policy != nil && *c.Policy == nftables.ChainPolicyDrop {
 		return true, "its policy is drop"
@@ -115,7 +115,7 @@ func drops(c *nftables.Chain, rules []nftrules.Rule) (bool, string) {
 	return false, ""
 }
 
-// ends returns what a rule without conditions does with a packet, or nothing.
+// ends returns the verdict of an unconditional rule: "drop", "reject" or "return". For other rules it returns "".
 func ends(r nftrules.Rule) string {
 	for _, e := range r.Expressions {
 		switch {
@@ -133,7 +133,7 @@ func ends(r nftrules.Rule) string {
 	return ""
 }
 
-// countRules leaves out ours, and those that only return, as the last one of DOCKER-USER does.
+// countRules counts the rules other than ours and unconditional returns, such as the last rule of DOCKER-USER.
 func countRules(rules []nftrules.Rule) int {
 	n := 0
 	for _, r := range rules {
@@ -162,11 +162,10 @@ func (t *taking) hint(chain string) {
 	}
 }
 
-// legacyTime is how long the program that shows a table of iptables-legacy may take.
+// legacyTime is the timeout for one run of iptables-legacy-save.
 const legacyTime = 5 * time.Second
 
-// legacy looks at the tables of iptables-legacy, if there are any. To look at one that is
-// not in use would make it.
+// legacy reads the iptables-legacy tables that are in use. Querying any other would create it.
 func (t *taking) legacy(ctx context.Context) error {
 	var errs []error
 	for family, program := range map[string]string{"ip": "iptables-legacy-save", "ip6": "ip6tables-legacy-save"} {
@@ -194,7 +193,7 @@ func (t *taking) legacy(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// parseSave reads what iptables-save prints of a table.
+// parseSave adds the base chains in one table's iptables-save output to the report.
 func (t *taking) parseSave(family, table, text string) {
 	priority := map[string]int{"raw": -300, "mangle": -150}[table] // NF_IP_PRI_ in netfilter_ipv4.h
 	const dropAll = " -j DROP"
@@ -232,14 +231,14 @@ func (t *taking) parseSave(family, table, text string) {
 }
 
 const (
-	// usualBus is the address of the system's bus where nothing else is set.
+	// usualBus is the default address of the system bus.
 	usualBus = "unix:path=/run/dbus/system_bus_socket"
 	busTime  = 3 * time.Second
-	// firewalldName is the one of firewalld (firewalld.dbus(5)).
+	// firewalldName is firewalld's D-Bus name (firewalld.dbus(5)).
 	firewalldName = "org.fedoraproject.FirewallD1"
 )
 
-// bus asks for the owner of firewalld's name. A host without a bus has no firewalld.
+// bus checks whether firewalld is on the system bus. A host without a bus has no firewalld.
 func (t *taking) bus(ctx context.Context) error {
 	if t.options.Bus == "" && t.options.HostNamespace != "" {
 		return nil

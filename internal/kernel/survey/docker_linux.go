@@ -13,16 +13,17 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// With its nftables back end, Docker judges traffic to each of its bridges in one chain of this table, named after the bridge.
+// With its nftables backend, Docker filters the traffic to each of its bridges in one chain of this table, named after
+// the bridge.
 const dockerTable, dockerInbound = "docker-bridges", "filter-forward-in__"
 
-// dockerBridge returns the bridge whose inbound traffic a chain of Docker's judges.
+// dockerBridge returns the bridge whose inbound traffic a Docker chain filters.
 func dockerBridge(c *nftables.Chain) (bridge string, ok bool) {
 	bridge, ok = strings.CutPrefix(c.Name, dockerInbound)
 	return bridge, ok && c.Table.Name == dockerTable
 }
 
-// noteDocker adds to the report what one of Docker's chains shows; nothing for other chains.
+// noteDocker records what a Docker chain shows in the report. It ignores other chains.
 func (t *taking) noteDocker(c *nftables.Chain, rules []nftrules.Rule) {
 	if c.Name == userChain {
 		t.report.UserRules += countRules(rules)

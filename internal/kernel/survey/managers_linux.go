@@ -6,9 +6,8 @@ import (
 	"strings"
 )
 
-// managers are programs that look after links, with the files in which they say of each link, by its index,
-// whether they do: the first as sd_network_link_get_setup_state(3) reads it, the second as
-// NetworkManager's state files have it.
+// managers lists the network managers, and the per-link state files that show whether they manage a link.
+// systemd-networkd's is read as by sd_network_link_get_setup_state(3).
 var managers = []struct {
 	name, file string
 	manages    func(line string) bool
@@ -20,7 +19,7 @@ var managers = []struct {
 	{"NetworkManager", "/run/NetworkManager/devices/%d", func(line string) bool { return line == "managed=true" }},
 }
 
-// managerOf returns the program that looks after a link of the machine; empty if none does.
+// managerOf returns the network manager that manages a link, or "" if none does.
 func managerOf(index int) string {
 	for _, m := range managers {
 		text, err := os.ReadFile(fmt.Sprintf(m.file, index))

@@ -16,12 +16,11 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/nftrules"
 )
 
-// tablePrefix starts the names of the tables that package kernel/nft makes.
+// tablePrefix is the name prefix of the tables that package kernel/nft creates.
 const tablePrefix = "libnetwork-"
 
-// Rules returns what is in our tables of nftables, of all controllers, in the words that
-// stand beside it there: of each chain the comments of its rules, and of each set the
-// owners and intents of its elements. It needs no program.
+// Rules returns a text listing of all instances' nftables tables: each chain's rule comments, and the owners and
+// intents of each set's elements. It runs no external command.
 func Rules(ctx context.Context, path string) (string, error) {
 	const op = "read libnetwork's tables"
 	namespace, err := netns.Open(path)
@@ -35,7 +34,7 @@ func Rules(ctx context.Context, path string) (string, error) {
 	}
 	tables, err := conn.ListTables()
 	if errors.Is(err, unix.EPROTONOSUPPORT) || errors.Is(err, unix.EINVAL) {
-		return "", nil // a kernel without it has none
+		return "", nil // a kernel without nftables has no tables
 	}
 	if err != nil {
 		return "", errno.Wrap(op, err)

@@ -30,14 +30,13 @@ func (t *taking) sockets(ctx context.Context) (err error) {
 		return err
 	}
 	for _, p := range t.options.Ports {
-		// A socket that holds a port and does not listen is in no list: the only way to
-		// find it is to try to take the port.
+		// A bound socket that does not listen appears in no list, so the only test is to bind the port.
 		socket, err := host.Ports().Bind(ctx, p.Protocol, p.Address, false)
 		if err == nil {
 			t.report.Free = append(t.report.Free, p)
 			err = socket.Close()
 		}
-		// What cannot be bound at all is not in use either, but that does not help.
+		// A port that cannot be bound for another reason is not in use, but does not count as free either.
 		if err != nil && !errors.Is(err, cnm.Exists) && !errors.Is(err, cnm.Unsupported) && !errors.Is(err, cnm.Invalid) {
 			return err
 		}
@@ -45,7 +44,7 @@ func (t *taking) sockets(ctx context.Context) (err error) {
 	return nil
 }
 
-// Sockets returns those in the namespace at path that listen by TCP, and all of UDP.
+// Sockets returns the TCP listeners and all UDP sockets in the namespace at path.
 func Sockets(ctx context.Context, path string) (sockets []Port, err error) {
 	host, err := kernel.Open(kernel.Options{HostNamespace: path, Instance: instance})
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Look returns what the namespace at path holds; empty is that of the process.
+// Look returns the links, routes and neighbours of the namespace at path, or of the process's own if path is empty.
 func Look(ctx context.Context, path string) (Space, error) {
 	namespace, err := netns.Open(path)
 	if err != nil {
@@ -47,7 +47,7 @@ func look(ctx context.Context, namespace *netns.Namespace) (s Space, err error) 
 	return s, err
 }
 
-// readLinks returns the links' names by index.
+// readLinks fills in s.Links, and returns the links' names by index.
 func (s *Space) readLinks(ctx context.Context, conn *rtnl.Conn) (map[int]string, error) {
 	links, err := conn.Links(ctx)
 	if err != nil {
@@ -63,7 +63,7 @@ func (s *Space) readLinks(ctx context.Context, conn *rtnl.Conn) (map[int]string,
 	}
 	for _, l := range links {
 		out := Link{Name: l.Name, Kind: l.Kind, Alias: l.Alias, Master: names[l.Master], MTU: l.MTU, Up: l.Up, Loop: l.Loop, index: l.Index}
-		out.MAC, _ = netstate.MACFrom(l.MAC) // a link without one has zero
+		out.MAC, _ = netstate.MACFrom(l.MAC) // zero for a link without a MAC address
 		if l.Setting("ipv6", "disable_ipv6") == 0 {
 			out.AcceptRA = l.Setting("ipv6", "accept_ra")
 		}
@@ -77,7 +77,7 @@ func (s *Space) readLinks(ctx context.Context, conn *rtnl.Conn) (map[int]string,
 	return names, nil
 }
 
-// readNeighbors reads in the namespace of the calling thread.
+// readNeighbors fills in s.Neighbors from the calling thread's namespace.
 func (s *Space) readNeighbors(names map[int]string) error {
 	states := []struct {
 		bit  int

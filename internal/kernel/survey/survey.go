@@ -1,10 +1,8 @@
-// Package survey describes a machine: what its kernel can do, how it is set, what else
-// filters packets on it, and what its namespaces hold. It is for diagnosis, and is slow; no
-// operation uses it.
+// Package survey inspects a machine for diagnostics: its kernel's features and settings, other programs' firewall
+// rules, and the contents of its namespaces. It is slow, and no network operation uses it.
 //
-// It changes nothing. What a kernel can do is tried out in a network namespace that is
-// gone again when the answer is there; to try may make the kernel load a module, as using
-// it would.
+// It changes nothing. Kernel features are probed in a temporary network namespace, which may load a module, as using
+// them would.
 //
 // On systems other than Linux every function returns an error of kind Unsupported.
 package survey
@@ -15,23 +13,23 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Options say what to look at.
+// Options selects what Take inspects.
 type Options struct {
-	// HostNamespace is the path of the namespace that plays the host; empty means the one
-	// of the process.
+	// HostNamespace is the path of the network namespace to treat as the host. Empty means the process's own.
 	HostNamespace string
-	// Bus is the address of the D-Bus on which programs of the host are looked for. Empty
-	// means the system's, if the host is the namespace of the process, and otherwise none.
+	// Bus is the D-Bus address on which to look for the host's services. Empty means the system bus if the host is the
+	// process's own namespace, and no bus otherwise.
 	Bus string
-	// Folders are those whose file systems are looked at.
+	// Folders are the directories whose file systems to inspect.
 	Folders []string
 	// Sysctls are the keys to read, such as net/ipv4/ip_forward.
 	Sysctls []string
-	// Ports are tried: see Report.Free.
+	// Ports are the ports to test by binding them; see Report.Free.
 	Ports []Port
-	// PathOnly limits the report to what a packet meets: links, routes, sysctls, chains and sockets, and the firewall's programs.
+	// PathOnly limits the report to what affects a packet's path: links, routes, sysctls, chains, sockets and the
+	// firewall commands.
 	PathOnly bool
-	// Firewalld asks whether firewalld runs even with PathOnly.
+	// Firewalld requests the check for a running firewalld even with PathOnly.
 	Firewalld bool
 }
 
@@ -41,39 +39,39 @@ type Port struct {
 	Address  netip.AddrPort
 }
 
-// Report is what was found. What could not be read is left out, and named in Errors.
+// Report is the result of Take. Anything that could not be read is omitted, and listed in Errors.
 type Report struct {
-	// Release is that of the kernel, such as "6.1.0-18-amd64".
+	// Release is the kernel's release, such as "6.1.0-18-amd64".
 	Release string
 	Host    Space
-	// Abilities are what the kernel can do, in the order of their importance.
+	// Abilities are the probed kernel features, the most important first.
 	Abilities []Ability
-	// Sysctls are those that were asked for, without the keys that the kernel does not have.
+	// Sysctls holds the requested sysctls that the kernel has.
 	Sysctls map[string]string
-	// Chains are the base chains of packet filters, whosever they are.
+	// Chains are the firewall's base chains, including other programs'.
 	Chains []Chain
 	// Hints name programs whose chains were found, such as "ufw" and "docker".
 	Hints []string
-	// UserRules counts the rules of the chain DOCKER-USER, but for ours and those that do nothing.
+	// UserRules counts the rules in DOCKER-USER, except ours and those that have no effect.
 	UserRules int
-	// MarkRefused are the bridges on which Docker's nftables back end drops packets with netstate.ServiceMark.
+	// MarkRefused lists the bridges on which Docker's nftables backend drops packets with netstate.ServiceMark.
 	MarkRefused []Bridge
-	// Firewalld says that a program has its name on the bus.
+	// Firewalld is set if firewalld is on the bus.
 	Firewalld bool
-	// Connections are the entries of the table of connections, and MaxConnections the most
-	// that there can be; both are zero on a kernel that does not track any.
+	// Connections and MaxConnections are the current and maximum size of the conntrack table. Both are zero without
+	// conntrack.
 	Connections, MaxConnections int
 	// ARP and NDP are the neighbour tables of the whole machine; zero unless the host is the initial namespace.
 	ARP, NDP NeighborTable
-	// Sockets are those that listen by TCP, and all of UDP.
+	// Sockets lists the TCP listeners and all UDP sockets.
 	Sockets []Port
-	// Free are those of Options.Ports that are not in use.
+	// Free lists the ports of Options.Ports that are not in use.
 	Free []Port
-	// Programs are the paths of programs that may be of use, by name.
+	// Programs maps the names of installed firewall commands to their paths.
 	Programs map[string]string
-	// Folders are in the order of Options.Folders, without those that there are not.
+	// Folders describes the directories of Options.Folders that exist, in the same order.
 	Folders []Folder
-	// Errors say what could not be read, and why.
+	// Errors describe what could not be read, and why.
 	Errors []error
 }
 
@@ -90,37 +88,34 @@ type NeighborTable struct {
 	Overflows uint64
 }
 
-// Ability is something that a kernel can do or not.
+// Ability is the result of probing one kernel feature.
 type Ability struct {
-	// Name is such as "nftables: network address translation".
+	// Name describes the feature, such as "nftables: network address translation".
 	Name string
-	// Present says that the kernel can; otherwise Reason says what it answered.
+	// Present is set if the kernel has the feature. Otherwise Reason holds the kernel's error.
 	Present bool
 	Reason  string
-	// Config is the symbol that a kernel is built with to be able to, and Module is what
-	// it may have to load.
+	// Config and Module are the kernel option and the module that provide the feature.
 	Config, Module string
 }
 
-// Space is what a network namespace holds.
+// Space describes the contents of a network namespace.
 type Space struct {
 	// Links are in the order of their index.
 	Links []Link
 	// Routes are the unicast routes of the main tables.
 	Routes []Route
-	// Neighbors are all entries of the neighbour tables that have an address of a link,
-	// or are looking for one.
+	// Neighbors are the neighbour entries that have a link-layer address or are resolving one.
 	Neighbors []Neighbor
 }
 
 // Link is a network interface.
 type Link struct {
 	Name string
-	// Kind is such as "bridge" or "veth"; empty for the loopback and for what is no link of
-	// the kernel's own making.
+	// Kind is the link type, such as "bridge" or "veth". It is empty for the loopback and physical links.
 	Kind  string
 	Alias string
-	// Master is the name of the bridge that the link is a port of; empty if it is none.
+	// Master is the name of the link's bridge, or empty if it has none.
 	Master string
 	MTU    int
 	MAC    netstate.MAC
@@ -128,10 +123,10 @@ type Link struct {
 	Loop   bool
 	// AcceptRA is the sysctl accept_ra; zero if the link has no IPv6.
 	AcceptRA int32
-	// Addresses have the length of their subnet.
+	// Addresses are the link's addresses with their prefix lengths.
 	Addresses []netip.Prefix
-	// Manager is the program that looks after the link: systemd-networkd or NetworkManager. It is known of
-	// links of the process's own namespace only, and empty if none does.
+	// Manager is "systemd-networkd" or "NetworkManager" if one of them manages the link. It is set only for links in
+	// the process's own namespace.
 	Manager string
 
 	index int
@@ -140,7 +135,7 @@ type Link struct {
 // Route is a route of the main table.
 type Route struct {
 	Destination netip.Prefix
-	// Gateway zero means that the destination is on the link.
+	// Gateway is zero for a directly connected destination.
 	Gateway netip.Addr
 	Link    string
 	Metric  uint32
@@ -151,21 +146,20 @@ type Neighbor struct {
 	Link    string
 	Address netip.Addr
 	MAC     string
-	// State is as ip-neighbour(8) has it, such as "REACHABLE".
+	// State is the entry's state as in ip-neighbour(8), such as "REACHABLE".
 	State string
 }
 
-// Chain is a base chain of a packet filter.
+// Chain is a base chain of nftables or iptables.
 type Chain struct {
-	// Family is "ip", "ip6", "inet", "bridge" or "arp", and Table the table's name. Those
-	// of iptables-legacy are in tables whose name ends in " (legacy)".
+	// Family is "ip", "ip6", "inet", "bridge" or "arp". For iptables-legacy, the name in Table ends in " (legacy)".
 	Family, Table, Name string
-	// Hook is such as "forward".
+	// Hook is the netfilter hook, such as "forward".
 	Hook     string
 	Priority int
-	// NAT says that the chain is of type nat.
+	// NAT is true if the chain is of type nat.
 	NAT bool
-	// Drops says that what no rule of the chain accepts is dropped or rejected; Why is how.
+	// Drops is set if the chain drops or rejects packets that no rule accepts. Why explains how.
 	Drops bool
 	Why   string
 
@@ -173,17 +167,17 @@ type Chain struct {
 	policy Verdict
 }
 
-// Folder is what is known of a folder's file system.
+// Folder describes a directory and its file system.
 type Folder struct {
 	Path string
-	// Kind is such as "ext4", "tmpfs" or, for one that is not known here, a number.
+	// Kind is the file system type, such as "ext4" or "tmpfs", or its magic number if it is unknown.
 	Kind string
-	// Size and Available are in bytes; what is available is so for all users.
+	// Size and Available are in bytes. Available excludes the space reserved for root.
 	Size, Available uint64
-	// Files are the inodes that are available; a file system without a limit says 0 of 0.
+	// Files and FilesAvailable count the total and the free inodes. Both are 0 if there is no limit.
 	Files, FilesAvailable uint64
 	ReadOnly              bool
-	// Mode are the permission bits, and Owner is the user's number.
+	// Mode holds the permission bits, and Owner the owner's UID.
 	Mode  uint32
 	Owner uint32
 }
@@ -198,8 +192,7 @@ func (s *Space) Link(name string) (Link, bool) {
 	return Link{}, false
 }
 
-// Local reports whether the address is one of the namespace's own, that of a loopback
-// included.
+// Local reports whether the address belongs to the namespace, including loopback addresses.
 func (s *Space) Local(address netip.Addr) bool {
 	if address.IsLoopback() {
 		return true
@@ -214,8 +207,8 @@ func (s *Space) Local(address netip.Addr) bool {
 	return false
 }
 
-// Way returns the route by which packets for the address go: the longest prefix, and of
-// those the lowest metric. The subnets of the links' own addresses count as routes.
+// Way returns the route that packets to the address take: the longest prefix, then the lowest metric. The subnets of
+// the links' own addresses count as routes.
 func (s *Space) Way(address netip.Addr) (Route, bool) {
 	var best Route
 	found := false
@@ -246,10 +239,10 @@ func (s *Space) Way(address netip.Addr) (Route, bool) {
 type BridgedLink struct {
 	// Port is the host's end of the veth pair.
 	Port, Bridge string
-	// MAC is that of the container's end.
+	// MAC is the address of the container's end.
 	MAC netstate.MAC
-	// Addresses are the container's, in the bridge's subnets.
+	// Addresses are the container's addresses in the bridge's subnets.
 	Addresses []netip.Addr
-	// Default says that it has a default route.
+	// Default is set if a default route uses the interface.
 	Default bool
 }

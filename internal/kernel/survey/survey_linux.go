@@ -21,8 +21,8 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/sysctl"
 )
 
-// Take looks at the machine. It returns an error only if the host's namespace cannot be
-// opened; what else fails is in Report.Errors.
+// Take inspects the machine. It returns an error only if the host's namespace cannot be opened; other failures are in
+// Report.Errors.
 func Take(ctx context.Context, options Options) (*Report, error) {
 	host, err := netns.Open(options.HostNamespace)
 	if err != nil {
@@ -62,7 +62,7 @@ func Take(ctx context.Context, options Options) (*Report, error) {
 	return t.report, nil
 }
 
-// taking is a report in the making.
+// taking holds the state of one Take call.
 type taking struct {
 	options Options
 	host    *netns.Namespace
@@ -100,8 +100,7 @@ func (t *taking) sysctls(context.Context) error {
 	return errors.Join(errs...)
 }
 
-// connections reads the use of the table of connections. A kernel that tracks none has no
-// such settings.
+// connections reads the current and maximum size of the conntrack table. Without conntrack these sysctls are missing.
 func (t *taking) connections(context.Context) error {
 	dir := sysctl.New(nil, t.host.Do)
 	defer dir.Close() //nolint:errcheck // read only
@@ -123,7 +122,7 @@ func (t *taking) connections(context.Context) error {
 	return nil
 }
 
-// programs looks where services may not look, too.
+// programs locates the firewall commands, also in the sbin directories that a service's PATH may lack.
 func (t *taking) programs(context.Context) error {
 	for _, name := range []string{"nft", "iptables", "iptables-restore", "ip6tables-restore", "iptables-save", "ip6tables-save",
 		"iptables-legacy-save", "ip6tables-legacy-save", "firewall-cmd", "ufw", "conntrack"} {
@@ -137,7 +136,7 @@ func (t *taking) programs(context.Context) error {
 	return nil
 }
 
-// fileSystems are those that matter here, by their magic number (include/uapi/linux/magic.h).
+// fileSystems returns the names of common file systems by magic number (include/uapi/linux/magic.h).
 func fileSystems() map[int64]string {
 	return map[int64]string{
 		unix.EXT4_SUPER_MAGIC: "ext4", unix.XFS_SUPER_MAGIC: "xfs", unix.BTRFS_SUPER_MAGIC: "btrfs", unix.TMPFS_MAGIC: "tmpfs",
@@ -170,8 +169,7 @@ func (t *taking) folders(context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Run runs a program in a namespace and returns what it prints. The context bounds its
-// time. It is for programs that show what there is.
+// Run runs a diagnostic command in a namespace and returns its output. ctx limits its run time.
 func Run(ctx context.Context, namespace, program string, arguments ...string) ([]byte, error) {
 	n, err := netns.Open(namespace)
 	if err != nil {
@@ -183,7 +181,7 @@ func Run(ctx context.Context, namespace, program string, arguments ...string) ([
 
 func run(ctx context.Context, n *netns.Namespace, program string, arguments ...string) (out []byte, err error) {
 	err = n.Do(func() error {
-		// A process that is started here is in the namespace of this thread.
+		// The process inherits this thread's namespace.
 		command := exec.CommandContext(ctx, program, arguments...)
 		command.Env = append(os.Environ(), "LC_ALL=C")
 		out, err = command.Output()

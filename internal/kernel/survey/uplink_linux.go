@@ -84,8 +84,8 @@ func withConn(path string, do func(*rtnl.Conn) error) error {
 	})
 }
 
-// Exits returns the names of a container's interfaces that lead to the host or past it, each with its port of a host bridge if it has
-// one. What the container has built within its own namespaces is left out.
+// Exits returns the container's interfaces that lead to the host or beyond, each mapped to its veth peer on the host,
+// or to "" if it has none. Links that stay within the container's own namespaces are omitted.
 func Exits(ctx context.Context, host, container string) (map[string]string, error) {
 	var links []rtnl.Link
 	if err := withConn(container, func(conn *rtnl.Conn) (err error) { links, err = conn.Links(ctx); return err }); err != nil {
@@ -108,7 +108,7 @@ func Exits(ctx context.Context, host, container string) (map[string]string, erro
 	return out, cnm.Wrap("inspect the host's bridges", err)
 }
 
-// Subnets returns those of a link's addresses.
+// Subnets returns the subnets of a link's addresses.
 func Subnets(ctx context.Context, namespace, name string) (out []netip.Prefix, err error) {
 	err = withConn(namespace, func(conn *rtnl.Conn) error {
 		var link rtnl.Link

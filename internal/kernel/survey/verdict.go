@@ -8,7 +8,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Packet is what a chain is evaluated for. Rules that test anything else may or may not match.
+// Packet describes the packet that a chain is evaluated for. A rule that tests anything else counts as a possible
+// match.
 type Packet struct {
 	// In and Out are link names.
 	In, Out  string
@@ -18,16 +19,16 @@ type Packet struct {
 	Reply bool
 	// Port is the destination port; zero if it is not known.
 	Port uint16
-	// Local says that the packet is for an address of the host, without NAT.
+	// Local is set if the packet is for an address of the host, without NAT.
 	Local bool
 
 	// The remaining fields count only for Trace.
 
 	// Source and Destination are zero if they are not known.
 	Source, Destination netip.Addr
-	// Translated says that the destination of the connection was translated, and Service that the packet has netstate.ServiceMark.
+	// Translated is set if the connection was DNATed, and Service if the packet has netstate.ServiceMark.
 	Translated, Service bool
-	// Managed says that the packet passes one of our links, so that our own iptables chain accepts it.
+	// Managed is true if the packet passes one of our links, so that our own iptables chain accepts it.
 	Managed bool
 
 	traced bool
@@ -47,7 +48,7 @@ const (
 	Undecided = Accepted | Dropped
 )
 
-// match is the result of a condition. That of several conditions is their minimum.
+// match is the three-valued result of a condition. Several conditions combine to their minimum.
 type match uint8
 
 const (
@@ -86,7 +87,8 @@ func toPorts(negated bool, ranges ...netstate.PortRange) func(Packet) match {
 	}
 }
 
-// toTypes is "--dst-type" of iptables. The arguments say whether it matches the host's own addresses, and other unicast ones.
+// toTypes models "--dst-type" of iptables. The arguments say whether it matches the host's own addresses, and other
+// unicast ones.
 func toTypes(local, unicast bool) func(Packet) match {
 	return func(p Packet) match {
 		switch {
@@ -112,7 +114,7 @@ func (p Packet) state() uint32 {
 	return stateNew
 }
 
-// inStates is "--ctstate" of iptables.
+// inStates models "--ctstate" of iptables.
 func inStates(negated bool, mask uint32) func(Packet) match {
 	return func(p Packet) match {
 		switch {
@@ -133,7 +135,7 @@ func (p Packet) serviceMark() uint32 {
 	return 0
 }
 
-// hasMark is "--mark" of iptables.
+// hasMark models "--mark" of iptables.
 func hasMark(negated bool, value, mask uint32) func(Packet) match {
 	return func(p Packet) match {
 		if !p.traced || mask != netstate.ServiceMark {
@@ -179,7 +181,7 @@ func (c Chain) MayDrop() bool {
 	return c.policy == Dropped
 }
 
-// evaluation is the way of a packet through the chains of one table.
+// evaluation traces one packet through the chains of a table.
 type evaluation struct {
 	rules  ruleset
 	packet Packet
@@ -199,11 +201,11 @@ func (e *evaluation) run(c Chain) Verdict {
 	return v
 }
 
-// ownChains begins the names of the iptables back end's chains, and ownForward ends the name of the one for forwarded packets.
+// ownChains is the name prefix of our iptables chains, and ownForward the suffix of the one for forwarded packets.
 const ownChains, ownForward = "LN-", ".FWD"
 
 func (e *evaluation) chain(name string) (out Verdict) {
-	if p := e.packet; p.traced && strings.HasPrefix(name, ownChains) { // the caller judges these by the records
+	if p := e.packet; p.traced && strings.HasPrefix(name, ownChains) { // the caller evaluates our own rules from the records
 		if strings.HasSuffix(name, ownForward) && (p.Managed || p.Service) {
 			return Accepted
 		}
@@ -212,7 +214,7 @@ func (e *evaluation) chain(name string) (out Verdict) {
 	if v, ok := e.seen[name]; ok {
 		return v
 	}
-	e.seen[name] = returned // ends a loop
+	e.seen[name] = returned // stops a loop of jumps
 	defer func() { e.seen[name] = out }()
 	for _, r := range e.rules[name] {
 		v, final := e.apply(name, r)
@@ -223,7 +225,7 @@ func (e *evaluation) chain(name string) (out Verdict) {
 	return out | returned
 }
 
-// apply returns what a rule of a chain may do with the packet. Final means that no later rule sees it.
+// apply returns the possible outcomes of one rule for the packet. final means that no later rule sees it.
 func (e *evaluation) apply(chain string, r rule) (v Verdict, final bool) {
 	m := always
 	for _, condition := range r.conditions {
@@ -249,7 +251,7 @@ func (e *evaluation) apply(chain string, r rule) (v Verdict, final bool) {
 	return v, final && m == always
 }
 
-// Beside reports whether the chain's table has another chain of that name in use.
+// Beside reports whether the chain's table also has a chain of that name in use.
 func (c Chain) Beside(name string) bool {
 	_, has := c.rules[name]
 	return has
@@ -268,7 +270,7 @@ func (c Chain) Blocker(p Packet) int {
 	return -1
 }
 
-// setRules completes a base chain.
+// setRules sets a base chain's rules and policy.
 func (c *Chain) setRules(rules ruleset, policyDrops bool) {
 	c.rules, c.policy = rules, Accepted
 	if policyDrops {

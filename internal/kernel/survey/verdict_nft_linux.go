@@ -21,11 +21,11 @@ type tableReader struct {
 	socket *netlink.Conn
 	table  *nftables.Table
 	rules  ruleset
-	// links are those of the namespace; nil if they were not read.
+	// links are the namespace's links, or nil if they were not read.
 	links []Link
 }
 
-// complete gives a base chain of another program its rules.
+// complete reads the rules of a base chain, unless it is ours, and sets its policy.
 func (t *tableReader) complete(out *Chain, c *nftables.Chain, rules []nftrules.Rule) {
 	if !strings.HasPrefix(out.Table, "libnetwork-") {
 		t.read(c.Name, rules)
@@ -47,7 +47,8 @@ func (t *tableReader) read(chain string, rules []nftrules.Rule) {
 	}
 }
 
-// register computes what an expression has loaded. It is nil, or returns nil, if Packet does not have it.
+// register models an nftables register: it returns the value that an expression loaded for a packet. It is nil, or
+// returns nil, if Packet lacks that value.
 type register func(Packet) []byte
 
 func (t *tableReader) decode(e nftrules.Expression, to expr.Any) bool {
@@ -214,7 +215,7 @@ func knownIf(known bool, value []byte) []byte {
 	return value
 }
 
-// test is a condition on what is loaded.
+// test returns a condition that applies holds to the register's value.
 func (load register) test(holds func(value []byte) bool) func(Packet) match {
 	if load == nil {
 		return unknown
@@ -260,7 +261,7 @@ func (t *tableReader) between(e nftrules.Expression, loaded register) func(Packe
 	})
 }
 
-// elements returns those of a set; ok is false if they cannot be read.
+// elements returns the elements of a set. ok is false if they cannot be read.
 func (t *tableReader) elements(name string) (elements []nftables.SetElement, intervals, ok bool) {
 	set, err := t.conn.GetSetByName(t.table, name)
 	if err != nil {

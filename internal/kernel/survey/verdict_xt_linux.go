@@ -39,7 +39,7 @@ func (t *tableReader) extension(e nftrules.Expression) func(Packet) match {
 
 // destination evaluates the extensions that test the destination port or address type; nil for others.
 func destination(m *expr.Match) func(Packet) match {
-	// With a further option, a packet to the port may or may not match.
+	// If further is set, the match has more options, so even a packet to the port may not match.
 	ports := func(negated, further bool, to [2]uint16) func(Packet) match {
 		condition := toPorts(negated, netstate.PortRange{First: to[0], Last: to[1]})
 		if !further {

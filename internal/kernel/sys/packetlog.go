@@ -6,13 +6,14 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// PacketLog has the packets that policies drop or audit, and the first packets at ports with a netstate.Trace. It needs nftables,
-// whatever filters the rest, and is Unsupported without.
+// PacketLog reports the packets that policies drop or audit, and the first packets on ports with a netstate.Trace. It
+// needs nftables with every firewall backend, and returns Unsupported without.
 type PacketLog interface {
-	// Read passes logged packets to deliver, from one goroutine, with the number that were lost before them. It returns when it is
-	// reading. Stop waits for that goroutine, which calls failed if it ends by itself. There is one reader at a time.
+	// Read calls deliver, from one goroutine, with logged packets and the number lost before them. It returns once
+	// reading has started. The goroutine calls failed if it ends on an error, and stop waits for it to exit. There can
+	// be only one reader at a time.
 	Read(ctx context.Context, deliver func(packets []netstate.LoggedPacket, lost uint64), failed func(error)) (stop func(), err error)
-	// Counters returns what the rules have counted, with or without a reader.
+	// Counters returns the rules' packet counters, whether or not Read is active.
 	Counters(ctx context.Context) (netstate.VerdictCounters, error)
 	// CanTrace returns the reason if a netstate.Trace cannot be applied.
 	CanTrace(ctx context.Context) error

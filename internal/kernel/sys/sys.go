@@ -1,5 +1,6 @@
-// Package sys is what features may ask of a host: namespaces, sockets, conntrack entries and readings. Links, addresses, routes, rules
-// and WireGuard peers are not among that: features describe them as parts, and the core has package kernel apply these.
+// Package sys defines the host operations that features may use: namespaces, sockets, conntrack entries and read-only
+// queries. It cannot change links, addresses, routes, firewall rules or WireGuard peers: features describe those as
+// parts, which the core applies through package kernel.
 package sys
 
 import (
@@ -10,34 +11,35 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Host is a machine: its own network namespace, written "", and others, named by the path of their file. It is safe for concurrent use.
+// Host gives access to a machine's network namespaces. The host's own is named "", and others by the path of their
+// file. It is safe for concurrent use.
 type Host interface {
-	// Observe returns what the namespaces hold, one part for each namespace and
-	// owner. What is not ours is in a part without owner. A namespace that does
-	// not exist contributes nothing.
+	// Observe returns the state of the namespaces, as one part per namespace and owner. Objects that are not ours are
+	// in a part without an owner. Namespaces that do not exist are skipped.
 	Observe(ctx context.Context, namespaces ...string) ([]netstate.Part, error)
-	// Namespaces returns the part of the host that makes and removes namespaces.
+	// Namespaces returns the operations that create and delete namespaces.
 	Namespaces() Namespaces
-	// Container returns the part of the host that acts inside a namespace.
+	// Container returns the operations inside a container's namespace.
 	Container() Container
-	// Ports returns the part of the host that takes its ports.
+	// Ports returns the operations on the host's ports.
 	Ports() Ports
 	// Features returns the prober of the kernel's features.
 	Features() Prober
-	// WireGuard returns a namespace's links of that kind; Unsupported in a program that has not linked encryption.
+	// WireGuard returns a reader for a namespace's WireGuard links. It returns Unsupported in a binary built without
+	// encryption.
 	WireGuard(namespace string) (WireGuard, error)
-	// Forget makes the kernel forget, in the background, the connections of containers'
-	// addresses that are given up, so that no packet of theirs gets to the next container
-	// with the address. A change that adds one of them waits for that.
+	// Forget deletes, in the background, the conntrack entries of container addresses that were released, so that their
+	// packets cannot reach the next container with that address. A change that adds one of the addresses waits for the
+	// deletion.
 	Forget(addresses ...netip.Addr)
-	// SplitDNS has systemd-resolved, if it runs, ask a server behind a link of the host for the domains.
+	// SplitDNS makes systemd-resolved, if it is running, send queries for the domains to a server behind a host link.
 	SplitDNS(ctx context.Context, link string, server netip.Addr, domains []string) error
 	// WatchSplitDNS calls lost when SplitDNS must be repeated, because systemd-resolved has started or the system bus has gone,
 	// until stop is called or the host is closed. Without a system bus it watches nothing.
 	WatchSplitDNS(lost func()) (stop func(), err error)
 }
 
-// WireGuard reads the state of links' peers, by their keys.
+// WireGuard reads the state of a WireGuard link's peers, by public key.
 type WireGuard interface {
 	// Received returns how many bytes came from each peer, handshakes included.
 	Received(ctx context.Context, link string) (map[netstate.PublicKey]int64, error)
@@ -45,31 +47,30 @@ type WireGuard interface {
 	Met(ctx context.Context, link string) (map[netstate.PublicKey]time.Time, error)
 }
 
-// Feature is something that a kernel may be built without. Its text is what messages call
-// it; those of kinds of links are called like the kind.
+// Feature is an optional kernel feature, named as in messages. A link kind's feature has the kind's name.
 type Feature string
 
-// FeatureStatus is what there is to know about a feature.
+// FeatureStatus describes a kernel feature, and whether it is available.
 type FeatureStatus struct {
 	Feature Feature `json:"feature"`
-	// Purpose says what it is needed for.
+	// Purpose says what the feature is needed for.
 	Purpose string `json:"purpose"`
-	// Since is the first Linux that has it.
+	// Since is the first Linux version that has the feature.
 	Since string `json:"since"`
-	// Config is the symbol that a kernel is built with, and Module what it is in, unless
-	// it is built in.
+	// Config is the feature's kernel option, and Module its module unless it is built in.
 	Config string `json:"config"`
 	Module string `json:"module"`
-	// Present says whether this kernel has it, or, for FeatureWireGuard, a program that does the same is there.
+	// Present is set if this kernel has the feature or, for FeatureWireGuard, the userspace implementation is
+	// installed.
 	Present bool `json:"present"`
 }
 
-// Prober finds out what the kernel supports. It looks once.
+// Prober detects the kernel's features. It probes once and caches the result.
 type Prober interface {
 	// List returns all features, in a fixed order.
 	List() ([]FeatureStatus, error)
 	// Require returns an Unsupported error that names the first feature that is absent.
 	Require(features ...Feature) error
-	// FastPath returns why this process cannot carry out a netstate.FastPath, or nil. It probes nothing else.
+	// FastPath returns the reason why this process cannot apply a netstate.FastPath, or nil. It probes nothing else.
 	FastPath() error
 }

@@ -7,28 +7,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// path is where the settings are, of the namespace of the thread that looks.
+// path is the root of the sysctls, which shows those of the calling thread's namespace.
 const path = "/proc/sys/"
 
-// lookups is how many areas are looked up in one instance of procfs before the next one.
+// lookups is how many sysctl directories are opened in one procfs instance before it is replaced.
 //
-// The kernel keeps what was looked up, and /proc/sys/net/ipv4 is another folder in each
-// network namespace: with 1,000 of them it compares 1,000 entries of that name for each
-// lookup (proc_sys_compare in fs/proc/proc_sysctl.c), which takes a millisecond. An instance of
-// our own has few of them. To make and drop one takes 0.1 ms.
+// The kernel caches each lookup, and /proc/sys/net/ipv4 is a different directory in each network namespace. With 1,000
+// namespaces every lookup compares 1,000 entries of that name (proc_sys_compare in fs/proc/proc_sysctl.c), which takes
+// a millisecond. A private instance has few, and replacing it takes 0.1 ms.
 const lookups = 32
 
-// Root is where the settings of many namespaces are looked up: an instance of procfs that is mounted
-// nowhere. The zero value is ready. It is safe for concurrent use.
+// Root is a private, unmounted procfs instance in which the sysctls of many namespaces are opened. The zero value is
+// ready to use. It is safe for concurrent use.
 type Root struct {
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	proc *os.File
-	left int // lookups
+	left int // lookups until proc is replaced
 }
 
-// open opens a folder below /proc/sys for the namespace of the calling thread.
+// open opens a directory below /proc/sys for the calling thread's namespace.
 func (r *Root) open(area string) (*os.File, error) {
-	// Where /proc/sys is read-only, that holds for us, too.
+	// Respect a read-only /proc/sys, which the private instance would bypass.
 	var stat unix.Statfs_t
 	if err := unix.Statfs(path, &stat); r != nil && err == nil && stat.Flags&unix.ST_RDONLY == 0 {
 		if file := r.try(area); file != nil {
@@ -38,7 +37,7 @@ func (r *Root) open(area string) (*os.File, error) {
 	return os.OpenFile(path+area, unix.O_PATH|unix.O_DIRECTORY, 0)
 }
 
-// try opens the folder in the instance of our own; nil means that it cannot.
+// try opens the directory in the private procfs instance, or returns nil if it cannot.
 func (r *Root) try(area string) *os.File {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -57,7 +56,7 @@ func (r *Root) try(area string) *os.File {
 	return os.NewFile(uintptr(fd), area)
 }
 
-// renew makes another instance. There is none if the kernel is older than Linux 5.2, or refuses it.
+// renew replaces the procfs instance. It leaves none if the kernel is older than Linux 5.2 or refuses.
 func (r *Root) renew() {
 	r.drop()
 	fs, err := unix.Fsopen("proc", unix.FSOPEN_CLOEXEC)
@@ -80,7 +79,7 @@ func (r *Root) drop() {
 	}
 }
 
-// Close closes what is open. The Root is as new, then.
+// Close closes the procfs instance. The Root can be used again afterwards.
 func (r *Root) Close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -15,10 +15,9 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/errno"
 )
 
-// Dir is /proc/sys/net of one namespace. It opens each area below, such as net/ipv4,
-// when it is first needed. An open area stands for its namespace on whatever thread it
-// is used, which net itself does not (fs/proc/proc_sysctl.c). It is safe for concurrent
-// use.
+// Dir gives access to /proc/sys/net of one namespace. It opens each subdirectory ("area"), such as net/ipv4, on first
+// use. Unlike net itself, an open area stays bound to its namespace on any thread (fs/proc/proc_sysctl.c). It is safe
+// for concurrent use.
 type Dir struct {
 	root  *Root
 	enter func(func() error) error
@@ -27,13 +26,13 @@ type Dir struct {
 	areas map[string]*os.File
 }
 
-// New returns the settings of the namespace in which enter runs what it is given. Without a root they are
-// looked up in /proc, which is enough for one namespace.
+// New returns a Dir for the namespace in which enter runs its argument. With a nil root it uses /proc, which is fast
+// enough for one namespace.
 func New(root *Root, enter func(func() error) error) *Dir {
 	return &Dir{root: root, enter: enter, areas: make(map[string]*os.File)}
 }
 
-// Close closes the descriptors. The Dir is as new, then.
+// Close closes the descriptors. The Dir can be used again afterwards.
 func (d *Dir) Close() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -51,8 +50,8 @@ func Check(key string) error {
 	return err
 }
 
-// locate cuts a key such as net/ipv4/ip_forward into area and name. One directly
-// below net has no area.
+// locate splits a key such as net/ipv4/ip_forward into its area (net/ipv4) and name. A key directly below net has no
+// area.
 func locate(key string) (area, name string, err error) {
 	parts := strings.Split(key, "/")
 	odd := func(part string) bool {
@@ -104,7 +103,7 @@ func (d *Dir) openBelow(area, name string, flags int) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// openArea opens an area on a thread in the namespace. The caller holds the lock.
+// openArea opens a sysctl directory. It must run on a thread in the namespace, with d.mu held.
 func (d *Dir) openArea(area string) error {
 	folder, err := d.root.open(area)
 	if err == nil {
@@ -113,20 +112,19 @@ func (d *Dir) openArea(area string) error {
 	return err
 }
 
-// Prepare opens areas that are needed soon, so that no thread has to enter the namespace for
-// them: the calling one is there. An area that the kernel does not have is left out.
+// Prepare opens sysctl directories in advance, so that no thread has to enter the namespace for them later. It must run
+// on a thread in the namespace. Directories that the kernel lacks are skipped.
 func (d *Dir) Prepare(areas ...string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, area := range areas {
 		if d.areas[area] == nil {
-			_ = d.openArea(area) // its first use tries again, and has the error
+			_ = d.openArea(area) // the first use tries again and returns the error
 		}
 	}
 }
 
-// Read returns the value, without the newline. A key that the kernel does not have
-// is NotFound.
+// Read returns a sysctl's value without the newline, or NotFound if the kernel lacks the key.
 func (d *Dir) Read(key string) (string, error) {
 	file, err := d.open(key, unix.O_RDONLY)
 	if err != nil {
@@ -139,9 +137,8 @@ func (d *Dir) Read(key string) (string, error) {
 	return strings.TrimSuffix(string(value), "\n"), nil
 }
 
-// Write sets the value. It is no error if the value cannot be written, as where
-// /proc/sys is mounted read-only, but is right already; blanks between numbers do
-// not count. A key that the kernel does not have is NotFound.
+// Write sets a sysctl, or returns NotFound if the kernel lacks the key. A failed write, such as to a read-only
+// /proc/sys, is not an error if the value is already correct apart from white space.
 func (d *Dir) Write(key, value string) error {
 	err := d.write(key, value)
 	if err == nil || errors.Is(err, cnm.NotFound) {

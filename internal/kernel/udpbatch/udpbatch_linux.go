@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// mostSegments and longestBatch bound what the kernel takes at once.
+	// mostSegments and longestBatch are the kernel's limits on one batch, in datagrams and bytes.
 	mostSegments = 64
 	longestBatch = 65000
 	// mostQueued is how many bytes may wait to be sent. More are dropped.
@@ -22,11 +22,12 @@ const (
 	socketBuffer = 4 << 20
 )
 
-// Path is the two ends of a datagram.
+// Path holds the remote and local addresses of a datagram.
 type Path struct {
 	// Remote is zero for sending on a connected socket.
 	Remote netip.AddrPort
-	// Local is this host's IPv4 address. It is zero if the kernel chooses it, and in what is received without ReportLocal.
+	// Local is this host's IPv4 address. Zero lets the kernel choose. Received datagrams have it only after
+	// ReportLocal.
 	Local netip.Addr
 }
 
@@ -48,7 +49,7 @@ type Conn struct {
 	*net.UDPConn
 
 	in, control []byte
-	// rest is what was received and not returned yet, in segments of restSize.
+	// rest holds received datagrams that Receive has not returned yet, each restSize bytes long except the last.
 	rest     []byte
 	restSize int
 	restPath Path
@@ -84,7 +85,7 @@ func (c *Conn) set(level, option, value int) error {
 	return errors.Join(err, control)
 }
 
-// Close drops what is queued.
+// Close closes the socket and drops any queued datagrams.
 func (c *Conn) Close() error {
 	c.end()
 	return c.UDPConn.Close()
@@ -139,8 +140,8 @@ func (c *Conn) WriteTo(datagram []byte, to net.Addr) (int, error) {
 	return len(datagram), nil
 }
 
-// Send queues a copy of a datagram and never waits. One that cannot be sent is lost. Alone keeps it out of batches, which raw
-// sockets on this host see as one packet.
+// Send queues a copy of a datagram without blocking, and drops it if it cannot be sent. alone keeps it out of batches,
+// which raw sockets on this host would see as one packet.
 func (c *Conn) Send(datagram []byte, path Path, alone bool) {
 	c.mu.Lock()
 	c.queue.add(datagram, path, alone)
@@ -167,7 +168,7 @@ func (q *queue) add(datagram []byte, path Path, alone bool) {
 	q.batches = append(q.batches, batch{Path: path, start: start, end: len(q.bytes), size: size, closed: alone})
 }
 
-// drain sends what has gathered while it sent the last.
+// drain sends the queued datagrams until the Conn is closed. Those queued during one send form the next batches.
 func (c *Conn) drain() {
 	var taken queue
 	for {
@@ -185,7 +186,8 @@ func (c *Conn) drain() {
 	}
 }
 
-// write sends a batch. The kernel refuses one whose datagrams need fragmentation, or whose link has no checksum offload.
+// write sends a batch with one system call. It falls back to single datagrams if the kernel refuses, as it does if they
+// need fragmentation or the link has no checksum offload.
 func (c *Conn) write(bytes []byte, b batch) {
 	var control []byte
 	if b.Local.IsValid() {

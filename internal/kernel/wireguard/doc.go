@@ -1,3 +1,3 @@
-// Package wireguard gives links of kind WireGuard their keys and peers, whether the kernel carries their packets
-// or a program does. It is empty on other systems than Linux, where its library may need cgo.
+// Package wireguard configures the keys and peers of WireGuard links, both in-kernel and userspace. It is empty on
+// systems other than Linux, where its library may need cgo.
 package wireguard

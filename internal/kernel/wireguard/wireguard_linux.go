@@ -23,9 +23,10 @@ import (
 )
 
 const (
-	// answerTime is enough for a link's answer, which is that of another process where a program carries the packets.
+	// answerTime is the timeout for a call to a link, which for userspace WireGuard goes to another process.
 	answerTime = 5 * time.Second
-	// greetTime is between two greetings. WireGuard says nothing to a peer that does not answer more often than that.
+	// greetTime is the keepalive interval of peers with Greet set. WireGuard retries an unanswered handshake no more
+	// often than that.
 	greetTime = 5 * time.Second
 	// keepaliveTime keeps NAT mappings open while the daemon is stopped. Linux forgets an unanswered one after 30 s.
 	keepaliveTime = 20 * time.Second
@@ -33,19 +34,20 @@ const (
 	sessionTime = 3 * time.Minute
 )
 
-// Encrypter implements kernel.WireGuard. New makes one.
+// Encrypter implements kernel.WireGuard. Create one with New.
 type Encrypter struct {
 	inside func(func() error) error
 
-	mu sync.Mutex // guards what follows
-	// busy has room for one call for each link. The others wait: a program that hangs would gather them.
+	mu sync.Mutex // guards the fields below
+	// busy holds a semaphore per link that admits one call at a time, so that calls do not pile up in a hung userspace
+	// WireGuard.
 	busy map[string]chan struct{}
-	// sent are the endpoints that peers of a link were given last. WireGuard replaces one by the address that the
-	// peer really sends from, and that is to stay.
+	// sent holds the endpoints last configured for each link's peers. WireGuard replaces an endpoint with the address
+	// that the peer really sends from, which must not be undone.
 	sent map[string]map[netstate.PublicKey]netip.AddrPort
 }
 
-// New returns an encrypter for the links of a namespace. Inside runs a function on a thread there.
+// New returns an Encrypter for the links of a namespace. inside must run its argument on a thread in that namespace.
 func New(inside func(func() error) error) *Encrypter {
 	return &Encrypter{inside: inside, busy: make(map[string]chan struct{}), sent: make(map[string]map[netstate.PublicKey]netip.AddrPort)}
 }
@@ -113,7 +115,8 @@ func privateKey(e netstate.Encryption) (key wgtypes.Key) {
 	return key
 }
 
-// Steer implements kernel.WireGuard. It decides in the caller's goroutine, which a link that hangs does not outlast.
+// Steer implements kernel.WireGuard. It calls decide on the caller's goroutine, so that a hung link cannot cause a call
+// after Steer has returned.
 func (e *Encrypter) Steer(ctx context.Context, link string, decide func(netstate.PublicKey, netstate.Session) netstate.Course) error {
 	peers, err := ofPeers(ctx, e, link, func(p *wgtypes.Peer) *wgtypes.Peer { return p })
 	if err != nil {
@@ -138,7 +141,7 @@ func (e *Encrypter) Steer(ctx context.Context, link string, decide func(netstate
 	}
 	return e.ask(ctx, link, func(client *wgctrl.Client, there *wgtypes.Device) error {
 		var change wgtypes.Config
-		for _, p := range there.Peers { // one that was removed meanwhile must not come back
+		for _, p := range there.Peers { // do not re-add a peer that was removed meanwhile
 			course, changes := courses[netstate.PublicKey(p.PublicKey)]
 			if !changes {
 				continue
@@ -179,7 +182,7 @@ func (e *Encrypter) Received(ctx context.Context, link string) (map[netstate.Pub
 	return ofPeers(ctx, e, link, func(p *wgtypes.Peer) int64 { return p.ReceiveBytes })
 }
 
-// ofPeers returns something of each peer of a link.
+// ofPeers maps the public key of each of a link's peers to what(peer).
 func ofPeers[T any](ctx context.Context, e *Encrypter, link string, what func(*wgtypes.Peer) T) (map[netstate.PublicKey]T, error) {
 	answer := make(chan map[netstate.PublicKey]T, 1)
 	err := e.ask(ctx, link, func(_ *wgctrl.Client, there *wgtypes.Device) error {
@@ -196,7 +199,7 @@ func ofPeers[T any](ctx context.Context, e *Encrypter, link string, what func(*w
 	return <-answer, nil
 }
 
-// ask asks a link, and gives up soon if it does not answer.
+// ask calls question with a link's current configuration. It returns a Timeout error after answerTime.
 func (e *Encrypter) ask(ctx context.Context, link string, question func(*wgctrl.Client, *wgtypes.Device) error) error {
 	operation := fmt.Sprintf("encrypt by link %q", link)
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
@@ -231,7 +234,8 @@ func (e *Encrypter) ask(ctx context.Context, link string, question func(*wgctrl.
 	}
 }
 
-// portTaken also knows what the library makes of a program's answer, which is text.
+// portTaken reports whether err is EADDRINUSE, including the text form in which wgctrl returns it for userspace
+// WireGuard.
 func portTaken(err error) bool {
 	return errors.Is(err, syscall.EADDRINUSE) || err != nil && strings.HasSuffix(err.Error(), fmt.Sprintf("errno=%d", -int(syscall.EADDRINUSE)))
 }
@@ -250,7 +254,7 @@ func (e *Encrypter) connect(link string, question func(*wgctrl.Client, *wgtypes.
 	return question(client, there)
 }
 
-// difference returns what leads from what a link has to what it is to have.
+// difference returns the configuration change that turns a link's current state into the wanted one.
 func difference(there *wgtypes.Device, want netstate.Encryption, sent map[netstate.PublicKey]netip.AddrPort) (change wgtypes.Config, differs bool) {
 	if key := privateKey(want); there.PrivateKey != key {
 		change.PrivateKey, differs = &key, true
@@ -308,7 +312,8 @@ func sameIPs(have, want []net.IPNet) bool {
 	})
 }
 
-// keepalive returns the interval that a peer is to have. Steer begins that of a steered peer, once it has a path.
+// keepalive returns the keepalive interval that a peer should have. For a steered peer, Steer turns it on once there is
+// a path.
 func keepalive(p netstate.WireGuardPeer, have time.Duration) time.Duration {
 	switch {
 	case p.Greet:
