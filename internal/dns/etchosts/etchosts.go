@@ -1,23 +1,21 @@
-// Package etchosts makes and edits the hosts file of a container (hosts(5)).
+// Package etchosts creates and edits a container's hosts file (hosts(5)).
 //
-// The file has two authors. Lines of ours stand in a block:
+// Both libnetwork and the user edit the file. Our lines are in a marked block:
 //
 //	# libnetwork: begin: these lines follow the container's networks; what you change stays
 //	172.17.0.2	web.example web
 //	# libnetwork: end 5f1c09aa
 //
-// Everything else is the user's. The end mark holds a hash of each line that we wrote,
-// and that settles what is whose:
+// Everything else is the user's. The end marker holds a hash of each line that we wrote, which settles who owns a line:
 //
-//   - A line in the block without a hash was written or changed by the user. It is
-//     kept, and moves in front of the block.
-//   - A hash without its line stands for a line of ours that the user changed or
-//     removed. It is not written again as long as it is asked for unchanged.
-//   - What a line of the user says already is not said again.
-//   - Without both marks there is no block: all lines are the user's.
+//   - A line in the block without a hash was written or changed by the user. It is kept, and moved in front of the
+//     block.
+//   - A hash without its line means that the user changed or removed one of our lines. That line is not written again
+//     as long as its entry stays the same.
+//   - An entry that the user's lines already cover is not written.
+//   - If either marker is missing, all lines are the user's.
 //
-// There is a hash for each line and not one for the block, because a user who edits
-// one line should not stop the others from following the networks.
+// Each line has its own hash, so that editing one line does not stop the others from being updated.
 package etchosts
 
 import (
@@ -28,17 +26,17 @@ import (
 	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
-// Entry is a line of ours. The file does not depend on who asked for the line (the
-// container, its configuration or another container), so Entry does not say it.
+// Entry is one line that we write: an address and its names. It does not record who requested the line, since the file
+// does not depend on that.
 type Entry struct {
-	// IP has no zone: resolvers do not agree on what one means in this file.
+	// IP must have no zone, because resolvers disagree on what a zone means in this file.
 	IP netip.Addr
-	// Names are the host's names, the canonical one first; at least one.
+	// Names holds at least one name, the canonical one first.
 	Names []string
 }
 
-// The lines that a file without an origin starts with. The IPv6 ones are those of
-// RFC 4291 section 2.7.1 under the names that Debian uses.
+// The default lines of a file that has no origin. The IPv6 addresses are those of RFC 4291 section 2.7.1, under
+// Debian's names.
 const (
 	defaultIPv4 = "127.0.0.1\tlocalhost\n"
 	defaultIPv6 = "::1\tlocalhost ip6-localhost ip6-loopback\n" +
@@ -48,10 +46,9 @@ const (
 		"ff02::2\tip6-allrouters\n"
 )
 
-// Build returns the content of a new file: the origin, or default lines if it is
-// nil, and then the entries. IPv6 asks for the IPv6 ones among the default lines.
-// All lines of the origin are the user's, even those that are ours in the file it
-// was copied from. The error is that of Update.
+// Build returns the contents of a new hosts file: origin, or the default lines if it is nil, followed by the entries.
+// ipv6 adds the IPv6 default lines. All lines of origin count as the user's, even those that we wrote there. Errors are
+// as for Update.
 func Build(origin []byte, entries []Entry, ipv6 bool) ([]byte, error) {
 	text := string(origin)
 	if origin == nil {
@@ -66,10 +63,8 @@ func Build(origin []byte, entries []Entry, ipv6 bool) ([]byte, error) {
 	return update(&file{before: withoutMarks(text)}, entries)
 }
 
-// Update returns the content with the entries in place of those that were there
-// before; entries that occur twice are written once. The user's lines stay as they
-// are, in their order. The same entries a second time change nothing. A name or
-// address that does not fit is Invalid.
+// Update returns content with our previous entries replaced by the given ones, without duplicates. The user's lines
+// keep their text and order. Update is idempotent. It returns Invalid for a name or address that cannot be written.
 func Update(content []byte, entries []Entry) ([]byte, error) {
 	return update(parse(string(content)), entries)
 }
@@ -109,15 +104,13 @@ func linesOf(entries []Entry) ([]string, error) {
 	return lines, nil
 }
 
-// WriteFile writes the content of a hosts file, in place if the file exists: it may be
-// mounted into a container. A new one gets mode 0644. The kinds of errors are
-// Forbidden, Exhausted, Invalid (the path) and Internal.
+// WriteFile writes a hosts file. An existing file is rewritten in place, because it may be bind-mounted into a
+// container. A new one gets mode 0644. Errors have the kind Forbidden, Exhausted, Invalid (the path) or Internal.
 func WriteFile(path string, content []byte) error {
 	return atomicfile.Write(path, content, 0o644)
 }
 
-// statements are, of the names that lines of ours give to addresses, those that the user's
-// lines give to them too.
+// statements records, for each address and name in our lines, whether the user's lines already have that mapping.
 type statements map[netip.Addr]map[string]bool
 
 func ask(lines []string) statements {
@@ -134,16 +127,15 @@ func ask(lines []string) statements {
 	return s
 }
 
-// Reading what the user's lines say may cost this much: an address that is none costs four,
-// since it makes garbage, and everything else one. A list of hosts to be blocked fits in. What
-// comes later does not count, and a line of ours may say it again.
+// The work budget for scanning the user's lines. Each address or name costs one, and an invalid address four more,
+// because it allocates. A typical block list fits. Lines beyond the budget are ignored, so our lines may repeat them.
 const (
 	readingCost = 1 << 16
 	invalidCost = 4
 )
 
-// read looks through lines of the user. There may be a million of them, so it keeps nothing,
-// and is quick to leave those that have no address.
+// read marks the mappings that the user's text contains. The text may have a million lines, so read stores none of them
+// and skips those without an address quickly.
 func (s statements) read(text string) {
 	for at, cost := 0, 0; at < len(text) && cost < readingCost; at = nextLine(text, at) {
 		first, end := at, 0
@@ -179,9 +171,9 @@ func (s statements) read(text string) {
 	}
 }
 
-// nextLine returns where the line behind that of an index begins.
+// nextLine returns the offset of the line after the one that contains offset at.
 func nextLine(text string, at int) int {
-	// Most lines that are there to keep us busy are short.
+	// Check the next few bytes directly, since a hostile file has mostly short lines.
 	for near := min(at+8, len(text)); at < near; at++ {
 		if text[at] == '\n' {
 			return at + 1
@@ -199,13 +191,13 @@ func inAddress(b byte) bool {
 	return b >= '0' && b <= ':' || b == '.' || b >= 'a' && b <= 'f' || b >= 'A' && b <= 'F'
 }
 
-// covers reports whether all that a line of ours says has been read.
+// covers reports whether the user's lines already map the line's address to all of its names.
 func (s statements) covers(line string) bool {
 	address, names := split(line)
 	return !slices.ContainsFunc(names, func(name string) bool { return !s[address][name] })
 }
 
-// split takes a line of ours apart.
+// split returns the address and names of one of our lines.
 func split(line string) (netip.Addr, []string) {
 	fields := strings.Fields(line)
 	return netip.MustParseAddr(fields[0]), fields[1:]

@@ -15,25 +15,24 @@ const (
 	endMark   = mark + "end"
 )
 
-// hashesPerMark keeps marks far below 512 bytes: musl reads the file in pieces of that
-// size and takes the rest of a longer comment for a line.
+// hashesPerMark keeps marker lines far below 512 bytes. musl reads the file in chunks of that size, and parses the rest
+// of a longer comment as a line.
 const hashesPerMark = 16
 
-// file is a hosts file taken apart. The user's lines are kept in pieces of the text, whole
-// lines with their ends: the container may have filled its file with a million of them.
+// file is a parsed hosts file. The user's text is kept as chunks of whole lines rather than line by line, because a
+// container may have written a million of them.
 type file struct {
-	before, after []string // the user's, around the block
-	ours          []string // to be written into the block, without line ends
-	// hashes are those of the lines that we wrote, and whether the line is there.
+	before, after []string // the user's text around the block
+	ours          []string // the lines to write into the block, without newlines
+	// hashes maps the hash of each line that we wrote to whether that line is still present.
 	hashes map[uint32]bool
-	// dropped are hashes of lines that the user changed or removed, to be kept.
+	// dropped holds the hashes of the lines that the user changed or removed, which stay in the end marker.
 	dropped []uint32
-	others  int  // how many lines of the block were found to be the user's
-	unended bool // the user's last line has no line end
+	others  int  // number of the user's lines found in the block
+	unended bool // the user's last line has no newline
 }
 
-// parse takes a file apart. What it returns has no lines of ours: they are written
-// anew.
+// parse splits a hosts file into the user's text and our hashes. It discards our lines, which are written again.
 func parse(text string) *file {
 	f := &file{hashes: make(map[uint32]bool)}
 	if text != "" && !strings.HasSuffix(text, "\n") {
@@ -63,9 +62,8 @@ func parse(text string) *file {
 	return f
 }
 
-// nextMark returns where the first line of marks begins that is not before from, the
-// beginning of a line, and where the next line begins. Without any, both are the end of the
-// text, which ends with a line end.
+// nextMark finds the first marker line at or after from, which must be the start of a line. It returns the offsets of
+// that line and the next, or len(text) twice if there is none. text must end with a newline.
 func nextMark(text string, from int) (start, next int) {
 	for from < len(text) {
 		i := strings.Index(text[from:], mark)
@@ -82,7 +80,7 @@ func nextMark(text string, from int) (start, next int) {
 	return len(text), len(text)
 }
 
-// withoutMarks returns the pieces of a text between the lines of marks.
+// withoutMarks returns the chunks of text between its marker lines.
 func withoutMarks(text string) []string {
 	var pieces []string
 	for from := 0; from < len(text); {
@@ -95,7 +93,7 @@ func withoutMarks(text string) []string {
 	return pieces
 }
 
-// learn takes the hashes of an end mark.
+// learn records the hashes in an end marker.
 func (f *file) learn(line string) {
 	for text := range strings.FieldsSeq(line[len(endMark):]) {
 		if h, err := strconv.ParseUint(text, 16, 32); err == nil && len(text) == 8 {
@@ -104,17 +102,17 @@ func (f *file) learn(line string) {
 	}
 }
 
-// mostForeign is how many lines of others the block may have among ours: behind more, all are
-// the user's. That bounds how many hashes a container can make us calculate.
+// mostForeign is the most user lines that are examined inside the block; after that, all the rest count as the user's.
+// This limits how many hashes a container can make us compute.
 const mostForeign = 1 << 14
 
-// foreign appends what others wrote of a piece of the block.
+// foreign appends the user's lines in a chunk of the block to pieces, and marks our lines there as present.
 func (f *file) foreign(pieces []string, piece string) []string {
 	from := 0
 	for at := 0; at < len(piece) && len(f.hashes) > 0 && f.others < mostForeign; {
 		next := at + strings.IndexByte(piece[at:], '\n') + 1
 		line := piece[at : next-1]
-		if strings.IndexByte(line, '\t') > 0 { // as in all of ours
+		if strings.IndexByte(line, '\t') > 0 { // all our lines contain a tab
 			h := hash(line)
 			found, known := f.hashes[h]
 			if !known || found {
@@ -136,8 +134,8 @@ func (f *file) foreign(pieces []string, piece string) []string {
 	return pieces
 }
 
-// drop returns the lines that the user has not changed or removed, and keeps the hashes of
-// the others; hashes of lines that are not wanted any more are forgotten.
+// drop returns the wanted lines that the user has not changed or removed, and adds the hashes of the others to
+// f.dropped. Hashes of lines that are no longer wanted are forgotten.
 func (f *file) drop(wanted []string) []string {
 	return slices.DeleteFunc(slices.Clone(wanted), func(line string) bool {
 		h := hash(line)
@@ -149,7 +147,7 @@ func (f *file) drop(wanted []string) []string {
 	})
 }
 
-// bytes returns the text of the file. Without a block it is the user's to the last byte.
+// bytes returns the file's contents. Without a block, that is the user's text byte for byte.
 func (f *file) bytes() []byte {
 	var block strings.Builder
 	hashes := slices.Clone(f.dropped)
@@ -188,8 +186,7 @@ func isMark(line string) bool { return line == beginMark || isEnd(line) }
 
 func isEnd(line string) bool { return line == endMark || strings.HasPrefix(line, endMark+" ") }
 
-// hash only has to distinguish an edited line from the one that was written, among the
-// lines of one block.
+// hash returns a short hash of a line. It only has to tell an edited line from the original, within one block.
 func hash(line string) uint32 {
 	sum := sha256.Sum256([]byte(line))
 	return binary.BigEndian.Uint32(sum[:])

@@ -1,6 +1,5 @@
-// Package fdstore keeps the sockets of containers' DNS servers in systemd's file descriptor store,
-// which has them while the daemon restarts, and passes them on to its next process. What systemd
-// does is in sd_notify(3), at FDSTORE=, and in systemd.service(5), at FileDescriptorStoreMax=.
+// Package fdstore keeps the sockets of containers' DNS servers open across daemon restarts, in systemd's file
+// descriptor store. See FDSTORE= in sd_notify(3), and FileDescriptorStoreMax= in systemd.service(5).
 package fdstore
 
 import (
@@ -17,22 +16,22 @@ import (
 // prefix distinguishes stored sockets from those of socket units.
 const prefix = "dns-"
 
-// NameLength is the length in bytes of the names in the store. All come to the next process in one
-// variable, and if that has more than 128 KiB (MAX_ARG_STRLEN, execve(2)) systemd cannot start it.
+// NameLength is the length in bytes of a stored socket's name. systemd passes all names in one environment variable,
+// and cannot start the daemon if that exceeds 128 KiB (MAX_ARG_STRLEN, execve(2)).
 const NameLength = len(prefix) + 12
 
 // Store implements cnm.SocketStore.
 type Store struct {
 	notify Notify
 
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	left map[string]server
-	// used are the sockets that an engine of this process has.
+	// used holds the sockets that an engine in this process is using.
 	used map[string]server
 }
 
-// Notify sends a datagram of sd_notify(3), with a control message of unix(7) that passes
-// descriptors on. Without systemd it does nothing.
+// Notify sends an sd_notify(3) message, with an optional unix(7) control message that passes descriptors. Without
+// systemd it does nothing.
 type Notify func(state string, control ...byte) error
 
 // server has the sockets of a DNS server.
@@ -41,8 +40,8 @@ type server struct {
 	streams net.Listener
 }
 
-// New returns the store with what an earlier process has kept there. Of the files that systemd has
-// passed on, which bear the names that it knows them by, the others are returned.
+// New returns a Store with the DNS sockets that an earlier process kept. passed holds the files inherited from systemd,
+// under their systemd names; those that are not DNS sockets are returned as others.
 func New(notify Notify, passed []*os.File) (s *Store, others []*os.File) {
 	s = &Store{notify: notify, left: make(map[string]server), used: make(map[string]server)}
 	for _, file := range passed {
@@ -57,7 +56,7 @@ func New(notify Notify, passed []*os.File) (s *Store, others []*os.File) {
 			kept.streams = streams
 		}
 		s.left[file.Name()] = kept
-		_ = file.Close() // the sockets have descriptors of their own
+		_ = file.Close() // the sockets hold duplicates of the descriptor
 	}
 	return s, others
 }
@@ -83,15 +82,15 @@ func (s *Store) Take(sandboxID string) (net.PacketConn, net.Listener) {
 	return kept.packets, kept.streams
 }
 
-// Hold keeps open what an engine of this process has, which is about to be closed, for another one in this
-// process: with systemd and without.
+// Hold duplicates the sockets of an engine that is about to be closed, so that the next engine in this process can take
+// them. It works with or without systemd.
 func (s *Store) Hold() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, used := range s.used {
 		var held server
 		if file := duplicate(used.packets); file != nil {
-			held.packets, _ = net.FilePacketConn(file) // without it Take returns nothing, and the engine opens others
+			held.packets, _ = net.FilePacketConn(file) // on failure Take returns nothing, and the engine opens new sockets
 			_ = file.Close()
 		}
 		if file := duplicate(used.streams); file != nil {
@@ -105,7 +104,7 @@ func (s *Store) Hold() {
 	clear(s.used)
 }
 
-// duplicate returns another descriptor of a socket; nil if it is closed.
+// duplicate returns a duplicate of a socket's descriptor, or nil if the socket is closed.
 func duplicate(socket any) *os.File {
 	if s, ok := socket.(interface{ File() (*os.File, error) }); ok {
 		if file, err := s.File(); err == nil {
@@ -130,7 +129,7 @@ func (s *Store) Keep(sandboxID string, packets net.PacketConn, streams net.Liste
 			return cnm.E("keep a socket", cnm.Invalid, err)
 		}
 		controlErr := raw.Control(func(fd uintptr) {
-			// Without FDPOLL=0 systemd lets go of a socket that has an error.
+			// Without FDPOLL=0, systemd closes a stored socket that reports an error.
 			err = s.notify("FDSTORE=1\nFDPOLL=0\nFDNAME="+nameOf(sandboxID), rights(fd)...)
 		})
 		if err := errors.Join(controlErr, err); err != nil {
@@ -150,7 +149,7 @@ func (s *Store) Remove(sandboxID string) error {
 
 func (s *Store) remove(name string) error { return s.notify("FDSTOREREMOVE=1\nFDNAME=" + name) }
 
-// RemoveRest lets go of what has not been taken: the sockets of containers that are gone.
+// RemoveRest closes and removes the sockets that were not taken, whose containers are gone.
 func (s *Store) RemoveRest() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -161,12 +160,12 @@ func (s *Store) RemoveRest() error {
 	return errors.Join(errs...)
 }
 
-// drop closes what is left of a DNS server, here and in systemd. The caller holds the lock.
+// drop closes a DNS server's inherited sockets and removes them from systemd. The caller holds s.mu.
 func (s *Store) drop(name string) error {
 	kept := s.left[name]
 	delete(s.left, name)
 	if kept.packets != nil {
-		_ = kept.packets.Close() // nothing is lost
+		_ = kept.packets.Close() // no data can be lost
 	}
 	if kept.streams != nil {
 		_ = kept.streams.Close()

@@ -2,5 +2,5 @@
 
 package fdstore
 
-// rights is nothing: there is no systemd.
+// rights returns nil on systems without Unix sockets, which have no systemd.
 func rights(uintptr) []byte { return nil }

@@ -4,5 +4,5 @@ package fdstore
 
 import "syscall"
 
-// rights is the control message that passes a descriptor on.
+// rights returns the SCM_RIGHTS control message that passes a descriptor.
 func rights(fd uintptr) []byte { return syscall.UnixRights(int(fd)) }

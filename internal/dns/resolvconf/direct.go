@@ -8,11 +8,11 @@ import (
 // ResolvedPath is where systemd-resolved(8) lists its upstream servers.
 const ResolvedPath = "/run/systemd/resolve/resolv.conf"
 
-// Direct adapts a host's file to a container that has no embedded resolver and queries the servers
-// itself. It drops those that the container cannot reach. If none is left, it falls back as Docker
-// does: to the upstream servers of systemd-resolved if the file named its stub, and else to
-// Google Public DNS. resolved returns those upstream servers, and is called only if they are needed.
-// Servers that were given for the container stay as they are, and a file that names none gets none.
+// Direct adapts a host's resolv.conf for a container that has no embedded resolver and queries the servers itself. It
+// drops the servers that the container cannot reach. If none is left, it falls back as Docker does: to the upstream
+// servers of systemd-resolved if the file named its stub, or else to Google Public DNS. resolved returns those upstream
+// servers, and is called only if they are needed. Servers configured for the container are kept, and a file that names
+// no server gets none.
 func (f *File) Direct(ipv6 bool, resolved func() []netip.Addr) {
 	if f.given || len(f.Servers) == 0 {
 		return
@@ -43,7 +43,7 @@ func IsResolvedStub(a netip.Addr) bool {
 	return a == netip.AddrFrom4([4]byte{127, 0, 0, 53}) || a == netip.AddrFrom4([4]byte{127, 0, 0, 54})
 }
 
-// PublicServers are Docker's last resort, Google Public DNS.
+// PublicServers returns the addresses of Google Public DNS, which Docker uses as a last resort.
 func PublicServers(ipv6 bool) []netip.Addr {
 	servers := []netip.Addr{netip.MustParseAddr("8.8.8.8"), netip.MustParseAddr("8.8.4.4")}
 	if ipv6 {

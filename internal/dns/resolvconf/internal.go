@@ -9,18 +9,18 @@ import (
 	"time"
 )
 
-// External is a name server that the embedded resolver asks.
+// External is an upstream name server of the embedded resolver.
 type External struct {
 	Addr netip.Addr
 	// Host is true for a server that only the host's network namespace reaches: by its
 	// loopback, by one of its interfaces, or by an IP version that the container lacks.
 	Host bool
-	// Fallback is true for a server of the host that the container should reach. If it does
-	// not, the server may be asked from the host as well.
+	// Fallback is true for one of the host's servers that the container should be able to reach. If it cannot, the
+	// server may also be queried from the host.
 	Fallback bool
 }
 
-// String returns the address, and where to ask it from unless that is the container.
+// String returns the address, with a note if it is queried from the host.
 func (e External) String() string {
 	if e.Host {
 		return e.Addr.String() + " (from the host)"
@@ -28,38 +28,35 @@ func (e External) String() string {
 	return e.Addr.String()
 }
 
-// Outside is what the embedded resolver is to ask, and how.
+// Outside is the upstream configuration of the embedded resolver.
 type Outside struct {
-	// Servers are asked in this order; there may be none.
+	// Servers are queried in this order. The list may be empty.
 	Servers []External
-	// Timeout is the option timeout (resolv.conf(5)): how long clients wait for an answer; 0
-	// if nothing says so.
+	// Timeout is how long clients wait for an answer (the timeout option of resolv.conf(5)), or 0 if it is not set.
 	Timeout time.Duration
-	// Stream is the option use-vc: the servers are asked by TCP only.
+	// Stream is set by the use-vc option: the servers are queried only over TCP.
 	Stream bool
 }
 
-// Container is what the place of name servers depends on.
+// Container holds the facts that decide whether a name server is queried from the container or from the host.
 type Container struct {
-	// IPv4 and IPv6 say which versions of IP addresses the container has in its networks.
+	// IPv4 and IPv6 say which address families the container has in its networks.
 	IPv4, IPv6 bool
-	// Local reports whether an address is one of the host's own, whose packet filter may be
-	// closed to containers; nil stands for none.
+	// Local reports whether an address belongs to the host, whose firewall may block containers. If Local is nil, none
+	// does.
 	Local func(netip.Addr) bool
-	// Ours reports whether a server of the host's file is one that the daemon runs for the host. It is left out,
-	// because it answers for networks that the container is not on. Nil stands for none.
+	// Ours reports whether a server in the host's file is one that the daemon runs for the host. Such a server is
+	// omitted, because it answers for networks that the container is not on. If Ours is nil, none is.
 	Ours func(netip.Addr) bool
 }
 
-// Internal makes the embedded resolver, which listens on the given address in the
-// container, the only name server, and returns what it is to ask. It does not ask itself,
-// though the host's server on the same address is another one. A host's file without a
-// server means the one on its loopback, as libc has it.
+// Internal makes the embedded resolver, at the container address listener, the file's only name server, and returns the
+// resolver's upstreams. The resolver never forwards to itself, though it may to a host server on the same address. As
+// in libc, a host file without servers means the loopback.
 //
-// Options that say how the host finds names or asks its servers are left out, unless they
-// were given for the container. If no option sets ndots then, it is set to the value given,
-// which is not negative: names of containers have no dots, and the embedded resolver is to
-// see them as they are.
+// Options about how the host resolves names are dropped, unless they were given for the container. If no remaining
+// option sets ndots and the ndots argument is not negative, it is added: container names have no dots, and the resolver
+// should see them without a search domain.
 func (f *File) Internal(listener netip.Addr, ndots int, c Container) Outside {
 	out := f.manner()
 	servers := f.Servers
@@ -68,7 +65,7 @@ func (f *File) Internal(listener netip.Addr, ndots int, c Container) Outside {
 	}
 	for _, server := range servers {
 		if here := server.Unmap(); here.IsUnspecified() && !f.given {
-			// Programs, and libc, use this address for the machine itself.
+			// To libc and other programs, the unspecified address means the local machine.
 			server = loopback(here.Is4())
 		}
 		if !f.given && c.Ours != nil && c.Ours(server) {
@@ -102,8 +99,8 @@ func loopback(is4 bool) netip.Addr {
 	return netip.IPv6Loopback()
 }
 
-// fromHost reports whether only the host reaches a server. What was given for the container
-// means the container's own loopback and links, and no server of the host's.
+// fromHost reports whether a server must be queried from the host's namespace. A loopback or link-local server that was
+// given for the container refers to the container's own.
 func (f *File) fromHost(server netip.Addr, c Container) bool {
 	is4 := server.Unmap().Is4()
 	lacks := is4 && !c.IPv4 || !is4 && !c.IPv6
@@ -113,8 +110,7 @@ func (f *File) fromHost(server netip.Addr, c Container) bool {
 	return lacks || server.IsLoopback() || server.Zone() != "" || server.Unmap().IsLinkLocalUnicast() || c.Local != nil && c.Local(server)
 }
 
-// manner returns the options for asking servers: those given for the container, and the
-// host's where these say nothing.
+// manner returns the timeout and use-vc options. Those given for the container override the host's.
 func (f *File) manner() (out Outside) {
 	for _, option := range slices.Concat(f.replaced, f.Options) {
 		if value, ok := strings.CutPrefix(option, "timeout:"); ok {
@@ -127,15 +123,15 @@ func (f *File) manner() (out Outside) {
 	return out
 }
 
-// What resolv.conf(5) has for the options timeout, in seconds, and attempts.
+// The defaults and limit in resolv.conf(5) for the options timeout, in seconds, and attempts.
 const (
 	usualTimeout   = 5
 	longestTimeout = 30
 	usualAttempts  = 2
 )
 
-// dropHostOptions leaves out what a host's file says of its own names and servers, but for
-// more time than usual, which clients of the container need as well.
+// dropHostOptions removes the options that only suit the host's own names and servers. It keeps a timeout or attempts
+// above the default, which the container's clients need too.
 func (f *File) dropHostOptions(c Container) {
 	var kept []string
 	for _, option := range f.Options {
@@ -143,7 +139,7 @@ func (f *File) dropHostOptions(c Container) {
 		number, _ := strconv.Atoi(value)
 		switch {
 		case name == "ndots", name == "no-tld-query", name == "rotate", name == "use-vc",
-			name == "no-aaaa" && c.IPv6, // names of containers may have IPv6 addresses only
+			name == "no-aaaa" && c.IPv6, // containers may have only IPv6 addresses
 			name == "timeout" && number <= usualTimeout, name == "attempts" && number <= usualAttempts:
 			f.note("left out option %s: it is about the host's names and name servers", option)
 		default:

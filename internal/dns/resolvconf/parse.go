@@ -7,17 +7,16 @@ import (
 	"unicode"
 )
 
-// Parse reads a file as libc does: a keyword must start the line, the last of several
-// search or domain lines counts, and options add up. It never fails: a name server
-// that is no address, which libc passes over as well, is left out with a note. Comments
-// and lines that are not understood stay as they are; comments that Render made go.
+// Parse reads a resolv.conf as libc does: a keyword must start the line, the last search or domain line wins, and
+// options accumulate. It never fails: an invalid name server, which libc skips too, is dropped with a note. Comments
+// and unknown lines are kept, except the comments that Render wrote.
 func Parse(content []byte) File {
 	var f File
 	for line := range strings.SplitSeq(string(content), "\n") {
 		if strings.TrimSpace(line) == "" || strings.HasPrefix(line, mark) {
 			continue
 		}
-		// Only a blank or a tab ends a keyword.
+		// Only a space or a tab ends a keyword.
 		end := strings.IndexAny(line, " \t")
 		if end < 0 || !f.directive(line[:end], line[end:]) {
 			f.others = append(f.others, line)
@@ -26,7 +25,7 @@ func Parse(content []byte) File {
 	return f
 }
 
-// directive reports whether it knows the keyword. Without values it says nothing.
+// directive applies one line and reports whether its keyword is known. A line without values has no effect.
 func (f *File) directive(keyword, rest string) bool {
 	switch keyword {
 	case "nameserver":
@@ -47,8 +46,8 @@ func (f *File) directive(keyword, rest string) bool {
 	return true
 }
 
-// values splits what follows a keyword. libc knows no comment there and would search
-// in a domain "#"; that is never meant, so a comment becomes a line of its own.
+// values splits the text after a keyword. libc would treat a trailing comment as values, such as the search domain "#",
+// which is never intended, so the comment is moved to its own line.
 func (f *File) values(rest string) []string {
 	values := strings.Fields(rest)
 	if i := slices.IndexFunc(values, startsComment); i >= 0 {
@@ -76,7 +75,7 @@ func startsComment(text string) bool {
 	return strings.HasPrefix(text, "#") || strings.HasPrefix(text, ";")
 }
 
-// writable reports whether the address comes back as it is when it is written.
+// writable reports whether the address can be written to the file and parsed back unchanged.
 func writable(address netip.Addr) bool {
 	return address.IsValid() && !strings.ContainsFunc(address.Zone(), func(r rune) bool {
 		return unicode.IsSpace(r) || unicode.IsControl(r)

@@ -12,17 +12,16 @@ import (
 )
 
 const (
-	mark     = "# libnetwork: " // begins every line that Parse is to pass over
+	mark     = "# libnetwork: " // starts every line that Parse must skip
 	hashMark = mark + "hash "
 )
 
 // usedServers is MAXNS of resolv.conf(5).
 const usedServers = 3
 
-// Render returns the text of the file. Comments say that it was made from the source,
-// usually a path, what was changed, and what a reader may miss; the last one holds the
-// hash for Modified. The same file and source give the same text. Servers that are not
-// valid addresses are not written.
+// Render returns the file's text. Its comments name the source, usually a path, and list the changes and possible
+// surprises. The last one holds the hash for Modified. The output is deterministic. Invalid server addresses are
+// omitted.
 func (f *File) Render(source string) []byte {
 	var b bytes.Buffer
 	b.WriteString(mark + "made from " + oneLine(source) + "; if you change this file, it stays as you leave it\n")
@@ -54,9 +53,9 @@ func writeList(b *bytes.Buffer, keyword string, values []string) {
 	}
 }
 
-// Modified reports whether the content is not what Render returned: its user has
-// changed the file, or made it, and wants it to stay so. Line ends behind the hash do
-// not count, as an interrupted WriteFile may leave them.
+// Modified reports whether content differs from what Render produced, which means that the user has changed or created
+// the file and it must be left alone. Newlines after the hash are ignored, since an interrupted WriteFile may leave
+// them.
 func Modified(content []byte) bool {
 	i := bytes.LastIndex(content, []byte(hashMark))
 	if i < 0 {
@@ -70,9 +69,8 @@ func hash(content []byte) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// WriteFile writes the content of a resolv.conf, in place if the file exists: it may be
-// mounted into a container. A new one gets mode 0644. The kinds of errors are
-// Forbidden, Exhausted, Invalid (the path) and Internal.
+// WriteFile writes a resolv.conf. An existing file is rewritten in place, because it may be bind-mounted into a
+// container. A new one gets mode 0644. Errors have the kind Forbidden, Exhausted, Invalid (the path) or Internal.
 func WriteFile(path string, content []byte) error {
 	return atomicfile.Write(path, content, 0o644)
 }

@@ -1,18 +1,15 @@
-// Package resolvconf reads, changes and writes the resolv.conf of a container
-// (resolv.conf(5)).
+// Package resolvconf reads, changes and writes a container's resolv.conf (resolv.conf(5)).
 //
-// A File is read from the host's file or another origin, goes through a few changes,
-// each of which leaves a note, and is rendered:
+// A File is parsed from the host's file or another origin, changed, and rendered:
 //
 //	file := resolvconf.Parse(origin)
 //	file.DropLoopback()
 //	content := file.Render("/etc/resolv.conf")
 //
-// Comments in the text say where it came from and what was changed.
+// Comments in the output name its origin and each change.
 //
-// A resolv.conf has no place where two authors could write side by side, as libc takes
-// the last search line for all. So a file that its user has changed, which Modified
-// finds out by a hash in the last line, is the user's from then on.
+// A resolv.conf cannot be shared between two authors, since libc uses only the last search line. So once the user has
+// changed the file, which Modified detects by a hash in the last line, it is left alone.
 package resolvconf
 
 import (
@@ -25,29 +22,28 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// File is the content of a resolv.conf. The zero File is empty. A copy shares lists
-// with the original, but the methods never change a list that is shared.
+// File is the contents of a resolv.conf. The zero File is empty. A copy shares slices with the original, but the
+// methods never modify a shared slice.
 type File struct {
-	// Servers are the name servers, the first asked first. A link-local one has a
-	// zone, the interface behind which it is. libc uses the first three.
+	// Servers are the name servers, in query order. A link-local one has its interface as the zone. libc uses only the
+	// first three.
 	Servers []netip.Addr
 	// Search are the domains that short names are tried in.
 	Search []string
-	// Options are words of the options line, as "ndots:1".
+	// Options are the words of the options line, such as "ndots:1".
 	Options []string
 
-	others []string // comments and what this package does not interpret, verbatim
-	notes  []string // what was changed, for the reader of the file
-	given  bool     // the servers are meant for this container, not for its host
-	// chosen says the same of the options; replaced are those of the host then.
+	others []string // comments and unrecognised lines, verbatim
+	notes  []string // descriptions of the changes, for the file's reader
+	given  bool     // the servers were configured for this container, not inherited from the host
+	// chosen is set if the options were configured for this container. replaced then holds the host's.
 	chosen   bool
 	replaced []string
 }
 
-// Override replaces what is given for this container: each list that is not empty
-// takes the place of the file's. A single search domain "." stands for none. Elements
-// may hold several words. If one cannot be written, because it has a line break or
-// another control character, the error is Invalid and nothing is changed.
+// Override applies a container's own DNS settings: each non-empty list replaces the file's. A single search domain "."
+// means none. An element may hold several words. If one contains a newline or another control character, Override
+// returns Invalid and changes nothing.
 func (f *File) Override(servers []netip.Addr, search, options []string) error {
 	const op = "override resolv.conf"
 	if i := slices.IndexFunc(servers, func(a netip.Addr) bool { return !writable(a) }); i >= 0 {
@@ -81,7 +77,7 @@ func (f *File) Override(servers []netip.Addr, search, options []string) error {
 	return nil
 }
 
-// words splits elements at blanks.
+// words splits the elements at white space, and rejects control characters and comments.
 func words(elements []string) ([]string, error) {
 	var out []string
 	for _, element := range elements {
@@ -98,17 +94,15 @@ func words(elements []string) ([]string, error) {
 	return out, nil
 }
 
-// DropLoopback leaves out servers on the loopback, for containers with a network
-// namespace of their own: what the host's file means is the host's loopback, and theirs
-// is another. The same holds for 0.0.0.0 and ::, which stand for it. Servers that were given
-// for this container stay.
+// DropLoopback removes loopback servers, for a container with its own network namespace, which cannot reach the host's
+// loopback. It also removes 0.0.0.0 and ::, which mean the same. Servers that were given for this container are kept.
 func (f *File) DropLoopback() {
 	if !f.given {
 		f.drop("on the host's loopback, which the container cannot reach", isItself)
 	}
 }
 
-// isItself reports whether an address is that of the machine that uses it.
+// isItself reports whether an address is a loopback or unspecified one, which both mean the local machine.
 func isItself(a netip.Addr) bool { return a.IsLoopback() || a.Unmap().IsUnspecified() }
 
 // DropIPv6 leaves out IPv6 servers, for containers where IPv6 does not work.

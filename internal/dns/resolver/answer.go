@@ -6,24 +6,24 @@ import (
 	"github.com/miekg/dns"
 )
 
-// ownSize is the size of a datagram that we say we take, and the most that answers of our
-// own have: no fragments, on any way (DNS Flag Day 2020).
+// ownSize is the UDP payload size that we advertise, and the limit on our own answers. It avoids fragmentation on any
+// path (DNS Flag Day 2020).
 const ownSize = 1232
 
-// Pointer to the name of the question (RFC 1035, section 4.1.4).
+// toQuestion is a compression pointer to the question's name (RFC 1035, section 4.1.4).
 const toQuestion = 0xC000 | headerSize
 
-// builder makes an answer of our own.
+// builder builds an authoritative answer from a view.
 type builder struct {
 	out   []byte
-	limit int // in bytes, with place for an OPT record already taken off
+	limit int // in bytes, minus room for an OPT record
 	ttl   uint32
 	// tc is set when an answer did not fit.
 	tc bool
 }
 
-// localAnswer answers from a view, or reports that the question is not for it. The answer
-// takes the place of out, and has at most limit bytes.
+// localAnswer builds the answer to q from a view in out's buffer, in at most limit bytes. It reports false if the query
+// must be forwarded.
 func localAnswer(out []byte, q *query, v *View, ttl uint32, ra uint16, limit int) ([]byte, bool) {
 	if q.edns {
 		limit -= optSize
@@ -55,7 +55,7 @@ func localAnswer(out []byte, q *query, v *View, ttl uint32, ra uint16, limit int
 	case services != nil:
 		b.services(v, services)
 	case rcode == dns.RcodeSuccess && q.kind == dns.TypeANY:
-		// The answer of RFC 8482, section 4.2: a processor's name, and no system's.
+		// The HINFO answer to ANY from RFC 8482, section 4.2: CPU "RFC8482" and an empty OS.
 		b.record(toQuestion, dns.TypeHINFO, 1, []byte("\x07RFC8482\x00"))
 	case name != nil && q.kind == dns.TypePTR:
 		b.record(toQuestion, dns.TypePTR, 1, name)
@@ -69,8 +69,8 @@ func localAnswer(out []byte, q *query, v *View, ttl uint32, ra uint16, limit int
 	return b.out, true
 }
 
-// derived looks up names that follow from others: reverse names of addresses, and names
-// with underscores below a name that exists.
+// derived looks up the names that a view implies: reverse names of addresses, and names with underscore labels below a
+// known name.
 func derived(q *query, v *View) (name []byte, rcode int, known bool) {
 	if addr, ok := reverseAddr(q.name); ok {
 		name, inside := v.name(addr)
@@ -89,7 +89,7 @@ func derived(q *query, v *View) (name []byte, rcode int, known bool) {
 	return nil, 0, false
 }
 
-// record appends one to a section, and reports whether it fits.
+// record appends a resource record to a section, and reports whether it fit.
 func (b *builder) record(owner uint16, kind uint16, section int, data []byte) bool {
 	if len(b.out)+2+recordSize+len(data) > b.limit {
 		// The additional section is optional: it may be left out (RFC 2181, section 9).
@@ -106,8 +106,7 @@ func (b *builder) record(owner uint16, kind uint16, section int, data []byte) bo
 	return true
 }
 
-// addresses appends those of one family. It appends as many as fit, since some clients
-// never ask again by TCP.
+// addresses appends A or AAAA records. It includes as many as fit, since some clients never retry over TCP.
 func (b *builder) addresses(kind uint16, owner uint16, list *addresses, section int) {
 	size := len(list.packed) / list.count
 	first := list.turn()
@@ -144,7 +143,7 @@ func (b *builder) services(v *View, services []target) {
 	}
 }
 
-// refusal appends an answer without records.
+// refusal appends a reply that has the given rcode and no records.
 func refusal(out []byte, q *query, bits uint16, rcode int, why *reason) []byte {
 	out = q.appendReply(out, bits, rcode)
 	if q.edns {

@@ -11,23 +11,23 @@ import (
 	"github.com/miekg/dns"
 )
 
-// mostAttempts bounds the messages of a trip: each has room in the channel for answers.
+// mostAttempts limits the messages that one trip sends, so that the answer channel has room for all replies.
 const mostAttempts = 32
 
-// way is a route to an upstream: a namespace to ask from.
+// way is one route to an upstream server, that is, one namespace to query it from.
 type way struct {
 	upstream *Upstream
 	peer     *peer
-	// plain is set when messages go without an OPT record, and refused when that is because
-	// the last one with an OPT record got no answer of use.
+	// plain is set if queries are sent without an OPT record. refused is set if that is because the last query with one
+	// got no usable answer.
 	plain, refused bool
 	errors         int
 }
 
-// wayErrors is how many network errors end the use of a way in a trip.
+// wayErrors is the number of network errors after which a trip stops using a route.
 const wayErrors = 2
 
-// attempt is a message that was sent, or is being sent.
+// attempt is one query message sent to an upstream.
 type attempt struct {
 	exchange
 	server *server
@@ -35,15 +35,15 @@ type attempt struct {
 	line   *line // nil for TCP
 	sent   time.Time
 	edns   bool
-	// fresh is set when the line was made for this message.
+	// fresh is set if the socket was opened for this message.
 	fresh bool
-	// late is set when the next upstream has been asked since.
+	// late is set once the next upstream has been queried.
 	late bool
-	// part is the incomplete answer of a datagram, whose whole is now asked for by TCP.
+	// part is the truncated UDP answer that this attempt is fetching in full over TCP.
 	part *answer
 }
 
-// put sends the question to a server; the result will be among the answers.
+// put sends the query to a server by one route. The result arrives on t.answers.
 func (t *trip) put(ctx context.Context, s *server, w *way) {
 	if w.errors < wayErrors && w.upstream.barred(ctx) {
 		w.errors = wayErrors
@@ -61,7 +61,7 @@ func (t *trip) put(ctx context.Context, s *server, w *way) {
 	}
 }
 
-// send sends a datagram. It reports whether that is to be tried again, by another line.
+// send sends the query over UDP. It reports whether to retry on another socket.
 func (t *trip) send(ctx context.Context, x *attempt) (again bool) {
 	w := x.way
 	l, fresh, err := w.peer.line(ctx, *w.upstream, false)
@@ -83,7 +83,7 @@ func (t *trip) send(ctx context.Context, x *attempt) (again bool) {
 	return false
 }
 
-// stream asks by TCP, which takes a while to connect and has a goroutine for that.
+// stream sends the query over TCP, in a goroutine because connecting takes time.
 func (t *trip) stream(ctx context.Context, x *attempt) {
 	w, framed, question := *x.way, slices.Clone(t.framed), t.query.question
 	t.open = append(t.open, x)
@@ -93,18 +93,18 @@ func (t *trip) stream(ctx context.Context, x *attempt) {
 	})
 }
 
-// take returns the answer to a message if it is usable, and the server that sent it.
+// take handles a finished exchange. If its answer is usable, take returns it with the server that sent it.
 func (t *trip) take(ctx context.Context, e *exchange) (*answer, *server) {
 	at := slices.IndexFunc(t.open, func(x *attempt) bool { return &x.exchange == e })
 	if at < 0 {
-		return nil, nil // its line broke while it was sent, and sending returned that error
+		return nil, nil // its socket failed during the send, which already reported the error
 	}
 	x := t.open[at]
 	t.open = slices.Delete(t.open, at, at+1)
 	a, err := t.read(x)
 	if err != nil {
 		if x.line != nil && x.reply.err != nil && x.line.spent(err, x.fresh) {
-			// The line was open before, and was in error for what others have sent.
+			// The socket was reused, and its error came from an earlier query.
 			t.put(ctx, x.server, x.way)
 			return nil, nil
 		}
@@ -118,7 +118,7 @@ func (t *trip) take(ctx context.Context, e *exchange) (*answer, *server) {
 	x.way.peer.succeeded()
 	switch {
 	case x.edns && (a.rcode == dns.RcodeFormatError || a.rcode == dns.RcodeNotImplemented):
-		// A server that does not know EDNS says so in this way (RFC 6891, section 7).
+		// This is how a server without EDNS support responds (RFC 6891, section 7).
 		x.way.plain, x.way.refused = true, true
 		t.put(ctx, x.server, x.way)
 		return nil, nil
@@ -142,7 +142,7 @@ func (t *trip) take(ctx context.Context, e *exchange) (*answer, *server) {
 	return a, x.server
 }
 
-// whole asks by TCP for the complete answer.
+// whole retries a truncated answer over TCP.
 func (t *trip) whole(ctx context.Context, x *attempt, part *answer) {
 	if t.sent == mostAttempts {
 		t.cut = part
@@ -174,10 +174,10 @@ func (t *trip) read(x *attempt) (*answer, error) {
 	return a, nil
 }
 
-// errCut is why an answer with the TC bit is not enough.
+// errCut is returned when an upstream's answer is truncated and cannot be fetched in full over TCP.
 var errCut = errors.New("does not give the whole answer by TCP")
 
-// broken handles a network error, or an answer that made no sense.
+// broken handles a network error or a malformed answer.
 func (t *trip) broken(ctx context.Context, x *attempt, err error) {
 	if ctx.Err() != nil {
 		return
@@ -185,7 +185,7 @@ func (t *trip) broken(ctx context.Context, x *attempt, err error) {
 	t.note(x.way, err, time.Time{})
 	x.way.errors++
 	if x.part != nil && !x.edns && !x.way.refused && t.query.raw == nil {
-		// A datagram may be larger for clients that send an OPT record.
+		// Retry with an OPT record, which allows a larger UDP answer.
 		x.way.plain = false
 		t.put(ctx, x.server, x.way)
 	}
@@ -194,7 +194,7 @@ func (t *trip) broken(ctx context.Context, x *attempt, err error) {
 	}
 }
 
-// elsewhere asks a server by the routes that were not used yet.
+// elsewhere queries a server by all routes that were not tried yet.
 func (t *trip) elsewhere(ctx context.Context, s *server) {
 	for s.used < len(s.ways) {
 		s.used++
@@ -202,13 +202,12 @@ func (t *trip) elsewhere(ctx context.Context, s *server) {
 	}
 }
 
-// unreachable reports whether an error is of the route and not of the server: there may be
-// another route.
+// unreachable reports whether an error comes from the route rather than the server, so that another route may work.
 func unreachable(err error) bool {
 	for _, code := range []syscall.Errno{
 		syscall.ENETUNREACH, syscall.EHOSTUNREACH, syscall.ENETDOWN, syscall.EADDRNOTAVAIL, syscall.EAFNOSUPPORT,
-		syscall.EACCES, syscall.EPERM, // by a packet filter
-		syscall.ECONNREFUSED, // by a packet filter too, with its usual message
+		syscall.EACCES, syscall.EPERM, // dropped by a firewall
+		syscall.ECONNREFUSED, // also from a firewall that rejects with port unreachable
 	} {
 		if errors.Is(err, code) {
 			return true
@@ -217,8 +216,8 @@ func unreachable(err error) bool {
 	return false
 }
 
-// note counts a failure, and logs the first one of several. If one question found no
-// answer, that is no failure of a server that has answered others since it was sent.
+// note counts a failure, and logs when it marks the server as down. An unanswered query does not count against a server
+// that has answered others since it was sent.
 func (t *trip) note(w *way, err error, sent time.Time) {
 	f := t.forwarder
 	if errors.Is(err, context.DeadlineExceeded) {
@@ -235,8 +234,7 @@ func (t *trip) note(w *way, err error, sent time.Time) {
 	}
 }
 
-// forClient describes an error for a client without details of the host: a dialer's error
-// may have its paths.
+// forClient describes an error for a client. It omits details of the host, such as the paths in a dialer's error.
 func forClient(err error) string {
 	var code syscall.Errno
 	switch {

@@ -10,7 +10,7 @@ type Backend interface {
 	Forwarded(dns.RR)
 }
 
-// answerLocally answers from the view or the backend, or reports that the query is not for them.
+// answerLocally answers from the view or the backend. It reports false if the query must be forwarded.
 func (s *Server) answerLocally(out []byte, q *query, ra uint16, limit int) ([]byte, bool) {
 	if s.options.Backend == nil {
 		var view *View
@@ -40,7 +40,7 @@ func (s *Server) answerLocally(out []byte, q *query, ra uint16, limit int) ([]by
 	return append(out[:0], packed...), true
 }
 
-// reportForwarded shows an upstream's answer to the backend, if there is one.
+// reportForwarded passes the records of an upstream's answer to the backend, if there is one.
 func (s *Server) reportForwarded(message []byte) {
 	if s.options.Backend == nil {
 		return

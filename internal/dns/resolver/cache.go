@@ -7,16 +7,15 @@ import (
 	"time"
 )
 
-// A cache has parts, each with a lock: many more than there are processors, so that they
-// seldom meet, but not so many that a small cache is full in one part and empty in others.
+// The cache is split into shards with one lock each. There are many more shards than CPUs, to keep contention low, but
+// not so many that a small cache fills some while others are empty.
 const (
 	mostShards      = 64
 	entriesPerShard = 64
 )
 
-// cache keeps answers by question and upstreams. Which ones go when it is full is decided
-// by CLOCK: what was used since the hand came by last stays for another round, so that
-// reading takes no lock for itself.
+// cache stores answers by question and upstream list. It evicts with the CLOCK algorithm, in which an entry used since
+// the hand last passed survives another round, so that reads need no exclusive lock.
 type cache struct {
 	seed    maphash.Seed
 	shards  []shard
@@ -24,16 +23,16 @@ type cache struct {
 }
 
 type shard struct {
-	mu      sync.RWMutex // guards what follows; nothing waits under it
+	mu      sync.RWMutex // guards the fields below; never held while blocking
 	index   map[string]int
 	ring    []*cached
 	hand    int
 	bytes   int
-	entries int // the most
-	limit   int // of bytes
+	entries int // maximum number of entries
+	limit   int // maximum size in bytes
 }
 
-// cached is an answer in the ring.
+// cached is one cache entry.
 type cached struct {
 	key    string
 	answer *answer
@@ -41,7 +40,7 @@ type cached struct {
 	used   atomic.Bool
 }
 
-// newCache returns a cache for so many answers and bytes.
+// newCache returns a cache that holds at most entries answers and size bytes.
 func newCache(entries, size int) *cache {
 	number := min(max(entries/entriesPerShard, 1), mostShards)
 	c := &cache{seed: maphash.MakeSeed(), shards: make([]shard, number)}
@@ -57,7 +56,7 @@ func (c *cache) shard(key []byte) *shard {
 	return &c.shards[maphash.Bytes(c.seed, key)%uint64(len(c.shards))]
 }
 
-// get returns an answer that is still good, or nil. A nil cache has none.
+// get returns an unexpired answer, or nil. A nil cache is empty.
 func (c *cache) get(key []byte, now time.Time) *answer {
 	if c == nil {
 		return nil
@@ -71,7 +70,7 @@ func (c *cache) get(key []byte, now time.Time) *answer {
 	}
 	entry := s.ring[at]
 	if now.Sub(entry.answer.came) >= entry.answer.life {
-		return nil // evict will find it
+		return nil // expired; evict removes it later
 	}
 	if !entry.used.Load() {
 		entry.used.Store(true)
@@ -79,8 +78,7 @@ func (c *cache) get(key []byte, now time.Time) *answer {
 	return entry.answer
 }
 
-// put keeps an answer, in the place of one with the same key. An answer that would take
-// much of the room is not kept.
+// put stores an answer, replacing any with the same key. It skips an answer that would fill more than half a shard.
 func (c *cache) put(key string, a *answer) {
 	if c == nil || a.life <= 0 {
 		return
@@ -106,7 +104,7 @@ func (c *cache) put(key string, a *answer) {
 	}
 }
 
-// evict removes the answers that the hand finds unused or stale, but no new ones.
+// evict removes the next entry that is unused or expired, other than fresh.
 func (s *shard) evict(fresh *cached, now time.Time) {
 	for {
 		if s.hand >= len(s.ring) {
@@ -129,7 +127,7 @@ func (s *shard) evict(fresh *cached, now time.Time) {
 	}
 }
 
-// usage returns how many answers there are, and the bytes that they take.
+// usage returns the number of cached answers and their size in bytes.
 func (c *cache) usage() (entries, size int) {
 	if c == nil {
 		return 0, 0

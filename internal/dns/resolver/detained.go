@@ -11,8 +11,8 @@ func whyDetained() *reason {
 	return &reason{code: dns.ExtendedErrorCodeNetworkError, text: "the container's own firewall or route stops the query; give it a server with --dns"}
 }
 
-// permitted returns the upstreams that may be asked for the client. It runs before a flight begins, because flights to the host's
-// upstreams and their failures are shared with other clients.
+// permitted returns the upstreams that may be queried for the client. It runs before a query is sent, because in-flight
+// queries to the host's upstreams, and their failures, are shared with other clients.
 func (s *Server) permitted(upstreams []Upstream) []Upstream {
 	fromHost := func(u Upstream) bool { return u.Key == "" }
 	if s.options.Detained == nil || !slices.ContainsFunc(upstreams, fromHost) || !s.options.Detained(s.ctx) {

@@ -7,31 +7,31 @@ import (
 	"time"
 )
 
-// flight is a question under way, for all clients that ask it.
+// flight is an upstream query in progress, shared by all clients that ask the same question.
 type flight struct {
 	done   chan struct{}
 	answer *answer // set when done is closed
 }
 
-// upstreamSet is a list of upstreams with what stands for it in keys of the cache.
+// upstreamSet is a list of upstreams, and its hash for use in cache keys.
 type upstreamSet struct {
 	list []Upstream
 	id   [16]byte
 }
 
-// newUpstreamSet copies the list.
+// newUpstreamSet returns the set for a copy of list.
 func newUpstreamSet(list []Upstream) *upstreamSet {
 	s := &upstreamSet{list: append([]Upstream(nil), list...)}
 	var text []byte
 	for _, u := range list {
 		text = fmt.Appendf(text, "%q %s\n", u.Key, u.Address)
 	}
-	sum := sha256.Sum256(text) // so that no two lists have the same
+	sum := sha256.Sum256(text) // collision-resistant, so that different lists never share answers
 	copy(s.id[:], sum[:])
 	return s
 }
 
-// is reports whether the set is that of a list.
+// is reports whether the set holds the same upstreams as list.
 func (s *upstreamSet) is(list []Upstream) bool {
 	if s == nil || len(s.list) != len(list) {
 		return false
@@ -48,7 +48,7 @@ func (s *upstreamSet) is(list []Upstream) bool {
 // maxKey is the most bytes that appendKey appends.
 const maxKey = 16 + 3 + maxName
 
-// appendKey appends what equal questions to equal upstreams have in common.
+// appendKey appends the cache key for a query to a set of upstreams.
 func appendKey(out []byte, s *upstreamSet, q *query) []byte {
 	out = append(out, s.id[:]...)
 	bits := byte(q.flags>>8)&1 | byte(q.flags)&(bitAD|bitCD)
@@ -60,20 +60,18 @@ func appendKey(out []byte, s *upstreamSet, q *query) []byte {
 	return append(out, q.name...)
 }
 
-// load is how many questions a server has under way; the forwarder's lock guards it.
+// load counts one Server's upstream queries in flight. The forwarder's mu guards it.
 type load struct{ inFlight int }
 
-// admits reports whether a server may put another question. It may always have a few under
-// way, and beyond them less than half of what is free: however many others ask as much as
-// they can, there is room for one that has not asked yet.
+// admits reports whether a Server may start another upstream query. Each may always have a few in flight, and beyond
+// that less than half of the free capacity, so that busy servers always leave room for an idle one.
 func (f *Forwarder) admits(l *load) bool {
 	free := f.options.MaxInFlight - int(f.inFlight.Load())
 	return l.inFlight < max(reservedInFlight, free/2)
 }
 
-// ask begins to find an answer, or joins the search for it that is under way. If key is
-// empty the question is asked apart. A nil flight means that there are too many
-// questions, or that the forwarder is closed.
+// ask starts an upstream query, or joins an identical one in flight. A query with an empty key is never shared. ask
+// returns nil if too many are in flight or the forwarder is closed.
 func (f *Forwarder) ask(key []byte, q *query, upstreams []Upstream, of *load) *flight {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -90,7 +88,7 @@ func (f *Forwarder) ask(key []byte, q *query, upstreams []Upstream, of *load) *f
 	}
 	fl := &flight{done: make(chan struct{})}
 	if len(key) > 0 {
-		// The answer may have come since it was looked for.
+		// The answer may have been cached since the caller checked.
 		if a := f.cache.get(key, time.Now()); a != nil {
 			fl.answer = a
 			close(fl.done)

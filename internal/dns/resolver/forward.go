@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// What zero values of [ForwarderOptions] stand for.
+// Defaults for zero values in [ForwarderOptions].
 const (
 	defaultCacheSize   = 10_000
 	defaultCacheBytes  = 8 << 20
@@ -23,45 +23,40 @@ const (
 	defaultMaxSockets  = 1024
 )
 
-// clientTimeout is how long clients wait for an answer, if nothing else is said
-// (resolv.conf(5), timeout). Most then ask a second time.
+// clientTimeout is how long clients wait for an answer by default (resolv.conf(5), timeout). Most then retry once.
 const clientTimeout = 5 * time.Second
 
-// reservedInFlight is how many questions each server may have under way, whatever others
-// have.
+// reservedInFlight is how many upstream queries each Server may have in flight, regardless of the others.
 const reservedInFlight = 16
 
 var errClosed = errors.New("resolver is closed")
 
-// Upstream is a name server outside, and where it is asked from.
+// Upstream is an external name server, and the namespace that it is queried from.
 type Upstream struct {
-	// Address is the server's, with its port.
+	// Address is the server's IP address and port.
 	Address netip.AddrPort
-	// Dial connects to Address; the network is udp or tcp. Nil stands for a net.Dialer.
-	// It must heed the context.
+	// Dial connects to Address over "udp" or "tcp", and must honour the context. Nil means a plain net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Key names the place that Dial connects from, as different network namespaces get
-	// different answers from one address. Upstreams of the same Key and Address share
-	// sockets and answers, so Dial must be equivalent for them. A container can forge the
-	// answers that arrive in its namespace: two containers must not have a key in common,
-	// except for what is asked from the host.
+	// Key identifies the namespace that Dial connects from, since different namespaces get different answers from one
+	// address. Upstreams with the same Key and Address share sockets and answers, so their Dial must be equivalent. A
+	// container can forge the answers in its namespace, so two containers must not share a key, except for queries from
+	// the host.
 	Key string
-	// Fallback is the same server, asked from another place: at once if it cannot be reached
-	// from here, and there as well if it is silent. Nil stands for no such place.
+	// Fallback, if not nil, is the same server queried from another namespace. It is used at once if the server is
+	// unreachable from this one, and in addition if the server is silent.
 	Fallback *Upstream
 	// Barred, if set on a Fallback, is called before each message to it, and reports whether that must not be sent.
 	Barred func(context.Context) bool
 	// Uncached keeps the answers out of the cache, if this is the first upstream.
 	Uncached bool
-	// Stream makes the server be asked by TCP only.
+	// Stream makes all queries to the server use TCP.
 	Stream bool
-	// Timeout is how long clients wait for an answer (resolv.conf(5), timeout); 0 stands for 5
-	// seconds. If it is longer, the bounds of ForwarderOptions grow with it, and if it is less
-	// than 4 seconds, the next upstream is asked after half of it.
+	// Timeout is how long clients wait for an answer (resolv.conf(5), timeout); 0 means 5 seconds. A longer one scales
+	// up the time limits in ForwarderOptions. Below 4 seconds, the next upstream is queried after half of it.
 	Timeout time.Duration
 }
 
-// stretch returns how many times as long as usual the clients of these upstreams wait.
+// stretch returns the factor, at least 1, by which the longest client timeout of these upstreams exceeds the default.
 func stretch(upstreams []Upstream) float64 {
 	longest := clientTimeout
 	for _, u := range upstreams {
@@ -72,72 +67,65 @@ func stretch(upstreams []Upstream) float64 {
 
 // ForwarderOptions tune a forwarder. The zero value is usable.
 type ForwarderOptions struct {
-	// CacheSize is how many answers are kept; 0 stands for 10000, and less than 0 for
-	// none at all.
+	// CacheSize is the maximum number of cached answers. 0 means 10000, and a negative value turns the cache off.
 	CacheSize int
-	// CacheBytes bounds the memory of the answers kept; 0 stands for 8 MiB. An answer that
-	// takes more than some hundredth of it is not kept.
+	// CacheBytes limits the cache's memory; 0 means 8 MiB. An answer larger than about a hundredth of that is not
+	// cached.
 	CacheBytes int
-	// MaxTTL bounds how long an answer is kept, whatever it says; 0 stands for an hour.
+	// MaxTTL limits how long an answer is cached, regardless of its TTL; 0 means an hour.
 	MaxTTL time.Duration
-	// Timeout is after how long without an answer the next upstream is asked, or the same
-	// one again; 0 stands for 2 seconds. What the others answer later still counts.
+	// Timeout is how long to wait for an answer before querying the next upstream, or the same one again; 0 means 2
+	// seconds. Late answers are still accepted.
 	Timeout time.Duration
-	// Attempts is how often an upstream that does not answer is asked, after all the
-	// others have been; 0 stands for 5.
+	// Attempts is how many rounds of queries a silent upstream gets, each after all the others; 0 means 5.
 	Attempts int
-	// Wait is how long a client waits for an answer before it gets an error; 0 stands for
-	// 4.5 seconds: most clients wait for 5, and shall get the reason before they give up.
-	// The question stays under way, so that a client that asks again, as most do, finds what
-	// has come.
+	// Wait is how long a client waits before it gets an error; 0 means 4.5 seconds, so that clients learn the reason
+	// before their usual timeout of 5. The upstream query continues, so a client that retries, as most do, gets any
+	// answer that arrived.
 	Wait time.Duration
-	// Deadline bounds the time that a question is under way; 0 stands for twice Wait.
+	// Deadline limits the total time of an upstream query; 0 means twice Wait.
 	Deadline time.Duration
-	// MaxInFlight bounds the different questions that are under way at a time; 0 stands
-	// for 4096. Each takes a goroutine and a few KiB. One server may have 16 of them in any
-	// case, and otherwise less than half of what the others leave. Further questions fail.
+	// MaxInFlight limits the distinct upstream queries in flight; 0 means 4096. Each takes a goroutine and a few KiB.
+	// One Server may always have 16, and otherwise less than half of the free capacity. Further queries fail.
 	MaxInFlight int
-	// MaxSockets bounds the sockets to all upstreams; 0 stands for 1024. Beyond it each
-	// upstream may still have one for UDP and one for TCP.
+	// MaxSockets limits the sockets to all upstreams; 0 means 1024. Beyond it each upstream may still have one for UDP
+	// and one for TCP.
 	MaxSockets int
-	// Log gets the failures; nil means no log.
+	// Log receives failures. If it is nil, nothing is logged.
 	Log *slog.Logger
 }
 
-// ForwarderStatistics count since NewForwarder, but for what there is now.
+// ForwarderStatistics holds a Forwarder's counters since NewForwarder, and its current usage.
 type ForwarderStatistics struct {
-	// Asked counts the questions put to upstreams; Shared those that joined an equal one
-	// that was under way.
+	// Asked counts the queries forwarded to upstreams, and Shared those that joined an identical one in flight.
 	Asked, Shared int64
-	// Sent counts messages to upstreams: more than Asked, as some ask again.
+	// Sent counts the messages sent to upstreams, including retries.
 	Sent int64
-	// Timeouts counts tries without an answer, Errors those with a network error or an
-	// answer that made no sense.
+	// Timeouts counts attempts without an answer, and Errors those with a network error or a malformed answer.
 	Timeouts, Errors int64
-	// Strays counts messages that answer no question under way: they were late, or forged.
+	// Strays counts received messages that match no pending query, because they were late or forged.
 	Strays int64
-	// Failed counts questions that no upstream answered, or all refused, Limited those
-	// that were not put as there were too many.
+	// Failed counts queries that every upstream ignored or refused, and Limited those rejected because too many were in
+	// flight.
 	Failed, Limited int64
-	// Hits and Misses count what was looked for among the answers kept, Evicted those
-	// that made room for others.
+	// Hits and Misses count cache lookups, and Evicted the entries removed to make room.
 	Hits, Misses, Evicted int64
-	// Entries and Bytes are the answers kept now, and about their memory.
+	// Entries and Bytes are the cache's current number of answers and approximate size.
 	Entries, Bytes int
-	// InFlight are the questions under way, and Sockets the sockets open, now.
+	// InFlight and Sockets are the current numbers of upstream queries and open sockets.
 	InFlight, Sockets int64
 }
 
-// Forwarder asks upstreams for all containers of a host.
+// Forwarder forwards DNS queries to upstream servers, and caches the answers, for all containers of a host.
 type Forwarder struct {
 	options ForwarderOptions
 	cache   *cache
 
-	ctx    context.Context // done when the forwarder is to end
+	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc
 	group  sync.WaitGroup // all goroutines
 
-	mu      sync.Mutex // guards what follows; nothing is sent or received under it
+	mu      sync.Mutex // guards the fields below; never held during I/O
 	closed  bool
 	flights map[string]*flight
 	peers   map[peerKey]*peer
@@ -147,7 +135,7 @@ type Forwarder struct {
 	inFlight, sockets                             atomic.Int64
 }
 
-// NewForwarder returns a forwarder. Nothing runs before it is asked.
+// NewForwarder returns a Forwarder. It starts no goroutines until the first query.
 func NewForwarder(o ForwarderOptions) *Forwarder {
 	setDefault(&o.CacheSize, defaultCacheSize)
 	setDefault(&o.CacheBytes, defaultCacheBytes)
@@ -175,9 +163,8 @@ func setDefault[T int | time.Duration](value *T, standard T) {
 	}
 }
 
-// Close ends the forwarder, its sockets and the questions under way, and waits for that.
-// Servers that use it fail what they would ask. Closing it again does nothing. The error
-// is always nil.
+// Close closes the sockets, cancels the queries in flight and waits for them. Servers that use the Forwarder then fail
+// all external queries. Close is idempotent and always returns nil.
 func (f *Forwarder) Close() error {
 	f.mu.Lock()
 	f.closed = true
@@ -188,10 +175,9 @@ func (f *Forwarder) Close() error {
 	return nil
 }
 
-// Forget closes the sockets of all upstreams with a Key, and fails what is asked by them.
-// Open sockets keep a network namespace alive, so it is to be called when that shall go,
-// after the servers that ask from there were closed. Without it sockets are closed after
-// 10 to 20 seconds without a question.
+// Forget closes the sockets of all upstreams with the given Key, and fails their pending queries. Open sockets keep a
+// network namespace alive, so call it before deleting one, after closing the servers that query from it. Otherwise
+// sockets close after 10 to 20 idle seconds.
 func (f *Forwarder) Forget(key string) {
 	f.forget(func(k peerKey) bool { return k.key == key }, errClosed)
 }
@@ -258,7 +244,7 @@ func (f *Forwarder) peer(u Upstream) *peer {
 	return p
 }
 
-// cached returns an answer that is kept, or nil.
+// cached returns a cached answer or nil, and counts the hit or miss.
 func (f *Forwarder) cached(key []byte, now time.Time) *answer {
 	if f.cache == nil {
 		return nil

@@ -15,9 +15,9 @@ import (
 // Gate decides which names are forwarded for one client, and sees the answers before the client does. Names are in lower case
 // without a final dot, and unusual bytes in them are escaped with a backslash.
 type Gate interface {
-	// Ask must not block.
+	// Ask returns the verdict for a name. It must not block.
 	Ask(name string) Verdict
-	// Answered gets each answer that has records. After an error the client gets SERVFAIL.
+	// Answered is called with each answer that has records. If it returns an error, the client gets SERVFAIL.
 	Answered(Answer) error
 }
 
@@ -28,7 +28,7 @@ type Answer struct {
 	Type string
 	// Records are the CNAME chain of the name and the addresses at its end.
 	Records []Resolved
-	// Forgeable says that it came through the client's namespace, where the client can answer itself.
+	// Forgeable is set if the answer came through the client's namespace, where the client could have forged it.
 	Forgeable bool
 }
 
@@ -36,15 +36,15 @@ type Answer struct {
 type Verdict struct {
 	// Refused queries get NXDOMAIN, after which libc tries its next search domain. It would not after REFUSED.
 	Refused bool
-	// Trusted ones go to Options.TrustedUpstreams.
+	// Trusted queries go to Options.TrustedUpstreams.
 	Trusted bool
-	// PreferTrusted ones do so too if all their upstreams are servers that the host is known to reach.
+	// PreferTrusted queries go to Options.TrustedUpstreams if the host is known to reach all of their usual upstreams.
 	PreferTrusted bool
-	// Bare ones lose all records and EDNS options beside the question, which could carry data out.
+	// Bare queries are stripped of all extra records and EDNS options, which could smuggle data out.
 	Bare bool
-	// Undecided, unless it is nil, makes the query wait. The gate is asked again when it is closed.
+	// Undecided, if not nil, makes the query wait until the channel is closed. The gate is then asked again.
 	Undecided <-chan struct{}
-	// Lenient ends that wait after lenientWait, and forwards the query. Otherwise it fails when the client's time is over.
+	// Lenient forwards an undecided query after lenientWait. Otherwise it fails at the client's timeout.
 	Lenient bool
 }
 
@@ -61,11 +61,12 @@ type Resolved struct {
 // longestChain bounds the CNAME records that are followed.
 const longestChain = 16
 
-// probeName exists nowhere (RFC 6761 section 6.4), and is refused to every client with a gate.
+// probeName is a name that cannot exist (RFC 6761 section 6.4). Every client with a gate is refused it, with the reason
+// whyRefused.
 const probeName, whyRefused = "egress-probe.invalid", "no egress policy allows this name"
 
-// Probe asks the DNS server at a connection for a name that does not exist, and reports whether a gate has answered. If none has, the
-// error is nil only if another server has.
+// Probe queries the DNS server on conn for a name that does not exist, and reports whether a Gate refused it. If gated
+// is false, a nil error means that an ungated server answered.
 func Probe(ctx context.Context, conn net.Conn) (gated bool, _ error) {
 	query := new(dns.Msg).SetQuestion(probeName+".", dns.TypeA).SetEdns0(ownSize, false)
 	reply, _, err := (&dns.Client{Timeout: clientTimeout}).ExchangeWithConnContext(ctx, query, &dns.Conn{Conn: conn})
@@ -83,11 +84,11 @@ func plainName(name string) string { return strings.ToLower(strings.TrimSuffix(n
 
 // text returns the name as a Gate gets it.
 func (q *query) text() string {
-	name, _, _ := dns.UnpackDomainName(q.name, 0) // parse has checked it
+	name, _, _ := dns.UnpackDomainName(q.name, 0) // parse has validated the name
 	return plainName(name)
 }
 
-// gated is outside for a query with a gate.
+// gated is like outside, but first asks the query's gate.
 func (s *Server) gated(out []byte, q *query, upstreams []Upstream, stream bool) ([]byte, *waiter) {
 	v := Verdict{Refused: true}
 	if name := q.text(); name != probeName {
@@ -111,7 +112,7 @@ func (s *Server) gated(out []byte, q *query, upstreams []Upstream, stream bool) 
 	return nil, w
 }
 
-// admitted returns the upstreams for a verdict, or else the answer.
+// admitted applies a verdict to a query. It returns the upstreams to use, or the answer if the query is not forwarded.
 func (s *Server) admitted(q *query, v Verdict, usual []Upstream) ([]Upstream, *answer) {
 	if v.Refused {
 		a := failure(q, &reason{code: dns.ExtendedErrorCodeBlocked, text: whyRefused})
@@ -133,7 +134,7 @@ func (s *Server) admitted(q *query, v Verdict, usual []Upstream) ([]Upstream, *a
 	return usual, nil
 }
 
-// failedFor counts an answer that no upstream was asked for.
+// failedFor counts a query that was refused or failed without being forwarded.
 func (s *Server) failedFor(a *answer) {
 	if a.rcode == dns.RcodeNameError {
 		s.refused.Add(1)
@@ -142,7 +143,8 @@ func (s *Server) failedFor(a *answer) {
 	}
 }
 
-// decide waits for the gate's verdict. It returns the answer, unless the waiter has a flight then or the server has ended.
+// decide waits for the gate's verdict, and then starts the upstream query in w.flight. It returns an answer if the
+// query is not forwarded, and nil if it is or the server has closed.
 func (s *Server) decide(w *waiter, late <-chan time.Time) *answer {
 	q, v := &w.query, w.verdict
 	patience := time.After(lenientWait)
@@ -179,7 +181,8 @@ func (s *Server) decide(w *waiter, late <-chan time.Time) *answer {
 	return nil
 }
 
-// throughGate returns an upstream's answer once the query's gate has seen it.
+// throughGate shows an upstream's answer to the query's gate. It returns the answer, or SERVFAIL if the gate rejects
+// it.
 func (s *Server) throughGate(message []byte, q *query) []byte {
 	var reply dns.Msg
 	if counts(message)[1] == 0 || reply.Unpack(message) != nil {

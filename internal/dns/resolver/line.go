@@ -11,67 +11,67 @@ import (
 	"time"
 )
 
-// Bounds of a line. An attacker who wants to forge answers can find out a port that is used
-// for long (RFC 5452, section 9), and a port for each question is expensive: the dialer may
-// have to enter a namespace. So a port serves a few dozen questions or seconds.
+// Limits on an upstream socket. An attacker who wants to forge answers can discover a long-lived port (RFC 5452,
+// section 9), but a port per query is expensive, since the dialer may have to enter a namespace. So a port serves a few
+// dozen queries or a few seconds.
 const (
-	linePort    = 64               // questions by one port
-	lineAge     = 5 * time.Second  // of a port
-	lineIdle    = 10 * time.Second // without a question, then it is closed
-	lineWrite   = 2 * time.Second  // for one message by TCP
-	linePending = 128              // questions at a time
+	linePort    = 64               // queries per UDP port
+	lineAge     = 5 * time.Second  // lifetime of a UDP port
+	lineIdle    = 10 * time.Second // idle time before a socket is closed
+	lineWrite   = 2 * time.Second  // write timeout for one TCP message
+	linePending = 128              // concurrent queries per socket
 )
 
-// replySize is how many bytes of a datagram are read: more than we offer to take in any
-// question. A datagram that fills it was cut.
+// replySize is the UDP read buffer size, larger than any payload size that we advertise. A datagram that fills it was
+// truncated.
 const replySize = 4096
 
-// Reasons why a line is closed or cannot be used.
+// Errors for an upstream socket that is closed or full.
 var (
 	errLineClosed = errors.New("connection is closed")
 	errLineBusy   = errors.New("too many concurrent queries")
 )
 
-// line is a connected socket to an upstream, on which several questions can be under way.
+// line is a connected socket to an upstream, which can carry several queries at once.
 type line struct {
 	peer   *peer
 	conn   net.Conn
 	stream bool // TCP, with a length before each message
 	born   time.Time
 
-	write sync.Mutex // of a stream, held for a message
+	write sync.Mutex // held while writing a TCP message
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	pending map[uint16]*exchange
 	asked   int
-	used    time.Time // last
-	retired bool      // gets no more questions
-	err     error     // why it is closed
+	used    time.Time // time of the last query
+	retired bool      // accepts no more queries
+	err     error     // why the socket was closed
 }
 
-// exchange is a question under way.
+// exchange is a pending query on an upstream socket.
 type exchange struct {
 	id       uint16
 	question []byte
-	reply    reply            // set when done gets the exchange
-	done     chan<- *exchange // has room for it
+	reply    reply            // set before the exchange is sent on done
+	done     chan<- *exchange // buffered, so that sending never blocks
 }
 
-// finish delivers the result of the question. It is called once.
+// finish delivers the query's result. It is called once.
 func (e *exchange) finish(r reply) {
 	e.reply = r
 	e.done <- e
 }
 
-// reply is a message, which belongs to the receiver, or the reason why there is none.
+// reply is an upstream's message, which the receiver owns, or an error.
 type reply struct {
 	msg []byte
 	err error
-	// cut is true if more was sent than the message has.
+	// cut is true if the datagram was larger than the read buffer.
 	cut bool
 }
 
-// begin registers a question under an unpredictable ID (RFC 5452, section 9.2).
+// begin registers a query under an unpredictable ID (RFC 5452, section 9.2).
 func (l *line) begin(e *exchange) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -98,11 +98,11 @@ func (l *line) begin(e *exchange) error {
 	return nil
 }
 
-// end forgets a question, whether answered or not.
+// end unregisters a query, whether or not it was answered.
 func (l *line) end(e *exchange) {
 	l.mu.Lock()
 	if l.pending[e.id] == e {
-		// An ID is free from the answer on, and another question may have it by now.
+		// An ID is free once it is answered, so another query may have it by now.
 		delete(l.pending, e.id)
 	}
 	done := l.retired && len(l.pending) == 0
@@ -112,7 +112,7 @@ func (l *line) end(e *exchange) {
 	}
 }
 
-// retire allows no further questions, and closes the line after the last one's end.
+// retire stops new queries on the socket, and closes it after the last pending one.
 func (l *line) retire() {
 	l.mu.Lock()
 	l.retired = true
@@ -123,7 +123,7 @@ func (l *line) retire() {
 	}
 }
 
-// start sends a question. The message has room for its length before it; its ID is set here.
+// start sets the query's ID and sends it. framed has two bytes for the TCP length before the message.
 func (l *line) start(e *exchange, framed []byte) error {
 	if err := l.begin(e); err != nil {
 		return err
@@ -137,23 +137,22 @@ func (l *line) start(e *exchange, framed []byte) error {
 	return err
 }
 
-// spent reports whether a question that failed is to be asked again on another line,
-// because the fault was not the upstream's. Fresh means that the line was made for this
-// question.
+// spent reports whether a failed query should be retried on another socket, because the upstream was not at fault.
+// fresh means that the socket was opened for this query.
 func (l *line) spent(err error, fresh bool) bool {
 	switch {
 	case errors.Is(err, errLineBusy) && !l.stream:
-		return true // others have used its port up meanwhile
+		return true // other queries used up the port meanwhile
 	case fresh || errors.Is(err, errLineBusy) || errors.Is(err, errClosed):
 		return false
 	}
-	// A line that was open may have been closed by the other side meanwhile, or be in error
-	// for what was sent before (RFC 7766, section 6.2.4).
+	// A reused socket may have been closed by the server, or hold an error from an earlier query (RFC 7766, section
+	// 6.2.4).
 	l.close(err)
 	return true
 }
 
-// load returns how many questions are under way; ok is false if no more should be.
+// load returns the number of pending queries. ok is false if the socket should get no more.
 func (l *line) load(now time.Time) (pending int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -161,7 +160,7 @@ func (l *line) load(now time.Time) (pending int, ok bool) {
 	return len(l.pending), l.err == nil && !l.retired && !old
 }
 
-// send sends a message; there is room for its length before it.
+// send writes a message. framed has two bytes for the TCP length before it.
 func (l *line) send(framed []byte) error {
 	if !l.stream {
 		_, err := l.conn.Write(framed[2:])
@@ -177,7 +176,7 @@ func (l *line) send(framed []byte) error {
 	return err
 }
 
-// close ends the line and fails what is under way. The first reason counts.
+// close closes the socket and fails its pending queries. Only the first call has an effect.
 func (l *line) close(why error) {
 	l.mu.Lock()
 	if l.err != nil {
@@ -195,7 +194,7 @@ func (l *line) close(why error) {
 	}
 }
 
-// read hands out answers until the line is closed.
+// read delivers answers to their queries until the socket is closed.
 func (l *line) read() {
 	var buffer []byte
 	if !l.stream {
@@ -214,15 +213,14 @@ func (l *line) read() {
 	}
 }
 
-// busy reports whether the line must stay open: questions are under way, or it may be used
-// again.
+// busy reports whether the socket must stay open, because it has pending queries or may be used again.
 func (l *line) busy() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.pending) > 0 || !l.retired && time.Since(l.used) < lineIdle
 }
 
-// receive reads a message. It is asked again only if nothing was read of one.
+// receive reads one message. It returns a timeout, which may be retried, only if no part of a message was read.
 func (l *line) receive(buffer []byte) ([]byte, error) {
 	if err := l.conn.SetReadDeadline(time.Now().Add(lineIdle)); err != nil {
 		return nil, err
@@ -245,8 +243,8 @@ func (l *line) receive(buffer []byte) ([]byte, error) {
 	return msg, nil
 }
 
-// deliver gives a message to the question that it answers. A message that answers none is
-// dropped: it may be late, or forged (RFC 5452, section 9.1).
+// deliver passes a message to the query that it answers. A message that matches none is late or forged, and is dropped
+// (RFC 5452, section 9.1).
 func (l *line) deliver(msg []byte, cut bool) {
 	if len(msg) >= headerSize && flags(msg)&bitQR != 0 && flags(msg)&opcodeMask == 0 {
 		l.mu.Lock()

@@ -8,72 +8,66 @@ import (
 	"sync/atomic"
 )
 
-// Record gives addresses to a name.
+// Record maps a name to addresses.
 type Record struct {
-	// Name is what clients ask for, as "web" or "web.frontend", with or without a final
-	// dot. There are no escapes: a backslash is a backslash. Upper and lower case are
-	// the same (RFC 4343). A name that no message can hold, because a label is empty or
-	// has more than 63 bytes or all have more than 255 (RFC 1035, section 2.3.4), is
-	// left out.
+	// Name is the DNS name, such as "web" or "web.frontend", with or without a final dot. It has no escapes, and is
+	// case-insensitive (RFC 4343). A name is ignored if it has an empty label, a label over 63 bytes, or more than 255
+	// bytes in all (RFC 1035, section 2.3.4).
 	Name string
-	// Addrs are the addresses, of both families. Several records of one name add up, in
-	// their order, each address once. Without any the name exists and has no address.
-	// Zones are left out, since messages have no place for them.
+	// Addrs are the name's addresses, of both families. Several records for one name are merged in order, without
+	// duplicates. If there are none, the name exists without addresses. Zones are dropped, since DNS cannot carry them.
 	Addrs []netip.Addr
-	// Reverse makes Name what these addresses are called. If several records say so of
-	// an address, the first does.
+	// Reverse makes Name the answer to PTR queries for these addresses. If several records claim an address, the first
+	// wins.
 	Reverse bool
 }
 
-// Service is a port of a service, published as SRV records (RFC 2782). Their owner is
-// _Port._Proto.Name, priority is 0 and weight 1, as all targets are alike.
+// Service is a service's port, published as SRV records (RFC 2782) under _Port._Proto.Name. All targets have priority 0
+// and weight 1.
 type Service struct {
-	// Name is the service's, as "web".
+	// Name is the service's name, such as "web".
 	Name string
-	// Port is the port's name, and Proto the protocol's, as "http" and "tcp", both
-	// without an underscore.
+	// Port and Proto name the port and the protocol, such as "http" and "tcp", without an underscore.
 	Port, Proto string
-	// Number is the port's.
+	// Number is the port number.
 	Number uint16
-	// Targets are the names of the containers that serve. The answer has the addresses of
-	// those that the view knows.
+	// Targets are the names of the service's containers. An answer includes the addresses of those that the view knows.
 	Targets []string
 }
 
-// Names are the names, services and prefixes of one network, or of one container alone.
-// They never change. A nil Names is empty.
+// Names holds the DNS names, services and prefixes of one network, or the private ones of one container. It is
+// immutable. A nil Names is empty.
 type Names struct {
-	nodes    map[string]*node      // by lower-case name, as on the wire
-	reverse  map[netip.Addr][]byte // names, as on the wire
+	nodes    map[string]*node      // by lower-case name in wire format
+	reverse  map[netip.Addr][]byte // PTR names in wire format
 	prefixes []netip.Prefix
 }
 
-// node is what a name stands for.
+// node holds the records of one name.
 type node struct {
 	v4, v6   addresses
 	services []target
 }
 
-// addresses are all of one family.
+// addresses holds a name's addresses of one family.
 type addresses struct {
-	packed []byte // one after the other
+	packed []byte // the addresses' bytes, concatenated
 	count  int
-	// next is which one goes first next time. Families take turns apart: clients ask for
-	// both in turn, and with two addresses would always get the same one first.
+	// next is the round-robin counter. Each family has its own: clients query both in turn, so with a shared counter
+	// and two addresses they would always get the same one first.
 	next atomic.Uint32
 }
 
 // target is an SRV record.
 type target struct {
 	port uint16
-	name []byte // as on the wire
-	key  string // of its node
+	name []byte // in wire format
+	key  string // the target's key in Names.nodes
 }
 
-// NewNames returns names for the records, in their order, and the services. An address in
-// one of the prefixes that has no name gets the answer that it does not exist, and is not
-// asked outside. It takes time and memory in proportion to what it is given, and keeps
-// none of it.
+// NewNames builds a Names from the records, in order, and the services. A reverse query for an unnamed address in one
+// of the prefixes gets NXDOMAIN instead of being forwarded. NewNames takes linear time and memory, and does not retain
+// its arguments.
 func NewNames(records []Record, services []Service, prefixes []netip.Prefix) *Names {
 	reverse := 0
 	for _, r := range records {
@@ -103,19 +97,19 @@ func NewNames(records []Record, services []Service, prefixes []netip.Prefix) *Na
 		n.prefixes = append(n.prefixes, p.Masked())
 	}
 	for _, node := range n.nodes {
-		// Names are built anew at each change: if all began with the first address, it
-		// would get more queries than the others.
+		// Start at a random address. Names are rebuilt on each change, so the first address would otherwise get more
+		// traffic.
 		node.v4.next.Store(rand.Uint32())
 		node.v6.next.Store(rand.Uint32())
 	}
 	return n
 }
 
-// namesBuilder makes names. A network with a thousand containers is built again at each
-// change, so nodes are allocated together, and names only if they are kept.
+// namesBuilder builds a Names with few allocations, because a network with a thousand containers is rebuilt on each
+// change. Nodes are allocated together, and names only if they are kept.
 type namesBuilder struct {
 	*Names
-	slab   []node // has room for all
+	slab   []node // preallocated for all nodes
 	buffer [maxName]byte
 }
 
@@ -157,7 +151,7 @@ func (n *namesBuilder) addService(s Service) {
 	}
 }
 
-// node returns the node of a name, made if need be.
+// node returns the node for a name, and creates it if needed.
 func (n *namesBuilder) node(wire []byte) *node {
 	var buffer [maxName]byte
 	key := lower(append(buffer[:0], wire...))
@@ -182,7 +176,7 @@ func (a *addresses) add(addr netip.Addr) {
 	a.count++
 }
 
-// turn returns the index of the address that goes first this time.
+// turn returns the round-robin index of the address to list first.
 func (a *addresses) turn() int {
 	if a.count < 2 {
 		return 0
@@ -205,17 +199,16 @@ func (a *addresses) appendTo(out []netip.Addr) []netip.Addr {
 	return out
 }
 
-// View is what one container sees: names of its own, and those of the networks that it
-// is in. It never changes. A nil View is empty.
+// View holds the names that one container can resolve: its private ones, and those of its networks. It is immutable. A
+// nil View is empty.
 type View struct {
 	layers []*Names
 }
 
-// NewView returns a view of private names over those of networks, in their order. It
-// copies pointers only; any of them may be nil.
+// NewView layers private names over those of the networks, in order. It copies only pointers, any of which may be nil.
 //
-// What the first layer has of a name and a type counts: a name with IPv4 addresses in the
-// first network and both in the second gets those of the first, and IPv6 from the second.
+// For each name and record type, the first layer that has records wins. A name with IPv4 addresses in the first network
+// and both families in the second gets IPv4 from the first and IPv6 from the second.
 func NewView(private *Names, networks ...*Names) *View {
 	v := &View{layers: make([]*Names, 0, 1+len(networks))}
 	for _, n := range append([]*Names{private}, networks...) {
@@ -226,8 +219,8 @@ func NewView(private *Names, networks ...*Names) *View {
 	return v
 }
 
-// each calls fn with the nodes of a name, from the first layer on, until it returns
-// false, and reports whether there is any.
+// each calls fn with a name's node in each layer, in order, until it returns false. It reports whether any layer has
+// the name.
 func (v *View) each(key []byte, fn func(*node) bool) bool {
 	known := false
 	if v == nil {
@@ -244,12 +237,12 @@ func (v *View) each(key []byte, fn func(*node) bool) bool {
 	return known
 }
 
-// knows reports whether a name is there, whatever it has.
+// knows reports whether a name exists, with or without records.
 func (v *View) knows(key []byte) bool {
 	return v.each(key, func(*node) bool { return false })
 }
 
-// addresses returns those of one family, or nil, and whether the name is known.
+// addresses returns a name's addresses of one family, or nil, and whether the name exists.
 func (v *View) addresses(key []byte, six bool) (found *addresses, known bool) {
 	if v == nil {
 		return nil, false
@@ -280,8 +273,8 @@ func (v *View) services(key []byte) (found []target) {
 	return found
 }
 
-// name returns what an address is called, as on the wire. If it is not called anything,
-// inside reports whether it is in a network of the view.
+// name returns an address's PTR name in wire format. If it has none, inside reports whether the address is in one of
+// the view's networks.
 func (v *View) name(addr netip.Addr) (name []byte, inside bool) {
 	if v == nil {
 		return nil, false
@@ -301,9 +294,8 @@ func (v *View) name(addr netip.Addr) (name []byte, inside bool) {
 	return nil, false
 }
 
-// Lookup returns the addresses of a name, IPv4 first, each family beginning with another
-// one each time, and whether the view has the name at all. A miss allocates no memory.
-// The name may end with a dot.
+// Lookup returns a name's addresses, IPv4 first and each family rotated round-robin, and whether the name exists. A
+// miss does not allocate. The name may end with a dot.
 func (v *View) Lookup(name string) (addrs []netip.Addr, known bool) {
 	var buffer [maxName]byte
 	key, ok := appendName(buffer[:0], name)
@@ -321,15 +313,14 @@ func (v *View) Lookup(name string) (addrs []netip.Addr, known bool) {
 	return addrs, known
 }
 
-// LookupAddr returns what an address is called, without a final dot, or "". If it is not
-// called anything, inside reports whether it is in a network of the view, so that no
-// server outside is to be asked.
+// LookupAddr returns an address's name without a final dot, or "". If it has none, inside reports whether the address
+// is in one of the view's networks, so that the query must not be forwarded.
 func (v *View) LookupAddr(addr netip.Addr) (name string, inside bool) {
 	wire, inside := v.name(addr.Unmap().WithZone(""))
 	return nameText(wire), inside
 }
 
-// Target is a container that serves a service.
+// Target is the container and port that an SRV record points to.
 type Target struct {
 	// Name has no final dot.
 	Name string
@@ -350,9 +341,8 @@ func (v *View) LookupService(name string) []Target {
 	return out
 }
 
-// reverseAddr reads the address out of a lower-case name below in-addr.arpa (RFC 1035,
-// section 3.5) or ip6.arpa (RFC 3596, section 2.5). Names of parts of an address, and
-// those that are written in any other way, are not one.
+// reverseAddr parses a lower-case name below in-addr.arpa (RFC 1035, section 3.5) or ip6.arpa (RFC 3596, section 2.5).
+// It reports false for partial addresses and non-canonical spellings.
 func reverseAddr(name []byte) (netip.Addr, bool) {
 	const tail4, tail6 = "\x07in-addr\x04arpa\x00", "\x03ip6\x04arpa\x00"
 	switch {
@@ -382,7 +372,7 @@ func reverseAddr(name []byte) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// nibble reads a label of one hexadecimal digit; over 15 if it is none.
+// nibble parses a label of one hexadecimal digit. It returns 16 for any other label.
 func nibble(label []byte) byte {
 	switch digit := label[1]; {
 	case label[0] != 1:
@@ -394,7 +384,7 @@ func nibble(label []byte) byte {
 	return 16
 }
 
-// decimal reads a label of 0 to 255, and returns how many bytes it takes; 0 if it is none.
+// decimal parses a label with a number from 0 to 255. size is the number of bytes read, or 0 for any other label.
 func decimal(labels []byte) (value byte, size int) {
 	if len(labels) == 0 {
 		return 0, 0

@@ -12,22 +12,21 @@ import (
 	"time"
 )
 
-// Bounds of what is kept of an upstream.
+// Limits and timers for each upstream.
 const (
-	peerPorts   = 4  // UDP sockets at a time, with those that are used up
-	peerStreams = 2  // TCP connections at a time
-	peerBusy    = 32 // questions on each line before there is another one
-	// peerReserved lines of each kind may be there however many sockets others have.
+	peerPorts   = 4  // UDP sockets, including retired ones
+	peerStreams = 2  // TCP connections
+	peerBusy    = 32 // pending queries per socket before another is opened
+	// peerReserved is how many sockets of each kind an upstream may have regardless of the global limit.
 	peerReserved = 1
-	// peerFailures in a row make an upstream one to ask last, for peerDown: one lost
-	// datagram is not the server's fault, and a server that comes back is soon asked
-	// again.
+	// peerFailures is the number of consecutive failures after which an upstream is queried last, for peerDown. One
+	// lost datagram is not the server's fault, and a server that recovers is soon used again.
 	peerFailures = 2
 	peerDown     = 5 * time.Second
-	// peerPlain is how long a server that did not answer what has an OPT record gets none:
-	// a lost datagram looks the same, and a router may be replaced.
+	// peerPlain is how long EDNS stays off for a server that ignored a query with an OPT record. It expires because a
+	// lost datagram looks the same, and a router may be replaced.
 	peerPlain = 10 * time.Minute
-	// peersKept is how many upstreams may be known before those out of use are forgotten.
+	// peersKept is the number of known upstreams at which unused ones are forgotten.
 	peersKept = 256
 )
 
@@ -43,28 +42,28 @@ type peerKey struct {
 	address netip.AddrPort
 }
 
-// peer is an upstream, with its lines and its health.
+// peer holds an upstream's sockets and health.
 type peer struct {
 	forwarder *Forwarder
 	address   string
 	udp, tcp  pool
 
-	mu       sync.Mutex // guards what follows
-	failures int        // in a row
+	mu       sync.Mutex // guards the fields below
+	failures int        // consecutive failures
 	heard    time.Time  // when it last answered
-	probe    time.Time  // when to find out whether it is back
-	plain    time.Time  // until when it gets no OPT record
+	probe    time.Time  // when to check whether it has recovered
+	plain    time.Time  // until when EDNS is off for it
 }
 
-// pool are lines of one kind.
+// pool holds an upstream's UDP or TCP sockets.
 type pool struct {
-	// dial is held while a line is made: other questions wait, since they may be able to
-	// use the new line.
+	// dial is a lock held while a socket is opened. Other queries wait for it, since they may be able to use the new
+	// socket.
 	dial chan struct{}
 
 	mu    sync.Mutex
-	lines []*line // with those that are retired
-	gone  error   // why there will be no more
+	lines []*line // including retired ones
+	gone  error   // set once the pool is closed
 }
 
 func newPeer(f *Forwarder, address netip.AddrPort) *peer {
@@ -80,7 +79,7 @@ func (p *peer) pool(stream bool) *pool {
 	return &p.udp
 }
 
-// pick returns a line that is not busy, if one is there, and whether there may be another.
+// pick returns the least busy usable socket, or nil, and whether another should be opened.
 func (p *pool) pick(most int) (found *line, more bool) {
 	now := time.Now()
 	var old []*line
@@ -106,7 +105,7 @@ func (p *pool) pick(most int) (found *line, more bool) {
 	return found, more || found == nil
 }
 
-// line returns a line for a question; fresh is true if it was made for it.
+// line returns a socket for a query. fresh is true if it was opened for this query.
 func (p *peer) line(ctx context.Context, u Upstream, stream bool) (l *line, fresh bool, err error) {
 	pool, most := p.pool(stream), peerPorts
 	if stream {
@@ -139,7 +138,7 @@ func (p *peer) line(ctx context.Context, u Upstream, stream bool) (l *line, fres
 	return made, true, err
 }
 
-// connect makes a line.
+// connect opens a socket to the upstream and starts its reader.
 func (p *peer) connect(ctx context.Context, u Upstream, stream bool) (*line, error) {
 	f := p.forwarder
 	if f.sockets.Add(1) > int64(f.options.MaxSockets) && p.pool(stream).size() >= peerReserved {
@@ -178,7 +177,7 @@ func (p *pool) size() int {
 	return len(p.lines)
 }
 
-// add keeps a line, unless the pool is closed and would never close it.
+// add adds a socket to the pool. It fails if the pool is closed, since nothing would close the socket then.
 func (p *pool) add(l *line) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -188,7 +187,7 @@ func (p *pool) add(l *line) error {
 	return p.gone
 }
 
-// remove forgets a line that is closed.
+// remove removes a closed socket from its pool.
 func (p *peer) remove(l *line) {
 	pool := p.pool(l.stream)
 	pool.mu.Lock()
@@ -199,7 +198,7 @@ func (p *peer) remove(l *line) {
 	}
 }
 
-// close ends all lines, and lets no more be made.
+// close closes all sockets and prevents new ones.
 func (p *peer) close(why error) {
 	for _, pool := range []*pool{&p.udp, &p.tcp} {
 		pool.mu.Lock()
@@ -212,7 +211,7 @@ func (p *peer) close(why error) {
 	}
 }
 
-// prune lets no more lines be made if there are none, and reports that.
+// prune closes the peer if it has no sockets, and reports whether it did.
 func (p *peer) prune() bool {
 	p.udp.mu.Lock()
 	defer p.udp.mu.Unlock()
@@ -225,8 +224,8 @@ func (p *peer) prune() bool {
 	return true
 }
 
-// ask sends a question and returns the answer as it came. The message has room for its
-// length before it; its ID is set here.
+// ask sends a query and returns the raw answer. It sets the message's ID. framed has two bytes for the TCP length
+// before the message.
 func (p *peer) ask(ctx context.Context, u Upstream, framed, question []byte, stream bool) reply {
 	for {
 		l, fresh, err := p.line(ctx, u, stream)
@@ -244,7 +243,7 @@ func (p *peer) ask(ctx context.Context, u Upstream, framed, question []byte, str
 	}
 }
 
-// ask sends a question by this line and waits for the answer.
+// ask sends a query on this socket and waits for the answer.
 func (l *line) ask(ctx context.Context, framed, question []byte) reply {
 	answers := make(chan *exchange, 1)
 	e := &exchange{question: question, done: answers}
@@ -260,15 +259,15 @@ func (l *line) ask(ctx context.Context, framed, question []byte) reply {
 	}
 }
 
-// succeeded notes that the upstream answers.
+// succeeded records that the upstream has answered.
 func (p *peer) succeeded() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.failures, p.heard = 0, time.Now()
 }
 
-// failed notes that the upstream does not answer, unless it has answered anything since
-// the given time, and reports whether that is new.
+// failed records a failure, unless the upstream has answered anything since the given time. It reports whether this
+// failure marks the upstream as down.
 func (p *peer) failed(since time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -282,8 +281,7 @@ func (p *peer) failed(since time.Time) bool {
 	return p.failures == peerFailures
 }
 
-// state reports whether to ask the upstream in its turn, and if not, whether it is time to
-// find out if it is back.
+// state reports whether the upstream is considered up, and if not, whether it is time to probe it.
 func (p *peer) state(now time.Time) (up, probe bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -297,14 +295,14 @@ func (p *peer) state(now time.Time) (up, probe bool) {
 	return false, true
 }
 
-// refusesEDNS notes that the upstream answers only what has no OPT record.
+// refusesEDNS records that the upstream answers only queries without an OPT record.
 func (p *peer) refusesEDNS() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.plain = time.Now().Add(peerPlain)
 }
 
-// takesEDNS reports whether a message with an OPT record may find an answer.
+// takesEDNS reports whether the upstream may be sent queries with an OPT record.
 func (p *peer) takesEDNS(now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -9,29 +9,27 @@ import (
 	"github.com/miekg/dns"
 )
 
-// answer is an upstream's answer, or says that there was none. It never changes once it
-// is made, as clients and the cache use it together.
+// answer is an upstream's answer, or the failure to get one. It is immutable, because clients and the cache share it.
 type answer struct {
-	wire  []byte   // the message, without what is in opt
-	opt   []byte   // the upstream's OPT record as it came, nil if there was none
-	ttls  []uint16 // where times to live are in wire
-	end   int      // of the question in wire
-	rcode int      // with the bits that the OPT record has
-	// verbatim is true of an answer that is passed on with its OPT record and all.
+	wire  []byte   // the message, without its OPT record
+	opt   []byte   // the upstream's raw OPT record, or nil
+	ttls  []uint16 // offsets of the TTL fields in wire
+	end   int      // offset of the question's end in wire
+	rcode int      // including the extended bits from the OPT record
+	// verbatim is true if the answer is passed on unchanged, including its OPT record.
 	verbatim bool
-	// failed is true if no upstream answered, and this says so.
+	// failed is true for the SERVFAIL that is generated when no upstream answered.
 	failed bool
-	// life is how long it can be kept since it came; 0 is not at all.
+	// life is how long after came the answer may be cached. Zero means not at all.
 	life time.Duration
 	came time.Time
 }
 
-// size is about the memory that the answer takes.
+// size returns the approximate memory that the answer uses, in bytes.
 func (a *answer) size() int { return len(a.wire) + len(a.opt) + 2*len(a.ttls) + 256 }
 
-// sameQuestion reports whether a message has the question that was asked; the case of
-// letters may differ (RFC 4343). A server that cannot read a question, or will not, may
-// leave it out.
+// sameQuestion reports whether a reply repeats the question, ignoring case (RFC 4343). An error reply may omit the
+// question.
 func sameQuestion(msg, question []byte) bool {
 	switch counts(msg)[0] {
 	case 0:
@@ -52,13 +50,13 @@ func sameQuestion(msg, question []byte) bool {
 	return bytes.Equal(got[name:], question[name:]) && equalFold(got[:name], question[:name])
 }
 
-// equalFold compares names as they are on the wire.
+// equalFold compares two names in wire format, ignoring ASCII case.
 func equalFold(a, b []byte) bool {
 	for i, c := range a {
 		if c == b[i] {
 			continue
 		}
-		// Letters differ in one bit, and nothing else that differs in it counts as equal.
+		// The two cases of a letter differ in one bit. Other bytes must match exactly.
 		if letter := c | 0x20; c^b[i] != 0x20 || letter < 'a' || letter > 'z' {
 			return false
 		}
@@ -66,12 +64,11 @@ func equalFold(a, b []byte) bool {
 	return true
 }
 
-// parseAnswer makes an answer of an upstream's message to a question, which it has as
-// sameQuestion says. It copies what it keeps.
+// parseAnswer parses an upstream's reply, which must have passed sameQuestion. It copies the data that it keeps.
 func parseAnswer(msg, question []byte, verbatim bool) (*answer, error) {
 	a := &answer{rcode: int(flags(msg) & rcodeMask), verbatim: verbatim, came: time.Now()}
 	if counts(msg)[0] == 0 {
-		// The client needs its question back. There are no records, whatever is counted.
+		// Put the question back for the client, and ignore the record counts.
 		a.wire = append(slices.Clip(bytes.Clone(msg[:4])), 0, 1, 0, 0, 0, 0, 0, 0)
 		a.wire = append(a.wire, question...)
 		a.end = len(a.wire)
@@ -81,7 +78,7 @@ func parseAnswer(msg, question []byte, verbatim bool) (*answer, error) {
 	facts := facts{kind: binary.BigEndian.Uint16(question[len(question)-4:])}
 	number := counts(msg)
 	off, opt := a.end, rr{}
-	kept := number[3] // of the additional section
+	kept := number[3] // number of additional records to keep
 	for section := 1; section < len(number); section++ {
 		for i := range number[section] {
 			record, err := recordAt(msg, off)
@@ -96,9 +93,8 @@ func parseAnswer(msg, question []byte, verbatim bool) (*answer, error) {
 				}
 				opt, kept = record, i
 			case record.kind == dns.TypeTSIG || opt.end > 0 && !verbatim:
-				// A signature's time to live is none. What follows the OPT record will
-				// go: it may, being additional, and names in it may point to places
-				// that are about to move.
+				// A TSIG record has no real TTL. Records after the OPT record are dropped, which is allowed for
+				// additional records: their compression pointers could refer to offsets that are about to move.
 			default:
 				a.ttls = append(a.ttls, uint16(record.fixed+4))
 				facts.add(msg, section, record)
@@ -127,14 +123,14 @@ func (a *answer) negative() bool {
 	return a.rcode == dns.RcodeNameError || a.rcode == dns.RcodeSuccess && counts(a.wire)[1] == 0
 }
 
-// facts decide how long an answer may be kept.
+// facts collects the properties of an answer that decide how long it may be cached.
 type facts struct {
-	kind     uint16 // that was asked for
-	any      bool   // there is a record
-	ttl      uint32 // the least
-	positive bool   // there is an answer of the kind asked for
+	kind     uint16 // the query's record type
+	any      bool   // a record was seen
+	ttl      uint32 // the lowest TTL
+	positive bool   // the answer section has a record of the query's type
 	soa      bool
-	minimum  uint32 // of the SOA record
+	minimum  uint32 // the SOA record's MINIMUM field
 }
 
 func (f *facts) add(msg []byte, section int, r rr) {
@@ -155,13 +151,12 @@ func (f *facts) add(msg []byte, section int, r rr) {
 	}
 }
 
-// failureLife is how long it is remembered that a question found no answer, the least
-// that RFC 9520, section 3.2, allows; RFC 2308, section 7.1, has 5 minutes as the most.
+// failureLife is how long a failure is cached: the minimum of RFC 9520, section 3.2. RFC 2308, section 7.1, allows up
+// to 5 minutes.
 const failureLife = time.Second
 
-// life returns how long an answer may be kept by what it says. The answer that a name or
-// record does not exist is kept as long as the SOA record says, and not at all without
-// one (RFC 2308, section 5).
+// life returns how long an answer may be cached. A negative answer is cached as long as its SOA record says, and not at
+// all without one (RFC 2308, section 5).
 func (f *facts) life(rcode int, truncated bool) time.Duration {
 	switch {
 	case truncated:
@@ -176,7 +171,7 @@ func (f *facts) life(rcode int, truncated bool) time.Duration {
 	return 0
 }
 
-// failure is the answer to a question that no upstream answered.
+// failure returns a SERVFAIL answer with the reason as an Extended DNS Error.
 func failure(q *query, why *reason) *answer {
 	a := &answer{rcode: dns.RcodeServerFailure, failed: true, life: failureLife, came: time.Now()}
 	a.wire = q.appendReply(nil, bitRA, a.rcode)
@@ -186,8 +181,7 @@ func failure(q *query, why *reason) *answer {
 	return a
 }
 
-// appendTo makes the answer that a client gets, in at most limit bytes. It takes the place
-// of out.
+// appendTo renders the answer for one client into the empty buffer out, in at most limit bytes.
 func (a *answer) appendTo(out []byte, q *query, limit int, now time.Time) []byte {
 	out = append(out, a.wire...)
 	binary.BigEndian.PutUint16(out, q.id)
@@ -215,7 +209,7 @@ func (a *answer) appendTo(out []byte, q *query, limit int, now time.Time) []byte
 	}
 	cut := len(out)+room > limit
 	if cut {
-		// Options are the first to go, and an OPT record comes back if one has gone.
+		// Drop the EDNS options first. A plain OPT record is added back below.
 		opt, room = nil, 0
 		if q.edns {
 			room = optSize
@@ -235,9 +229,8 @@ func (a *answer) appendTo(out []byte, q *query, limit int, now time.Time) []byte
 	return out
 }
 
-// truncate cuts a message after the last record that fits, for clients that make do with
-// a part. If it is one of an answer that is missing, the TC bit says so; what is
-// additional may lack (RFC 2181, section 9).
+// truncate cuts a message after the last record that fits, for clients that accept a partial answer. It sets the TC bit
+// unless only additional records are lost (RFC 2181, section 9).
 func truncate(msg []byte, question, limit int) []byte {
 	number := counts(msg)
 	off := question

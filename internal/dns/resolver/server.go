@@ -14,71 +14,67 @@ import (
 	"github.com/miekg/dns"
 )
 
-// What zero values of [Options] stand for.
+// Defaults for zero values in [Options].
 const (
 	defaultTTL            = time.Second
 	defaultMaxConcurrent  = 1024
 	defaultMaxConnections = 64
 )
 
-// Options say what a server answers. View is required.
+// Options configures a Server. View is required.
 type Options struct {
-	// View returns what the container sees. It is called once for each query, from
-	// several goroutines, and must not block: it is meant to read an atomic pointer.
+	// View returns the names that the container can resolve. It is called concurrently, once per query, and must not
+	// block: it should just load an atomic pointer.
 	View func() *View
-	// ViewOf, if set, returns what a client with this address sees in place of View; nil for clients that see View.
+	// ViewOf, if set, returns the view for a client address. If it returns nil, View is used.
 	ViewOf func(client netip.Addr) *View
 	// Backend, if set, replaces View.
 	Backend Backend
-	// TTL is the time to live of answers from the view, in whole seconds, rounded up; 0
-	// stands for one second, and less than 0 for none. A name may move to another
-	// container at any time, and asking again costs a client microseconds.
+	// TTL is the TTL of local answers, rounded up to whole seconds. 0 means one second, and a negative value means
+	// zero. It is short because a name may move to another container at any time, and a query costs only microseconds.
 	TTL time.Duration
-	// Upstreams returns the servers to ask for what the view does not have, the first
-	// first. It is called for each query as View is; the list must not be changed after
-	// it was returned. If it is empty, or nil, nothing is asked outside, and such
-	// questions get SERVFAIL: libc then tries its next search domain, which it does not
-	// after REFUSED, and NXDOMAIN would be wrong from a server that does not know all
-	// names.
+	// Upstreams returns, in order, the servers for names that are not in the view. It is called like View, and the
+	// returned slice must not be modified afterwards. Without upstreams such queries get SERVFAIL: libc then tries its
+	// next search domain, which it does not after REFUSED, and NXDOMAIN would be wrong from a server that does not know
+	// all names.
 	Upstreams func() []Upstream
-	// Gate, if set, returns the gate for what a client asks outside; nil if it has none. It is called as View is.
+	// Gate, if set, returns the Gate for a client's external queries, or nil if it has none. It is called like View.
 	Gate func(client netip.Addr) Gate
-	// TrustedUpstreams are Upstreams, asked so that the client cannot forge their answers. Nil stands for Upstreams.
+	// TrustedUpstreams returns the upstreams, queried so that the client cannot forge their answers. If it is nil,
+	// Upstreams is used.
 	TrustedUpstreams func() []Upstream
 	// SplitDomains, if set, returns domains in lower case and without a final dot. Queries for names in them go to
 	// SplitUpstreams, which must be trusted, unless there are no Upstreams at all. Both are called as Upstreams is.
 	SplitDomains   func() []string
 	SplitUpstreams func() []Upstream
-	// Detained, if set, reports whether the client's own firewall or routes keep its queries from leaving. Upstreams without a Key
-	// are not asked for it then. It is called for each such query that the cache does not answer.
+	// Detained, if set, reports whether the client's own firewall or routes block its outgoing queries. If so, only
+	// upstreams with a Key are queried for it. It is called for each such query that the cache does not answer.
 	Detained func(context.Context) bool
-	// Forwarder asks them; it is not closed with the server. Nil stands for no upstreams.
+	// Forwarder queries the upstreams. It is not closed with the Server. If it is nil, nothing is forwarded.
 	Forwarder *Forwarder
-	// MaxConcurrent bounds the queries that wait for upstreams; 0 stands for 1024. Each
-	// takes a goroutine and a few KiB. More get SERVFAIL at once.
+	// MaxConcurrent limits the queries that wait for upstreams; 0 means 1024. Each takes a goroutine and a few KiB.
+	// Further queries get SERVFAIL at once.
 	MaxConcurrent int
-	// MaxConnections bounds the TCP connections at a time; 0 stands for 64. More are
-	// closed at once.
+	// MaxConnections limits the concurrent TCP connections; 0 means 64. Further ones are closed at once.
 	MaxConnections int
-	// Log gets the failures; nil means no log.
+	// Log receives failures. If it is nil, nothing is logged.
 	Log *slog.Logger
 }
 
-// Statistics count since Serve, but for what there is now.
+// Statistics holds a Server's counters since Serve, and its current usage.
 type Statistics struct {
-	// Local counts answers from the view, Cached those that were kept of upstreams, and
-	// Forwarded those that upstreams gave for this query.
+	// Local, Cached and Forwarded count the answers from the view, from the cache and from an upstream.
 	Local, Cached, Forwarded int64
-	// Failed counts SERVFAIL for want of an upstream that answers, or of any.
+	// Failed counts the SERVFAIL answers sent because there was no upstream, or none answered.
 	Failed int64
-	// Refused counts what is not done here: other classes, operations and versions of
-	// EDNS, zone transfers, and names that a Gate refuses.
+	// Refused counts unsupported queries (other classes, opcodes and EDNS versions, and zone transfers) and names that
+	// a Gate refuses.
 	Refused int64
-	// Limited counts queries and connections beyond the bounds.
+	// Limited counts the queries and connections that were rejected by a limit.
 	Limited int64
-	// Malformed counts messages that are no query, answered with FORMERR or dropped.
+	// Malformed counts the messages that are not valid queries, which get FORMERR or are dropped.
 	Malformed int64
-	// Waiting are the queries that wait for upstreams, and Connections those by TCP, now.
+	// Waiting and Connections are the current numbers of queries that wait for upstreams, and of TCP connections.
 	Waiting, Connections int64
 }
 
@@ -87,10 +83,10 @@ type Server struct {
 	options Options
 	ttl     uint32
 	udp     Packets
-	set     atomic.Pointer[upstreamSet] // the last one seen
+	set     atomic.Pointer[upstreamSet] // the most recently used upstreams
 	load    load
 
-	ctx    context.Context // done when the server is to end
+	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc
 	group  sync.WaitGroup // all goroutines
 
@@ -99,8 +95,8 @@ type Server struct {
 	waiting, connections             atomic.Int64
 }
 
-// Serve answers queries until Close. The socket and the listener are the server's from now
-// on; either may be nil.
+// Serve starts a Server that answers queries until Close. It takes ownership of the socket and the listener, either of
+// which may be nil.
 func Serve(udp Packets, tcp net.Listener, o Options) *Server {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -112,7 +108,7 @@ func Serve(udp Packets, tcp net.Listener, o Options) *Server {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if udp != nil {
 		s.udp = udp
-		// What has been read is still answered; the rest may wait for another server of the same socket.
+		// Queries already read are still answered. The rest stay queued for the next server on this socket.
 		context.AfterFunc(s.ctx, func() { _ = udp.SetReadDeadline(time.Unix(1, 0)) })
 		s.group.Go(s.serveUDP)
 	}
@@ -123,8 +119,7 @@ func Serve(udp Packets, tcp net.Listener, o Options) *Server {
 	return s
 }
 
-// Close ends the server and its connections, and waits for that. Closing it again does
-// nothing. The error is always nil.
+// Close stops the server, closes its connections and waits for them. It is idempotent and always returns nil.
 func (s *Server) Close() error {
 	s.cancel()
 	s.group.Wait()
@@ -141,10 +136,9 @@ func (s *Server) Statistics() Statistics {
 	}
 }
 
-// pause waits after an error that may last, and reports whether to go on.
+// pause waits briefly after a socket error, and reports false if the server is closed meanwhile.
 func (s *Server) pause() bool {
-	// Errors of a listener are the lack of memory or descriptors: trying at once again
-	// would take the processor as well.
+	// Such errors mean that memory or descriptors have run out, and an immediate retry would spin.
 	const wait = 50 * time.Millisecond
 	select {
 	case <-s.ctx.Done():
@@ -154,7 +148,7 @@ func (s *Server) pause() bool {
 	}
 }
 
-// Reasons for SERVFAIL, for the client.
+// whyNoUpstream returns the Extended DNS Error for a query that has no upstream to go to.
 func whyNoUpstream() *reason {
 	return &reason{code: dns.ExtendedErrorCodeNotAuthoritative, text: "no container has this name, and there is no upstream name server to ask"}
 }
@@ -171,8 +165,8 @@ func whyLate(upstreams []Upstream) *reason {
 	return &reason{code: dns.ExtendedErrorCodeNoReachableAuthority, text: text}
 }
 
-// handle answers a message that came by UDP or TCP, in the place of out. It returns
-// nothing if there is no answer, or none yet: then wait is the way to it.
+// handle builds the answer to a UDP or TCP message in out's buffer. It returns a waiter instead if the answer is not
+// ready yet, and neither if the message is dropped.
 func (s *Server) handle(out, msg []byte, q *query, stream bool) (answer []byte, wait *waiter) {
 	if len(msg) < headerSize || flags(msg)&bitQR != 0 {
 		s.malformed.Add(1)
@@ -237,7 +231,7 @@ func (s *Server) isSplit(q *query) bool {
 	return slices.ContainsFunc(domains, func(domain string) bool { return strings.HasSuffix(name, "."+domain) })
 }
 
-// outside answers from what is kept, or begins to ask upstreams.
+// outside answers an external query from the cache, or starts forwarding it and returns a waiter.
 func (s *Server) outside(out []byte, q *query, upstreams []Upstream, stream bool) ([]byte, *waiter) {
 	f := s.options.Forwarder
 	var buffer [maxKey]byte
@@ -281,17 +275,17 @@ func (s *Server) outside(out []byte, q *query, upstreams []Upstream, stream bool
 	return nil, w
 }
 
-// waiter is a query that waits for an answer.
+// waiter is a client's query that waits for a gate or an upstream.
 type waiter struct {
 	flight    *flight // nil while the query's gate is undecided
 	verdict   Verdict
 	query     query
 	upstreams []Upstream
-	until     time.Time // then the client gets the error that there is no answer yet
+	until     time.Time // when the client gets SERVFAIL if there is still no answer
 }
 
-// wait returns the answer when it is there, one that says so if it takes too long, and nil
-// if the server ends before.
+// wait blocks until the waiter's answer is ready and returns it. It returns SERVFAIL on timeout, and nil if the server
+// is closed first.
 func (s *Server) wait(w *waiter) *answer {
 	defer s.waiting.Add(-1)
 	timer := time.NewTimer(time.Until(w.until))
@@ -321,13 +315,13 @@ func (s *Server) wait(w *waiter) *answer {
 	return a
 }
 
-// finish makes the answer to a client of what an upstream said.
+// finish renders an upstream's answer for one client.
 func (s *Server) finish(out []byte, a *answer, q *query, stream bool, now time.Time) []byte {
 	limit := maxMessage
 	if !stream {
 		limit = min(q.limit(), maxDatagram)
 	} else if a.truncated() {
-		// By TCP there is nothing more to try.
+		// The client already uses TCP, so a truncated answer is of no use to it.
 		return refusal(out, q, bitRA, dns.RcodeServerFailure, &reason{
 			code: dns.ExtendedErrorCodeNetworkError, text: "no name server gives the whole answer",
 		})

@@ -12,38 +12,37 @@ import (
 	"time"
 )
 
-// Bounds of what clients may take.
+// Limits on clients' messages and connections.
 const (
-	// maxQuery is the longest query that is read, in bytes: the longest name and 3 KiB of
-	// options. Of a longer datagram the beginning is, which makes no sense.
+	// maxQuery is the longest accepted query in bytes: the longest name plus 3 KiB of options. A longer datagram is
+	// truncated, and so malformed.
 	maxQuery = 4096
-	// maxDatagram is the most that UDP over IPv4 holds, less headers of 20 and 8 bytes
-	// (RFC 791, RFC 768).
+	// maxDatagram is the largest UDP payload over IPv4, after headers of 20 and 8 bytes (RFC 791, RFC 768).
 	maxDatagram = 1<<16 - 1 - 28
-	// tcpIdle is how long a connection may be silent (RFC 7766, section 6.2.3), and how
-	// long a message may take to come; tcpWrite how long one may take to go.
+	// tcpIdle is the timeout for an idle connection (RFC 7766, section 6.2.3) and for reading a message. tcpWrite is
+	// the timeout for writing one.
 	tcpIdle  = 10 * time.Second
 	tcpWrite = 5 * time.Second
-	// tcpPipeline is how many queries of a connection wait for upstreams; then it is not
-	// read until one is answered.
+	// tcpPipeline is how many queries of one connection may wait for upstreams. Reading then pauses until one is
+	// answered.
 	tcpPipeline = 16
 )
 
 // Packets is a UDP socket.
 type Packets interface {
-	// Exchange waits for datagrams and has each answered. An answer takes the place of out, which may
-	// grow; an empty one is not sent. The error is net.ErrClosed after Close.
+	// Exchange waits for datagrams, calls answer for each, and sends the replies. answer appends its reply to out; an
+	// empty reply is not sent. After Close, Exchange returns net.ErrClosed.
 	Exchange(answer func(out, msg []byte, from netip.AddrPort) []byte) error
-	// SetReadDeadline ends the wait for datagrams at a time.
+	// SetReadDeadline sets the time at which Exchange stops waiting.
 	SetReadDeadline(time.Time) error
-	// WriteToUDPAddrPort sends an answer that was not there at once, from any goroutine.
+	// WriteToUDPAddrPort sends a delayed reply. It may be called from any goroutine.
 	WriteToUDPAddrPort(msg []byte, to netip.AddrPort) (int, error)
 	Close() error
 }
 
-// serveUDP answers datagrams until the server ends, and closes the socket, one after the other: only what
-// waits for upstreams has a goroutine. A second loop on the socket answers no more of them
-// a second, and a single client's a fifth later, as they wake each other.
+// serveUDP answers datagrams in sequence until the server is closed, and then closes the socket. Only queries that wait
+// for upstreams get a goroutine. A second reader adds no throughput, and raises a single client's latency by a fifth,
+// because the two wake each other.
 func (s *Server) serveUDP() {
 	defer s.udp.Close() //nolint:errcheck // nothing is lost
 	var q query
@@ -78,7 +77,7 @@ func (s *Server) answerLater(w *waiter, to netip.AddrPort) {
 	}
 }
 
-// serveTCP takes connections until the listener is closed.
+// serveTCP accepts connections until the listener is closed.
 func (s *Server) serveTCP(l net.Listener) {
 	for {
 		conn, err := l.Accept()
@@ -102,14 +101,15 @@ func (s *Server) serveTCP(l net.Listener) {
 	}
 }
 
-// connection is a client by TCP. Answers go out as they come (RFC 7766, section 6.2.1.1).
+// connection is a client's TCP connection. Answers are sent as they become ready, in any order (RFC 7766, section
+// 6.2.1.1).
 type connection struct {
 	server *Server
 	conn   net.Conn
-	tokens chan struct{} // of those that wait for upstreams
+	tokens chan struct{} // semaphore for queries that wait for upstreams
 	group  sync.WaitGroup
 
-	mu  sync.Mutex // held while an answer is made and sent, so that there is one at a time
+	mu  sync.Mutex // held while an answer is built and sent
 	out []byte
 }
 
@@ -117,7 +117,7 @@ func newConnection(s *Server, conn net.Conn) *connection {
 	return &connection{server: s, conn: conn, tokens: make(chan struct{}, tcpPipeline)}
 }
 
-// serve answers until the client is silent or closes, and then what is under way.
+// serve answers queries until the client goes idle or closes, and then finishes the pending ones.
 func (c *connection) serve() {
 	defer c.server.connections.Add(-1)
 	defer func() { _ = c.conn.Close() }()
@@ -141,7 +141,7 @@ func (c *connection) serve() {
 	}
 }
 
-// read reads a message; one that is too long ends the connection.
+// read reads one message. An invalid length is an error, which ends the connection.
 func (c *connection) read(reader *bufio.Reader, in []byte) ([]byte, error) {
 	if err := c.conn.SetReadDeadline(time.Now().Add(tcpIdle)); err != nil {
 		return nil, err
@@ -169,7 +169,7 @@ func (c *connection) answer(msg []byte, q *query) bool {
 	if wait == nil {
 		return ok
 	}
-	c.tokens <- struct{}{} // given back soon: each wait has an end
+	c.tokens <- struct{}{} // blocks only briefly, since every wait has a timeout
 	c.group.Go(func() {
 		defer func() { <-c.tokens }()
 		if a := c.server.wait(wait); a != nil {
@@ -181,8 +181,7 @@ func (c *connection) answer(msg []byte, q *query) bool {
 	return true
 }
 
-// send makes an answer and sends it, if it is not empty. A client that does not read it
-// is disconnected.
+// send builds an answer and sends it, unless it is empty. A client that does not read it is disconnected.
 func (c *connection) send(build func(out []byte) []byte) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,38 +9,36 @@ import (
 	"github.com/miekg/dns"
 )
 
-// trip asks upstreams for one flight. It sends from one goroutine, and takes the answers to
-// all that it has sent until one of them is good enough: an answer that comes when the next
-// upstream has been asked already counts too.
+// trip resolves one query through the upstreams. It sends from one goroutine and accepts the first good answer to any
+// of its messages, even one that arrives after the next upstream was queried.
 type trip struct {
 	forwarder *Forwarder
 	query     *query // a copy
 	upstreams []Upstream
-	servers   []server // the upstreams, in the order in which they are asked
+	servers   []server // the upstreams, in query order
 	began     time.Time
-	// stretch is how many times as long as usual clients wait.
+	// stretch is the factor by which the clients' timeout exceeds the default.
 	stretch float64
-	// framed is the message, with room for its length before it; edns reports whether it has
-	// an OPT record of ours.
+	// framed is the query message, after two bytes for the TCP length. edns is set if it has our OPT record.
 	framed []byte
 	edns   bool
 
-	open    []*attempt // what is not answered yet
+	open    []*attempt // unanswered attempts
 	sent    int
 	answers chan *exchange
 
-	// last is the latest answer that says that there is none, cut one that is not whole.
+	// last is the latest error answer, and cut a truncated one. They are used if nothing better arrives.
 	last, cut *answer
 	errs      []string
 }
 
-// server is an upstream, with the places that it is asked from.
+// server is an upstream and the routes by which it can be queried.
 type server struct {
-	rank int // among the servers of the trip
+	rank int // position in the trip's query order
 	ways []way
-	// used is how many of the ways are: the second one is used when the first fails.
+	// used is the number of routes in use. The second is added when the first fails.
 	used int
-	// done is set when the server has said that it cannot help.
+	// done is set once the server has answered with an error.
 	done bool
 }
 
@@ -54,8 +52,8 @@ func newTrip(f *Forwarder, q *query, upstreams []Upstream) *trip {
 	return t
 }
 
-// compose makes the message: that of the client if it is special, and otherwise one that
-// depends on nothing but what is in the key, and on whether it is to have an OPT record.
+// compose builds the upstream query in t.framed. A query with extra data is copied unchanged. Any other depends only on
+// its cache key and on edns.
 func (t *trip) compose(edns bool) {
 	q := t.query
 	if t.framed != nil && (q.raw != nil || edns == t.edns) {
@@ -75,7 +73,7 @@ func (t *trip) compose(edns bool) {
 	t.framed = append(t.framed, msg...)
 }
 
-// order returns the upstreams, those last that have not answered lately.
+// order returns the upstreams in query order, with those that are down last.
 func (t *trip) order() []server {
 	first := make([]server, 0, len(t.upstreams))
 	var last []server
@@ -102,16 +100,16 @@ func (t *trip) order() []server {
 	return all
 }
 
-// way sends a message without an OPT record if the client sent none: then a server that
-// drops messages with one causes no delay.
+// way returns a route to an upstream. It uses EDNS only if the client did, so that a server that drops such queries
+// causes no delay.
 func (t *trip) way(u *Upstream) way {
 	p := t.forwarder.peer(*u)
 	edns := t.query.do || t.query.edns && p.takesEDNS(t.began)
 	return way{upstream: u, peer: p, plain: !edns}
 }
 
-// up reports whether to ask an upstream in its turn. Of one that is down, a question now
-// and then finds out whether it still is, while the client gets its answer from others.
+// up reports whether an upstream is considered up. If it is down, up occasionally probes it in the background, while
+// the client gets its answer from the others.
 func (t *trip) up(w way) bool {
 	up, probe := w.peer.state(t.began)
 	if probe {
@@ -130,9 +128,8 @@ func (t *trip) up(w way) bool {
 	return up
 }
 
-// run returns the answer: the first that has the name, or that says that it does not exist.
-// An upstream that fails or refuses is no reason not to ask the next one, as libc does; what
-// the last of them said is the answer if none does better.
+// run returns the first positive or negative answer. Like libc, it tries the next upstream after one fails or refuses.
+// If all do, it returns the last one's error.
 func (t *trip) run() *answer {
 	f := t.forwarder
 	ctx, cancel := context.WithDeadline(f.ctx, t.began.Add(t.stretched(f.options.Deadline)))
@@ -166,8 +163,8 @@ func (t *trip) run() *answer {
 	return t.failure()
 }
 
-// turn returns how long an upstream has before the next one is asked. Where clients wait for
-// less than usual, there must be time for a second one.
+// turn returns how long to wait for an upstream before querying the next. With a short client timeout, it leaves time
+// for a second upstream.
 func (t *trip) turn(s *server) time.Duration {
 	turn := t.forwarder.options.Timeout
 	if given := s.ways[0].upstream.Timeout; given > 0 {
@@ -180,10 +177,8 @@ func (t *trip) stretched(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * t.stretch)
 }
 
-// hear takes answers until one is good enough, until nothing is under way to the server (to
-// any, if it is nil), or until the time is over. An answer that the name does not exist
-// counts only when the servers before have had their time: they may know names that others
-// do not.
+// hear waits for a usable answer until the timeout, or until nothing is pending for s (for any server, if s is nil). A
+// negative answer is held back while earlier servers may still answer, since they may know names that others do not.
 func (t *trip) hear(ctx context.Context, s *server, wait time.Duration) *answer {
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
@@ -211,19 +206,18 @@ func (t *trip) hear(ctx context.Context, s *server, wait time.Duration) *answer 
 	return nil
 }
 
-// negativeMargin is how long before the client's time is over the answer that the name does
-// not exist counts in any case.
+// negativeMargin is how long before the client's deadline a held-back negative answer is returned anyway.
 const negativeMargin = 250 * time.Millisecond
 
 func (t *trip) waits(which func(*attempt) bool) bool { return slices.ContainsFunc(t.open, which) }
 
-// waitsBefore reports whether something is under way to a server before this one.
+// waitsBefore reports whether a query is pending for a server ranked before s.
 func (t *trip) waitsBefore(s *server) bool {
 	return t.waits(func(x *attempt) bool { return x.server.rank < s.rank })
 }
 
-// vary asks a silent server in other ways: by another route, and without an OPT record,
-// since some servers drop messages that have one.
+// vary retries a silent server differently: by another route, and without an OPT record, since some servers drop
+// queries that have one.
 func (t *trip) vary(ctx context.Context, s *server) {
 	if s.done {
 		return
@@ -231,11 +225,11 @@ func (t *trip) vary(ctx context.Context, s *server) {
 	for _, x := range slices.Clone(t.open) {
 		w := x.way
 		if x.server != s || t.query.raw != nil || x.edns == w.plain {
-			continue // the message is special, or the other kind was sent since
+			continue // the query must stay unchanged, or the other variant was already sent
 		}
 		switch {
 		case x.part != nil && !x.edns && !w.refused:
-			w.plain = false // a datagram holds more for clients that say so
+			w.plain = false // EDNS allows a larger UDP answer
 		case x.part == nil && x.edns:
 			w.plain, w.refused = true, true
 		default:
@@ -246,7 +240,7 @@ func (t *trip) vary(ctx context.Context, s *server) {
 	t.elsewhere(ctx, s)
 }
 
-// late notes that an attempt has used up its time, though it may still be answered.
+// late counts each pending attempt as a timeout, once. They may still be answered.
 func (t *trip) late() {
 	for _, x := range t.open {
 		if !x.late {
@@ -256,7 +250,7 @@ func (t *trip) late() {
 	}
 }
 
-// end forgets what is still under way.
+// end unregisters the attempts that are still pending.
 func (t *trip) end() {
 	for _, x := range t.open {
 		if x.line != nil {
@@ -265,18 +259,18 @@ func (t *trip) end() {
 	}
 }
 
-// failure returns the answer that says that no upstream answered.
+// failure returns the answer when no upstream gave a usable one: a truncated answer, the last error, or SERVFAIL.
 func (t *trip) failure() *answer {
 	t.forwarder.failed.Add(1)
 	switch {
 	case t.cut != nil:
 		return t.cut
 	case t.last != nil:
-		t.last.came = time.Now() // it is kept from now on
+		t.last.came = time.Now() // its cache lifetime starts now
 		return t.last
 	}
 	why := &reason{code: dns.ExtendedErrorCodeNoReachableAuthority, text: "no name server answered: " + strings.Join(t.errs, "; ")}
-	const most = 200 // of a datagram of 512 bytes
+	const most = 200 // the reason must fit in a 512-byte datagram
 	why.text = why.text[:min(len(why.text), most)]
 	t.forwarder.options.Log.Debug("no name server answers", "name", nameText(t.query.name), "why", why.text)
 	return failure(t.query, why)

@@ -15,7 +15,7 @@ const (
 	headerSize = 12
 	maxLabel   = 63
 	maxName    = 255
-	recordSize = 10 // of type, class, time to live and length of data
+	recordSize = 10 // type, class, TTL and data length
 	optSize    = 1 + recordSize
 	maxMessage = 1<<16 - 1
 )
@@ -39,11 +39,10 @@ const bitDO = 1 << 15
 // errMessage is the error for a message that cannot be parsed further.
 var errMessage = errors.New("message is malformed")
 
-// appendName appends a name as it is on the wire, in the case that it is given in. It
-// reports false for what no message can hold, and for the root.
+// appendName appends a name in wire format, preserving its case. It reports false for an invalid name and for the root.
 func appendName(out []byte, text string) ([]byte, bool) {
 	text = strings.TrimSuffix(text, ".")
-	// Each label has a byte for its length, and the root is one more.
+	// Each label has a length byte, and the root adds one more.
 	if text == "" || len(text)+2 > maxName {
 		return out, false
 	}
@@ -59,7 +58,7 @@ func appendName(out []byte, text string) ([]byte, bool) {
 	return append(out, 0), true
 }
 
-// nameText is the opposite of appendName, without a final dot.
+// nameText converts a name in wire format to text, without a final dot.
 func nameText(wire []byte) string {
 	var out strings.Builder
 	for len(wire) > 1 {
@@ -73,7 +72,7 @@ func nameText(wire []byte) string {
 	return out.String()
 }
 
-// lower makes a name lower-case where it is. The lengths of labels are below letters.
+// lower converts a name in wire format to lower case, in place. Length bytes are unaffected, since they are below 'A'.
 func lower(name []byte) []byte {
 	for i, c := range name {
 		if c >= 'A' && c <= 'Z' {
@@ -83,7 +82,7 @@ func lower(name []byte) []byte {
 	return name
 }
 
-// skipName returns where the name ends that begins at off.
+// skipName returns the offset just past the name that starts at off.
 func skipName(msg []byte, off int) (int, error) {
 	for off < len(msg) {
 		switch size := int(msg[off]); {
@@ -92,7 +91,7 @@ func skipName(msg []byte, off int) (int, error) {
 		case size <= maxLabel:
 			off += 1 + size
 		case size >= 0xC0 && off+2 <= len(msg):
-			return off + 2, nil // a pointer, the last of a name (section 4.1.4)
+			return off + 2, nil // a compression pointer ends the name (section 4.1.4)
 		default:
 			return 0, errMessage
 		}
@@ -100,13 +99,13 @@ func skipName(msg []byte, off int) (int, error) {
 	return 0, errMessage
 }
 
-// rr is where the parts of a resource record are.
+// rr holds the offsets of a resource record's parts in a message.
 type rr struct {
-	start, fixed, data, end int // fixed is where the type is
+	start, fixed, data, end int // fixed is the offset of the type field
 	kind                    uint16
 }
 
-// recordAt takes the record apart that begins at off.
+// recordAt locates the parts of the record that starts at off.
 func recordAt(msg []byte, off int) (rr, error) {
 	fixed, err := skipName(msg, off)
 	if err != nil || fixed+recordSize > len(msg) {
@@ -124,7 +123,7 @@ func recordAt(msg []byte, off int) (rr, error) {
 	return r, nil
 }
 
-// counts are the numbers of questions and of records in the three sections.
+// counts returns the header's four counts: questions, answers, authority and additional records.
 func counts(msg []byte) (out [4]int) {
 	for i := range out {
 		out[i] = int(binary.BigEndian.Uint16(msg[4+2*i:]))
@@ -140,21 +139,21 @@ func flags(msg []byte) uint16 { return binary.BigEndian.Uint16(msg[2:]) }
 
 func setFlags(msg []byte, f uint16) { binary.BigEndian.PutUint16(msg[2:], f) }
 
-// query is a question that a client asks. It holds copies, and is used again.
+// query is a client's parsed DNS query. It holds copies of the name and question, and is reused between messages.
 type query struct {
 	client   netip.Addr // set by the transport
 	gate     Gate       // nil if the client has none
 	id       uint16
 	flags    uint16
-	kind     uint16 // of the records asked for
+	kind     uint16 // the requested record type
 	class    uint16
-	question []byte // as it came: name, type and class
+	question []byte // as received: name, type and class
 	name     []byte // in lower case
-	// size is what the client can take by UDP, 0 if it did not say.
+	// size is the client's advertised UDP payload size, or 0 without EDNS.
 	size uint16
-	edns bool // it has an OPT record
+	edns bool // the query has an OPT record
 	do   bool
-	// version is that of EDNS.
+	// version is the EDNS version.
 	version byte
 	// raw is the whole message if it holds more than a question and a plain OPT record.
 	raw []byte
@@ -165,8 +164,8 @@ type query struct {
 	nameBuffer     [maxName]byte
 }
 
-// parse fills the query from a message whose header is there. What it has when it fails
-// serves to answer that: the question is empty if it could not be read.
+// parse fills the query from a message that has at least a header. After an error it holds enough to build an error
+// reply; the question is empty if it could not be read.
 func (q *query) parse(msg []byte) error {
 	q.id, q.flags = binary.BigEndian.Uint16(msg), flags(msg)
 	q.kind, q.class, q.size, q.version = 0, 0, 0, 0
@@ -179,7 +178,7 @@ func (q *query) parse(msg []byte) error {
 	end := headerSize
 	for end < len(msg) && msg[end] != 0 {
 		if msg[end] > maxLabel {
-			return errMessage // a pointer: nothing stands before that it could point to
+			return errMessage // a compression pointer, which the first name cannot have
 		}
 		end += 1 + int(msg[end])
 	}
@@ -193,7 +192,7 @@ func (q *query) parse(msg []byte) error {
 	return q.parseRecords(msg, end+4, number)
 }
 
-// parseRecords looks at what follows the question.
+// parseRecords parses the records after the question, and sets q.raw if there is more than a plain OPT record.
 func (q *query) parseRecords(msg []byte, off int, number [4]int) error {
 	special := false
 	for section := 1; section < len(number); section++ {
@@ -205,7 +204,7 @@ func (q *query) parseRecords(msg []byte, off int, number [4]int) error {
 			if record.kind != dns.TypeOPT {
 				special = true
 			} else {
-				// There is one at most, of the root, in the last section (RFC 6891, 6.1.1).
+				// There may be only one OPT record, for the root name, in the additional section (RFC 6891, 6.1.1).
 				if section != 3 || q.edns || record.fixed != record.start+1 {
 					return errMessage
 				}
@@ -227,7 +226,7 @@ func (q *query) parseRecords(msg []byte, off int, number [4]int) error {
 	return nil
 }
 
-// parseOPT reports whether an option is there that is for the server in the end.
+// parseOPT reads the OPT record, and reports whether it has an option that must be forwarded to the upstream.
 func (q *query) parseOPT(msg []byte, record rr) (special bool, err error) {
 	q.edns = true
 	q.size = binary.BigEndian.Uint16(msg[record.fixed+2:])
@@ -243,8 +242,7 @@ func (q *query) parseOPT(msg []byte, record rr) (special bool, err error) {
 		}
 		switch code {
 		case dns.EDNS0COOKIE, dns.EDNS0TCPKEEPALIVE, dns.EDNS0PADDING:
-			// Those are between neighbours (RFC 7873, RFC 7828, RFC 7830), and may be
-			// passed over.
+			// These options are hop-by-hop (RFC 7873, RFC 7828, RFC 7830), and may be ignored.
 		default:
 			special = true
 		}
@@ -253,7 +251,7 @@ func (q *query) parseOPT(msg []byte, record rr) (special bool, err error) {
 	return special, nil
 }
 
-// copyFrom makes the query an independent copy.
+// copyFrom makes q a deep copy of from.
 func (q *query) copyFrom(from *query) {
 	*q = *from
 	q.question = append(q.questionBuffer[:0], from.question...)
@@ -263,11 +261,10 @@ func (q *query) copyFrom(from *query) {
 	}
 }
 
-// limit returns how many bytes a datagram to the client may have: 512 without EDNS, and
-// if it says less (RFC 6891, section 6.2.3).
+// limit returns the maximum size of a UDP answer to the client, which is at least 512 bytes (RFC 6891, section 6.2.3).
 func (q *query) limit() int { return max(int(q.size), dns.MinMsgSize) }
 
-// appendReply begins a reply: header and question, without records.
+// appendReply appends a reply's header and question, without records.
 func (q *query) appendReply(out []byte, bits uint16, rcode int) []byte {
 	out = binary.BigEndian.AppendUint16(out, q.id)
 	bits |= bitQR | q.flags&(opcodeMask|bitRD|bitCD) | uint16(rcode)&rcodeMask
@@ -280,8 +277,7 @@ func (q *query) appendReply(out []byte, bits uint16, rcode int) []byte {
 	return append(out, q.question...)
 }
 
-// appendOPT appends an OPT record of ours, for the message that begins at out's start,
-// with an option if there is a reason to give (RFC 8914).
+// appendOPT appends our OPT record to the message in out, with an Extended DNS Error (RFC 8914) if why is not nil.
 func appendOPT(out []byte, size uint16, do bool, extended byte, why *reason) []byte {
 	out = append(out, 0, 0, byte(dns.TypeOPT))
 	out = binary.BigEndian.AppendUint16(out, size)
@@ -308,5 +304,5 @@ func appendOPT(out []byte, size uint16, do bool, extended byte, why *reason) []b
 // reason is an Extended DNS Error (RFC 8914): the cause of a failure, for people.
 type reason struct {
 	code uint16
-	text string // short: it is part of a datagram of 512 bytes
+	text string // keep it short: it must fit in a 512-byte datagram
 }
