@@ -1,9 +1,8 @@
-// Package bridge is the driver of networks that are an Ethernet bridge on one host.
-// Each endpoint is a veth pair: one end a port of the bridge, the other in the
-// sandbox.
+// Package bridge is the driver for networks that are an Ethernet bridge on one host. Each endpoint is a veth pair, with
+// one end on the bridge and the other in the sandbox.
 //
-// The driver has no state: what it returns is a function of the records. Its options
-// are listed in docs/reference/drivers/bridge.md. What may pass is decided by package firewall.
+// The driver is stateless: its results depend only on the records. Its options are listed in
+// docs/reference/drivers/bridge.md. Package firewall decides which traffic may pass.
 package bridge
 
 import (
@@ -25,8 +24,8 @@ type Driver struct{ config Config }
 // New returns a driver with the configuration.
 func New(config Config) *Driver { return &Driver{config} }
 
-// Plan implements cnm.Driver. Network checks the options' values, since that depends on the
-// subnets. Only a bridge that another program has made leads to machines outside.
+// Plan implements cnm.Driver. The options' values are checked later, by Network, since that depends on the subnets.
+// Only a bridge that another program created can lead to machines outside.
 func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 	d := label.NewDecoder(n.Options, networkOptions...)
 	if d.Err() != nil {
@@ -49,7 +48,7 @@ func (d *Driver) Network(_ *cnm.Self, network *cnm.Network) ([]netstate.Part, er
 		Owner: network.Owner(),
 		Links: []netstate.Link{{
 			Name: o.bridge, Kind: netstate.Bridge, MAC: derivedMAC(network.ID), MTU: o.mtu, Adopt: o.named,
-			// The link's own address would be one of the host in the network.
+			// A link-local address on the bridge would give the host an address in the network.
 			NoIPv6: !network.EnableIPv6 || o.mode6 == firewall.Isolated,
 		}},
 		Sysctls: append(linkoption.HostSysctls(o.bridge, network.EnableIPv6), d.forwarding(network, o)...),
@@ -61,8 +60,8 @@ func (d *Driver) Network(_ *cnm.Self, network *cnm.Network) ([]netstate.Part, er
 	return []netstate.Part{part}, nil
 }
 
-// checkPools refuses a pool of all addresses, which the null address manager returns:
-// the packet filter would take all traffic for the network's own.
+// checkPools rejects a /0 pool, as the null IPAM driver returns, because the firewall would treat all traffic as the
+// network's own.
 func checkPools(network *cnm.Network) error {
 	for _, s := range slices.Concat(network.Subnets4, network.Subnets6) {
 		if s.Pool.Prefix.Bits() == 0 {
@@ -73,8 +72,7 @@ func checkPools(network *cnm.Network) error {
 	return nil
 }
 
-// derivedMAC is the same for a network's whole life, so that the bridge's address
-// does not follow those of its ports.
+// derivedMAC returns a fixed MAC address for a network's bridge, so that it does not change with the bridge's ports.
 func derivedMAC(networkID string) netstate.MAC {
 	sum := sha256.Sum256([]byte("bridge " + networkID))
 	return linkoption.Local(sum[:])
@@ -98,8 +96,8 @@ func (d *Driver) Endpoint(_ *cnm.Self, network *cnm.Network, ep *cnm.Endpoint) e
 	return linkoption.ChooseMAC(ep)
 }
 
-// hostLinkDigits of an endpoint's id name its end on the host. With 44 bits, two
-// endpoints of one host will not meet.
+// hostLinkDigits is how many hex digits of an endpoint's ID go into the name of its host veth. With 44 bits, collisions
+// on one host are negligible.
 const hostLinkDigits = 11
 
 // Attach implements cnm.Driver.

@@ -14,8 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/label"
 )
 
-// Names of the options, as labels. The second spelling in the tables below, if any,
-// is the field name that Go callers of the first releases used.
+// Option names, as labels. Where the tables below have a second spelling, it is the field name that Go callers of the
+// first releases used.
 const (
 	prefix          = "com.docker.network."
 	optName         = prefix + "bridge.name"
@@ -59,23 +59,21 @@ var networkOptions = [][]string{
 	{optAddressIPv4}, {optAddressIPv6}, {optGatewayIPv4}, {optGatewayIPv6},
 }
 
-// Config is the configuration of the driver as a whole. The zero Config is the default.
+// Config is the driver-wide configuration. The zero Config is the default.
 type Config struct {
-	// NoForwarding leaves the host's forwarding of packets as it is, although networks
-	// need it.
+	// NoForwarding leaves the host's IP forwarding sysctls unchanged, even though networks need forwarding.
 	NoForwarding bool
-	// NoFilter4 and NoFilter6 leave the packet filter of a family to another program.
+	// NoFilter4 and NoFilter6 leave the IPv4 or IPv6 firewall to another program.
 	NoFilter4, NoFilter6 bool
-	// NoSourceCheck lets containers send from any address, whatever their networks and
-	// endpoints say: for kernels without nftables.
+	// NoSourceCheck lets containers send from any address, overriding network and endpoint options. It is for kernels
+	// without nftables.
 	NoSourceCheck bool
-	// UserlandProxy has a proxy relay what the kernel cannot translate: connections to
-	// the host's loopback addresses, and from IPv6 to IPv4.
+	// UserlandProxy relays through a proxy what the kernel cannot DNAT: connections to the host's loopback addresses,
+	// and from IPv6 to IPv4.
 	UserlandProxy bool
-	// Rootless says that only ports with a listening socket can be reached from outside.
+	// Rootless means that only ports with a listening socket can be reached from outside.
 	Rootless bool
-	// BindingIP is the host's address that ports are published at unless they say
-	// otherwise; zero means all.
+	// BindingIP is the default host address for published ports. Zero means all addresses.
 	BindingIP netip.Addr
 }
 
@@ -92,7 +90,7 @@ func ParseConfig(options map[string]string) (Config, error) {
 	}, d.Err()
 }
 
-// network is what the options of a network say.
+// network holds a bridge network's parsed options.
 type network struct {
 	bridge             string
 	named              bool // the user chose the bridge's name
@@ -102,11 +100,11 @@ type network struct {
 	address4, address6 netip.Prefix
 	gateway4, gateway6 netip.Addr
 	masquerade         bool
-	source4, source6   netip.Addr // what masquerading makes of the containers' addresses
+	source4, source6   netip.Addr // source addresses for outbound NAT
 	icc                bool
-	unchecked          bool // endpoints may send from any address, unless they say otherwise
+	unchecked          bool // endpoints may send from any address by default
 	trusted            []string
-	binding            netip.Addr // where ports are published; zero: everywhere
+	binding            netip.Addr // default host address for published ports; zero for all
 	noProxy6To4        bool
 }
 
@@ -127,7 +125,7 @@ func parseNetwork(n *cnm.Network) (*network, error) {
 	o.mode4, o.mode6 = gatewayMode(d, optGatewayMode4, n), gatewayMode(d, optGatewayMode6, n)
 	o.address4, o.address6 = inSubnet(d, optAddressIPv4, n.Subnets4), inSubnet(d, optAddressIPv6, n.Subnets6)
 	o.gateway4, o.gateway6 = gatewayIn(d, optGatewayIPv4, n.Subnets4), gatewayIn(d, optGatewayIPv6, n.Subnets6)
-	// Engines name another router than the bridge as an address that no container gets.
+	// Docker passes a gateway other than the bridge as an auxiliary address.
 	o.gateway4, o.gateway6 = cmp.Or(o.gateway4, kept(optGatewayIPv4, n.Subnets4)), cmp.Or(o.gateway6, kept(optGatewayIPv6, n.Subnets6))
 	// An interface's name is the prefix and a number.
 	if name := d.String(optIfacePrefix); d.Has(optIfacePrefix) && (len(name) > 12 || !linkoption.ValidName(name)) {
@@ -139,7 +137,7 @@ func parseNetwork(n *cnm.Network) (*network, error) {
 	o.source4, o.source6 = ofFamily(d, optHostIPv4, netip.Addr.Is4), ofFamily(d, optHostIPv6, netip.Addr.Is6)
 	o.binding, o.noProxy6To4 = d.Addr(optHostBinding), d.Bool(optNoProxy, false)
 	if o.binding == netip.IPv4Unspecified() {
-		o.binding = netip.Addr{} // engines say so for all addresses, of IPv6 too
+		o.binding = netip.Addr{} // Docker passes 0.0.0.0 to mean all addresses, including IPv6
 	}
 	for name := range strings.SplitSeq(d.String(optTrusted), ":") {
 		if name == "" {
@@ -166,7 +164,7 @@ func ofFamily(d *label.Decoder, name string, is func(netip.Addr) bool) netip.Add
 func gatewayMode(d *label.Decoder, name string, n *cnm.Network) firewall.Mode {
 	switch mode := firewall.Mode(d.String(name)); mode {
 	case "":
-		if n.InLAN() { // what is routed there may be for other machines
+		if n.InLAN() { // traffic routed to a LAN's subnet may be for other machines
 			return firewall.Unprotected
 		}
 		return firewall.NAT
@@ -182,7 +180,7 @@ func gatewayMode(d *label.Decoder, name string, n *cnm.Network) firewall.Mode {
 	return ""
 }
 
-// inSubnet reads an address of the bridge, which must be in a subnet of the network.
+// inSubnet reads an option with the bridge's address, which must be in one of the network's subnets.
 func inSubnet(d *label.Decoder, name string, subnets []cnm.Subnet) netip.Prefix {
 	address := d.Prefix(name)
 	if address.IsValid() && !within(address.Addr(), subnets) {
@@ -240,8 +238,8 @@ func (o *network) hostAddresses(n *cnm.Network) []netip.Prefix {
 	return out
 }
 
-// gateways returns the next hops of an endpoint's default routes. With inhibit_ipv4
-// the gateway's address is on a machine that another program looks after.
+// gateways returns the next hops of an endpoint's default routes. With inhibit_ipv4, the gateway address is on a
+// machine that something else manages.
 func (o *network) gateways(n *cnm.Network, ep *cnm.Endpoint) (gateway4, gateway6 netip.Addr) {
 	if n.Internal {
 		return netip.Addr{}, netip.Addr{}

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate/firewall"
 )
 
-// policy is what package firewall must know of the network.
+// policy returns the network's description for package firewall.
 func (d *Driver) policy(n *cnm.Network, o *network) firewall.Network {
 	family := func(off bool, mode firewall.Mode, subnets []cnm.Subnet, source netip.Addr) firewall.Family {
 		f := firewall.Family{Off: off, Mode: mode, Masquerade: o.masquerade, Source: source}
@@ -28,15 +28,14 @@ func (d *Driver) policy(n *cnm.Network, o *network) firewall.Network {
 	}
 }
 
-// forwarding returns the settings of the host without which nothing gets through to the
-// network. They stay when the network goes: another program may rely on them by then.
+// forwarding returns the host sysctls that traffic to the network needs. They stay set when the network is deleted,
+// since another program may rely on them by then.
 func (d *Driver) forwarding(n *cnm.Network, o *network) []netstate.Sysctl {
 	if n.Internal {
 		return nil
 	}
 	var out []netstate.Sysctl
-	// A bridge that was there before stays, and what the packet filter keeps from misusing
-	// such a setting does not.
+	// Reset the sysctl on a user-named bridge, which may outlive the firewall rules that make the setting safe.
 	onBridge := func(name string) netstate.Sysctl {
 		setting := netstate.Sysctl{Key: "net/ipv4/conf/" + o.bridge + "/" + name, Value: "1"}
 		if o.named {
@@ -55,8 +54,7 @@ func (d *Driver) forwarding(n *cnm.Network, o *network) []netstate.Sysctl {
 		out = append(out, onBridge("route_localnet"))
 	}
 	if policy.Guarded && len(n.Subnets4) > 0 {
-		// Answers of published ports are routed as if they came from the host's address
-		// that the client used.
+		// Replies from published ports are routed as if they came from the host address that the client used.
 		out = append(out, onBridge("accept_local"))
 	}
 	return out

@@ -10,10 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/netstate/firewall"
 )
 
-// PortBindings returns what a binding that was asked for comes to: one for each address
-// of the host that it is to be reached at, all with the same port of the host. A
-// binding without an address of the host takes no port there: it opens the container's
-// own.
+// PortBindings expands a requested binding into one per host address, all with the same host port. A resulting binding
+// without a host address uses no host port, and only opens the container's own.
 func (d *Driver) PortBindings(n *cnm.Network, ep *cnm.Endpoint, asked cnm.PortBinding) ([]cnm.PortBinding, error) {
 	o, err := parseNetwork(n)
 	if err != nil {
@@ -69,7 +67,7 @@ func (p *publisher) expand() ([]cnm.PortBinding, error) {
 	return out, nil
 }
 
-// targets returns the addresses of the container that are to be reached, IPv4 first.
+// targets returns the container addresses to publish, IPv4 first.
 func (p *publisher) targets() ([]netip.Addr, error) {
 	var out []netip.Addr
 	for _, own := range []netip.Prefix{p.endpoint.IPv4, p.endpoint.IPv6} {
@@ -83,7 +81,7 @@ func (p *publisher) targets() ([]netip.Addr, error) {
 	return out, nil
 }
 
-// hosts returns the addresses of the host that were asked for, or the default ones.
+// hosts returns the requested host address, or the default ones.
 func (p *publisher) hosts() []netip.Addr {
 	for _, address := range []netip.Addr{p.asked.HostIP, p.options.binding, p.d.config.BindingIP} {
 		if address.IsValid() {
@@ -107,8 +105,8 @@ func (p *publisher) bind(host netip.Addr, targets []netip.Addr) (cnm.PortBinding
 	return binding, true
 }
 
-// target returns the container's address of the same family as the host's address if it
-// has one; otherwise, for a proxy, its IPv4 address behind the host's IPv6 address.
+// target returns the container address in the host address's family. Failing that, it returns the IPv4 address if a
+// proxy can serve it from an IPv6 host address.
 func (p *publisher) target(host netip.Addr, targets []netip.Addr) (netip.Addr, bool) {
 	for _, target := range targets {
 		if target.Is4() == host.Is4() {
@@ -119,13 +117,12 @@ func (p *publisher) target(host netip.Addr, targets []netip.Addr) (netip.Addr, b
 	return targets[0], proxied
 }
 
-// proxiedRow is how many ports in a row are proxied at most, where that was not asked
-// for: each takes a socket that listens.
+// proxiedRow is the longest port range that is proxied unless the proxy was requested, since each port needs a
+// listening socket.
 const proxiedRow = 256
 
-// proxied reports whether a proxy serves what the kernel cannot translate: the IPv6
-// loopback, IPv6 to IPv4, and if configured, the IPv4 loopback. There is no proxy for
-// SCTP.
+// proxied reports whether a userland proxy serves the binding, for traffic that the kernel cannot DNAT: the IPv6
+// loopback, IPv6 to IPv4, and if configured, the IPv4 loopback. There is no proxy for SCTP.
 func (p *publisher) proxied(host netip.Addr) bool {
 	if p.asked.Protocol == uint8(netstate.SCTP) {
 		return false
@@ -134,10 +131,10 @@ func (p *publisher) proxied(host netip.Addr) bool {
 	return p.d.config.UserlandProxy || p.d.config.Rootless || !byKernel && p.asked.Count() <= proxiedRow
 }
 
-// crosses reports whether the way leads from IPv6 to an IPv4 address.
+// crosses reports whether IPv6 clients would have to reach an IPv4 container address.
 func (p *publisher) crosses() bool { return !p.endpoint.IPv6.IsValid() || p.asked.IP.Is4() }
 
-// unreachable says why no address of the host leads to the container.
+// unreachable returns the error that explains why no host address can reach the container.
 func (p *publisher) unreachable() error {
 	host := p.hosts()[0]
 	if host.Is4() {
@@ -161,8 +158,7 @@ func (p *publisher) filterOff(target netip.Addr) bool {
 	return p.d.config.NoFilter4
 }
 
-// Publications returns what the packet filter shall do for what is published through the
-// endpoint.
+// Publications returns the firewall intents for the endpoint's published ports.
 func (d *Driver) Publications(n *cnm.Network, ep *cnm.Endpoint) ([]netstate.Intent, error) {
 	o, err := parseNetwork(n)
 	if err != nil {
@@ -174,7 +170,7 @@ func (d *Driver) Publications(n *cnm.Network, ep *cnm.Endpoint) ([]netstate.Inte
 		switch {
 		case b.IP.Is6() && d.config.NoFilter6, b.IP.Is4() && d.config.NoFilter4:
 		case b.HostIP.Is6() && b.IP.Is4():
-			// A proxy alone goes from one family to the other.
+			// Only the proxy can relay between address families.
 		default:
 			out = append(out, policy.Publish(firewall.Publication{
 				Protocol: netstate.Protocol(b.Protocol), Host: b.HostIP, HostPort: b.HostPort,

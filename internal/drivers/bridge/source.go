@@ -12,18 +12,18 @@ import (
 	"github.com/docker/libnetwork/internal/util/label"
 )
 
-// Options of an endpoint that only a bridge can carry out: its port is on the host.
+// Endpoint options that only the bridge driver supports, because it has a port on the host to enforce them at.
 const (
 	optEndpointSourceCheck = prefix + "endpoint.source_check"
 	optAllowedAddresses    = prefix + "endpoint.allowed_addresses"
 )
 
-// endpoint is what the options of an endpoint say.
+// endpoint holds an endpoint's parsed options.
 type endpoint struct {
 	linkoption.Endpoint
-	// unchecked lets it send from any address.
+	// unchecked lets the endpoint send from any address.
 	unchecked bool
-	// allowed are addresses that it may send from besides its own.
+	// allowed lists the source addresses that the endpoint may use besides its own.
 	allowed []netip.Addr
 }
 
@@ -55,11 +55,10 @@ func (o *network) parseEndpoint(ep *cnm.Endpoint) (*endpoint, error) {
 	return e, d.Err()
 }
 
-// sources returns the checks of what the endpoint sends, which the host makes at its end
-// of the link, and the settings of that end.
+// sources returns the intents that check the endpoint's source addresses on its host veth, and that link's sysctls.
 func (d *Driver) sources(o *network, ep *cnm.Endpoint, e *endpoint, hostLink string) ([]netstate.Intent, []netstate.Sysctl) {
 	if e.unchecked || !d.checksSources() {
-		// Some frames get past the bridge to this end of the pair: it must not believe them.
+		// Some frames bypass the bridge and reach the host veth itself, which must not act on them.
 		return nil, linkoption.HostSysctls(hostLink, false)
 	}
 	port := firewall.Port{Link: hostLink, MAC: ep.MAC, Addresses: e.allowed}
@@ -72,7 +71,7 @@ func (d *Driver) sources(o *network, ep *cnm.Endpoint, e *endpoint, hostLink str
 	return port.Intents(), linkoption.PortSysctls(hostLink)
 }
 
-// checksSources reports whether the packet filter checks sources: it does not if both
+// checksSources reports whether the firewall checks source addresses. It does not if that is turned off, or both
 // families are left to the operator.
 func (d *Driver) checksSources() bool {
 	return !d.config.NoSourceCheck && (!d.config.NoFilter4 || !d.config.NoFilter6)

@@ -1,5 +1,5 @@
-// Package host is the driver of the host's own network: a sandbox that is the host's
-// namespace uses the interfaces that are there.
+// Package host is the driver for the host network. Its sandboxes share the host's network namespace and use its
+// interfaces.
 package host
 
 import (

@@ -1,8 +1,8 @@
-// Package ipvlan is the driver of networks whose endpoints share the MAC address of a
-// link of the host, the parent, and have IP addresses of their own there.
+// Package ipvlan is the driver for networks whose endpoints share the MAC address of a host link, the parent, and have
+// their own IP addresses on it.
 //
-// The driver has no state: what it returns is a function of the records. Its options are
-// listed in docs/reference/drivers/ipvlan.md.
+// The driver is stateless: its results depend only on the records. Its options are listed in
+// docs/reference/drivers/ipvlan.md.
 package ipvlan
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Names of the options of ipvlan networks alone.
+// Options specific to ipvlan networks.
 const (
 	optMode = "ipvlan_mode"
 	optFlag = "ipvlan_flag"
@@ -26,7 +26,7 @@ type Driver struct{}
 // New returns the driver.
 func New() *Driver { return &Driver{} }
 
-// network is what the options of a network say.
+// network holds an ipvlan network's parsed options.
 type network struct {
 	parentlink.Network
 	mode, flag netstate.Mode
@@ -45,8 +45,8 @@ func parse(n *cnm.Network) (network, error) {
 // routed reports whether packets are routed by the host's tables and not switched.
 func (o network) routed() bool { return o.mode != netstate.ModeL2 }
 
-// Plan implements cnm.Driver: a gateway is only what the user names, and a network without a
-// parent is internal.
+// Plan implements cnm.Driver. No gateway is allocated unless the user names one, and a network without a parent is
+// internal.
 func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 	o, err := parse(n)
 	if err != nil {
@@ -106,8 +106,8 @@ func (*Driver) Attach(_ *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbox *cn
 	return parts, nil
 }
 
-// onLink returns the unspecified address as the next hop of each family that the endpoint
-// has: everything is on the link.
+// onLink returns the unspecified address as the gateway for each of the endpoint's families, which makes the default
+// route on-link.
 func onLink(n *cnm.Network, ep *cnm.Endpoint) (gateway4, gateway6 netip.Addr) {
 	if !n.Internal && ep.IPv4.IsValid() {
 		gateway4 = netip.IPv4Unspecified()
@@ -118,8 +118,8 @@ func onLink(n *cnm.Network, ep *cnm.Endpoint) (gateway4, gateway6 netip.Addr) {
 	return gateway4, gateway6
 }
 
-// neighbors returns routes to the network's other subnets: they are on the link too,
-// whichever network gives the sandbox its default route.
+// neighbors returns on-link routes to the network's other subnets, so that they are reachable whichever network
+// provides the sandbox's default route.
 func neighbors(own netip.Prefix, link string, subnets []cnm.Subnet) []netstate.Route {
 	var out []netstate.Route
 	for _, s := range subnets {
@@ -130,11 +130,10 @@ func neighbors(own netip.Prefix, link string, subnets []cnm.Subnet) []netstate.R
 	return out
 }
 
-// PortBindings returns an error: packets to such containers do not pass the host's packet
-// filter.
+// PortBindings returns an error, because traffic to ipvlan containers bypasses the host's firewall.
 func (*Driver) PortBindings(n *cnm.Network, _ *cnm.Endpoint, asked cnm.PortBinding) ([]cnm.PortBinding, error) {
 	return nil, parentlink.RefusePort(n, asked)
 }
 
-// Publications returns none.
+// Publications returns nil, since ports cannot be published.
 func (*Driver) Publications(*cnm.Network, *cnm.Endpoint) ([]netstate.Intent, error) { return nil, nil }

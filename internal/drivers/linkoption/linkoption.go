@@ -1,6 +1,6 @@
-// Package linkoption decodes the options that all endpoints with an interface have,
-// whatever their driver: its name, its settings, how fast it is. It also has what such
-// drivers make of an endpoint's record in the same way.
+// Package linkoption decodes the endpoint options that all drivers with an interface share: the interface's name,
+// sysctls and bandwidth. It also has the helpers that those drivers use to derive addresses and settings from an
+// endpoint's record.
 package linkoption
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/label"
 )
 
-// Names of the options.
+// Endpoint option names.
 const (
 	prefix       = "com.docker.network.endpoint."
 	optName      = prefix + "name"
@@ -27,22 +27,22 @@ const (
 	inBurst      = optIngress + burst
 	outBurst     = optEgress + burst
 	bitsPerByte  = 8
-	headerLength = 18 // of an Ethernet frame, with a VLAN tag, in bytes
+	headerLength = 18 // bytes in an Ethernet header with a VLAN tag
 )
 
-// Endpoint is what the options of an endpoint say.
+// Endpoint holds an endpoint's parsed interface options.
 type Endpoint struct {
 	// Ifname is the interface's name; empty leaves it to the controller.
 	Ifname string
-	// Ingress bounds what the container receives, Egress what it sends.
+	// Ingress limits the container's incoming traffic, and Egress its outgoing traffic.
 	Ingress, Egress Bandwidth
-	settings        []netstate.Sysctl // with placeholder
+	settings        []netstate.Sysctl // keys contain placeholder for the interface's name
 }
 
 // Named reports whether the endpoint's interface was given a name by its creator.
 func Named(ep *cnm.Endpoint) bool { return ep.Options[optIfname] != "" }
 
-// Bandwidth bounds a rate. The zero Bandwidth does not.
+// Bandwidth is a rate limit. The zero Bandwidth means unlimited.
 type Bandwidth struct {
 	// Rate is in bits per second, a multiple of 8, and Burst in bytes.
 	Rate  uint64
@@ -52,13 +52,12 @@ type Bandwidth struct {
 // placeholder stands for the interface's name in the keys of an endpoint's sysctls.
 const placeholder = "IFNAME"
 
-// Parse reads an endpoint's options. The MTU, in bytes, is that of its interface; zero
-// means that it is not known.
+// Parse reads an endpoint's options. mtu is its interface's MTU in bytes, or zero if unknown.
 func Parse(ep *cnm.Endpoint, mtu int) (*Endpoint, error) {
 	return parse(ep.Options, mtu)
 }
 
-// ParseOurs is Parse for an endpoint that also has options of another program.
+// ParseOurs is like Parse, but ignores unknown options, which are meant for a plugin.
 func ParseOurs(ep *cnm.Endpoint, mtu int) (*Endpoint, error) {
 	ours := make(map[string]string)
 	for _, spellings := range known() {
@@ -69,7 +68,7 @@ func ParseOurs(ep *cnm.Endpoint, mtu int) (*Endpoint, error) {
 	return parse(ours, mtu)
 }
 
-// known are the options of every endpoint with an interface.
+// known returns the names of the options that every endpoint with an interface accepts.
 func known() [][]string {
 	return [][]string{{optName}, {optIfname}, {optSysctls}, {optIngress}, {optEgress}, {inBurst}, {outBurst}}
 }
@@ -99,7 +98,7 @@ func parse(options map[string]string, mtu int) (*Endpoint, error) {
 	return e, d.Err()
 }
 
-// Sysctls returns the endpoint's settings for the interface.
+// Sysctls returns the endpoint's sysctls, with link as the interface's name.
 func (e *Endpoint) Sysctls(link string) []netstate.Sysctl {
 	var out []netstate.Sysctl
 	for _, s := range e.settings {
@@ -109,15 +108,15 @@ func (e *Endpoint) Sysctls(link string) []netstate.Sysctl {
 	return out
 }
 
-// Bounds of a burst: what is counted in 10 ms, as the timers of a busy machine are late,
-// and some full packets, in bytes.
+// The default burst is 10 ms of traffic, because timers run late on a busy machine. leastBurst, a few full packets, and
+// mostBurst bound it in bytes.
 const (
 	burstsPerSecond = 100
 	leastBurst      = 16 << 10
 	mostBurst       = 1 << 30
 )
 
-// bandwidth reads a rate with its burst, both in bits.
+// bandwidth reads a rate option in bits per second, and its burst option in bits.
 func bandwidth(d *label.Decoder, name string, mtu int) Bandwidth {
 	largest := uint64(mtu + headerLength)
 	if !d.Has(name) {
@@ -145,8 +144,8 @@ func bandwidth(d *label.Decoder, name string, mtu int) Bandwidth {
 	return b
 }
 
-// ParseBits reads a number with k, M or G behind it, for powers of a thousand. Their case
-// does not matter, but for m, which is a thousandth to others.
+// ParseBits parses a number with an optional suffix k, M or G for powers of 1000. K and g are accepted too, but not m,
+// which could mean milli.
 func ParseBits(text string) (uint64, error) {
 	digits, factor := text, uint64(1)
 	if text != "" {
@@ -176,7 +175,7 @@ func ParseBits(text string) (uint64, error) {
 	return n * factor, nil
 }
 
-// Limits returns a bandwidth as a limit of a link, none if it has no bounds.
+// Limits returns the bandwidth as a link's limit, or nil if it is unlimited.
 func (b Bandwidth) Limits(link, through string) []netstate.Limit {
 	if b.Rate == 0 {
 		return nil
@@ -184,8 +183,7 @@ func (b Bandwidth) Limits(link, through string) []netstate.Limit {
 	return []netstate.Limit{{Link: link, Through: through, Rate: b.Rate, Burst: b.Burst}}
 }
 
-// Local makes a unicast address of the locally administered range (IEEE 802 section 8.4)
-// from random bytes.
+// Local turns random bytes into a locally administered unicast MAC address (IEEE 802 section 8.4).
 func Local(b []byte) netstate.MAC {
 	var mac netstate.MAC
 	copy(mac[:], b)
@@ -193,8 +191,8 @@ func Local(b []byte) netstate.MAC {
 	return mac
 }
 
-// ChooseMAC gives an endpoint without a requested MAC address one: random, or derived
-// from the IP address if the record says so.
+// ChooseMAC assigns a MAC address to an endpoint that has none: derived from its IP address if MACFromIP is set, and
+// otherwise random.
 func ChooseMAC(ep *cnm.Endpoint) error {
 	switch {
 	case !ep.MAC.IsZero():
@@ -215,7 +213,7 @@ func ChooseMAC(ep *cnm.Endpoint) error {
 	return CheckMAC(ep)
 }
 
-// CheckMAC refuses an address that no single link can have.
+// CheckMAC rejects a multicast MAC address.
 func CheckMAC(ep *cnm.Endpoint) error {
 	if ep.MAC[0]&1 != 0 {
 		return cnm.E("", cnm.Invalid, fmt.Errorf("MAC address %q: is a multicast address; the lowest bit of its first byte must be 0", ep.MAC))
@@ -223,7 +221,7 @@ func CheckMAC(ep *cnm.Endpoint) error {
 	return nil
 }
 
-// Addresses returns those of an endpoint, on its interface.
+// Addresses returns an endpoint's IP addresses, assigned to its interface.
 func Addresses(ep *cnm.Endpoint) []netstate.Addr {
 	var out []netstate.Addr
 	for _, prefix := range append([]netip.Prefix{ep.IPv4, ep.IPv6}, ep.LinkLocal...) {
@@ -244,15 +242,15 @@ func UsesIPv6(ep *cnm.Endpoint) bool {
 	return ep.IPv6.IsValid()
 }
 
-// Bounds of a link's MTU in bytes: IPv4 needs 68 (RFC 791), IPv6 1280 (RFC 8200
-// section 5); the upper one is the kernel's, for all links that we make.
+// Bounds on a link's MTU in bytes. IPv4 needs 68 (RFC 791) and IPv6 1280 (RFC 8200 section 5). The maximum is the
+// kernel's for all link kinds that we create.
 const (
 	lowestMTU     = 68
 	lowestMTUIPv6 = 1280
 	highestMTU    = 65535
 )
 
-// MTU reads the option of a network; zero if there is none.
+// MTU reads a network's MTU option, or returns zero if it is not set.
 func MTU(d *label.Decoder, name string, ipv6 bool) int {
 	lowest := lowestMTU
 	if ipv6 {
@@ -261,11 +259,11 @@ func MTU(d *label.Decoder, name string, ipv6 bool) int {
 	return d.Int(name, lowest, highestMTU, 0)
 }
 
-// maxLinkName is the kernel's IFNAMSIZ without the closing zero.
+// maxLinkName is the kernel's IFNAMSIZ minus the NUL.
 const maxLinkName = 15
 
-// ValidName follows dev_valid_name in the kernel's net/core/dev.c, and refuses patterns such
-// as "eth%d", of which the kernel makes another name.
+// ValidName reports whether name is a valid link name (dev_valid_name in the kernel's net/core/dev.c). It also rejects
+// patterns such as "eth%d", which the kernel would expand.
 func ValidName(name string) bool {
 	return name != "" && len(name) <= maxLinkName && name != "." && name != ".." &&
 		!strings.ContainsFunc(name, func(r rune) bool {

@@ -6,13 +6,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// The settings of a link are described in the kernel's
-// Documentation/networking/ip-sysctl.rst.
+// Per-link sysctls are described in the kernel's Documentation/networking/ip-sysctl.rst.
 
-// Sysctls are the settings of a link in a container: it has the addresses and routes that
-// the records say, and takes none from its neighbours, by router advertisements or
-// redirects. Duplicate address detection is left to the address manager. Answers may come in
-// by another link than the one that leads to their sender, if the container has several.
+// Sysctls returns the sysctls for a link in a container. The link ignores router advertisements and redirects, so it
+// has only the addresses and routes in the records. Duplicate address detection is left to IPAM. Reverse path filtering
+// is loose, because replies may arrive on another link if the container has several.
 func Sysctls(link string, ipv6 bool) []netstate.Sysctl {
 	return append(ipv6Sysctls(link, ipv6),
 		netstate.Sysctl{Key: "net/ipv4/conf/all/accept_redirects", Value: "0"},
@@ -21,8 +19,8 @@ func Sysctls(link string, ipv6 bool) []netstate.Sysctl {
 	)
 }
 
-// HostSysctls are the same for a link of the host that is made for a network. A link that
-// was there before is left as it is: the host may have its own addresses by it.
+// HostSysctls is like Sysctls, for a host link that was created for a network. A pre-existing link is left unchanged,
+// since the host may get its own addresses through it.
 func HostSysctls(link string, ipv6 bool) []netstate.Sysctl {
 	out := append(ipv6Sysctls(link, ipv6),
 		netstate.Sysctl{Key: "net/ipv4/conf/" + link + "/accept_redirects", Value: "0"},
@@ -34,7 +32,7 @@ func HostSysctls(link string, ipv6 bool) []netstate.Sysctl {
 	return out
 }
 
-// looseReversePath takes packets whose sender can be reached by any link.
+// looseReversePath is the rp_filter value that accepts packets whose source is reachable through any link.
 const looseReversePath = "2"
 
 func ipv6Sysctls(link string, enabled bool) []netstate.Sysctl {
@@ -50,14 +48,13 @@ func ipv6Sysctls(link string, enabled bool) []netstate.Sysctl {
 	}
 }
 
-// LinkLocal is the IPv6 address that the kernel gives a link with the MAC address (RFC 4291
-// appendix A).
+// LinkLocal returns the IPv6 link-local address that the kernel derives from a MAC address (RFC 4291 appendix A).
 func LinkLocal(mac netstate.MAC) netip.Addr {
 	return netip.AddrFrom16([16]byte{0xfe, 0x80, 8: mac[0] ^ 2, mac[1], mac[2], 0xff, 0xfe, mac[3], mac[4], mac[5]})
 }
 
-// PortSysctls are the settings of the host's end of a veth pair. Should it be taken off its bridge,
-// the container's router advertisements reach it unfiltered.
+// PortSysctls returns the sysctls for the host end of a veth pair. It must ignore router advertisements, which would
+// reach it unfiltered if it were detached from its bridge.
 func PortSysctls(link string) []netstate.Sysctl {
 	return []netstate.Sysctl{{Key: "net/ipv6/conf/" + link + "/accept_ra", Value: "0", Optional: true}}
 }

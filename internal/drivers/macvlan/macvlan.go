@@ -1,8 +1,8 @@
-// Package macvlan is the driver of networks whose endpoints are hosts of their own on the
-// Ethernet segment of a link of the host, the parent: each has a MAC address there.
+// Package macvlan is the driver for networks whose endpoints appear as separate hosts, each with its own MAC address,
+// on the Ethernet segment of a host link, the parent.
 //
-// The driver has no state: what it returns is a function of the records. Its options are
-// listed in docs/reference/drivers/macvlan.md.
+// The driver is stateless: its results depend only on the records. Its options are listed in
+// docs/reference/drivers/macvlan.md.
 package macvlan
 
 import (
@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Names of the options of macvlan networks alone.
+// Options specific to macvlan networks.
 const (
 	optMode = "macvlan_mode"
 	optShim = "com.docker.network.macvlan.host_shim"
@@ -24,7 +24,7 @@ type Driver struct{}
 // New returns the driver.
 func New() *Driver { return &Driver{} }
 
-// network is what the options of a network say.
+// network holds a macvlan network's parsed options.
 type network struct {
 	parentlink.Network
 	mode netstate.Mode
@@ -44,8 +44,8 @@ func parse(n *cnm.Network) (network, error) {
 	return o, d.Err()
 }
 
-// Plan implements cnm.Driver: a gateway is only what the user names, the host has an address if
-// it is to talk to the containers, and a network without a parent is internal.
+// Plan implements cnm.Driver. No gateway is allocated unless the user names one, the host gets an address if it has a
+// shim link, and a network without a parent is internal.
 func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 	o, err := parse(n)
 	segment := o.Segment(o.mode == netstate.ModePassthru)
@@ -67,8 +67,8 @@ func (*Driver) Network(_ *cnm.Self, n *cnm.Network) ([]netstate.Part, error) {
 
 func (o network) link() netstate.Link { return netstate.Link{Kind: netstate.Macvlan, Mode: o.mode} }
 
-// Endpoint implements cnm.Driver. An endpoint without a MAC address gets a random
-// one, but in mode passthru, where it has the parent's.
+// Endpoint implements cnm.Driver. An endpoint without a MAC address gets a random one, except in passthru mode, where
+// it has the parent's.
 func (*Driver) Endpoint(_ *cnm.Self, n *cnm.Network, ep *cnm.Endpoint) error {
 	o, err := parse(n)
 	if err != nil {
@@ -95,11 +95,10 @@ func (*Driver) Attach(_ *cnm.Self, n *cnm.Network, ep *cnm.Endpoint, sandbox *cn
 	return o.Join(ep, sandbox, link)
 }
 
-// PortBindings returns an error: packets to such containers do not pass the host's packet
-// filter.
+// PortBindings returns an error, because traffic to macvlan containers bypasses the host's firewall.
 func (*Driver) PortBindings(n *cnm.Network, _ *cnm.Endpoint, asked cnm.PortBinding) ([]cnm.PortBinding, error) {
 	return nil, parentlink.RefusePort(n, asked)
 }
 
-// Publications returns none.
+// Publications returns nil, since ports cannot be published.
 func (*Driver) Publications(*cnm.Network, *cnm.Endpoint) ([]netstate.Intent, error) { return nil, nil }

@@ -1,5 +1,5 @@
-// Package null is the driver of the network without a network: its endpoints give a
-// sandbox nothing but the loopback that it has anyway.
+// Package null is the driver for the "none" network. Its endpoints add nothing to a sandbox, which has only its
+// loopback.
 package null
 
 import (

@@ -20,7 +20,8 @@ func IngressMTU(self *cnm.Self) int {
 	}
 }
 
-// ingressLinkMTU has room for what clients send, even if the path to another host is narrower than theirs.
+// ingressLinkMTU returns the ingress tunnel's MTU, which fits clients' packets even if the path to another host is
+// narrower.
 func (c host) ingressLinkMTU() int { return max(c.pathMTU(), netstate.DefaultMTU) }
 
 // ingressParts returns the ingress tunnel of the encrypted or of the unencrypted networks, if the host has it.
@@ -33,8 +34,8 @@ func (d *Driver) ingressParts(c host, encrypted bool) []netstate.Part {
 	return nil
 }
 
-// warnLiberal is logged once. An address can leave a host and come back: the kernel would take what has been said meanwhile for
-// an error, and end the connections.
+// warnLiberal is logged once, when nf_conntrack_tcp_be_liberal is set. An address can move to another host and back,
+// and conntrack would then treat its segments as out of window and break the connections.
 const warnLiberal = "enabled liberal TCP connection tracking on the host, so that connections survive a move between hosts"
 
 // ingressPart returns a tunnel's link and entries. The link accepts full-size packets, which are fragmented on a narrow path: an ICMP
@@ -60,20 +61,20 @@ func (d *Driver) ingressPart(c host, h cnm.IngressTunnel) netstate.Part {
 			part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Admit, Source: source, TunnelID: h.TunnelID()})
 		}
 	}
-	if h.Idle { // a bound link without senders passes no IP packet to the host, and probes are ARP
+	if h.Idle { // a bound link with no allowed senders blocks all IP packets, but passes ARP probes
 		part.Intents = append(part.Intents, netstate.Intent{Kind: netstate.Bound, Link: link})
 		return part
 	}
 	return d.routed(part, h)
 }
 
-// routed adds to a tunnel's part what published services need.
+// routed adds the routes, neighbours, sysctls and intents that published services need to a tunnel's part.
 func (d *Driver) routed(part netstate.Part, h cnm.IngressTunnel) netstate.Part {
 	link := h.Link()
 	four, six := h.Prefixes()
 	part.Routes = []netstate.Route{{Destination: four, Link: link}}
 	part.Sysctls = append(part.Sysctls, netstate.Sysctl{Key: "net/netfilter/nf_conntrack_tcp_be_liberal", Value: "1", Optional: true, Warning: warnLiberal})
-	// Rules of other programs may drop what they do not know.
+	// Accept the tunnel's traffic explicitly, since other programs' rules may drop unknown traffic.
 	part.Intents = append(part.Intents,
 		netstate.Intent{Kind: netstate.Inbound, Link: link, Policy: netstate.Everything},
 		netstate.Intent{Kind: netstate.Inbound, Link: link, Policy: netstate.Everything, IPv6: true})
@@ -93,7 +94,8 @@ func (d *Driver) routed(part netstate.Part, h cnm.IngressTunnel) netstate.Part {
 			if address.Is6() && !h.IPv6 {
 				continue
 			}
-			// The neighbour is looked for by the next hop, as the packet has its own address back by then.
+			// Route through a next hop, because the packet has its original destination again by the time its neighbour
+			// is resolved.
 			hop := nextHop(address)
 			part.Routes = append(part.Routes, netstate.Route{Destination: netip.PrefixFrom(address, address.BitLen()), Gateway: hop, Link: link})
 			part.Neighbors = append(part.Neighbors, netstate.Neighbor{Link: link, IP: hop, MAC: mac})
@@ -109,6 +111,6 @@ func nextHop(host netip.Addr) netip.Addr {
 		return host
 	}
 	bytes := host.As16()
-	bytes[13] = 1 // the host's number is in the last two
+	bytes[13] = 1 // the host's number is in the last two bytes
 	return netip.AddrFrom16(bytes)
 }

@@ -1,8 +1,8 @@
-// Package overlay is the driver of networks that are one Ethernet segment on several hosts: each host has a
-// bridge, and a tunnel that carries frames to the others (VXLAN, RFC 7348). Each endpoint is a veth pair: one
-// end a port of the bridge, the other in the sandbox.
+// Package overlay is the driver for networks that span several hosts as one Ethernet segment. Each host has a bridge,
+// and a VXLAN tunnel (RFC 7348) that carries frames to the others. Each endpoint is a veth pair, with one end on the
+// bridge and the other in the sandbox.
 //
-// The driver has no state. Which host has which endpoint is the business of the feature of the same name.
+// The driver is stateless. The overlay feature tracks which host has which endpoint.
 package overlay
 
 import (
@@ -22,25 +22,26 @@ import (
 )
 
 const (
-	// UDPPort is the one by which hosts reach each other. Docker's networks have 4789, the registered one;
-	// a network of theirs and one of ours can have the same number.
+	// UDPPort is the VXLAN port between hosts. It differs from Docker's 4789, the registered port, so that one of
+	// Docker's networks and one of ours can have the same VNI.
 	UDPPort = 4788
 
 	optMTU = "com.docker.network.driver.mtu"
 	// In a swarm, a list with one VNI for each subnet.
 	optTunnelID = "com.docker.network.driver.overlay.vxlanid_list"
-	// Docker gives it without a value.
+	// Docker passes this option without a value.
 	optEncrypted = "encrypted"
 	optMulticast = "multicast"
 	// Docker Engines use direct server return whatever its value is.
 	optDirect = "dsr"
-	// What a tunnel adds to a frame, in bytes: the headers of Ethernet, VXLAN, UDP and IP.
+	// VXLAN overhead over IPv4 and IPv6 in bytes: the Ethernet, VXLAN, UDP and IP headers.
 	overhead4, overhead6 = 50, 70
-	// What encryption adds besides: the headers of WireGuard, UDP and IP, and a check value.
+	// Additional WireGuard overhead over IPv4 and IPv6 in bytes: the WireGuard, UDP and IP headers, and the
+	// authentication tag.
 	encrypted4, encrypted6 = 60, 80
 	// WireGuard pads packets to a multiple of this, in bytes.
 	padding = 16
-	// What a channel adds, in bytes, and what the rest is a multiple of, as Docker Engines count it.
+	// IPsec overhead in bytes, and the multiple that the MTU is rounded down to, as Docker Engine computes them.
 	channelOverhead, channelBlock = 26, 4
 )
 
@@ -53,14 +54,14 @@ type Driver struct {
 // host computes MTUs and shared links from this host's record.
 type host struct{ *cnm.Self }
 
-// options are those of a network.
+// options holds an overlay network's parsed options.
 type options struct {
 	mtu int
 	// tunnelID is zero unless the user has chosen one.
 	tunnelID int
 	// moreTunnelIDs are the VNIs of a swarm network's subnets after the first.
 	moreTunnelIDs []int
-	// encrypted is by links, and channeled by IPsec as in Docker's networks.
+	// encrypted selects WireGuard, and channeled selects IPsec as in Docker's networks.
 	encrypted, channeled bool
 	multicast, direct    bool
 }
@@ -101,8 +102,8 @@ func (c host) parse(n *cnm.Network) (o options, _ error) {
 	return o, decoder.Err()
 }
 
-// clusterMTU returns that of containers in a network of a cluster's manager, as all hosts there have it. The option is for the way
-// between the hosts.
+// clusterMTU returns the container MTU of a Swarm network, which must be the same on all its hosts. path is the MTU
+// option, which describes the path between hosts.
 func clusterMTU(path int, channeled bool) int {
 	mtu := cmp.Or(path, netstate.DefaultMTU) - overhead4
 	if channeled {
@@ -114,8 +115,8 @@ func clusterMTU(path int, channeled bool) int {
 
 func (c host) pathMTU() int { return cmp.Or(c.MTU, netstate.DefaultMTU) }
 
-// encryptedMTU returns the size of packets that cross the path in one piece when encrypted. Containers always have room for IPv6: what gets too long by that is
-// sent in pieces, encrypted.
+// encryptedMTU returns the largest packet that crosses the path unfragmented after encryption. It always leaves
+// containers the IPv6 minimum MTU, even if the encrypted packets must then be fragmented.
 func (c host) encryptedMTU() int {
 	mtu := c.pathMTU() - c.encryptionOverhead()
 	if c.AlignedMTU {
@@ -131,9 +132,10 @@ func (c host) encryptionOverhead() int {
 	return encrypted4
 }
 
-// encryptingLinkMTU has room for the longest frame of an ingress tunnel: Linux does not fragment VXLAN over IPv6, but it does
-// fragment what WireGuard sends. WireGuard pads packets up to the link's MTU, though. Where that would make the longest packets
-// of containers exceed the path, the link gets no such room, unless all hosts have AlignedMTU.
+// encryptingLinkMTU returns the WireGuard link's MTU. It fits the longest frame of an ingress tunnel, because Linux
+// fragments WireGuard's packets but not VXLAN over IPv6. However, WireGuard pads packets up to the link's MTU. If that
+// would push containers' longest packets over the path MTU, the link gets no extra room, unless all hosts have
+// AlignedMTU.
 func (c host) encryptingLinkMTU() int {
 	whole := c.encryptedMTU()
 	if !c.AlignedMTU && whole%padding != 0 && c.pathMTU() >= whole+c.encryptionOverhead() {
@@ -151,7 +153,7 @@ func (*Driver) Plan(n *cnm.Network) (cnm.Plan, error) {
 	}, err
 }
 
-// bridgeName is that of a network's bridge on each host.
+// bridgeName returns the name of a network's bridge, which is the same on each host.
 func bridgeName(networkID string) string {
 	return netstate.BridgePrefix + networkID[:min(12, len(networkID))]
 }
@@ -170,7 +172,7 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 	local, port := c.Address, uint16(UDPPort)
 	if n.Dynamic {
 		if local, port = c.SwarmAddress, ClusterPort(); !local.IsValid() {
-			local = netip.IPv4Unspecified() // until the host takes part again
+			local = netip.IPv4Unspecified() // until the host rejoins the swarm
 		}
 	}
 	if o.channeled {
@@ -179,7 +181,7 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 		}
 	}
 	if o.encrypted {
-		// The route says by which link frames leave, and so from which address.
+		// Leave the local address open: the route selects the WireGuard link, and so the source address.
 		if local = netip.IPv6Unspecified(); c.NoWireGuard != nil {
 			return nil, c.NoWireGuard
 		}
@@ -202,8 +204,8 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 		own.Sysctls = append(own.Sysctls, linkoption.HostSysctls(name, false)...)
 		own.Intents = append(own.Intents, netstate.Intent{Kind: netstate.Tunneled, TunnelID: id, Port: port, Encrypted: o.encrypted, Channeled: o.channeled})
 		if !o.multicast {
-			// A host sends on what comes for a container that has moved, until the sender knows. Where hosts send to
-			// all others, two that do so would never stop if they lost their packet filters.
+			// Relay frames for a container that has moved, until the sender learns of it. Not with multicast: two hosts
+			// that flood and relay would loop forever if they lost their firewall rules.
 			own.Intents = append(own.Intents, netstate.Intent{Kind: netstate.Relay, Link: name})
 		}
 	}
@@ -220,8 +222,8 @@ func (d *Driver) Network(self *cnm.Self, n *cnm.Network) ([]netstate.Part, error
 	return append(parts, d.ingressParts(c, o.encrypted)...), nil
 }
 
-// encryptedParts returns what all encrypted networks have in common: the links that encrypt. What is for the other side
-// leaves by the first one or not at all.
+// encryptedParts returns the WireGuard links that all encrypted networks share. Traffic to other hosts leaves by the
+// first link or not at all.
 func (c host) encryptedParts() (parts []netstate.Part) {
 	for i, l := range c.WireGuard {
 		part := netstate.Part{
@@ -239,8 +241,8 @@ func (c host) encryptedParts() (parts []netstate.Part) {
 	return parts
 }
 
-// Endpoint implements cnm.Driver. An endpoint without a MAC address gets one that follows from its IP address:
-// containers on other hosts may remember it.
+// Endpoint implements cnm.Driver. An endpoint without a MAC address gets one derived from its IP address, since
+// containers on other hosts may have cached the mapping.
 func (*Driver) Endpoint(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint) error {
 	o, err := host{self}.parse(n)
 	if err != nil {
@@ -253,7 +255,7 @@ func (*Driver) Endpoint(self *cnm.Self, n *cnm.Network, ep *cnm.Endpoint) error 
 	return linkoption.ChooseMAC(ep)
 }
 
-// hostLinkDigits of an endpoint's id name its end on the host.
+// hostLinkDigits is how many hex digits of an endpoint's ID go into the name of its host veth.
 const hostLinkDigits = 11
 
 // Attach implements cnm.Driver.

@@ -1,6 +1,5 @@
-// Package parentlink is what drivers have in common whose endpoints hang on a link of the
-// host, their parent: their options, the links of the host that they need, and the parts
-// of their endpoints.
+// Package parentlink holds the code that the macvlan and ipvlan drivers share: their options, the host links that they
+// need, and their endpoints' parts. Both put endpoints on a host link, the parent.
 package parentlink
 
 import (
@@ -17,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/label"
 )
 
-// Names of the options that these drivers have in common.
+// Options that the macvlan and ipvlan drivers share.
 const (
 	prefix         = "com.docker.network."
 	optParent      = "parent"
@@ -27,28 +26,26 @@ const (
 	optMsgInterval = prefix + "advertise_addr_ms"
 )
 
-// Network is what the options of a network say.
+// Network holds the parsed options that macvlan and ipvlan networks share.
 type Network struct {
-	// Parent is the host's link that endpoints hang on.
+	// Parent is the host link that endpoints are created on.
 	Parent string
-	// Own says that the network has a link of its own, without a connection to the
-	// outside.
+	// Own is set if the parent is the network's own dummy link, which has no external connectivity.
 	Own bool
 	// MTU is in bytes; zero means the parent's.
 	MTU int
-	// base and vlan are what a parent such as eth0.10 is made of, if there is none.
+	// base and vlan are the two parts of a parent such as eth0.10, which is created if it does not exist.
 	base string
 	vlan int
 }
 
-// idLength is how much of a network's id is in the names of its links.
+// idLength is how many characters of an ID go into a link's name.
 const idLength = 12
 
-// LinkName makes the name of a link of the network's own.
+// LinkName returns the name for one of the network's own links: start followed by the network's short ID.
 func LinkName(start string, n *cnm.Network) string { return start + n.ID[:min(idLength, len(n.ID))] }
 
-// NewDecoder takes a network's options: those of the driver's own, by their names, and
-// the shared ones.
+// NewDecoder returns a decoder for a network's options, which accepts the shared ones and those named in own.
 func NewDecoder(n *cnm.Network, own ...string) *label.Decoder {
 	known := [][]string{{optParent}, {optMTU, "Mtu"}, {optIfacePrefix, "ContainerIfacePrefix"}, {optNMsgs}, {optMsgInterval}}
 	for _, name := range own {
@@ -57,7 +54,7 @@ func NewDecoder(n *cnm.Network, own ...string) *label.Decoder {
 	return label.NewDecoder(n.Options, known...)
 }
 
-// Parse reads the shared options. Errors are the decoder's.
+// Parse reads the shared options. Errors are recorded in d.
 func Parse(d *label.Decoder, n *cnm.Network) Network {
 	o := Network{Parent: d.String(optParent), MTU: linkoption.MTU(d, optMTU, n.EnableIPv6)}
 	switch {
@@ -82,7 +79,8 @@ func Parse(d *label.Decoder, n *cnm.Network) Network {
 	return o
 }
 
-// Segment returns where the endpoints are with other machines. OneMAC says that they have the parent's MAC address.
+// Segment returns the LAN segment that the endpoints share with other machines. oneMAC says that they use the parent's
+// MAC address.
 func (o Network) Segment(oneMAC bool) cnm.Segment {
 	if o.Own {
 		return cnm.Segment{}
@@ -90,7 +88,7 @@ func (o Network) Segment(oneMAC bool) cnm.Segment {
 	return cnm.Segment{Link: o.Parent, OneMAC: oneMAC}
 }
 
-// Choose reads an option that is one of some words, of which the first is the default.
+// Choose reads an option that must be one of words. The first is the default.
 func Choose(d *label.Decoder, name string, words ...netstate.Mode) netstate.Mode {
 	given := netstate.Mode(d.String(name))
 	if given == "" {
@@ -105,10 +103,10 @@ func Choose(d *label.Decoder, name string, words ...netstate.Mode) netstate.Mode
 	return words[0]
 }
 
-// highestVLAN is the last number for use (IEEE 802.1Q section 9.6).
+// highestVLAN is the highest usable VLAN ID (IEEE 802.1Q section 9.6).
 const highestVLAN = 4094
 
-// splitVLAN takes eth0.10 for VLAN 10 on eth0. Of any other name it returns nothing.
+// splitVLAN splits a name such as eth0.10 into its base link and VLAN ID. For other names it returns zero values.
 func splitVLAN(name string) (base string, vlan int) {
 	i := strings.LastIndexByte(name, '.')
 	if i < 0 || !linkoption.ValidName(name[:i]) {
@@ -121,7 +119,7 @@ func splitVLAN(name string) (base string, vlan int) {
 	return name[:i], vlan
 }
 
-// Parts returns what the host needs for the load that the parent is to carry.
+// Parts returns the part for the network's parent link, which must be able to carry links such as load describes.
 func (o Network) Parts(n *cnm.Network, load netstate.Load) []netstate.Part {
 	load.MTU = o.MTU
 	link := netstate.Link{Name: o.Parent, Kind: netstate.Existing, Carries: load}
@@ -130,20 +128,19 @@ func (o Network) Parts(n *cnm.Network, load netstate.Load) []netstate.Part {
 	case o.Own:
 		link.Kind, link.MTU, link.NoIPv6 = netstate.Dummy, o.MTU, true
 	case o.vlan != 0:
-		// Several networks may use it: it does not belong to one of them.
+		// Several networks may share the VLAN link, so it has its own owner.
 		owner = cnm.ParentOwner(o.Parent)
 		link.Kind, link.Parent, link.VLANID = netstate.VLAN, o.base, o.vlan
 		link.Adopt = true
-		// Where the host routes for containers, it looks for neighbours by an address of
-		// the link's own. Otherwise it is to have none there.
+		// In the L3 modes the host routes for containers, and needs a link-local address for neighbour discovery.
+		// Otherwise it should have none on this link.
 		link.NoIPv6 = load.Mode != netstate.ModeL3 && load.Mode != netstate.ModeL3S
 	}
 	return []netstate.Part{{Owner: owner, Links: []netstate.Link{link}}}
 }
 
-// Shim returns the part of a link by which the host itself is in the network, at the
-// addresses that it has there. It leads to the range that endpoints get their addresses
-// from, and not to more: the host may have a way of its own to the rest of the subnet.
+// Shim returns the part for a link that connects the host itself to the network. It routes only the range that
+// endpoints get addresses from, since the host may have its own route to the rest of the subnet.
 func (o Network) Shim(n *cnm.Network, link netstate.Link) netstate.Part {
 	link.Name, link.Parent, link.MTU = LinkName(netstate.ShimPrefix, n), o.Parent, o.MTU
 	sum := sha256.Sum256([]byte("shim " + n.ID))
@@ -165,7 +162,7 @@ func (o Network) Shim(n *cnm.Network, link netstate.Link) netstate.Part {
 	return part
 }
 
-// reach is the part of a subnet that endpoints get addresses from.
+// reach returns the range within a subnet that endpoints get addresses from.
 func reach(s cnm.Subnet, asked []cnm.PoolConfig) netip.Prefix {
 	for _, conf := range asked {
 		if conf.Pool == s.Pool.Prefix && conf.SubPool.IsValid() {
@@ -192,8 +189,7 @@ func Gateways(n *cnm.Network, ep *cnm.Endpoint) (gateway4, gateway6 netip.Addr) 
 	return find(ep.IPv4, n.Subnets4), find(ep.IPv6, n.Subnets6)
 }
 
-// Join returns the part of an endpoint in its sandbox. Of the link it takes how that hangs
-// on its parent.
+// Join returns an endpoint's part in its sandbox. link gives the kind and mode of its interface.
 func (o Network) Join(ep *cnm.Endpoint, sandbox *cnm.Sandbox, link netstate.Link) ([]netstate.Part, error) {
 	if sandbox.Namespace.Kind == cnm.HostNamespace {
 		return nil, cnm.E("", cnm.Forbidden, fmt.Errorf("a %s network is for sandboxes with a namespace of their own", link.Kind))
@@ -215,7 +211,7 @@ func (o Network) Join(ep *cnm.Endpoint, sandbox *cnm.Sandbox, link netstate.Link
 		Limits:  e.Egress.Limits(ep.Interface, ""),
 	}
 	if e.Ingress.Rate != 0 {
-		// There is no end on the host that could hold back what the container receives.
+		// There is no host veth to shape incoming traffic on, so redirect it through an IFB link.
 		through := "ifb" + ep.ID[:min(idLength, len(ep.ID))]
 		part.Links = append(part.Links, netstate.Link{Name: through, Kind: netstate.IFB, NoIPv6: true})
 		part.Limits = append(part.Limits, e.Ingress.Limits(ep.Interface, through)...)
@@ -223,7 +219,7 @@ func (o Network) Join(ep *cnm.Endpoint, sandbox *cnm.Sandbox, link netstate.Link
 	return []netstate.Part{part}, nil
 }
 
-// CheckEndpoint refuses what no endpoint on a parent can have.
+// CheckEndpoint rejects published ports and invalid options on a macvlan or ipvlan endpoint.
 func (o Network) CheckEndpoint(n *cnm.Network, ep *cnm.Endpoint) error {
 	for _, asked := range ep.PortBindings {
 		if err := RefusePort(n, asked); err != nil {
@@ -234,12 +230,12 @@ func (o Network) CheckEndpoint(n *cnm.Network, ep *cnm.Endpoint) error {
 	return err
 }
 
-// RefusePort returns the error for publishing a port in such networks.
+// RefusePort returns the error for publishing a port on a macvlan or ipvlan network.
 func RefusePort(n *cnm.Network, asked cnm.PortBinding) error {
 	op := fmt.Sprintf("published port %s/%d", netstate.Protocol(asked.Protocol), asked.Port)
 	return cnm.E(op, cnm.Invalid, fmt.Errorf("network %q is of type %s, whose containers are hosts of their own on the parent's network: "+
 		"reach them there at their own addresses and ports, or publish through a bridge network, with the default route", n.Name, n.Driver))
 }
 
-// ErrNoGateway is what is wrong with a gateway where everything is on the link.
+// ErrNoGateway is the error for a gateway in a mode where all destinations are on-link.
 var ErrNoGateway = errors.New("all destinations are on-link, so no gateway is used; omit it, or reserve its address as an auxiliary address")

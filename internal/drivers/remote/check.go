@@ -9,22 +9,21 @@ import (
 	"github.com/docker/libnetwork/internal/plugin"
 )
 
-// refuse returns the error for an answer that makes no sense: the plugin has a defect, or
-// is malicious.
+// refuse returns the error for an invalid reply from a buggy or malicious plugin.
 func refuse(format string, values ...any) error {
 	return plugin.Uncertain(cnm.E("", cnm.Internal, fmt.Errorf("the plugin's answer: "+format, values...)))
 }
 
-// validLink follows the kernel's rules for names, and leaves out what no plugin may name:
-// the loopback, and patterns, which the kernel would fill in ("%d").
+// validLink reports whether a plugin may use name for a link. It follows the kernel's rules, and also rejects the
+// loopback and patterns ("%d"), which the kernel would expand.
 func validLink(name string) bool {
 	return linkoption.ValidName(name) && name != loopback
 }
 
 const loopback = "lo"
 
-// parsePrefix reads an address with a length, of one version of IP. A length of 0, which
-// would make everything part of a subnet, is none.
+// parsePrefix parses a CIDR address of the given family. It rejects a length of 0, which would put every address in the
+// subnet.
 func parsePrefix(what, text string, ipv4 bool) (netip.Prefix, error) {
 	p, err := netip.ParsePrefix(text)
 	switch {
@@ -38,8 +37,8 @@ func parsePrefix(what, text string, ipv4 bool) (netip.Prefix, error) {
 	return p, nil
 }
 
-// isHostAddress reports whether a single host can have the address, and others can send to
-// it. 0.0.0.0/8 and 240.0.0.0/4 are for no host (RFC 1122 section 3.2.1.3, RFC 1112).
+// isHostAddress reports whether a is a usable unicast address. 0.0.0.0/8 and 240.0.0.0/4 are not (RFC 1122 section
+// 3.2.1.3, RFC 1112).
 func isHostAddress(a netip.Addr) bool {
 	if a.IsUnspecified() || a.IsLoopback() || a.IsMulticast() || a.Is4In6() || a.Zone() != "" {
 		return false

@@ -7,15 +7,14 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// Bounds of the options that a plugin adds to a network.
+// Limits on the options that a plugin adds to a network.
 const (
 	mostOptions   = 256
-	longestOption = 16 << 10 // bytes, of a key or a value
+	longestOption = 16 << 10 // bytes per key or value
 )
 
-// AllocateNetwork reserves what a network of global scope needs in the cluster. It returns
-// the options to create it with on each node: those of the record, with what the plugin
-// adds or changes. A plugin that does not have the method reserves nothing.
+// AllocateNetwork has the plugin reserve cluster-wide resources for a global-scope network. It returns the options to
+// create the network with on each node: the record's, plus the plugin's changes. The method is optional for plugins.
 func (d *Driver) AllocateNetwork(ctx context.Context, n *cnm.Network) (map[string]string, error) {
 	options := make(map[string]string, len(n.Options))
 	for key, value := range n.Options {
@@ -48,7 +47,7 @@ func (d *Driver) merge(options, added map[string]string) error {
 	return nil
 }
 
-// FreeNetwork gives back what AllocateNetwork reserved.
+// FreeNetwork releases what AllocateNetwork reserved.
 func (d *Driver) FreeNetwork(ctx context.Context, n *cnm.Network) error {
 	return absent(d.repeat(ctx, "FreeNetwork", protocol.DeleteNetworkRequest{NetworkID: n.ID}, nil))
 }

@@ -13,8 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// CreateEndpoint creates an endpoint in the plugin. The plugin may choose the addresses
-// that the endpoint does not have, and no other.
+// CreateEndpoint creates an endpoint in the plugin. The plugin may fill in only the addresses that the endpoint lacks.
 func (d *Driver) CreateEndpoint(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint) error {
 	if _, err := ourOptions(ep); err != nil {
 		return err
@@ -42,7 +41,7 @@ func (d *Driver) CreateEndpoint(ctx context.Context, n *cnm.Network, ep *cnm.End
 	return d.takeBack(ctx, err, "DeleteEndpoint", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID})
 }
 
-// ourOptions are those that we look after; the others are the plugin's.
+// ourOptions parses the endpoint options that libnetwork implements itself. The others are for the plugin.
 func ourOptions(ep *cnm.Endpoint) (*linkoption.Endpoint, error) {
 	own, err := linkoption.ParseOurs(ep, 0)
 	if err == nil && own.Ifname != "" && !validLink(own.Ifname) {
@@ -51,7 +50,7 @@ func ourOptions(ep *cnm.Endpoint) (*linkoption.Endpoint, error) {
 	return own, err
 }
 
-// fillIn completes the endpoint with what the plugin chose.
+// fillIn validates the addresses that the plugin chose, and stores them in the endpoint.
 func (d *Driver) fillIn(n *cnm.Network, ep *cnm.Endpoint, reply protocol.CreateEndpointReply) error {
 	if reply.Interface == nil {
 		return nil
@@ -114,7 +113,7 @@ func parseOwnAddress(text string, ipv4, enabled bool, subnets []cnm.Subnet) (net
 	if !isHostAddress(p.Addr()) {
 		return netip.Prefix{}, refuse("address %q: is not a valid host address", text)
 	}
-	// A pool of all addresses is that of an address manager which leaves them to others.
+	// Skip /0 pools, which come from an IPAM driver that does not manage addresses.
 	bounded := slices.DeleteFunc(slices.Clone(subnets), func(s cnm.Subnet) bool { return s.Pool.Prefix.Bits() == 0 })
 	in := slices.ContainsFunc(bounded, func(s cnm.Subnet) bool { return s.Pool.Prefix.Contains(p.Addr()) })
 	if len(bounded) > 0 && !in {
@@ -144,8 +143,8 @@ func (d *Driver) EndpointOperInfo(ctx context.Context, n *cnm.Network, ep *cnm.E
 	return reply.Value, nil
 }
 
-// endpointOptions are the user's options of an endpoint as labels, with the ports of the
-// endpoint, and the labels and ports of the sandbox if there is one yet.
+// endpointOptions returns the options to send to the plugin: the endpoint's options and ports, and the sandbox's labels
+// and ports if there is one yet.
 func endpointOptions(ep *cnm.Endpoint, sandbox *cnm.Sandbox) (map[string]any, error) {
 	options := make(map[string]any)
 	if sandbox != nil {

@@ -16,15 +16,15 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// mostRoutes is how many static routes an endpoint can bring.
+// mostRoutes is the most static routes that a plugin may return for an endpoint.
 const mostRoutes = 1024
 
 // longestAlias bounds the name of an interface on Windows (IF_MAX_STRING_SIZE).
 const longestAlias = 256
 
-// Join joins the endpoint in the plugin, and completes it with the answer. If the plugin names
-// no link, the endpoint has none, and no addresses in the sandbox either. For an internal
-// network, gateways and default routes are left out, whatever the plugin says.
+// Join joins the endpoint in the plugin, and updates ep from the reply. If the plugin names no link, the endpoint has
+// no interface or addresses in the sandbox. For an internal network, the plugin's gateways and default routes are
+// ignored.
 func (d *Driver) Join(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) error {
 	if sandbox.Namespace.Kind == cnm.HostNamespace {
 		return cnm.E("", cnm.Forbidden, errors.New("a plugin's network is for sandboxes with a namespace of their own"))
@@ -52,12 +52,12 @@ func (d *Driver) Join(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint, san
 	return nil
 }
 
-// Leave ends the endpoint's join in the plugin.
+// Leave tells the plugin that the endpoint has left its sandbox.
 func (d *Driver) Leave(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint) error {
 	return d.repeat(ctx, "Leave", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID}, nil)
 }
 
-// accept checks the answer to a join, completes the endpoint, and returns what it needs.
+// accept validates the reply to Join, updates the endpoint, and returns its parts.
 func accept(n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox, own *linkoption.Endpoint, reply protocol.JoinReply) ([]netstate.Part, error) {
 	ep.SeeksGateway = !reply.DisableGatewayService && !n.Internal
 	if sandbox.Namespace.Kind == cnm.NoNamespace {
@@ -96,10 +96,9 @@ func record(n *cnm.Network, ep *cnm.Endpoint, reply protocol.JoinReply) error {
 	return setRoutes(n, ep, reply)
 }
 
-// nameInterface chooses the name in the sandbox: what the user says comes first, then the
-// whole name that the plugin gives, then the beginning of one. The controller's proposal
-// is known to be free. Other beginnings get the number of the join, which no other
-// endpoint of the sandbox has.
+// nameInterface chooses the interface's name in the sandbox. The user's choice comes first, then the plugin's full
+// name, then the plugin's prefix. The controller's proposal is known to be free, and is kept if it has that prefix.
+// Otherwise the prefix gets the join's number, which is unique in the sandbox.
 func nameInterface(n *cnm.Network, ep *cnm.Endpoint, own *linkoption.Endpoint, names protocol.InterfaceName) error {
 	start, err := checkNetwork(n)
 	switch {
@@ -121,13 +120,13 @@ func nameInterface(n *cnm.Network, ep *cnm.Endpoint, own *linkoption.Endpoint, n
 	return nil
 }
 
-// startsNumbered reports whether the name is the prefix with a number behind it.
+// startsNumbered reports whether name is prefix followed by a number.
 func startsNumbered(name, prefix string) bool {
 	number, ok := strings.CutPrefix(name, prefix)
 	return ok && number != "" && strings.Trim(number, "0123456789") == ""
 }
 
-// adopt returns the part with the link that the plugin made, as it is to be in the sandbox.
+// adopt returns the part that moves the plugin's link into the sandbox and configures it.
 func adopt(ep *cnm.Endpoint, sandbox *cnm.Sandbox, source string, own *linkoption.Endpoint) []netstate.Part {
 	ipv6 := linkoption.UsesIPv6(ep)
 	part := netstate.Part{
@@ -143,7 +142,7 @@ func adopt(ep *cnm.Endpoint, sandbox *cnm.Sandbox, source string, own *linkoptio
 		part.Routes = append(part.Routes, netstate.Route{Destination: r.Destination, Gateway: r.NextHop, Link: ep.Interface})
 	}
 	if own.Ingress.Rate != 0 {
-		// The other end of the link, if it has one, is the plugin's.
+		// The link's other end, if any, belongs to the plugin, so shape incoming traffic with an IFB link.
 		through := "ifb" + ep.ID[:min(idLength, len(ep.ID))]
 		part.Links = append(part.Links, netstate.Link{Name: through, Kind: netstate.IFB, NoIPv6: true})
 		part.Limits = append(part.Limits, own.Ingress.Limits(ep.Interface, through)...)
@@ -151,10 +150,10 @@ func adopt(ep *cnm.Endpoint, sandbox *cnm.Sandbox, source string, own *linkoptio
 	return []netstate.Part{part}
 }
 
-// idLength of an endpoint's id name its IFB.
+// idLength is how many characters of an endpoint's ID go into the name of its IFB link.
 const idLength = 11
 
-// setRoutes completes the endpoint with the routes and gateways of the answer.
+// setRoutes validates the routes and gateways in the reply, and stores them in the endpoint.
 func setRoutes(n *cnm.Network, ep *cnm.Endpoint, reply protocol.JoinReply) error {
 	if len(reply.StaticRoutes) > mostRoutes {
 		return refuse("there are %d static routes; want %d at most", len(reply.StaticRoutes), mostRoutes)
@@ -169,7 +168,7 @@ func setRoutes(n *cnm.Network, ep *cnm.Endpoint, reply protocol.JoinReply) error
 			ep.Routes = append(ep.Routes, route)
 			continue
 		}
-		// The controller chooses among the default routes of a sandbox.
+		// Store a default route as a gateway, since the controller chooses one per sandbox.
 		if err := setGateway(ep, "static route "+strconv.Quote(r.Destination), route.Destination.Addr().Is4(), hop(route)); err != nil {
 			return err
 		}
@@ -198,8 +197,7 @@ func setRoutes(n *cnm.Network, ep *cnm.Endpoint, reply protocol.JoinReply) error
 	return nil
 }
 
-// hop is the gateway that a default route stands for: the unspecified address where
-// everything is on the link.
+// hop returns the gateway of a default route, or the unspecified address if the route is on-link.
 func hop(route cnm.StaticRoute) netip.Addr {
 	if route.NextHop.IsValid() {
 		return route.NextHop
@@ -228,7 +226,7 @@ func parseRoute(r protocol.StaticRoute) (cnm.StaticRoute, error) {
 	to := route.Destination.Addr()
 	switch r.RouteType {
 	case protocol.RouteConnected:
-		// A next hop is not looked at, as Docker does not. Multicast may be bound to the link.
+		// Like Docker, ignore any next hop. A multicast destination is allowed here.
 	case protocol.RouteNextHop:
 		if to.IsMulticast() {
 			return cnm.StaticRoute{}, refuse("static route %q: a multicast route cannot have a next hop", r.Destination)
@@ -243,8 +241,8 @@ func parseRoute(r protocol.StaticRoute) (cnm.StaticRoute, error) {
 	return route, err
 }
 
-// checkHops refuses routers that cannot be reached by the endpoint's interface: they would
-// be looked for elsewhere, or not at all.
+// checkHops rejects next hops that are not on the endpoint's link. They would be reached through another interface, or
+// not at all.
 func checkHops(ep *cnm.Endpoint) error {
 	hops := []netip.Addr{ep.Gateway4, ep.Gateway6}
 	for _, r := range ep.Routes {
@@ -283,11 +281,11 @@ func onLink(ep *cnm.Endpoint, h netip.Addr) bool {
 	return ep.Gateway4 == everything || ep.Gateway6 == everything
 }
 
-// CheckLinks refuses parts that adopt a link of the host which others have a use for: it
-// is adopted already, or was made for a network or an endpoint. Exists is the kind of the
-// error. A driver does not know the records of other endpoints, so its caller must check this.
+// CheckLinks returns an Exists error if parts adopt a host link that is already in use: adopted by another endpoint, or
+// created for a network or endpoint. The caller must run this check, because a driver does not know other endpoints'
+// records.
 func CheckLinks(parts []netstate.Part, others iter.Seq[netstate.Part]) error {
-	adopted := make(map[string]string) // owners by links
+	adopted := make(map[string]string) // owner by link name
 	for _, p := range parts {
 		for _, l := range p.Links {
 			if l.Kind != netstate.Adopted {
@@ -314,7 +312,7 @@ func CheckLinks(parts []netstate.Part, others iter.Seq[netstate.Part]) error {
 	return nil
 }
 
-// hostNames are the names on the host that a link has or stands on.
+// hostNames returns the names of the host links that a link is, or depends on.
 func hostNames(p netstate.Part, l netstate.Link) []string {
 	names := []string{l.Source, l.Parent}
 	if p.Namespace == "" {

@@ -17,7 +17,7 @@ func answered(err error) bool {
 	return errors.As(err, &said) || errors.Is(err, plugin.NotImplemented)
 }
 
-// absent turns the answer that there is no such method into success.
+// absent returns nil if err means that the plugin lacks the method, and err otherwise.
 func absent(err error) error {
 	if errors.Is(err, plugin.NotImplemented) {
 		return nil

@@ -8,18 +8,17 @@ import (
 	"github.com/docker/libnetwork/internal/util/label"
 )
 
-// Options of a network that we look after, for all drivers. The plugin gets them along
-// with its own.
+// Network options that libnetwork implements for all drivers. The plugin receives them along with its own.
 const (
 	optPrefix    = protocol.LabelInterfacePrefix
 	optMessages  = "com.docker.network.advertise_addr_nmsgs"
 	optInterval  = "com.docker.network.advertise_addr_ms"
-	fieldPrefix  = "ContainerIfacePrefix" // what Go callers of 2017 say
-	longestStart = 12                     // a number of three digits fits behind it
+	fieldPrefix  = "ContainerIfacePrefix" // the legacy Go API's spelling
+	longestStart = 12                     // longest prefix that leaves room for a three-digit number
 )
 
-// checkNetwork returns the beginning of interface names that the user chose, empty for
-// none, and what is wrong with the options that are ours. Intervals are in milliseconds.
+// checkNetwork validates the network options that libnetwork implements, and returns the user's interface name prefix,
+// if any. Intervals are in milliseconds.
 func checkNetwork(n *cnm.Network) (start string, err error) {
 	ours := make(map[string]string)
 	for key, value := range n.Options {

@@ -10,13 +10,12 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// mostPorts is how many published ports an endpoint of a plugin may have: each is a
-// message of its own in the protocol, which has no ranges.
+// mostPorts limits the published ports of a plugin's endpoint. The protocol has no ranges, so each port is a separate
+// entry.
 const mostPorts = 10_000
 
-// ProgramExternalConnectivity makes the endpoint the one by which its sandbox gets out,
-// and gives the plugin the ports to publish there. The method is optional for plugins
-// that publish none.
+// ProgramExternalConnectivity tells the plugin that the endpoint is its sandbox's default gateway, and passes the ports
+// to publish. The method is optional for plugins that publish none.
 func (d *Driver) ProgramExternalConnectivity(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint, sandbox *cnm.Sandbox) error {
 	options, err := endpointOptions(ep, sandbox)
 	if err != nil {
@@ -27,12 +26,12 @@ func (d *Driver) ProgramExternalConnectivity(ctx context.Context, n *cnm.Network
 	return d.takeBack(ctx, err, "RevokeExternalConnectivity", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID})
 }
 
-// RevokeExternalConnectivity takes that back.
+// RevokeExternalConnectivity undoes ProgramExternalConnectivity.
 func (d *Driver) RevokeExternalConnectivity(ctx context.Context, n *cnm.Network, ep *cnm.Endpoint) error {
 	return absent(d.repeat(ctx, "RevokeExternalConnectivity", protocol.EndpointRequest{NetworkID: n.ID, EndpointID: ep.ID}, nil))
 }
 
-// portMap writes ranges out, one port each.
+// portMap converts bindings to the plugin protocol, with one entry per port of a range.
 func portMap(bindings []cnm.PortBinding) ([]protocol.PortBinding, error) {
 	count := 0
 	for _, b := range bindings {
@@ -69,7 +68,7 @@ func exposedPorts(ports []cnm.Port) []protocol.TransportPort {
 	return out
 }
 
-// text is empty for no address.
+// text formats an address, or returns "" for the zero Addr.
 func text(address netip.Addr) string {
 	if !address.IsValid() {
 		return ""

@@ -5,14 +5,14 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Recorded implements cnm.Driver for the networks of all plugins, by what they have answered:
-// it calls no plugin. The zero Recorded is ready.
+// Recorded implements cnm.Driver for all plugin networks, from the replies stored in the records. It never calls a
+// plugin. The zero value is ready to use.
 type Recorded struct{}
 
-// Plan implements cnm.Driver. What the plugin wants is asked of it by Driver.Plan.
+// Plan implements cnm.Driver. It returns the zero plan; Driver.Plan asks the plugin.
 func (Recorded) Plan(*cnm.Network) (cnm.Plan, error) { return cnm.Plan{}, nil }
 
-// Network implements cnm.Driver: what a network needs on the host is the plugin's.
+// Network implements cnm.Driver. It returns no parts, since the plugin sets up the host itself.
 func (Recorded) Network(_ *cnm.Self, n *cnm.Network) ([]netstate.Part, error) {
 	_, err := checkNetwork(n)
 	return nil, err

@@ -1,14 +1,11 @@
-// Package remote is the driver of networks that a plugin makes: it calls the plugin for
-// each change of networks and endpoints, by the methods of NetworkDriver in Docker's
-// plugin protocol, and makes of its answers what the sandbox is to hold.
+// Package remote is the driver for networks that a plugin implements. It calls the NetworkDriver methods of Docker's
+// plugin protocol for each change to a network or endpoint, and turns the replies into the sandbox's desired state.
 //
-// The link of an endpoint is made by the plugin, on the host, and adopted: it is moved
-// into the sandbox and renamed, given its addresses and routes by us, and goes back to the
-// host when the endpoint leaves. What a plugin answers is checked as if a user had typed
-// it. If an answer makes no sense, or there is none, the plugin is asked to take back what
-// it may have done.
+// The plugin creates an endpoint's link on the host. libnetwork adopts it: it moves the link into the sandbox, renames
+// it, adds its addresses and routes, and returns it to the host when the endpoint leaves. Replies are validated like
+// user input. If a reply is invalid or missing, the plugin is asked to undo the call.
 //
-// The driver has no state but what it remembers of the plugin's abilities.
+// The driver's only state is its cache of the plugin's capabilities.
 package remote
 
 import (
@@ -23,21 +20,20 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// Type is what a plugin says that it implements if it can be a driver.
+// Type is the interface name that a network driver plugin declares.
 const Type = "NetworkDriver"
 
-// takeBackTime bounds how long a plugin is asked to take back what it may have done.
+// takeBackTime is the timeout for asking a plugin to undo a failed call.
 const takeBackTime = 5 * time.Second
 
-// Driver calls a plugin. It is safe for concurrent use. New makes
-// one.
+// Driver calls a network driver plugin. It is safe for concurrent use. Create one with New.
 type Driver struct {
 	registry *plugin.Registry
 	name     string
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	abilities *Capabilities
-	// activation is the plugin's when it was asked for them.
+	// activation is the plugin's activation count when abilities was cached.
 	activation uint64
 }
 
@@ -47,18 +43,18 @@ func New(registry *plugin.Registry, name string) *Driver {
 	return &Driver{registry: registry, name: name}
 }
 
-// Capabilities are what a plugin can do.
+// Capabilities describes the optional features that a plugin supports.
 type Capabilities struct {
-	// Scope says how far its networks reach; Connectivity how far apart two containers of
-	// a network can be.
+	// Scope is the scope of the plugin's networks, and Connectivity the scope within which their containers can reach
+	// each other.
 	Scope, Connectivity cnm.Scope
-	// ChecksGateways says that the plugin decides whether a network gets a gateway.
+	// ChecksGateways means that the plugin decides whether a network gets a gateway.
 	ChecksGateways bool
 }
 
-// Capabilities asks the plugin, once after each of its starts.
+// Capabilities returns the plugin's capabilities, which are cached until it restarts.
 func (d *Driver) Capabilities(ctx context.Context) (Capabilities, error) {
-	// Before a network exists, the name of the driver is what a user has typed.
+	// Use Get, not Wait: before a network exists, the driver's name is unchecked user input.
 	p, err := d.registry.Get(ctx, d.name, Type)
 	if err != nil {
 		return Capabilities{}, err
@@ -85,7 +81,7 @@ func (d *Driver) Capabilities(ctx context.Context) (Capabilities, error) {
 	return abilities, nil
 }
 
-// Scope asks the plugin how far its networks reach. NotFound is for no plugin.
+// Scope returns the scope of the plugin's networks, or NotFound if there is no such plugin.
 func (d *Driver) Scope(ctx context.Context) (cnm.Scope, error) {
 	abilities, err := d.Capabilities(ctx)
 	return abilities.Scope, err
@@ -112,8 +108,7 @@ func parseScope(field, text string) (cnm.Scope, error) {
 	return "", refuse("%s is %.40q; want %q or %q", field, text, cnm.Local, cnm.Global)
 }
 
-// Plan asks the plugin, if it wants to be asked, whether each family gets a gateway when
-// the user named none.
+// Plan asks the plugin, if it supports that, whether to allocate a gateway for each family when the user named none.
 func (d *Driver) Plan(ctx context.Context, n *cnm.Network) (cnm.Plan, error) {
 	abilities, err := d.Capabilities(ctx)
 	if err != nil || !abilities.ChecksGateways {
@@ -126,7 +121,7 @@ func (d *Driver) Plan(ctx context.Context, n *cnm.Network) (cnm.Plan, error) {
 	return cnm.Plan{NoGateway4: reply.SkipIPv4, NoGateway6: reply.SkipIPv6}, nil
 }
 
-// CreateNetwork has the plugin make what the network needs on the host.
+// CreateNetwork creates the network in the plugin.
 func (d *Driver) CreateNetwork(ctx context.Context, n *cnm.Network) error {
 	if _, err := checkNetwork(n); err != nil {
 		return err
@@ -139,13 +134,13 @@ func (d *Driver) CreateNetwork(ctx context.Context, n *cnm.Network) error {
 	return d.takeBack(ctx, err, "DeleteNetwork", protocol.DeleteNetworkRequest{NetworkID: n.ID})
 }
 
-// DeleteNetwork has the plugin remove that again.
+// DeleteNetwork deletes the network in the plugin.
 func (d *Driver) DeleteNetwork(ctx context.Context, n *cnm.Network) error {
 	return d.repeat(ctx, "DeleteNetwork", protocol.DeleteNetworkRequest{NetworkID: n.ID}, nil)
 }
 
-// networkOptions are the labels that concern every driver, and in one of them the
-// driver's own options.
+// networkOptions returns the options to send to the plugin: the common labels, and the driver's own options under the
+// generic label.
 func networkOptions(n *cnm.Network) map[string]any {
 	own := n.Options
 	if own == nil {
@@ -178,7 +173,7 @@ func ipamData(n *cnm.Network, subnets []cnm.Subnet) []protocol.IPAMData {
 
 func method(name string) string { return Type + "." + name }
 
-// call asks the plugin once.
+// call calls a plugin method without retrying.
 func (d *Driver) call(ctx context.Context, name string, request, reply any) error {
 	p, err := d.registry.Wait(ctx, d.name, Type)
 	if err != nil {
@@ -187,7 +182,7 @@ func (d *Driver) call(ctx context.Context, name string, request, reply any) erro
 	return p.Call(ctx, method(name), request, reply)
 }
 
-// repeat asks again if the plugin restarts before it has answered.
+// repeat calls a plugin method, and retries if the plugin restarts before it has answered.
 func (d *Driver) repeat(ctx context.Context, name string, request, reply any) error {
 	p, err := d.registry.Wait(ctx, d.name, Type)
 	if err != nil {
@@ -196,9 +191,8 @@ func (d *Driver) repeat(ctx context.Context, name string, request, reply any) er
 	return p.Repeat(ctx, method(name), request, reply)
 }
 
-// takeBack asks the plugin to undo what it may have done in a call that failed with err,
-// and returns err. Any answer of the plugin to that is final: either it has undone the
-// call, or the call had no effect.
+// takeBack asks the plugin to undo a call that failed with err and may have taken effect, and returns err. Any reply
+// settles it: either the plugin has undone the call, or the call had no effect.
 func (d *Driver) takeBack(ctx context.Context, err error, name string, request any) error {
 	if !plugin.MayHaveHappened(err) {
 		return err
@@ -214,7 +208,7 @@ func (d *Driver) takeBack(ctx context.Context, err error, name string, request a
 	return cnm.E("", cnm.KindOf(err), fmt.Errorf("%w; rollback failed: %s", err, undo.Error()))
 }
 
-// wrap adds the plugin and the method to an error about an answer.
+// wrap adds the plugin's and the method's names to an error about a reply.
 func (d *Driver) wrap(name string, err error) error {
 	return cnm.Wrap(fmt.Sprintf("plugin %q", d.name), cnm.Wrap(method(name), err))
 }
