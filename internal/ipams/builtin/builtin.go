@@ -1,7 +1,6 @@
-// Package builtin is the default address manager. It cuts pools for networks from
-// configured supplies, and hands out the addresses in them. It stores nothing: after a
-// restart the same pools and addresses are requested again, in any order, from the
-// records of networks and endpoints.
+// Package builtin is the default IPAM driver. It carves pools for networks out of configured base prefixes, and
+// allocates addresses from them. It stores nothing: after a restart the same pools and addresses are requested again,
+// in any order, from the records of networks and endpoints.
 package builtin
 
 import (
@@ -13,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Names of the address spaces, as the first releases had them.
+// Address space names, unchanged since the first releases.
 const (
 	// LocalSpace has the pools of networks of scope cnm.Local.
 	LocalSpace = "LocalDefault"
@@ -21,7 +20,7 @@ const (
 	GlobalSpace = "GlobalDefault"
 )
 
-// The operations, as errors begin.
+// Operation names, which prefix errors.
 const (
 	opRequestPool    = "request pool"
 	opReleasePool    = "release pool"
@@ -30,16 +29,15 @@ const (
 	opStatus         = "pool status"
 )
 
-// IPAM implements cnm.IPAM. It is safe for concurrent use. New makes one.
+// IPAM implements cnm.IPAM. It is safe for concurrent use. Create one with New.
 //
-// The id of a pool is its address space, its prefix and, if it has one, its sub-pool,
-// with slashes between: LocalDefault/172.17.0.0/16/172.17.1.0/24.
+// A pool's ID is its address space, its prefix and any sub-pool, separated by slashes:
+// LocalDefault/172.17.0.0/16/172.17.1.0/24.
 type IPAM struct {
 	neverUse      []netip.Prefix
 	local, global *space
 
-	// mu guards pools, and the lists of the spaces. It may be held when the lock of a
-	// pool is taken, not the other way round.
+	// mu guards pools and the spaces' lists. It may be held while taking a pool's lock, but not the other way round.
 	mu    sync.RWMutex
 	pools map[string]*pool // by id
 }
@@ -48,10 +46,10 @@ type IPAM struct {
 type space struct {
 	bases     []PoolBase
 	allocated prefixes
-	pools     map[netip.Prefix]*pool // those of allocated
+	pools     map[netip.Prefix]*pool // the pool for each prefix in allocated
 }
 
-// New returns an address manager. Invalid is for a supply that cannot be cut.
+// New returns an IPAM driver. It returns Invalid if a base prefix or pool size is invalid.
 func New(config Config) (*IPAM, error) {
 	const op = "create IPAM driver"
 	for _, b := range config.supplies() {
@@ -94,11 +92,11 @@ func (*IPAM) AddressSpaces(context.Context) (local, global string, err error) {
 	return LocalSpace, GlobalSpace, nil
 }
 
-// RequestPool implements cnm.IPAM. A Pool that is unspecified but for its length, as
-// 0.0.0.0/24 or ::/80, asks for any pool of that length.
+// RequestPool implements cnm.IPAM. A Pool with an unspecified address, such as 0.0.0.0/24 or ::/80, requests any pool
+// of that length.
 //
-// Invalid is for a request that can never succeed, Exists for a chosen pool that
-// overlaps another of the address space, and Exhausted if no automatic one is left.
+// It returns Invalid for a request that can never succeed, Exists if the chosen pool overlaps another in the address
+// space, and Exhausted if no automatic pool is left.
 func (m *IPAM) RequestPool(_ context.Context, r cnm.PoolRequest) (cnm.Pool, error) {
 	s, err := m.space(r.AddressSpace)
 	if err == nil {
@@ -120,7 +118,7 @@ func (m *IPAM) RequestPool(_ context.Context, r cnm.PoolRequest) (cnm.Pool, erro
 	return cnm.Pool{ID: p.id, Prefix: prefix}, nil
 }
 
-// ReleasePool implements cnm.IPAM. The addresses in it are forgotten.
+// ReleasePool implements cnm.IPAM. It also releases the pool's addresses.
 func (m *IPAM) ReleasePool(_ context.Context, poolID string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -147,12 +145,11 @@ func (m *IPAM) pool(op, poolID string) (*pool, error) {
 	return nil, unknown(op, poolID)
 }
 
-// RequestAddress implements cnm.IPAM. An automatic address is the lowest that is free;
-// a serial one the next free behind the last that was handed out, and from the start
-// when the end is reached. A gateway is an automatic address like others, never serial.
+// RequestAddress implements cnm.IPAM. An automatic address is the lowest free one. A serial one is the next free after
+// the last allocated, wrapping around at the end. A gateway is never serial.
 //
-// Invalid is for an address that the pool cannot give, Exists for one that is taken,
-// Exhausted if there is no free one, and NotFound for an unknown pool.
+// It returns Invalid for an address that the pool cannot provide, Exists if the address is taken, Exhausted if none is
+// free, and NotFound for an unknown pool.
 func (m *IPAM) RequestAddress(_ context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	p, err := m.pool(opRequestAddress, r.PoolID)
 	if err != nil {
@@ -165,8 +162,8 @@ func (m *IPAM) RequestAddress(_ context.Context, r cnm.AddressRequest) (cnm.Addr
 	return cnm.Address{Prefix: prefix}, nil
 }
 
-// ReleaseAddress implements cnm.IPAM. Invalid is for an address outside the pool, and
-// NotFound for an unknown pool.
+// ReleaseAddress implements cnm.IPAM. It returns Invalid for an address outside the pool, and NotFound for an unknown
+// pool.
 func (m *IPAM) ReleaseAddress(_ context.Context, poolID string, address netip.Addr) error {
 	p, err := m.pool(opReleaseAddress, poolID)
 	if err != nil {

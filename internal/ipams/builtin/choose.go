@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// check refuses requests that could not succeed whatever is free.
+// check rejects pool requests that can never succeed, whatever is free.
 func check(r cnm.PoolRequest) error {
 	for _, given := range []struct {
 		what   string
@@ -34,7 +34,7 @@ func check(r cnm.PoolRequest) error {
 	return nil
 }
 
-// checkPrefix checks what the caller chose; the zero prefix is no choice.
+// checkPrefix validates a prefix that the caller chose. The zero Prefix means no choice, and is valid.
 func checkPrefix(what string, prefix netip.Prefix) error {
 	switch {
 	case prefix == netip.Prefix{}:
@@ -49,10 +49,10 @@ func checkPrefix(what string, prefix netip.Prefix) error {
 	return nil
 }
 
-// automatic reports whether the choice is left to us.
+// automatic reports whether the requested pool leaves the choice of a subnet to the driver.
 func automatic(pool netip.Prefix) bool { return !pool.IsValid() || pool.Addr().IsUnspecified() }
 
-// choosePool is called with the lock held.
+// choosePool returns the requested prefix if it is free, or picks one. The caller holds m.mu.
 func (m *IPAM) choosePool(s *space, r cnm.PoolRequest) (netip.Prefix, error) {
 	if automatic(r.Pool) {
 		return m.automaticPool(s, r)
@@ -69,7 +69,7 @@ func (m *IPAM) automaticPool(s *space, r cnm.PoolRequest) (netip.Prefix, error) 
 		ipv6 = r.Pool.Addr().Is6()
 	}
 	avoid := prefixesOf(append(m.neverUse[:len(m.neverUse):len(m.neverUse)], r.Avoid...)...)
-	// Networks of both spaces are on the same host, so neither may take from the other.
+	// Local and global networks share the host, so avoid the pools of both spaces.
 	obstacles := []prefixes{m.local.allocated, m.global.allocated, avoid}
 	supplies, largeEnough := 0, 0
 	for _, base := range s.bases {
@@ -102,7 +102,7 @@ func (m *IPAM) automaticPool(s *space, r cnm.PoolRequest) (netip.Prefix, error) 
 
 // cut returns the first prefix of the size within the base that overlaps no obstacle.
 func cut(base netip.Prefix, size int, obstacles []prefixes) (netip.Prefix, bool) {
-	ahead := make([]prefixes, len(obstacles)) // those not yet left behind
+	ahead := make([]prefixes, len(obstacles)) // the obstacles not yet passed
 	for i, list := range obstacles {
 		ahead[i] = list.from(base)
 	}
@@ -114,7 +114,7 @@ func cut(base netip.Prefix, size int, obstacles []prefixes) (netip.Prefix, bool)
 		if !blocked {
 			return candidate, true
 		}
-		// Go on behind what is in the way, or behind the candidate if that is larger.
+		// Continue after the obstacle, or after the candidate if that ends later.
 		if e := last(obstacle); end.less(e) {
 			end = e
 		}
@@ -125,9 +125,8 @@ func cut(base netip.Prefix, size int, obstacles []prefixes) (netip.Prefix, bool)
 	}
 }
 
-// firstOverlapping returns an element of one of the lists that overlaps the candidate,
-// and drops from the lists what ends before it: one pass over the lists serves all the
-// candidates, which come in ascending order.
+// firstOverlapping returns an element of one of the lists that overlaps the candidate. It drops the elements that end
+// before the candidate, so that one pass over the lists serves all candidates, which come in ascending order.
 func firstOverlapping(lists []prefixes, candidate netip.Prefix) (netip.Prefix, bool) {
 	for i, list := range lists {
 		for len(list) > 0 {
@@ -144,7 +143,7 @@ func firstOverlapping(lists []prefixes, candidate netip.Prefix) (netip.Prefix, b
 	return netip.Prefix{}, false
 }
 
-// setting is what operators call Config.LocalPools and GlobalPools.
+// setting is the operator-facing name of Config.LocalPools and GlobalPools.
 const setting = "default address pools"
 
 func family(ipv6 bool) string {
@@ -163,8 +162,8 @@ func noSupply(ipv6 bool, space string) error {
 		space, family(ipv6), why, setting))
 }
 
-// exhausted names the networks that hold the pools, and says what to change. avoided is
-// how many prefixes had to be left out.
+// exhausted returns the error for an address space without free pools. It names the networks that hold them, and says
+// what to change. avoided is the number of excluded prefixes.
 func exhausted(s *space, space string, ipv6 bool, avoided int) error {
 	const named = 3
 	var holders []string

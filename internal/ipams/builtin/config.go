@@ -9,40 +9,36 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// PoolBase is a supply of pools of one size.
+// PoolBase is a prefix from which pools of one size are allocated.
 type PoolBase struct {
-	// Base is what the pools are cut from, lowest first.
+	// Base is the prefix that is divided into pools, which are allocated lowest first.
 	Base netip.Prefix
-	// Size is the prefix length of each pool, in bits; at least that of Base.
+	// Size is the prefix length of each pool. It must be at least the prefix length of Base.
 	Size int
 }
 
-// Config says where automatic pools come from. The zero Config is the defaults, which
-// have no IPv6.
+// Config lists the address ranges from which pools are allocated automatically. The zero Config selects the defaults,
+// which have no IPv6.
 type Config struct {
 	// LocalPools and GlobalPools, of both families, are used in order. Empty means the
 	// defaults.
 	LocalPools, GlobalPools []PoolBase
 	// NeverUse lists prefixes that no automatic pool may overlap.
 	NeverUse []netip.Prefix
-	// ULA is the installation's prefix for IPv6, usually from ULAFor; pools of /64 are
-	// cut from it when the lists above have no other left. Zero means that there are
-	// no such pools.
+	// ULA is the installation's unique local IPv6 prefix, usually from ULAFor. It provides /64 pools once the lists
+	// above have none left. Zero disables that.
 	ULA netip.Prefix
 }
 
-// ulaPoolSize is the length of the subnets of a unique local prefix (RFC 4193 section
-// 3.1: 16 bits of subnet id behind 48 of prefix).
+// ulaPoolSize is the prefix length of ULA subnets: a 48-bit prefix plus a 16-bit subnet ID (RFC 4193 section 3.1).
 const ulaPoolSize = 64
 
-// DefaultLocalPools returns the pools of local networks, of the private IPv4 space of
-// RFC 1918. First come those of the first releases: 15 of 65,536 addresses from
-// 172.17.0.0/16 to 172.31.0.0/16, and 16 of 4,096 in 192.168.0.0/16.
+// DefaultLocalPools returns the pools for local networks, from the private IPv4 space of RFC 1918. First come those of
+// the first releases: 15 of 65,536 addresses from 172.17.0.0/16 to 172.31.0.0/16, and 16 of 4,096 in 192.168.0.0/16.
 //
-// Then come 32,768 of 256 addresses in 10.128.0.0/9, since no other private space is
-// large enough for thousands of networks. Global networks have all of 10.0.0.0/8 but
-// are given it from the low end, so that the two meet only behind the 32,768th global
-// network. They start high also because sites number their own machines from 10.0 on.
+// Then come 32,768 of 256 addresses in 10.128.0.0/9, since no other private space fits thousands of networks. Global
+// networks use all of 10.0.0.0/8, but from the low end, so the two meet only after the 32,768th global network.
+// Starting high also avoids sites' own machines, which are usually numbered from 10.0.
 func DefaultLocalPools() []PoolBase {
 	var pools []PoolBase
 	for second := byte(17); second <= 31; second++ {
@@ -60,9 +56,9 @@ func DefaultGlobalPools() []PoolBase {
 	return []PoolBase{{netip.MustParsePrefix("10.0.0.0/8"), 24}}
 }
 
-// ULAFor derives a unique local /48 from an installation's identity. The same identity
-// always gives the same prefix. As RFC 4193 section 3.2 asks, 40 bits of a hash follow
-// fd00::/8, so that those of two installations hardly ever meet.
+// ULAFor derives a unique local /48 from an installation's identity. The same identity always gives the same prefix. As
+// RFC 4193 section 3.2 requires, 40 bits of a hash follow fd00::/8, so that two installations' prefixes almost never
+// collide.
 func ULAFor(installationID string) netip.Prefix {
 	sum := sha256.Sum256([]byte("ULA " + installationID))
 	address := [16]byte{0xfd}
@@ -70,7 +66,7 @@ func ULAFor(installationID string) netip.Prefix {
 	return netip.PrefixFrom(netip.AddrFrom16(address), 48)
 }
 
-// supplies returns all that the caller configured.
+// supplies returns all configured pool bases, local and global.
 func (c Config) supplies() []PoolBase { return slices.Concat(c.LocalPools, c.GlobalPools) }
 
 func (b PoolBase) check() error {
@@ -98,7 +94,7 @@ func checkULA(ula netip.Prefix) error {
 	return nil
 }
 
-// bases returns the supplies of one space.
+// bases returns the pool bases for one address space: the configured ones or the defaults, followed by the ULA prefix.
 func (c Config) bases(configured, defaults []PoolBase) []PoolBase {
 	out := slices.Clone(configured)
 	if len(out) == 0 {

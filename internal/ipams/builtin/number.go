@@ -7,8 +7,8 @@ import (
 	"net/netip"
 )
 
-// number is an unsigned integer of 128 bits: an IP address (an IPv4 address is in the
-// lowest 32), or the distance of two.
+// number is an unsigned 128-bit integer that holds an IP address (IPv4 in the low 32 bits), or the distance between
+// two.
 type number struct{ high, low uint64 }
 
 func numberOf(address netip.Addr) number {
@@ -34,7 +34,7 @@ func (n number) address(ipv4 bool) netip.Addr {
 
 func (n number) less(m number) bool { return n.high < m.high || n.high == m.high && n.low < m.low }
 
-// plus and minus wrap round.
+// plus returns n+m. Like minus, it wraps around.
 func (n number) plus(m number) number {
 	low, carry := bits.Add64(n.low, m.low, 0)
 	return number{n.high + m.high + carry, low}
@@ -55,7 +55,7 @@ func (n number) uint64() uint64 {
 	return n.low
 }
 
-// The shifts are for distances from 1 to 63.
+// shiftRight returns n>>by. Like shiftLeft, it needs by to be from 1 to 63.
 
 func (n number) shiftRight(by uint) number {
 	return number{n.high >> by, n.low>>by | n.high<<(64-by)}
@@ -73,7 +73,7 @@ func ones(count int) number {
 	return number{low: 1<<count - 1}
 }
 
-// hostBits returns how many bits of the prefix's addresses are not its own.
+// hostBits returns the number of host bits in a prefix.
 func hostBits(prefix netip.Prefix) int { return prefix.Addr().BitLen() - prefix.Bits() }
 
 // last returns the highest address of a masked prefix.

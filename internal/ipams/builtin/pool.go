@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// pool is an allocated pool. Its addresses are counted from its lowest, as 0.
+// pool is an allocated subnet. Its addresses are stored as offsets from its lowest one.
 type pool struct {
 	id      string
 	space   *space
@@ -16,18 +16,18 @@ type pool struct {
 	subPool netip.Prefix // zero if there is none
 	holder  string       // may be empty
 
-	base number // the address that is counted as 0
-	// first and last bound the automatic addresses.
+	base number // the address at offset 0
+	// first and last are the offsets that bound automatic allocation.
 	first, last number
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	taken set
-	used  uint64 // how many are in taken
-	// usedInRange is how many of them are from first to last.
+	used  uint64 // number of addresses in taken
+	// usedInRange is the number of taken addresses from first to last.
 	usedInRange uint64
 	// hint is a lower bound for the lowest free number of the range.
 	hint number
-	// next is where serial allocation goes on.
+	// next is where serial allocation continues.
 	next number
 	// started is true once an automatic address was allocated.
 	started bool
@@ -47,12 +47,10 @@ func newPool(s *space, prefix netip.Prefix, r cnm.PoolRequest) *pool {
 	return p
 }
 
-// automaticRange returns the bounds of a pool's automatic addresses; subPool may be
-// zero. In IPv4 the lowest and the highest address are the subnet's and the
-// broadcast's, save in subnets of two addresses (RFC 3021) or one. In IPv6 the lowest
-// is the routers' anycast address (RFC 4291 section 2.6.1), save in subnets of two (RFC
-// 6164) or one. The range is empty, first behind final, if the sub-pool has no other
-// addresses than these.
+// automaticRange returns the bounds of a pool's automatic addresses. subPool may be zero. In IPv4 the network and
+// broadcast addresses are excluded, except in subnets of two addresses (RFC 3021) or one. In IPv6 the lowest is
+// excluded, as the subnet-router anycast address (RFC 4291 section 2.6.1), except in subnets of two (RFC 6164) or one.
+// first is greater than final if the sub-pool has only excluded addresses.
 func automaticRange(prefix, subPool netip.Prefix) (first, final number) {
 	first, final = numberOf(prefix.Addr()), last(prefix)
 	if hostBits(prefix) > 1 {
@@ -109,7 +107,7 @@ func (p *pool) choose(r cnm.AddressRequest) (number, error) {
 	return n, nil
 }
 
-// chosen checks an address that the caller chose.
+// chosen validates an address that the caller chose, and returns its offset.
 func (p *pool) chosen(address netip.Addr) (number, error) {
 	if !p.prefix.Contains(address) {
 		return number{}, notIn(address, p)
@@ -129,10 +127,9 @@ func (p *pool) chosen(address netip.Addr) (number, error) {
 		return number{}, cnm.E("", cnm.Exists, fmt.Errorf(
 			"address %q: is in use in %s; choose another or none", address, p.name()))
 	}
-	// Addresses chosen before the first automatic one are those of records of an
-	// earlier process, in any order, or the gateway. Serial allocation continues after
-	// the highest of them, since a free address between them may have been released
-	// just now.
+	// Addresses chosen before the first automatic one are the gateway, or are restored from an earlier process's
+	// records in any order. Serial allocation continues after the highest of them, since a free address in between may
+	// have just been released.
 	if !p.started && p.inRange(n) && !n.less(p.next) {
 		p.next = n.next()
 	}

@@ -9,8 +9,7 @@ import (
 // prefixes is a list of prefixes that do not overlap, sorted by address.
 type prefixes []netip.Prefix
 
-// prefixesOf makes one of prefixes of any kind: what lies within another is left out,
-// and so is what is no prefix.
+// prefixesOf builds a sorted list from arbitrary prefixes. It drops invalid ones, and those contained in another.
 func prefixesOf(given ...netip.Prefix) prefixes {
 	list := make(prefixes, 0, len(given))
 	for _, prefix := range given {
@@ -30,7 +29,8 @@ func prefixesOf(given ...netip.Prefix) prefixes {
 	return kept
 }
 
-// find returns where the prefix that starts at the address is, or belongs.
+// find returns the index of the prefix that starts at the address, or where it would be inserted, and whether it
+// exists.
 func (p prefixes) find(address netip.Addr) (int, bool) {
 	return slices.BinarySearchFunc(p, address, func(e netip.Prefix, a netip.Addr) int { return e.Addr().Compare(a) })
 }
@@ -47,7 +47,7 @@ func (p prefixes) overlapping(prefix netip.Prefix) (netip.Prefix, bool) {
 	return netip.Prefix{}, false
 }
 
-// from returns the list without what lies before the base.
+// from returns the list without the prefixes that end before base.
 func (p prefixes) from(base netip.Prefix) prefixes {
 	at, _ := p.find(base.Addr())
 	if at > 0 && p[at-1].Overlaps(base) {
@@ -56,13 +56,13 @@ func (p prefixes) from(base netip.Prefix) prefixes {
 	return p[at:]
 }
 
-// add puts a prefix that overlaps none into the list.
+// add inserts a prefix, which must not overlap any in the list.
 func (p *prefixes) add(prefix netip.Prefix) {
 	at, _ := p.find(prefix.Addr())
 	*p = slices.Insert(*p, at, prefix)
 }
 
-// remove takes an element out.
+// remove deletes a prefix from the list, if it is present.
 func (p *prefixes) remove(prefix netip.Prefix) {
 	if at, ok := p.find(prefix.Addr()); ok && (*p)[at] == prefix {
 		*p = slices.Delete(*p, at, at+1)

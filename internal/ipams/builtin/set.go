@@ -2,7 +2,7 @@ package builtin
 
 import "math/bits"
 
-// A block is a bitmap of blockSize numbers. 512 make it one cache line.
+// A block is a bitmap of blockSize numbers. 512 bits fill one cache line.
 const (
 	blockBits = 9
 	blockSize = 1 << blockBits
@@ -14,14 +14,13 @@ type block struct {
 	used  int
 }
 
-// set is a set of numbers below 2^127. A block is made when the first of its numbers
-// is added and dropped with the last, so that a set costs by what is in it and not by
-// what could be. Each operation takes the same few steps however much is in the set.
-// The zero set is empty.
+// set is a sparse set of numbers below 2^127. Blocks are allocated with their first member and freed with their last,
+// so memory depends on the contents and not on the range. Each operation takes a few steps, regardless of the set's
+// size. The zero set is empty.
 type set struct {
 	blocks map[number]*block // by number / blockSize
-	// full has the keys of the blocks without a free number, so that a search steps
-	// over any run of them at once; nil as long as there was none.
+	// full holds the keys of the full blocks, so that a search can skip any run of them at once. It is nil until a
+	// block fills up.
 	full *set
 }
 
@@ -60,7 +59,7 @@ func (s *set) add(n number) {
 	}
 }
 
-// remove reports whether the number was in the set.
+// remove deletes a number, and reports whether it was in the set.
 func (s *set) remove(n number) bool {
 	key, bit := split(n)
 	b := s.blocks[key]
@@ -77,7 +76,7 @@ func (s *set) remove(n number) bool {
 	return true
 }
 
-// free returns the lowest number from the given one on that is not in the set.
+// free returns the lowest number at or above from that is not in the set.
 func (s *set) free(from number) number {
 	key, bit := split(from)
 	if found, ok := s.blocks[key].free(bit); ok {
@@ -92,13 +91,13 @@ func (s *set) free(from number) number {
 	return join(key, found)
 }
 
-// A nil block is an empty one.
+// has reports whether a bit is set. A nil block is empty.
 
 func (b *block) has(bit uint) bool {
 	return b != nil && b.words[bit/64]&(1<<(bit%64)) != 0
 }
 
-// free returns the lowest bit from the given one on that is not set.
+// free returns the lowest clear bit at or above from.
 func (b *block) free(from uint) (uint, bool) {
 	if b == nil {
 		return from, true

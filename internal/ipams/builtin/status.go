@@ -2,18 +2,16 @@ package builtin
 
 // Status says how much of a pool is in use.
 type Status struct {
-	// Used counts the addresses that are taken, those of gateways and those that were
-	// chosen outside the sub-pool with them.
+	// Used counts the allocated addresses, including gateways and those chosen outside the sub-pool.
 	Used uint64
-	// Available counts the automatic addresses that are free, in the sub-pool if there
-	// is one. It is the largest uint64 if they are more.
+	// Available counts the free automatic addresses, within the sub-pool if there is one. It saturates at the largest
+	// uint64.
 	Available uint64
-	// Holders names the networks that have the pool, by the Holder of their request;
-	// empty ones are left out.
+	// Holders names the networks that use the pool, by the non-empty Holder of their request.
 	Holders []string
 }
 
-// Status returns the state of a pool. NotFound is for an unknown one.
+// Status returns a pool's usage, or NotFound for an unknown pool.
 func (m *IPAM) Status(poolID string) (Status, error) {
 	p, err := m.pool(opStatus, poolID)
 	if err != nil {

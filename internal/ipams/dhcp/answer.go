@@ -11,16 +11,18 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// forever is a time of a lease that has no end (RFC 2131 section 3.3), in seconds.
+// forever is the lease time, in seconds, that means infinity (RFC 2131 section 3.3).
 const forever = 1<<32 - 1
 
-// shortest is the least time between two requests for a lease that a server can have us send.
+// shortest is the minimum interval between renewals, whatever lease times a server sets.
 const shortest = time.Second
 
-// leastMTU is what every host must accept (RFC 791), and mostRoutes bounds what a server can add to a record.
+// leastMTU is the datagram size that every host must accept (RFC 791). mostRoutes is the maximum number of routes that
+// a server can add to a record.
 const leastMTU, mostRoutes = 576, 256
 
-// granted reads an offer or a lease. Of all that a server may say, only this is heard.
+// granted converts a DHCP offer or acknowledgement to a lease. It ignores all options but the mask, routers, routes,
+// MTU and times.
 func (c *client) granted(answer *dhcpv4.DHCPv4) (cnm.Lease, error) {
 	address, server := ipv4(answer.YourIPAddr), ipv4(answer.ServerIdentifier())
 	bits, size := answer.SubnetMask().Size()
@@ -56,7 +58,7 @@ func (c *client) granted(answer *dhcpv4.DHCPv4) (cnm.Lease, error) {
 	if renew <= 0 || renew > rebind || rebind > length {
 		renew, rebind = length/2, length/8*7
 	}
-	now := time.Now().Round(0) // the wall clock: the lease goes on while the host sleeps
+	now := time.Now().Round(0) // use the wall clock, since the lease keeps running while the host sleeps
 	lease.Renew, lease.Rebind, lease.End = now.Add(max(renew, shortest)), now.Add(rebind), now.Add(length)
 	return lease, nil
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// How long a client waits for an answer before it sends again: longer each time (RFC 2131 section 4.1). Some servers make
-// sure for three seconds that nobody has an address before they offer it.
+// Retransmission timeouts, which grow with each attempt (RFC 2131 section 4.1). Some servers probe an address for three
+// seconds before they offer it.
 var (
 	patient = []time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 8 * time.Second}
 	brief   = []time.Duration{time.Second, 2 * time.Second}
@@ -30,7 +30,7 @@ const (
 	mostDeclined = 3
 )
 
-// client is one that asks for one lease, with its transaction.
+// client is a DHCP client for one transaction about one lease.
 type client struct {
 	socket      cnm.ClientSocket
 	lease       cnm.Lease
@@ -62,7 +62,7 @@ func (m *IPAM) Lease(ctx context.Context, lease cnm.Lease) (cnm.Lease, error) {
 	if lease.Server.IsValid() {
 		rebinding := !lease.Rebind.IsZero() && !time.Now().Before(lease.Rebind)
 		again, err := c.renew(ctx, rebinding)
-		// A server that has lost its records says nothing (RFC 2131 section 4.3.2).
+		// A server that has lost its records does not answer (RFC 2131 section 4.3.2).
 		if !errors.Is(err, cnm.Timeout) || !rebinding {
 			return again, err
 		}
@@ -80,8 +80,8 @@ func (c *client) renew(ctx context.Context, rebinding bool) (cnm.Lease, error) {
 			return lease, err
 		}
 	}
-	// The reply to a unicast goes to the container, which may have ended, or be on a bridge that does not show it to the host.
-	// The request of a rebooted client is answered by broadcast.
+	// The reply to a unicast goes to the container, which may have exited, or be on a bridge that hides it from the
+	// host. So ask like a rebooted client, which is answered by broadcast.
 	return c.request(ctx, cnm.ClientMessage{}, address, from, brief, wanted(address))
 }
 
@@ -131,8 +131,8 @@ func (c *client) acquire(ctx context.Context) (cnm.Lease, error) {
 	}
 }
 
-// Return implements cnm.Lender. The message goes to all servers, and names the one that it is for: the way to that one
-// may lead over a relay, which the host need not know.
+// Return implements cnm.Lender. It broadcasts the release and names the server in it, because that server may be behind
+// a relay that the host does not know.
 func (m *IPAM) Return(ctx context.Context, lease cnm.Lease) error {
 	if !lease.Server.IsValid() {
 		return nil
@@ -158,8 +158,8 @@ func wanted(address netip.Addr) dhcpv4.Modifier {
 	return dhcpv4.WithOption(dhcpv4.OptRequestedIPAddress(address.AsSlice()))
 }
 
-// message returns one that says who the client is. Answers are asked for as broadcasts: no link has the address yet, and
-// endpoints of one MAC address could not tell whom they are for.
+// message builds a DHCP message with the client's identity. It asks for broadcast replies: no link has the address yet,
+// and endpoints that share a MAC address could not tell unicasts apart.
 func (c *client) message(kind dhcpv4.MessageType, with ...dhcpv4.Modifier) (*dhcpv4.DHCPv4, error) {
 	mac := cmp.Or(c.lease.MAC, c.socket.MAC())
 	out, err := dhcpv4.New(append([]dhcpv4.Modifier{
@@ -179,14 +179,14 @@ func (c *client) message(kind dhcpv4.MessageType, with ...dhcpv4.Modifier) (*dhc
 	return out, nil
 }
 
-// send sends a message with the addresses of an envelope.
+// send sends a message, using the source and destination in envelope.
 func (c *client) send(message *dhcpv4.DHCPv4, envelope cnm.ClientMessage) error {
 	message.NumSeconds = uint16(min(time.Since(c.began)/time.Second, 1<<16-1))
 	envelope.Data, envelope.MAC = message.ToBytes(), c.lease.MAC
 	return c.socket.Send(envelope)
 }
 
-// exchange sends a message until take is satisfied with an answer.
+// exchange sends a message, and retransmits it after each of the waits, until take accepts a reply or fails.
 func (c *client) exchange(ctx context.Context, message *dhcpv4.DHCPv4, envelope cnm.ClientMessage, waits []time.Duration, take func(*dhcpv4.DHCPv4) (done bool, err error)) error {
 	for _, wait := range waits {
 		if err := c.send(message, envelope); err != nil {
@@ -202,7 +202,7 @@ func (c *client) exchange(ctx context.Context, message *dhcpv4.DHCPv4, envelope 
 			}
 			answer, err := dhcpv4.FromBytes(data)
 			if err != nil || answer.TransactionID != c.transaction || !bytes.Equal(answer.ClientHWAddr, message.ClientHWAddr) {
-				continue // a neighbour's nonsense
+				continue // malformed, or for another client
 			}
 			if done, err := take(answer); done || err != nil {
 				return err
@@ -212,7 +212,8 @@ func (c *client) exchange(ctx context.Context, message *dhcpv4.DHCPv4, envelope 
 	return cnm.E("", cnm.Timeout, fmt.Errorf("no DHCP server on link %q has answered for %s", c.lease.Segment.Link, time.Since(c.began).Round(time.Second)))
 }
 
-// discover returns the first offer. An address that is wanted is asked for; with only, offers of others do not count.
+// discover returns the first offer. It requests want if that is valid. If only is set, it rejects offers of other
+// addresses.
 func (c *client) discover(ctx context.Context, want netip.Addr, only bool) (offer cnm.Lease, err error) {
 	var with []dhcpv4.Modifier
 	if want.IsValid() {
@@ -234,7 +235,7 @@ func (c *client) discover(ctx context.Context, want netip.Addr, only bool) (offe
 		if !only || !want.IsValid() || offered == want {
 			return true, nil
 		}
-		if offered != other { // there may be other servers: it is asked once more
+		if offered != other { // another server may still offer it, so keep waiting
 			other = offered
 			return false, nil
 		}
@@ -243,7 +244,8 @@ func (c *client) discover(ctx context.Context, want netip.Addr, only bool) (offe
 	return offer, err
 }
 
-// request asks for an address, and takes the answer of one server, or of any if from is zero.
+// request sends a DHCPREQUEST for an address. It accepts the reply of the server from, or of any server if from is
+// zero.
 func (c *client) request(ctx context.Context, envelope cnm.ClientMessage, address, from netip.Addr, waits []time.Duration, with ...dhcpv4.Modifier) (lease cnm.Lease, err error) {
 	message, err := c.message(dhcpv4.MessageTypeRequest, with...)
 	if err != nil {

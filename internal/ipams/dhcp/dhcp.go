@@ -1,7 +1,7 @@
-// Package dhcp is the address manager for networks that are a part of the operator's own LAN: a DHCP server there has the
-// addresses, and lends them (RFC 2131).
+// Package dhcp is the IPAM driver for networks that are part of the operator's LAN, where a DHCP server leases the
+// addresses (RFC 2131).
 //
-// It keeps nothing: what a server has granted is in the records of endpoints.
+// It stores nothing: the leases are in the endpoints' records.
 package dhcp
 
 import (
@@ -16,16 +16,16 @@ import (
 	"github.com/docker/libnetwork/internal/drivers/linkoption"
 )
 
-// Space is the address space of networks of one host. There is none for several hosts: each asks the server for itself.
+// Space is the address space of single-host networks. There is no global one, since each host asks the server itself.
 const Space = "lan"
 
-// metaGateway is where a pool says which gateway it came with.
+// metaGateway is the key in a pool's metadata that holds its gateway.
 const metaGateway = "com.docker.network.gateway"
 
 // IPAM implements cnm.Lender. It is safe for concurrent use.
 type IPAM struct{ sockets cnm.ClientSockets }
 
-// New returns the address manager.
+// New returns the DHCP IPAM driver.
 func New(sockets cnm.ClientSockets) *IPAM { return &IPAM{sockets} }
 
 // AddressSpaces implements cnm.IPAM.
@@ -35,7 +35,7 @@ func refuse(format string, args ...any) error {
 	return cnm.E(`IPAM driver "dhcp"`, cnm.Invalid, fmt.Errorf(format, args...))
 }
 
-// RequestPool implements cnm.IPAM. A subnet that is not named is that of the first offer of a server, with its gateway.
+// RequestPool implements cnm.IPAM. If no subnet is given, it takes the subnet and gateway from a server's first offer.
 func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, error) {
 	switch {
 	case r.IPv6 || r.Pool.Addr().Is6():
@@ -49,7 +49,7 @@ func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, er
 	case r.Pool.IsValid() && !r.Pool.Addr().IsUnspecified():
 		return pool(r.Pool), nil
 	}
-	// Servers keep what they offer for a moment only, unless it is requested.
+	// This only discovers. Servers soon forget an offer that is not requested.
 	sum := sha256.Sum256([]byte(r.Segment.Link + " " + r.Holder))
 	probe := cnm.Lease{Segment: r.Segment, ClientID: "dnet/" + r.Holder}
 	if !r.Segment.OneMAC {
@@ -71,7 +71,7 @@ func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, er
 	return out, nil
 }
 
-// advise says what to do where no server tells the subnet.
+// advise adds advice to an error from learning the subnet by DHCP.
 func advise(err error) error {
 	return cnm.E(`IPAM driver "dhcp"`, cnm.KindOf(err), fmt.Errorf("learn the subnet: %w; or name it, with its gateway", err))
 }
@@ -83,7 +83,8 @@ func pool(prefix netip.Prefix) cnm.Pool {
 // ReleasePool implements cnm.IPAM. There is nothing to release.
 func (*IPAM) ReleasePool(context.Context, string) error { return nil }
 
-// RequestAddress implements cnm.IPAM: it takes any gateway, which is a machine in the LAN. Endpoints get leases.
+// RequestAddress implements cnm.IPAM for gateways only. It accepts any in the subnet, since that is a machine on the
+// LAN. Endpoints use Lease instead.
 func (*IPAM) RequestAddress(_ context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	switch {
 	case !r.Gateway:
@@ -99,5 +100,5 @@ func (*IPAM) RequestAddress(_ context.Context, r cnm.AddressRequest) (cnm.Addres
 	return cnm.Address{Prefix: netip.PrefixFrom(r.Address, prefix.Bits())}, nil
 }
 
-// ReleaseAddress implements cnm.IPAM. Return is for leases.
+// ReleaseAddress implements cnm.IPAM. It does nothing; leases are released by Return.
 func (*IPAM) ReleaseAddress(context.Context, string, netip.Addr) error { return nil }

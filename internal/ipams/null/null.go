@@ -1,5 +1,5 @@
-// Package null is the address manager for networks whose addresses are not managed
-// here: it allocates a pool without bounds, and no address.
+// Package null is the IPAM driver for networks whose addresses are managed elsewhere. It returns a /0 pool and
+// allocates no addresses.
 package null
 
 import (
@@ -16,7 +16,7 @@ const Space = "null"
 // IPAM implements cnm.IPAM. It holds nothing; the zero IPAM is ready.
 type IPAM struct{}
 
-// New returns the address manager.
+// New returns the null IPAM driver.
 func New() *IPAM { return &IPAM{} }
 
 // AddressSpaces implements cnm.IPAM.
@@ -24,9 +24,8 @@ func (*IPAM) AddressSpaces(context.Context) (local, global string, err error) {
 	return Space, Space, nil
 }
 
-// RequestPool implements cnm.IPAM: it returns the pool of all addresses of a family,
-// however often it is called. Invalid is for an unknown address space, and for a chosen
-// pool or sub-pool; but a pool that it returned before can be requested again.
+// RequestPool implements cnm.IPAM. It always returns the family's /0 pool. It returns Invalid for an unknown address
+// space, a sub-pool, or any chosen pool other than that one.
 func (*IPAM) RequestPool(_ context.Context, r cnm.PoolRequest) (cnm.Pool, error) {
 	const op = "request pool"
 	everything := netip.PrefixFrom(netip.IPv4Unspecified(), 0)
@@ -47,8 +46,7 @@ func (*IPAM) RequestPool(_ context.Context, r cnm.PoolRequest) (cnm.Pool, error)
 // ReleasePool implements cnm.IPAM. There is nothing to release, so every id will do.
 func (*IPAM) ReleasePool(context.Context, string) error { return nil }
 
-// RequestAddress implements cnm.IPAM: it returns the zero Address. Invalid is for an
-// address that was chosen.
+// RequestAddress implements cnm.IPAM. It returns the zero Address, or Invalid if a specific one is requested.
 func (*IPAM) RequestAddress(_ context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	if r.Address.IsValid() {
 		return cnm.Address{}, cannotChoose("request address", "address", r.Address)

@@ -11,20 +11,19 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// Bounds of what an answer may hold.
+// Limits on a plugin's replies.
 const (
-	longestText  = 1024 // bytes, of an id or a name
+	longestText  = 1024 // bytes in an ID or name
 	mostData     = 64
-	longestDatum = 4096 // bytes, of a key or a value
+	longestDatum = 4096 // bytes per key or value
 )
 
-// refuse returns the error for an answer that makes no sense: the plugin has a defect,
-// or is malicious.
+// refuse returns the error for an invalid reply from a buggy or malicious plugin.
 func refuse(format string, values ...any) error {
 	return plugin.Uncertain(cnm.E("", cnm.Internal, fmt.Errorf("the plugin's answer: "+format, values...)))
 }
 
-// validText accepts names that can be written into a line.
+// validText reports whether text is short enough and has no control characters.
 func validText(text string) bool {
 	return len(text) <= longestText && !strings.ContainsFunc(text, unicode.IsControl)
 }
@@ -41,7 +40,7 @@ func checkData(data map[string]string) error {
 	return nil
 }
 
-// parsePool checks the answer to a request for a pool.
+// parsePool validates the reply to RequestPool.
 func parsePool(reply protocol.RequestPoolReply, r cnm.PoolRequest) (cnm.Pool, error) {
 	if reply.PoolID == "" || !validText(reply.PoolID) {
 		return cnm.Pool{}, refuse("pool %.60q: is not a valid id", reply.PoolID)
@@ -68,8 +67,7 @@ func parsePool(reply protocol.RequestPoolReply, r cnm.PoolRequest) (cnm.Pool, er
 	return pool, normaliseGateway(pool)
 }
 
-// normaliseGateway checks the gateway that came with a pool. Its length is that of the
-// pool if it has none.
+// normaliseGateway validates the gateway in a pool's metadata, and gives it the pool's prefix length if it has none.
 func normaliseGateway(pool cnm.Pool) error {
 	given := pool.Meta[protocol.GatewayAddress]
 	if given == "" {
@@ -95,8 +93,7 @@ func normaliseGateway(pool cnm.Pool) error {
 	return nil
 }
 
-// parseAddress checks the answer to a request for an address from a pool, which is not
-// valid if it is not known.
+// parseAddress validates the reply to RequestAddress. pool is the zero Prefix if it is unknown.
 func parseAddress(reply protocol.RequestAddressReply, r cnm.AddressRequest, pool netip.Prefix) (cnm.Address, error) {
 	if err := checkData(reply.Data); err != nil {
 		return cnm.Address{}, err

@@ -11,13 +11,11 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// mostOffers is how many pools a plugin may offer before one does not overlap what is to
-// be avoided.
+// mostOffers is how many pools are requested from a plugin, at most, to find one that overlaps nothing to avoid.
 const mostOffers = 64
 
-// RequestPool implements cnm.IPAM. The plugin does not know of r.Avoid: what it offers and
-// is of no use is kept until it has offered something better, so that it does not offer
-// the same again, and then released.
+// RequestPool implements cnm.IPAM. The protocol cannot pass r.Avoid to the plugin. So an unusable pool is held while
+// another is requested, to keep the plugin from offering it again, and released afterwards.
 func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (_ cnm.Pool, err error) {
 	p, err := m.registry.Get(ctx, m.name, Type)
 	if err != nil {
@@ -59,7 +57,7 @@ func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (_ cnm.Pool, 
 		"the plugin has offered %d subnets that the host uses, the last %q; name a subnet", len(kept), kept[len(kept)-1].Prefix)))
 }
 
-// refusePool releases a pool that makes no sense, unless the pool is in use.
+// refusePool releases an invalid pool, unless it is among those being held, and returns err.
 func (m *IPAM) refusePool(ctx context.Context, err error, id string, kept []cnm.Pool) error {
 	same := func(pool cnm.Pool) bool { return pool.ID == id }
 	if id == "" || !validText(id) || slices.ContainsFunc(kept, same) {
@@ -68,7 +66,8 @@ func (m *IPAM) refusePool(ctx context.Context, err error, id string, kept []cnm.
 	return m.giveBack(ctx, err, "ReleasePool", protocol.ReleasePoolRequest{PoolID: id})
 }
 
-// offeredBefore refuses a pool that is kept already: asking again would lead nowhere.
+// offeredBefore returns an error if the plugin has offered a pool that is already held, since asking again would not
+// help.
 func offeredBefore(kept []cnm.Pool, pool cnm.Pool) error {
 	for _, k := range kept {
 		if k.Prefix == pool.Prefix {
@@ -97,7 +96,7 @@ func wantsIPv6(r cnm.PoolRequest) bool {
 	return r.IPv6
 }
 
-// text is empty for no prefix.
+// text formats a prefix, or returns "" for the zero Prefix.
 func text(prefix netip.Prefix) string {
 	if !prefix.IsValid() {
 		return ""

@@ -1,8 +1,6 @@
-// Package remote is the address manager that a plugin is: it asks for pools and addresses
-// by the methods of IpamDriver in Docker's plugin protocol.
+// Package remote is the IPAM driver that calls a plugin, through the IpamDriver methods of Docker's plugin protocol.
 //
-// The plugin's answers are checked as if a user had typed them: they must fit the request,
-// and be usable. What is not is released again.
+// Replies are validated like user input: they must match the request and be usable. Anything else is released again.
 package remote
 
 import (
@@ -20,28 +18,27 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// Type is what a plugin says that it implements if it can be an address manager.
+// Type is the interface name that an IPAM plugin declares.
 const Type = "IpamDriver"
 
-// giveBackTime bounds the calls that release something after an error.
+// giveBackTime is the timeout for releasing a pool or address after an error.
 const giveBackTime = 5 * time.Second
 
-// IPAM implements cnm.IPAM with a plugin. It is safe for concurrent use. New makes one.
+// IPAM implements cnm.IPAM with a plugin. It is safe for concurrent use. Create one with New.
 //
-// It remembers the pools, to check that addresses are of them. It does so from their
-// request on, or after a restart from Restore on.
+// It remembers the pools from RequestPool, or after a restart from Restore, to check that addresses belong to them.
 type IPAM struct {
 	registry *plugin.Registry
 	name     string
 
-	mu    sync.Mutex              // guards what follows
+	mu    sync.Mutex              // guards the fields below
 	pools map[string]netip.Prefix // by id
 	needs *Needs
-	// activation is the plugin's when it was asked for them.
+	// activation is the plugin's activation count when needs was cached.
 	activation uint64
 }
 
-// New returns the address manager of the plugin with that name. It need not run yet.
+// New returns the IPAM driver for the named plugin, which need not be running yet.
 func New(registry *plugin.Registry, name string) *IPAM {
 	return &IPAM{registry: registry, name: name, pools: make(map[string]netip.Prefix)}
 }
@@ -53,17 +50,17 @@ func (m *IPAM) Restore(pool cnm.Pool) {
 	m.pools[pool.ID] = pool.Prefix
 }
 
-// Needs are what a plugin wants to know beyond what it is asked for.
+// Needs holds an IPAM plugin's capabilities.
 type Needs struct {
-	// MAC says that it wants the MAC address with each request for an endpoint's address.
+	// MAC is set if the plugin needs the MAC address in each request for an endpoint's address.
 	MAC bool
-	// Replay says that it forgets when it or we restart: it wants all requests again, with
-	// the answers filled in.
+	// Replay is set if the plugin keeps no state across restarts of itself or the daemon. All requests must then be
+	// repeated, with the earlier results filled in.
 	Replay bool
 }
 
-// Needs asks the plugin, once after each of its starts. A plugin that does not have the
-// method, or answers with an error, needs nothing.
+// Needs returns the plugin's capabilities, which are cached until it restarts. A plugin that lacks the method, or
+// answers with an error, has none.
 func (m *IPAM) Needs(ctx context.Context) (Needs, error) {
 	p, err := m.registry.Get(ctx, m.name, Type)
 	if err != nil {
@@ -123,7 +120,7 @@ func (m *IPAM) AddressSpaces(ctx context.Context) (local, global string, err err
 // ReleasePool implements cnm.IPAM. If the plugin does not know the pool, the error has the
 // plugin's text.
 func (m *IPAM) ReleasePool(ctx context.Context, poolID string) error {
-	// A second call might release what another program has got meanwhile.
+	// Do not retry: a second call might release a pool that another program has got meanwhile.
 	if err := m.call(ctx, "ReleasePool", protocol.ReleasePoolRequest{PoolID: poolID}, nil); err != nil {
 		return err
 	}
@@ -133,11 +130,9 @@ func (m *IPAM) ReleasePool(ctx context.Context, poolID string) error {
 	return nil
 }
 
-// RequestAddress implements cnm.IPAM. The unspecified address is the gateway of a pool
-// that has none, for which the plugin is not called, neither at the request nor at the
-// release. The plugin may return a longer prefix than that of the pool, as one that routes
-// to each address does. The zero Address is for a pool of all addresses, from which it
-// gives none.
+// RequestAddress implements cnm.IPAM. The unspecified address means that a pool has no gateway, and is neither
+// requested from the plugin nor released to it. The plugin may return a longer prefix than the pool's, as one that
+// routes each address does. For a /0 pool it may return no address, which gives the zero Address.
 func (m *IPAM) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	if r.Address.IsUnspecified() {
 		return cnm.Address{Prefix: netip.PrefixFrom(r.Address, 0)}, nil
@@ -194,7 +189,7 @@ func (m *IPAM) ReleaseAddress(ctx context.Context, poolID string, address netip.
 
 func method(name string) string { return Type + "." + name }
 
-// call asks the plugin once.
+// call calls a plugin method without retrying.
 func (m *IPAM) call(ctx context.Context, name string, request, reply any) error {
 	p, err := m.registry.Wait(ctx, m.name, Type)
 	if err != nil {
@@ -203,8 +198,8 @@ func (m *IPAM) call(ctx context.Context, name string, request, reply any) error 
 	return p.Call(ctx, method(name), request, reply)
 }
 
-// giveBack releases what was allocated and is of no use, and returns err, which says why.
-// With a nil err it returns what goes wrong.
+// giveBack releases an unusable pool or address. It returns err, the reason for that, together with any error of the
+// release.
 func (m *IPAM) giveBack(ctx context.Context, err error, name string, request any) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), giveBackTime)
 	defer cancel()
@@ -218,7 +213,7 @@ func (m *IPAM) giveBack(ctx context.Context, err error, name string, request any
 	return fmt.Errorf("%w; releasing it failed: %s", err, undo.Error())
 }
 
-// wrap adds the plugin and the method to an error about an answer.
+// wrap adds the plugin's and the method's names to an error about a reply.
 func (m *IPAM) wrap(name string, err error) error {
 	kind := cnm.KindOf(err)
 	return cnm.E(fmt.Sprintf("plugin %q", m.name), kind, fmt.Errorf("%s: %w", method(name), err))

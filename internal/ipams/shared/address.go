@@ -16,19 +16,18 @@ import (
 type pool struct {
 	id       string
 	instance string
-	// automatic is where addresses come from that are not chosen.
+	// automatic is the range that automatic addresses come from.
 	automatic netip.Prefix
 
-	mu sync.Mutex // guards what follows, and is not held across I/O
-	// replica holds this pool, and the addresses that were taken when it was last looked.
+	mu sync.Mutex // guards the fields below; never held during I/O
+	// replica holds this pool, and the addresses that were taken when the store was last read.
 	replica cnm.IPAM
-	// earlier are the addresses that this node claimed before this process started, and
-	// that it has not asked for since.
+	// earlier holds the addresses that this node claimed before this process started, and has not requested since.
 	earlier map[netip.Addr]bool
 	heat    int
 }
 
-// pool returns a pool that is in the store.
+// pool returns this host's state of a pool, and loads it from the store on first use.
 func (m *IPAM) pool(ctx context.Context, poolID string) (*pool, error) {
 	m.mu.Lock()
 	p := m.pools[poolID]
@@ -42,8 +41,8 @@ func (m *IPAM) pool(ctx context.Context, poolID string) (*pool, error) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// Keep the pool that was loaded first: nothing had been claimed here before, so all
-	// claims of this node that it found are an earlier process's.
+	// Keep the pool that was loaded first. This process had claimed nothing by then, so all of this node's claims in it
+	// are an earlier process's.
 	if first := m.pools[poolID]; first != nil {
 		return first, nil
 	}
@@ -113,7 +112,7 @@ func (m *IPAM) refresh(ctx context.Context, p *pool) error {
 	return nil
 }
 
-// abandon gives up an address of an earlier process that has not been requested again.
+// abandon removes an address from p.earlier, and reports whether it was there.
 func (p *pool) abandon(address netip.Addr) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -122,13 +121,13 @@ func (p *pool) abandon(address netip.Addr) bool {
 	return was
 }
 
-// Heat measures how often hosts collide: each collision adds one, up to mostHeat, and one
-// in coolEach claims without a collision subtracts one.
+// Heat measures how often hosts collide on an address. Each collision adds one, up to mostHeat. On average, every
+// coolEach claims without a collision subtract one.
 const (
 	mostHeat = 6
 	coolEach = 8
-	// scatterFrom is the heat from which on addresses are chosen at random: all hosts want
-	// the lowest free address, and only one of them can have it.
+	// scatterFrom is the heat at which addresses start being chosen at random, because all hosts want the lowest free
+	// address and only one can have it.
 	scatterFrom = 2
 	// scatterTries is the number of random attempts before the replica chooses.
 	scatterTries = 4
@@ -151,7 +150,7 @@ func (p *pool) suggest(ctx context.Context, r cnm.AddressRequest) (cnm.Address, 
 	return p.replica.RequestAddress(ctx, r)
 }
 
-// collided counts a collision, or a claim without one.
+// collided updates the pool's heat after a claim that did or did not collide.
 func (p *pool) collided(collided bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -163,7 +162,7 @@ func (p *pool) collided(collided bool) {
 	}
 }
 
-// randomIn returns any address of a prefix.
+// randomIn returns a random address in a prefix.
 func randomIn(prefix netip.Prefix) netip.Addr {
 	b := prefix.Addr().AsSlice()
 	for bit := prefix.Bits(); bit < len(b)*8; bit++ {
@@ -171,7 +170,7 @@ func randomIn(prefix netip.Prefix) netip.Addr {
 			b[bit/8] |= 0x80 >> (bit % 8)
 		}
 	}
-	address, _ := netip.AddrFromSlice(b) // of the length that it had
+	address, _ := netip.AddrFromSlice(b) // the length is unchanged, so this cannot fail
 	return address
 }
 
@@ -185,10 +184,9 @@ func (p *pool) untake(ctx context.Context, address netip.Addr) error {
 // refreshEach is the number of collisions in a row after which the replica is updated.
 const refreshEach = 6
 
-// RequestAddress implements cnm.IPAM. An address that this node claimed before it started,
-// and a network's gateway, are allocated to the first request for them. The errors are
-// those of the replica, and those of the store: if one of kind Unavailable says that it is
-// not known whether the claim was committed, Sweep releases it after a restart.
+// RequestAddress implements cnm.IPAM. A request for an address that this node claimed before it started succeeds once,
+// and so does one for a network's gateway. Errors come from the replica or the store. If an Unavailable error leaves it
+// unknown whether the claim was committed, Sweep releases it after a restart.
 func (m *IPAM) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	r.Address = r.Address.Unmap()
 	var allocated cnm.Address
@@ -199,15 +197,15 @@ func (m *IPAM) RequestAddress(ctx context.Context, r cnm.AddressRequest) (cnm.Ad
 	return allocated, cnm.Wrap(opRequestAddress, err)
 }
 
-// errReplaced says that the pool was released and requested again, maybe by another host.
-// It is not to be changed.
+// errReplaced means that the pool was released and requested again, possibly by another host, so the cached state is of
+// an earlier pool.
 var errReplaced = errors.New("was released and requested again")
 
-// replacedLimit bounds how often that may happen during one request.
+// replacedLimit is how often one request is retried after errReplaced.
 const replacedLimit = 5
 
-// onPool calls fn with what is known of a pool, and again if that is of an earlier pool of
-// the same id.
+// onPool calls fn with a pool's cached state, and retries with fresh state if the pool was replaced by another of the
+// same ID.
 func (m *IPAM) onPool(ctx context.Context, poolID string, fn func(*pool) error) error {
 	for range replacedLimit {
 		p, err := m.pool(ctx, poolID)
@@ -231,7 +229,7 @@ func (m *IPAM) request(ctx context.Context, p *pool, r cnm.AddressRequest) (cnm.
 		suggestion, err := p.suggest(ctx, r)
 		known := errors.Is(err, cnm.Exists)
 		if errors.Is(err, cnm.Exhausted) && !fresh {
-			// Others may have released some.
+			// Other hosts may have released addresses.
 			if err := m.refresh(ctx, p); err != nil {
 				return cnm.Address{}, err
 			}
@@ -249,10 +247,10 @@ func (m *IPAM) request(ctx context.Context, p *pool, r cnm.AddressRequest) (cnm.
 		switch {
 		case claimErr != nil:
 			if !known {
-				_ = p.untake(ctx, address) // the address is in the pool
+				_ = p.untake(ctx, address) // cannot fail, since the address is in the pool
 			}
 			return cnm.Address{}, claimErr
-		case allocated && known: // the replica does not return its prefix
+		case allocated && known: // the replica returned an error instead of the prefix
 			return m.prefixed(ctx, p, address)
 		case allocated:
 			if collisions == 0 {
@@ -262,7 +260,7 @@ func (m *IPAM) request(ctx context.Context, p *pool, r cnm.AddressRequest) (cnm.
 		case known:
 			return cnm.Address{}, err
 		case r.Address.IsValid():
-			continue // the replica has it now, and names the holder
+			continue // the replica now has it as taken, and will return the error that names the holder
 		}
 		p.collided(true)
 		if collisions++; collisions%refreshEach == 0 {
@@ -274,7 +272,7 @@ func (m *IPAM) request(ctx context.Context, p *pool, r cnm.AddressRequest) (cnm.
 	}
 }
 
-// prefixed returns an address with its pool's length.
+// prefixed returns an address with its pool's prefix length.
 func (m *IPAM) prefixed(ctx context.Context, p *pool, address netip.Addr) (cnm.Address, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -284,7 +282,7 @@ func (m *IPAM) prefixed(ctx context.Context, p *pool, address netip.Addr) (cnm.A
 	return p.replica.RequestAddress(ctx, cnm.AddressRequest{PoolID: p.id, Address: address})
 }
 
-// claim makes an address this node's, in one commit, and reports whether it is.
+// claim claims an address for this node in one transaction, and reports whether it succeeded.
 func (m *IPAM) claim(ctx context.Context, p *pool, address netip.Addr, r cnm.AddressRequest) (allocated bool, err error) {
 	key := addressKeys + p.instance + "/" + address.String()
 	earlier := r.Address.IsValid() && p.abandon(address)
@@ -313,7 +311,7 @@ func (m *IPAM) claim(ctx context.Context, p *pool, address netip.Addr, r cnm.Add
 		allocated = err == nil && (earlier && held.Node == m.node || r.Gateway && held.Gateway && r.Address.IsValid())
 		return nil
 	})
-	if err != nil && earlier { // it may be asked for again
+	if err != nil && earlier { // it may be requested again
 		p.mu.Lock()
 		p.earlier[address] = true
 		p.mu.Unlock()
@@ -328,8 +326,7 @@ func (m *IPAM) ReleaseAddress(ctx context.Context, poolID string, address netip.
 }
 
 func (m *IPAM) release(ctx context.Context, p *pool, address netip.Addr) error {
-	// The replica knows whether the address is in the pool. If it takes it for free too
-	// soon, a claim of it fails, and that is all.
+	// The replica checks that the address is in the pool. Freeing it there too early only makes a claim collide.
 	if err := p.untake(ctx, address); err != nil {
 		return err
 	}

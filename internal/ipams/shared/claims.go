@@ -10,19 +10,19 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Idle says why a host has claimed an address that no endpoint has. The zero Idle is for one in use. Hosts that do not know these
-// fields take the address for used.
+// Idle says why a host holds an address that no endpoint has. The zero Idle means that the address is in use, which is
+// also what hosts that do not know these fields assume.
 type Idle struct {
 	// Spare addresses are for containers that start without quorum.
 	Spare bool `json:"spare,omitempty"`
-	// Resting addresses wait until other hosts have acknowledged the host's release with this Count.
+	// Resting addresses cannot be reused until other hosts have acknowledged this host's release numbered Count.
 	Resting bool  `json:"resting,omitempty"`
 	Count   int64 `json:"count,omitempty"`
 	// Rights is the cnm.RightsOf of the last endpoint.
 	Rights string `json:"rights,omitempty"`
 }
 
-// Claim is an address in the store. An empty Node says that it is free.
+// Claim records which host holds an address in the store. An empty Node means that it is free.
 type Claim struct {
 	Pool    string
 	Address netip.Addr
@@ -30,7 +30,7 @@ type Claim struct {
 	Idle
 }
 
-// Claims returns the claims of all hosts in a pool, but for its gateway.
+// Claims returns all hosts' claims in a pool, except for its gateway.
 func (m *IPAM) Claims(ctx context.Context, poolID string) (out []Claim, err error) {
 	err = m.store.View(ctx, func(tx cnm.Tx) error {
 		record, err := getPool(tx, poolID)
@@ -51,7 +51,8 @@ func (m *IPAM) Claims(ctx context.Context, poolID string) (out []Claim, err erro
 	return out, cnm.Wrap(fmt.Sprintf("read pool %q", poolID), err)
 }
 
-// Claimant returns the host that has claimed an address for an endpoint; empty if none has. Get returns the value of a key, or nil.
+// Claimant returns the host that has claimed an address for an endpoint, or "" if none has. get must return a store
+// key's value, or nil.
 func Claimant(get func(key string) []byte, poolID string, address netip.Addr) string {
 	pool, err := decodePool(poolID, get(poolKeys+poolID))
 	if err != nil {
@@ -65,8 +66,8 @@ func Claimant(get func(key string) []byte, poolID string, address netip.Addr) st
 	return claimed.Node
 }
 
-// Swap changes the claim of an address in one commit, and returns what it was. Change edits it, or returns false to leave it.
-// It may be called more than once, also with a stale claim.
+// Swap updates the claim on an address in one commit, and returns the previous claim. change edits the claim, or
+// returns false to leave it unchanged. change may be called more than once, possibly with a stale claim.
 func (m *IPAM) Swap(ctx context.Context, poolID string, address netip.Addr, change func(*Claim) bool) (was Claim, changed bool, err error) {
 	var is Claim
 	err = m.store.Update(cnm.Optimistic(ctx), func(tx cnm.Tx) (err error) {
@@ -87,7 +88,7 @@ func (m *IPAM) Swap(ctx context.Context, poolID string, address netip.Addr, chan
 	return was, changed, nil
 }
 
-// Transfer gives an address to a host, within a commit of the caller.
+// Transfer assigns an address to a host, within the caller's transaction.
 func Transfer(tx cnm.Tx, poolID string, address netip.Addr, node string) error {
 	_, err := swap(tx, poolID, address, func(c *Claim) bool { c.Node, c.Idle = node, Idle{}; return true })
 	return err

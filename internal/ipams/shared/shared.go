@@ -1,16 +1,13 @@
-// Package shared is an address manager whose pools and addresses are in a store that all
-// hosts of a cluster use. It serves the address space of global networks.
+// Package shared is the IPAM driver for global networks. It keeps pools and addresses in the store that all hosts of a
+// cluster share.
 //
-// Another address manager, a replica of what the store holds, chooses pools and
-// addresses; the store decides whether this host gets them. An address is an entry of its
-// own, so to claim one is one commit that fails only if that address was claimed
-// meanwhile; hosts that claim different addresses do not get in each other's way. What a
-// replica knows may be old: then a claim fails, and another one is tried, at random if
-// that happens often.
+// A local IPAM driver, a replica of the store's contents, proposes pools and addresses, and the store decides whether
+// this host gets them. Each address is its own key, so a claim is one transaction that fails only if that address was
+// claimed meanwhile. Hosts that claim different addresses never conflict. If the replica is stale a claim fails and
+// another address is tried, at random if that happens often.
 //
-// Entries say which host has claimed them. So a host that starts again gets its own
-// addresses by asking for them, as the contract of address managers has it; Sweep
-// releases what it does not ask for, and ReleaseNode what a host had that is gone.
+// Each entry names the host that claimed it. So a restarted host gets its addresses back by requesting them, as the
+// IPAM contract requires. Sweep releases those that it does not request, and ReleaseNode those of a host that is gone.
 package shared
 
 import (
@@ -28,7 +25,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// The operations, as errors begin.
+// Operation names, which prefix errors.
 const (
 	opRequestPool    = "request pool"
 	opReleasePool    = "release pool"
@@ -36,12 +33,12 @@ const (
 	opReleaseAddress = "release address"
 )
 
-// Where entries are in the store.
+// Key prefixes in the store.
 const (
-	// Keys starts the keys of all entries.
+	// Keys is the prefix of all this package's keys.
 	Keys        = "ipam/"
-	poolKeys    = Keys + "pools/"     // and the pool's id
-	addressKeys = Keys + "addresses/" // and the pool's instance, a slash, and the address
+	poolKeys    = Keys + "pools/"     // followed by the pool's ID
+	addressKeys = Keys + "addresses/" // followed by the pool's instance, a slash and the address
 )
 
 // longestNode bounds the name of a node, in bytes.
@@ -49,34 +46,33 @@ const longestNode = 256
 
 // Options describe this host.
 type Options struct {
-	// Node names this host among those that share the store; it must stay the same when
-	// the host starts again, and no two address managers may have it at a time. It is
-	// required.
+	// Node is this host's name in the store, and is required. It must stay the same across restarts, and only one IPAM
+	// may use it at a time.
 	Node string
-	// NoReplay says that the caller keeps track of this host's claims: one of an earlier process is not allocated again.
+	// NoReplay is set if the caller tracks this host's claims itself. An earlier process's claims are then not
+	// allocated again.
 	NoReplay bool
-	// Log gets errors of deleting entries in the background; nil means no log.
+	// Log receives errors from cleaning up entries. If it is nil, nothing is logged.
 	Log *slog.Logger
 }
 
-// IPAM implements cnm.IPAM. It is safe for concurrent use. New makes one. The ids of pools
-// are those of the replicas.
+// IPAM implements cnm.IPAM on a shared store. It is safe for concurrent use. Create one with New. Pool IDs come from
+// the replicas.
 type IPAM struct {
 	store   cnm.Store
 	replica func() (cnm.IPAM, error)
 	node    string
 	replays bool
 	log     *slog.Logger
-	// global is the address space that is served; local is named for completeness.
+	// global is the address space that is served. local is only reported by AddressSpaces.
 	local, global string
 
 	mu    sync.Mutex // guards pools
 	pools map[string]*pool
 }
 
-// New returns an address manager on a store, which it does not close. replica returns a
-// new address manager that holds nothing, the same on all hosts: usually that of package
-// builtin, with the pools that are configured. Invalid is for a missing node.
+// New returns an IPAM driver on a store, which it does not close. replica must return a new, empty IPAM driver that is
+// configured the same on all hosts, usually from package builtin. New returns Invalid if options.Node is missing.
 func New(store cnm.Store, replica func() (cnm.IPAM, error), options Options) (*IPAM, error) {
 	const op = "create shared IPAM driver"
 	if options.Node == "" || len(options.Node) > longestNode {
@@ -99,7 +95,7 @@ func New(store cnm.Store, replica func() (cnm.IPAM, error), options Options) (*I
 	}, nil
 }
 
-// AddressSpaces implements cnm.IPAM. Only the global one can be asked for pools.
+// AddressSpaces implements cnm.IPAM. Pools can be requested only from the global one.
 func (m *IPAM) AddressSpaces(context.Context) (local, global string, err error) {
 	return m.local, m.global, nil
 }
@@ -110,9 +106,8 @@ const schemaVersion = 1
 // poolRecord is a pool in the store.
 type poolRecord struct {
 	Schema int `json:"schema"`
-	// Instance distinguishes this pool from an earlier one of the same id: addresses
-	// belong to an instance, so that releasing the pool releases them, however many they
-	// are.
+	// Instance distinguishes this pool from an earlier one with the same ID. Addresses belong to an instance, so
+	// releasing the pool releases all of them at once.
 	Instance string       `json:"instance"`
 	ID       string       `json:"id"`
 	Prefix   netip.Prefix `json:"prefix"`
@@ -122,11 +117,11 @@ type poolRecord struct {
 	Node string `json:"node,omitempty"`
 }
 
-// addressRecord is an address in the store; the key says which.
+// addressRecord is the value of a claimed address in the store. The address itself is in the key.
 type addressRecord struct {
 	Schema int    `json:"schema"`
 	Node   string `json:"node"`
-	// Gateway says that it is a network's gateway, which all hosts have.
+	// Gateway is set for a network's gateway, which all hosts share.
 	Gateway bool   `json:"gateway,omitempty"`
 	MAC     string `json:"mac,omitempty"`
 	Idle
@@ -162,9 +157,8 @@ func put(tx cnm.Tx, key string, record any) error {
 	return tx.Put(key, value)
 }
 
-// RequestPool implements cnm.IPAM. A chosen pool that the same holder has already is
-// allocated again: each host asks for the pools of its networks when it starts. The other
-// errors are those of the replica.
+// RequestPool implements cnm.IPAM. Requesting a pool that the same holder already has succeeds, because each host
+// requests its networks' pools when it starts. Other errors come from the replica.
 func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, error) {
 	if r.AddressSpace != m.global {
 		return cnm.Pool{}, cnm.E(opRequestPool, cnm.Invalid, fmt.Errorf("address space %q: is not shared by hosts; use %q", r.AddressSpace, m.global))
@@ -176,7 +170,8 @@ func (m *IPAM) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, er
 			return err
 		}
 		for _, held := range records {
-			// Two hosts may create networks of one name. The one that fails would release the other's pool.
+			// Two hosts may create networks with the same name at once. If they shared a pool, the one that fails would
+			// release it.
 			if r.Creating && held.Node != m.node {
 				continue
 			}
@@ -228,7 +223,7 @@ func listPools(tx cnm.Tx) ([]poolRecord, error) {
 	return out, nil
 }
 
-// replicaWith returns a replica that holds pools.
+// replicaWith returns a new replica in which the given pools are allocated.
 func (m *IPAM) replicaWith(ctx context.Context, records []poolRecord) (cnm.IPAM, error) {
 	replica, err := m.replica()
 	if err != nil {
@@ -256,7 +251,7 @@ func (m *IPAM) ReleasePool(ctx context.Context, poolID string) error {
 		return cnm.Wrap(opReleasePool, err)
 	}
 	m.forget(poolID, record.Instance)
-	// They are free already, since their instance is gone; the entries only take room.
+	// The addresses are already free, since their instance is gone. Their entries only take up space.
 	if err := m.deleteAddresses(ctx, addressKeys+record.Instance+"/", nil); err != nil {
 		m.log.Info("entries of a released pool stay in the store until the next sweep", "pool", poolID, "error", err)
 	}
@@ -274,11 +269,10 @@ func getPool(tx cnm.Tx, poolID string) (poolRecord, error) {
 	return decodePool(poolKeys+poolID, value)
 }
 
-// together is how many entries one commit deletes: all stores can do as many.
+// together is how many entries one transaction deletes, a number that all stores support.
 const together = 50
 
-// deleteAddresses deletes the addresses below a prefix that match, all if match is nil, a
-// number of them at a time.
+// deleteAddresses deletes the address entries below a key prefix that match, or all if match is nil, in batches.
 func (m *IPAM) deleteAddresses(ctx context.Context, prefix string, match func(key string, record addressRecord) bool) error {
 	var found []cnm.KeyValue
 	err := m.store.View(ctx, func(tx cnm.Tx) (err error) {
@@ -309,23 +303,23 @@ func deleteIf(tx cnm.Tx, key string, match func(string, addressRecord) bool) err
 		if err != nil {
 			return err
 		}
-		if record, _ := decodeAddress(key, value); !match(key, record) { // the host is read from any version
+		if record, _ := decodeAddress(key, value); !match(key, record) { // Node is decoded even from a newer schema
 			return nil
 		}
 	}
 	return tx.Delete(key)
 }
 
-// ReleaseNode releases all addresses that a node claimed, save gateways, which belong to
-// networks. It is for a host that is gone for good.
+// ReleaseNode releases all addresses that a node claimed, except gateways, which belong to networks. It is for a host
+// that has left permanently.
 func (m *IPAM) ReleaseNode(ctx context.Context, node string) error {
 	err := m.deleteAddresses(ctx, addressKeys, func(_ string, r addressRecord) bool { return r.Node == node && !r.Gateway })
 	return cnm.Wrap(fmt.Sprintf("release addresses of node %q", node), err)
 }
 
-// Sweep releases what this node claimed before it started and has not asked for since:
-// a crash came between the claim and the record. It is called once all records were
-// restored. It also deletes entries of pools that were released.
+// Sweep releases the addresses that this node claimed before it started and has not requested since, which a crash
+// between the claim and the endpoint's record leaves behind. It also deletes the entries of released pools. Call it
+// once all records are restored.
 func (m *IPAM) Sweep(ctx context.Context) error {
 	const op = "release unused claims"
 	var records []poolRecord
@@ -342,7 +336,7 @@ func (m *IPAM) Sweep(ctx context.Context) error {
 			instances[r.Instance], err = m.pool(ctx, r.ID)
 		}
 	}
-	left := make(map[string]bool) // true for those of pools that were released
+	left := make(map[string]bool) // true for addresses of released pools
 	for _, e := range addresses {
 		instance, text, _ := strings.Cut(strings.TrimPrefix(e.Key, addressKeys), "/")
 		p, exists := instances[instance]
