@@ -35,7 +35,7 @@ type container struct {
 	NetworkSettings struct {
 		// SandboxKey is the path of the namespace; each start has a new one.
 		SandboxKey string
-		// Ports are by the container's port, such as "80/tcp".
+		// Ports is keyed by container port, such as "80/tcp".
 		Ports    map[string][]struct{ HostIP, HostPort string }
 		Networks map[string]attachment
 	}
@@ -61,7 +61,7 @@ func (c container) health() string {
 	return ""
 }
 
-// errNotFound is a runtime's reply about a container or image that it does not have.
+// errNotFound is returned when a runtime does not have a container or image.
 var errNotFound = errors.New("404 Not Found")
 
 func (a api) open(ctx context.Context, path string) (io.ReadCloser, error) {
@@ -96,7 +96,7 @@ func get[T any](ctx context.Context, a api, path string) (out T, _ error) {
 	return out, err
 }
 
-// inspect blocks while the container starts.
+// inspect returns a container's details. The runtime blocks the request while the container starts.
 func (a api) inspect(ctx context.Context, name string) (container, error) {
 	return get[container](ctx, a, "/containers/"+url.PathEscape(name)+"/json")
 }
@@ -124,7 +124,8 @@ type listed struct {
 	Labels  map[string]string
 }
 
-// find returns the zero listed if no container has the name. Docker answers this, too, while the container starts.
+// find returns the container with the given name, or the zero listed if there is none. Docker answers this even while
+// the container starts.
 func (a api) find(ctx context.Context, name string) (listed, error) {
 	list, err := a.listBy(ctx, "name", "^/"+regexp.QuoteMeta(name)+"$")
 	if err != nil || len(list) != 1 {
@@ -154,14 +155,14 @@ func (a api) imageLabels(ctx context.Context, id string) (map[string]string, err
 	return image.Config.Labels, err
 }
 
-// listener gets a runtime's events: subscribed once, and then the ID of each container whose name, state or networks change, or that
-// is removed.
+// listener receives a runtime's events. subscribed is called once. changed is then called for each container whose
+// name, state or networks change, and removed for each that is removed.
 type listener struct {
 	subscribed       func()
 	changed, removed func(id string)
 }
 
-// events returns when the stream ends.
+// events passes the runtime's events to l until the stream ends.
 func (a api) events(ctx context.Context, l listener) error {
 	const filters = `{"type":["container","network"],"event":["health_status","rename","connect","disconnect","pause","unpause","destroy","remove"]}`
 	// Docker sends the header before it subscribes. "since" covers the gap.

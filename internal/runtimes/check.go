@@ -24,7 +24,7 @@ func (f *follower) declareCheck(ctx context.Context, s service, members []*cnm.E
 			continue
 		}
 		err := f.setCheck(ctx, n, name, s.check)
-		if errors.Is(err, cnm.Exists) { // another container was faster
+		if errors.Is(err, cnm.Exists) { // another container created the service first
 			err = f.setCheck(ctx, n, name, s.check)
 		}
 		if err != nil {
@@ -45,7 +45,7 @@ func (f *follower) setCheck(ctx context.Context, n *cnm.Network, name, check str
 		err = e.UpdateService(ctx, n, service.ID, func(draft *cnm.Endpoint) error { draft.HealthCheck = check; return nil })
 	}
 	if err == nil {
-		e.Service(ctx, n.ID, service.ID) // brings this host's catalog up to date, which says who must pass the check
+		e.Service(ctx, n.ID, service.ID) // refreshes this host's catalog, which says which backends must pass the check
 	}
 	return err
 }

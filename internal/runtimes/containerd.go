@@ -17,13 +17,14 @@ import (
 )
 
 const (
-	// containerdTime bounds the questions about one container, whose start waits for them.
+	// containerdTime is the timeout for all requests about one container, whose start waits for them.
 	containerdTime = 10 * time.Second
-	// longestCNIID is a namespace and an ID of containerd, 76 bytes each, with a dash between them.
+	// longestCNIID is the length of a containerd namespace and ID, 76 bytes each, joined by a dash.
 	longestCNIID = 2*76 + 1
-	// nerdctlPrefix starts the labels that nerdctl keeps for itself, and nerdctlIDLength is that of its container IDs.
+	// nerdctlPrefix is the prefix of nerdctl's internal labels, and nerdctlIDLength the length of its container IDs.
 	nerdctlPrefix, nerdctlIDLength = "nerdctl/", 64
-	// labelsReported, as cnm.LabelRuntimeLabels, overrides the default that a CNI endpoint has no labels.
+	// labelsReported is the value of cnm.LabelRuntimeLabels for a CNI endpoint whose labels are known. By default such
+	// an endpoint has none.
 	labelsReported = "reported"
 )
 
@@ -32,7 +33,7 @@ const (
 type Containerd struct {
 	// Socket is the path of its API socket.
 	Socket string
-	// DistrustImages is as in Options.
+	// DistrustImages has the same meaning as in Options.
 	DistrustImages bool
 }
 
@@ -69,8 +70,8 @@ func (c Containerd) Describe(ctx context.Context, n *cnm.Network, sb *cnm.Sandbo
 	return nil
 }
 
-// lookUp returns the zero Runtime if containerd does not run or has no such container. ctr and nerdctl pass NAMESPACE-ID to CNI,
-// and both parts may have dashes.
+// lookUp finds a container by its CNI ID. It returns the zero Runtime if containerd is not running or has no such
+// container. ctr and nerdctl pass NAMESPACE-ID to CNI, and both parts may contain dashes.
 func (c Containerd) lookUp(ctx context.Context, cniID string) (out cnm.Runtime, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, containerdTime)
 	defer cancel()
@@ -132,7 +133,8 @@ func fromContainerd(namespace, id string, container message) (out cnm.Runtime, e
 	return out, err
 }
 
-// describeTask records whether a container is paused. After an error the next subscription to the events asks again.
+// describeTask records whether a containerd container is paused. After an error, the next event subscription tries
+// again.
 func (f *follower) describeTask(ctx context.Context, sb *cnm.Sandbox) {
 	members := f.Engine.View().Members(sb.ID)
 	i := slices.IndexFunc(members, func(ep *cnm.Endpoint) bool { return ep.Labels[cnm.LabelCNIContainer] != "" })

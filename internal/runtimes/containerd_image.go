@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// largestDocument bounds an index, a manifest or a configuration, in bytes, as registries do.
+	// largestDocument limits the size of an image index, manifest or configuration in bytes, as registries do.
 	largestDocument = 4 << 20
-	// mostDocuments bounds those of one image. An index lists about two manifests for each platform.
+	// mostDocuments limits the documents read for one image. An index lists about two manifests per platform.
 	mostDocuments = 128
 )
 

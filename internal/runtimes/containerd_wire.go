@@ -13,9 +13,10 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// This file speaks containerd's gRPC API without its generated packages. Each request that we send has one string as field 1.
+// This file calls containerd's gRPC API without its generated packages. Every request that we send has a single string
+// as field 1.
 
-// dial connects once, so that a containerd that does not run is an error at once.
+// dial connects to containerd. It opens the socket itself, so that it fails at once if containerd is not running.
 func (c Containerd) dial(ctx context.Context) (_ *grpc.ClientConn, hangUp func(), _ error) {
 	socket, err := new(net.Dialer).DialContext(ctx, "unix", c.Socket)
 	if err != nil {
@@ -55,7 +56,7 @@ func openStream(ctx context.Context, conn *grpc.ClientConn, method, request stri
 	return stream, stream.CloseSend()
 }
 
-// receive returns io.EOF at the end of the stream.
+// receive reads the next message of a stream, or returns io.EOF at its end.
 func receive(stream grpc.ClientStream) (message, error) {
 	var reply emptypb.Empty
 	if err := stream.RecvMsg(&reply); err != nil {

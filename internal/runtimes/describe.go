@@ -17,14 +17,14 @@ import (
 // largestLabels bounds the labels of a container, in bytes. Every host of a cluster stores them.
 const largestLabels = 32 << 10
 
-// errAgain asks for another attempt, whose reason is recorded already.
+// errAgain requests another attempt after a problem that is already recorded.
 var errAgain = errors.New("the service is not ready for the container")
 
 // describe asks a runtime about a container once, and records the answer.
 func (f *follower) describe(ctx context.Context, r *runtime, sb *cnm.Sandbox) error {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	// Only these are described: the answer may be older than an endpoint that joins meanwhile.
+	// Describe only the current endpoints, since the reply may predate one that joins meanwhile.
 	members := f.Engine.View().Members(sb.ID)
 	if len(members) == 0 {
 		return nil
@@ -64,7 +64,8 @@ func (f *follower) describe(ctx context.Context, r *runtime, sb *cnm.Sandbox) er
 	return err
 }
 
-// recordWithService records a description; without its service, and with the reason, if that is refused.
+// recordWithService records a container's description. If its service is rejected, it records the rest along with the
+// reason.
 func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d description) error {
 	if d.service.check != "" {
 		if sb.Runtime.ID == "" { // policies must not wait for the cluster store, which the check may need
@@ -95,7 +96,8 @@ func (f *follower) recordWithService(ctx context.Context, sb *cnm.Sandbox, d des
 	return err
 }
 
-// inspect finds a sandbox's container. While Docker starts it, what is known already is recorded.
+// inspect finds and inspects a sandbox's container. While Docker is still starting it, inspect first records what is
+// already known.
 func (f *follower) inspect(ctx context.Context, r *runtime, sb *cnm.Sandbox, members []*cnm.Endpoint) (container, error) {
 	if r == &f.podman || sb.Runtime.ID != "" {
 		return r.inspect(ctx, cmp.Or(sb.Runtime.ID, sb.ContainerID))
@@ -170,18 +172,18 @@ func selectable(all map[string]string) (out map[string]string, _ error) {
 	return out, nil
 }
 
-// description is what is to be recorded of a container.
+// description holds the facts about a container that are to be recorded.
 type description struct {
 	cnm.Runtime
 	members []*cnm.Endpoint
-	// attachments are by Docker's endpoint IDs.
+	// attachments is keyed by Docker's endpoint ID.
 	attachments map[string]attachment
 	service     service
 	// fullPath is the value of the container's label cnm.LabelFullPath.
 	fullPath string
 }
 
-// complain adds a sentence to the Problem.
+// complain appends a sentence to d.Problem.
 func (d *description) complain(format string, values ...any) {
 	d.Problem = strings.TrimPrefix(d.Problem+". "+fmt.Sprintf(format, values...), ". ")
 }
@@ -246,7 +248,7 @@ func rename(members []*cnm.Endpoint, was, is string) {
 	}
 }
 
-// failed records why a container is not described. What was learned before stays in force.
+// failed records why a container could not be described. Earlier information stays in effect.
 func (f *follower) failed(ctx context.Context, r *runtime, sb *cnm.Sandbox, cause error) {
 	problem, missing := fmt.Sprintf("cannot learn its labels and health from %s: %v", r.name, cause), absent(r)
 	if missing {

@@ -22,8 +22,9 @@ func vanished(sb *cnm.Sandbox) bool {
 	return (sb.Runtime.ID != "" || time.Since(sb.Created) >= startTime) && !hasNamespace(sb)
 }
 
-// removeEnded removes a vanished container's endpoints, which Docker does not after a crash or a power cut. Docker is asked only if
-// the kernel leaves doubt, so that a host whose Docker does not start has no dead backends either.
+// removeEnded removes a vanished container's endpoints, which Docker fails to do after a crash or a power cut. It
+// queries Docker only if the kernel's state is inconclusive, so that dead backends are removed even if Docker does not
+// start.
 func (f *follower) removeEnded(ctx context.Context, sb *cnm.Sandbox) error {
 	removed, err := f.RemoveEnded(ctx, sb, sb.Runtime.Health == healthStopped)
 	if removed && err == nil {
@@ -35,7 +36,7 @@ func (f *follower) removeEnded(ctx context.Context, sb *cnm.Sandbox) error {
 	return f.describe(ctx, &f.docker, sb)
 }
 
-// stopped reports whether Docker's reply says that the start which made the sandbox is over.
+// stopped reports whether Docker's reply shows that the container run which created the sandbox has ended.
 func stopped(sb *cnm.Sandbox, c container, err error) bool {
 	if err != nil {
 		return sb.Runtime.ID != "" && errors.Is(err, errNotFound)
@@ -44,8 +45,8 @@ func stopped(sb *cnm.Sandbox, c container, err error) bool {
 	return !c.State.Running || key != "" && key != namespaceOf(sb)
 }
 
-// markStopped takes a container that has run out of its services. It returns an error, so that the follower looks again until the
-// namespace is gone or Docker has removed the endpoints.
+// markStopped removes a stopped container from its services. It always returns an error, so that the follower checks
+// again until the namespace is gone or Docker has removed the endpoints.
 func (f *follower) markStopped(ctx context.Context, sb *cnm.Sandbox) error {
 	if sb.Runtime.ID == "" {
 		return errStopped

@@ -24,15 +24,16 @@ import (
 )
 
 const (
-	// askTime bounds one attempt. An inspection waits for the container's start, and after a boot for that of all containers.
+	// askTime is the timeout for one attempt to describe a container. An inspection waits for the container's start,
+	// and after a boot for all containers' starts.
 	askTime = time.Minute
 	// startTime is how long a container may be without a namespace before it counts as ended.
 	startTime = 5 * time.Minute
-	// Failed attempts are repeated after firstPause, and then twice as late each time, up to longestPause.
+	// Failed attempts are retried with exponential backoff, from firstPause up to longestPause.
 	firstPause, longestPause = 50 * time.Millisecond, 2 * time.Second
 )
 
-// Options say whom to ask.
+// Options configures Follow.
 type Options struct {
 	Engine *engine.Engine
 	// Plugin is the name of the plugin that Docker uses; empty if there is none.
@@ -40,9 +41,9 @@ type Options struct {
 	// Docker and Podman are the paths of the API sockets. A socket is used only while its runtime has containers here.
 	Docker, Podman string
 	Containerd     Containerd
-	// DistrustImages keeps the labels that a container has from its image from granting it anything.
+	// DistrustImages keeps labels that a container inherits from its image from granting it anything.
 	DistrustImages bool
-	// RemoveEnded is that of the plugin's server. It is required with Plugin.
+	// RemoveEnded is the plugin server's method of the same name. It is required if Plugin is set.
 	RemoveEnded func(ctx context.Context, sb *cnm.Sandbox, confirmed bool) (bool, error)
 	Log         *slog.Logger
 }
@@ -55,13 +56,13 @@ func DockerSocket() string {
 	return "/var/run/docker.sock"
 }
 
-// runtime is Docker, podman or containerd. Of containerd's api only the path is used.
+// runtime is Docker, podman or containerd. For containerd, api serves only as the socket's path.
 type runtime struct {
 	api
 	name string
-	// advice says how to make the API available.
+	// advice tells the operator how to make the runtime's API available.
 	advice string
-	// watching says that a goroutine follows its events. The follower's mu guards it.
+	// watching is true while a goroutine follows the runtime's events. The follower's mu guards it.
 	watching bool
 	verdicts verdicts
 }
@@ -102,7 +103,7 @@ func Follow(ctx context.Context, o Options) {
 	}
 }
 
-// runtimeOf returns nil for a sandbox that belongs to none of them.
+// runtimeOf returns the runtime that a sandbox belongs to, or nil.
 func (f *follower) runtimeOf(sb *cnm.Sandbox) *runtime {
 	switch {
 	case sb == nil:
@@ -124,10 +125,11 @@ func namespaceOf(sb *cnm.Sandbox) string {
 	return sb.Namespace.Path
 }
 
-// lives is false for a container that ended without notice. Asking about it could start its runtime by socket activation.
+// lives reports whether a container may still be running. One that ended without notice is not asked about, since that
+// could start its runtime by socket activation.
 func lives(sb *cnm.Sandbox) bool { return time.Since(sb.Created) < startTime || hasNamespace(sb) }
 
-// hasNamespace is true if in doubt.
+// hasNamespace reports whether a container's namespace exists. It returns true if that cannot be determined.
 func hasNamespace(sb *cnm.Sandbox) bool {
 	alive, err := netns.Alive(namespaceOf(sb))
 	return alive || err != nil
@@ -141,7 +143,7 @@ func (f *follower) wakeAll(ctx context.Context, which func(*cnm.Sandbox) bool) {
 	}
 }
 
-// wake has a sandbox described by a request that starts after the call. It does not wait.
+// wake schedules a new description of a sandbox, by a request that starts after this call. It does not block.
 func (f *follower) wake(ctx context.Context, id string) {
 	r := f.runtimeOf(f.Engine.View().Sandbox(id))
 	if r == nil {
@@ -164,11 +166,11 @@ func (f *follower) work(ctx context.Context, r *runtime, id string) {
 	for pause := retry.Next(); ctx.Err() == nil; {
 		if sb := f.Engine.View().Sandbox(id); sb != nil {
 			err := f.update(ctx, r, sb)
-			// The first failures are usual: a start that fails, or a container that ends at once.
+			// Early failures are normal: a start that fails, or a container that exits at once.
 			if err != nil && !errors.Is(err, errAgain) && (pause == longestPause || absent(r)) {
 				f.failed(ctx, r, sb, err)
 			}
-			if err != nil && !absent(r) { // if it is, watch wakes the sandbox when the socket appears
+			if err != nil && !absent(r) { // if the socket is absent, watch wakes the sandbox when it appears
 				_ = backoff.Sleep(ctx, pause)
 				pause = retry.Next()
 				continue

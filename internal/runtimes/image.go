@@ -13,8 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
-// verdicts is a directory with a file for each container, named by its ID, that lists the labels which it has from its image. A
-// container can outlive its image, and its sandbox lasts only until it stops.
+// verdicts is the path of a directory with one file per container ID, which lists the labels that the container
+// inherited from its image. It is on disk because a container can outlive its image, and its sandbox lasts only until
+// it stops.
 type verdicts string
 
 func (v verdicts) load(id string) (keys []string, found bool) {
@@ -75,7 +76,7 @@ func inherited(labels map[string]string, images ...map[string]string) []string {
 	})
 }
 
-// imageRecord returns what is recorded of the result of fromImage, for a container with these selectable labels.
+// imageRecord converts the result of fromImage to its stored form, for a container with the given selectable labels.
 func imageRecord(labels map[string]string, keys []string, known, distrusted bool) cnm.ImageLabels {
 	if len(labels) == 0 {
 		return cnm.ImageLabels{}
@@ -113,7 +114,7 @@ func (f *follower) forgetVerdict(r *runtime, id string) {
 
 // pruneVerdicts forgets the containers that were removed while nobody followed the runtime's events.
 func (f *follower) pruneVerdicts(ctx context.Context, r *runtime) {
-	files, _ := os.ReadDir(string(r.verdicts)) // before the list, which then has all their containers that exist
+	files, _ := os.ReadDir(string(r.verdicts)) // read first, so that the runtime's list includes all of these containers that still exist
 	if len(files) == 0 {
 		return
 	}

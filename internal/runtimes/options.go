@@ -25,7 +25,7 @@ func (d *description) checkLabels(labels map[string]string) {
 	}
 }
 
-// checkInterfaces reports the interface names that Docker has not given.
+// checkInterfaces records a problem for each requested interface name that Docker did not apply.
 func (f *follower) checkInterfaces(ctx context.Context, sb *cnm.Sandbox, d *description) {
 	for _, ep := range d.members {
 		name := ep.Labels[server.LabelInterface]
@@ -39,7 +39,7 @@ func (f *follower) checkInterfaces(ctx context.Context, sb *cnm.Sandbox, d *desc
 	}
 }
 
-// applyOptions edits the draft of one of the container's endpoints.
+// applyOptions applies the container's labels and link-local addresses to the draft of one of its endpoints.
 func (d *description) applyOptions(ep *cnm.Endpoint, reported attachment) {
 	if d.fullPath != "" {
 		ep.Labels = merge(ep.Labels, map[string]string{cnm.LabelFullPath: "true"})

@@ -43,7 +43,7 @@ func publishedPorts(c container, members []*cnm.Endpoint) (out []cnm.PortBinding
 	return out, nil
 }
 
-// inRanges joins single ports that follow each other in the container and on the host.
+// inRanges merges single ports that are consecutive both in the container and on the host into ranges.
 func inRanges(ports []cnm.PortBinding) (out []cnm.PortBinding) {
 	for _, b := range slices.SortedFunc(slices.Values(ports), func(a, b cnm.PortBinding) int {
 		return cmp.Or(a.HostIP.Compare(b.HostIP), cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.HostPort, b.HostPort), cmp.Compare(a.Port, b.Port))

@@ -30,7 +30,7 @@ func isServiceLabel(key string) bool {
 	return key == labelService || strings.HasPrefix(key, labelService+".")
 }
 
-// service is what a container's labels declare. The zero service is none.
+// service is the service that a container's labels declare. The zero value means none.
 type service struct {
 	name  string
 	ports []cnm.PortBinding
@@ -65,10 +65,12 @@ func (f *follower) readService(sb *cnm.Sandbox, c container, d *description, fro
 	}
 }
 
-// mayServe is false for an endpoint on one of Docker's local networks, where Docker resolves all names.
+// mayServe reports whether an endpoint can be a service backend. One on a local Docker network cannot, because Docker
+// resolves all names there.
 func mayServe(ep *cnm.Endpoint) bool { return ep.Labels[server.LabelPlugin] == "" || joined(ep) }
 
-// parseService refuses labels that come from the image, which could otherwise open ports on every host.
+// parseService parses a container's service labels. It rejects labels inherited from the image, which could otherwise
+// open ports on every host.
 func parseService(labels map[string]string, fromImage []string) (service, error) {
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		if !slices.Contains([]string{labelService, labelPublish, labelCheck, labelFloating}, key) {
@@ -109,7 +111,8 @@ func parseService(labels map[string]string, fromImage []string) (service, error)
 	return out, nil
 }
 
-// backends returns the service's name without a network, and those of a container's endpoints that it is for, in the order of joining.
+// backends returns the service's name without any network suffix, and the container's endpoints that should be its
+// backends, in join order.
 func (s service) backends(v *cnm.View, members []*cnm.Endpoint) (name string, out []*cnm.Endpoint) {
 	name, out = s.name, slices.SortedFunc(slices.Values(members), func(a, b *cnm.Endpoint) int { return cmp.Compare(a.Order, b.Order) })
 	// Containers of unrelated networks share the gateway network, where the service would shadow the real one.

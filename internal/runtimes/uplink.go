@@ -17,7 +17,7 @@ import (
 // gatewayBridge is where Docker connects containers whose networks have no default route.
 const gatewayBridge = "docker_gwbridge"
 
-// The namespace of a starting container is polled at this interval, plus a fraction of the time that has passed.
+// gatewayPoll is the interval at which a starting container's namespace is polled, plus a fraction of the elapsed time.
 const gatewayPoll = 5 * time.Millisecond
 
 // locate adds a Docker container's published ports, namespace and uplink to its description.
@@ -69,7 +69,8 @@ func (f *follower) siblings(sb *cnm.Sandbox) (out []*cnm.Endpoint) {
 	return out
 }
 
-// uplink reads the namespace, because Docker does not list the gateway endpoint among a container's networks.
+// uplink finds a container's gateway or default-route interface. It reads the namespace, because Docker does not list
+// the gateway endpoint among a container's networks.
 func (f *follower) uplink(ctx context.Context, sb *cnm.Sandbox) (out cnm.Uplink, _ error) {
 	links, err := survey.Bridged(ctx, f.Engine.HostNamespace(), namespaceOf(sb))
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// A daemon may be busy with what is in the way, without there being anything to be seen: it makes a
-// network whose name is taken already, or takes back what it was making for an ADD that was killed.
+// Timeouts and backoff for waiting on daemon work that is not visible yet: creating a network whose name is already
+// reserved, or rolling back an ADD that was killed.
 const (
 	longestCreation = 2 * time.Second
 	longestEnding   = 500 * time.Millisecond
@@ -25,7 +25,7 @@ const (
 	longestPause    = 100 * time.Millisecond
 )
 
-// patience waits for a daemon, longer each time.
+// patience is an exponential backoff with a deadline, for waiting on a daemon.
 type patience struct {
 	end   time.Time
 	pause backoff.Backoff
@@ -38,13 +38,13 @@ func (b *backend) patience(longest time.Duration) *patience {
 	return &patience{time.Now().Add(longest), backoff.Backoff{First: firstPause, Max: longestPause}}
 }
 
-// wait returns false when there is no more to wait for.
+// wait sleeps before the next attempt. It returns false once the deadline has passed or ctx is done.
 func (p *patience) wait(ctx context.Context) bool {
 	return !time.Now().After(p.end) && p.pause.Wait(ctx) == nil
 }
 
-// add asks for what is usual, in one request: the network is as this configuration made it,
-// and the container has no other attachment. It looks at what there is only if that is refused.
+// add attaches the container. It first tries the common case in one request: the network exists as this configuration
+// created it, and the container has no other attachment. It inspects the current state only if that fails.
 func (b *backend) add(ctx context.Context) (httpapi.Endpoint, error) {
 	made, err := b.attach(ctx, b.conf.network.Name, b.conf.network.labels(), nil)
 	if !errors.Is(err, cnm.NotFound) && !errors.Is(err, cnm.Exists) && !errors.Is(err, cnm.Internal) {
@@ -58,9 +58,9 @@ func (b *backend) add(ctx context.Context) (httpapi.Endpoint, error) {
 	}
 }
 
-// tryAdd looks at what there is after an attachment was refused, and says to try again if what it saw
-// has gone meanwhile, or is going. It takes a network back that it has made for an attachment that
-// then fails.
+// tryAdd inspects the current state after an attachment was refused, and attaches again. It sets again if something
+// that it saw has since been deleted, or is being deleted. If the attachment fails, it deletes a network that it
+// created for it.
 func (b *backend) tryAdd(ctx context.Context, refused error) (made httpapi.Endpoint, again bool, err error) {
 	id, fresh, release, err := b.network(ctx)
 	if err != nil {
@@ -71,14 +71,14 @@ func (b *backend) tryAdd(ctx context.Context, refused error) (made httpapi.Endpo
 	defer u.OnError(ctx, &err)
 	if fresh {
 		u.Push("delete the network", func(ctx context.Context) error {
-			if err := b.deleteNetwork(ctx, id); !errors.Is(err, cnm.Forbidden) { // another container has come to it
+			if err := b.deleteNetwork(ctx, id); !errors.Is(err, cnm.Forbidden) { // unless another container has joined it
 				return ignoreGone(err)
 			}
 			return nil
 		})
 	} else if b.own != nil && !b.repaired && !errors.Is(refused, cnm.Exists) {
-		// The network is there, so the machine is not as it was made: its bridge was deleted, or
-		// the packet filter flushed.
+		// The network's record exists, so the kernel state has changed: its bridge was deleted, or the firewall
+		// flushed.
 		b.repairOwn(ctx, "after its state changed")
 	}
 	sb, err := b.dropStale(ctx)
@@ -89,12 +89,12 @@ func (b *backend) tryAdd(ctx context.Context, refused error) (made httpapi.Endpo
 	return made, errors.Is(err, cnm.NotFound) || sb == nil && errors.Is(err, cnm.Exists), err
 }
 
-// attach connects the sandbox, and makes it if the container has none, if the network has
-// the labels.
+// attach connects the container to a network, provided that the network has the given labels. It creates the sandbox if
+// sb is nil.
 func (b *backend) attach(ctx context.Context, network string, labels map[string]string, sb *httpapi.Sandbox) (made httpapi.Endpoint, err error) {
 	a := &b.conf.attachment
 	want := httpapi.NetworkConnect{EndpointCreate: a.endpointCreate(), NetworkLabels: labels}
-	want.DisableResolution = b.own != nil // no DNS server is left when the process has ended
+	want.DisableResolution = b.own != nil // no DNS server would remain after this process exits
 	switch {
 	case sb == nil:
 		want.Sandbox = b.sandboxCreate()
@@ -109,7 +109,8 @@ func (b *backend) attach(ctx context.Context, network string, labels map[string]
 	return b.connect(ctx, network, want)
 }
 
-// sandboxCreate makes the daemon's DNS server ask the servers that the configuration names.
+// sandboxCreate returns the request for the container's sandbox. With a daemon, it passes on the configuration's DNS
+// settings.
 func (b *backend) sandboxCreate() *httpapi.SandboxCreate {
 	out := &httpapi.SandboxCreate{ContainerID: b.conf.attachment.container, Namespace: b.conf.attachment.netns}
 	if b.own == nil {
@@ -126,7 +127,8 @@ func (a *attachment) endpointCreate() httpapi.EndpointCreate {
 	if a.chained {
 		labels[cnm.LabelFullPath] = "true"
 	}
-	// The name is made of ids, and too long for DNS with most runtimes: an address is to be called by an alias.
+	// The endpoint's name consists of IDs, and is too long for DNS with most runtimes, so it is anonymous and resolved
+	// by its aliases.
 	return httpapi.EndpointCreate{
 		Anonymous: true, Name: a.key().endpointName(), MyAliases: a.aliases, IPv4: a.ipv4, IPv6: a.ipv6, MAC: a.mac, MACFromIP: true,
 		DriverOpts: options, Labels: labels, Ports: a.ports,
@@ -137,8 +139,8 @@ func errAttached(a *attachment, network string) error {
 	return cnm.E("", cnm.Exists, fmt.Errorf("container %q already has interface %q in network %q; run DEL first", a.container, a.ifname, network))
 }
 
-// dropStale deletes what an ADD that was killed, or a container that ended without a DEL, has left in
-// the way. It returns the container's sandbox, or nil. An attachment that lives is an error.
+// dropStale deletes the leftovers of a killed ADD, or of a container that ended without a DEL. It returns the
+// container's sandbox, or nil. A live attachment is an error.
 func (b *backend) dropStale(ctx context.Context) (*httpapi.Sandbox, error) {
 	a := &b.conf.attachment
 	sb, err := b.sandbox(ctx, a.container)
@@ -161,14 +163,14 @@ func (b *backend) dropStale(ctx context.Context) (*httpapi.Sandbox, error) {
 	if ep.SandboxID != "" {
 		return nil, errAttached(a, ep.Network)
 	}
-	// It may join just now, by another ADD: only what has not is in the way.
+	// Another ADD may be joining it right now, in which case the deletion is refused.
 	if err = ignoreGone(b.deleteEndpoint(ctx, ep.ID, nil)); errors.Is(err, cnm.Forbidden) {
 		return nil, errAttached(a, ep.Network)
 	}
 	return sb, err
 }
 
-// dropDead deletes a sandbox whose namespace is gone, and reports whether it was.
+// dropDead deletes a sandbox if its namespace is gone, and reports whether that was so.
 func (b *backend) dropDead(ctx context.Context, sb *httpapi.Sandbox) (gone bool, _ error) {
 	if alive, err := netns.Same(sb.Key, sb.NamespaceIdentity); alive || err != nil {
 		return false, err
@@ -185,7 +187,7 @@ func sameNamespace(one, other string) bool {
 	return err == nil && os.SameFile(first, second)
 }
 
-// sandbox returns that of a container, or nil.
+// sandbox returns a container's sandbox, or nil.
 func (b *backend) sandbox(ctx context.Context, container string) (*httpapi.Sandbox, error) {
 	found, err := b.listSandboxes(ctx, url.Values{"container-id": {container}})
 	if err != nil || len(found) == 0 {
@@ -194,7 +196,7 @@ func (b *backend) sandbox(ctx context.Context, container string) (*httpapi.Sandb
 	return &found[0], nil
 }
 
-// endpoint returns an attachment, or nil.
+// endpoint returns the endpoint of an attachment, or nil.
 func (b *backend) endpoint(ctx context.Context, k key) (*httpapi.Endpoint, error) {
 	found, err := b.listEndpoints(ctx, labelContainer+"="+k.container, labelInterface+"="+k.ifname)
 	if err != nil || len(found) == 0 {

@@ -19,43 +19,42 @@ import (
 	"github.com/docker/libnetwork/internal/util/apiconn"
 )
 
-// Engine is the library's engine in this process, open for one operation. It answers the requests
-// that a daemon answers.
+// Engine is an in-process libnetwork engine, opened for one CNI operation. It serves the same requests as a daemon.
 type Engine interface {
-	// Answer does what a route of the HTTP interface says: see httpserver.Inside.
+	// Answer handles one REST API request; see httpserver.Inside.
 	Answer(ctx context.Context, method string, path []string, query url.Values, in any) (any, error)
-	// ID is the identity that belongs to the records.
+	// ID returns the controller's ID, which is stored with the records.
 	ID() string
-	// CloseStore lets other processes at the records, while Close may have to wait until the
-	// kernel has freed what was deleted.
+	// CloseStore releases the store for other processes. It precedes Close, which may have to wait for the kernel to
+	// free deleted links.
 	CloseStore() error
 	Close()
 }
 
-// EngineOptions say how an Engine is opened.
+// EngineOptions configures an in-process Engine.
 type EngineOptions struct {
-	// DataDir is where the records are, and ExecRoot where files are that a reboot makes
-	// worthless.
+	// DataDir holds the records, and ExecRoot the runtime files that do not survive a reboot.
 	DataDir, ExecRoot string
-	// LockTimeout bounds the wait for records that another process has open.
+	// LockTimeout limits the wait for a store that another process has open.
 	LockTimeout time.Duration
-	// Firewall is the back end of the packet filter; empty means the one that works.
+	// Firewall is the firewall backend. Empty selects one automatically.
 	Firewall string
-	// Announce says that neighbours are to hear of the addresses of new containers.
+	// Announce sends gratuitous ARP and neighbour advertisements for new containers' addresses.
 	Announce bool
 }
 
-// backend is where networks and attachments are kept.
+// backend is the daemon or in-process engine that holds networks and attachments.
 type backend struct {
 	calls
 	conf    *configuration
 	process Process
-	lock    *filelock.Lock // of the own engine
-	// repaired says that the machine has just been compared with the records of the own engine.
+	lock    *filelock.Lock // held while the in-process engine is open
+	// repaired is set once the in-process engine has repaired the host during this call.
 	repaired bool
 }
 
-// openBackend returns nil if there are no records, and the command makes none.
+// openBackend connects to the configured daemon, or opens the in-process engine. It returns nil if there are no records
+// and the command would create none.
 func (p Process) openBackend(ctx context.Context, command string, c *configuration) (*backend, error) {
 	if c.socket == "" {
 		return p.openOwn(ctx, command, c)
@@ -71,9 +70,8 @@ func (p Process) openBackend(ctx context.Context, command string, c *configurati
 	return &backend{calls: calls{place: place}, conf: c, process: p}, nil
 }
 
-// openOwn opens an engine on the records in the data dir, as soon as no other process has it open.
-// The first time after a boot, which has left nothing of what the records say, the machine is led to
-// them again.
+// openOwn opens the in-process engine on the data directory, once no other process has it open. The first call after a
+// boot also restores the kernel state from the records.
 func (p Process) openOwn(ctx context.Context, command string, c *configuration) (*backend, error) {
 	if _, err := os.Stat(c.dataDir); errors.Is(err, os.ErrNotExist) && command != commandAdd {
 		return nil, nil
@@ -88,8 +86,8 @@ func (p Process) openOwn(ctx context.Context, command string, c *configuration) 
 	}
 	engine, err := p.OpenEngine(ctx, EngineOptions{
 		DataDir: c.dataDir, ExecRoot: c.execRoot, LockTimeout: max(time.Until(deadline), time.Second), Firewall: c.firewall,
-		// With a MAC address that follows from the IP address neighbours need not hear of it: a
-		// packet socket, with which to tell them, takes the kernel 10 ms and more to close.
+		// A MAC address derived from the IP address needs no announcement. That saves a packet socket, which takes the
+		// kernel 10 ms or more to close.
 		Announce: c.attachment.mac != "",
 	})
 	if err != nil {
@@ -102,7 +100,7 @@ func (p Process) openOwn(ctx context.Context, command string, c *configuration) 
 	return b, nil
 }
 
-// repairOnce makes what a boot has wiped out.
+// repairOnce restores the kernel state from the records, once per boot and plugin version.
 func (b *backend) repairOnce(ctx context.Context) error {
 	boot, err := process.BootID()
 	if err != nil {
@@ -120,18 +118,17 @@ func (b *backend) repairOnce(ctx context.Context) error {
 		return nil // the next call tries again
 	}
 	if err = os.MkdirAll(b.conf.execRoot, 0o700); err == nil {
-		err = os.WriteFile(marker, []byte(boot), 0o600) // half of it is as good as none
+		err = os.WriteFile(marker, []byte(boot), 0o600) // a partial write only causes another repair
 	}
 	if err != nil {
-		// As if nothing had been repaired, which is no reason to refuse a container, or its end.
+		// The next call just repairs again, which is no reason to fail this ADD or DEL.
 		slog.Error("record the boot ID", "error", err)
 	}
 	return nil
 }
 
-// repairOwn leads the machine to what the records of the own engine say, and reports whether it
-// could for all of it. A network that cannot be repaired, as its parent is missing, is in the way of
-// its own containers only.
+// repairOwn makes the kernel state match the in-process engine's records, and reports whether all of it succeeded. A
+// network that cannot be repaired, for example because its parent is missing, affects only its own containers.
 func (b *backend) repairOwn(ctx context.Context, why string) bool {
 	b.repaired = true
 	err := b.repairAll(ctx)
@@ -141,8 +138,8 @@ func (b *backend) repairOwn(ctx context.Context, why string) bool {
 	return err == nil
 }
 
-// repairAll returns what could not be repaired as an error. A daemon has networks of others, whose
-// troubles are not the plugin's.
+// repairAll runs a repair, and returns an error for anything that the in-process engine could not fix. A daemon's
+// failures are ignored, since it also has other users' networks.
 func (b *backend) repairAll(ctx context.Context) error {
 	report, err := b.repair(ctx, nil)
 	if err == nil && b.own != nil && len(report.Errors) > 0 {
@@ -161,8 +158,8 @@ func (b *backend) close() error {
 	return err
 }
 
-// lock keeps the processes apart that use one data dir, or one daemon. The store has a lock of
-// its own, which is tried every 50 ms; this one lets the next in at once.
+// lock takes the file lock that serialises the processes using one data directory or one daemon. The store's own lock
+// is polled every 50 ms, whereas this one wakes the next process at once.
 func (c *configuration) lock(ctx context.Context, path string) (*filelock.Lock, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, fail(types.ErrIOFailure, "lock: %s", err)
@@ -181,8 +178,8 @@ func (c *configuration) lock(ctx context.Context, path string) (*filelock.Lock, 
 	return nil, fail(types.ErrIOFailure, "%s", err)
 }
 
-// lockDaemon keeps calls apart that make networks of the daemon, or delete them. Without a daemon
-// they are apart already.
+// lockDaemon serialises the plugin calls that create or delete a daemon's networks. Without a daemon, all calls are
+// serialised already.
 func (b *backend) lockDaemon(ctx context.Context) (release func(), _ error) {
 	if b.own != nil {
 		return func() {}, nil
@@ -194,8 +191,8 @@ func (b *backend) lockDaemon(ctx context.Context) (release func(), _ error) {
 	return func() { _ = lock.Release() }, nil // nothing was written
 }
 
-// withoutDaemon does something to what was made without a daemon, for a configuration that names one
-// now. If it cannot be looked at, that is logged, and no reason to refuse what the daemon can do.
+// withoutDaemon calls do on the in-process backend, for what was created before the configuration named a daemon. If
+// that backend cannot be opened, it only logs the error, since the daemon can still serve the request.
 func (b *backend) withoutDaemon(ctx context.Context, do func(*backend) error) (err error) {
 	if b.own != nil {
 		return nil

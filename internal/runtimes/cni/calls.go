@@ -11,15 +11,15 @@ import (
 	"github.com/docker/libnetwork/internal/util/apiconn"
 )
 
-// calls are those of the HTTP interface that the plugin needs, to a daemon or to an engine in this
-// process. Package client has them too, and takes longer to start than a daemon to answer.
+// calls makes the REST API calls that the plugin needs, to a daemon or to an in-process engine. Package client has them
+// too, but takes longer to initialise than a daemon takes to answer.
 type calls struct {
 	place apiconn.Place
-	// own is the engine in this process; nil means that the daemon at the place is asked.
+	// own is the in-process engine. If it is nil, requests go to the daemon at place.
 	own Engine
 }
 
-// call asks, and returns the answer. In points to the body, if there is one.
+// call makes one API request and returns the decoded response. in is a pointer to the request body, or nil.
 func call[T any](ctx context.Context, c calls, method string, query url.Values, in any, path ...string) (out T, err error) {
 	if c.own != nil {
 		answer, err := c.own.Answer(ctx, method, path, query, in)
@@ -46,7 +46,7 @@ func call[T any](ctx context.Context, c calls, method string, query url.Values, 
 		return out, err
 	}
 	_, isHealth := any(out).(httpapi.Health)
-	if answer.Code >= 400 && (answer.Code != 503 || !isHealth) { // that a daemon is not well is no error
+	if answer.Code >= 400 && (answer.Code != 503 || !isHealth) { // an unhealthy daemon's report is not an error
 		return out, answer.Error()
 	}
 	if len(answer.Text) == 0 {
@@ -58,13 +58,13 @@ func call[T any](ctx context.Context, c calls, method string, query url.Values, 
 	return out, nil
 }
 
-// tell is call where the answer says nothing.
+// tell is like call, for requests without a request or response body.
 func tell(ctx context.Context, c calls, method string, query url.Values, path ...string) error {
 	_, err := call[json.RawMessage](ctx, c, method, query, nil, path...)
 	return err
 }
 
-// forced are the parameters of a deletion that passes over what is in the way.
+// forced returns the query parameters for a forced deletion.
 func forced() url.Values { return url.Values{"force": {"true"}} }
 
 func (c calls) health(ctx context.Context) (httpapi.Health, error) {
@@ -91,7 +91,7 @@ func (c calls) connect(ctx context.Context, network string, want httpapi.Network
 	return call[httpapi.Endpoint](ctx, c, "POST", nil, &want, "networks", network, "connect")
 }
 
-// listEndpoints lists those that have all the labels, each as key or key=value.
+// listEndpoints lists the endpoints that have all the labels, each given as key or key=value.
 func (c calls) listEndpoints(ctx context.Context, labels ...string) ([]httpapi.Endpoint, error) {
 	return call[[]httpapi.Endpoint](ctx, c, "GET", url.Values{"label": labels}, nil, "endpoints")
 }
@@ -100,7 +100,7 @@ func (c calls) deleteEndpoint(ctx context.Context, id string, query url.Values) 
 	return tell(ctx, c, "DELETE", query, "endpoints", id)
 }
 
-// listSandboxes lists that of a container, or all.
+// listSandboxes lists the sandboxes that match the query, or all if it is nil.
 func (c calls) listSandboxes(ctx context.Context, query url.Values) ([]httpapi.Sandbox, error) {
 	return call[[]httpapi.Sandbox](ctx, c, "GET", query, nil, "sandboxes")
 }

@@ -15,12 +15,10 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// A configuration changes, and the network that was made for the older one stays: under the
-// same name, or under another with the same subnet or bridge. It gives way if the plugin has
-// made it and nothing is attached to it.
+// When a configuration changes, the network created for the old one remains: under the same name, or under another with
+// the same subnet or bridge. It is deleted to make room if the plugin created it and nothing is attached to it.
 
-// made returns the configuration that the plugin has made a network for, or nil if the network is of
-// another's making.
+// made returns the configuration that the plugin created a network for, or nil if something else created it.
 func made(is httpapi.Network) *network {
 	text, found := is.Labels[labelNetwork]
 	var out network
@@ -31,17 +29,17 @@ func made(is httpapi.Network) *network {
 	return &out
 }
 
-// keeper is where networks are kept.
+// keeper is the part of a backend that lists and deletes networks.
 type keeper interface {
 	listNetworks(context.Context) ([]httpapi.Network, error)
-	// deleteNetwork deletes a network. One that has an endpoint, or is just getting one, is Forbidden.
+	// deleteNetwork deletes a network. It returns Forbidden if the network has an endpoint or is getting one.
 	deleteNetwork(ctx context.Context, id string) error
-	// forgetDead deletes what is recorded of containers whose namespace is gone.
+	// forgetDead deletes the records of containers whose namespace is gone.
 	forgetDead(context.Context) error
 }
 
-// giveWay deletes the networks that are in the way, or none of them: then it returns one that
-// stays, since it has containers or is of another's making.
+// giveWay deletes the networks for which inTheWay returns true. If one of them has containers or was not created by the
+// plugin, giveWay returns it as stays instead.
 func giveWay(ctx context.Context, k keeper, inTheWay func(httpapi.Network) bool) (removed int, stays *httpapi.Network, err error) {
 	for try := range 2 {
 		there, err := k.listNetworks(ctx)
@@ -61,7 +59,7 @@ func giveWay(ctx context.Context, k keeper, inTheWay func(httpapi.Network) bool)
 		}
 		stays = &there[i]
 		if try > 0 {
-			break // those that are left live
+			break // the remaining containers are alive
 		}
 		if err := k.forgetDead(ctx); err != nil {
 			return removed, nil, err
@@ -70,7 +68,7 @@ func giveWay(ctx context.Context, k keeper, inTheWay func(httpapi.Network) bool)
 	return removed, stays, nil
 }
 
-// removeAll returns how many networks it has deleted. It ends before one that has got an endpoint
+// removeAll deletes networks in order and returns how many it deleted. It stops at one that has gained an endpoint
 // meanwhile.
 func removeAll(ctx context.Context, k keeper, networks []httpapi.Network) (int, error) {
 	for i, s := range networks {
@@ -83,7 +81,7 @@ func removeAll(ctx context.Context, k keeper, networks []httpapi.Network) (int, 
 	return len(networks), nil
 }
 
-// replace deletes the network that has the wanted name and is another.
+// replace deletes a network that has the wanted name but a different configuration, or explains why it cannot.
 func replace(ctx context.Context, k keeper, is httpapi.Network, differs string) error {
 	_, stays, err := giveWay(ctx, k, func(s httpapi.Network) bool { return s.ID == is.ID })
 	switch {
@@ -97,16 +95,15 @@ func replace(ctx context.Context, k keeper, is httpapi.Network, differs string) 
 		is.Name, differs, max(len(stays.Endpoints), 1))
 }
 
-// makeRoom deletes the networks that keep the wanted one from being made, which was refused.
-// Without an error it is worth trying again. Otherwise found says whether there is a network
-// in the way.
+// makeRoom deletes the networks that caused the wanted one to be refused. A nil error means that a retry may succeed.
+// Otherwise found reports whether a conflicting network exists.
 func makeRoom(ctx context.Context, k keeper, want *network, refused error) (found bool, _ error) {
 	var inTheWay []func(httpapi.Network) bool
 	switch {
 	case errors.Is(refused, cnm.Exhausted):
 		inTheWay = append(inTheWay, func(s httpapi.Network) bool { return len(s.Endpoints) == 0 && made(s) != nil })
 	case errors.Is(refused, cnm.Exists), errors.Is(refused, cnm.Forbidden):
-		// Links come second, as networks may share a parent.
+		// Check links second, since networks may legitimately share a parent.
 		inTheWay = append(inTheWay, want.overlaps, want.sharesLink)
 	}
 	for _, is := range inTheWay {
@@ -125,12 +122,12 @@ func makeRoom(ctx context.Context, k keeper, want *network, refused error) (foun
 	return false, refused
 }
 
-// usualIPAM is the address manager of networks that name none.
+// usualIPAM is the name of the default IPAM driver.
 const usualIPAM = "default"
 
-// overlaps reports whether a subnet of the network that is there has addresses of a wanted one.
+// overlaps reports whether an existing network's subnets overlap any of n's.
 func (n *network) overlaps(is httpapi.Network) bool {
-	// Others are of another address space than those of networks that the plugin makes.
+	// Other networks use a different address space than the plugin's.
 	usual := is.IPAMDriver == usualIPAM && is.Scope == string(cnm.Local)
 	return slices.ContainsFunc(n.Subnets, func(s subnet) bool {
 		p, err := netip.ParsePrefix(s.Subnet)
@@ -138,8 +135,7 @@ func (n *network) overlaps(is httpapi.Network) bool {
 	})
 }
 
-// sharesLink reports whether an option names a link of the network that is there: its bridge,
-// or its parent.
+// sharesLink reports whether one of n's options names an existing network's bridge or parent link.
 func (n *network) sharesLink(is httpapi.Network) bool {
 	for _, value := range n.Options {
 		if slices.Contains(is.HostLinks, value) {
@@ -149,8 +145,8 @@ func (n *network) sharesLink(is httpapi.Network) bool {
 	return false
 }
 
-// ready says for STATUS why an ADD would be refused for what the networks are. It returns the
-// id of the network, which is empty if it is to be made.
+// ready returns, for STATUS, the error that an ADD would get because of the existing networks. Otherwise it returns the
+// network's ID, or "" if it has yet to be created.
 func (n *network) ready(there []httpapi.Network) (id string, _ error) {
 	stays := func(is httpapi.Network) bool { return len(is.Endpoints) > 0 || made(is) == nil }
 	for _, is := range there {
@@ -173,8 +169,8 @@ func (n *network) ready(there []httpapi.Network) (id string, _ error) {
 	return "", nil
 }
 
-// sweep deletes the networks that the plugin has made and that nothing is attached to: no
-// runtime names one again whose configuration is gone.
+// sweep deletes the plugin's networks that have no endpoints, because no runtime refers again to one whose
+// configuration was removed.
 func sweep(ctx context.Context, k keeper) error {
 	there, err := k.listNetworks(ctx)
 	if err != nil {

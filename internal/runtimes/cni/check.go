@@ -20,7 +20,7 @@ func errElsewhere(c *configuration, network string) error {
 	return fail(types.ErrUnknownContainer, "container %q: has its interface %q in network %q, and not in %q; DEL and ADD move it", c.attachment.container, c.attachment.ifname, network, c.network.Name)
 }
 
-// check compares the result of the ADD with the records, and these with the machine.
+// check implements CHECK. It compares the result of the ADD with the records, and those with the kernel state.
 func (b *backend) check(ctx context.Context) error {
 	c := b.conf
 	if c.previous == nil {
@@ -55,11 +55,11 @@ func (b *backend) check(ctx context.Context) error {
 	return nil
 }
 
-// codeNotAsMade is what CHECK finds.
+// codeNotAsMade is the error code with which CHECK reports a changed attachment.
 const codeNotAsMade = 105
 
-// tolerated are changes that plugins behind this one may make: another MTU, another MAC
-// address, other limits, other sysctls. None takes the link off its bridge.
+// tolerated reports whether a later plugin in the chain may have caused a difference: a changed MTU, MAC address,
+// bandwidth limit or sysctl. Detaching the link from its bridge is not tolerated.
 func tolerated(change string) bool {
 	if _, cause, _ := strings.Cut(change, "(changed: "); strings.Contains(cause, "master") {
 		return false
@@ -67,7 +67,7 @@ func tolerated(change string) bool {
 	return slices.ContainsFunc([]string{": update link ", ": raise link ", " limit ", ": write sysctl "}, func(words string) bool { return strings.Contains(change, words) })
 }
 
-// agree compares the earlier result with what is recorded. What it has more is others'.
+// agree checks that prevResult lists the endpoint's interface and addresses. Any other entries belong to other plugins.
 func (c *configuration) agree(is *httpapi.Endpoint) error {
 	at := c.attachment
 	missing := func(what string) error {

@@ -12,23 +12,23 @@ import (
 	"github.com/containernetworking/cni/pkg/version"
 )
 
-// Defaults and bounds of the configuration.
+// Configuration defaults and limits.
 const (
-	// DefaultDataDir is where the records are without a daemon.
+	// DefaultDataDir holds the records when there is no daemon.
 	DefaultDataDir = "/var/lib/dnet-cni"
-	// DefaultExecRoot is where files are that a reboot makes worthless.
+	// DefaultExecRoot holds the runtime files that do not survive a reboot.
 	DefaultExecRoot = "/run/dnet-cni"
 
 	defaultLockTimeout = 30 * time.Second
 	longestLockTimeout = 10 * time.Minute
 	defaultDriver      = "bridge"
 	driverOverlay      = "overlay"
-	// largestInput is how many bytes of configuration are read: a list of valid attachments
-	// may have some thousand entries.
+	// largestInput is the maximum configuration size in bytes. GC's list of valid attachments may have thousands of
+	// entries.
 	largestInput = 8 << 20
 )
 
-// Options of networks and endpoints that keys of the configuration stand for.
+// The network and endpoint options that configuration keys map to.
 const (
 	optMTU          = "com.docker.network.driver.mtu"
 	optBridge       = "com.docker.network.bridge.name"
@@ -40,31 +40,31 @@ const (
 	optEgressBurst  = optEgress + ".burst"
 )
 
-// supported are the versions of the specification, the latest last.
+// supported returns the supported versions of the CNI specification, oldest first.
 func supported() []string { return []string{"0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0"} }
 
-// latest is the version of reports that no configuration names one for.
+// latest returns the newest supported version, which is used for output if the configuration names none.
 func latest() string { all := supported(); return all[len(all)-1] }
 
-// configuration is what a configuration says.
+// configuration is a parsed CNI network configuration.
 type configuration struct {
 	version, name string
-	// socket is that of the daemon; empty means that there is none.
+	// socket is the daemon's address, or empty if there is no daemon.
 	socket            string
 	dataDir, execRoot string
 	// lockTimeout is how long to wait for other operations, or for the daemon.
 	lockTimeout time.Duration
-	// firewall is the back end of the packet filter; empty leaves it to the library.
+	// firewall is the firewall backend. Empty leaves the choice to the library.
 	firewall   string
 	network    network
 	dns        types.DNS
 	attachment attachment
 	previous   *types100.Result
-	// valid are the attachments that GC leaves; nil means that none were given.
+	// valid lists the attachments that GC must keep. It is nil if none were given.
 	valid []types.GCAttachment
 }
 
-// network is what the configuration wants the network to be.
+// network is the network that a configuration describes.
 type network struct {
 	Name     string            `json:"name"`
 	Driver   string            `json:"driver"`
@@ -73,27 +73,26 @@ type network struct {
 	IPv6     bool              `json:"ipv6"`
 	Internal bool              `json:"internal,omitempty"`
 	Options  map[string]string `json:"options,omitempty"`
-	// given are the keys that a network of another program's making must agree with.
+	// given holds the keys that were set explicitly, which a network created by something else must match.
 	given map[string]bool
-	// anySubnet says that the runtime gives the subnets, with an ADD: STATUS does not know them.
+	// anySubnet is set if the runtime passes the subnets with each ADD, so that STATUS does not know them.
 	anySubnet bool
-	// podman is the name of podman's network that this one is for, and empty for CNI. Any network of
-	// the name will do then: podman has agreed with the daemon when it made its own. Existing says that
-	// the network is never made here.
+	// podman is the name of the podman network, or empty for CNI. If it is set, any network of the right name matches,
+	// since that was checked when podman created its own. existing is set if the plugin must never create the network.
 	podman   string
 	existing bool
 }
 
 // subnet is a pool of addresses.
 type subnet struct {
-	// Subnet is in CIDR form, and Range the part of it that automatic addresses come from.
+	// Subnet is in CIDR form, and Range is the part of it that automatic addresses come from.
 	Subnet  string            `json:"subnet"`
 	Range   string            `json:"range,omitempty"`
 	Gateway string            `json:"gateway,omitempty"`
 	Aux     map[string]string `json:"aux,omitempty"`
 }
 
-// decodeVersion finds out in which version to answer.
+// decodeVersion returns the configuration's cniVersion, which the response must use.
 func decodeVersion(text []byte) (string, error) {
 	var conf struct {
 		CNIVersion string `json:"cniVersion"`
@@ -103,7 +102,7 @@ func decodeVersion(text []byte) (string, error) {
 	}
 	given := conf.CNIVersion
 	if given == "" {
-		given = "0.1.0" // as the specification had it before there was the key
+		given = "0.1.0" // the specification's version before the key existed
 	}
 	if !slices.Contains(supported(), given) {
 		wrong := fail(types.ErrIncompatibleCNIVersion, "key \"cniVersion\" with value %q: this plugin supports %s", conf.CNIVersion, strings.Join(supported(), ", "))
@@ -112,14 +111,14 @@ func decodeVersion(text []byte) (string, error) {
 	return given, nil
 }
 
-// decodeConfig reads a configuration for a command, and refuses what would be ignored.
+// decodeConfig parses a configuration for a command. It rejects any setting that would have no effect.
 func decodeConfig(text []byte, r *request) (*configuration, error) {
 	answer, err := decodeVersion(text)
 	if err != nil {
 		return &configuration{version: answer}, err
 	}
 	c := &configuration{version: answer, dataDir: DefaultDataDir, execRoot: DefaultExecRoot, lockTimeout: defaultLockTimeout}
-	// These two came with 1.1.0.
+	// GC and STATUS were added in 1.1.0.
 	if newer := r.command == commandGC || r.command == commandStatus; newer && answer != "1.1.0" {
 		return c, fail(types.ErrIncompatibleCNIVersion, "%s with cniVersion %q: requires 1.1.0", r.command, answer)
 	}
@@ -131,9 +130,9 @@ func decodeConfig(text []byte, r *request) (*configuration, error) {
 		return c, err
 	}
 	if r.command == commandDelete {
-		return c, nil // the records say the rest
+		return c, nil // DEL takes everything else from the records
 	}
-	// Until it was corrected, the specification 1.1.0 had the other name for the same list.
+	// Before an erratum, version 1.1.0 of the specification used the second name for this list.
 	if !o.take("cni.dev/valid-attachments", &c.valid) {
 		o.take("cni.dev/attachments", &c.valid)
 	}
@@ -150,7 +149,7 @@ func (o *object) firstError() error {
 	return nil
 }
 
-// decodePlace reads where the network is: all that a deletion needs.
+// decodePlace reads the keys that locate the network and its records, which are all that DEL needs.
 func (c *configuration) decodePlace(o *object) error {
 	var ours string
 	o.take("name", &c.name)
@@ -191,7 +190,7 @@ func (c *configuration) decodePlace(o *object) error {
 	return nil
 }
 
-// decodeRest reads what the network and the attachment are to be.
+// decodeRest reads the settings of the network and of the attachment.
 func (c *configuration) decodeRest(o *object, r *request) error {
 	var capabilities map[string]bool
 	o.take("capabilities", &capabilities)
@@ -225,7 +224,7 @@ func (c *configuration) decodeRest(o *object, r *request) error {
 	return o.done()
 }
 
-// decodeNetwork reads the keys that make the network.
+// decodeNetwork reads the keys that define the network.
 func (c *configuration) decodeNetwork(o *object) {
 	n := &c.network
 	n.Driver, n.IPv4, n.given = defaultDriver, true, make(map[string]bool)
@@ -260,7 +259,7 @@ func (c *configuration) decodeNetwork(o *object) {
 	c.decodeUsual(o)
 }
 
-// option sets an option of the driver, unless it was given otherwise.
+// option sets a driver option for a key, or records an error if "options" has a different value.
 func (c *configuration) option(o *object, key, name, value string) {
 	if old, ok := c.network.Options[name]; ok && old != value {
 		o.refuse(key, value, "conflicts with \"options\": "+name+" is "+old)
@@ -270,7 +269,7 @@ func (c *configuration) option(o *object, key, name, value string) {
 	c.network.given["options"] = true
 }
 
-// decodeUsual reads the keys that plugins for bridges, macvlan and ipvlan have in common.
+// decodeUsual reads the keys that are shared with the reference bridge, macvlan and ipvlan plugins.
 func (c *configuration) decodeUsual(o *object) {
 	text := func(key, name string) {
 		var value string
@@ -306,7 +305,7 @@ func (c *configuration) decodeUsual(o *object) {
 	}
 }
 
-// decodePrevious reads the result of an earlier ADD, or of the plugin before.
+// decodePrevious reads prevResult: the result of an earlier ADD, or of the previous plugin in the chain.
 func (c *configuration) decodePrevious(o *object) error {
 	text := o.remove("prevResult")
 	if text == nil {

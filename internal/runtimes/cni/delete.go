@@ -10,10 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// delete takes an attachment away, and the sandbox with the last one, in one request if that is all
-// that the container has. It is no error if there is nothing. The container and the interface's name
-// are enough to find it: a runtime that has read a changed configuration knows the network by its new
-// name only.
+// delete removes an attachment, and the container's sandbox with the last one. A missing attachment is not an error. It
+// is found by container and interface name alone, because after a configuration change the runtime knows the network
+// only by its new name.
 func (b *backend) delete(ctx context.Context, k key) error {
 	sb, err := b.sandbox(ctx, k.container)
 	if err != nil {
@@ -32,7 +31,7 @@ func (b *backend) delete(ctx context.Context, k key) error {
 	if err := ignoreGone(b.deleteEndpoint(ctx, ep.ID, forced())); err != nil || sb == nil {
 		return err
 	}
-	// With the last attachment go endpoints that the engine has added to the sandbox.
+	// With the last attachment, delete the sandbox and any endpoints that the engine added to it.
 	if sb, err = b.sandbox(ctx, k.container); err != nil || sb == nil || len(sb.Endpoints) > 0 {
 		return err
 	}
@@ -46,7 +45,7 @@ func ignoreGone(err error) error {
 	return err
 }
 
-// joined is errors.Join that keeps the kind of the first.
+// joined is like errors.Join, but keeps the first error's kind.
 func joined(errs []error) error {
 	err := errors.Join(errs...)
 	if err == nil {
@@ -60,9 +59,8 @@ func joined(errs []error) error {
 	return err
 }
 
-// collect takes away what no valid attachment owns, then networks that nothing is attached to, and
-// then what bears the engine's mark without a record. One trouble does not keep it from the rest. A
-// daemon has networks and containers of others, which it leaves alone.
+// collect implements GC. It deletes invalid attachments, then networks without endpoints, then marked kernel objects
+// without a record. It continues after errors, and leaves a daemon's other networks and containers alone.
 func (b *backend) collect(ctx context.Context, valid map[key]bool) error {
 	found, err := b.listEndpoints(ctx, labelContainer)
 	if err != nil {
@@ -70,7 +68,7 @@ func (b *backend) collect(ctx context.Context, valid map[key]bool) error {
 	}
 	var attachments []key
 	for _, ep := range found {
-		ours := ep.Labels[labelPodman] == "" // podman has no list, and takes its containers away itself
+		ours := ep.Labels[labelPodman] == "" // podman passes no list, and removes its containers itself
 		if ours && (ep.Network == b.conf.network.Name || ep.NetworkID == b.conf.network.Name) {
 			attachments = append(attachments, keyOf(ep.Labels))
 		}
@@ -80,7 +78,7 @@ func (b *backend) collect(ctx context.Context, valid map[key]bool) error {
 		errs = append(errs, b.forgetDead(ctx))
 	}
 	errs = append(errs, b.withoutDaemon(ctx, func(own *backend) error { return own.collect(ctx, valid) }))
-	release, err := b.lockDaemon(ctx) // an ADD may have made a network that is empty yet
+	release, err := b.lockDaemon(ctx) // a concurrent ADD may have created a network that is still empty
 	if err == nil {
 		err = sweep(ctx, b)
 		release()
@@ -88,13 +86,12 @@ func (b *backend) collect(ctx context.Context, valid map[key]bool) error {
 	return joined(append(errs, err, b.repairAll(ctx)))
 }
 
-// removeInvalid takes away attachments that are not valid. One trouble does not keep it from
-// the rest.
+// removeInvalid removes the attachments that are not in valid. It continues after errors.
 func removeInvalid(attachments []key, valid map[key]bool, remove func(key) error) []error {
 	var errs []error
 	for _, k := range attachments {
 		if k.container == "" || valid[k] {
-			continue // the former are not of this plugin's making
+			continue // an attachment without a container is not this plugin's
 		}
 		if err := remove(k); err != nil {
 			errs = append(errs, fmt.Errorf("container %q, interface %q: %w", k.container, k.ifname, err))
@@ -113,7 +110,7 @@ func (b *backend) forgetDead(ctx context.Context) error {
 		switch ours := slices.ContainsFunc(sb.Endpoints, func(e httpapi.Endpoint) bool { return e.Labels[labelContainer] != "" }); {
 		case ours:
 			_, err = b.dropDead(ctx, &sb)
-		case b.own != nil: // of a DEL that was killed
+		case b.own != nil: // left by a DEL that was killed
 			err = ignoreGone(b.deleteSandbox(ctx, sb.ID))
 		}
 		if err != nil {

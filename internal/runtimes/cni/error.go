@@ -18,25 +18,26 @@ func fail(code uint, format string, arguments ...any) *types.Error {
 	return types.NewError(code, fmt.Sprintf(format, arguments...), "")
 }
 
-// unsupported refuses a key of the configuration with its value, as the code demands.
+// unsupported returns the error for an unsupported configuration field. It names the key and value, as the
+// specification requires for that code.
 func unsupported(key string, value any, why string) *types.Error {
 	text, err := json.Marshal(value)
 	if err != nil {
 		text = fmt.Append(nil, value)
 	}
-	const most = 200 // bytes of a value that are shown
+	const most = 200 // maximum bytes of a value to show
 	if len(text) > most {
 		text = append(text[:most:most], "..."...)
 	}
 	return fail(types.ErrUnsupportedField, "key %q with value %s: %s", key, text, why)
 }
 
-// invalid refuses the configuration.
+// invalid returns an error with the code for an invalid network configuration.
 func invalid(format string, arguments ...any) *types.Error {
 	return fail(types.ErrInvalidNetworkConfig, format, arguments...)
 }
 
-// coded gives an error of the library or of the daemon the code of its kind.
+// coded converts an error of the library or the daemon to a CNI error, with the code for its kind.
 func coded(err error) *types.Error {
 	var known *types.Error
 	if errors.As(err, &known) {
@@ -53,8 +54,8 @@ func coded(err error) *types.Error {
 	return out
 }
 
-// report is the form of an error on standard output. The specification wants the version
-// in it, which the library's type does not have.
+// report is an error as printed on standard output. The specification requires cniVersion, which the CNI library's type
+// lacks.
 type report struct {
 	CNIVersion string `json:"cniVersion"`
 	*types.Error
@@ -66,6 +67,6 @@ func printError(to io.Writer, version string, err error) {
 	if marshalErr != nil {
 		text = fmt.Appendf(nil, `{"code":%d,"msg":"the error cannot be written"}`, types.ErrInternal)
 	}
-	// Who does not read it learns by the exit status that there was one.
+	// If the write fails, the exit status still signals the error.
 	_, _ = to.Write(append(text, '\n'))
 }

@@ -17,27 +17,27 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// NetavarkCall is what podman, or netavark for it, gives to the plugin that it starts.
+// NetavarkCall is one invocation of the plugin by podman or netavark.
 type NetavarkCall struct {
-	// Arguments are those behind the program's name: "create", "info", or "setup" and "teardown" with the
-	// path of the container's network namespace.
+	// Arguments follow the program's name: "create", "info", or "setup" or "teardown" with the path of the container's
+	// network namespace.
 	Arguments []string
 	// Environment returns a variable, as os.Getenv does.
 	Environment func(name string) string
-	// Input has what is asked for, and Output takes the answer or the error, as JSON.
+	// Input is the JSON request. Output receives the JSON response or error.
 	Input  io.Reader
 	Output io.Writer
-	// Version is that of the program.
+	// Version is the plugin binary's version.
 	Version string
 }
 
 // netavarkAPI is the version of the protocol between netavark and its plugins.
 const netavarkAPI = "1.0.0"
 
-// labelPodman has the name that podman gives to a container or a network.
+// labelPodman holds podman's name for a container or a network.
 const labelPodman = cnm.LabelPodmanName
 
-// labelServer marks the endpoint by which podman has learned of the container's DNS server.
+// labelServer marks the endpoint whose result told podman about the container's DNS server.
 const labelServer = "podman.dns"
 
 // RunNetavark carries out the one command that the arguments name, and returns the exit status of the
@@ -50,12 +50,12 @@ func RunNetavark(ctx context.Context, call NetavarkCall) int {
 	if err == nil {
 		return 0
 	}
-	// A caller that does not read it learns by the exit status that there was an error.
+	// If the write fails, the exit status still signals the error.
 	_ = json.NewEncoder(call.Output).Encode(map[string]string{"error": coded(err).Error()})
 	return 1
 }
 
-// run returns what to answer, which may be nothing.
+// run executes the command and returns the response, which may be nil.
 func (call NetavarkCall) run(ctx context.Context) (any, error) {
 	command, namespace := "", ""
 	if len(call.Arguments) > 0 {
@@ -91,7 +91,7 @@ func (call NetavarkCall) run(ctx context.Context) (any, error) {
 	return nil, teardown(ctx, text)
 }
 
-// netavarkContainer is a container with one of its networks.
+// netavarkContainer is the input of setup and teardown: a container and one of its networks.
 type netavarkContainer struct {
 	ID      string          `json:"container_id"`
 	Name    string          `json:"container_name"`
@@ -100,9 +100,9 @@ type netavarkContainer struct {
 		Container uint16 `json:"container_port"`
 		Host      uint16 `json:"host_port"`
 		HostIP    string `json:"host_ip"`
-		// Protocol may be several, separated by commas.
+		// Protocol may list several protocols, separated by commas.
 		Protocol string `json:"protocol"`
-		// Range is how many ports in a row are published; 0 is one.
+		// Range is the number of consecutive ports to publish; 0 means one.
 		Range uint16 `json:"range"`
 	} `json:"port_mappings"`
 	Attachment struct {
@@ -124,8 +124,8 @@ func decodeContainer(text []byte) (in netavarkContainer, _ error) {
 	return in, nil
 }
 
-// teardown takes a container out of a network. All that it needs is the container, its interface and the
-// daemon, so that a network which is gone or has changed is not in the way.
+// teardown detaches a container from a network. It needs only the container, its interface and the daemon, so it works
+// even if the network was deleted or changed.
 func teardown(ctx context.Context, text []byte) error {
 	in, err := decodeContainer(text)
 	if err != nil {
@@ -161,7 +161,7 @@ func setup(ctx context.Context, text []byte, namespace string) (any, error) {
 	return in.status(made), nil
 }
 
-// configuration is the attachment, and its network in case that it must be made.
+// configuration converts the input to an attachment, and the network to create if it is missing.
 func (in *netavarkContainer) configuration(namespace string) (*configuration, error) {
 	c, err := in.Network.configuration()
 	if err != nil {
@@ -201,7 +201,7 @@ func (in *netavarkContainer) configuration(namespace string) (*configuration, er
 	return c, nil
 }
 
-// netavarkStatus is what podman shows, and writes into the container's resolv.conf and hosts.
+// netavarkStatus is the result of setup, which podman displays and writes into the container's resolv.conf and hosts.
 type netavarkStatus struct {
 	Search     []string                     `json:"dns_search_domains"`
 	Servers    []string                     `json:"dns_server_ips"`
@@ -237,10 +237,9 @@ func (in *netavarkContainer) status(made httpapi.Endpoint) netavarkStatus {
 	return out
 }
 
-// forPodman adds what podman's containers have otherwise than those of CNI. Their ports belong to the
-// sandbox: podman names them with each network, and they move when the container leaves the first.
-// Podman takes a DNS server out of a container's resolv.conf with any network that has named it, and so
-// only one does.
+// forPodman adjusts a connect request for a podman container. Its ports belong to the sandbox, because podman lists
+// them with each network and they must move when the container leaves the first. Only one endpoint reports the DNS
+// server, because podman removes a server from resolv.conf when any network that named it is disconnected.
 func (a *attachment) forPodman(want *httpapi.NetworkConnect, sb *httpapi.Sandbox) {
 	want.Labels[labelPodman], want.DNS, want.DisableResolution = a.podman, a.servers, a.nameless
 	want.Labels[cnm.LabelRuntimeLabels] = cnm.LabelsPending // the daemon asks podman
@@ -257,7 +256,7 @@ func (a *attachment) forPodman(want *httpapi.NetworkConnect, sb *httpapi.Sandbox
 	}
 }
 
-// errNotThere is for a network that podman's shall be, and that is not there.
+// errNotThere returns the error for a podman network that refers to a missing network of the daemon.
 func errNotThere(name string) error {
 	return cnm.E("", cnm.NotFound, errors.New("network \""+name+"\": does not exist in the daemon; create it first: "+shellcmd.Line("dnet network create", name)))
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/docker/libnetwork/internal/util/subnets"
 )
 
-// netavarkNetwork is a network as podman records it. What is not there is zero.
+// netavarkNetwork is a network as podman stores it. Absent fields are zero.
 type netavarkNetwork struct {
 	Name string `json:"name"`
-	// Interface is that of --interface-name.
+	// Interface is the value of --interface-name.
 	Interface   string            `json:"network_interface"`
 	Subnets     []netavarkSubnet  `json:"subnets"`
 	Routes      []json.RawMessage `json:"routes"`
@@ -38,7 +38,7 @@ type netavarkRange struct {
 	Last  string `json:"end_ip,omitempty"`
 }
 
-// Options of podman's networks that are the plugin's own. The others are those of the driver.
+// The podman network options that the plugin interprets itself. All others go to the driver.
 const (
 	// netavarkExisting names a network that the daemon has already.
 	netavarkExisting = "network"
@@ -46,11 +46,11 @@ const (
 	netavarkSocket   = "socket"
 )
 
-// netavarkIPAM is what podman's record says of who hands out addresses: podman leaves it to plugins for all
-// values but "host-local" and nothing, and has no names in networks with "none".
+// netavarkIPAM is the IPAM driver name stored in podman's network. Podman leaves addresses to the plugin for any value
+// but "host-local" or none at all, and turns off DNS for "none".
 const netavarkIPAM = "dnet"
 
-// place is where the network is.
+// place returns a configuration that only locates the daemon.
 func (in *netavarkNetwork) place() *configuration {
 	c := &configuration{name: in.Name, socket: in.Options[netavarkSocket], execRoot: DefaultExecRoot, lockTimeout: defaultLockTimeout}
 	if c.socket == "" {
@@ -59,7 +59,7 @@ func (in *netavarkNetwork) place() *configuration {
 	return c
 }
 
-// configuration is what the network is to be.
+// configuration converts podman's network to the plugin's configuration.
 func (in *netavarkNetwork) configuration() (*configuration, error) {
 	c := in.place()
 	n := &c.network
@@ -104,7 +104,7 @@ func (in *netavarkNetwork) configuration() (*configuration, error) {
 	return c, nil
 }
 
-// pool is the subnet in the plugin's terms.
+// pool converts podman's subnet to the plugin's form.
 func (s netavarkSubnet) pool() (subnet, error) {
 	out := subnet{Subnet: s.Subnet, Gateway: s.Gateway}
 	pool, err := netip.ParsePrefix(s.Subnet)
@@ -131,8 +131,8 @@ func (s netavarkSubnet) pool() (subnet, error) {
 	return out, nil
 }
 
-// create makes the daemon's network for one of podman's, unless it is there, and returns what podman is to
-// record. Podman tells nobody when it deletes that.
+// create creates the daemon's network for a podman network, unless it exists, and returns the record for podman to
+// store. Podman does not notify plugins when it deletes a network.
 func (call NetavarkCall) create(ctx context.Context, text []byte) (any, error) {
 	var in netavarkNetwork
 	var record map[string]any
@@ -152,7 +152,7 @@ func (call NetavarkCall) create(ctx context.Context, text []byte) (any, error) {
 		in.Options = make(map[string]string)
 	}
 	if host := call.Environment("DNET_HOST"); host != "" && in.Options[netavarkSocket] == "" {
-		in.Options[netavarkSocket] = host // what cleans up after a container does not have the variable
+		in.Options[netavarkSocket] = host // podman's cleanup process does not have the variable
 	}
 	c, err := in.configuration()
 	if err != nil {
@@ -167,7 +167,7 @@ func (call NetavarkCall) create(ctx context.Context, text []byte) (any, error) {
 		return nil, err
 	}
 	if made.Labels[labelPodman] != in.Name || made.Type != c.network.Driver {
-		in.Options[netavarkExisting] = made.Name // podman's record does not say enough to make it again
+		in.Options[netavarkExisting] = made.Name // podman's record lacks the information to re-create it
 	}
 	record["options"], record["subnets"] = in.Options, subnetsForPodman(made.Subnets)
 	record["internal"], record["ipv6_enabled"] = made.Internal, made.EnableIPv6
@@ -175,7 +175,7 @@ func (call NetavarkCall) create(ctx context.Context, text []byte) (any, error) {
 	return record, nil
 }
 
-// check refuses what would be ignored.
+// check rejects settings that would have no effect.
 func (in *netavarkNetwork) check() error {
 	if kind := in.IPAMOptions["driver"]; kind != "" && kind != "none" && kind != netavarkIPAM {
 		return invalid("IPAM driver %q: podman would allocate addresses unknown to other hosts and programs; omit --ipam-driver so that the daemon allocates them", kind)
@@ -191,8 +191,8 @@ func (in *netavarkNetwork) check() error {
 	return nil
 }
 
-// agreed returns the daemon's network, which is made if it is missing, if it is what podman asks for. One that
-// was made for an earlier network of podman's of that name gives way, if it is of this host and nothing is attached to it.
+// agreed returns the daemon's network if it matches podman's request, and creates it if it is missing. A local network
+// without endpoints that was created for an earlier podman network of that name is replaced.
 func (b *backend) agreed(ctx context.Context) (httpapi.Network, error) {
 	want := &b.conf.network
 	for again := true; ; again = false {
@@ -224,7 +224,7 @@ func subnetsForPodman(all []httpapi.Subnet) []netavarkSubnet {
 	out := []netavarkSubnet{}
 	for _, s := range all {
 		if s.Pool.Bits() == 0 {
-			continue // of an address manager that has none
+			continue // from an IPAM driver that manages no addresses
 		}
 		one := netavarkSubnet{Subnet: s.Pool.String()}
 		if s.Gateway.IsValid() {

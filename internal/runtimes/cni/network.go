@@ -15,8 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// network returns the id of the network, made if it is missing: then it is fresh. Nothing is attached
-// to such a network yet; until release is called, no other call of the plugin deletes it.
+// network returns the network's ID, and creates the network if it is missing, in which case fresh is true. No other
+// plugin call deletes the still empty network until release is called.
 func (b *backend) network(ctx context.Context) (id string, fresh bool, release func(), _ error) {
 	want := &b.conf.network
 	if is, err := b.find(ctx, want.Name); err != nil || is != nil && want.differs(*is) == "" {
@@ -51,17 +51,17 @@ func (b *backend) network(ctx context.Context) (id string, fresh bool, release f
 	return id, fresh, release, err
 }
 
-// find returns the network of a name or id, or nil.
+// find returns the network with exactly that name or ID, or nil.
 func (b *backend) find(ctx context.Context, name string) (*httpapi.Network, error) {
 	n, err := b.getNetwork(ctx, name)
-	if err != nil || n.Name != name && n.ID != name { // the beginning of an id finds one, too
+	if err != nil || n.Name != name && n.ID != name { // the API also matches an ID prefix
 		return nil, ignoreGone(err)
 	}
 	return &n, nil
 }
 
-// makeNetwork makes the network unless it is there meanwhile. Networks that were made for an
-// earlier configuration give way if nothing is attached to them.
+// makeNetwork creates the network, unless it has appeared meanwhile. Conflicting networks from an earlier configuration
+// are deleted if nothing is attached to them.
 func (b *backend) makeNetwork(ctx context.Context, want *network) (id string, fresh bool, _ error) {
 	for patience := b.patience(longestCreation); ; {
 		is, err := b.find(ctx, want.Name)
@@ -88,8 +88,8 @@ func (b *backend) makeNetwork(ctx context.Context, want *network) (id string, fr
 	}
 }
 
-// repairOthers makes sure, in the own engine, of the networks there are before there is a new one:
-// should the packet filter have lost them, it would look whole again with the new one.
+// repairOthers repairs the in-process engine's existing networks before a new one is created. If the firewall has lost
+// their rules, adding the new one would make it look intact again.
 func (b *backend) repairOthers(ctx context.Context) error {
 	if b.own == nil || b.repaired {
 		return nil
@@ -101,8 +101,8 @@ func (b *backend) repairOthers(ctx context.Context) error {
 	return err
 }
 
-// labels have the whole configuration of the network. Podman knows its own, and so that has no part in
-// what gives way to another configuration.
+// labels returns the labels for a new network, which record its whole configuration. A podman network gets only its
+// name, since podman stores the rest, and so is never deleted to make room.
 func (n *network) labels() map[string]string {
 	if n.podman != "" {
 		return map[string]string{labelPodman: n.podman}
@@ -110,11 +110,11 @@ func (n *network) labels() map[string]string {
 	return map[string]string{labelNetwork: n.text()}
 }
 
-// text is the same for equal networks: maps are sorted by key.
+// text returns the network as canonical JSON, which is the same for equal networks.
 func (n *network) text() string {
 	text, err := json.Marshal(n)
 	if err != nil {
-		return fmt.Sprintf("%+v", *n) // cannot be: it has text and numbers only
+		return fmt.Sprintf("%+v", *n) // unreachable: the struct has only strings and numbers
 	}
 	return string(text)
 }
@@ -135,9 +135,8 @@ func (n *network) create() httpapi.NetworkCreate {
 	return out
 }
 
-// differs names a key of which a network that is there says otherwise, or is empty. A network
-// that the plugin has made must be the same in all; of others just the keys count that were
-// given.
+// differs names a key in which an existing network differs from n, or returns "". A network that the plugin created
+// must match in all keys, and any other only in those that were given.
 func (n *network) differs(is httpapi.Network) string {
 	if n.podman != "" || is.Labels[labelNetwork] == n.text() {
 		return ""
@@ -152,7 +151,7 @@ func (n *network) differs(is httpapi.Network) string {
 	return n.disagrees(is)
 }
 
-// disagrees names a key that was given, and that a network of another program's making has otherwise.
+// disagrees names an explicitly given key in which a network created by something else differs from n, or returns "".
 func (n *network) disagrees(is httpapi.Network) string {
 	subnets := slices.ContainsFunc(n.Subnets, func(s subnet) bool {
 		p, err := netip.ParsePrefix(s.Subnet)
@@ -176,12 +175,12 @@ func (n *network) disagrees(is httpapi.Network) string {
 	return ""
 }
 
-// changed names a key that another configuration has otherwise, with both values.
+// changed names a key in which another configuration differs from n, with both values, or returns "".
 func (n *network) changed(now *network) string {
 	type members map[string]json.RawMessage
 	var before, after members
 	if err := errors.Join(json.Unmarshal([]byte(n.text()), &before), json.Unmarshal([]byte(now.text()), &after)); err != nil {
-		return err.Error() // cannot be: both were just written
+		return err.Error() // unreachable: both were just marshalled
 	}
 	for _, key := range []string{"driver", "subnets", "ipv4", "ipv6", "internal", "options"} {
 		if was, is := string(before[key]), string(after[key]); was != is {

@@ -13,16 +13,16 @@ import (
 	"github.com/containernetworking/cni/pkg/types"
 )
 
-// object is a JSON object whose members are taken one by one. What nobody has taken at the
-// end would be ignored, and is refused instead. As in the reference plugins, which decode
-// into Go structs, keys match in any case and a null member counts as absent.
+// object is a JSON object whose members are consumed one by one. Any left at the end are rejected rather than ignored.
+// As in the reference plugins, which decode into Go structs, keys are case-insensitive and a null member counts as
+// absent.
 type object struct {
-	path    string // of the object in the configuration, with a dot at its end; may be empty
+	path    string // the object's path in the configuration, ending in a dot; empty at the top
 	members map[string]json.RawMessage
 	errs    []error
 }
 
-// newObject reads an object. Nothing, and null, are empty ones.
+// newObject parses a JSON object. Empty input and null give an empty object.
 func newObject(path string, text []byte) (*object, error) {
 	o := &object{path: path}
 	if len(bytes.TrimSpace(text)) == 0 {
@@ -42,7 +42,7 @@ func spaced(path string) string {
 	return fmt.Sprintf("%q in the ", path[:len(path)-1])
 }
 
-// spelling returns a key as the object has it. An exact match is preferred.
+// spelling returns a key as the object spells it, preferring an exact match.
 func (o *object) spelling(key string) string {
 	if o.members[key] != nil {
 		return key
@@ -59,7 +59,7 @@ func (o *object) spelling(key string) string {
 // peek returns a member and leaves it in place; nil if there is none.
 func (o *object) peek(key string) json.RawMessage { return o.members[o.spelling(key)] }
 
-// remove takes a member without decoding it; nil if there is none.
+// remove consumes a member without decoding it. It returns nil if there is none.
 func (o *object) remove(key string) json.RawMessage {
 	key = o.spelling(key)
 	text := o.members[key]
@@ -70,7 +70,7 @@ func (o *object) remove(key string) json.RawMessage {
 // has reports whether there is such a member.
 func (o *object) has(key string) bool { return o.peek(key) != nil }
 
-// take decodes a member, if it is there, and reports whether it was.
+// take consumes a member and decodes it into to, and reports whether that succeeded.
 func (o *object) take(key string, to any) bool {
 	text := o.remove(key)
 	if text == nil {
@@ -83,7 +83,7 @@ func (o *object) take(key string, to any) bool {
 	return true
 }
 
-// decodeError names the key and its value.
+// decodeError returns a decoding error that names the key and its value.
 func (o *object) decodeError(key string, text json.RawMessage, err error) error {
 	wrong := unsupported(o.path+key, text, err.Error())
 	var kind *json.UnmarshalTypeError
@@ -94,7 +94,7 @@ func (o *object) decodeError(key string, text json.RawMessage, err error) error 
 	return wrong
 }
 
-// wanted is what the types of Go are called in JSON.
+// wanted describes a Go type in JSON terms, for error messages.
 func wanted(kind string) string {
 	switch kind {
 	case "bool":
@@ -107,7 +107,7 @@ func wanted(kind string) string {
 	return "another form: " + kind
 }
 
-// child takes a member that is an object; there may be none.
+// child consumes a member that is an object. If it is absent, the result is empty.
 func (o *object) child(key string) *object {
 	c, err := newObject(o.path+key+".", o.remove(key))
 	if err != nil {
@@ -117,12 +117,12 @@ func (o *object) child(key string) *object {
 	return c
 }
 
-// refuse is for a member whose value cannot be honoured.
+// refuse records an error for a member whose value is not supported.
 func (o *object) refuse(key string, value any, why string) {
 	o.errs = append(o.errs, unsupported(o.path+key, value, why))
 }
 
-// only takes a member of which just some values come to what is done anyway.
+// only consumes a member, and rejects it unless it has one of the values that match the plugin's fixed behaviour.
 func (o *object) only(key string, why string, values ...any) {
 	var value any
 	if o.take(key, &value) && !slices.Contains(values, value) {
@@ -130,7 +130,7 @@ func (o *object) only(key string, why string, values ...any) {
 	}
 }
 
-// done returns the first error, or refuses the first member that nobody has taken.
+// done returns the first recorded error, or an error for the first member that was not consumed.
 func (o *object) done() error {
 	if len(o.errs) > 0 {
 		return o.errs[0]

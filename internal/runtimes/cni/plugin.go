@@ -15,32 +15,31 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/netns"
 )
 
-// Process is what a runtime gives to the plugin that it starts.
+// Process is one invocation of the plugin by a runtime.
 type Process struct {
 	// Environment returns a variable, as os.Getenv does.
 	Environment func(name string) string
 	// Input has the configuration, as JSON.
 	Input io.Reader
-	// Output takes the result, or the error, as JSON.
+	// Output receives the result or the error, as JSON.
 	Output io.Writer
-	// OpenEngine opens an engine in this process, and CheckKernel returns why the kernel cannot
-	// have networks of a driver with a back end of the packet filter: for configurations that
-	// name no daemon.
+	// OpenEngine and CheckKernel serve configurations without a daemon. OpenEngine opens the in-process engine.
+	// CheckKernel returns an error if the kernel cannot support a driver with a firewall backend.
 	OpenEngine  func(context.Context, EngineOptions) (Engine, error)
 	CheckKernel func(ctx context.Context, driver, firewall string) error
-	// HandOver, if it is not nil, is called in place of both. It has another program do the whole
-	// operation, and returns only if that cannot be started.
+	// HandOver, if not nil, is called instead of OpenEngine and CheckKernel. It replaces this process with another
+	// binary that does the whole operation, and returns only if that cannot be started.
 	HandOver func() error
 }
 
-// key tells attachments of a network apart.
+// key identifies an attachment within a network.
 type key struct{ container, ifname string }
 
-// Labels of what is made here.
+// Labels on the objects that the plugin creates.
 const (
 	labelContainer = cnm.LabelCNIContainer
 	labelInterface = "cni.interface"
-	// labelNetwork has the network's configuration as it was when the network was made.
+	// labelNetwork holds the configuration that the network was created with.
 	labelNetwork = "cni.network"
 )
 
@@ -58,7 +57,7 @@ func Run(ctx context.Context, p Process) int {
 	return 0
 }
 
-// run returns the version to answer in, and what to answer, which may be nothing.
+// run executes the operation. It returns the CNI version to respond in, and the response, which may be nil.
 func run(ctx context.Context, p Process) (string, any, error) {
 	r, err := newRequest(p.Environment)
 	if err != nil {
@@ -91,7 +90,7 @@ func run(ctx context.Context, p Process) (string, any, error) {
 	return c.version, result, err
 }
 
-// versionReport is the answer to VERSION, in the version that was asked in, if it is known.
+// versionReport returns the response to VERSION, in the requested version if that is supported.
 func versionReport(text []byte) (string, any, error) {
 	asked := latest()
 	if len(text) > 0 {
@@ -106,8 +105,7 @@ func versionReport(text []byte) (string, any, error) {
 	}{asked, supported()}, nil
 }
 
-// checkNamespace refuses, before anything is done, what is no network namespace or that of
-// the host.
+// checkNamespace returns an error if path is not a network namespace, or is the host's.
 func checkNamespace(path string) error {
 	n, err := netns.Open(path)
 	if err != nil {
@@ -125,10 +123,10 @@ func checkNamespace(path string) error {
 	return nil
 }
 
-// perform opens where the records are and does what was asked.
+// perform opens the backend and executes the command.
 func (p Process) perform(ctx context.Context, r *request, c *configuration) (result *types100.Result, err error) {
 	if c.socket != "" {
-		// A daemon that hangs is one that does not answer.
+		// Treat a hung daemon like an unreachable one.
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.lockTimeout)
 		defer cancel()
@@ -136,7 +134,7 @@ func (p Process) perform(ctx context.Context, r *request, c *configuration) (res
 	b, err := p.openBackend(ctx, r.command, c)
 	switch {
 	case err != nil && r.command == commandStatus:
-		return nil, unavailable(err) // containers cannot be added, if nothing else is known
+		return nil, unavailable(err) // by default, report that containers cannot be added
 	case err != nil:
 		return nil, err
 	case b == nil && r.command == commandStatus:
@@ -180,7 +178,7 @@ func (c *configuration) add(ctx context.Context, b *backend) (*types100.Result, 
 	return c.result(made), nil
 }
 
-// write prints an answer in the form that its version has.
+// write prints a response in the format of the given CNI version.
 func write(to io.Writer, version string, answer any) error {
 	if result, ok := answer.(*types100.Result); ok {
 		converted, err := result.GetAsVersion(version)
@@ -203,5 +201,5 @@ func keyOf(labels map[string]string) key { return key{labels[labelContainer], la
 
 func (a *attachment) key() key { return key{a.container, a.ifname} }
 
-// endpointName is unique in a network, and short enough for one.
+// endpointName returns the endpoint's name, which is unique in its network and within the length limit.
 func (k key) endpointName() string { return fmt.Sprintf("%s-%s", k.container, k.ifname) }

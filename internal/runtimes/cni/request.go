@@ -17,7 +17,7 @@ const (
 	commandVersion = "VERSION"
 )
 
-// request is what the environment says.
+// request holds the CNI parameters from the environment.
 type request struct {
 	command     string
 	container   string
@@ -31,10 +31,10 @@ type request struct {
 // bound; runtimes use 64.
 const longestID = 256
 
-// longestInterface is IFNAMSIZ less its zero byte (linux/if.h).
+// longestInterface is IFNAMSIZ minus the NUL (linux/if.h).
 const longestInterface = 15
 
-// newRequest reads the environment and refuses what is missing or malformed, by name.
+// newRequest reads the CNI environment variables. Its error names any that is missing or malformed.
 func newRequest(environment func(string) string) (*request, error) {
 	r := &request{
 		command: environment("CNI_COMMAND"), container: environment("CNI_CONTAINERID"), netns: environment("CNI_NETNS"),
@@ -78,7 +78,8 @@ func (r *request) require(names ...string) error {
 	return nil
 }
 
-// validID follows section "Parameters": alphanumeric first, then also '_', '.' and '-'.
+// validID reports whether an ID is valid by the specification's section "Parameters": alphanumeric first, then also
+// '_', '.' and '-'.
 func validID(id string) bool {
 	if len(id) > longestID {
 		return false
@@ -92,10 +93,10 @@ func validID(id string) bool {
 	return id != ""
 }
 
-// validInterface is what the kernel takes (dev_valid_name in net/core/dev.c), and takes for a
-// name: "eth%d" is the pattern of one.
+// validInterface reports whether the kernel accepts an interface name (dev_valid_name in net/core/dev.c) literally. It
+// would expand "eth%d" as a pattern.
 func validInterface(name string) bool {
-	// JSON, in which records are, has no other text than UTF-8.
+	// The records are JSON, which can hold only UTF-8.
 	if name == "" || !utf8.ValidString(name) || name == "." || name == ".." || len(name) > longestInterface {
 		return false
 	}

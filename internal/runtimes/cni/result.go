@@ -11,15 +11,13 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// resolver is where the daemon's DNS server of each container is.
+// resolver is the address of the daemon's DNS server in each container.
 const resolver = "127.0.0.11"
 
-// resolverNdots makes names without a dot be asked as they are first: names of containers
-// have none.
+// resolverNdots makes libc try a name as it is before the search domains, since container names have no dots.
 const resolverNdots = "ndots:0"
 
-// result puts an attachment into the form of the specification, behind what plugins before this one
-// have made.
+// result converts an endpoint to a CNI result, appended to the result of the previous plugins.
 func (c *configuration) result(made httpapi.Endpoint) *types100.Result {
 	out := &types100.Result{CNIVersion: types100.ImplementedSpecVersion}
 	if c.previous != nil {
@@ -28,7 +26,7 @@ func (c *configuration) result(made httpapi.Endpoint) *types100.Result {
 	for _, name := range slices.Concat(made.NetworkLinks, made.HostLinks) {
 		link := &types100.Interface{Name: name}
 		if len(made.HostLinks) > 0 {
-			link.Mtu = made.MTU // of a pair and its bridge; a parent has its own
+			link.Mtu = made.MTU // applies to a veth and its bridge, but not to a parent link
 		}
 		out.Interfaces = append(out.Interfaces, link)
 	}
@@ -71,8 +69,8 @@ func ipNet(p netip.Prefix) net.IPNet {
 	return net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
 }
 
-// addDNS fills in what is empty: the server that a daemon has in the container, which asks those that
-// are configured; else what was asked for this container; else what the configuration has.
+// addDNS fills in the empty DNS fields of a result. With a daemon, the name server is its embedded one, which forwards
+// to those configured. Otherwise the container's own settings apply, and then the configuration's.
 func (c *configuration) addDNS(out *types.DNS) {
 	wanted := c.nameResolution()
 	if len(out.Nameservers) == 0 {
@@ -92,7 +90,7 @@ func (c *configuration) addDNS(out *types.DNS) {
 	}
 }
 
-// nameResolution is what was asked for the container, over what the configuration has.
+// nameResolution returns the DNS settings requested for the container, or else those of the configuration.
 func (c *configuration) nameResolution() types.DNS {
 	out := c.dns
 	if asked := c.attachment.dns; !asked.IsEmpty() {

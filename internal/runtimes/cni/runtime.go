@@ -15,39 +15,40 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// attachment is what a runtime wants of one interface of a container.
+// attachment holds a runtime's settings for one interface of a container.
 type attachment struct {
 	container, ifname, netns string
 	// ipv4, ipv6 and mac may be empty, which leaves the choice to the network.
 	ipv4, ipv6 netip.Addr
 	mac        string
 	ports      []httpapi.PortMapping
-	// limits are options of the endpoint.
+	// limits holds the endpoint's bandwidth options.
 	limits map[string]string
-	// chained says that the bandwidth plugin may follow in the list. It needs the place of the fast path's qdisc.
+	// chained is set if the bandwidth plugin may follow in the chain. That plugin needs the hook that the fast path's
+	// qdisc would occupy.
 	chained bool
-	// nerdctl says that CNI_ARGS has the key that only nerdctl sets.
+	// nerdctl is true if CNI_ARGS has the key that only nerdctl sets.
 	nerdctl bool
-	// dns is what was asked for this container.
+	// dns holds the DNS settings requested for this container.
 	dns types.DNS
-	// aliases are names for the whole network.
+	// aliases are the container's DNS names on the network.
 	aliases []string
-	// podman is the name of a container of podman's, for which netavark asks; empty for CNI. Servers are those
-	// that its DNS server asks; with nameless there is none.
+	// podman is the container's name if netavark is the caller, and empty for CNI. servers are the upstreams of its DNS
+	// server, and nameless turns that server off.
 	podman   string
 	servers  []string
 	nameless bool
 }
 
-// Bounds of lists that a runtime gives.
+// Limits on the lists that a runtime passes.
 const (
-	mostPorts   = 1<<16 - 1 // all that a protocol has
+	mostPorts   = 1<<16 - 1 // all ports of one protocol
 	mostAliases = 256
 )
 
-// decodeRuntime reads what is for this container: capabilities, "args", and CNI_ARGS. The
-// former win over the latter. Unknown keys in "runtimeConfig" are ignored: the runtime adds them, and
-// the operator cannot take them out.
+// decodeRuntime reads the per-container settings from the capabilities, "args" and CNI_ARGS, in that order of
+// precedence. Unknown keys in "runtimeConfig" are ignored, because the runtime adds them and the operator cannot remove
+// them.
 func (c *configuration) decodeRuntime(o *object, r *request) error {
 	a := &c.attachment
 	if err := c.decodeArgs(r.args); err != nil {
@@ -79,7 +80,7 @@ func (c *configuration) decodeRuntime(o *object, r *request) error {
 	return run.firstError()
 }
 
-// mac takes a MAC address; an empty one leaves the earlier choice.
+// mac reads the "mac" key. An empty value keeps the earlier choice.
 func (o *object) mac(a *attachment) {
 	var mac string
 	if o.take("mac", &mac); mac != "" {
@@ -87,7 +88,8 @@ func (o *object) mac(a *attachment) {
 	}
 }
 
-// ipRanges takes the capability of that name. containerd's go-cni writes ranges in place of sets of ranges.
+// ipRanges reads the "ipRanges" capability. It also accepts single ranges in place of range sets, as containerd's
+// go-cni writes them.
 func (o *object) ipRanges() (sets [][]json.RawMessage) {
 	var entries []json.RawMessage
 	o.take("ipRanges", &entries)
@@ -103,7 +105,8 @@ func (o *object) ipRanges() (sets [][]json.RawMessage) {
 	return sets
 }
 
-// decodeRanges takes the ranges for the network's subnets, if nothing else gives them.
+// decodeRanges uses the runtime's ranges as the network's subnets. It records an error if the configuration has subnets
+// too.
 func (c *configuration) decodeRanges(run *object, sets [][]json.RawMessage) {
 	n := &c.network
 	if len(n.Subnets) > 0 {
@@ -162,8 +165,8 @@ func (c *configuration) decodeArgs(text string) error {
 	return nil
 }
 
-// decodeConventions reads "args", where only "cni" is ours, and of that what CONVENTIONS.md
-// of the specification lists and has a meaning here. It says that the rest may be ignored.
+// decodeConventions reads "args". It uses only the keys under "cni" that the specification's CONVENTIONS.md lists and
+// that apply here. That document allows ignoring the rest.
 func (c *configuration) decodeConventions(o *object) error {
 	args := o.child("args")
 	if err := o.firstError(); err != nil {
@@ -182,7 +185,7 @@ func (c *configuration) decodeConventions(o *object) error {
 	return own.done()
 }
 
-// addresses takes addresses, with the length of a subnet or without.
+// addresses sets the attachment's addresses from texts, which may have a prefix length.
 func (o *object) addresses(key string, texts []string, a *attachment) {
 	for _, text := range texts {
 		if why := a.address(text); why != "" {
@@ -191,7 +194,7 @@ func (o *object) addresses(key string, texts []string, a *attachment) {
 	}
 }
 
-// address takes one address, and returns why not.
+// address sets one of the attachment's addresses. It returns the reason if it cannot, and "" otherwise.
 func (a *attachment) address(text string) string {
 	bare, _, _ := strings.Cut(strings.TrimSpace(text), "/")
 	address, err := netip.ParseAddr(bare)
@@ -209,8 +212,7 @@ func (a *attachment) address(text string) string {
 	return ""
 }
 
-// aliases takes the key or the capability of that name: a list, or as podman writes it, an object with
-// a list for each network.
+// aliases reads the "aliases" key or capability: a list or, as podman writes it, an object with a list per network.
 func (o *object) aliases(network string, a *attachment) {
 	var list []string
 	var byNetwork map[string][]string
@@ -228,23 +230,23 @@ func (o *object) aliases(network string, a *attachment) {
 	}
 }
 
-// alias takes a name, each once; an empty one is none.
+// alias adds a name to the attachment's aliases, unless it is empty or already there.
 func (a *attachment) alias(name string) {
 	if name = strings.TrimSpace(name); name != "" && !slices.Contains(a.aliases, name) {
 		a.aliases = append(a.aliases, name)
 	}
 }
 
-// containerdNames takes the id that a user has given a container of containerd: the plugin gets it with containerd's
-// namespace before it, which users name only if it is another one than "default".
+// containerdNames adds the ID that a user gave a containerd container as an alias. The plugin receives it prefixed with
+// containerd's namespace, which users name only if it is not "default".
 func (a *attachment) containerdNames() {
 	if id, is := strings.CutPrefix(a.container, "default-"); is {
 		a.alias(cnm.NameOfContainer(id))
 	}
 }
 
-// ports takes the capability "portMappings". Kubernetes lists ports that are not for the
-// host with a port of zero: they are passed over.
+// ports reads the "portMappings" capability. It skips mappings with host port zero, which Kubernetes lists for
+// unpublished ports.
 func (o *object) ports(a *attachment) {
 	var mappings []struct {
 		HostPort      int    `json:"hostPort"`
@@ -292,8 +294,8 @@ const unboundedBurst = 1<<31 - 1
 // mostKubeletRate is the highest rate that a pod's annotation may have, in bits per second.
 const mostKubeletRate = 1e15
 
-// bandwidth takes the capability of that name: bits and bits per second, as the endpoint's
-// options have them.
+// bandwidth reads the "bandwidth" capability. Its units, bits and bits per second, are the same as in the endpoint's
+// options.
 func (o *object) bandwidth(a *attachment) {
 	limits := o.child("bandwidth")
 	for _, way := range []struct{ key, rate, burst string }{{"ingress", optIngress, optIngressBurst}, {"egress", optEgress, optEgressBurst}} {
@@ -319,8 +321,8 @@ func (o *object) bandwidth(a *attachment) {
 	}
 }
 
-// takeDNS reads settings of name resolution. The list of servers is called otherwise in the
-// configuration and in the capability.
+// takeDNS reads DNS settings. servers is the key of the server list, which differs between the configuration and the
+// capability.
 func takeDNS(o *object, servers string) types.DNS {
 	var out types.DNS
 	search := "search"

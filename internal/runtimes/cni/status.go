@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// status says why an ADD would fail, as far as that can be told beforehand. It also says when
-// containers that are there suffer: without the daemon none of their names is answered.
+// status implements STATUS. It returns the reason why an ADD would fail, as far as that is predictable. It also reports
+// limited connectivity for existing containers, whose names do not resolve without the daemon.
 func (b *backend) status(ctx context.Context) error {
 	if b.own == nil {
 		health, err := b.health(ctx)
@@ -44,7 +44,7 @@ func (b *backend) status(ctx context.Context) error {
 	return exhausted(n)
 }
 
-// checkKernel tries what a network needs of the kernel.
+// checkKernel returns an error if the kernel lacks what the network needs.
 func (p Process) checkKernel(ctx context.Context, c *configuration) error {
 	var err error
 	if p.HandOver != nil {
@@ -58,7 +58,7 @@ func (p Process) checkKernel(ctx context.Context, c *configuration) error {
 	return nil
 }
 
-// unavailable is an error of STATUS.
+// unavailable converts an error to one of the two codes that STATUS may return.
 func unavailable(err error) error {
 	out := coded(err)
 	if out.Code != types.ErrLimitedConnectivity {
@@ -67,7 +67,7 @@ func unavailable(err error) error {
 	return out
 }
 
-// exhausted says that a family of the network has no address left.
+// exhausted returns an error if the network has no free address in one of its families.
 func exhausted(n httpapi.Network) error {
 	free, used := make(map[bool]uint64), make(map[bool]int)
 	for _, s := range n.Subnets {

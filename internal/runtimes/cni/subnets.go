@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/subnets"
 )
 
-// decodeSubnets reads the network's subnets: from keys of ours, from the block "ipam" in
-// the form that host-local has, or from the capability "ipRanges".
+// decodeSubnets reads the network's subnets from the plugin's own keys, from an "ipam" block in host-local's format, or
+// from the "ipRanges" capability.
 func (c *configuration) decodeSubnets(o *object) []subnet {
 	var list []json.RawMessage
 	o.take("subnets", &list)
@@ -39,7 +39,7 @@ func (c *configuration) decodeSubnets(o *object) []subnet {
 	return out
 }
 
-// decodeSubnet reads an entry of "subnets": a subnet, or an object.
+// decodeSubnet reads an entry of "subnets", which is a CIDR string or an object.
 func (o *object) decodeSubnet(text json.RawMessage) []subnet {
 	var s subnet
 	if json.Unmarshal(text, &s.Subnet) == nil {
@@ -62,15 +62,15 @@ func (o *object) decodeSubnet(text json.RawMessage) []subnet {
 	return []subnet{s}
 }
 
-// check refuses a subnet that is not one; the library checks the rest of it.
+// check records an error if a subnet is not a valid masked prefix. The library validates the other fields.
 func (o *object) check(key string, s subnet) {
 	if p, err := netip.ParsePrefix(s.Subnet); err != nil || p != p.Masked() {
 		o.errs = append(o.errs, invalid("key %q with value %q: want a subnet such as 10.20.0.0/16", o.path+key, s.Subnet))
 	}
 }
 
-// decodeIPAM reads a block as it is written for the plugin host-local. The addresses are
-// managed here, whatever the type, so only what comes to the same is taken.
+// decodeIPAM reads an "ipam" block in the format of the host-local plugin. This plugin always manages addresses itself,
+// so it accepts only settings that it can honour.
 func (c *configuration) decodeIPAM(o *object) []subnet {
 	block := o.child("ipam")
 	var kind string
@@ -92,8 +92,7 @@ func (c *configuration) decodeIPAM(o *object) []subnet {
 	return out
 }
 
-// rangeSets reads sets of ranges: an address comes from each set, so there is one for each
-// family at most.
+// rangeSets reads host-local's range sets. Each set provides one address, so there may be at most one per family.
 func (o *object) rangeSets(key string, sets [][]json.RawMessage) []subnet {
 	var out []subnet
 	families := make(map[bool]bool)
@@ -125,7 +124,7 @@ func (o *object) rangeSets(key string, sets [][]json.RawMessage) []subnet {
 	return out
 }
 
-// hostLocalRange takes subnet, rangeStart, rangeEnd and gateway.
+// hostLocalRange reads the keys subnet, rangeStart, rangeEnd and gateway.
 func (o *object) hostLocalRange() []subnet {
 	var s subnet
 	var start, end string
@@ -154,8 +153,8 @@ func (o *object) hostLocalRange() []subnet {
 	return []subnet{s}
 }
 
-// decodeRoutes takes routes that the network has anyway: default routes, and those by its
-// gateway, which the default route covers.
+// decodeRoutes accepts only routes that containers have anyway: default routes, and routes via the network's gateway,
+// which the default route covers.
 func (c *configuration) decodeRoutes(o *object, subnets []subnet) {
 	var routes []json.RawMessage
 	if !o.take("routes", &routes) {
@@ -180,15 +179,15 @@ func (c *configuration) decodeRoutes(o *object, subnets []subnet) {
 	}
 }
 
-// families are those of a network with the subnets: IPv4, unless all are of IPv6.
+// families returns the address families of a network with these subnets. IPv4 is on unless all subnets are IPv6.
 func families(subnets []subnet) (ipv4, ipv6 bool) {
 	is6 := func(s subnet) bool { return strings.Contains(s.Subnet, ":") }
 	ipv4 = len(subnets) == 0 || slices.ContainsFunc(subnets, func(s subnet) bool { return !is6(s) })
 	return ipv4, slices.ContainsFunc(subnets, is6)
 }
 
-// normal returns the subnets in the one form that equal ones have: IPv4 first, and addresses
-// as the library writes them. What is no address stays, and is refused elsewhere.
+// normal returns the subnets in canonical form, with IPv4 first and normalised addresses. Invalid text is left for
+// later validation.
 func normal(subnets []subnet) []subnet {
 	out := slices.Clone(subnets)
 	for i := range out {

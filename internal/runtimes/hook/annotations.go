@@ -14,55 +14,54 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// prefix is what annotations of ours begin with.
+// prefix is the prefix of our annotations.
 const prefix = "dnet."
 
-// Limits of what a container can ask for; the daemon limits the number of ports.
+// Limits on a container's annotations. The daemon limits the number of ports.
 const (
 	longestSetting = 64 << 10
 	mostNetworks   = 64
 )
 
-// Where the container gets its resolv.conf and hosts from.
+// Values of the files setting, which says how the container gets its resolv.conf and hosts.
 const (
-	// filesNone leaves that to the runtime and the bundle.
+	// filesNone leaves the files to the runtime and the bundle.
 	filesNone = "none"
-	// filesBundle: the daemon keeps the files resolv.conf and hosts of the bundle, which
-	// its configuration mounts.
+	// filesBundle has the daemon maintain resolv.conf and hosts in the bundle, whose configuration mounts them.
 	filesBundle = "bundle"
-	// filesRootfs: they are copied into the container's root.
+	// filesRootfs copies the files into the container's root file system.
 	filesRootfs = "rootfs"
 )
 
-// request is what the annotations and flags ask for.
+// request holds the settings from the annotations and flags.
 type request struct {
 	sandbox  httpapi.SandboxCreate
 	networks []networkRequest
 	files    string
-	// The fields below are for the only network, if there is just one.
+	// addresses, aliases and mac are allowed only if there is a single network.
 	addresses []netip.Addr
 	aliases   []string
 	mac       string
-	// name is the endpoint's in all networks.
+	// name is the endpoint's name in all networks.
 	name string
 }
 
-// networkRequest is one network to be connected with.
+// networkRequest is one network to connect the container to.
 type networkRequest struct {
 	network string
 	connect httpapi.NetworkConnect
 }
 
-// setting is an annotation, and the flag of the same name.
+// setting describes an annotation, and the flag of the same name.
 type setting struct {
 	name, usage string
-	// separator is between the elements of a list; a flag may be given for each. Empty
-	// means a single value.
+	// separator separates the elements of a list, for which the flag may also be repeated. It is empty for a single
+	// value.
 	separator string
 	apply     func(w *request, value string) error
 }
 
-// settings is the table of them, in the order of the page for users.
+// settings returns all settings, in the order of the user documentation.
 func settings() []setting {
 	return []setting{
 		{"network", "networks as `NAME[:KEY=VALUE,...]`, with the keys ip, mac, alias, service, name, priority and opt.LABEL", ";", (*request).addNetwork},
@@ -81,8 +80,8 @@ func settings() []setting {
 	}
 }
 
-// parseRequest reads what the container asks for. Flags win over annotations. An annotation
-// of ours that is not known is an error: it would be forgotten otherwise.
+// parseRequest reads the container's settings. Flags override annotations. An unknown annotation with our prefix is an
+// error, rather than silently ignored.
 func parseRequest(annotations, flags map[string]string) (*request, error) {
 	known, given := settings(), make(map[string]string)
 	for _, key := range slices.Sorted(maps.Keys(annotations)) {
@@ -117,7 +116,7 @@ func names(all []setting) string {
 	return strings.Join(out, ", ")
 }
 
-// read applies each element of the text.
+// read splits text into the setting's elements and applies each.
 func (s setting) read(w *request, text string) error {
 	if len(text) > longestSetting {
 		return invalid("is longer than %d bytes", longestSetting)
@@ -166,7 +165,7 @@ func (w *request) complete() error {
 		connect := &w.networks[i].connect
 		connect.Name = cmp.Or(connect.Name, w.name)
 		if !ranked {
-			connect.Priority = len(w.networks) - 1 - i // the first one gives the default route
+			connect.Priority = len(w.networks) - 1 - i // the first network provides the default route
 		}
 	}
 	return nil

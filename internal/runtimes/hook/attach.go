@@ -21,18 +21,18 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// Labels of the sandboxes that attach makes.
+// Labels on the sandboxes that attach creates.
 const (
 	// labelAttempt distinguishes the sandbox of one attempt from all others.
 	labelAttempt = "oci.attempt"
-	// labelPID and labelStart name the container's first process, see process.Process.
+	// labelPID and labelStart identify the container's init process; see process.Process.
 	labelPID   = "oci.pid"
 	labelStart = "oci.start"
-	// labelBundle distinguishes containers of one id, which different runtimes may have.
+	// labelBundle distinguishes containers of different runtimes that have the same ID.
 	labelBundle = "oci.bundle"
 )
 
-// listFlag is a flag of a setting; given several times it is a list.
+// listFlag is the flag for a setting. Repeating it builds a list.
 type listFlag struct {
 	to      map[string]string
 	setting setting
@@ -89,8 +89,8 @@ func runAttach(ctx context.Context, o Options, arguments []string) error {
 	defer daemon.Close()
 	a.daemon = daemon
 	if strings.HasPrefix(daemon.Address(), "unix:") {
-		// Even if the runtime and detach fail, the sandbox ends with the container. By TCP
-		// the daemon cannot know which machine a process number belongs to.
+		// Tie the sandbox to the container's process, so that it ends even if the runtime and detach fail. Over TCP the
+		// daemon cannot know which machine a PID belongs to.
 		a.request.sandbox.Lifetime, a.request.sandbox.OwnerPID = httpapi.LifetimeProcess, state.Pid
 	}
 	return cnm.Wrap(op, a.do(ctx))
@@ -102,14 +102,13 @@ type attachment struct {
 	state   specs.State
 	bundle  *bundle
 	request *request
-	// attempt is in the labels of the sandbox.
+	// attempt is the random value of the sandbox's labelAttempt.
 	attempt string
-	// start is that of the container's process, see process.Process; empty where it is not
-	// known.
+	// start is the start time of the container's process (see process.Process), or empty if it is unknown.
 	start string
 }
 
-// startOf returns when the process started. A process that does not exist is NotFound.
+// startOf returns a process's start time, or "" if it is unknown. It returns NotFound if the process does not exist.
 func startOf(pid int) (string, error) {
 	p, err := process.Open(pid)
 	switch {
@@ -122,8 +121,8 @@ func startOf(pid int) (string, error) {
 	}
 }
 
-// checkLife looks whether the process is still the one that was there at the beginning. The
-// number of one that has ended may be another's, and its namespace be the wrong one.
+// checkLife returns an error if the container's process has exited. Its PID may have been reused, in which case the
+// namespace was the wrong one.
 func (a *attachment) checkLife() error {
 	start, err := startOf(a.state.Pid)
 	if err == nil && start != a.start {
@@ -132,7 +131,7 @@ func (a *attachment) checkLife() error {
 	return cnm.Wrap("the container has exited", err)
 }
 
-// prepare checks all that can be checked before anything changes.
+// prepare validates everything that it can before anything is changed.
 func prepare(state specs.State, flags map[string]string, noAnnotations bool) (*attachment, error) {
 	if err := checkProcess(state); err != nil {
 		return nil, err
@@ -143,7 +142,7 @@ func prepare(state specs.State, flags map[string]string, noAnnotations bool) (*a
 	}
 	annotations := state.Annotations
 	if len(annotations) == 0 {
-		annotations = b.Annotations // there are runtimes that leave them out of the state
+		annotations = b.Annotations // some runtimes leave them out of the state
 	}
 	if noAnnotations {
 		annotations = nil
@@ -162,7 +161,7 @@ func prepare(state specs.State, flags map[string]string, noAnnotations bool) (*a
 	return a, a.completeSandbox()
 }
 
-// completeSandbox fills in what the state and the bundle say.
+// completeSandbox fills in the sandbox request from the OCI state and the bundle.
 func (a *attachment) completeSandbox() (err error) {
 	sandbox := &a.request.sandbox
 	sandbox.ContainerID, sandbox.UseExternalKey = a.state.ID, true
@@ -181,8 +180,8 @@ func (a *attachment) completeSandbox() (err error) {
 	return err
 }
 
-// do makes the sandbox and connects it, or takes back what it has done. The key comes
-// last: then all networks are set up in the kernel at once.
+// do creates the sandbox and connects it, and rolls back on failure. It sets the namespace last, so that all networks
+// are set up in the kernel at once.
 func (a *attachment) do(ctx context.Context) error {
 	id, err := a.createSandbox(ctx)
 	if err != nil {
@@ -206,9 +205,8 @@ func (a *attachment) do(ctx context.Context) error {
 	return nil
 }
 
-// createSandbox makes the sandbox. If an earlier attempt left a sandbox for the same
-// container, and its process has ended, that sandbox is deleted first: the runtime has
-// started the container anew.
+// createSandbox creates the sandbox. It first deletes one that an earlier attempt left for the same container, if that
+// one's process has exited, which means that the runtime has restarted the container.
 func (a *attachment) createSandbox(ctx context.Context) (string, error) {
 	id, err := a.daemon.CreateSandbox(ctx, a.request.sandbox)
 	if !errors.Is(err, cnm.Exists) {
@@ -224,7 +222,7 @@ func (a *attachment) createSandbox(ctx context.Context) (string, error) {
 	return a.daemon.CreateSandbox(ctx, a.request.sandbox)
 }
 
-// isLeft reports whether attach made the sandbox, for a process that has ended.
+// isLeft reports whether attach created the sandbox for a process that has since exited.
 func isLeft(sb httpapi.Sandbox) bool {
 	text, _ := sb.Labels[labelPID].(string)
 	pid, err := strconv.Atoi(text)
@@ -246,15 +244,15 @@ func attached(sb httpapi.Sandbox) bool {
 	return ours
 }
 
-// takeBack deletes the sandbox, also if the daemon made it and its answer was lost, and
-// returns cause, with what went wrong here too.
+// takeBack deletes the sandbox, even if the reply to its creation was lost. It returns cause, together with any error
+// of its own.
 func (a *attachment) takeBack(ctx context.Context, id string, cause error) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), takeBackTime)
 	defer cancel()
 	if id == "" {
 		kind := cnm.KindOf(cause)
 		if kind != cnm.Timeout && kind != cnm.Unavailable && kind != cnm.Internal {
-			return cause // the daemon has refused it
+			return cause // the daemon refused, so nothing was created
 		}
 		sb, err := a.daemon.Sandbox(ctx, a.state.ID)
 		if err != nil || sb.Labels[labelAttempt] != a.attempt {
@@ -268,9 +266,8 @@ func (a *attachment) takeBack(ctx context.Context, id string, cause error) error
 	return cause
 }
 
-// detach deletes the sandbox of a container that attach made; there need not be one. A
-// runtime calls it also for a container that attach has refused because another one of the
-// same id has a sandbox: that one's stays.
+// detach deletes the sandbox that attach created for a container, if there is one. A runtime also calls it after attach
+// refused a container because another with the same ID has a sandbox; that sandbox is kept.
 func detach(ctx context.Context, daemon *client.Client, state specs.State) error {
 	all, err := daemon.Sandboxes(ctx, client.SandboxFilter{ContainerID: state.ID})
 	if err != nil {
@@ -290,8 +287,8 @@ func detach(ctx context.Context, daemon *client.Client, state specs.State) error
 	return nil
 }
 
-// sameBundle reports whether two paths are one bundle's, which need not be there any more.
-// A state without a path matches any bundle.
+// sameBundle reports whether two paths refer to the same bundle, which may no longer exist. An empty given path matches
+// any bundle.
 func sameBundle(recorded, given string) bool {
 	if given == "" || filepath.Clean(recorded) == filepath.Clean(given) {
 		return true

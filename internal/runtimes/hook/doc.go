@@ -1,22 +1,18 @@
-// Package hook is the program dnet-hook: it gives a container its networks when a runtime
-// that knows nothing of them, such as runc or crun, starts it. The runtime calls it as a
-// hook of the OCI runtime specification, with the state of the container on the standard
+// Package hook implements dnet-hook, which connects a container to its networks when a runtime without network support,
+// such as runc or crun, starts it. The runtime calls it as an OCI runtime hook, with the container's state on standard
 // input.
 //
 // There are three commands:
 //
-//   - attach, as createRuntime or prestart hook, asks the daemon for a sandbox on the
-//     container's network namespace and connects it with the networks that the
-//     annotations of the container name. All or nothing: if something fails, what was
-//     done is taken back, and the runtime gives the container up.
-//   - detach, as poststop hook, takes all of it away. It may be called again and again,
-//     and needs neither the container's process nor its bundle. The daemon does it too
-//     when the container's first process has ended, so that nothing is left of what a
-//     runtime has forgotten.
-//   - setkey, also when the program is called libnetwork-setkey, is the hook of 2017's
-//     library: it gives a sandbox that another program has made with
-//     OptionUseExternalKey its namespace. See libnetwork.SetExternalKey.
+//   - attach, a createRuntime or prestart hook, asks the daemon for a sandbox on the container's network namespace, and
+//     connects it to the networks that the container's annotations name. If anything fails it rolls back, and the
+//     runtime aborts the container.
+//   - detach, a poststop hook, removes all of that. It is idempotent, and needs neither the container's process nor its
+//     bundle. The daemon does the same when the container's init process exits, in case the runtime does not call the
+//     hook.
+//   - setkey, which also runs if the binary is named libnetwork-setkey, is the legacy library's hook. It sets the
+//     namespace of a sandbox that another program created with OptionUseExternalKey. See libnetwork.SetExternalKey.
 //
-// docs/runtimes/oci-hook.md is the page for users. [Run] is the program: a Go program that uses
-// the library can be its own hook by calling it.
+// The user documentation is docs/runtimes/oci-hook.md. [Run] is the entry point, so a Go program that uses the library
+// can be its own hook by calling it.
 package hook

@@ -12,10 +12,10 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// largestFile is how large a resolv.conf or a hosts file may be that is copied, in bytes.
+// largestFile is the maximum size in bytes of a resolv.conf or hosts file that is copied.
 const largestFile = 1 << 20
 
-// copyFiles copies the sandbox's files into the container's root, if that was asked for.
+// copyFiles copies the sandbox's resolv.conf and hosts into the container's root file system, if that was requested.
 func (a *attachment) copyFiles(ctx context.Context, id string) error {
 	if a.request.files != filesRootfs {
 		return nil
@@ -28,8 +28,7 @@ func (a *attachment) copyFiles(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
-	// The container controls what is in there: the root keeps links in it from leading
-	// outside.
+	// The container controls this tree, so use os.Root, which keeps symbolic links from leading outside it.
 	root, err := os.OpenRoot(rootfs)
 	if err != nil {
 		return cnm.E("container's root", cnm.Invalid, err)
@@ -49,8 +48,8 @@ func (a *attachment) copyFiles(ctx context.Context, id string) error {
 	return nil
 }
 
-// checkRoot refuses the host's own root, which a container can have as its own: the host
-// would ask a name server that it does not have.
+// checkRoot rejects a container root that is the host's own. Replacing its resolv.conf would point the host at a name
+// server that it cannot reach.
 func checkRoot(root *os.Root) error {
 	theirs, err := root.Stat(".")
 	if err != nil {
@@ -63,7 +62,7 @@ func checkRoot(root *os.Root) error {
 	return err
 }
 
-// copyFile replaces the file, or the link, that is there. The old one stays until the
+// copyFile copies the file at path to name under root, replacing any file or link there. The old one stays until the
 // new one is complete, since the disk may be full.
 func copyFile(root *os.Root, name, path string) error {
 	from, err := os.Open(path)
@@ -100,7 +99,7 @@ func writeFile(root *os.Root, name string, text []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := to.Chmod(0o644); err != nil { // whatever the umask is
+	if err := to.Chmod(0o644); err != nil { // regardless of the umask
 		return errors.Join(err, to.Close())
 	}
 	_, err = to.Write(text)

@@ -18,36 +18,36 @@ import (
 	"github.com/docker/libnetwork/internal/legacy/setkey"
 )
 
-// HostVariable names, in the environment, the daemon's address for commands without the
-// flag -H. A hook's environment is what the bundle says, not the runtime's own.
+// HostVariable is the environment variable with the daemon's address, used if -H is not given. A hook's environment
+// comes from the bundle, not from the runtime.
 const HostVariable = "DNET_HOST"
 
-// SetKeyName is the name by which the program does the command setkey.
+// SetKeyName is the executable name that selects the setkey command.
 const SetKeyName = "libnetwork-setkey"
 
-// How long a command may take by default, and how long the taking back of what it has
-// done. Together they are less than a minute, which is what runtimes and people wait.
+// The default timeout of a command, and the timeout of its rollback. Together they stay below a minute, which is about
+// as long as runtimes and users wait.
 const (
 	defaultTime  = 30 * time.Second
 	takeBackTime = 15 * time.Second
 )
 
-// Options are what the program gets from outside.
+// Options holds the hook's arguments, standard streams and environment.
 type Options struct {
-	// Args begin with the name of the program.
+	// Args are the command-line arguments, starting with the program's name.
 	Args []string
-	// Stdin has the state of the container.
+	// Stdin provides the container's OCI state.
 	Stdin io.Reader
-	// Stdout takes help, Stderr takes the one line that says what was wrong.
+	// Stdout receives help text, and Stderr a one-line error.
 	Stdout, Stderr io.Writer
-	// Getenv nil means an empty environment.
+	// Getenv looks up an environment variable. Nil means an empty environment.
 	Getenv func(string) string
-	// Version is the program's, as it is printed.
+	// Version is the version string to print.
 	Version string
 }
 
-// Run does a command and returns the exit code: 0, or that of package api for the kind of
-// the error. When ctx is done the command is given up, and what it did is taken back.
+// Run runs a command and returns the exit code: 0, or httpapi.ExitCode for the error's kind. If ctx is done, the
+// command is aborted and rolled back.
 func Run(ctx context.Context, o Options) int {
 	if o.Getenv == nil {
 		o.Getenv = func(string) string { return "" }
@@ -61,8 +61,8 @@ func Run(ctx context.Context, o Options) int {
 	return httpapi.ExitCode(cnm.KindOf(err))
 }
 
-// command finds the command's name. That of the program stands for it: as a link, or
-// because a bundle's args have no name of the program.
+// command returns the command's name and arguments. The name may be in args[0]: through a symbolic link, or because a
+// bundle's args omit the program's name.
 func command(args []string) (name string, arguments []string) {
 	if len(args) == 0 {
 		return "", nil
@@ -79,7 +79,7 @@ func command(args []string) (name string, arguments []string) {
 	}
 }
 
-// oneLine is what a runtime can show.
+// oneLine formats an error as a single line, which is all that a runtime shows.
 func oneLine(err error) string {
 	text := strings.Join(strings.Fields(strings.ReplaceAll(err.Error(), "\n", "; ")), " ")
 	var report *httpapi.Error
@@ -125,13 +125,14 @@ func invalid(format string, arguments ...any) error {
 	return cnm.E("", cnm.Invalid, fmt.Errorf(format, arguments...))
 }
 
-// common are the flags of attach and detach.
+// common holds the flags that attach and detach share.
 type common struct {
 	host    string
 	timeout time.Duration
 }
 
-// parse reads flags. Help goes to the standard output, and is no error of ours.
+// parse parses flags, and requires exactly most arguments after them. For -h it prints help to standard output and
+// returns flag.ErrHelp.
 func parse(o Options, flags *flag.FlagSet, arguments []string, most int) error {
 	flags.SetOutput(io.Discard)
 	err := flags.Parse(arguments)
@@ -169,7 +170,7 @@ func (c *common) parse(o Options, flags *flag.FlagSet, arguments []string) error
 	return nil
 }
 
-// daemon returns a client of the daemon, which must see the processes that we see.
+// daemon returns a client for the daemon, which must be local so that it sees the same processes.
 func (c *common) daemon() (*client.Client, error) {
 	daemon, err := client.New(c.host)
 	if err != nil {
@@ -203,7 +204,7 @@ func runDetach(ctx context.Context, o Options, arguments []string) error {
 	return cnm.Wrap(op, detach(ctx, daemon, state))
 }
 
-// runSetKey is the hook of 2017's library.
+// runSetKey implements setkey, the legacy library's hook.
 func runSetKey(ctx context.Context, o Options, arguments []string) error {
 	flags := flag.NewFlagSet("setkey", flag.ContinueOnError)
 	execRoot := flags.String("exec-root", setkey.DefaultExecRoot, "`directory` of the controller's runtime files")

@@ -17,16 +17,16 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// What is read at most, in bytes: annotations are most of a state, and a bundle's
-// configuration has long lists of system calls.
+// Input size limits in bytes. Annotations make up most of a state, and a bundle's configuration has long lists of
+// system calls.
 const (
 	largestState  = 1 << 20
 	largestConfig = 8 << 20
 	longestID     = 1024
 )
 
-// awaitState is readState until ctx is done. A read of the standard input cannot be cut
-// short: then its goroutine ends with the process, or with the input.
+// awaitState is like readState, but gives up when ctx is done. A read of standard input cannot be interrupted, so its
+// goroutine then lasts until the input or the process ends.
 func awaitState(ctx context.Context, from io.Reader) (specs.State, error) {
 	type result struct {
 		state specs.State
@@ -45,8 +45,7 @@ func awaitState(ctx context.Context, from io.Reader) (specs.State, error) {
 	}
 }
 
-// readState reads the state of a container as runtimes write it. Only the id is needed
-// by all commands.
+// readState reads a container's OCI state. It validates only the ID, which all commands need.
 func readState(from io.Reader) (specs.State, error) {
 	var state specs.State
 	text, err := io.ReadAll(io.LimitReader(from, largestState+1))
@@ -69,7 +68,7 @@ func readState(from io.Reader) (specs.State, error) {
 	return state, nil
 }
 
-// checkProcess refuses a state without a process whose namespace could be used.
+// checkProcess rejects a state without a running process, whose namespace attach needs.
 func checkProcess(state specs.State) error {
 	if state.Pid <= 0 || state.Status == specs.StateStopped {
 		return invalid("state of the container: has no process (status %q, pid %d); want a createRuntime or prestart hook", state.Status, state.Pid)
@@ -79,8 +78,8 @@ func checkProcess(state specs.State) error {
 
 func namespaceOf(state specs.State) string { return fmt.Sprintf("/proc/%d/ns/net", state.Pid) }
 
-// checkNamespace refuses a container on the host's own network: its links and addresses
-// would become the host's.
+// checkNamespace rejects a container in the host's network namespace, where its links and addresses would become the
+// host's.
 func checkNamespace(state specs.State) error {
 	theirs, err := os.Stat(namespaceOf(state))
 	if err != nil {
@@ -93,7 +92,7 @@ func checkNamespace(state specs.State) error {
 	return nil
 }
 
-// bundle is what is needed of a bundle's config.json.
+// bundle holds the fields of a bundle's config.json that the hook uses.
 type bundle struct {
 	Root        struct{ Path string }
 	Hostname    string
@@ -102,7 +101,7 @@ type bundle struct {
 	folder string
 }
 
-// readBundle reads the configuration in the folder that the state names.
+// readBundle reads config.json from the bundle directory that the state names.
 func readBundle(state specs.State) (*bundle, error) {
 	b := &bundle{folder: state.Bundle}
 	if !filepath.IsAbs(b.folder) {
@@ -134,7 +133,7 @@ func readBundle(state specs.State) (*bundle, error) {
 	return b, nil
 }
 
-// rootfs returns the folder that becomes the container's root.
+// rootfs returns the directory that becomes the container's root.
 func (b *bundle) rootfs() (string, error) {
 	switch {
 	case b.Root.Path == "":
@@ -146,8 +145,8 @@ func (b *bundle) rootfs() (string, error) {
 	}
 }
 
-// ownFile returns the path of a file of the bundle, which there may not be yet. A link
-// could lead the daemon, which writes to it, anywhere.
+// ownFile returns the path of a file in the bundle, which must exist and be a regular file. A symbolic link could make
+// the daemon write anywhere.
 func (b *bundle) ownFile(name string) (string, error) {
 	path := filepath.Join(b.folder, name)
 	info, err := os.Lstat(path)

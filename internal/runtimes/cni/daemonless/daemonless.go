@@ -1,4 +1,4 @@
-// Package daemonless opens the library's engine for the CNI plugin, where no daemon is asked.
+// Package daemonless opens the in-process engine that the CNI plugin uses when there is no daemon.
 package daemonless
 
 import (
@@ -11,13 +11,13 @@ import (
 	"github.com/docker/libnetwork/internal/runtimes/cni"
 )
 
-// opened is an engine that answers requests.
+// opened is an engine with the REST API's request handlers.
 type opened struct {
 	httpserver.Inside
 	*engine.Engine
 }
 
-// Open opens an engine for one operation: it loads the records, and repairs nothing.
+// Open opens an engine for one CNI operation. It loads the records without repairing anything.
 func Open(ctx context.Context, o cni.EngineOptions) (cni.Engine, error) {
 	config := engine.Config{
 		DataDir: o.DataDir, ExecRoot: o.ExecRoot, Firewall: o.Firewall, LockTimeout: o.LockTimeout, Transient: true,
@@ -32,8 +32,8 @@ func Open(ctx context.Context, o cni.EngineOptions) (cni.Engine, error) {
 	return opened{httpserver.NewInside(httpserver.Options{Engine: e}), e}, nil
 }
 
-// CheckKernel tries what a network of the driver needs of the kernel, with a back end of the packet
-// filter; an empty one is the one that works.
+// CheckKernel returns an error if the kernel cannot support the driver with the given firewall backend. An empty
+// backend selects one automatically.
 func CheckKernel(ctx context.Context, driver, firewall string) (err error) {
 	host, err := kernel.Open(kernel.Options{Instance: "cni-status", Firewall: kernel.FirewallOptions{Backend: firewall}})
 	if err != nil {

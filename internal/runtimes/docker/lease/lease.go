@@ -1,6 +1,5 @@
-// Package lease is a persistent address manager: it stores each allocation before it
-// answers, and loads all of them after a restart. It is for callers without records of
-// their own, such as a container engine on the other side of a socket.
+// Package lease is a persistent IPAM driver. It stores each allocation before it answers, and reloads them all after a
+// restart. It serves callers that keep no records for it, such as Docker on the other side of a plugin socket.
 //
 // Package ipams/builtin chooses the pools and addresses.
 package lease
@@ -17,42 +16,39 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/builtin"
 )
 
-// ReplayTime is how long after an allocation a caller may repeat its request and get the
-// same answer, if this process ended before it could answer: engines try again for 30
-// seconds.
+// ReplayTime is how long after an allocation a repeated request gets the same answer, in case this process exited
+// before it could reply. Docker retries for 30 seconds.
 const ReplayTime = time.Minute
 
-// OptionSerial is "true" in the options of a request for a pool if all automatic addresses
-// of the pool are to be ones that were not used lately.
+// OptionSerial, set to "true" in a pool request, makes the pool allocate addresses in sequence, so that recently used
+// ones are avoided.
 const OptionSerial = "com.docker.network.ipam.serial"
 
-// Options say how to open a Book.
+// Options configures Open.
 type Options struct {
-	// Pools says where automatic pools come from.
+	// Pools lists the address ranges from which pools are allocated automatically.
 	Pools builtin.Config
-	// Avoid returns what automatic pools must not overlap beside each other. Nil means
-	// nothing.
+	// Avoid, if not nil, returns further prefixes that automatic pools must not overlap.
 	Avoid func(context.Context) ([]netip.Prefix, error)
 	// Now is the clock; nil means time.Now.
 	Now func() time.Time
 }
 
-// Book implements cnm.IPAM. It is safe for concurrent use. Open makes one.
+// Book implements cnm.IPAM, with its allocations in a store. It is safe for concurrent use. Create one with Open.
 type Book struct {
 	options Options
 	store   cnm.Store
 	manager *builtin.IPAM
-	// lock is held by the operation under way: the store and the manager change together.
-	// Commits would come one after the other anyway.
+	// lock is held for each operation, so that the store and the manager change together. The store would serialise the
+	// commits anyway.
 	lock chan struct{}
 
 	// The fields below are guarded by lock.
 	pools map[string]*Pool // by id
-	// networks are some of the controller's, by the ids that an engine has given them.
+	// networks maps Docker's network IDs to the daemon's networks that they stand for.
 	networks map[string]Network
-	// open are allocations whose answer may not have reached the caller, by their key:
-	// those of this process, which Answered takes away, and replayable those of an earlier
-	// one.
+	// open and replayable hold, by key, the allocations whose reply may not have reached the caller. open has this
+	// process's, until PoolAnswered or AddressAnswered removes them, and replayable an earlier process's.
 	open, replayable map[string]time.Time
 }
 
@@ -62,7 +58,7 @@ type Pool struct {
 	Prefix netip.Prefix
 	// SubPool is where automatic addresses come from; zero means anywhere.
 	SubPool netip.Prefix
-	// Serial says that automatic addresses are ones that were not used lately.
+	// Serial is set if addresses are allocated in sequence, so that recently used ones are avoided.
 	Serial  bool
 	Granted time.Time // when the pool was allocated
 	// Addresses are those allocated from the pool.
@@ -71,12 +67,12 @@ type Pool struct {
 
 // Address is an allocated address.
 type Address struct {
-	// Gateway says that it was asked for as that of the gateway.
+	// Gateway is set if the address was requested for the gateway.
 	Gateway bool
 	Granted time.Time // when the address was allocated
 }
 
-// Open returns the book that is in the store. Close the store after the last use of it.
+// Open loads a Book from the store. The caller closes the store after the Book's last use.
 func Open(ctx context.Context, store cnm.Store, o Options) (*Book, error) {
 	const op = "open address book"
 	if o.Now == nil {
@@ -107,7 +103,7 @@ func Open(ctx context.Context, store cnm.Store, o Options) (*Book, error) {
 	return b, nil
 }
 
-// take requests from the manager again what is in the book.
+// take restores a stored pool and its addresses in the manager.
 func (b *Book) take(ctx context.Context, p *Pool) error {
 	space, err := spaceOf(p.ID)
 	if err != nil {
@@ -128,7 +124,7 @@ func (b *Book) take(ctx context.Context, p *Pool) error {
 	return nil
 }
 
-// acquire waits for the operation under way.
+// acquire takes b.lock, or fails when ctx is done.
 func (b *Book) acquire(ctx context.Context) (release func(), err error) {
 	select {
 	case b.lock <- struct{}{}:
@@ -177,8 +173,8 @@ func (b *Book) RequestPool(ctx context.Context, r cnm.PoolRequest) (cnm.Pool, er
 	return pool, nil
 }
 
-// replayedPool returns the pool that an earlier process allocated for the same request, if
-// the caller cannot have got the answer.
+// replayedPool returns the pool that an earlier process allocated for the same request, if its reply may have been
+// lost.
 func (b *Book) replayedPool(r cnm.PoolRequest) *Pool {
 	for _, p := range b.pools {
 		space, err := spaceOf(p.ID)
@@ -190,8 +186,7 @@ func (b *Book) replayedPool(r cnm.PoolRequest) *Pool {
 	return nil
 }
 
-// replays reports whether the answer for an allocation may be repeated, and notes that it
-// was.
+// replays reports whether an allocation's reply may be repeated, and records that it now is.
 func (b *Book) replays(key string) bool {
 	allocated, ok := b.replayable[key]
 	delete(b.replayable, key)
@@ -201,7 +196,7 @@ func (b *Book) replays(key string) bool {
 	return ok
 }
 
-// ReleasePool implements cnm.IPAM. The addresses in it go with it.
+// ReleasePool implements cnm.IPAM. It also releases the pool's addresses.
 func (b *Book) ReleasePool(ctx context.Context, poolID string) error {
 	release, err := b.acquire(ctx)
 	if err != nil {
@@ -210,7 +205,7 @@ func (b *Book) ReleasePool(ctx context.Context, poolID string) error {
 	defer release()
 	p, ok := b.pools[poolID]
 	if !ok {
-		return b.manager.ReleasePool(ctx, poolID) // which says what is wrong
+		return b.manager.ReleasePool(ctx, poolID) // returns the right error
 	}
 	b.forget(keyPool(poolID))
 	for address := range p.Addresses {
@@ -270,7 +265,7 @@ func (b *Book) ReleaseAddress(ctx context.Context, poolID string, address netip.
 	address = address.Unmap()
 	p := b.pools[poolID]
 	if p == nil {
-		return b.manager.ReleaseAddress(ctx, poolID, address) // which says what is wrong
+		return b.manager.ReleaseAddress(ctx, poolID, address) // returns the right error
 	}
 	if _, allocated := p.Addresses[address]; allocated {
 		key := keyAddress(poolID, address)
@@ -286,9 +281,8 @@ func (b *Book) ReleaseAddress(ctx context.Context, poolID string, address netip.
 
 func (b *Book) now() time.Time { return b.options.Now().UTC().Truncate(time.Millisecond) }
 
-// unconfirmed returns the allocations whose answer may be repeated by the next process:
-// those of this process, and those of an earlier one, which the caller may not have asked
-// for again yet.
+// unconfirmed returns the allocations whose reply the next process may repeat: this process's, and an earlier one's
+// that the caller may not have retried yet.
 func (b *Book) unconfirmed() map[string]time.Time {
 	out := maps.Clone(b.open)
 	maps.Copy(out, b.replayable)
@@ -297,15 +291,14 @@ func (b *Book) unconfirmed() map[string]time.Time {
 	return out
 }
 
-// forget ends the repetition of the answer for an allocation.
+// forget stops an allocation's reply from being repeated.
 func (b *Book) forget(key string) {
 	delete(b.open, key)
 	delete(b.replayable, key)
 }
 
-// commit writes an allocation, and that its answer is under way if the caller chose the
-// pool or address. Repeated requests for automatic ones cannot be distinguished from new
-// ones.
+// commit stores an allocation. If the caller chose the pool or address, it also stores that the reply is unconfirmed. A
+// repeated request for an automatic one cannot be told from a new request.
 func (b *Book) commit(ctx context.Context, chosen bool, key string, allocated time.Time, put func(cnm.Tx) error) error {
 	if chosen {
 		b.open[key] = allocated
@@ -317,8 +310,8 @@ func (b *Book) commit(ctx context.Context, chosen bool, key string, allocated ti
 	return err
 }
 
-// PoolAnswered and AddressAnswered say that the caller has got the answer: from now on the
-// same request is another's. For what was not chosen by the caller they do nothing.
+// PoolAnswered records that the caller has received the reply for a pool, so that the same request counts as a new one
+// from now on. It does nothing for an automatic pool.
 func (b *Book) PoolAnswered(ctx context.Context, poolID string) error {
 	return b.answered(ctx, keyPool(poolID))
 }

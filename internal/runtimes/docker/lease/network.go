@@ -11,12 +11,12 @@ import (
 
 const prefixNetwork = "lease/network/"
 
-// Network is one of the controller's that an engine calls by an id of its own.
+// Network is one of the daemon's networks that Docker refers to by its own ID.
 type Network struct {
 	ID string
-	// Granted is when the engine began to.
+	// Granted is when Docker's network was linked to it.
 	Granted time.Time
-	// Ignored describes an option of the engine's network that has no effect; empty if there is none.
+	// Ignored describes an option of Docker's network that has no effect, if there is one.
 	Ignored string
 }
 
@@ -27,8 +27,8 @@ type networkRecord struct {
 	Ignored string    `json:"ignored,omitempty"`
 }
 
-// SetNetwork notes that an engine calls a network of the controller by an id of its own. An empty networkID ends
-// that.
+// SetNetwork records that Docker's network engineID stands for the daemon's network networkID. An empty networkID
+// deletes the mapping.
 func (b *Book) SetNetwork(ctx context.Context, engineID, networkID, ignored string) error {
 	release, err := b.acquire(ctx)
 	if err != nil {
@@ -53,7 +53,7 @@ func (b *Book) SetNetwork(ctx context.Context, engineID, networkID, ignored stri
 	return nil
 }
 
-// Networks returns networks of the controller, by the ids that an engine has given them.
+// Networks returns the daemon's networks that Docker uses, keyed by Docker's network ID.
 func (b *Book) Networks(ctx context.Context) (map[string]Network, error) {
 	release, err := b.acquire(ctx)
 	if err != nil {

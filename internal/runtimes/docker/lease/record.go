@@ -18,8 +18,7 @@ import (
 // schema is the version of the JSON form of the records below.
 const schema = 1
 
-// What keys begin with. Ids of pools hold slashes, so that of an address is behind a sign
-// that neither holds.
+// Store keys. Pool IDs contain slashes, so an address follows its pool's ID after a separator that neither contains.
 const (
 	prefixPool    = "lease/pool/"
 	prefixAddress = "lease/address/"
@@ -33,7 +32,7 @@ func keyAddress(poolID string, address netip.Addr) string {
 	return prefixAddress + poolID + separator + address.String()
 }
 
-// spaceOf returns the address space of a pool, which its id begins with.
+// spaceOf returns a pool's address space, which is the first part of its ID.
 func spaceOf(poolID string) (string, error) {
 	space, _, ok := strings.Cut(poolID, "/")
 	if !ok {

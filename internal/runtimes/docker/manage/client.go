@@ -15,14 +15,14 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// askTime is how long an answer may take: the plugin itself gives up after two minutes.
+// askTime is the timeout for a reply. The plugin itself gives up after two minutes.
 const askTime = 3 * time.Minute
 
-// maxReply bounds the listing of a plugin with a hundred thousand addresses.
+// maxReply is the maximum reply size, enough to list a hundred thousand addresses.
 const maxReply = 64 << 20 // bytes
 
-// Ask calls a method of the plugin at a socket, such as List, and reads the answer.
-// If no process answers at the socket, the error is Unavailable.
+// Ask calls a plugin method, such as List, on a Unix socket and decodes the reply. It returns Unavailable if nothing
+// listens there.
 func Ask(ctx context.Context, socket, method string, request, reply any) error {
 	op := fmt.Sprintf("ask plugin at unix://%s: %s", socket, method)
 	text, err := json.Marshal(request)

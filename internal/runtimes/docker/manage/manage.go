@@ -1,6 +1,6 @@
-// Package manage lets operators list what a plugin has for a container engine, and remove
-// what the engine has forgotten: methods beside those of the engine, at the same socket. It
-// imports next to nothing, so that a command line need not bring the networks along.
+// Package manage lets operators list what the Docker plugin holds, and remove what Docker has forgotten. It adds
+// methods to Docker's plugin protocol, on the same socket. It has almost no imports, so that a CLI need not link the
+// networking code.
 package manage
 
 import (
@@ -13,21 +13,20 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// Methods that are not the engine's: operators look by them at what there is for it, and
-// remove what it has forgotten.
+// The plugin methods for operators, which are not part of Docker's protocol.
 const (
 	List  = "Dnet.List"
 	Prune = "Dnet.Prune"
 )
 
-// Listing answers List, whose request is empty.
+// Listing is the reply to List, whose request is empty.
 type Listing struct {
 	Networks []ListedNetwork
-	// Pools are those of the address manager.
+	// Pools are the IPAM driver's pools.
 	Pools []ListedPool
 }
 
-// ListedNetwork is a network that was made for the engine, by the engine's id.
+// ListedNetwork is a network that was created for Docker, with Docker's ID.
 type ListedNetwork struct {
 	ID        string
 	Name      string
@@ -37,20 +36,20 @@ type ListedNetwork struct {
 	Endpoints []ListedEndpoint
 }
 
-// ListedEndpoint is an endpoint, by the engine's id.
+// ListedEndpoint is an endpoint, with Docker's ID.
 type ListedEndpoint struct {
 	ID                   string
 	Address, AddressIPv6 string
 	MacAddress           string
-	// Interface is its name on the host until the engine takes it, and Key the namespace in
-	// which the engine puts it; both are empty while the endpoint is in no container.
+	// Interface is the link's name on the host until Docker moves it, and Key the namespace that Docker moves it to.
+	// Both are empty while the endpoint is in no container.
 	Interface string
 	Key       string
 	Ports     []protocol.PortBinding
 	Created   time.Time
 }
 
-// ListedPool is a pool of the address manager.
+// ListedPool is a pool of the IPAM driver.
 type ListedPool struct {
 	ID        string
 	Pool      string
@@ -59,56 +58,55 @@ type ListedPool struct {
 	Addresses []ListedAddress
 }
 
-// ListedAddress is an address in it.
+// ListedAddress is an allocated address of a pool.
 type ListedAddress struct {
 	Address string
 	Gateway bool
 	Granted time.Time // when the address was allocated
 }
 
-// PruneRequest says what the engine has. All else goes.
+// PruneRequest lists what Docker still has. Prune removes everything else.
 type PruneRequest struct {
-	// Networks are all networks of the engine, those of other drivers too: they may have
-	// addresses from here.
+	// Networks lists all of Docker's networks, including those of other drivers, which may use this IPAM driver.
 	Networks []KeptNetwork
-	// Age is how old something must be to go, in seconds: the engine may be about to make
-	// what belongs to it. Zero means one minute.
+	// Age is the minimum age in seconds of anything removed, since Docker may be about to create the object that owns
+	// it. Zero means one minute.
 	Age int
 	// DryRun lists what would be removed, and removes nothing.
 	DryRun bool
 }
 
-// KeptNetwork is a network that the engine has.
+// KeptNetwork is a network that Docker still has.
 type KeptNetwork struct {
 	ID string
-	// Subnets are its own, wherever they come from: engines name an address manager in more
+	// Subnets lists all its subnets, whichever IPAM driver they come from, because Docker names that driver in more
 	// than one way.
 	Subnets []string
-	// Endpoints are the ids of those in it.
+	// Endpoints are the IDs of its endpoints.
 	Endpoints []string
-	// Addresses are all that it or its endpoints have, with or without length.
+	// Addresses lists all addresses of the network and its endpoints, with or without a prefix length.
 	Addresses []string
 }
 
 // PruneReply lists what was removed, or would be.
 type PruneReply struct {
-	// Removed has a line for each thing.
+	// Removed has one line per object.
 	Removed []string
-	// Problems say what could not be removed.
+	// Problems describe what could not be removed.
 	Problems []string
 }
 
-// Folder is where engines look for the sockets of plugins.
+// Folder is the directory in which Docker looks for plugin sockets.
 const Folder = "/run/docker/plugins"
 
-// SocketPath returns where engines look for the plugin of that name.
+// SocketPath returns the path at which Docker looks for the named plugin.
 func SocketPath(name string) string { return filepath.Join(Folder, name+".sock") }
 
-// longestName leaves room for the folder in the path of a socket, which has 107 bytes at
-// most (unix(7)).
+// longestName is the maximum length of a plugin name. It leaves room for the directory in a socket path of at most 107
+// bytes (unix(7)).
 const longestName = 64
 
-// CheckName refuses what would not be found, or would lead elsewhere.
+// CheckName rejects plugin names that Docker would not find, or that would point outside Folder.
 func CheckName(name string) error {
 	plain := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("_.-", r)

@@ -20,26 +20,26 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// connectionKey finds the connection of a request in its context.
+// connectionKey is the context key for a request's connection.
 type connectionKey struct{}
 
-// withConnection is http.Server.ConnContext.
+// withConnection stores the connection in its context. It serves as http.Server.ConnContext.
 func withConnection(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, connectionKey{}, conn)
 }
 
-// caller is the process that asks.
+// caller is the Docker daemon process that sent a request.
 type caller struct {
-	// root is its root folder, as this process sees it.
+	// root is the path of its root directory, as seen from this process.
 	root    string
 	started time.Time
 }
 
-// ticks a second are what the kernel counts for programs (USER_HZ, time(7)).
+// ticks is the number of clock ticks per second in /proc (USER_HZ, time(7)).
 const ticks = 100
 
-// callerOf returns the process that asks. It is Unsupported where the connection does not tell, as if the
-// engine is in a PID namespace outside of this process's.
+// callerOf returns the process that sent the request. It returns Unsupported if the connection does not reveal that,
+// for example if Docker is outside this process's PID namespace.
 func callerOf(ctx context.Context) (caller, error) {
 	unknown := cnm.E("look for the engine", cnm.Unsupported, errors.New("cannot identify the connection's peer process"))
 	conn, ok := ctx.Value(connectionKey{}).(*net.UnixConn)
@@ -68,21 +68,20 @@ func callerOf(ctx context.Context) (caller, error) {
 	return out, nil
 }
 
-// alive reports whether the namespace is there for the engine. Whoever cannot look there
-// must take it for alive.
+// alive reports whether the namespace at key exists in Docker's view of the file system. It returns true if that cannot
+// be determined.
 func (c caller) alive(key string) bool {
 	if key == "" {
 		return true
 	}
-	// Its own links count: in a managed plugin, /var/run is not the engine's.
+	// Resolve symbolic links in Docker's root: in a managed plugin, /var/run is not Docker's.
 	alive, err := netns.AliveIn(c.root, key)
 	return alive || err != nil
 }
 
-// sweep removes what an engine that has died has left, and the one that asks does not know
-// of: endpoints that were made before it began, and whose container's namespace is gone.
-// An engine that is killed deletes them from its own records when it starts again, and
-// tells nobody; their addresses and ports are free to it.
+// sweep removes the endpoints that a dead Docker daemon left behind: those created before the calling one started,
+// whose container's namespace is gone. After being killed, Docker drops them from its own records without telling
+// plugins, and considers their addresses and ports free.
 func (s *Server) sweep(ctx context.Context) {
 	c, err := callerOf(ctx)
 	if err != nil {
@@ -92,7 +91,7 @@ func (s *Server) sweep(ctx context.Context) {
 	s.sweepFor(ctx, c)
 }
 
-// sweepFor is sweep for a certain engine.
+// sweepFor is like sweep, for a given Docker process.
 func (s *Server) sweepFor(ctx context.Context, c caller) {
 	links, err := s.hostLinks()
 	if err != nil {
@@ -104,7 +103,8 @@ func (s *Server) sweepFor(ctx context.Context, c caller) {
 		if rec.Labels[LabelPlugin] != s.Name || !rec.Created.Before(c.started) {
 			continue
 		}
-		// The sockets of our DNS server keep a dead container's namespace, and so its link.
+		// The link proves life only without our DNS server, whose sockets keep a dead container's namespace and link
+		// alive.
 		if rec.DisableResolution && connected(rec, s.controller.Parts(rec.Owner()), links) {
 			continue
 		}
@@ -122,8 +122,8 @@ func (s *Server) sweepFor(ctx context.Context, c caller) {
 	}
 }
 
-// sweeping does something, and once more after a sweep if it wants what is taken: the
-// namespace of a container may take a moment to go.
+// sweeping calls do, and retries once after a sweep if it fails with Exists. A container's namespace may take a moment
+// to disappear.
 func (s *Server) sweeping(ctx context.Context, do func() error) error {
 	err := do()
 	if !errors.Is(err, cnm.Exists) {
@@ -150,9 +150,8 @@ func (s *Server) hostLinks() (map[string]bool, error) {
 	return names, errors.Join(err, host.Close())
 }
 
-// connected reports whether the host's end of an endpoint's link is there: it goes with
-// the other one, and that with the container's namespace. Of the end that waits to be taken
-// nothing follows.
+// connected reports whether an endpoint's host veth exists, which shows that the container's namespace does too. That
+// does not hold while the other end is still on the host, waiting for Docker to move it.
 func connected(rec *cnm.Endpoint, parts []netstate.Part, links map[string]bool) bool {
 	for _, part := range parts {
 		for _, link := range part.Links {
@@ -164,8 +163,7 @@ func connected(rec *cnm.Endpoint, parts []netstate.Part, links map[string]bool) 
 	return false
 }
 
-// abandon deletes an endpoint, and gives its addresses back to the address manager, which
-// nobody else will do.
+// abandon deletes an endpoint that Docker has forgotten, and releases its addresses, which Docker will never do.
 func (s *Server) abandon(ctx context.Context, rec *cnm.Endpoint) error {
 	release, err := s.locks.Acquire(ctx, "endpoint "+rec.Name)
 	if err != nil {
@@ -183,8 +181,8 @@ func (s *Server) abandon(ctx context.Context, rec *cnm.Endpoint) error {
 	return s.releaseLeases(ctx, n, rec)
 }
 
-// releaseLeases gives back what the endpoint had, if it came from here: the pool is the
-// network's subnet.
+// releaseLeases releases the endpoint's addresses if they came from this plugin's IPAM driver, which is so if one of
+// its pools is the network's subnet.
 func (s *Server) releaseLeases(ctx context.Context, n *engine.Network, rec *cnm.Endpoint) error {
 	if s.Leases == nil {
 		return nil
@@ -203,7 +201,8 @@ func (s *Server) releaseLeases(ctx context.Context, n *engine.Network, rec *cnm.
 				continue
 			}
 			for address, granted := range pool.Addresses {
-				// Granted afterwards, it is another's: the engine has given it back itself.
+				// An address granted after the endpoint's creation is another's: Docker has already released and reused
+				// it.
 				if address == has.address && !granted.Granted.After(rec.Created) {
 					errs = append(errs, ignoreNotFound(s.Leases.ReleaseAddress(ctx, pool.ID, address)))
 				}
@@ -213,7 +212,7 @@ func (s *Server) releaseLeases(ctx context.Context, n *engine.Network, rec *cnm.
 	return errors.Join(errs...)
 }
 
-// hasSubnet reports whether the network's pool of that id is the subnet.
+// hasSubnet reports whether the network has a pool with that ID and prefix.
 func hasSubnet(n *engine.Network, poolID string, subnet netip.Prefix) bool {
 	return slices.ContainsFunc(slices.Concat(n.Subnets4, n.Subnets6), func(s cnm.Subnet) bool {
 		return s.Pool.ID == poolID && s.Pool.Prefix == subnet

@@ -16,9 +16,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/label"
 )
 
-// This file makes drafts of what a container engine asks for.
+// This file converts Docker's requests into drafts of networks and endpoints.
 
-// Networks that an engine can have, by the option that chooses.
+// The option that selects a network's driver, and its values.
 const (
 	optDriver = "driver"
 
@@ -28,15 +28,15 @@ const (
 	driverOverlay = "overlay" // only with optNetwork
 )
 
-// Options of drivers that are looked at here.
+// Driver options that the plugin inspects itself.
 const (
 	optIPvlanMode = "ipvlan_mode"
 	optHostShim   = "com.docker.network.macvlan.host_shim"
 	modeL2        = "l2"
 )
 
-// parseNetworkOptions reads what the engine says of a network. Which families there are
-// follows from the subnets.
+// parseNetworkOptions converts Docker's network options to a draft. The address families follow from the subnets
+// instead.
 func parseNetworkOptions(given map[string]any) (engine.Network, error) {
 	n := engine.Network{Driver: driverBridge}
 	options, err := label.Texts(given)
@@ -69,8 +69,8 @@ func networkDraft(r *protocol.CreateNetworkRequest) (engine.Network, error) {
 	if err != nil {
 		return n, err
 	}
-	// Where everything is on the link there is no gateway; the engine has taken its address
-	// all the same, so that no container may have it.
+	// In ipvlan's L3 modes there is no gateway. Docker has reserved an address for one anyway, so no container may get
+	// it.
 	mode := n.Options[optIPvlanMode]
 	onLink := n.Driver == driverIPvlan && mode != "" && mode != modeL2
 	for _, family := range []struct {
@@ -92,7 +92,7 @@ func networkDraft(r *protocol.CreateNetworkRequest) (engine.Network, error) {
 	return n, nil
 }
 
-// subnet returns the zero PoolConfig for a pool that stands for none.
+// subnet converts Docker's IPAM data to a pool configuration. It returns the zero PoolConfig for an empty or /0 pool.
 func subnet(data protocol.IPAMData, ipv6, onLink bool) (none engine.PoolConfig, err error) {
 	if data.Pool == "" {
 		return none, nil
@@ -116,8 +116,9 @@ func subnet(data protocol.IPAMData, ipv6, onLink bool) (none engine.PoolConfig, 
 	return cnm.ParsePoolConfig(pool.Masked().String(), "", gateway, aux)
 }
 
-// endpointDraft makes one of the network. Where the engine chooses no MAC address, it follows from the IP
-// address: a container that starts again gets the address that it had, and its neighbours remember the MAC address.
+// endpointDraft converts Docker's request to an endpoint draft. Unless Docker chose a MAC address, it is derived from
+// the IP address, because a restarted container gets its old IP address back and its neighbours have cached the MAC
+// address.
 func endpointDraft(n *engine.Network, given map[string]any, asked protocol.Interface) (engine.Endpoint, error) {
 	draft := engine.Endpoint{NetworkID: n.ID, Anonymous: true, DisableResolution: true, MACFromIP: true, Labels: make(map[string]string)}
 	address4, err := interfaceAddress(asked.Address, false)
@@ -156,14 +157,14 @@ func setEndpointOption(draft *engine.Endpoint, driver, key string, value any) er
 		}
 		return err
 	case protocol.LabelPorts:
-		// They are published later, by a request of its own.
+		// Only validate the ports. A later request publishes them.
 		_, err := portBindings(value)
 		return err
 	case protocol.LabelDNS:
-		// The container's --dns, for the queries that an egress policy keeps from the engine's DNS server.
+		// The container's --dns, for the queries that an egress policy diverts from Docker's DNS server.
 		return redecode(value, &draft.DNS)
 	case protocol.LabelSysctls, protocol.LabelEndpointName:
-		// All this is the engine's part, in a namespace that is its own.
+		// Docker applies these itself, in the namespace that it owns.
 		return nil
 	case protocol.LabelEgress, protocol.LabelEgressBurst:
 		return errLimit()
@@ -197,14 +198,14 @@ func setInterfaceName(draft *engine.Endpoint, value any) error {
 	return nil
 }
 
-// pairs reports whether the driver's endpoints are pairs of links, of which one end stays on the host.
+// pairs reports whether the driver's endpoints are veth pairs, with one end on the host.
 func pairs(driver string) bool { return driver == driverBridge || driver == driverOverlay }
 
 func errLimit() error {
 	return invalid("the engine moves the interface, which ends such a limit; what can be limited is what a container on a bridge receives")
 }
 
-// setMAC accepts the text form, and that of bytes in JSON, which engines use in options.
+// setMAC sets the MAC address from its text form, or from base64 bytes as Docker sends them in options.
 func setMAC(draft *engine.Endpoint, value any) error {
 	text, ok := value.(string)
 	if value != nil && !ok {
@@ -216,7 +217,8 @@ func setMAC(draft *engine.Endpoint, value any) error {
 	return draft.SetMAC(text)
 }
 
-// interfaceAddress takes 192.0.2.2/24, and nothing, which leaves the choice to us.
+// interfaceAddress parses an address such as 192.0.2.2/24. Empty text gives the zero Addr, which leaves the choice to
+// us.
 func interfaceAddress(text string, ipv6 bool) (none netip.Addr, err error) {
 	if text == "" {
 		return none, nil
@@ -231,7 +233,7 @@ func interfaceAddress(text string, ipv6 bool) (none netip.Addr, err error) {
 	return prefix.Addr(), nil
 }
 
-// publishedPorts returns what a join's options want published.
+// publishedPorts returns the ports that a join's options ask to publish.
 func publishedPorts(options map[string]any) ([]engine.PortBinding, error) {
 	out, err := portBindings(options[protocol.LabelPorts])
 	if err != nil {
@@ -267,7 +269,7 @@ func portBindings(value any) ([]engine.PortBinding, error) {
 
 func isTrue(value any) bool { return value != nil && strings.EqualFold(fmt.Sprint(value), "true") }
 
-// onlyIPv4 leaves to another endpoint of the container what is published for IPv6.
+// onlyIPv4 returns the bindings restricted to IPv4, when another endpoint of the container publishes them for IPv6.
 func onlyIPv4(bindings []engine.PortBinding) []engine.PortBinding {
 	var out []engine.PortBinding
 	for _, b := range bindings {
@@ -281,7 +283,7 @@ func onlyIPv4(bindings []engine.PortBinding) []engine.PortBinding {
 	return out
 }
 
-// portsTo returns a binding for each port: several in a row may be one record.
+// portsTo converts bindings to the plugin protocol, with one entry per port of a range.
 func portsTo(bindings []engine.PortBinding) []protocol.PortBinding {
 	var out []protocol.PortBinding
 	for _, b := range bindings {

@@ -8,9 +8,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// RemoveEnded removes the endpoints of a container whose namespace the caller cannot find, and reports whether it has tried. The
-// namespace may only be hidden in another mount namespace, so that takes more evidence: the engine has confirmed the end, or the
-// container's veth pairs lead nowhere, as after a reboot.
+// RemoveEnded removes the endpoints of a container whose namespace the caller cannot find, and reports whether it
+// tried. The namespace may just be hidden in another mount namespace, so it needs more evidence: Docker has confirmed
+// that the container ended, or its veth pairs are gone, as after a reboot.
 func (s *Server) RemoveEnded(ctx context.Context, sb *cnm.Sandbox, confirmed bool) (bool, error) {
 	v := s.controller.View()
 	members := v.Members(sb.ID)

@@ -18,8 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// endpoint finds an endpoint by the id that the engine has given it, which is its name here; nil if there is
-// none.
+// endpoint returns the endpoint with Docker's endpoint ID, which is its name here, or nil.
 func (s *Server) endpoint(n *engine.Network, id string) *engine.Endpoint {
 	for _, ep := range s.controller.View().EndpointsOf(n.ID) {
 		if ep.Name == id && ep.Labels[LabelPlugin] == s.Name {
@@ -29,8 +28,7 @@ func (s *Server) endpoint(n *engine.Network, id string) *engine.Endpoint {
 	return nil
 }
 
-// withEndpoint does something with an endpoint, while no other request does. The errors are of
-// the operation.
+// withEndpoint calls do with an endpoint while holding its lock. It wraps errors with the operation's name.
 func (s *Server) withEndpoint(ctx context.Context, what, networkID, endpointID string, do func(*engine.Network, *engine.Endpoint) error) error {
 	op := fmt.Sprintf("%s endpoint %q", what, endpointID)
 	release, err := s.locks.Acquire(ctx, "endpoint "+endpointID)
@@ -105,15 +103,15 @@ func (s *Server) makeEndpoint(ctx context.Context, r *protocol.CreateEndpointReq
 		return err
 	})
 	if errors.Is(err, cnm.Exists) && draft.MAC.IsZero() {
-		// As a rule it is the address that is taken; it may be the MAC address that follows from it, too.
+		// Usually the IP address is taken, but it may be the MAC address derived from it, so retry with a random one.
 		draft.MACFromIP = false
 		ep, err = s.controller.CreateEndpoint(ctx, draft)
 	}
 	return ep, err
 }
 
-// added returns what the engine left to the driver, and nil if that is nothing: to set what
-// was asked for once more is an error to it.
+// added returns the addresses that Docker left to the driver, or nil if there are none. Docker rejects a reply that
+// repeats those that it requested.
 func added(asked protocol.Interface, has *engine.Endpoint) *protocol.Interface {
 	var out protocol.Interface
 	if asked.MacAddress == "" && !has.MAC.IsZero() {
@@ -141,10 +139,10 @@ func (s *Server) deleteEndpoint(ctx context.Context, r *protocol.EndpointRequest
 	return &protocol.Empty{}, nil
 }
 
-// removeEndpoint takes the endpoint away, and its sandbox if no other endpoint is in it.
+// removeEndpoint deletes an endpoint, and its sandbox if that has no other.
 func (s *Server) removeEndpoint(ctx context.Context, ep *engine.Endpoint) error {
 	if sb := s.sandboxOf(ep); sb != nil && len(s.controller.View().Members(sb.ID)) == 1 {
-		// It takes its endpoint with it.
+		// Deleting the sandbox deletes its endpoint too.
 		if err := ignoreNotFound(s.controller.DeleteSandbox(ctx, sb)); err != nil {
 			return err
 		}
@@ -178,17 +176,17 @@ func (s *Server) endpointInfo(ctx context.Context, r *protocol.EndpointRequest) 
 	return out, nil
 }
 
-// sandboxName is the container ID of the sandbox that an endpoint creates: an engine does not say which container it is.
+// sandboxName returns the container ID for a sandbox that an endpoint creates, since Docker does not pass the real one.
 func sandboxName(endpointID string) string { return "docker-" + endpointID }
 
 func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.JoinReply, error) {
 	var out *protocol.JoinReply
 	err := s.withEndpoint(ctx, "join", r.NetworkID, r.EndpointID, func(n *engine.Network, ep *engine.Endpoint) error {
 		if _, err := publishedPorts(r.Options); err != nil {
-			return err // before there is anything to take back
+			return err // fail before anything needs a rollback
 		}
-		// Whatever it was in before, the engine knows nothing of it: it asks again because
-		// it got no answer, or it died with the container.
+		// Leave any earlier sandbox, which Docker does not know about: it is retrying after a lost reply, or it died
+		// with the container.
 		if err := s.leaveSandbox(context.WithoutCancel(ctx), ep); err != nil {
 			return err
 		}
@@ -213,8 +211,9 @@ func (s *Server) join(ctx context.Context, r *protocol.JoinRequest) (*protocol.J
 	return out, err
 }
 
-// resolvesInside reports whether an endpoint's container gets our DNS server in its namespace. That needs the namespace at the time of
-// the join, which Docker has since version 28. On the engine's own networks the engine knows all names, so only egress policies need it.
+// resolvesInside reports whether an endpoint's container gets our DNS server in its namespace. That needs the namespace
+// to exist at join time, as it does since Docker 28. On its own networks Docker resolves all names, so only egress
+// policies need it there.
 func (s *Server) resolvesInside(n *engine.Network, ep *engine.Endpoint, namespace string) bool {
 	if wanted := ep.Labels[LabelNetwork] != "" || n.HasEgress() && s.EngineSocket != ""; !wanted || namespace == "" {
 		return false
@@ -223,7 +222,7 @@ func (s *Server) resolvesInside(n *engine.Network, ep *engine.Endpoint, namespac
 	return alive && err == nil
 }
 
-// awaitLabels marks an endpoint until the engine has reported its container's labels.
+// awaitLabels marks an endpoint as pending until Docker has reported its container's labels.
 func (s *Server) awaitLabels(ep *engine.Endpoint) {
 	if s.EngineSocket == "" {
 		return
@@ -271,7 +270,7 @@ func (s *Server) newSandbox(ctx context.Context, r *protocol.JoinRequest) (*engi
 	if !errors.Is(err, cnm.Exists) {
 		return sb, err
 	}
-	// A join that was cut short has left it, with nothing in it.
+	// An interrupted join has left an empty sandbox behind.
 	for _, left := range s.controller.View().Sandboxes() {
 		if left.ContainerID == draft.ContainerID {
 			if err := ignoreNotFound(s.controller.DeleteSandbox(ctx, left)); err != nil {
@@ -282,8 +281,8 @@ func (s *Server) newSandbox(ctx context.Context, r *protocol.JoinRequest) (*engi
 	return s.controller.CreateSandbox(ctx, draft)
 }
 
-// interfaceName returns what the engine is to call an endpoint's interface. An engine that does not know DstName appends the lowest
-// free number to DstPrefix, so it can still give a name such as db0.
+// interfaceName returns the name that Docker should give an endpoint's interface. A Docker that does not know DstName
+// appends the lowest free number to DstPrefix, so it can still produce a name such as db0.
 func interfaceName(n *engine.Network, rec *engine.Endpoint) *protocol.InterfaceName {
 	out := &protocol.InterfaceName{SrcName: rec.Interface, DstPrefix: cmp.Or(n.Options[protocol.LabelInterfacePrefix], "eth"), DstName: rec.Labels[LabelInterface]}
 	if prefix, is := strings.CutSuffix(out.DstName, "0"); is && prefix != "" {
@@ -292,13 +291,13 @@ func interfaceName(n *engine.Network, rec *engine.Endpoint) *protocol.InterfaceN
 	return out
 }
 
-// joinReply says what the engine has to do: to take the link, and to give it routes.
+// joinReply builds the reply to Join: the link for Docker to move, and its gateways and routes.
 func joinReply(n *engine.Network, rec *engine.Endpoint, parts []netstate.Part) *protocol.JoinReply {
 	out := &protocol.JoinReply{
 		InterfaceName: interfaceName(n, rec),
 		StaticRoutes:  []protocol.StaticRoute{},
-		// Where there is no gateway the user wants none, but for an overlay network, which has none: the engine
-		// connects the container to the outside.
+		// A missing gateway means that the user wants none, except on overlay networks, where Docker provides the
+		// external connection.
 		DisableGatewayService: !rec.SeeksGateway,
 	}
 	for _, family := range []struct {
@@ -321,7 +320,7 @@ func joinReply(n *engine.Network, rec *engine.Endpoint, parts []netstate.Part) *
 		}
 		out.StaticRoutes = append(out.StaticRoutes, one)
 	}
-	// What the driver wants of the container's own table, such as ways to other subnets.
+	// Add the driver's own routes for the container, such as those to other subnets.
 	for _, part := range parts {
 		for _, route := range part.Routes {
 			if route.Link != rec.Interface {
@@ -340,8 +339,8 @@ func joinReply(n *engine.Network, rec *engine.Endpoint, parts []netstate.Part) *
 func (s *Server) leave(ctx context.Context, r *protocol.EndpointRequest) (*protocol.Empty, error) {
 	err := s.withEndpoint(ctx, "leave", r.NetworkID, r.EndpointID, func(n *engine.Network, ep *engine.Endpoint) error {
 		if !pairs(n.Driver) {
-			// The engine brings the link back to the host only after this, and then deletes
-			// the endpoint; the link must go with that. A pair goes with its other end.
+			// Docker returns the link to the host only after Leave, and then deletes the endpoint, so the link must be
+			// deleted then. A veth pair can be deleted from its host end.
 			return nil
 		}
 		ctx := context.WithoutCancel(ctx)
@@ -377,7 +376,7 @@ func (s *Server) expectGateway(ctx context.Context, leaving *engine.Endpoint) er
 	})
 }
 
-// leaveSandbox takes the endpoint out of its sandbox, if it is in one, and deletes that if it is empty then.
+// leaveSandbox removes the endpoint from its sandbox, if it has one, and deletes the sandbox if that leaves it empty.
 func (s *Server) leaveSandbox(ctx context.Context, ep *engine.Endpoint) error {
 	sb := s.sandboxOf(ep)
 	if sb == nil {
@@ -414,8 +413,8 @@ func (s *Server) programConnectivity(ctx context.Context, r *protocol.Connectivi
 	return &protocol.Empty{}, nil
 }
 
-// setPorts publishes a container's ports by the endpoint that the engine has chosen for the default route. It can choose two, one for
-// each address family, so an endpoint without IPv4 has the ports as its own.
+// setPorts publishes a container's ports through the endpoint that Docker chose for the default route. Docker can
+// choose one per address family, so an endpoint without IPv4 holds the ports itself.
 func setPorts(sb *engine.Sandbox, members []*engine.Endpoint, chosen *engine.Endpoint, ports []engine.PortBinding) {
 	if !chosen.IPv4.IsValid() {
 		setOwnPorts(members, chosen, ports)

@@ -14,7 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/subnets"
 )
 
-// ipamCapabilities: the book remembers, so that nobody has to ask again after a restart.
+// ipamCapabilities reports no special needs. Allocations are stored, so Docker need not replay requests after a
+// restart.
 func (s *Server) ipamCapabilities(context.Context, *protocol.Empty) (*protocol.IpamCapabilitiesReply, error) {
 	return &protocol.IpamCapabilitiesReply{}, nil
 }
@@ -24,7 +25,7 @@ func (s *Server) defaultAddressSpaces(ctx context.Context, _ *protocol.Empty) (*
 	return &protocol.DefaultAddressSpacesReply{LocalDefaultAddressSpace: local, GlobalDefaultAddressSpace: global}, err
 }
 
-// grantedPool is acknowledged.
+// grantedPool is a RequestPool reply that implements acknowledged.
 type grantedPool struct {
 	protocol.RequestPoolReply
 	book *lease.Book
@@ -64,8 +65,8 @@ func (s *Server) requestPool(ctx context.Context, r *protocol.RequestPoolRequest
 	return grantedPool{reply, s.Leases}, nil
 }
 
-// prefix takes the form with bits behind the length too, as engines pass on what users
-// write.
+// prefix parses a CIDR prefix and masks it, since Docker passes on what the user typed. Empty text gives the zero
+// Prefix.
 func prefix(what, text string) (netip.Prefix, error) {
 	if text == "" {
 		return netip.Prefix{}, nil
@@ -84,7 +85,7 @@ func (s *Server) releasePool(ctx context.Context, r *protocol.ReleasePoolRequest
 	return &protocol.Empty{}, nil
 }
 
-// grantedAddress is acknowledged.
+// grantedAddress is a RequestAddress reply that implements acknowledged.
 type grantedAddress struct {
 	protocol.RequestAddressReply
 	book    *lease.Book
@@ -131,8 +132,8 @@ func addressRequest(r *protocol.RequestAddressRequest) (cnm.AddressRequest, erro
 		case protocol.MACAddress:
 			out.MAC, err = netstate.ParseMAC(value)
 		default:
-			// Engines pass on what they tell each address manager, such as an endpoint's
-			// name; none of it changes the address.
+			// Ignore the options that Docker sends to every IPAM driver, such as the endpoint's name. None affects the
+			// address.
 		}
 		if err != nil {
 			return out, invalid("option %q: value %q: %w", name, value, err)

@@ -13,23 +13,23 @@ import (
 	"github.com/docker/libnetwork/internal/util/label"
 )
 
-// This file lets an engine take part in a network that it has not made, such as an overlay network, which is on
-// many hosts and has one id on all of them: each engine gives it an id of its own.
+// This file lets Docker join a network that it did not create, such as an overlay network. That network has one ID on
+// all hosts, but each Docker daemon refers to it by its own.
 
 const (
-	// optNetwork is the option by which a network of the engine stands for one of the daemon.
+	// optNetwork is the option that makes a Docker network stand for one of the daemon's.
 	optNetwork = "network"
 	// optSubnet lists the subnets of that network, separated by commas. Docker's null IPAM driver refuses --subnet.
 	optSubnet = "subnet"
-	// optAlias, of an endpoint, is a further name of its container: an engine tells a plugin of none.
+	// optAlias is an endpoint option that adds a DNS name for its container, since Docker passes no names to plugins.
 	optAlias = "alias"
-	// LabelNetwork has, of an endpoint on such a network, the id that the engine has given the network.
+	// LabelNetwork is the endpoint label that holds Docker's ID for one of the daemon's networks.
 	LabelNetwork = "dnet.plugin.network"
-	// LabelInterface has the name that the user wants for an endpoint's interface.
+	// LabelInterface is the endpoint label that holds the interface name that the user requested.
 	LabelInterface = "dnet.plugin.ifname"
 )
 
-// joined returns the networks that the engine takes part in, by the ids that it has given them.
+// joined returns the daemon's networks that Docker has joined, keyed by Docker's network ID.
 func (s *Server) joined(ctx context.Context) (map[string]lease.Network, error) {
 	if s.Leases == nil {
 		return nil, nil
@@ -44,7 +44,7 @@ func joinsNetwork(given map[string]any) bool {
 	return named
 }
 
-// joinNetwork makes an ID of the engine stand for a network of the daemon.
+// joinNetwork makes a Docker network ID stand for one of the daemon's networks.
 func (s *Server) joinNetwork(ctx context.Context, r *protocol.CreateNetworkRequest) error {
 	want, err := parseWanted(r)
 	if err != nil {
@@ -74,7 +74,8 @@ func (s *Server) joinNetwork(ctx context.Context, r *protocol.CreateNetworkReque
 	return s.Leases.SetNetwork(ctx, r.NetworkID, n.ID, ignored)
 }
 
-// leaveNetwork takes away what the engine has in the network, which stays.
+// leaveNetwork removes Docker's endpoints from one of the daemon's networks, and forgets Docker's ID for it. The
+// network itself stays.
 func (s *Server) leaveNetwork(ctx context.Context, engineID string) error {
 	for _, ep := range s.controller.View().Endpoints() {
 		if ep.Labels[LabelPlugin] == s.Name && ep.Labels[LabelNetwork] == engineID {
@@ -86,16 +87,16 @@ func (s *Server) leaveNetwork(ctx context.Context, engineID string) error {
 	return s.Leases.SetNetwork(ctx, engineID, "", "")
 }
 
-// served is a network as the engine knows it.
+// served is a network as Docker sees it.
 type served struct {
-	id string // the engine's
+	id string // Docker's ID
 	*engine.Network
-	// created is when the engine had it made, or took part.
+	// created is when Docker created or joined the network.
 	created   time.Time
 	endpoints []*engine.Endpoint
 }
 
-// served returns the networks that were made for the engine, and those that it takes part in.
+// served returns the networks that Docker has created or joined.
 func (s *Server) served(ctx context.Context) ([]served, error) {
 	v := s.controller.View()
 	var out []served
@@ -108,7 +109,7 @@ func (s *Server) served(ctx context.Context) ([]served, error) {
 	for id, own := range joined {
 		n := v.Network(own.ID)
 		if n == nil {
-			n = &engine.Network{ID: own.ID} // the engine still has it
+			n = &engine.Network{ID: own.ID} // deleted here, but Docker still has it
 		}
 		endpoints := slices.DeleteFunc(slices.Clone(v.EndpointsOf(own.ID)), func(ep *engine.Endpoint) bool {
 			return ep.Labels[LabelPlugin] != s.Name || ep.Labels[LabelNetwork] != id

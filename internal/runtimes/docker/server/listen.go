@@ -11,8 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Limits of a connection: an engine needs less for the head of a request and its body.
-// Answers may take requestTime.
+// Connection limits, well above what Docker needs to send a request's header and body. A response may take requestTime.
 const (
 	headTime = 5 * time.Second
 	bodyTime = 30 * time.Second
@@ -20,8 +19,8 @@ const (
 	maxHead  = 64 << 10 // bytes
 )
 
-// Serve answers at the listener until ctx is done; then requests under way have the time
-// to end. The listener is closed when it returns.
+// Serve serves on the listener until ctx is done, and then gives running requests the grace period to finish. It closes
+// the listener.
 func Serve(ctx context.Context, l net.Listener, handler http.Handler, grace time.Duration, log *slog.Logger) error {
 	s := &http.Server{
 		Handler: handler, ReadHeaderTimeout: headTime, ReadTimeout: bodyTime, MaxHeaderBytes: maxHead,

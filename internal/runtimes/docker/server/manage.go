@@ -71,7 +71,7 @@ func listedEndpoint(ep *cnm.Endpoint, key string) manage.ListedEndpoint {
 	return out
 }
 
-// defaultAge is longer than an engine goes on asking for an answer.
+// defaultAge is the default minimum age for pruning, longer than Docker retries a request.
 const defaultAge = time.Minute
 
 func (s *Server) prune(ctx context.Context, r *manage.PruneRequest) (*manage.PruneReply, error) {
@@ -130,13 +130,13 @@ func addressOf(text string) (netip.Addr, error) {
 	return address, nil
 }
 
-// pruning removes what the engine does not have.
+// pruning holds the state of one prune request.
 type pruning struct {
 	s      *Server
 	dryRun bool
 	before time.Time
 	reply  *manage.PruneReply
-	// What stays: networks by id, and what comes from the address manager.
+	// What Docker still has: networks by ID, and the IPAM driver's pools and addresses.
 	networks  map[string]manage.KeptNetwork
 	prefixes  map[netip.Prefix]bool
 	addresses map[netip.Addr]bool
@@ -180,8 +180,7 @@ func (p *pruning) pruneNetworks(ctx context.Context) error {
 	return err
 }
 
-// pruneSandboxes removes those that a join, which was cut short, has left without an
-// endpoint.
+// pruneSandboxes removes the empty sandboxes that interrupted joins left behind.
 func (p *pruning) pruneSandboxes(ctx context.Context) {
 	v := p.s.controller.View()
 	for _, rec := range v.Sandboxes() {

@@ -16,7 +16,8 @@ func (s *Server) capabilities(context.Context, *protocol.Empty) (*protocol.Netwo
 	}, nil
 }
 
-// checkGateways: networks on a parent have the gateway that the user names, or none.
+// checkGateways tells Docker whether to allocate gateways. macvlan and ipvlan networks have only a gateway that the
+// user names.
 func (s *Server) checkGateways(_ context.Context, r *protocol.GatewayCheckRequest) (*protocol.GatewayCheckReply, error) {
 	if joinsNetwork(r.Options) {
 		return &protocol.GatewayCheckReply{}, nil
@@ -41,13 +42,12 @@ func (s *Server) freeNetwork(_ context.Context, r *protocol.FreeNetworkRequest) 
 	return nil, cnm.Wrap(fmt.Sprintf("free network %q", r.NetworkID), errLocal())
 }
 
-// discover hears of nodes, which networks of local scope have no use for.
+// discover ignores node discovery events, which local-scope networks do not need.
 func (s *Server) discover(context.Context, *protocol.DiscoveryNotification) (*protocol.Empty, error) {
 	return &protocol.Empty{}, nil
 }
 
-// network finds a network that was made for the engine, or that the engine has joined. Those of others are none
-// of its business.
+// network returns a network that Docker has created or joined. It returns Forbidden for any other.
 func (s *Server) network(ctx context.Context, id string) (*engine.Network, error) {
 	joined, err := s.joined(ctx)
 	if err != nil {
@@ -111,7 +111,7 @@ func (s *Server) createNetwork(ctx context.Context, r *protocol.CreateNetworkReq
 	return &protocol.Empty{}, nil
 }
 
-// sameRequest says whether what is there already is what is asked for.
+// sameRequest returns an Exists error unless an existing object was created by this plugin for an identical request.
 func (s *Server) sameRequest(labels map[string]string, sum string) error {
 	switch {
 	case labels[LabelPlugin] != s.Name:
@@ -122,8 +122,8 @@ func (s *Server) sameRequest(labels map[string]string, sum string) error {
 	return nil
 }
 
-// deleteNetwork takes with it what an engine that died has left in the network: as far as
-// the engine knows, there is nothing in it.
+// deleteNetwork deletes a network, with any endpoints that a dead Docker daemon left in it. Docker believes that it is
+// empty.
 func (s *Server) deleteNetwork(ctx context.Context, r *protocol.DeleteNetworkRequest) (*protocol.Empty, error) {
 	release, err := s.locks.Acquire(ctx, "network "+r.NetworkID)
 	if err != nil {

@@ -16,10 +16,10 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// method answers the body of one request.
+// method handles one plugin request, given its body.
 type method func(ctx context.Context, body []byte) (any, error)
 
-// answer makes a method of a function with types.
+// answer adapts a typed handler to a method that decodes the JSON request.
 func answer[Request, Reply any](do func(context.Context, *Request) (Reply, error)) method {
 	return func(ctx context.Context, body []byte) (any, error) {
 		var in Request
@@ -30,7 +30,7 @@ func answer[Request, Reply any](do func(context.Context, *Request) (Reply, error
 	}
 }
 
-// refusal is an error with a status of its own.
+// refusal is an error with a specific HTTP status.
 type refusal struct {
 	error
 	status int
@@ -43,8 +43,8 @@ func invalid(format string, values ...any) error {
 	return cnm.E("", cnm.Invalid, fmt.Errorf(format, values...))
 }
 
-// find returns the method of a request. Engines take the status 404 for a method that the
-// plugin does not have, so that nothing else may be answered with it.
+// find returns the handler for a request. Docker takes status 404 to mean an unimplemented method, so no other error
+// may use it.
 func (s *Server) find(req *http.Request) (method, error) {
 	name := strings.TrimPrefix(req.URL.Path, "/")
 	m, ok := s.methods[name]
@@ -69,14 +69,14 @@ func readBody(w http.ResponseWriter, req *http.Request) ([]byte, error) {
 	return text, nil
 }
 
-// decode reads one JSON object. A method without arguments may have no body at all.
-// Fields that are not known are those of a newer engine, and ignored; options are not.
+// decode parses one JSON object. A method without arguments may have an empty body. Unknown fields come from a newer
+// Docker and are ignored, unlike unknown options.
 func decode(body []byte, into any) error {
 	if len(bytes.TrimSpace(body)) == 0 {
 		body = []byte("{}")
 	}
 	decoder := json.NewDecoder(bytes.NewReader(body))
-	decoder.UseNumber() // what is in options is passed on as it was written
+	decoder.UseNumber() // keep numbers in options as they were written
 	err := decoder.Decode(into)
 	if err == nil {
 		if _, more := decoder.Token(); !errors.Is(more, io.EOF) {
@@ -89,7 +89,7 @@ func decode(body []byte, into any) error {
 	return nil
 }
 
-// redecode reads what was decoded as any value once more, into a type.
+// redecode converts a generically decoded JSON value to the type of into.
 func redecode(value, into any) error {
 	text, err := json.Marshal(value)
 	if err != nil {
@@ -101,7 +101,7 @@ func redecode(value, into any) error {
 	return nil
 }
 
-// digest tells requests apart. Maps are encoded in the order of their keys.
+// digest returns a hash that identifies a request. JSON encodes maps in key order, so it is stable.
 func digest(request any) (string, error) {
 	text, err := json.Marshal(request)
 	if err != nil {
@@ -111,8 +111,8 @@ func digest(request any) (string, error) {
 	return hex.EncodeToString(sum[:]), nil
 }
 
-// fail answers with an error. Both keys are there, as engines look for another one with
-// each type of method.
+// fail writes an error response. It sets both Err and Error, because Docker reads a different one depending on the
+// plugin type.
 func (s *Server) fail(w http.ResponseWriter, err error) {
 	status := http.StatusInternalServerError
 	var r refusal
@@ -131,5 +131,5 @@ func (s *Server) write(w http.ResponseWriter, status int, value any) {
 	}
 	w.Header().Set("Content-Type", protocol.ContentType)
 	w.WriteHeader(status)
-	_, _ = w.Write(append(text, '\n')) // who has gone needs no answer
+	_, _ = w.Write(append(text, '\n')) // a write error means that the client is gone
 }

@@ -30,7 +30,7 @@ type vacancy struct {
 	since     time.Time
 }
 
-// vacancies are in the order of leaving.
+// vacancies lists recent vacancies, oldest first.
 type vacancies struct {
 	mu   sync.Mutex
 	list []vacancy
@@ -105,7 +105,7 @@ func hasDownHost(there *cnm.Elsewhere) bool {
 	return false
 }
 
-// inUse reports whether an endpoint of any host has one of the addresses of an earlier one. There may be nil.
+// inUse reports whether an endpoint on any host has one of an earlier endpoint's addresses. there may be nil.
 func (s *Server) inUse(earlier *engine.Endpoint, there *cnm.Elsewhere) bool {
 	had := func(a netip.Addr) bool { return a.IsValid() && (a == earlier.IPv4.Addr() || a == earlier.IPv6.Addr()) }
 	if there != nil {

@@ -1,15 +1,12 @@
-// Package server lets a container engine use the networks of this library: it answers the
-// plugin protocol, as a network driver and as an address manager.
+// Package server lets Docker ("the engine") use this library's networks. It implements Docker's plugin protocol, as a
+// network driver and an IPAM driver.
 //
-// A network of the engine is a network of the controller with the same id, an endpoint is
-// one that is named by the engine's id, and a container is a sandbox whose interfaces are
-// handed over: they wait on the host until the engine takes them. All that is known of
-// them is in the controller's records, so that the engine finds everything as it was when
-// either side has been started anew. Addresses that the engine asks for are in the book of
-// package plugin/lease.
+// A Docker network is a controller network with the same ID. An endpoint is named by Docker's endpoint ID. A container
+// is a sandbox whose interfaces wait on the host until Docker moves them. All state is in the controller's records, so
+// it survives a restart of either side. The addresses that Docker requests are stored by package lease.
 //
-// Requests may come twice: an engine that got no answer asks again. Who removes what is
-// not there any more succeeds, and what is made again as it was made is there already.
+// Docker retries a request that got no reply, so requests are idempotent: deleting a missing object succeeds, and so
+// does creating an identical one again.
 package server
 
 import (
@@ -28,57 +25,55 @@ import (
 	"github.com/docker/libnetwork/internal/util/keylock"
 )
 
-// Labels of what is made for an engine.
+// Labels on the objects that are created for Docker.
 const (
-	// LabelPlugin, of networks, endpoints and sandboxes, has the name of the plugin.
+	// LabelPlugin holds the plugin's name, on networks, endpoints and sandboxes.
 	LabelPlugin = httpapi.LabelPlugin
-	// LabelRequest has a digest of the request by which a network or endpoint was made.
+	// LabelRequest holds a digest of the request that created a network or endpoint.
 	LabelRequest = "dnet.plugin.request"
-	// LabelKey, of sandboxes, has the path of the namespace in which the engine puts the
-	// interfaces.
+	// LabelKey holds, on a sandbox, the path of the namespace that Docker moves the interfaces to.
 	LabelKey = cnm.LabelEngineNamespace
 )
 
-// Bounds of what an engine may ask for.
+// Limits on Docker's requests.
 const (
 	// maxBody, in bytes, is enough for the largest request: all ports of two protocols, in
 	// two lists with about 130 bytes for each.
 	maxBody     = 24 << 20
-	maxRequests = 64 // at a time; others wait
-	// requestTime bounds one request. The longest is to delete a network with all that an
-	// engine that died has left in it.
+	maxRequests = 64 // concurrent requests; others wait
+	// requestTime is the timeout for one request. The slowest is deleting a network with everything that a dead Docker
+	// daemon left in it.
 	requestTime = 2 * time.Minute
 )
 
-// Options say what is behind a Server.
+// Options configures a Server.
 type Options struct {
-	// Name is that of the plugin: what users name as driver. It is required.
+	// Name is the plugin's name, which users pass as the driver. It is required.
 	Name string
 	// Controller is this library's engine, which has the networks; it is required.
 	Controller *engine.Engine
-	// Leases has the addresses that are managed for the engine. Nil means that there is no
-	// address manager.
+	// Leases stores the addresses allocated for Docker. If it is nil, the plugin has no IPAM driver.
 	Leases *lease.Book
 	// EngineSocket is the path of the engine's API socket, if package runtimes asks it about containers; otherwise empty.
 	EngineSocket string
 	// HasContainer reports whether the engine still has a container, running or not. If it is nil, restarted containers get any address.
 	HasContainer func(ctx context.Context, id string) bool
-	// Log takes what the engine cannot be told; nil drops it.
+	// Log receives problems that cannot be reported to Docker. If it is nil, they are discarded.
 	Log *slog.Logger
 }
 
-// Server is an http.Handler that answers the protocol. New makes one.
+// Server is an http.Handler for Docker's plugin protocol. Create one with New.
 type Server struct {
 	Options
 	controller engine.Inside
 	methods    map[string]method
-	// places has one element for each request under way.
+	// places is a semaphore that limits concurrent requests.
 	places    chan struct{}
 	locks     keylock.Locks
 	vacancies vacancies
 }
 
-// New returns a handler. Invalid is for a name that no plugin can have.
+// New returns a Server. It returns Invalid for an invalid plugin name.
 func New(o Options) (*Server, error) {
 	const op = "create plugin server"
 	if err := manage.CheckName(o.Name); err != nil {
@@ -103,7 +98,7 @@ func New(o Options) (*Server, error) {
 	return s, nil
 }
 
-// activate is what an engine asks first.
+// activate handles Plugin.Activate, Docker's first request.
 func (s *Server) activate(ctx context.Context, _ *protocol.Empty) (*protocol.Activation, error) {
 	s.sweep(ctx)
 	out := &protocol.Activation{Implements: []string{protocol.NetworkDriver}}
@@ -183,15 +178,15 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// acknowledged is an answer that grants something: to whoever gets it, and nobody else.
+// acknowledged is a reply that grants a pool or address, which must be released if the reply does not reach Docker.
 type acknowledged interface {
-	// sent notes that it was sent.
+	// sent records that the reply was sent.
 	sent(context.Context) error
-	// lost takes the grant back: the engine has hung up, and does not know of it.
+	// lost releases the grant, because Docker disconnected before it got the reply.
 	lost(context.Context) error
 }
 
-// acknowledge notes what has become of an answer. It must be on its way before that.
+// acknowledge flushes a reply that has been written, and records whether it was sent or lost.
 func (s *Server) acknowledge(ctx context.Context, w http.ResponseWriter, a acknowledged) {
 	note := a.sent
 	if http.NewResponseController(w).Flush() != nil {

@@ -77,7 +77,7 @@ func (w *wanted) set(key, text string) error {
 	return nil
 }
 
-// check refuses a network that differs from what the request says. What the request omits does not count.
+// check returns an error if a network differs from the request. Settings that the request omits are not compared.
 func (w *wanted) check(n *engine.Network) error {
 	differs := func(key, value string) error {
 		return invalid("option %q: network %q already exists without the value %q; omit it, or delete the network first: %s",
@@ -104,7 +104,8 @@ func (w *wanted) check(n *engine.Network) error {
 	return nil
 }
 
-// ignored describes an address family that the request wants otherwise than the network has it. Such requests have always succeeded.
+// ignored describes an address family setting in the request that differs from the network's, or returns "". Such
+// requests have always been accepted.
 func (w *wanted) ignored(n *engine.Network) string {
 	switch {
 	case w.EnableIPv6 && !n.EnableIPv6:
@@ -152,7 +153,7 @@ func (s *Server) findOrCreate(ctx context.Context, want wanted) (*engine.Network
 	return nil, err
 }
 
-// awaitNetwork returns nil if the network does not appear within rivalTime.
+// awaitNetwork waits for a network to appear, and returns nil if it does not within rivalTime.
 func (s *Server) awaitNetwork(ctx context.Context, name string) *engine.Network {
 	ctx, cancel := context.WithTimeout(ctx, rivalTime)
 	defer cancel()

@@ -1,4 +1,4 @@
-// Package socket makes the sockets at which plugins answer.
+// Package socket creates the Unix sockets that plugins listen on.
 package socket
 
 import (
@@ -20,9 +20,9 @@ const (
 	folderMode = 0o700
 )
 
-// Listen makes the socket of a plugin, for root alone, in a folder that only root can
-// change, which is made if it is not there. The file of a plugin that has died is replaced;
-// a living one is Exists. Closing removes the file, unless it is another's by then.
+// Listen creates a plugin's socket, accessible only to root, in a directory that only root can change. It creates the
+// directory if needed. A dead plugin's socket is replaced, and a live one returns Exists. Closing the listener removes
+// the file, unless it has been replaced by then.
 func Listen(path string) (_ net.Listener, err error) {
 	op := "listen at unix://" + path
 	if err := probe(path); err != nil {
@@ -32,7 +32,7 @@ func Listen(path string) (_ net.Listener, err error) {
 	if err := makeFolder(folder); err != nil {
 		return nil, cnm.Wrap(op, err)
 	}
-	// It gets its mode where nobody else can reach it.
+	// Create the socket in a private directory, so that it is unreachable until its mode is set.
 	hidden, err := os.MkdirTemp(folder, ".s")
 	if err != nil {
 		return nil, cnm.E(op, cnm.Forbidden, err)
@@ -55,7 +55,7 @@ func Listen(path string) (_ net.Listener, err error) {
 	return &listener{UnixListener: l, path: path, file: info}, nil
 }
 
-// listener removes its file once.
+// listener removes its socket file when it is first closed.
 type listener struct {
 	*net.UnixListener
 	path string
@@ -73,7 +73,7 @@ func (l *listener) Close() error {
 	return l.UnixListener.Close()
 }
 
-// probe looks what is at the path.
+// probe returns an error unless path is free, or is a socket that nothing listens on.
 func probe(path string) error {
 	info, err := os.Lstat(path)
 	switch {
@@ -95,7 +95,7 @@ func probe(path string) error {
 	return cnm.E("", cnm.Exists, errors.New("a plugin of that name is running; stop it, or choose another name"))
 }
 
-// makeFolder refuses a folder in which another program could put another socket.
+// makeFolder creates the socket's directory. It rejects one in which another user could replace the socket.
 func makeFolder(path string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return cnm.E("", cnm.Forbidden, err)
