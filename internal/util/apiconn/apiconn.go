@@ -1,5 +1,5 @@
-// Package apiconn has what clients of the daemon have in common: where it is, and what an error on the
-// way to it means. It imports little, since some of them are started for each container.
+// Package apiconn holds what the daemon's clients share: parsing its address, and explaining connection errors. It has
+// few imports, since some clients are started once per container.
 package apiconn
 
 import (
@@ -12,24 +12,23 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Where a daemon listens unless it is told otherwise: DefaultAddress, and the host and port that an
-// address such as "tcp://" leaves out.
+// The daemon's default address, and the default host and port for an address such as "tcp://".
 const (
 	DefaultAddress = "unix:///run/libnetwork/dnet.sock"
 	DefaultHost    = "127.0.0.1"
 	DefaultPort    = "2385"
 )
 
-// Place is where a daemon listens.
+// Place is a daemon's parsed address.
 type Place struct {
-	// Address is as it was given, for messages.
+	// Address is the original text, for messages.
 	Address string
-	// Network is "unix" or "tcp", and Target the path of a socket, or host:port.
+	// Network is "unix" or "tcp". Target is the socket's path, or host:port.
 	Network, Target string
 }
 
-// Parse reads an address: unix:///path, or tcp://host:port, where host and port may be left out. An
-// empty one is DefaultAddress.
+// Parse parses unix:///path, or tcp://host:port, in which host and port are optional. An empty address means
+// DefaultAddress.
 func Parse(address string) (Place, error) {
 	if address == "" {
 		address = DefaultAddress
@@ -59,7 +58,7 @@ func parse(address string) (Place, error) {
 	return Place{}, fmt.Errorf("scheme %q: want unix or tcp", scheme)
 }
 
-// completeHost adds what is left out of host:port.
+// completeHost fills in the default host and port in host:port, and validates both.
 func completeHost(text string) (string, error) {
 	host, port, err := net.SplitHostPort(text)
 	if err != nil {
@@ -83,7 +82,7 @@ func completeHost(text string) (string, error) {
 	return net.JoinHostPort(host, port), nil
 }
 
-// Escape returns an element of a path as it is sent. "." and ".." are not taken for steps in the path.
+// Escape escapes a URL path segment. It also escapes "." and "..", so that they are not resolved as relative steps.
 func Escape(element string) string {
 	if strings.Trim(element, ".") == "" {
 		return strings.ReplaceAll(element, ".", "%2E")

@@ -13,12 +13,11 @@ import (
 	"time"
 )
 
-// Ask sends a request by a connection of its own. The target is a path with a query; the body, if there
-// is one, is JSON. An answer that is an error is none of Ask.
+// Ask sends one request on a new connection. target is a path with a query, and body is JSON or empty. An HTTP error
+// status is returned as an Answer, not as an error.
 //
-// It is for programs that are started for each container: net/http takes longer to start than a daemon
-// takes to answer. It speaks HTTP/1.0 (RFC 1945), in which the end of the connection is that of the
-// answer.
+// Ask is for programs that start once per container, because net/http takes longer to initialise than a daemon takes to
+// answer. It speaks HTTP/1.0 (RFC 1945), in which closing the connection ends the response.
 func (p Place) Ask(ctx context.Context, method, target string, body []byte) (out Answer, err error) {
 	var dialer net.Dialer
 	connection, err := dialer.DialContext(ctx, p.Network, p.Target)
@@ -33,7 +32,7 @@ func (p Place) Ask(ctx context.Context, method, target string, body []byte) (out
 	}
 	head := fmt.Sprintf("%s %s HTTP/1.0\r\nHost: %s\r\nAccept: application/json\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n",
 		method, target, host, len(body))
-	// A daemon may answer before it has read all, and read no further.
+	// Keep going after a write error: the daemon may answer before it has read the whole request.
 	_, writeErr := connection.Write(append([]byte(head), body...))
 	reader := textproto.NewReader(bufio.NewReader(connection))
 	line, err := reader.ReadLine()

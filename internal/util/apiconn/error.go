@@ -14,13 +14,13 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// failure is an error of the way to the daemon.
+// failure is an error in reaching the daemon.
 type failure struct {
 	report *httpapi.Error
 	cause  error
 }
 
-// Failure returns an error that is the report to the caller, and keeps its cause.
+// Failure returns an error that reads as report and also wraps cause.
 func Failure(report *httpapi.Error, cause error) error { return &failure{report, cause} }
 
 // Error returns the message of the report.
@@ -29,20 +29,19 @@ func (f *failure) Error() string { return f.report.Message }
 // Unwrap returns the report and the cause.
 func (f *failure) Unwrap() []error { return []error{f.report, f.cause} }
 
-// Answer is what a daemon answers.
+// Answer is a daemon's HTTP response.
 type Answer struct {
-	// Status is as in "404 Not Found", and Code its number.
+	// Status is the status line, such as "404 Not Found", and Code its number.
 	Status string
 	Code   int
-	// Type is that of the content, and Text the content as far as it could be read; then Err says why no
-	// further.
+	// Type is the content type, and Text the body. If the body could not be read completely, Err says why.
 	Type string
 	Text []byte
 	Err  error
 }
 
-// Error reads an answer that is an error: JSON, or the text of servers that know
-// no other form, with the kind that the status stands for.
+// Error decodes an error response. The body is JSON, or plain text from older servers, in which case the kind follows
+// from the status.
 func (a Answer) Error() *httpapi.Error {
 	out := &httpapi.Error{Kind: httpapi.KindOfStatus(a.Code)}
 	kind, _, _ := strings.Cut(a.Type, ";")
@@ -64,7 +63,7 @@ func (a Answer) Error() *httpapi.Error {
 	return out
 }
 
-// Unreachable says why a request got no answer.
+// Unreachable returns the error for a request that got no response, with advice.
 func (p Place) Unreachable(ctx context.Context, err error) error {
 	if gone := ctx.Err(); gone != nil {
 		message := fmt.Sprintf("the daemon at %s did not answer in time", p.Address)
@@ -92,7 +91,7 @@ func (p Place) Unreachable(ctx context.Context, err error) error {
 	return &failure{out, err}
 }
 
-// reason leaves out of a cause what the address says already.
+// reason returns the text of a connection error, without the address that the message already has.
 func reason(cause error) string {
 	var number syscall.Errno
 	if errors.As(cause, &number) {
@@ -101,7 +100,7 @@ func reason(cause error) string {
 	return cause.Error()
 }
 
-// permission says how to be allowed to use the socket.
+// permission returns advice on how to get access to the daemon's socket.
 func (p Place) permission() string {
 	group := socketGroup(p.Target)
 	if group == "" {

@@ -2,5 +2,5 @@
 
 package apiconn
 
-// socketGroup returns an empty name: there are no groups of files.
+// socketGroup returns "" on systems without file groups.
 func socketGroup(string) string { return "" }

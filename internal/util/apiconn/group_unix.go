@@ -10,8 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/fileowner"
 )
 
-// socketGroup returns the name of the group that a socket belongs to, if its members may
-// use it and root is not the only one; else it is empty.
+// socketGroup returns the name of the socket's group if its members may use the socket, or "" if they may not or the
+// group is root's.
 func socketGroup(path string) string {
 	info, err := os.Stat(path)
 	if err != nil {

@@ -7,7 +7,8 @@ import (
 
 const ownNamespace = "/proc/thread-self/ns/net"
 
-// Namespace identifies the caller's network namespace among those of all machines. It is empty on systems other than Linux.
+// Namespace returns an identifier of the caller's network namespace that is unique across machines. It returns "" on
+// systems other than Linux.
 func Namespace() string {
 	boot, bootErr := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	namespace, err := os.Readlink(ownNamespace)

@@ -1,27 +1,21 @@
 // Package atomicfile reads and writes the small text files that containers read.
 //
-// The usual recipe, a temporary file and a rename, is right only for a file that
-// no container has yet. The hosts file and the resolv.conf of a container are bind-mounted
-// into it, and a mount holds an inode, not a name: after a rename the container
-// would read the old file for the rest of its life. So there are two ways:
+// The usual temporary file and rename works only for a file that no container has yet. A container's hosts and
+// resolv.conf are bind-mounted into it, and a mount refers to an inode, not a name: after a rename the container would
+// keep reading the old file. So there are two cases:
 //
-//   - A file that does not exist is made under another name and renamed. Readers
-//     find no file or the whole file.
-//   - A file that exists is rewritten in place and keeps its inode, mode, owner
-//     and security label. The content is complete in memory before one write
-//     starts; blank lines cover what is left of a longer old content, and are
-//     then cut off. So the file is never empty on the way, and a crash between
-//     the two steps leaves the new content with blank lines behind it. A reader
-//     that comes during the write may meet the beginning of the new content and
-//     the end of the old, as the kernel promises no more.
+//   - A new file is created under another name and renamed. Readers see no file or the whole file.
+//   - An existing file is rewritten in place, and keeps its inode, mode, owner and security label. The new content goes
+//     out in one write, padded with blank lines to cover a longer old content, and the padding is then truncated. So
+//     the file is never empty, and a crash between the two steps leaves only trailing blank lines. A concurrent reader
+//     may still see the start of the new content and the end of the old, as the kernel promises no more.
 //
-// Nothing is synced to the disk. These files are made again from records after a
-// restart, and a sync would cost more than the rest of attaching a container.
+// Nothing is synced to disk. These files are re-created from the records after a restart, and a sync would cost more
+// than the rest of attaching a container.
 //
-// The folder of such a file may be the container's own, which can put links there that
-// lead root to files of the host. So no function follows a symbolic link to the file
-// itself, and only [Resolve], and with it [Write], follows those among its folders. A path
-// that is kept is resolved once, when the user names it.
+// A container may control such a file's directory, and put symbolic links there that lead root to host files. So the
+// file itself is never reached through a link, and only [Resolve], and with it [Write], follows links among its
+// directories. A path that is stored is resolved once, when the user names it.
 package atomicfile
 
 import (
@@ -39,16 +33,15 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/plainfile"
 )
 
-// ErrTooLarge is what errors wrap about a file that has more than the limit.
+// ErrTooLarge is wrapped by the error for a file that exceeds the size limit.
 var ErrTooLarge = errors.New("is too large")
 
-// Write makes the file hold the content, which is text in lines where blank lines
-// mean nothing. The mode, not narrowed by the umask, is that of a new file; one that
-// exists keeps its own. A missing folder is made with mode 0755.
+// Write replaces a file's contents with line-based text in which blank lines do not matter. A new file gets exactly the
+// given mode, regardless of the umask, and an existing one keeps its own. Missing directories are created with mode
+// 0755.
 //
-// The error is Forbidden for lack of rights or a read-only file system, Exhausted for
-// lack of room, Invalid if the path cannot be a file's, Unavailable while a process has a
-// lease on the file, and otherwise Internal.
+// The error is Forbidden for missing permission or a read-only file system, Exhausted for lack of space, Invalid if the
+// path cannot be a file, Unavailable while a process has a lease on the file, and otherwise Internal.
 func Write(path string, content []byte, mode fs.FileMode) error {
 	real, err := Resolve(path)
 	if err != nil {
@@ -57,7 +50,8 @@ func Write(path string, content []byte, mode fs.FileMode) error {
 	return WriteResolved(real, content, mode)
 }
 
-// WriteResolved is Write for a path that Resolve returned: a symbolic link on it is Invalid.
+// WriteResolved is like Write, for a path that Resolve returned. It returns Invalid if the path contains a symbolic
+// link.
 func WriteResolved(path string, content []byte, mode fs.FileMode) error {
 	op := fmt.Sprintf("write file %q", path)
 	folder, file, err := open(path, os.O_RDWR)
@@ -75,17 +69,16 @@ func WriteResolved(path string, content []byte, mode fs.FileMode) error {
 	return wrap(op, errors.Join(overwrite(file, content, info.Size()), file.Close()))
 }
 
-// Edit replaces the content of a file by the result of a function, which gets the old
-// content, or nil if there is no file. The result is written only if it differs; an error
-// of the function is returned as it is. A file of more than limit bytes is left alone: the
-// error is Invalid, and wraps [ErrTooLarge]. The path is one that Resolve returned;
-// otherwise it is like Write.
+// Edit replaces a file's contents with the result of edit, which gets the old contents, or nil if the file is missing.
+// Nothing is written if the result is the same, and an error from edit is returned unchanged. A file over limit bytes
+// is left alone, with an Invalid error that wraps [ErrTooLarge]. path must come from Resolve. Otherwise Edit is like
+// Write.
 func Edit(path string, limit int, mode fs.FileMode, edit func(content []byte) ([]byte, error)) error {
 	op := fmt.Sprintf("edit file %q", path)
 	folder, file, err := open(path, os.O_RDWR)
 	refusal := err
 	if errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission) {
-		folder, file, err = open(path, os.O_RDONLY) // it may be right as it is
+		folder, file, err = open(path, os.O_RDONLY) // the contents may already be right
 	}
 	if err != nil {
 		return wrap(op, err)
@@ -112,8 +105,8 @@ func Edit(path string, limit int, mode fs.FileMode, edit func(content []byte) ([
 	return wrap(op, errors.Join(overwrite(file, content, int64(len(old))), file.Close()))
 }
 
-// Read returns the content of a file of at most limit bytes, by a path that Resolve
-// returned. A missing file is NotFound; the other errors are those of Edit.
+// Read returns the contents of a file of at most limit bytes. path must come from Resolve. It returns NotFound for a
+// missing file, and otherwise the same errors as Edit.
 func Read(path string, limit int) ([]byte, error) {
 	op := fmt.Sprintf("read file %q", path)
 	folder, err := plainfile.OpenFolder(filepath.Dir(path), false)
@@ -130,8 +123,7 @@ func Read(path string, limit int) ([]byte, error) {
 	return content, wrap(op, err)
 }
 
-// ReadLinked is Read for a path that was not resolved: symbolic links are followed, to the
-// file too.
+// ReadLinked is like Read, but follows all symbolic links in the path, including the last element.
 func ReadLinked(path string, limit int) ([]byte, error) {
 	op := fmt.Sprintf("read file %q", path)
 	file, err := plainfile.Open(path)
@@ -168,8 +160,7 @@ func kindOf(err error) cnm.Kind {
 	}
 }
 
-// open opens a file and its folder, which is made if it is missing. The file is nil if there
-// is none.
+// open opens a file and its directory, which it creates if needed. The file is nil if it does not exist.
 func open(path string, flag int) (plainfile.Folder, *os.File, error) {
 	folder, err := plainfile.OpenFolder(filepath.Dir(path), true)
 	if err != nil {
@@ -195,14 +186,13 @@ func readAll(file *os.File, limit int) ([]byte, error) {
 	if _, err := content.ReadFrom(io.LimitReader(file, int64(limit)+1)); err != nil {
 		return nil, err
 	}
-	if content.Len() > limit { // it has become longer since
+	if content.Len() > limit { // the file has grown since Stat
 		return nil, tooLarge
 	}
 	return content.Bytes(), nil
 }
 
-// mostCovered bounds how many blank lines are written, in bytes: a container can make its
-// file as long as the file system allows, without any room on the disk.
+// mostCovered limits the padding in bytes, because a container can make its file arbitrarily long as a sparse file.
 const mostCovered = 1 << 20
 
 func overwrite(file *os.File, content []byte, size int64) error {
@@ -212,8 +202,7 @@ func overwrite(file *os.File, content []byte, size int64) error {
 	return file.Truncate(int64(len(content)))
 }
 
-// cover returns the content with as many line ends as are needed to overwrite an old
-// content of the given size.
+// cover pads content with newlines to the given size, so that it overwrites all of the old contents.
 func cover(content []byte, size int64) []byte {
 	rest := size - int64(len(content))
 	if rest <= 0 {
@@ -222,7 +211,7 @@ func cover(content []byte, size int64) []byte {
 	return bytes.Join([][]byte{content, bytes.Repeat([]byte("\n"), int(rest))}, nil)
 }
 
-// create makes a file under a name that cannot be guessed, and renames it.
+// create writes a new file under an unguessable name, and renames it into place.
 func create(folder plainfile.Folder, name string, content []byte, mode fs.FileMode) (err error) {
 	unfinished := "." + name + "-" + rand.Text()
 	file, err := folder.Create(unfinished)

@@ -14,13 +14,12 @@ import (
 	"github.com/docker/libnetwork/internal/util/fileowner"
 )
 
-// mostLinks is how many symbolic links a path may lead through, as in the kernel
-// (MAXSYMLINKS in include/linux/namei.h).
+// mostLinks is the maximum number of symbolic links followed in a path, as in the kernel (MAXSYMLINKS in
+// include/linux/namei.h).
 const mostLinks = 40
 
-// Resolve returns the absolute path of a file, which there may not be yet, without the
-// symbolic links among its folders, as /var/run often is one. A link that belongs to a user
-// other than root and the caller is Invalid.
+// Resolve returns the absolute path of a file, which need not exist yet, with the symbolic links among its directories
+// resolved; /var/run is often one. It returns Invalid for a link owned by a user other than root and the caller.
 func Resolve(path string) (string, error) {
 	op := fmt.Sprintf("resolve the directory of %q", path)
 	absolute, err := filepath.Abs(path)
@@ -34,8 +33,7 @@ func Resolve(path string) (string, error) {
 	if err != nil {
 		return "", wrap(op, err)
 	}
-	// Links of the kernel, such as /proc/PID/root, do not lead to the path that they
-	// show.
+	// The kernel's magic links, such as /proc/PID/root, do not lead to the path that they show.
 	given, err := os.Stat(filepath.Dir(absolute))
 	if errors.Is(err, fs.ErrNotExist) {
 		return real, nil
@@ -49,9 +47,9 @@ func Resolve(path string) (string, error) {
 	return real, nil
 }
 
-// ResolveLinked is Resolve for a file that may be a symbolic link itself.
+// ResolveLinked is like Resolve, but also resolves the last element if it is a symbolic link.
 func ResolveLinked(path string) (string, error) {
-	below, err := Resolve(filepath.Join(path, "file")) // all that comes before the last name is resolved
+	below, err := Resolve(filepath.Join(path, "file")) // Resolve resolves everything before the last element
 	if err != nil {
 		return "", err
 	}
@@ -62,7 +60,7 @@ func resolve(path string) (string, error) {
 	root := filepath.VolumeName(path) + string(filepath.Separator)
 	at, ahead := root, names(path)
 	for links := 0; len(ahead) > 1; {
-		next := filepath.Join(at, ahead[0]) // which is the folder above for ".."
+		next := filepath.Join(at, ahead[0]) // Join also resolves ".."
 		ahead = ahead[1:]
 		info, err := os.Lstat(next)
 		if errors.Is(err, fs.ErrNotExist) {

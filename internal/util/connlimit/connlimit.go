@@ -1,8 +1,7 @@
 // Package connlimit shares a fixed number of connection slots fairly among clients.
 //
-// As long as there are free places, every client gets one. Then those that have most give
-// way to those that have less, at each [Level] from the top: a flood that comes from one
-// client, or to one server, is not felt by the others.
+// While slots are free, every client gets one. After that, at each [Level] from the top, those with the most slots give
+// way to those with fewer. So a flood from one client, or to one server, does not affect the others.
 package connlimit
 
 import (
@@ -12,63 +11,60 @@ import (
 	"sync"
 )
 
-// Level is one of several parts of a whole that compete for its places. From the top these
-// may be: all connections of a process, those of a container, those of a port. Below the
-// lowest one that is made by Below, the networks and addresses of clients are levels too. It
-// is safe for concurrent use.
+// Level is a node in a tree whose siblings compete for connection slots. From the top, the levels might be a process,
+// its containers and their ports. Below the lowest one that Below created, client networks and addresses become levels
+// automatically. It is safe for concurrent use.
 type Level struct {
-	lock   *sync.Mutex // guards all levels of a whole
+	lock   *sync.Mutex // guards the whole tree
 	parent *Level
-	// used is how many places there are here and below. most bounds it; 0 is no bound.
+	// used is the number of slots taken here and below. most is the limit, or 0 for none.
 	used, most int
-	// children are those that have places, and index is the level's own place among them.
+	// children is a heap of the children that hold slots, and index this level's position in its parent's.
 	children byUse
 	index    int
-	// named finds networks and addresses.
+	// named maps client networks and addresses to their child levels.
 	named map[netip.Prefix]*Level
 	name  netip.Prefix
-	// places are those of an address. The first is given up first.
+	// places holds an address's slots, in eviction order.
 	places list.List
 }
 
-// New returns a whole with so many places.
+// New returns the root of a tree with at most the given number of slots.
 func New(most int) *Level { return &Level{lock: new(sync.Mutex), most: most} }
 
-// Below returns a new part of the level. It has at most so many places at a time; with 0
-// only the levels above are bounded.
+// Below returns a new child level that may hold at most the given number of slots. With 0, only its ancestors' limits
+// apply.
 func (l *Level) Below(most int) *Level { return &Level{lock: l.lock, parent: l, most: most} }
 
-// Used returns how many places are taken, here and below.
+// Used returns the number of slots taken at this level and below.
 func (l *Level) Used() int {
 	l.lock.Lock()
 	defer l.lock.Unlock()
 	return l.used
 }
 
-// Order says which place of a client is given up first.
+// Order says which of a client's slots is evicted first.
 type Order int
 
 const (
-	// NewestFirst is for clients whose end is noticed, as connections do: what has lasted is
-	// worth more than what is new. A client that has as much as the others is refused more.
+	// NewestFirst suits clients whose end is known, such as TCP connections, where a long-lived one is worth more than
+	// a new one. A client that has as many slots as the others is refused more.
 	NewestFirst Order = iota
-	// SilentFirst is for clients that may or may not come again. Each is served: it takes
-	// the place of an equal, or of its own, that was used longest ago.
+	// SilentFirst suits clients that may never return, such as UDP flows. A new one is always admitted, and evicts the
+	// least recently used slot of an equally busy client, or its own.
 	SilentFirst
 )
 
-// Place is what a client has.
+// Place is a connection slot that a client holds.
 type Place struct {
 	client  *Level
-	element *list.Element // nil once the place has been given back
+	element *list.Element // nil once the slot is released
 	end     func()
 }
 
-// Enter takes a place for a client, which is known by its address; the zero address is that
-// of another client each time. If there is none free,
-// another client may be displaced: then Enter calls the function end that its place was
-// taken with, which must return once the displaced client is disconnected. The result is nil
-// if the client is refused.
+// Enter takes a slot for the client at an address; each zero address counts as a different client. If no slot is free,
+// Enter may evict another client's and call the end function that it was taken with, which must block until that client
+// is disconnected. Enter returns nil if the client is refused.
 func (l *Level) Enter(from netip.Addr, order Order, end func()) (p *Place, displaced bool) {
 	l.lock.Lock()
 	client := l.client(from)
@@ -94,7 +90,7 @@ func (l *Level) Enter(from netip.Addr, order Order, end func()) (p *Place, displ
 	return p, victim != nil
 }
 
-// Leave gives the place back. If that has happened already, it does nothing.
+// Leave releases the slot. Further calls do nothing.
 func (p *Place) Leave() {
 	p.client.lock.Lock()
 	defer p.client.lock.Unlock()
@@ -103,7 +99,7 @@ func (p *Place) Leave() {
 	}
 }
 
-// Use makes the place the last that its client gives up.
+// Use marks the slot as recently used, so that it is the last of its client's to be evicted.
 func (p *Place) Use() {
 	p.client.lock.Lock()
 	defer p.client.lock.Unlock()
@@ -112,17 +108,16 @@ func (p *Place) Use() {
 	}
 }
 
-// remove is Leave with the lock held.
+// remove releases the slot. The caller holds the lock.
 func (p *Place) remove() {
 	p.client.places.Remove(p.element)
 	p.element = nil
 	p.client.drop()
 }
 
-// networks are the lengths of the prefixes that clients are counted by, from the widest to
-// the address itself: the owner of a network can come from all its addresses. A site gets a
-// /48 of IPv6 at most as a rule (RFC 6177), and each of its links has a /64 (RFC 4291,
-// section 2.5.1). With IPv4 a /24 is the smallest that providers route.
+// networks returns the prefix lengths that clients are grouped by, from the widest to the address itself, since a
+// network's owner can use all its addresses. An IPv6 site usually gets at most a /48 (RFC 6177), and each of its links
+// a /64 (RFC 4291, section 2.5.1). In IPv4, a /24 is the smallest prefix that providers route.
 func networks(of netip.Addr) []int {
 	if of.Is4() {
 		return []int{24, 32}
@@ -130,11 +125,11 @@ func networks(of netip.Addr) []int {
 	return []int{48, 64, 128}
 }
 
-// client returns the level of an address, which has no places yet if it is new.
+// client returns the level for an address. A new one has no slots yet.
 func (l *Level) client(from netip.Addr) *Level {
 	from = from.Unmap().WithZone("")
 	for _, length := range networks(from) {
-		name, _ := from.Prefix(length) // the lengths fit
+		name, _ := from.Prefix(length) // the lengths are valid for the family
 		next := l.named[name]
 		if next == nil {
 			next = l.Below(0)
@@ -145,7 +140,7 @@ func (l *Level) client(from netip.Addr) *Level {
 	return l
 }
 
-// full returns the lowest level, from here up, that has no place left, or nil.
+// full returns the lowest level, from here up, that has no free slot, or nil.
 func (l *Level) full() *Level {
 	for ; l != nil; l = l.parent {
 		if l.most > 0 && l.used >= l.most {
@@ -155,9 +150,8 @@ func (l *Level) full() *Level {
 	return nil
 }
 
-// victim returns the place below l that gives way to another one of the client; nil if
-// there is none. With NewestFirst the other part must still have as much afterwards as
-// the client's own, so that two do not take places from each other in turn.
+// victim returns the slot below l to evict for the client, or nil if there is none. With NewestFirst, the victim's side
+// must keep at least as many slots as the client's, so that two do not evict each other in turn.
 func (l *Level) victim(client *Level, order Order) *Place {
 	ahead := 1
 	if order == SilentFirst {
@@ -179,8 +173,7 @@ func (l *Level) victim(client *Level, order Order) *Place {
 	return nil
 }
 
-// first returns the place that is given up first: one of the client that has most, in the
-// network that has most, and so on.
+// first returns the slot to evict first. At each level it descends into the child with the most slots.
 func (l *Level) first() *Place {
 	for len(l.children) > 0 {
 		l = l.children[0]
@@ -188,7 +181,7 @@ func (l *Level) first() *Place {
 	return l.places.Front().Value.(*Place)
 }
 
-// add counts one more place here and above.
+// add counts one more slot at this level and its ancestors.
 func (l *Level) add() {
 	for ; l != nil; l = l.parent {
 		l.used++
@@ -208,7 +201,7 @@ func (l *Level) add() {
 	}
 }
 
-// drop counts one place less here and above.
+// drop counts one slot less at this level and its ancestors.
 func (l *Level) drop() {
 	for ; l != nil; l = l.parent {
 		l.used--

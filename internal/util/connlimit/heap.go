@@ -1,6 +1,6 @@
 package connlimit
 
-// byUse is a heap of levels, for container/heap. The first has most places.
+// byUse is a container/heap of levels, with the one that holds the most slots first.
 type byUse []*Level
 
 // Len implements heap.Interface.

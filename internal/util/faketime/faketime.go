@@ -1,5 +1,5 @@
-// Package faketime runs tests on a clock that leaps to the next event, as the package
-// testing/synctest does, and works around a fault of Go's race detector there.
+// Package faketime runs tests on the virtual clock of testing/synctest, and works around a bug that Go's race detector
+// has there.
 package faketime
 
 import (
@@ -8,12 +8,11 @@ import (
 	"testing/synctest"
 )
 
-// Test runs f with a clock of its own: see [synctest.Test].
+// Test runs f with a virtual clock; see [synctest.Test].
 //
-// With the race detector, the program uses one processor from then on. All timers of such
-// a test share one state of the detector, which crashes the program when two threads use
-// it at once (https://go.dev/issue/78156). The detector still finds races between
-// goroutines: it goes by what orders them, not by whether they ran at the same time.
+// With the race detector, it sets GOMAXPROCS to 1 for the rest of the process. All timers of such a test share one
+// piece of detector state, and two threads that use it at once crash the program (https://go.dev/issue/78156). The
+// detector still finds races, since it goes by happens-before order and not by actual overlap.
 func Test(t *testing.T, f func(*testing.T)) {
 	t.Helper()
 	if RaceDetector {

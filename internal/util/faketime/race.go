@@ -2,5 +2,5 @@
 
 package faketime
 
-// RaceDetector says whether the program was built with the race detector.
+// RaceDetector is true if the program was built with the race detector.
 const RaceDetector = true

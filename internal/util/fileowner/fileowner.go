@@ -1,2 +1,2 @@
-// Package fileowner finds out the owner of a file.
+// Package fileowner reports the owner of a file.
 package fileowner

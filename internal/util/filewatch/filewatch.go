@@ -1,5 +1,5 @@
-// Package filewatch notifies its user when something else may be read at a path: the file
-// was written, replaced, removed or made, or a symbolic link on the way to it was changed.
+// Package filewatch reports when the file at a path may have changed: it was written, replaced, removed or created, or
+// a symbolic link on the way to it was changed.
 package filewatch
 
 import (
@@ -14,24 +14,21 @@ import (
 )
 
 const (
-	// burst is how long changes are collected: several often come together.
+	// burst is how long changes are collected before they are reported together.
 	burst = 100 * time.Millisecond
-	// Two changes cause no event: a file system mounted over the path, and what other hosts
-	// write on a network file system. So there is a notice after regular at the latest, and
-	// after blind if the system has no means left to watch with (inotify(7), limits).
+	// Mounting over the path, and other hosts' writes to a network file system, cause no event. So the watcher also
+	// notifies every regular, or every blind if it could not get an inotify watch (inotify(7), limits).
 	regular = 30 * time.Second
 	blind   = 2 * time.Second
 	// mostLinks is how many symbolic links Linux follows (path_resolution(7)).
 	mostLinks = 40
 )
 
-// Watch calls notify when it is watching, and then whenever something else may be read at
-// the path, which is absolute, until ctx is done. One call stands for changes that come
-// together, and there may be calls without any.
+// Watch calls notify once it is watching, and then whenever the file at the absolute path may have changed, until ctx
+// is done. A burst of changes is reported once, and there may be spurious calls.
 func Watch(ctx context.Context, path string, notify func()) {
 	for ctx.Err() == nil {
-		// The folders on the way to the file are watched before the file is read, so that
-		// no change is missed.
+		// Start watching before notify reads the file, so that no change is missed.
 		w := open(path)
 		notify()
 		w.wait(ctx)
@@ -41,7 +38,7 @@ func Watch(ctx context.Context, path string, notify func()) {
 
 // watcher waits for one change.
 type watcher struct {
-	events *fsnotify.Watcher // nil if there can be none
+	events *fsnotify.Watcher // nil if inotify is unavailable
 	paths  []string
 }
 
@@ -62,8 +59,8 @@ func open(path string) *watcher {
 	return w
 }
 
-// way returns the folders in which a name on the way to the file may come to mean something
-// else, and the file if it is there; and as paths those names and all of that.
+// way resolves path and returns what to watch: the directories that hold its symbolic links or its last element, and
+// the file itself if it exists. paths lists the names whose events matter.
 func way(path string) (watched, paths []string) {
 	at, rest := string(filepath.Separator), split(path)
 	for links := 0; len(rest) > 0 && links < mostLinks; {
@@ -79,7 +76,7 @@ func way(path string) (watched, paths []string) {
 			return watched, paths
 		}
 		if info.Mode()&os.ModeSymlink == 0 {
-			// A mount may show a file here that is in no folder of this system.
+			// Watch the file too: if it is bind-mounted here, this directory gets no events for it.
 			return append(watched, next), paths
 		}
 		target, err := os.Readlink(next)
@@ -98,7 +95,7 @@ func split(path string) []string {
 	return strings.FieldsFunc(path, func(r rune) bool { return r == filepath.Separator })
 }
 
-// wait returns a moment after a change, or when it is time for a notice anyway.
+// wait returns shortly after a change, or when the periodic notification is due.
 func (w *watcher) wait(ctx context.Context) {
 	if w.events == nil {
 		pause(ctx, blind)

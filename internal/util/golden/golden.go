@@ -1,4 +1,4 @@
-// Package golden compares what a test has made with what a file says.
+// Package golden compares a test's output with a golden file.
 package golden
 
 import (
@@ -9,8 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// Check fails the test if the text is not that of testdata/NAME.golden. With update it
-// writes the file first.
+// Check fails the test if got differs from testdata/NAME.golden. If update is set, it writes the file first.
 func Check(t testing.TB, update bool, name, got string) {
 	t.Helper()
 	path := filepath.Join("testdata", name+".golden")

@@ -4,16 +4,17 @@ package intervals
 
 import "time"
 
-// Intervals say how often a daemon does its periodic work.
+// Intervals holds the periods of a daemon's background work.
 type Intervals struct {
 	// Heartbeat is how often a host reports to the cluster store, unless its probes tell the others that it runs.
 	Heartbeat time.Duration
 	// Overdue is the age of the last heartbeat at which a host that answers no probes is pinged.
 	Overdue time.Duration
-	// Probe is how often hosts with backends are probed, and Misses how many probes in a row a host that is down has not answered.
+	// Probe is how often hosts with backends are probed. Misses is the number of consecutive unanswered probes after
+	// which a host is down.
 	Probe  time.Duration
 	Misses int
-	// Quorum is how often the store is read to see that it answers.
+	// Quorum is how often the store is read to check that it answers.
 	Quorum time.Duration
 	// Members is how often the store's member list is read, and MembersChanging how often during a change.
 	Members, MembersChanging time.Duration

@@ -1,4 +1,4 @@
-// Package journal remembers the last entries of a sequence for readers that come and go.
+// Package journal keeps the most recent entries of a sequence, for readers that connect and disconnect.
 package journal
 
 import (
@@ -7,27 +7,24 @@ import (
 	"sync"
 )
 
-// Log is a sequence of numbered entries, of which it remembers the last ones. Writers
-// never wait for readers.
+// Log is a ring buffer of numbered entries. Writers never wait for readers.
 type Log[E any] struct {
 	mu sync.Mutex
 	// ring holds the entry with number n at n modulo its length.
 	ring []E
-	// first is the number of the first entry there ever was or will be, and next that of
-	// the one to come.
+	// first is the number of the log's very first entry, and next that of the next one to be added.
 	first, next uint64
 	// grown is closed, and replaced, with each entry.
 	grown  chan struct{}
 	closed bool
 }
 
-// New returns a log that remembers size entries and numbers them from first on, which is
-// at least 1.
+// New returns a log that keeps size entries and numbers them from first, which must be at least 1.
 func New[E any](size int, first uint64) *Log[E] {
 	return &Log[E]{ring: make([]E, size), first: first, next: first, grown: make(chan struct{})}
 }
 
-// Add appends an entry, which build returns for its number; build must not use the log.
+// Add appends the entry that build returns for the next number. build must not use the log.
 func (l *Log[E]) Add(build func(number uint64) E) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -40,7 +37,7 @@ func (l *Log[E]) Add(build func(number uint64) E) {
 	l.grown = make(chan struct{})
 }
 
-// Close ends all readers, once they have read what is there.
+// Close ends all readers, after they have read the remaining entries.
 func (l *Log[E]) Close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -50,11 +47,10 @@ func (l *Log[E]) Close() {
 	}
 }
 
-// Read returns the entries behind the one numbered after, and goes on with what comes
-// until ctx is done or the log is closed. A number that is yet to come means the next
-// entry. Where entries are missing, because they are forgotten or the number is another
-// log's, it yields the result of missed for the number before the next entry; with zero
-// nothing counts as missing.
+// Read yields the entries after the one numbered after, and then new ones, until ctx is done or the log is closed. If
+// after is in the future, it starts with the next entry. Where entries are missing, because they were overwritten or
+// the number is another log's, it yields missed(n), where n precedes the next entry. If after is zero, it starts with
+// the oldest entry and reports no gap.
 func (l *Log[E]) Read(ctx context.Context, after uint64, missed func(last uint64) E) iter.Seq[E] {
 	return func(yield func(E) bool) {
 		next := l.start(after)
@@ -84,7 +80,7 @@ func (l *Log[E]) Read(ctx context.Context, after uint64, missed func(last uint64
 	}
 }
 
-// start returns the number of the entry to begin with; zero is the oldest one.
+// start returns the number of the first entry to read. Zero means the oldest.
 func (l *Log[E]) start(after uint64) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -97,8 +93,8 @@ func (l *Log[E]) start(after uint64) uint64 {
 	return after + 1
 }
 
-// from returns what there is from number on, with the number of the first of it, and what
-// to wait for if that is nothing: nil if nothing more comes.
+// from returns the stored entries from number on, and the number of the first. grown is the channel to wait on if there
+// are none, or nil if the log is closed.
 func (l *Log[E]) from(number uint64) (batch []E, first uint64, grown <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

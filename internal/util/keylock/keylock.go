@@ -1,5 +1,4 @@
-// Package keylock has locks for what requests are about, by name: what a client calls one request may be several
-// operations.
+// Package keylock provides locks by name, for requests that span several operations on one object.
 package keylock
 
 import (
@@ -10,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Locks are one for each key that is in use. The zero value is ready.
+// Locks is a set of locks, one per key in use. The zero value is ready to use.
 type Locks struct {
 	mu   sync.Mutex // guards held, and the counts in it
 	held map[string]*lock
@@ -21,7 +20,7 @@ type lock struct {
 	users int // holding or waiting
 }
 
-// Acquire waits until nobody else has the key.
+// Acquire locks the key, and returns the function that unlocks it. It fails with Timeout if ctx is done first.
 func (l *Locks) Acquire(ctx context.Context, key string) (release func(), err error) {
 	l.mu.Lock()
 	if l.held == nil {

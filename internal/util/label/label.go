@@ -1,5 +1,5 @@
-// Package label decodes maps of options strictly: what is not known is refused, with
-// what it may be meant to be. In a Docker Engine it is ignored, as users expect there.
+// Package label decodes option maps strictly: an unknown option is rejected, with a suggestion. Inside Docker Engine it
+// is ignored instead, as users expect there.
 package label
 
 import (
@@ -14,16 +14,15 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// Decoder reads one map of options. Its methods record the first error; later ones
-// then return zero values, so that a caller asks for all and looks at Err once.
+// Decoder reads one map of options. It records the first error, after which its methods return zero values, so a caller
+// can read all options and check Err once.
 type Decoder struct {
 	values map[string]string
 	err    error
 }
 
-// NewDecoder takes options, and for each option that is known its spellings, of
-// which the first is the one that the methods are asked with. Spellings without a
-// dot, the field names of old Go callers, match in any case.
+// NewDecoder returns a Decoder for options. Each element of known lists one option's spellings, of which the first is
+// the name to pass to the methods. Spellings without a dot, the field names of legacy Go callers, are case-insensitive.
 func NewDecoder(options map[string]string, known ...[]string) *Decoder {
 	d := &Decoder{values: make(map[string]string)}
 	for _, given := range slices.Sorted(maps.Keys(options)) {
@@ -79,7 +78,7 @@ func (d *Decoder) String(name string) string {
 	return d.values[name]
 }
 
-// Bool returns the option, or otherwise if it was not given.
+// Bool returns the option's value, or the default otherwise if it was not given.
 func (d *Decoder) Bool(name string, otherwise bool) bool {
 	if !d.Has(name) {
 		return otherwise
@@ -92,8 +91,7 @@ func (d *Decoder) Bool(name string, otherwise bool) bool {
 	return value
 }
 
-// Int returns the option, which must be within the bounds, or otherwise if it was
-// not given.
+// Int returns the option's value, which must be from lowest to highest, or the default otherwise if it was not given.
 func (d *Decoder) Int(name string, lowest, highest, otherwise int) int {
 	if !d.Has(name) {
 		return otherwise
@@ -130,7 +128,7 @@ func (d *Decoder) Prefix(name string) netip.Prefix {
 	return prefix
 }
 
-// Refuse records that the option's value cannot be taken, and what can.
+// Refuse records an error that the option's value is invalid. want describes the valid values.
 func (d *Decoder) Refuse(name, want string) { d.bad(name, want) }
 
 func (d *Decoder) bad(name, want string) {

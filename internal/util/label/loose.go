@@ -10,14 +10,12 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// This file reads options as callers of 2017 and container engines give them: maps with values of
-// any type.
+// This file reads options as legacy callers and Docker pass them: maps with values of any type.
 
-// generic is the key under which a map of options has another one, with those of the driver.
+// generic is the key under which an option map nests the driver's own options.
 const generic = "com.docker.network.generic"
 
-// Flatten returns options by name, whether they stand in the map itself or in that of the driver. Any map
-// with string keys will do, and nil is an empty one.
+// Flatten merges an option map with the driver options nested in it. given may be any map with string keys, or nil.
 func Flatten(given any) (map[string]any, error) {
 	all, err := anyMap(given)
 	if err != nil {
@@ -37,7 +35,7 @@ func Flatten(given any) (map[string]any, error) {
 	return all, nil
 }
 
-// Texts is Flatten for options that all have a plain text form.
+// Texts is like Flatten, but converts each value to text.
 func Texts(given any) (map[string]string, error) {
 	all, err := Flatten(given)
 	if err != nil {

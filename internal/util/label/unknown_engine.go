@@ -2,5 +2,6 @@
 
 package label
 
-// tolerant drops options that are not known. Users of Docker give networks options of their own, which drivers there ignore.
+// tolerant makes a Decoder ignore unknown options. Docker users give networks their own options, which Docker's drivers
+// ignore.
 const tolerant = true

@@ -2,5 +2,5 @@
 
 package label
 
-// tolerant drops options that are not known, in place of refusing them.
+// tolerant is false outside Docker Engine, so a Decoder rejects unknown options.
 const tolerant = false

@@ -1,4 +1,4 @@
-// Package opstats counts operations, how long they take and how they end.
+// Package opstats counts operations, their durations and their failures.
 package opstats
 
 import (
@@ -14,20 +14,20 @@ type Recorder[K comparable] struct {
 	names map[string]*Count[K]
 }
 
-// Count is what is known of the operations of one name.
+// Count holds the statistics of the operations with one name.
 type Count[K comparable] struct {
 	Name string
-	// Failures are by the kind of error, as the caller defines it.
+	// Failures counts the failed operations by error kind, as the caller defines it.
 	Failures map[K]uint64
-	// Buckets counts durations of at most the bound with the same index; the last bucket
-	// has those above all bounds.
+	// Buckets counts the durations up to the bound with the same index. The last bucket counts durations above all
+	// bounds.
 	Buckets []uint64
 	Count   uint64
 	Sum     time.Duration
 }
 
-// Bounds returns the upper bounds of the buckets. An attach takes some milliseconds, what
-// waits for others or for a plugin seconds.
+// Bounds returns the upper bounds of the buckets. They range from an attach, which takes milliseconds, to operations
+// that wait seconds for other hosts or a plugin.
 func Bounds() []time.Duration {
 	const ms = time.Millisecond
 	return []time.Duration{
@@ -36,7 +36,7 @@ func Bounds() []time.Duration {
 	}
 }
 
-// Add counts an operation; failed says that it ended with an error of the kind.
+// Add counts an operation. If failed is set, it also counts a failure of the given kind.
 func (t *Recorder[K]) Add(name string, took time.Duration, failed bool, kind K) {
 	bounds := Bounds()
 	bucket, _ := slices.BinarySearch(bounds, took)

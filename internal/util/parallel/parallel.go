@@ -1,4 +1,4 @@
-// Package parallel does many small things on all processors.
+// Package parallel runs many small tasks on all CPUs.
 package parallel
 
 import (
@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// Each calls do with each number from 0 to n-1, on as many goroutines as there are processors to run
-// them, and returns when all calls have. Other goroutines need not wait for longer than one call takes.
+// Each calls do for each number from 0 to n-1, on up to GOMAXPROCS goroutines, and waits for all calls. It yields after
+// each, so other goroutines wait at most as long as one call takes.
 func Each(n int, do func(i int)) {
 	var next atomic.Int64
 	var group sync.WaitGroup

@@ -1,4 +1,4 @@
-// Package spelling finds what a mistyped name may have been meant to be.
+// Package spelling suggests corrections for mistyped names.
 package spelling
 
 import (
@@ -7,22 +7,20 @@ import (
 	"strings"
 )
 
-// Limits of what is shown.
+// Limits on how many suggestions and available names are shown.
 const (
 	mostNear  = 3
 	mostThere = 10
 )
 
-// mostSlips is how many slips there may be in a name, however long it is; a short one may
-// have one for every three bytes.
+// mostSlips is the maximum edit distance of a suggestion. A short name is allowed one edit per three bytes.
 const mostSlips = 3
 
-// shortestPart is how many bytes a name must have to be looked for within others.
+// shortestPart is the minimum length in bytes for a name to be matched as a substring.
 const shortestPart = 3
 
-// Near returns the known names that are nearest to the given one, 3 at most. Upper and lower
-// case are the same. Of a known name with dots, such as bridge.name, the end may stand for
-// the whole. Names that are not alike are never returned.
+// Near returns up to 3 known names that are closest to the given one, ignoring case. A dotted name, such as
+// bridge.name, also matches by its last parts. Dissimilar names are never returned.
 func Near(given string, known []string) []string {
 	var names []string
 	least := 0
@@ -42,7 +40,7 @@ func Near(given string, known []string) []string {
 	return names
 }
 
-// distance returns how far apart two names are, and whether one may be meant by the other.
+// distance returns the distance between two names, and whether it is small enough for a suggestion.
 func distance(given, known string) (int, bool) {
 	if given == "" {
 		return 0, false
@@ -60,7 +58,7 @@ func distance(given, known string) (int, bool) {
 	if best <= most {
 		return best, true
 	}
-	// A part of the name is farther away than a slip, and one with a slip at its end still more.
+	// A substring ranks below any typo, and a prefix with a wrong last byte lower still.
 	if len(given) >= shortestPart && strings.Contains(known, given) {
 		return most + 1, true
 	}
@@ -91,9 +89,8 @@ func edits(a, b string) int {
 	return last[len(b)]
 }
 
-// Advice says, for an error about a name that is not known, what may be meant and what there
-// is: `did you mean "web"? available: db, web`. Without known names it says that there are
-// none.
+// Advice returns the text to add to an error about an unknown name: `did you mean "web"? available: db, web`. If known
+// is empty, it says that none are available.
 func Advice(given string, known []string) string {
 	if len(known) == 0 {
 		return "none available"
@@ -112,8 +109,7 @@ func Advice(given string, known []string) string {
 	return there
 }
 
-// Hint is Advice that leaves out what there is if something near is known: for names of
-// which there are many.
+// Hint is like Advice, but omits the available names if it has a suggestion. It suits long lists of names.
 func Hint(given string, known []string) string {
 	if near := Near(given, known); len(near) > 0 {
 		return Meant(near)
@@ -121,7 +117,7 @@ func Hint(given string, known []string) string {
 	return Advice(given, known)
 }
 
-// Meant asks for one of the names: `did you mean "dns" or "ps"?`.
+// Meant formats suggestions as a question: `did you mean "dns" or "ps"?`.
 func Meant(near []string) string {
 	quoted := make([]string, len(near))
 	for i, name := range near {

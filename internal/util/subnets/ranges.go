@@ -2,7 +2,7 @@ package subnets
 
 import "net/netip"
 
-// Bounds reads the ends of a range; what is left out is that of the subnet.
+// Bounds parses the first and last address of a range. An empty one defaults to that end of the pool.
 func Bounds(pool netip.Prefix, start, end string) (first, last netip.Addr, err error) {
 	first, last = pool.Addr(), Last(pool)
 	if start != "" {
@@ -26,9 +26,8 @@ func Last(p netip.Prefix) netip.Addr {
 	return last
 }
 
-// Covering returns the prefix that has the same addresses for containers as the range:
-// its ends may be left out, as they are the network's and the broadcast address, and the
-// one behind the first, as it is usually the gateway's.
+// Covering returns the prefix that provides the same container addresses as the range. For the whole pool, the range
+// may omit the network and broadcast addresses, and the first usable one, which is usually the gateway.
 func Covering(first, last netip.Addr, pool netip.Prefix) (netip.Prefix, bool) {
 	for bits := pool.Bits(); bits <= pool.Addr().BitLen(); bits++ {
 		p := netip.PrefixFrom(first, bits).Masked()
@@ -43,7 +42,7 @@ func Covering(first, last netip.Addr, pool netip.Prefix) (netip.Prefix, bool) {
 	return netip.Prefix{}, false
 }
 
-// Inside returns the largest prefix whose addresses are all in the range, the first of several.
+// Inside returns the largest prefix that lies entirely within the range, or the first if there are several.
 func Inside(first, last netip.Addr) netip.Prefix {
 	for bits := 0; bits < first.BitLen(); bits++ {
 		p := netip.PrefixFrom(first, bits).Masked()

@@ -1,5 +1,5 @@
-// Package subnets finds out whether a network can have a subnet: not if it holds addresses that
-// no host can have, and not if the host reaches it by another link.
+// Package subnets checks whether a network can use a subnet. It cannot if the subnet contains special-purpose
+// addresses, or if the host reaches it through another link.
 package subnets
 
 import (
@@ -11,13 +11,11 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// special is a range of addresses that have another purpose than to number hosts.
+// special is a special-purpose address range, and its description.
 type special struct{ prefix, what string }
 
-// unusable are those of the ranges in the special-purpose registries of IANA (RFC 6890) and
-// in its multicast registries that no network can be numbered from. Ranges for private use,
-// shared address space, documentation and benchmarks are ordinary addresses to the kernel,
-// and are not listed.
+// unusable returns the ranges from IANA's special-purpose (RFC 6890) and multicast registries that no network can use.
+// Private, shared, documentation and benchmark ranges are ordinary addresses to the kernel, and are not listed.
 func unusable() []special {
 	return []special{
 		{"0.0.0.0/8", `"this network" (RFC 791 section 3.2)`},
@@ -32,9 +30,8 @@ func unusable() []special {
 	}
 }
 
-// Check refuses, as Invalid, a subnet that holds addresses which no host can have. The error
-// does not name the subnet. The zero Prefix is none, and one of length 0 stands for networks
-// without addresses of their own: both pass.
+// Check returns an Invalid error, which does not name the subnet, if the subnet contains addresses that no host can
+// have. It accepts the zero Prefix, and a /0 prefix, which stands for a network without its own addresses.
 func Check(pool netip.Prefix) error {
 	if !pool.IsValid() || pool.Bits() == 0 {
 		return nil
@@ -47,14 +44,14 @@ func Check(pool netip.Prefix) error {
 	return nil
 }
 
-// Taken looks for a network that overlaps the subnet among those that the host reaches. Networks
-// directly on the link called own do not count: that is the bridge which is to have the subnet.
+// Taken returns a route in reached that overlaps the subnet. It ignores on-link routes of the link named own, which is
+// the bridge that is to get the subnet.
 func Taken(pool netip.Prefix, own string, reached []netstate.Route) (by netstate.Route, taken bool) {
 	for _, r := range reached {
 		if !r.Destination.Overlaps(pool) || r.Link == own && !r.Gateway.IsValid() {
 			continue
 		}
-		// A route over several links does not name them: another one that does is of more use.
+		// Prefer a route that names its link, which a multipath route does not.
 		if !taken || by.Link == "" {
 			by, taken = r, true
 		}

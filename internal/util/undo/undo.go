@@ -1,4 +1,4 @@
-// Package undo keeps the steps that undo an operation.
+// Package undo records the steps that roll back an operation.
 package undo
 
 import (
@@ -7,8 +7,8 @@ import (
 	"fmt"
 )
 
-// Stack holds what to undo, the latest first. The zero Stack is empty and ready.
-// It belongs to one goroutine.
+// Stack holds rollback steps, which run in reverse order. The zero Stack is empty and ready to use. It is not safe for
+// concurrent use.
 type Stack struct {
 	steps []step
 }
@@ -23,10 +23,8 @@ func (s *Stack) Push(what string, run func(context.Context) error) {
 	s.steps = append(s.steps, step{what, run})
 }
 
-// OnError runs all steps, the latest first, if *err is not nil, and adds what went
-// wrong in them to *err. Deferred, it takes back an operation that returns an
-// error. The steps run although ctx may be done: half an operation is worse than
-// a late answer.
+// OnError runs all steps, latest first, if *err is not nil, and joins their errors to *err. Defer it to roll back an
+// operation that fails. The steps run even if ctx is done, since half an operation is worse than a late answer.
 func (s *Stack) OnError(ctx context.Context, err *error) {
 	if *err == nil {
 		return
