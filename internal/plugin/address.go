@@ -20,11 +20,11 @@ type address struct {
 	network string
 	// at is the path of a socket, or a host with a port.
 	at string
-	// tls is nil for a connection in the clear.
+	// tls is nil for an unencrypted connection.
 	tls *tls.Config
 }
 
-// host is what requests are addressed to. A socket has no name: that is Docker's.
+// host returns the Host header for requests. For a Unix socket it is the placeholder that Docker uses.
 func (a address) host() string {
 	if a.network == "unix" {
 		return "plugin.moby.localhost"
@@ -32,7 +32,7 @@ func (a address) host() string {
 	return a.at
 }
 
-// address reads the source.
+// address returns the plugin's address from its socket, .spec or .json file.
 func (s source) address() (address, error) {
 	switch s.kind {
 	case fromSocket:
@@ -60,7 +60,7 @@ func invalid(format string, values ...any) error {
 	return cnm.E("", cnm.Invalid, fmt.Errorf(format, values...))
 }
 
-// parseAddress reads unix:///path, tcp://host:port, and http or https in place of tcp.
+// parseAddress parses unix:///path, or host:port with the scheme tcp, http or https.
 func parseAddress(text string) (address, error) {
 	const want = "want unix:///path or tcp://host:port"
 	u, err := url.Parse(text)
@@ -88,7 +88,7 @@ func parseAddress(text string) (address, error) {
 	return address{}, invalid("address %.100q: %s", text, want)
 }
 
-// longestPath is what fits into sockaddr_un with the zero behind it, in bytes (unix(7)).
+// longestPath is the maximum length of a socket path in bytes: sockaddr_un's field minus the NUL (unix(7)).
 const longestPath = 107
 
 func checkLength(path string) error {
@@ -98,19 +98,17 @@ func checkLength(path string) error {
 	return nil
 }
 
-// jsonFile is what NAME.json holds.
+// jsonFile is the format of a plugin's NAME.json file.
 type jsonFile struct {
-	// Name is for people; the name of the file counts.
+	// Name is only informative. The file's name identifies the plugin.
 	Name      string
 	Addr      string
 	TLSConfig *struct {
-		// InsecureSkipVerify takes any certificate. It must be set explicitly.
+		// InsecureSkipVerify accepts any certificate. It must be set explicitly.
 		InsecureSkipVerify bool
-		// CAFile, in PEM, holds the authorities that may have signed the plugin's
-		// certificate; empty means those that this system trusts.
+		// CAFile is a PEM file with the CAs for the plugin's certificate. Empty means the system's roots.
 		CAFile string
-		// CertFile and KeyFile, in PEM, are our certificate for the plugin; empty means
-		// none.
+		// CertFile and KeyFile are PEM files with our client certificate. Empty means none.
 		CertFile, KeyFile string
 	}
 }
@@ -180,9 +178,9 @@ func identity(certPath, keyPath string) ([]tls.Certificate, error) {
 	return []tls.Certificate{pair}, nil
 }
 
-// isCertificate reports whether TLS failed because one side refused the other's
-// certificate: trying again cannot help. The plugin may refuse our certificate after the
-// request was sent (RFC 8446 section 4.4), and has not read the request then.
+// isCertificate reports whether TLS failed because one side rejected the other's certificate, so that a retry cannot
+// help. The plugin may reject ours after the request was sent (RFC 8446 section 4.4), but has not read the request
+// then.
 func isCertificate(err error) bool {
 	var verification *tls.CertificateVerificationError
 	var record tls.RecordHeaderError

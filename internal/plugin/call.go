@@ -16,34 +16,34 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// activateMethod starts the conversation with a plugin.
+// activateMethod is the first method called on a plugin.
 const activateMethod = "Plugin.Activate"
 
-// mediaType is that of version 1.2 of the protocol. What the plugin says about its
-// answers is not looked at: several values are in use.
+// mediaType is the media type of version 1.2 of the protocol. The type of replies is not checked, since plugins use
+// several.
 const mediaType = "application/vnd.docker.plugins.v1.2+json"
 
-// Plugin is a plugin that was found. It is safe for concurrent use, and stays good when
-// the program behind it restarts. Registry.Get makes one.
+// Plugin is a handle to a plugin. It is safe for concurrent use, and stays valid when the plugin's process restarts.
+// Registry.Get returns one.
 type Plugin struct {
 	registry    *Registry
 	name        string
 	activations atomic.Uint64
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	current *session   // nil if there is none
-	// client, if it is not nil, is what another program talks to the plugin with.
+	// client, if not nil, is the embedding program's client for the plugin, from Options.Find.
 	client Client
 }
 
 // Name returns the name that the plugin was found by.
 func (p *Plugin) Name() string { return p.name }
 
-// Activations counts how often the plugin was activated. It changes when the plugin has
-// restarted, and what was asked of it before may not hold any more.
+// Activations returns how often the plugin has been activated. It changes when the plugin restarts, after which cached
+// replies may be stale.
 func (p *Plugin) Activations() uint64 { return p.activations.Load() }
 
-// forget drops a session if it is the current one; nil stands for that.
+// forget drops s if it is the current session. If s is nil, it drops and retires whichever is current.
 func (p *Plugin) forget(s *session) {
 	p.mu.Lock()
 	current := p.current
@@ -56,28 +56,25 @@ func (p *Plugin) forget(s *session) {
 	}
 }
 
-// has reports whether it is the current session.
+// has reports whether s is the current session.
 func (p *Plugin) has(s *session) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.current == s
 }
 
-// Call asks the plugin for one method, such as NetworkDriver.Join. The request is sent
-// as JSON, nil as no body. The reply, a pointer or nil, is filled from the answer, whose
-// fields may all be absent.
+// Call calls a plugin method, such as NetworkDriver.Join. request is sent as JSON, or as no body if it is nil. The
+// response is decoded into reply, which is a pointer or nil; all its fields are optional.
 //
-// A plugin that cannot be connected to is tried again, for as long as the options allow,
-// and is then Unavailable. What was sent is never sent again: if the connection breaks
-// before the answer (Unavailable), if the answer does not come in time (Timeout) or makes
-// no sense (Internal), MayHaveHappened is true of the error. What the plugin answers as
-// an error is an *Error. A method that it does not have is NotImplemented.
+// Failed connections are retried for as long as the options allow, and then return Unavailable. A request that was sent
+// is never sent again. If the connection breaks before the response (Unavailable), or the response is late (Timeout) or
+// invalid (Internal), MayHaveHappened is true for the error. An error that the plugin reports is an *Error, and a
+// missing method is NotImplemented.
 func (p *Plugin) Call(ctx context.Context, method string, request, reply any) error {
 	return inHaste(ctx).reached(ctx, p.name, func(ctx context.Context) error { return p.call(ctx, method, request, reply, false) })
 }
 
-// Repeat is Call for methods that do no harm when they are done twice: it asks again if
-// the plugin restarts before it has answered.
+// Repeat is like Call, for idempotent methods. It retries if the plugin restarts before it has answered.
 func (p *Plugin) Repeat(ctx context.Context, method string, request, reply any) error {
 	return inHaste(ctx).reached(ctx, p.name, func(ctx context.Context) error { return p.call(ctx, method, request, reply, true) })
 }
@@ -158,7 +155,7 @@ func (s *session) url(method string) string {
 	return scheme + "://" + s.address.host() + "/" + method
 }
 
-// failure returns the error of an exchange that has no answer.
+// failure classifies the error of an exchange that got no response.
 func (s *session) failure(ctx, timed context.Context, err error) error {
 	var early unsent
 	sent := !errors.As(err, &early)
@@ -185,7 +182,7 @@ func (s *session) failure(ctx, timed context.Context, err error) error {
 	return unsent{err}
 }
 
-// isKnown reports whether an error has a kind of its own already.
+// isKnown reports whether an error already has a kind.
 func isKnown(err error) bool {
 	var known *cnm.Error
 	return errors.As(err, &known)
@@ -200,14 +197,14 @@ func ended(ctx context.Context) error {
 	return cnm.E("", cnm.Timeout, cause)
 }
 
-// The waiting between two attempts: it doubles.
+// Bounds of the exponential backoff between attempts.
 const (
 	firstWait   = 50 * time.Millisecond
 	longestWait = 4 * time.Second
 )
 
-// retry runs attempt until it succeeds, fails for good, or the time is over. With missing
-// it also waits for a plugin without a file, with repeat for one that broke off.
+// retry runs attempt until it succeeds, fails permanently or times out. With missing it also waits for a plugin that
+// has no file yet, and with repeat it retries after a broken connection.
 func (p *Plugin) retry(ctx context.Context, missing, repeat bool, attempt func() error) error {
 	limit := p.registry.options.RetryFor
 	until := time.Now().Add(limit)
@@ -220,7 +217,7 @@ func (p *Plugin) retry(ctx context.Context, missing, repeat bool, attempt func()
 		if !again || limit == 0 {
 			return err
 		}
-		if left <= 0 && !errors.As(err, &early) { // it may have happened
+		if left <= 0 && !errors.As(err, &early) { // the request was sent, so it may have taken effect
 			return cnm.E("", cnm.Unavailable, fmt.Errorf("keeps dropping the connection for %s: %w", limit, err))
 		}
 		if left <= 0 {

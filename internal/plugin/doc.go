@@ -1,13 +1,10 @@
-// Package plugin finds and calls plugins that speak Docker's plugin protocol: programs
-// that serve methods such as NetworkDriver.Join by HTTP, with JSON in both directions,
-// mostly on a socket of this host. It knows the protocol and nothing of networks; what
-// the methods mean is known in drivers/remote and ipams/remote.
+// Package plugin finds and calls plugins that speak Docker's plugin protocol: programs that serve methods such as
+// NetworkDriver.Join as JSON over HTTP, usually on a local socket. It knows only the protocol; drivers/remote and
+// ipams/remote know what the methods mean.
 //
-// A [Registry] finds plugins by name, in folders. A [Plugin] is a handle that outlives
-// restarts of the program behind it: it is activated when it is first called, and again
-// when another process has taken its place.
+// A [Registry] finds plugins by name in directories. A [Plugin] is a handle that outlives restarts of the plugin's
+// process: it is activated on first use, and again after each restart.
 //
-// Plugins are not trusted with more than they are asked for. A socket, and a file that
-// names one, is used only if no user but root and our own could have put it there. Each
-// answer is bounded in size and in time.
+// Plugins get no more trust than needed. A socket, or a file that names one, is used only if no user but root and our
+// own could have put it there. Each reply is limited in size and time.
 package plugin

@@ -12,18 +12,18 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Bounds of what is read from folders.
+// Limits on what is read from the plugin directories.
 const (
-	// longestName keeps the path of a socket below the 108 bytes of sockaddr_un (unix(7))
-	// in the usual folders; a name that is used twice has half of that.
+	// longestName keeps a socket's path below the 108 bytes of sockaddr_un (unix(7)) in the usual directories. A name
+	// that appears twice, as in NAME/NAME.sock, can be half as long.
 	longestName = 64
-	// longestFile is far more than a .spec or .json file has to say, in bytes.
+	// longestFile is the maximum size in bytes of a .spec or .json file, far more than one needs.
 	longestFile = 64 << 10
-	// mostEntries of a folder are listed.
+	// mostEntries is how many entries of a directory are listed.
 	mostEntries = 4096
 )
 
-// checkName refuses what could be anything but the name of a file in the folders.
+// checkName rejects a plugin name that is not a plain file name.
 func checkName(name string) error {
 	if ValidName(name) {
 		return nil
@@ -46,13 +46,13 @@ func ValidName(name string) bool {
 	return true
 }
 
-// Where a plugin's address comes from.
+// sourceKind is the kind of file that a plugin's address comes from.
 type sourceKind int
 
 const (
 	fromSocket sourceKind = iota // the file is the socket
-	fromSpec                     // the file has the address as its one line
-	fromJSON                     // the file has the address, and how to encrypt
+	fromSpec                     // the file's only line is the address
+	fromJSON                     // the file has the address and TLS settings
 )
 
 // source is the file that a plugin was found by.
@@ -62,13 +62,13 @@ type source struct {
 	info fs.FileInfo
 }
 
-// same reports whether it is the same file with the same content. Times are compared,
-// as the number of a deleted file is given to the next one.
+// same reports whether both are the same, unmodified file. It compares times too, because a deleted file's inode number
+// is reused.
 func (s source) same(other source) bool { return s.path == other.path && sameFile(s.info, other.info) }
 
 func sameFile(a, b fs.FileInfo) bool { return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) }
 
-// locate finds the file for a name: sockets first, as Docker does. NotFound is for none.
+// locate finds a plugin's file, trying sockets first as Docker does. It returns NotFound if there is none.
 func (r *Registry) locate(name string) (source, error) {
 	var looked []string
 	var candidates []source
@@ -96,7 +96,7 @@ func (r *Registry) locate(name string) (source, error) {
 	return source{}, cnm.E("", cnm.NotFound, fmt.Errorf("found none of %s; start the plugin, or choose another driver", strings.Join(looked, ", ")))
 }
 
-// isNotFolder is for NAME/NAME.sock where NAME is a file.
+// isNotFolder reports whether err is ENOTDIR, as for NAME/NAME.sock where NAME is a file.
 func isNotFolder(err error) bool {
 	var path *fs.PathError
 	return errors.As(err, &path) && notFolder(path.Err)
@@ -123,7 +123,7 @@ func readTrusted(path string) ([]byte, error) {
 	return content, nil
 }
 
-// entries lists a folder, which need not exist.
+// entries lists a directory, which need not exist.
 func entries(folder string) ([]fs.DirEntry, error) {
 	f, err := os.Open(folder)
 	if errors.Is(err, fs.ErrNotExist) {

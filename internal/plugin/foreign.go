@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Client talks to a plugin that another program has found and looks after.
+// Client calls a plugin that the embedding program, such as Docker Engine, finds and manages.
 type Client interface {
 	// Call sends args as JSON to a method, such as NetworkDriver.Join, and reads the answer
 	// into ret.
@@ -81,8 +81,8 @@ func (r *Registry) lookUp(name, implements string) (Client, error) {
 	return nil, unsent{errClosed()}
 }
 
-// callForeign asks once, and waits no longer than the options allow: such a client has
-// retries of its own.
+// callForeign makes one call through the embedding program's client, limited by CallTimeout. That client does its own
+// retries.
 func (p *Plugin) callForeign(ctx context.Context, client Client, method string, request, reply any) error {
 	var answer json.RawMessage
 	err := p.registry.outside(ctx, func() error { return client.Call(method, request, &answer) })
@@ -92,7 +92,7 @@ func (p *Plugin) callForeign(ctx context.Context, client Client, method string, 
 	return decode(http.StatusOK, answer, reply)
 }
 
-// interrupted is the error for a call into another program's code that did not end in time.
+// interrupted is the error for a call into the embedding program that did not return in time.
 type interrupted struct{ error }
 
 func (i interrupted) Unwrap() error { return i.error }
@@ -101,9 +101,9 @@ func isInterrupted(err error) bool {
 	return errors.As(err, new(interrupted)) || errors.As(err, new(unsent))
 }
 
-// outside calls another program's code, which takes no context, and waits as long as the
-// options allow. Its own error comes back as it is, ours is interrupted, or unsent if do was
-// never run. Variables that do sets may be read only if it was not interrupted.
+// outside runs do, the embedding program's code that takes no context, and waits for at most CallTimeout. It returns
+// do's error unchanged, interrupted if it stopped waiting, or unsent if do never ran. Variables that do sets may be
+// read only if it was not interrupted.
 func (r *Registry) outside(ctx context.Context, do func() error) error {
 	ctx, done, err := r.begin(ctx)
 	if err != nil {
@@ -137,12 +137,11 @@ func (r *Registry) outside(ctx context.Context, do func() error) error {
 	return interrupted{cnm.E("", cnm.Timeout, fmt.Errorf("no answer within %s", r.options.CallTimeout))}
 }
 
-// notFoundText is what web servers written in Go answer for a path that they do not have
-// (http.NotFound): a client without typed errors returns this text.
+// notFoundText is the body of Go's http.NotFound, which a client without typed errors returns as its error text.
 const notFoundText = "404 page not found"
 
-// foreignError returns the meaning of an error of a client that is not ours. It may be the
-// plugin's answer, or about the connection: then the plugin has not refused anything.
+// foreignError classifies an error from the embedding program's client. It may be the plugin's own error, or a
+// connection error, in which case the plugin has not refused anything.
 func foreignError(err error) error {
 	var opening *net.OpError
 	var transport net.Error

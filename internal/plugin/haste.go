@@ -10,10 +10,11 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// hasteTime is how long somebody in haste waits for a plugin that another program finds, and which may be waiting for it.
+// hasteTime is the timeout for calls under Haste. It covers a plugin that the embedding program finds, and that may
+// itself be waiting for that program.
 const hasteTime = time.Second
 
-// haste notes the plugins that could not be reached.
+// haste records the plugins that could not be reached.
 type haste struct {
 	mu   sync.Mutex
 	away map[string]error
@@ -21,19 +22,20 @@ type haste struct {
 
 type hasteKey struct{}
 
-// Haste returns a context for calls that can be made later as well: they do not wait for plugins to come up, and one that could not
-// be reached is not tried again. So a program starts that has something to say to plugins which are gone for good.
+// Haste returns a context for calls that can be repeated later. They do not wait for plugins to start, and an
+// unreachable plugin is not tried again. This lets a program start even if it has messages for plugins that are gone
+// for good.
 func Haste(ctx context.Context) context.Context {
 	return context.WithValue(ctx, hasteKey{}, &haste{away: make(map[string]error)})
 }
 
-// inHaste returns nil if there is none.
+// inHaste returns the state that Haste added to ctx, or nil.
 func inHaste(ctx context.Context) *haste {
 	h, _ := ctx.Value(hasteKey{}).(*haste)
 	return h
 }
 
-// reached runs do unless the plugin could not be reached before.
+// reached runs do, unless the plugin was already found unreachable.
 func (h *haste) reached(ctx context.Context, name string, do func(context.Context) error) error {
 	if h == nil {
 		return do(ctx)

@@ -17,25 +17,24 @@ import (
 const (
 	// DefaultCallTimeout is how long a plugin may take for one answer.
 	DefaultCallTimeout = 30 * time.Second
-	// DefaultRetryFor is how long a plugin may take to come up, as with Docker.
+	// DefaultRetryFor is how long a plugin may take to start, the same as in Docker.
 	DefaultRetryFor = 30 * time.Second
 )
 
-// Options say where plugins are, and how long to wait for them. The zero Options are
-// Docker's folders and the defaults above.
+// Options says where plugins are, and how long to wait for them. The zero Options uses Docker's directories and the
+// defaults above.
 type Options struct {
-	// SocketFolders are where NAME.sock or NAME/NAME.sock may be; none means
-	// /run/docker/plugins on Linux.
+	// SocketFolders are searched for NAME.sock and NAME/NAME.sock. The default is /run/docker/plugins on Linux.
 	SocketFolders []string
-	// SpecFolders are where NAME.spec or NAME.json may be; none means
-	// /etc/docker/plugins and /usr/lib/docker/plugins on Linux.
+	// SpecFolders are searched for NAME.spec and NAME.json. The default is /etc/docker/plugins and
+	// /usr/lib/docker/plugins on Linux.
 	SpecFolders []string
 	// CallTimeout bounds each exchange with a plugin; zero means DefaultCallTimeout.
 	CallTimeout time.Duration
-	// RetryFor bounds how long a plugin that cannot be connected to is tried again;
-	// zero means DefaultRetryFor, less than zero not at all.
+	// RetryFor limits how long failed connections are retried. Zero means DefaultRetryFor, and a negative value turns
+	// retries off.
 	RetryFor time.Duration
-	// Find, if it is not nil, finds plugins in place of the folders, by name and type.
+	// Find, if not nil, finds plugins by name and type instead of the directories.
 	Find func(name, implements string) (Client, error)
 }
 
@@ -51,33 +50,31 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Registry finds plugins by name. It is safe for concurrent use. New makes one, and
-// Close ends it.
+// Registry finds plugins by name. It is safe for concurrent use. Create one with New, and release it with Close.
 type Registry struct {
 	options Options
-	// life ends with Close, and all calls with it.
+	// life is cancelled by Close, which ends all calls.
 	life context.Context
 	end  context.CancelFunc
-	// calls counts the calls under way.
+	// calls counts the calls in progress.
 	calls sync.WaitGroup
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	closed  bool
-	plugins map[string]*Plugin // by name; those that were found once
-	lookups map[string]*lookup // by name; the calls of Options.Find under way
+	plugins map[string]*Plugin // the plugins found so far, by name
+	lookups map[string]*lookup // the running Options.Find calls, by name
 }
 
-// New returns a registry. It touches nothing before it is asked for a plugin.
+// New returns a Registry. It does no I/O until a plugin is requested.
 func New(options Options) *Registry {
 	r := &Registry{options: options.withDefaults(), plugins: make(map[string]*Plugin), lookups: make(map[string]*lookup)}
 	r.life, r.end = context.WithCancel(context.Background())
 	return r
 }
 
-// Close ends all calls under way, waits for them, and drops the connections. What is
-// asked of the registry or its plugins afterwards is Unavailable. A second Close does
-// nothing. The error, a Timeout, is about clients that Find has returned: they know no
-// context, and are not waited for longer than for an answer.
+// Close cancels all calls, waits for them, and closes the connections. Later calls on the registry or its plugins
+// return Unavailable. Close is idempotent. It returns Timeout if a client from Find, which takes no context, does not
+// return within CallTimeout.
 func (r *Registry) Close() error {
 	r.mu.Lock()
 	r.closed = true
@@ -110,8 +107,8 @@ func (r *Registry) waitForCalls() error {
 	}
 }
 
-// Names returns the names that plugins could be called by, sorted: there is a file for
-// each. Only Get finds out whether the plugin answers and may be trusted.
+// Names returns the sorted names of all plugins that have a file. Only Get checks whether a plugin answers and may be
+// trusted.
 func (r *Registry) Names(ctx context.Context) ([]string, error) {
 	const op = "list plugins"
 	_, done, err := r.begin(ctx)
@@ -138,17 +135,16 @@ func (r *Registry) Names(ctx context.Context) ([]string, error) {
 	return slices.Compact(names), nil
 }
 
-// Get returns the plugin of that name once it says that it implements the type, such as
-// NetworkDriver. A plugin that does not answer yet is tried again for as long as the
-// options allow, and is then Unavailable. NotFound means that there is no file of the
-// name, Unsupported that the plugin implements something else, Forbidden that others
-// could have put its file there, and Invalid that the name or the file is malformed.
+// Get returns the named plugin, once it has declared that it implements the type, such as NetworkDriver. A plugin that
+// does not answer is retried for as long as the options allow, and then Unavailable. Get returns NotFound if there is
+// no file for the name, Unsupported if the plugin implements something else, Forbidden if another user could have put
+// its file there, and Invalid if the name or the file is malformed.
 func (r *Registry) Get(ctx context.Context, name, implements string) (*Plugin, error) {
 	return r.get(ctx, name, implements, false)
 }
 
-// Wait is Get for a plugin that must exist, since a record names it: it also waits if
-// there is no file yet, because the machine may just be starting.
+// Wait is like Get, for a plugin that must exist because a record names it. It also waits for the file to appear, since
+// the machine may be booting.
 func (r *Registry) Wait(ctx context.Context, name, implements string) (*Plugin, error) {
 	return r.get(ctx, name, implements, true)
 }
@@ -189,8 +185,8 @@ func (r *Registry) find(ctx context.Context, name, implements string, wait bool)
 	return r.keep(p)
 }
 
-// drop forgets a plugin that was not found, or is none of the type, unless it is known
-// already: others may be calling it.
+// drop closes the session of a plugin whose lookup failed, unless the registry already knows it and others may be
+// calling it.
 func (r *Registry) drop(p *Plugin) {
 	r.mu.Lock()
 	known := r.plugins[p.name] == p
@@ -200,7 +196,7 @@ func (r *Registry) drop(p *Plugin) {
 	}
 }
 
-// handle returns the plugin of that name: the one that is known, or a new one.
+// handle returns the known Plugin of that name, or a new one.
 func (r *Registry) handle(name string) *Plugin {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -210,8 +206,8 @@ func (r *Registry) handle(name string) *Plugin {
 	return &Plugin{registry: r, name: name}
 }
 
-// keep remembers a plugin that was found. Names that were not are not remembered, so
-// that requests for them cannot fill the memory.
+// keep remembers a plugin that was found. Names that were not found are never stored, so that requests for them cannot
+// fill memory.
 func (r *Registry) keep(p *Plugin) (*Plugin, error) {
 	r.mu.Lock()
 	known, ok := r.plugins[p.name]
@@ -221,7 +217,7 @@ func (r *Registry) keep(p *Plugin) (*Plugin, error) {
 	}
 	r.mu.Unlock()
 	if known != p {
-		p.forget(nil) // another program was first, or the registry is closed
+		p.forget(nil) // a concurrent lookup was first, or the registry is closed
 	}
 	if known == nil {
 		return nil, errClosed()
@@ -229,7 +225,8 @@ func (r *Registry) keep(p *Plugin) (*Plugin, error) {
 	return known, nil
 }
 
-// begin counts a call, and makes it end with the registry.
+// begin registers a call, and returns a context that is cancelled when the registry closes, and the function that ends
+// the call.
 func (r *Registry) begin(ctx context.Context) (context.Context, func(), error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

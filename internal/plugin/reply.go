@@ -11,14 +11,14 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// longestReply is far more than what any method answers, in bytes.
+// longestReply is the maximum reply size in bytes, far more than any method needs.
 const longestReply = 1 << 20
 
-// longestText bounds what of a plugin's own words gets into an error, in bytes.
+// longestText limits how many bytes of a plugin's message go into an error.
 const longestText = 512
 
-// NotImplemented is the error for a method that the plugin does not have: it answers
-// 404. The kind is Unsupported.
+// NotImplemented is the error for a method that the plugin does not have, which it answers with 404. Its kind is
+// Unsupported.
 const NotImplemented = sentinel("the plugin has no such method")
 
 type sentinel string
@@ -26,10 +26,9 @@ type sentinel string
 // Error implements error.
 func (s sentinel) Error() string { return string(s) }
 
-// Error is an error that the plugin answered with. According to the plugin nothing was
-// changed.
+// Error is an error that the plugin reported. According to the plugin, nothing was changed.
 type Error struct {
-	// Text is what the plugin says, shortened if it is long.
+	// Text is the plugin's message, truncated if it is long.
 	Text string
 	// Status is the status of the HTTP response: often 200 or 500.
 	Status int
@@ -60,13 +59,13 @@ func (e *Error) kind() cnm.Kind {
 	return cnm.Internal
 }
 
-// broken is for a connection that broke when the request was on its way.
+// broken wraps the error for a connection that broke after the request was sent.
 type broken struct{ error }
 
 func (b broken) Unwrap() error { return b.error }
 
-// uncertain is for a request that was on its way, without an answer that makes sense;
-// certain is for one whose outcome is known.
+// uncertain wraps the error for a request that was sent but got no valid reply. certain wraps one whose outcome is
+// known.
 type (
 	uncertain struct{ error }
 	certain   struct{ error }
@@ -76,16 +75,15 @@ func (u uncertain) Unwrap() error { return u.error }
 
 func (s certain) Unwrap() error { return s.error }
 
-// MayHaveHappened reports whether the plugin may have done what it was asked for in a
-// call that failed with the error: the request was on its way, there was no answer to it
-// that makes sense, and it was not taken back since.
+// MayHaveHappened reports whether a call that failed with err may still have taken effect: the request was sent, got no
+// valid reply, and has not been undone since.
 func MayHaveHappened(err error) bool {
 	var open uncertain
 	return errors.As(err, &open) && !errors.As(err, new(unsent)) && !errors.As(err, new(certain))
 }
 
-// Uncertain marks an error such that MayHaveHappened is true of it: for a caller that
-// cannot make sense of the answer. Nil stays nil.
+// Uncertain marks an error so that MayHaveHappened is true for it, for a caller that got an invalid reply. It returns
+// nil for nil.
 func Uncertain(err error) error {
 	if err == nil {
 		return nil
@@ -93,8 +91,8 @@ func Uncertain(err error) error {
 	return uncertain{err}
 }
 
-// Certain marks an error such that MayHaveHappened is false of it: for a caller that has
-// taken back what may have happened. Nil stays nil.
+// Certain marks an error so that MayHaveHappened is false for it, for a caller that has undone the call. It returns nil
+// for nil.
 func Certain(err error) error {
 	if err == nil {
 		return nil
@@ -102,14 +100,12 @@ func Certain(err error) error {
 	return certain{err}
 }
 
-// garbage returns the error for an answer that does not follow the protocol: the plugin
-// has a defect.
+// garbage returns the error for a reply that violates the protocol.
 func garbage(format string, values ...any) error {
 	return Uncertain(cnm.E("", cnm.Internal, fmt.Errorf("the plugin violates the protocol: "+format, values...)))
 }
 
-// failed is how plugins report an error: network drivers as Err, address managers as
-// Error.
+// failed is a plugin's error reply. Network drivers use Err, and IPAM drivers Error.
 type failed struct{ Err, Error string }
 
 func (f failed) text() string {
@@ -119,7 +115,7 @@ func (f failed) text() string {
 	return f.Error
 }
 
-// decode fills reply from an answer.
+// decode decodes a plugin's response into reply, or returns the error that it reports.
 func decode(status int, answer []byte, reply any) error {
 	answer = bytes.TrimSpace(answer)
 	if status == http.StatusNotFound {
@@ -128,7 +124,7 @@ func decode(status int, answer []byte, reply any) error {
 	if status != http.StatusOK && status != http.StatusNoContent {
 		var f failed
 		if err := json.Unmarshal(answer, &f); err != nil || f.text() == "" {
-			f.Err = string(answer) // it is no JSON: a web server may stand between
+			f.Err = string(answer) // not JSON: it may come from a web server in between
 		}
 		return answeredError(status, f.text())
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/hangup"
 )
 
-// Bounds of what a session keeps and takes.
+// Limits on a session's connections and replies.
 const (
 	mostConnections = 64
 	idleConnections = 4
@@ -28,37 +28,37 @@ const (
 	longestType     = 128 // bytes
 )
 
-// session is one activation of a plugin, with the connections that were made since. It
-// ends when the plugin restarts: when one of them breaks, or another socket is there.
+// session is one activation of a plugin, and the connections made since. It ends when the plugin restarts, which shows
+// as a broken connection or a replaced socket.
 type session struct {
 	plugin  *Plugin
 	source  source
 	address address
-	// ready is closed once the plugin was activated, or was not, for the reason in err.
+	// ready is closed once activation has finished. err is its error, if it failed.
 	ready chan struct{}
 	err   error
-	// gaveUp says that activation failed because its caller had no more time.
+	// gaveUp is set if activation failed because its caller's context ended.
 	gaveUp     bool
 	implements []string
 	transport  *http.Transport
-	// lost says that the plugin has closed a connection.
+	// lost is set once the plugin has closed a connection.
 	lost atomic.Bool
 
-	mu          sync.Mutex            // guards what follows
-	socket      fs.FileInfo           // of the first connection; nil for tcp
-	connections map[*watchedConn]bool // those that are open
+	mu          sync.Mutex            // guards the fields below
+	socket      fs.FileInfo           // the socket file at the first connection; nil for TCP
+	connections map[*watchedConn]bool // the open connections
 }
 
-// errRestarted is for a connection that would lead to another process than before.
+// errRestarted is returned when a new connection would reach a different process than the one that was activated.
 var errRestarted = errors.New("the plugin has restarted")
 
-// unsent is an error from before the request was on its way.
+// unsent wraps an error that occurred before the request was sent.
 type unsent struct{ error }
 
 func (u unsent) Unwrap() error { return u.error }
 
-// session returns an activated session: the current one if it is still good, or a new
-// one. One caller activates, the others wait for it.
+// session returns an activated session: the current one if it is still valid, or a new one. One caller activates it
+// while the others wait.
 func (p *Plugin) session(ctx context.Context) (*session, error) {
 	for {
 		found, err := p.registry.locate(p.name)
@@ -92,20 +92,19 @@ func (p *Plugin) session(ctx context.Context) (*session, error) {
 	}
 }
 
-// good reports whether the plugin that was activated is still the one that is found. It
-// looks at the connections, too: if a request is sent on one that the plugin has closed,
-// it is not known whether the plugin read it.
+// good reports whether the activated plugin is still the one that was found. It checks the connections too, because
+// after sending on one that the plugin has closed, it is unknown whether the plugin read the request.
 func (s *session) good(found source) bool {
 	select {
 	case <-s.ready:
 		return s.source.same(found) && s.connected()
-	default: // it is being activated
+	default: // activation is in progress
 		return s.source.same(found) && !s.lost.Load()
 	}
 }
 
-// connected reports whether the connections give no sign of a restart. By TCP one of them must
-// be open, since nothing else would show it.
+// connected reports whether the connections show no sign of a restart. Over TCP one must still be open, since nothing
+// else would reveal one.
 func (s *session) connected() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -164,7 +163,7 @@ func (s *session) activate(ctx context.Context) error {
 	return nil
 }
 
-// require refuses a type that the plugin does not implement.
+// require returns an Unsupported error if the plugin does not implement the type.
 func (s *session) require(implements string) error {
 	if slices.Contains(s.implements, implements) {
 		return nil
@@ -172,9 +171,9 @@ func (s *session) require(implements string) error {
 	return unsent{cnm.E("", cnm.Unsupported, fmt.Errorf("does not implement %s, only %q", implements, s.implements))}
 }
 
-// dial connects, and encrypts if the address says so.
+// dial connects to the plugin, with TLS if its address is configured for it.
 func (s *session) dial(ctx context.Context, _, _ string) (net.Conn, error) {
-	// A connection is made in the background, even when the call that needed it has gone.
+	// net/http dials in the background, even after the call is cancelled, so add a timeout.
 	r := s.plugin.registry
 	ctx, cancel := context.WithTimeout(ctx, r.options.CallTimeout)
 	defer cancel()
@@ -216,12 +215,12 @@ func (s *session) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	return encrypted, nil
 }
 
-// checkSocket looks at the socket each time that it is used: another process may have
-// put another one there.
+// checkSocket verifies the socket file before each connection, since another process may have replaced it. It returns
+// the resolved path.
 func (s *session) checkSocket() (string, error) {
 	resolved, info, err := trusted(s.address.at, fs.ModeSocket)
 	if errors.Is(err, cnm.NotFound) {
-		return "", cnm.E("", cnm.Unavailable, err) // it is configured, and not there yet
+		return "", cnm.E("", cnm.Unavailable, err) // it is configured, but does not exist yet
 	}
 	if err != nil {
 		return "", err
@@ -238,8 +237,8 @@ func (s *session) checkSocket() (string, error) {
 	return resolved, nil
 }
 
-// retire closes the idle connections, and the busy ones once they are idle. A session
-// that is being activated retires itself.
+// retire closes the session's idle connections, and the busy ones once they are idle. A session that is still being
+// activated retires itself afterwards.
 func (s *session) retire() {
 	select {
 	case <-s.ready:
@@ -250,7 +249,7 @@ func (s *session) retire() {
 	}
 }
 
-// watchedConn notes in its session when the plugin closes the connection.
+// watchedConn marks its session as lost when the plugin closes the connection.
 type watchedConn struct {
 	net.Conn
 	session *session

@@ -12,20 +12,19 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// A plugin decides what containers are connected to. So only root and our own user may
-// be able to replace the file that we open: by writing to it or to a folder on the way
-// to it, or by a link.
+// A plugin decides what containers are connected to. So only root and our own user may be able to replace its file,
+// whether by writing to it, to a directory on the way, or through a symbolic link.
 
-// mostLinks is how many symbolic links a path may lead through.
+// mostLinks is the maximum number of symbolic links followed in a path.
 const mostLinks = 16
 
 func untrusted(path, format string, values ...any) error {
 	return cnm.E("", cnm.Forbidden, fmt.Errorf("file %q: %s", path, fmt.Sprintf(format, values...)))
 }
 
-// trusted checks a file of a type, fs.ModeSocket or 0 for a plain one. It returns the
-// path without the symbolic links among its folders, to be opened in its place: what is
-// checked is what is used. NotFound means that there is no such file.
+// trusted checks that only trusted users can replace a file of the type want: fs.ModeSocket, or 0 for a regular file.
+// It returns the path with symbolic links resolved, which the caller must open so that it uses what was checked. It
+// returns NotFound if the file does not exist.
 func trusted(path string, want fs.FileMode) (string, fs.FileInfo, error) {
 	if !filepath.IsAbs(path) {
 		return "", nil, cnm.E("", cnm.Invalid, fmt.Errorf("file %q: is not an absolute path", path))
@@ -39,11 +38,11 @@ func trusted(path string, want fs.FileMode) (string, fs.FileInfo, error) {
 	return w.finish(want)
 }
 
-// walk goes from folder to folder.
+// walk resolves a path one directory at a time.
 type walk struct {
 	given string
-	at    string   // the folder reached, without links
-	ahead []string // what is left of the path, the file last
+	at    string   // the directory reached, without links
+	ahead []string // the remaining path elements, ending with the file
 	links int
 }
 
@@ -55,7 +54,7 @@ func split(path string) []string {
 	return slices.DeleteFunc(strings.Split(filepath.ToSlash(path), "/"), func(name string) bool { return name == "" || name == "." })
 }
 
-// step enters the next folder, or follows a link to one.
+// step enters the next directory, or follows a symbolic link to one.
 func (w *walk) step() error {
 	name := w.ahead[0]
 	w.ahead = w.ahead[1:]
@@ -92,9 +91,8 @@ func (w *walk) step() error {
 	return nil
 }
 
-// checkFolder checks the folder reached. In a folder with the sticky bit, such as /tmp,
-// other users cannot delete our files; but it is no place for plugins, as any user can
-// take a name in it first.
+// checkFolder checks the current directory's permissions. A sticky directory such as /tmp may be on the way, since
+// others cannot delete our files there. It may not hold the plugin itself, since any user could take the name first.
 func (w *walk) checkFolder(last bool) error {
 	info, err := lstat(w.at)
 	if err != nil {
@@ -129,8 +127,7 @@ func (w *walk) finish(want fs.FileMode) (string, fs.FileInfo, error) {
 	case info.Mode().Type() != want:
 		return "", nil, cnm.E("", cnm.Invalid, fmt.Errorf("file %q: is not a regular file", w.given))
 	}
-	// A user that may write to a socket can connect to it, and not replace it: a group
-	// is often allowed to.
+	// Write access to a socket allows connecting but not replacing it, and a group often has it.
 	return path, info, checkWriters(path, info, want != fs.ModeSocket)
 }
 

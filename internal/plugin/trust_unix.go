@@ -14,13 +14,13 @@ import (
 	"github.com/docker/libnetwork/internal/util/fileowner"
 )
 
-// Modes of files.
+// Permission bits.
 const (
 	writableByGroup = 0o020
 	writableByOther = 0o002
 )
 
-// notFolder is for a path that leads through a file.
+// notFolder reports whether err means that a path leads through a file.
 func notFolder(err error) bool { return errors.Is(err, syscall.ENOTDIR) }
 
 func checkOwner(path string, info fs.FileInfo) error {

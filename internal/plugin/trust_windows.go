@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/fileowner"
 )
 
-// notFolder is not distinguished here from a missing file.
+// notFolder always returns false on Windows, which reports a path through a file as missing.
 func notFolder(error) bool { return false }
 
 func checkOwner(path string, info fs.FileInfo) error { return checkWriters(path, info, true) }

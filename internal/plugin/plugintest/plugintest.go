@@ -1,5 +1,5 @@
-// Package plugintest is a plugin for tests: it serves on a socket in a folder of its own,
-// and answers as the test says, well or badly.
+// Package plugintest provides a fake plugin for tests. It listens on a socket in its own directory, and gives the
+// replies that the test configures, valid or not.
 package plugintest
 
 import (
@@ -19,10 +19,10 @@ import (
 	"time"
 )
 
-// Call is a request that the plugin got.
+// Call is a request that the plugin received.
 type Call struct {
 	Method string
-	// Body is the request as it came; empty if there was none.
+	// Body is the raw request body, or empty if there was none.
 	Body string
 	// Host and Accept are the headers.
 	Host, Accept string
@@ -31,25 +31,25 @@ type Call struct {
 // Handler serves one method.
 type Handler func(http.ResponseWriter, Call)
 
-// Plugin is a plugin that runs, or was stopped. Start makes one.
+// Plugin is a fake plugin, running or stopped. Create one with Start or New.
 type Plugin struct {
-	// Folder is where its socket is: for plugin.Options.SocketFolders.
+	// Folder is the directory of its socket, for plugin.Options.SocketFolders.
 	Folder string
 	Name   string
 
 	t        testing.TB
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	handlers map[string]Handler
 	calls    []Call
 	server   *http.Server
 	done     chan struct{} // closed when the server has ended
 }
 
-// New returns a plugin that has yet to be started. Other methods than Plugin.Activate,
-// which names the types, answer 404 until Handle or Answer says otherwise.
+// New returns a plugin that is not started yet. Plugin.Activate reports the given types. All other methods return 404
+// until Handle or Answer configures them.
 func New(t testing.TB, name string, implements ...string) *Plugin {
 	t.Helper()
-	folder, err := os.MkdirTemp("", "plug") // a test's own may be too long for a socket
+	folder, err := os.MkdirTemp("", "plug") // t.TempDir may be too long for a socket path
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func New(t testing.TB, name string, implements ...string) *Plugin {
 	return p
 }
 
-// Start is New, started.
+// Start calls New and starts the plugin.
 func Start(t testing.TB, name string, implements ...string) *Plugin {
 	t.Helper()
 	p := New(t, name, implements...)
@@ -76,10 +76,10 @@ func Start(t testing.TB, name string, implements ...string) *Plugin {
 	return p
 }
 
-// Socket is the path of the plugin's socket.
+// Socket returns the path of the plugin's socket.
 func (p *Plugin) Socket() string { return filepath.Join(p.Folder, p.Name+".sock") }
 
-// Start has the plugin listen.
+// Start makes the plugin listen on its socket.
 func (p *Plugin) Start() {
 	p.t.Helper()
 	listener, err := net.Listen("unix", p.Socket())
@@ -93,7 +93,7 @@ func (p *Plugin) Start() {
 	p.Serve(listener)
 }
 
-// Serve has the plugin serve what it is given.
+// Serve makes the plugin serve on the given listener.
 func (p *Plugin) Serve(listener net.Listener) {
 	server, done := &http.Server{Handler: p, ReadHeaderTimeout: time.Minute, ErrorLog: log.New(io.Discard, "", 0)}, make(chan struct{})
 	p.mu.Lock()
@@ -120,24 +120,24 @@ func (p *Plugin) Stop() {
 	}
 }
 
-// Restart is Stop and Start.
+// Restart stops and starts the plugin.
 func (p *Plugin) Restart() {
 	p.t.Helper()
 	p.Stop()
 	p.Start()
 }
 
-// Handle has a handler serve the method from now on.
+// Handle sets the handler for a method.
 func (p *Plugin) Handle(method string, handler Handler) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.handlers[method] = handler
 }
 
-// Answer has the method answer with the text.
+// Answer makes the method reply with the text.
 func (p *Plugin) Answer(method, text string) { p.AnswerStatus(method, http.StatusOK, text) }
 
-// AnswerStatus has the method answer with the status and the text.
+// AnswerStatus makes the method reply with the status and the text.
 func (p *Plugin) AnswerStatus(method string, status int, text string) {
 	p.Handle(method, func(w http.ResponseWriter, _ Call) {
 		w.WriteHeader(status)
@@ -145,10 +145,10 @@ func (p *Plugin) AnswerStatus(method string, status int, text string) {
 	})
 }
 
-// Hang has the method not answer before the caller has gone, or the plugin is stopped.
+// Hang makes the method block until the caller disconnects or the plugin is stopped.
 func (p *Plugin) Hang(method string) { p.Handle(method, nil) }
 
-// Break has the method break the connection in place of an answer.
+// Break makes the method close the connection without replying.
 func (p *Plugin) Break(method string) {
 	p.Handle(method, func(http.ResponseWriter, Call) { panic(http.ErrAbortHandler) })
 }
@@ -176,7 +176,7 @@ func (p *Plugin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// Calls returns what was asked since it was last called, without the activations.
+// Calls returns and clears the recorded requests, except activations.
 func (p *Plugin) Calls() []Call {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -185,7 +185,7 @@ func (p *Plugin) Calls() []Call {
 	return calls
 }
 
-// Methods is Calls without the bodies.
+// Methods is like Calls, but returns only the methods' names.
 func (p *Plugin) Methods() []string {
 	var methods []string
 	for _, c := range p.Calls() {

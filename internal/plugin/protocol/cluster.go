@@ -1,9 +1,10 @@
 package protocol
 
-// ClusterManager is what a program implements that brings a host into the cluster of a manager. It is none of Docker's types.
+// ClusterManager is the plugin type of a program that joins a host to a Swarm. It is our own extension, not one of
+// Docker's types.
 const ClusterManager = "ClusterManager"
 
-// FindNetwork is the method that asks for a network of the cluster by its name or id.
+// FindNetwork is the method that looks up a Swarm network by name or ID.
 const FindNetwork = "ClusterManager.FindNetwork"
 
 // FindNetworkRequest names a network.
@@ -11,9 +12,9 @@ type FindNetworkRequest struct {
 	Name string
 }
 
-// FindNetworkReply describes it.
+// FindNetworkReply describes the network that was found.
 type FindNetworkReply struct {
-	// ID is empty if containers of this host cannot be in such a network, and Reason then says why.
+	// ID is empty if this host's containers cannot join such a network. Reason then says why.
 	ID     string
 	Reason string `json:",omitempty"`
 
@@ -21,6 +22,6 @@ type FindNetworkReply struct {
 	Internal bool
 	// Subnets are in CIDR form.
 	Subnets []string
-	// Options are those of the driver for overlay networks.
+	// Options are the overlay driver's options.
 	Options map[string]string
 }

@@ -1,37 +1,34 @@
-// Package protocol has the messages of the protocol that container engines speak with
-// plugins, version 1: one HTTP POST for each call, with the path /Type.Method and a JSON
-// object, and a JSON object as the answer. Both sides use these types; there is no
-// behaviour here.
+// Package protocol defines the messages of Docker's plugin protocol, version 1. Each call is an HTTP POST of a JSON
+// object to /Type.Method, answered with a JSON object. Both sides use these types, which have no behaviour.
 //
-// Subnets and addresses are text, as they come: the receiver of a message checks them.
-// Fields that a side does not know are ignored by it.
+// Subnets and addresses are plain text, which the receiver must validate. Each side ignores fields that it does not
+// know.
 package protocol
 
-// ContentType is that of answers, and what callers say that they accept. Versions 1.1
-// and 1.2 have the same messages here.
+// ContentType is the media type of replies, and of callers' Accept header. Versions 1.1 and 1.2 have the same messages
+// here.
 const ContentType = "application/vnd.docker.plugins.v1.1+json"
 
-// What a plugin can implement: the types of methods.
+// The plugin types, which prefix their methods' names.
 const (
 	NetworkDriver = "NetworkDriver"
 	IpamDriver    = "IpamDriver"
 )
 
-// Activate is the method by which a plugin says what it implements. It is asked once, with
-// an empty body.
+// Activate is the method that returns the types a plugin implements. It is called once, with an empty body.
 const Activate = "Plugin.Activate"
 
-// Activation answers Activate.
+// Activation is the reply to Activate.
 type Activation struct {
 	// Implements has NetworkDriver, IpamDriver or both.
 	Implements []string
 }
 
-// Empty is a request or an answer without content.
+// Empty is a request or reply without fields.
 type Empty struct{}
 
-// Failure is an answer that is none: what went wrong, in words. A network driver says it
-// in Err, an address manager in Error if the status is 200, and in Err otherwise.
+// Failure is an error reply. A network driver puts the message in Err. An IPAM driver puts it in Error if the status is
+// 200, and in Err otherwise.
 type Failure struct {
 	Err   string `json:",omitempty"`
 	Error string `json:",omitempty"`

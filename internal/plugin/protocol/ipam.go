@@ -1,6 +1,6 @@
 package protocol
 
-// Methods of an address manager.
+// Methods of an IPAM driver.
 const (
 	IpamCapabilities     = "IpamDriver.GetCapabilities"
 	DefaultAddressSpaces = "IpamDriver.GetDefaultAddressSpaces"
@@ -10,26 +10,26 @@ const (
 	ReleaseAddress       = "IpamDriver.ReleaseAddress"
 )
 
-// Keys of the options of address managers.
+// Keys and values of IPAM options.
 const (
-	// RequestAddressType says in RequestAddressRequest.Options what an address is for:
-	// GatewayAddress, or nothing.
+	// RequestAddressType is the key in RequestAddressRequest.Options for an address's purpose: GatewayAddress, or
+	// absent.
 	RequestAddressType = "RequestAddressType"
-	// GatewayAddress is the value for a gateway. As a key of RequestPoolReply.Data it has
-	// the gateway that comes with the pool, in CIDR form.
+	// GatewayAddress is the RequestAddressType of a gateway. As a key in RequestPoolReply.Data, it holds the pool's
+	// gateway in CIDR form.
 	GatewayAddress = "com.docker.network.gateway"
-	// MACAddress has the endpoint's MAC address, if the manager asks for it.
+	// MACAddress is the key for the endpoint's MAC address, which is sent if the IPAM driver requires it.
 	MACAddress = "com.docker.network.endpoint.macaddress"
-	// Serial, if it is "true", asks for addresses that were not used lately.
+	// Serial, set to "true", requests sequential allocation, which avoids recently used addresses.
 	Serial = "com.docker.network.ipam.serial"
 )
 
-// IpamCapabilitiesReply answers IpamCapabilities, whose request is empty. A manager without
-// this method has none of them.
+// IpamCapabilitiesReply is the reply to IpamCapabilities, whose request is empty. A driver without this method has no
+// capabilities.
 type IpamCapabilitiesReply struct {
-	// RequiresMACAddress asks for MACAddress with each request for an address.
+	// RequiresMACAddress requests that MACAddress be sent with each address request.
 	RequiresMACAddress bool
-	// RequiresRequestReplay asks for all requests again after a restart of the caller.
+	// RequiresRequestReplay asks the caller to repeat all requests after it restarts.
 	RequiresRequestReplay bool
 }
 
@@ -42,13 +42,13 @@ type DefaultAddressSpacesReply struct {
 // RequestPoolRequest asks for a subnet.
 type RequestPoolRequest struct {
 	AddressSpace string
-	// Pool is the subnet wanted, in CIDR form; empty leaves the choice to the manager,
-	// which must never choose the same one twice.
+	// Pool is the requested subnet in CIDR form. Empty leaves the choice to the IPAM driver, which must never choose
+	// the same one twice.
 	Pool string
 	// SubPool is the part of Pool that addresses are to come from; empty means all of it.
 	SubPool string
 	Options map[string]string
-	// V6 says of which family, if Pool does not.
+	// V6 selects IPv6 if Pool is empty.
 	V6 bool
 }
 
@@ -60,7 +60,7 @@ type RequestPoolReply struct {
 	Data map[string]string
 }
 
-// ReleasePoolRequest gives a pool back. The answer is Empty.
+// ReleasePoolRequest releases a pool. The reply is Empty.
 type ReleasePoolRequest struct {
 	PoolID string
 }
@@ -68,19 +68,19 @@ type ReleasePoolRequest struct {
 // RequestAddressRequest asks for an address of a pool.
 type RequestAddressRequest struct {
 	PoolID string
-	// Address is the one wanted; empty means any.
+	// Address is the requested address, or empty for any.
 	Address string
 	Options map[string]string
 }
 
 // RequestAddressReply is the allocated address.
 type RequestAddressReply struct {
-	// Address has the pool's length.
+	// Address is in CIDR form, with the pool's prefix length.
 	Address string
 	Data    map[string]string
 }
 
-// ReleaseAddressRequest gives an address back. The answer is Empty.
+// ReleaseAddressRequest releases an address. The reply is Empty.
 type ReleaseAddressRequest struct {
 	PoolID  string
 	Address string

@@ -19,7 +19,7 @@ const (
 	DiscoverDelete      = "NetworkDriver.DiscoverDelete"
 )
 
-// Values of NetworkCapabilitiesReply.
+// Scopes in a NetworkCapabilitiesReply.
 const (
 	ScopeLocal  = "local"
 	ScopeGlobal = "global"
@@ -30,20 +30,20 @@ type NetworkCapabilitiesReply struct {
 	// Scope is ScopeLocal or ScopeGlobal: whether a network is known to one host or to
 	// all. It is required.
 	Scope string
-	// ConnectivityScope is how far a network reaches; empty means as far as Scope.
+	// ConnectivityScope is the scope within which a network's containers reach each other. Empty means the same as
+	// Scope.
 	ConnectivityScope string `json:",omitempty"`
-	// GwAllocChecker says that GatewayCheck may be asked; engines know it since 2025.
+	// GwAllocChecker is set if the driver implements GatewayCheck. Docker has supported it since 2025.
 	GwAllocChecker bool `json:",omitempty"`
 }
 
-// GatewayCheckRequest asks which gateways a network to be needs.
+// GatewayCheckRequest asks which gateways a new network needs.
 type GatewayCheckRequest struct {
-	// Options are those of CreateNetworkRequest.
+	// Options are the same as in CreateNetworkRequest.
 	Options map[string]any
 }
 
-// GatewayCheckReply says for which family no address is to be taken for a gateway that the
-// user has not named.
+// GatewayCheckReply says for which families no gateway address is allocated unless the user names one.
 type GatewayCheckReply struct {
 	SkipIPv4, SkipIPv6 bool
 }
@@ -53,13 +53,13 @@ type IPAMData struct {
 	AddressSpace string
 	// Pool is the subnet in CIDR form; 0.0.0.0/0 stands for none.
 	Pool string
-	// Gateway is its address with the subnet's length; empty if there is none.
+	// Gateway is the gateway's address with the subnet's prefix length, or empty if there is none.
 	Gateway string `json:",omitempty"`
-	// AuxAddresses are kept away from endpoints, by name, in the form of Gateway.
+	// AuxAddresses are named addresses that are reserved from endpoints, in the same form as Gateway.
 	AuxAddresses map[string]string `json:",omitempty"`
 }
 
-// AllocateNetworkRequest is sent to drivers of ScopeGlobal, by the manager of a cluster.
+// AllocateNetworkRequest is sent by a Swarm manager to drivers with ScopeGlobal.
 type AllocateNetworkRequest struct {
 	NetworkID          string
 	Options            map[string]string
@@ -76,36 +76,36 @@ type FreeNetworkRequest struct {
 	NetworkID string
 }
 
-// CreateNetworkRequest makes a network. The answer is Empty.
+// CreateNetworkRequest creates a network. The reply is Empty.
 type CreateNetworkRequest struct {
 	NetworkID string
-	// Options are by label; com.docker.network.generic has those of the driver, a map.
+	// Options are keyed by label. The driver's own are in a map under com.docker.network.generic.
 	Options            map[string]any
 	IPv4Data, IPv6Data []IPAMData
 }
 
-// DeleteNetworkRequest removes one. The answer is Empty.
+// DeleteNetworkRequest deletes a network. The reply is Empty.
 type DeleteNetworkRequest struct {
 	NetworkID string
 }
 
-// Interface is what an endpoint has: addresses in CIDR form, and the MAC address. An
-// empty field means that there is none, or that the driver chooses.
+// Interface holds an endpoint's addresses in CIDR form, and its MAC address. An empty field means that there is none,
+// or that the driver chooses.
 type Interface struct {
 	Address     string
 	AddressIPv6 string
 	MacAddress  string
 }
 
-// CreateEndpointRequest makes an endpoint.
+// CreateEndpointRequest creates an endpoint.
 type CreateEndpointRequest struct {
 	NetworkID, EndpointID string
-	// Interface may be nil, which is like one with nothing in it.
+	// Interface may be nil, which is the same as empty.
 	Interface *Interface
 	Options   map[string]any
 }
 
-// CreateEndpointReply has only what was empty in the request, or nil.
+// CreateEndpointReply fills in only the addresses that were empty in the request. Interface may be nil.
 type CreateEndpointReply struct {
 	Interface *Interface
 }
@@ -121,22 +121,22 @@ type EndpointInfoReply struct {
 	Value map[string]any
 }
 
-// JoinRequest puts an endpoint into a container.
+// JoinRequest attaches an endpoint to a container.
 type JoinRequest struct {
 	NetworkID, EndpointID string
-	// SandboxKey is the path of the container's network namespace. The link of the answer
-	// stays in the namespace of the driver: the caller moves it.
+	// SandboxKey is the path of the container's network namespace. The driver leaves the link in its own namespace, and
+	// the caller moves it.
 	SandboxKey string
 	Options    map[string]any
 }
 
-// InterfaceName says which link is the endpoint's.
+// InterfaceName names an endpoint's link, on the host and in the container.
 type InterfaceName struct {
-	// SrcName is its name now.
+	// SrcName is the link's current name on the host.
 	SrcName string
-	// DstPrefix is what its name begins with in the container; a number follows.
+	// DstPrefix is the prefix of its name in the container, to which a number is appended.
 	DstPrefix string
-	// DstName, if it is not empty, is its whole name there; engines know it since 2025.
+	// DstName, if not empty, is its full name in the container. Docker has supported it since 2025.
 	DstName string `json:",omitempty"`
 }
 
@@ -158,14 +158,14 @@ type StaticRoute struct {
 
 // JoinReply answers a JoinRequest.
 type JoinReply struct {
-	// InterfaceName nil means that the endpoint has no link.
+	// InterfaceName is nil if the endpoint has no link.
 	InterfaceName *InterfaceName
-	// Gateway and GatewayIPv6 are addresses without length; empty if there are none.
+	// Gateway and GatewayIPv6 are addresses without a prefix length, or empty.
 	Gateway      string
 	GatewayIPv6  string
 	StaticRoutes []StaticRoute
-	// DisableGatewayService says that the container is to get no second interface for its
-	// way out, although it has no gateway here.
+	// DisableGatewayService keeps the container from getting a second interface for its default route, although this
+	// network has no gateway.
 	DisableGatewayService bool
 }
 
@@ -174,13 +174,13 @@ type JoinReply struct {
 type PortBinding struct {
 	// Proto is the IANA number of the protocol: 6, 17 or 132.
 	Proto uint8
-	// IP is the container's address; empty means that of the endpoint.
+	// IP is the container's address. Empty means the endpoint's.
 	IP   string
 	Port uint16
 	// HostIP is the host's address; empty means any.
 	HostIP string
-	// HostPort zero means any free port. HostPortEnd, if it is neither zero nor HostPort,
-	// ends a range of which one free port is taken.
+	// HostPort is zero for any free port. If HostPortEnd is neither zero nor HostPort, one free port from that range is
+	// taken.
 	HostPort, HostPortEnd uint16
 }
 
@@ -191,10 +191,10 @@ type TransportPort struct {
 	Port  uint16
 }
 
-// ConnectivityRequest publishes ports of an endpoint, which is in a container.
+// ConnectivityRequest publishes the ports of an endpoint that has joined a container.
 type ConnectivityRequest struct {
 	NetworkID, EndpointID string
-	// Options are those of the join; com.docker.network.portmap has the ports.
+	// Options are the same as in the JoinRequest. The ports are under com.docker.network.portmap.
 	Options map[string]any
 }
 
@@ -212,10 +212,10 @@ type DiscoveryNotification struct {
 	DiscoveryData any
 }
 
-// NodeDiscoveryData is a node that came or went.
+// NodeDiscoveryData describes a node that joined or left the cluster.
 type NodeDiscoveryData struct {
 	Address     string
 	BindAddress string `json:",omitempty"`
-	// Self says that it is the node of the driver itself.
+	// Self is set for the driver's own node.
 	Self bool
 }
