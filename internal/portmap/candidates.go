@@ -9,19 +9,19 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// candidates are the ports that a binding may start at, in the order to try them.
+// candidates iterates over the host ports that a binding could start at.
 type candidates struct {
 	first, last int
-	from        int // where to begin
+	from        int // the first port to try
 	tried       int
-	// dynamic is true if any free port will do. The ports in skip are left out then, and
-	// row is how many ports in a row are needed.
+	// dynamic is true if any free port will do. The ports in skip are then excluded, and row is the number of
+	// consecutive ports needed.
 	dynamic bool
 	skip    []netstate.PortRange
 	row     int
 }
 
-// candidates reads what the group asks for from its first binding that takes a port.
+// candidates returns the host ports to try for a group, based on its first binding that has a host address.
 func (m *Mapper) candidates(ctx context.Context, group []cnm.PortBinding) (*candidates, error) {
 	i := slices.IndexFunc(group, func(b cnm.PortBinding) bool { return b.HostIP.IsValid() })
 	if i < 0 {
@@ -59,9 +59,8 @@ func (c *candidates) next() (uint16, bool) {
 	return 0, false
 }
 
-// goOnBehind makes the next search go on behind the port: one that was just released stays
-// free for a while, so that late packets of its connections do not reach another
-// container.
+// goOnBehind makes the next dynamic search start after port. A port that was just released thus stays free for a while,
+// so that late packets of its connections do not reach another container.
 func (m *Mapper) goOnBehind(c *candidates, port uint16) {
 	if !c.dynamic {
 		return
@@ -71,7 +70,7 @@ func (m *Mapper) goOnBehind(c *candidates, port uint16) {
 	m.next = port + 1
 }
 
-// exhausted says why none of the ports would do. For a single port that is its owner.
+// exhausted returns the error when no candidate was free. For a single port, it names the owner.
 func (c *candidates) exhausted(b cnm.PortBinding, busy error) error {
 	if c.first == c.last && busy != nil {
 		return busy

@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// DualStack reports whether another program has the first host port of an IPv6 binding through a socket that also has the
-// IPv4 port. It reports false if the port is free, if a proxy of the mapper has it, or if that cannot be found out: Reserve
-// then takes the port, or says why it cannot.
+// DualStack reports whether another program holds an IPv6 binding's first host port with a socket that also holds the
+// IPv4 port. It reports false if the port is free, if one of the mapper's proxies has it, or if it cannot tell. Reserve
+// then takes the port or explains why it cannot.
 func (m *Mapper) DualStack(ctx context.Context, b cnm.PortBinding) bool {
 	six := &claim{protocol: netstate.Protocol(b.Protocol), address: b.HostIP, ports: netstate.PortRange{First: b.HostPort, Last: b.HostPort}, proxied: b.Proxy}
 	four := &claim{protocol: six.protocol, address: netip.IPv4Unspecified(), ports: six.ports}

@@ -11,7 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// A closed socket keeps its port while a thread that polls it, or a child between fork and exec, still refers to it.
+// lingerTime and lingerPause are how long and how often to retry binding a port that was just closed. A closed socket
+// keeps its port while a thread that polls it, or a child between fork and exec, still refers to it.
 const lingerTime, lingerPause = time.Second, 5 * time.Millisecond
 
 // noteClosed remembers that a claim's sockets are being closed. The caller holds mu.

@@ -1,10 +1,8 @@
-// Package portmap reserves ports of the host for containers, and relays by proxy what
-// the packet filter cannot translate.
+// Package portmap reserves host ports for containers, and proxies the traffic that the firewall cannot DNAT.
 //
-// A port is reserved by a socket that is bound to it, so that no other program on the
-// host can take it, and that answers nothing. Wide ranges are the exception: they are
-// only checked against the sockets that there are. What was reserved is not stored: after
-// a restart the same requests, with the ports that were reserved, are made again.
+// A port is reserved by binding a socket that answers nothing, so that no other program on the host can take it. Wide
+// ranges are only checked against the existing sockets. Reservations are not stored: after a restart the same requests
+// are made again, with the ports that they had.
 package portmap
 
 import (
@@ -25,33 +23,32 @@ import (
 	"github.com/docker/libnetwork/internal/portmap/proxy"
 )
 
-// Sockets takes ports of the host; the Ports of package kernel do.
+// Sockets binds host ports. kernel.Ports implements it.
 type Sockets interface {
-	// Do runs fn, and makes Bind and InUse cheap in it.
+	// Do runs fn in the host's namespace, where Bind and InUse are cheap.
 	Do(fn func() error) error
-	// Bind returns the socket that holds a port. In use is Exists, no address of the host
-	// Invalid, no sockets of the protocol Unsupported.
+	// Bind returns a socket that holds the port. It returns Exists if the port is in use, Invalid if the address is not
+	// the host's, and Unsupported if the kernel lacks the protocol.
 	Bind(ctx context.Context, protocol netstate.Protocol, address netip.AddrPort, admit bool) (*os.File, error)
-	// Admit makes a socket that was bound to be admitted take connections or datagrams.
+	// Admit makes a socket that was bound with admit set start accepting connections or datagrams.
 	Admit(protocol netstate.Protocol, socket *os.File) error
-	// InUse returns the sockets that have one of the ports: those that listen, and for a
-	// protocol without connections all. If it is a single port, with their holders.
+	// InUse returns the sockets bound to one of the ports: listeners, or all sockets of a connectionless protocol. For
+	// a single port it also names their processes.
 	InUse(ctx context.Context, protocol netstate.Protocol, ports netstate.PortRange) ([]netstate.PortUse, error)
-	// Ephemeral returns the ports that the host hands out by itself, and those of them
-	// that it is not to.
+	// Ephemeral returns the host's range of ephemeral ports, and the reserved ports to exclude from it.
 	Ephemeral(ctx context.Context) (first, last uint16, reserved []netstate.PortRange, err error)
 	// Dial connects from the host to an address.
 	Dial(ctx context.Context, network, address string) (net.Conn, error)
-	// DialChecked is Dial for a client that policies allow.
+	// DialChecked is like Dial, on behalf of a client that policies already allow.
 	DialChecked(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // Holder is the endpoint or container that ports are reserved for.
 type Holder struct {
-	// ID identifies the holder. A holder may reserve what it holds already, in order to
-	// hand it from one Reservation to the next.
+	// ID identifies the holder. A holder may reserve a port that it already holds, to pass it from one Reservation to
+	// the next.
 	ID string
-	// Name is for errors, as `endpoint "web"`.
+	// Name describes the holder in errors, such as `endpoint "web"`.
 	Name string
 }
 
@@ -59,29 +56,28 @@ type Holder struct {
 type Mapper struct {
 	sockets Sockets
 	log     *slog.Logger
-	// budget is that of all proxies.
+	// budget limits the clients of all proxies together.
 	budget  *proxy.Budget
 	standby *Standby
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	claims table
-	// next is where the search for a free port goes on.
+	// next is where the search for a free port continues.
 	next uint16
-	// closed is when the sockets of ports were closed, and pruned when old entries were last deleted.
+	// closed records when each port's socket was closed, and pruned when old entries were last deleted.
 	closed map[slot]time.Time
 	pruned time.Time
 }
 
-// New returns a mapper that holds nothing. Its proxies serve as many clients as half of the
-// process's descriptors are enough for, by the limit that is in force now.
+// New returns an empty Mapper. Its proxies may use half of the process's current descriptor limit.
 func New(sockets Sockets, log *slog.Logger) *Mapper {
 	return &Mapper{sockets: sockets, log: log, budget: proxy.NewBudget(process.Descriptors()), claims: newTable(), closed: make(map[slot]time.Time)}
 }
 
-// Proxies returns what all proxies have counted.
+// Proxies returns the combined statistics of all proxies.
 func (m *Mapper) Proxies() proxy.BudgetStatistics { return m.budget.Statistics() }
 
-// Reservation holds ports until Release. It belongs to one goroutine at a time.
+// Reservation holds host ports until Release. It is not safe for concurrent use.
 type Reservation struct {
 	// Check, if set before Serve, decides which clients the proxies serve.
 	Check ClientCheck
@@ -92,10 +88,10 @@ type Reservation struct {
 	assumed  bool
 	held     []held
 	proxies  map[proxyKey]*proxy.Proxy
-	quota    *proxy.Quota // of the proxies
+	quota    *proxy.Quota // shared by the reservation's proxies
 }
 
-// held is a claim with the container's address and first port behind it.
+// held is a claim, and the container address and first port that it maps to.
 type held struct {
 	claim  *claim
 	target netip.AddrPort
@@ -105,16 +101,15 @@ type held struct {
 // and HostPortEnd is zero.
 func (r *Reservation) Bindings() []cnm.PortBinding { return r.bindings }
 
-// Reserve takes ports of the host for the bindings. Those of one group get the same
-// ports. A binding without an address of the host takes none. In use is Exists, with an
-// error that names the owner of the port; no free port in the range asked for is
-// Exhausted.
+// Reserve reserves host ports for the bindings. All bindings of a group get the same ports, and one without a host
+// address takes none. It returns Exists, naming the owner, if a port is in use, and Exhausted if the requested range
+// has no free port.
 func (m *Mapper) Reserve(ctx context.Context, holder Holder, groups [][]cnm.PortBinding) (*Reservation, error) {
 	return m.reserve(ctx, &Reservation{mapper: m, holder: holder}, groups)
 }
 
-// Assume is Reserve for what was reserved before: no other holder gets it here, but there
-// are no sockets that hold it.
+// Assume is like Reserve, for ports that were reserved earlier. It keeps other holders of this Mapper from getting
+// them, but binds no sockets.
 func (m *Mapper) Assume(ctx context.Context, holder Holder, groups [][]cnm.PortBinding) (*Reservation, error) {
 	return m.reserve(ctx, &Reservation{mapper: m, holder: holder, assumed: true}, groups)
 }
@@ -134,7 +129,8 @@ func (m *Mapper) reserve(ctx context.Context, r *Reservation, groups [][]cnm.Por
 	return r, nil
 }
 
-// reserveAll takes the ports that were chosen first, so that none of them is given to a binding that has no choice.
+// reserveAll reserves the explicitly requested ports first, so that none of them goes to a binding that accepts any
+// port.
 func (m *Mapper) reserveAll(ctx context.Context, r *Reservation, groups [][]cnm.PortBinding) error {
 	reserved := make([][]cnm.PortBinding, len(groups))
 	for _, chosen := range []bool{true, false} {
@@ -152,7 +148,7 @@ func (m *Mapper) reserveAll(ctx context.Context, r *Reservation, groups [][]cnm.
 	return nil
 }
 
-// takenError says that a program which is not known here has a port.
+// takenError means that another program is using a port.
 type takenError struct {
 	protocol netstate.Protocol
 	address  netip.AddrPort
@@ -163,15 +159,14 @@ func (e *takenError) Error() string {
 	return fmt.Sprintf("port %d is already allocated, in use by another process", e.address.Port())
 }
 
-// named adds to an error the name of the process that has the port, which takes a look at
-// all of them.
+// named adds the name of the process that holds the port to a takenError. That requires scanning all processes.
 func (m *Mapper) named(ctx context.Context, err error) error {
 	var taken *takenError
 	if !errors.As(err, &taken) {
 		return err
 	}
 	port := taken.address.Port()
-	// Without a name the error stands as it is.
+	// If the lookup fails, the error is returned unchanged.
 	used, _ := m.sockets.InUse(ctx, taken.protocol, netstate.PortRange{First: port, Last: port})
 	for _, u := range used {
 		if overlap(taken.address.Addr(), u.Address.Addr()) {
@@ -182,7 +177,7 @@ func (m *Mapper) named(ctx context.Context, err error) error {
 	return err
 }
 
-// reserveGroup returns the bindings with the ports that they got.
+// reserveGroup reserves ports for one group, and returns its bindings with those ports.
 func (m *Mapper) reserveGroup(ctx context.Context, r *Reservation, group []cnm.PortBinding) (reserved []cnm.PortBinding, err error) {
 	candidates, err := m.candidates(ctx, group)
 	if err != nil {
@@ -215,8 +210,8 @@ func (m *Mapper) reserveGroup(ctx context.Context, r *Reservation, group []cnm.P
 	}
 }
 
-// claimGroup takes one port, or as many in a row as the bindings are for, at all
-// addresses of the group. One that its user holds is assumed to be free.
+// claimGroup claims a port, or the bindings' range from it, on all of the group's addresses. A binding marked Held is
+// assumed to be available.
 func (m *Mapper) claimGroup(ctx context.Context, r *Reservation, group []cnm.PortBinding, port uint16) (taken []held, err error) {
 	defer func() {
 		if err != nil {
@@ -240,7 +235,7 @@ func (m *Mapper) claimGroup(ctx context.Context, r *Reservation, group []cnm.Por
 		}
 		target := netip.AddrPortFrom(b.IP, b.Port)
 		taken = append(taken, held{c, target})
-		// The holder may share a port with itself to move it, and not to have two things behind it.
+		// A holder may claim its own port again to move it, but not to map it to two targets.
 		if slices.ContainsFunc(r.held, func(h held) bool { return h.claim == c && h.target != target }) {
 			return taken, wanted.allocated("another port of " + r.holder.Name)
 		}
@@ -248,8 +243,8 @@ func (m *Mapper) claimGroup(ctx context.Context, r *Reservation, group []cnm.Por
 	return taken, nil
 }
 
-// claim takes the ports of one address, first from the others here and then from the
-// rest of the host, unless it is assumed to be free there.
+// claim claims the ports of one address: first in the mapper's table, and then, unless assumed is set, by binding
+// sockets.
 func (m *Mapper) claim(ctx context.Context, wanted claim, assumed bool) (*claim, error) {
 	m.mu.Lock()
 	taken, shared, err := m.claims.take(wanted)
@@ -264,12 +259,12 @@ func (m *Mapper) claim(ctx context.Context, wanted claim, assumed bool) (*claim,
 	return taken, nil
 }
 
-// widest is how many ports in a row are held by sockets. Of more it would cost too much:
-// a socket takes about 1 KiB of the kernel's memory and a descriptor.
+// widest is the longest port range that is held by sockets. More would cost too much, since each socket takes a
+// descriptor and about 1 KiB of kernel memory.
 const widest = 256
 
-// bind takes the sockets of a claim. For a protocol without sockets in this kernel
-// other programs cannot take the port either.
+// bind binds the sockets of a claim. It needs none if the kernel lacks the protocol, since other programs cannot take
+// the port either.
 func (m *Mapper) bind(ctx context.Context, c *claim) error {
 	if c.wide() {
 		return m.checkFree(ctx, c)
@@ -281,7 +276,7 @@ func (m *Mapper) bind(ctx context.Context, c *claim) error {
 			continue
 		}
 		socket, err := m.bindOne(ctx, c, address)
-		// Without IPv6 no client can reach all of its addresses.
+		// Without IPv6, no client can reach the IPv6 wildcard address anyway.
 		if errors.Is(err, cnm.Unsupported) && (!c.proxied || c.address == netip.IPv6Unspecified()) {
 			return nil
 		}
@@ -300,7 +295,7 @@ func (c *claim) taken(address netip.AddrPort) error {
 	return cnm.E("reserve "+c.subject(), cnm.Exists, &takenError{c.protocol, address})
 }
 
-// checkFree refuses a range that a socket of the host is in.
+// checkFree returns an error if any host socket is bound within the claim's range.
 func (m *Mapper) checkFree(ctx context.Context, c *claim) error {
 	used, err := m.sockets.InUse(ctx, c.protocol, c.ports)
 	if err != nil {
@@ -314,8 +309,8 @@ func (m *Mapper) checkFree(ctx context.Context, c *claim) error {
 	return nil
 }
 
-// Release ends the proxies and gives the ports back. What another reservation of the
-// same holder has too stays. Calling it again does nothing.
+// Release stops the proxies and releases the ports, except those that another reservation of the same holder shares.
+// Further calls do nothing.
 func (r *Reservation) Release() {
 	for key, p := range r.proxies {
 		if r.mapper.standby.park(key, p) {

@@ -25,15 +25,15 @@ func (r *Reservation) route(protocol netstate.Protocol, target netip.AddrPort) f
 		switch allowed, restricted := r.Check(port, client.Unmap().WithZone("")); {
 		case !allowed:
 			return nil
-		case restricted, protocol == netstate.UDP: // the firewall would judge an open flow by the host's address once a policy comes
+		case restricted, protocol == netstate.UDP: // otherwise a later policy would judge an open flow by the host's address
 			return r.mapper.sockets.DialChecked
 		}
 		return r.mapper.sockets.Dial
 	}
 }
 
-// Serve starts the proxies of the bindings that have one. Before, connections to their
-// ports are refused. A second call does nothing.
+// Serve starts the proxies of the bindings that need one. Until then, connections to their ports are refused. A second
+// call does nothing.
 func (r *Reservation) Serve() error {
 	if r.quota != nil {
 		return nil
@@ -76,13 +76,13 @@ func (r *Reservation) serve(key proxyKey, socket *os.File, target netip.AddrPort
 	}
 	r.proxies[key] = proxy.Start(listener, target, proxy.Options{
 		Route: route, Log: r.mapper.log,
-		// One port alone leaves places free, so that others seldom have to end its connections.
+		// Limit one port to half the budget, so that other ports seldom have to evict its connections.
 		Quota: r.quota, MaxConnections: max(1, r.mapper.budget.Size()/2),
 	})
 	return nil
 }
 
-// listen gives the proxy a descriptor of its own: the port stays held when the proxy ends.
+// listen duplicates the socket for the proxy, so that the port stays reserved when the proxy stops.
 func listen(protocol netstate.Protocol, socket *os.File) (proxy.Listener, error) {
 	switch protocol {
 	case netstate.TCP:

@@ -13,7 +13,7 @@ import (
 // Standby keeps userland proxies and their connections alive while a process replaces one Mapper with another. The zero Standby is
 // ready for use. A nil one keeps nothing.
 type Standby struct {
-	mu sync.Mutex // guards what follows
+	mu sync.Mutex // guards the fields below
 	// budget is shared by all mappers, because it covers the proxies that they inherit.
 	budget *proxy.Budget
 	// parked is nil except during Hold.
@@ -77,7 +77,7 @@ func (s *Standby) socket(key proxyKey) *os.File {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p := s.parked[key]; p != nil {
-		socket, _ := p.Socket() // without it, binding reports that the port is in use
+		socket, _ := p.Socket() // on failure, binding reports that the port is in use
 		return socket
 	}
 	return nil

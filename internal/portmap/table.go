@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// claim is a port of one address, or several in a row.
+// claim is a reservation of one port, or a range, on one host address.
 type claim struct {
 	holder   Holder
 	protocol netstate.Protocol
@@ -25,7 +25,7 @@ type claim struct {
 	sockets []*os.File
 }
 
-// wide claims are held by no sockets. A proxy needs them.
+// wide reports whether the claim is too long to be held by sockets. A proxied claim always needs them.
 func (c *claim) wide() bool { return !c.proxied && c.count() > widest }
 
 func (c *claim) count() int { return int(c.ports.Last) - int(c.ports.First) + 1 }
@@ -43,12 +43,12 @@ func (c *claim) same(o *claim) bool {
 	return c.holder.ID == o.holder.ID && c.protocol == o.protocol && c.address == o.address && c.ports == o.ports && c.proxied == o.proxied
 }
 
-// allocated says who has the port. Programs that use Docker look for the first words.
+// allocated returns the error that names a port's owner. Docker's clients match on its first words.
 func (c *claim) allocated(to string) error {
 	return cnm.E("reserve "+c.subject(), cnm.Exists, fmt.Errorf("port is already allocated, in use by %s", to))
 }
 
-// table finds claims by port.
+// table indexes claims by port.
 type table struct {
 	narrow map[slot][]*claim
 	wide   []*claim
@@ -61,7 +61,7 @@ type slot struct {
 
 func newTable() table { return table{narrow: make(map[slot][]*claim)} }
 
-// take enters a claim, or shares the one that the same holder has.
+// take adds a claim, or shares an identical one of the same holder.
 func (t *table) take(wanted claim) (taken *claim, shared bool, err error) {
 	if other := t.meeting(&wanted); other != nil {
 		if other.same(&wanted) {
@@ -80,8 +80,7 @@ func (t *table) take(wanted claim) (taken *claim, shared bool, err error) {
 	return taken, false, nil
 }
 
-// meeting returns a claim that shares a port with c, or nil. A claim that is the same as
-// c is the only one.
+// meeting returns a claim that conflicts with c, or nil. If one is identical to c, no other can conflict.
 func (t *table) meeting(c *claim) *claim {
 	meets := func(other *claim) bool {
 		return other.protocol == c.protocol && other.ports.First <= c.ports.Last && c.ports.First <= other.ports.Last &&
@@ -99,7 +98,7 @@ func (t *table) meeting(c *claim) *claim {
 	return nil
 }
 
-// drop takes one user away, and with the last one the claim, whose sockets it returns.
+// drop releases one user of a claim. For the last one, it removes the claim and returns its sockets.
 func (t *table) drop(c *claim) []*os.File {
 	if c.users--; c.users > 0 {
 		return nil
@@ -122,8 +121,7 @@ func (t *table) each(c *claim, visit func(slot)) {
 	}
 }
 
-// overlap reports whether sockets at the two addresses conflict: IPv6 sockets are for
-// IPv6 alone.
+// overlap reports whether sockets on the two addresses conflict. IPv6 sockets are IPv6-only.
 func overlap(a, b netip.Addr) bool {
 	return a.Is4() == b.Is4() && (a == b || a.IsUnspecified() || b.IsUnspecified())
 }

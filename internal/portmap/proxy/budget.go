@@ -8,35 +8,32 @@ import (
 	"github.com/docker/libnetwork/internal/util/connlimit"
 )
 
-// Bounds of a [Budget]. Half of the process's descriptors are kept back for what serves
-// containers otherwise, and a connection takes two of the other half: its sockets to the
-// client and to the container. A UDP client takes one only, and is counted as two.
-// maxClients is for memory, of which a connection takes about 10 KiB.
+// Limits of a [Budget]. Half of the process's descriptors are kept for other work, and a connection takes two of the
+// rest: one to the client and one to the container. A UDP client takes only one, but counts as two. maxClients limits
+// memory, at about 10 KiB per connection.
 const (
 	keptBack   = 2
 	perClient  = 2
 	maxClients = 32768
 )
 
-// logInterval is how often the proxies of a budget log that they refuse clients.
+// logInterval is the minimum time between log messages about refused clients.
 const logInterval = time.Minute
 
-// Budget bounds the clients of several proxies together, by connections of TCP and ports of
-// UDP, and divides them as package places does: among containers, then among the ports of a
-// container, then among the clients of a port.
+// Budget limits the TCP connections and UDP flows of several proxies together. It shares them fairly through package
+// connlimit: among containers, then among a container's ports, then among a port's clients.
 type Budget struct {
 	size int
 	all  *connlimit.Level
-	// logged is when a refusal was logged last, in nanoseconds since 1970.
+	// logged is the time of the last logged refusal, in Unix nanoseconds.
 	logged atomic.Int64
 
 	refused, displaced atomic.Int64
 }
 
-// BudgetStatistics are those of all proxies of a budget, those that have ended too.
+// BudgetStatistics holds the combined statistics of a budget's proxies, including stopped ones.
 type BudgetStatistics struct {
-	// Clients is how many connections, and UDP clients, there are now, and Size how many
-	// there may be.
+	// Clients is the current number of connections and UDP flows, and Size the maximum.
 	Clients, Size int
 	// Refused and Displaced are as in [Statistics].
 	Refused, Displaced int64
@@ -47,8 +44,7 @@ func (b *Budget) Statistics() BudgetStatistics {
 	return BudgetStatistics{Clients: b.all.Used(), Size: b.size, Refused: b.refused.Load(), Displaced: b.displaced.Load()}
 }
 
-// NewBudget returns the budget of a process that may have so many open descriptors
-// (RLIMIT_NOFILE); 0 stands for a number that is not known.
+// NewBudget returns the budget for a process with the given descriptor limit (RLIMIT_NOFILE), or 0 if that is unknown.
 func NewBudget(descriptors int) *Budget {
 	size := maxClients
 	if descriptors > 0 {
@@ -57,11 +53,11 @@ func NewBudget(descriptors int) *Budget {
 	return &Budget{size: size, all: connlimit.New(size)}
 }
 
-// Size returns how many clients there may be at a time.
+// Size returns the maximum number of concurrent clients.
 func (b *Budget) Size() int { return b.size }
 
-// enter takes a place for a client of the proxy, and counts what that comes to; nil is a
-// refusal. The function end is called when the place goes to another client.
+// enter reserves a connection slot for a client, and counts evictions and refusals. It returns nil if the client is
+// refused. end is called if the slot is later evicted.
 func (p *Proxy) enter(from netip.Addr, order connlimit.Order, end func()) (place *connlimit.Place, crowded bool) {
 	budget := p.options.Quota.budget
 	place, displaced := p.port.Enter(from, order, end)
@@ -76,8 +72,7 @@ func (p *Proxy) enter(from netip.Addr, order connlimit.Order, end func()) (place
 	return place, displaced || place == nil
 }
 
-// mayLog reports whether the last refusal was logged long ago, and counts this one as
-// logged.
+// mayLog reports whether logInterval has passed since the last logged refusal, and if so starts a new interval.
 func (b *Budget) mayLog() bool {
 	now, last := time.Now().UnixNano(), b.logged.Load()
 	return now-last >= int64(logInterval) && b.logged.CompareAndSwap(last, now)
@@ -89,5 +84,5 @@ type Quota struct {
 	level  *connlimit.Level
 }
 
-// Quota returns the quota of another container.
+// Quota returns a new quota for one container.
 func (b *Budget) Quota() *Quota { return &Quota{b, b.all.Below(0)} }

@@ -1,17 +1,14 @@
-// Package proxy relays connections and datagrams of the host's ports to containers, for
-// what the packet filter cannot translate: from one IP version to the other, and from
-// loopback addresses where that is wanted.
+// Package proxy relays TCP connections and UDP datagrams from host ports to containers, where the firewall cannot DNAT
+// them: between IP versions, and from loopback addresses if that is configured.
 //
-// A [Proxy] is a handful of goroutines. TCP is copied from one connection to another; the
-// ends are closed one by one as the peers close theirs. io.Copy would have the kernel do
-// that (splice), which costs as much time, and a pipe with two descriptors for each
-// direction. UDP has a socket per client, so that the container can distinguish clients by
-// port, and answers with the address that the client has sent to.
+// A [Proxy] is a handful of goroutines. TCP data is copied between two connections, and each direction is closed when
+// its peer closes. io.Copy would use splice, which is no faster and costs a pipe of two descriptors per direction. UDP
+// uses a socket per client, so that the container can tell clients apart by port, and replies come from the address
+// that the client sent to.
 //
-// How many clients there may be is bounded by a [Budget], which is common to all proxies of
-// a process.
+// A [Budget], shared by all proxies of a process, limits the number of clients.
 //
-// SCTP is not relayed: the standard library has no sockets for it.
+// SCTP is not relayed, because the standard library has no sockets for it.
 package proxy
 
 import (
@@ -29,11 +26,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/connlimit"
 )
 
-// What zero values of [Options] stand for. Times are those of nf_conntrack
-// (nf_conntrack-sysctl.rst), so that a port behaves alike whether the kernel translates it or
-// a proxy relays it: 60 s of silence after one side has closed (tcp_timeout_close_wait), and
-// for UDP 120 s less a margin, since no translation on the way to the container is to end
-// before the proxy's.
+// Defaults for zero values in [Options]. The timeouts follow nf_conntrack (nf_conntrack-sysctl.rst), so that a port
+// behaves the same with DNAT and with a proxy: 60 s of silence after one side has closed (tcp_timeout_close_wait), and
+// for UDP 120 s minus a margin, so that no NAT mapping on the way to the container expires before the proxy's.
 const (
 	defaultIdleUDP        = 90 * time.Second
 	defaultIdleHalfClosed = 60 * time.Second
@@ -41,71 +36,62 @@ const (
 	defaultDialTimeout    = 10 * time.Second
 )
 
-// Sizes of buffers, in bytes. That for datagrams holds the largest payload of UDP over IPv4
-// (65535 less headers of 20 and 8 bytes, RFC 791 and RFC 768), rounded up; IPv6's is 20
-// more. With that for streams, more needs no less time.
+// Buffer sizes in bytes. maxDatagram fits the largest UDP payload: 65535 minus headers of 20 and 8 bytes over IPv4 (RFC
+// 791, RFC 768), and 20 more over IPv6. A larger streamBuffer is no faster.
 const (
 	streamBuffer = 32 << 10
 	maxDatagram  = 1<<16 - 1
 )
 
-// Listener is where a proxy takes what it relays. Exactly one of the fields is set.
+// Listener is the socket that a proxy listens on. Exactly one of the fields is set.
 type Listener struct {
 	TCP *net.TCPListener
 	UDP *net.UDPConn
 }
 
-// Dialer connects to a container. The network is tcp or udp, the address one of IP and
-// port.
+// Dialer connects to a container. network is "tcp" or "udp", and address is an IP address and port.
 type Dialer func(ctx context.Context, network, address string) (net.Conn, error)
 
 // Options tune a proxy. The zero value is usable.
 type Options struct {
-	// Dial reaches the target; nil stands for a net.Dialer.
+	// Dial connects to the target. Nil means a plain net.Dialer.
 	Dial Dialer
 	// Route, if set, chooses the Dialer for each new client. It returns nil to refuse one, which then takes nothing
 	// from the budget. It is asked again while a UDP flow lasts.
 	Route func(client netip.Addr) Dialer
-	// Log gets the failures; nil means no log.
+	// Log receives failures. If it is nil, nothing is logged.
 	Log *slog.Logger
-	// Quota is the container's part of the budget that bounds all clients; nil means one of
-	// a budget of its own.
+	// Quota is the container's share of the budget for all clients. Nil gives the proxy its own budget.
 	Quota *Quota
 	// MaxConnections bounds the TCP connections at a time; 0 leaves that to the budget.
 	MaxConnections int
-	// IdleHalfClosed is how long a connection lives on of which one side has closed, and
-	// the other says nothing; 0 stands for 60 seconds. A connection that is open at both
-	// sides has no such bound.
+	// IdleHalfClosed is the idle timeout of a connection that one side has closed; 0 means 60 seconds. A fully open
+	// connection has no idle timeout.
 	IdleHalfClosed time.Duration
-	// KeepAlive finds out that a peer is gone while nothing is sent. If it is not enabled,
-	// the defaults of package net do: gone is what does not answer for 150 seconds. What
-	// waits to be sent is given up by the kernel after a quarter of an hour (tcp_retries2).
+	// KeepAlive detects a dead peer on an idle connection. If it is not enabled, package net's defaults apply, which
+	// give up after 150 seconds. With unsent data, the kernel gives up after about 15 minutes (tcp_retries2).
 	KeepAlive net.KeepAliveConfig
-	// IdleUDP is how long a UDP client may be silent, and not be answered, before it is
-	// forgotten; 0 stands for 90 seconds.
+	// IdleUDP is how long a UDP flow may have no traffic in either direction before it is dropped; 0 means 90 seconds.
 	IdleUDP time.Duration
-	// MaxUDPClients bounds the UDP clients at a time; 0 stands for 1024. Each port of a
-	// client counts as one, and has a socket and a goroutine. A further client replaces the
-	// one that has been silent for longest at the address with the most clients.
+	// MaxUDPClients limits the concurrent UDP flows; 0 means 1024. Each client port is one flow, with a socket and a
+	// goroutine. A further flow evicts the longest idle one of the address that has the most.
 	MaxUDPClients int
-	// DialTimeout bounds how long a connection to the target may take; 0 stands for 10
-	// seconds.
+	// DialTimeout limits the time to connect to the target; 0 means 10 seconds.
 	DialTimeout time.Duration
 }
 
-// Statistics count since Start.
+// Statistics holds a Proxy's counters since Start.
 type Statistics struct {
-	// Open is how many connections, or UDP clients, there are now.
+	// Open is the current number of connections or UDP flows.
 	Open int64
-	// Total is how many there were, with those.
+	// Total counts all connections or UDP flows, including the open ones.
 	Total int64
-	// Received counts bytes from clients, Sent those to clients. Those of a TCP
-	// connection count when its direction ends.
+	// Received and Sent count the bytes from and to clients.
 	Received, Sent int64
-	// DialErrors counts connections that the target did not take.
+	// DialErrors counts the failed connections to the target.
 	DialErrors int64
-	// Refused counts connections that were reset since there was no place for them, and
-	// Displaced those, and UDP clients, that took the place of another.
+	// Refused counts the connections that were reset for lack of a slot, and Displaced the connections and UDP flows
+	// that evicted another.
 	Refused, Displaced int64
 }
 
@@ -115,18 +101,17 @@ type Proxy struct {
 	listener Listener
 	route    atomic.Pointer[func(netip.Addr) Dialer]
 	options  Options
-	port     *connlimit.Level // in the budget
+	port     *connlimit.Level // this port's level in the budget
 	buffers  sync.Pool        // of *[]byte
 
-	ctx    context.Context // done when the proxy is to end
+	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc
 	group  sync.WaitGroup // all goroutines
 
 	open, total, received, sent, dialErrors, refused, displaced atomic.Int64
 }
 
-// Start relays what the listener gets to the target until Close. The listener is the
-// proxy's from now on.
+// Start relays traffic from the listener to the target until Close. The proxy takes ownership of the listener.
 func Start(l Listener, target netip.AddrPort, o Options) *Proxy {
 	if o.Dial == nil {
 		o.Dial = new(net.Dialer).DialContext
@@ -181,8 +166,7 @@ func newBuffer(size int) func() any {
 	return func() any { buffer := make([]byte, size); return &buffer }
 }
 
-// Close ends the proxy and its connections, and waits for that. Closing it again does
-// nothing. The error is always nil.
+// Close stops the proxy, closes its connections and waits for them. It is idempotent and always returns nil.
 func (p *Proxy) Close() error {
 	p.cancel()
 	p.group.Wait()
@@ -212,13 +196,12 @@ func (p *Proxy) dial(ctx context.Context, dialer Dialer, network string) (net.Co
 	return conn, err
 }
 
-// pause waits after an error that may last, and reports whether to go on.
+// pause waits briefly after a socket error, and reports false if the proxy is closed meanwhile.
 func (p *Proxy) pause(err error) bool {
 	if p.options.Quota.budget.mayLog() {
 		p.options.Log.Warn("userland proxy cannot accept clients", "error", err)
 	}
-	// Errors of a listener are the lack of memory or descriptors: trying at once again
-	// would take the processor as well.
+	// Such errors mean that memory or descriptors have run out, and an immediate retry would spin.
 	const wait = 50 * time.Millisecond
 	select {
 	case <-p.ctx.Done():

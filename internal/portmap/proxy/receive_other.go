@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-// source is a connection that data is taken from.
+// source reads from a connection into pooled buffers.
 type source struct {
 	reader  io.Reader
 	buffers *sync.Pool // of *[]byte
@@ -19,8 +19,8 @@ func newSource(conn syscall.Conn, buffers *sync.Pool) (*source, error) {
 	return &source{conn.(io.Reader), buffers}, nil
 }
 
-// receive waits for data and returns it in a buffer, which the caller gives back to the
-// pool. No data without an error is the end of a stream, or an empty datagram.
+// receive waits for data and returns it in a buffer, which the caller returns to the pool. Zero bytes without an error
+// mean the end of a stream, or an empty datagram.
 func (s *source) receive() (buffer *[]byte, n int, err error) {
 	buffer = s.buffers.Get().(*[]byte)
 	if n, err = s.reader.Read(*buffer); err == nil || errors.Is(err, io.EOF) {

@@ -8,11 +8,11 @@ import (
 	"syscall"
 )
 
-// source is a connection that data is taken from, by one goroutine.
+// source reads from a connection into pooled buffers. It is for one goroutine.
 type source struct {
 	raw     syscall.RawConn
 	buffers *sync.Pool // of *[]byte
-	// What attempt has read; it is made once, for all calls of receive.
+	// attempt is the read callback, allocated once for all calls of receive. buffer, n and err are its results.
 	attempt func(fd uintptr) (done bool)
 	buffer  *[]byte
 	n       int
@@ -26,9 +26,9 @@ func newSource(conn syscall.Conn, buffers *sync.Pool) (*source, error) {
 	return s, err
 }
 
-// receive waits for data and returns it in a buffer, which the caller gives back to the
-// pool. No data without an error is the end of a stream, or an empty datagram. While nothing
-// comes no buffer is held, unlike with net.Conn.Read: connections that are idle cost little.
+// receive waits for data and returns it in a buffer, which the caller returns to the pool. Zero bytes without an error
+// mean the end of a stream, or an empty datagram. Unlike net.Conn.Read, it holds no buffer while it waits, so idle
+// connections cost little.
 func (s *source) receive() (buffer *[]byte, n int, err error) {
 	s.buffer, s.n, s.err = nil, 0, nil
 	if err := s.raw.Read(s.attempt); err != nil {

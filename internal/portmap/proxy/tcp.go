@@ -22,12 +22,11 @@ func (p *Proxy) serveTCP(l *net.TCPListener) {
 	}
 }
 
-// admit serves a client if the budget has a place for it, and resets its connection otherwise:
-// then the client can try something else at once, such as the other IP version. A connection
-// that was left in the kernel's queue would keep those behind it waiting.
+// admit serves a client if the budget has a slot for it. Otherwise it resets the connection, so that the client can try
+// something else at once, such as the other IP version. Leaving it in the accept queue would block those behind it.
 func (p *Proxy) admit(client *net.TCPConn) {
 	var from net.TCPAddr
-	if address, ok := client.RemoteAddr().(*net.TCPAddr); ok { // nil if it has gone already
+	if address, ok := client.RemoteAddr().(*net.TCPAddr); ok { // nil if the client has already disconnected
 		from = *address
 	}
 	dialer := p.dialerFor(from.AddrPort().Addr())
@@ -54,7 +53,7 @@ func (p *Proxy) admit(client *net.TCPConn) {
 	})
 }
 
-// connect serves one client to its end, or until ctx is done.
+// connect relays one client's connection until it ends or ctx is done.
 func (p *Proxy) connect(ctx context.Context, dialer Dialer, client *net.TCPConn) {
 	p.open.Add(1)
 	p.total.Add(1)
@@ -73,7 +72,7 @@ func (p *Proxy) connect(ctx context.Context, dialer Dialer, client *net.TCPConn)
 	}
 	if p.options.KeepAlive.Enable {
 		for _, conn := range []*net.TCPConn{client, server} {
-			_ = conn.SetKeepAliveConfig(p.options.KeepAlive) // without it they serve too
+			_ = conn.SetKeepAliveConfig(p.options.KeepAlive) // best effort
 		}
 	}
 	both := func() { reset(client); reset(server) }
@@ -81,8 +80,7 @@ func (p *Proxy) connect(ctx context.Context, dialer Dialer, client *net.TCPConn)
 	defer stop()
 	var halfClosed atomic.Bool
 	relay := func(to, from *net.TCPConn, count *atomic.Int64) {
-		// If one direction breaks, so does the other: a peer that is gone will not read
-		// either.
+		// If one direction fails, end both: a peer that is gone will not read either.
 		if p.relay(to, from, count, &halfClosed) != nil {
 			both()
 		}
@@ -97,8 +95,8 @@ func (p *Proxy) connect(ctx context.Context, dialer Dialer, client *net.TCPConn)
 	_, _ = client.Close(), server.Close()
 }
 
-// relay copies one direction, and then closes it towards the receiver. Of the two
-// directions, the one that is left must not be silent for long.
+// relay copies one direction until EOF, and then half-closes the receiver. From then on, the remaining direction has an
+// idle timeout.
 func (p *Proxy) relay(to, from *net.TCPConn, count *atomic.Int64, halfClosed *atomic.Bool) error {
 	source, err := newSource(from, &p.buffers)
 	if err != nil {
@@ -130,13 +128,12 @@ func (p *Proxy) relay(to, from *net.TCPConn, count *atomic.Int64, halfClosed *at
 				return err
 			}
 			halfClosed.Store(true)
-			return limit(to) // which the other direction is reading from
+			return limit(to) // the other direction reads from to
 		}
 	}
 }
 
-// reset makes the peer see an error and not an orderly end, which would look like all
-// of an answer.
+// reset closes a connection with an RST, so that the peer sees an error rather than what looks like a complete answer.
 func reset(conn *net.TCPConn) {
 	_ = conn.SetLinger(0)
 	_ = conn.Close()

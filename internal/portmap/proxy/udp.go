@@ -21,36 +21,36 @@ type relay struct {
 	proxy  *Proxy
 	socket socket
 
-	mu    sync.Mutex // guards flows; nothing is sent or received under it
+	mu    sync.Mutex // guards flows; never held during I/O
 	flows map[client]*flow
 }
 
-// client is the sender of a datagram, and the address of the host that it was sent to.
+// client identifies a UDP flow by its sender and the host address that it sent to.
 type client struct {
 	from netip.AddrPort
 	to   netip.Addr // invalid if the socket does not report it
 }
 
-// flow is the state of a client: a socket of its own to the target.
+// flow is the state of one UDP client, which has its own socket to the target.
 type flow struct {
 	client client
 	server *net.UDPConn
 	place  *connlimit.Place
-	ended  bool // guarded by the relay
-	// active is when something was sent last, in nanoseconds since 1970.
+	ended  bool // guarded by the relay's mu
+	// active is the time of the last datagram, in Unix nanoseconds.
 	active atomic.Int64
-	// routed is when Route last allowed the client; only the goroutine that serves uses it.
+	// routed is when Route last allowed the client. Only the serve goroutine uses it.
 	routed time.Time
 }
 
-// routeAgain is how long a flow goes on after Route has begun to refuse its client.
+// routeAgain is how often Route is asked again about a flow, and so how long one outlasts a refusal.
 const routeAgain = 250 * time.Millisecond
 
 func newRelay(p *Proxy, conn *net.UDPConn) *relay {
 	return &relay{proxy: p, socket: newSocket(conn), flows: make(map[client]*flow)}
 }
 
-// serve takes datagrams from clients until the socket is closed, and then ends the flows.
+// serve reads datagrams from clients until the socket is closed, and then ends the flows.
 func (r *relay) serve() {
 	defer func() {
 		r.mu.Lock()
@@ -71,7 +71,7 @@ func (r *relay) serve() {
 	}
 }
 
-// forward sends a datagram on. What cannot be sent is lost, as datagrams may be.
+// forward sends a client's datagram to the target, or drops it if that fails.
 func (r *relay) forward(data []byte, from client) {
 	f := r.flow(from)
 	if f == nil {
@@ -81,19 +81,19 @@ func (r *relay) forward(data []byte, from client) {
 	r.proxy.received.Add(int64(len(data)))
 	_, err := f.server.Write(data)
 	if refused(err) {
-		// That error was about an earlier datagram: this one has not been sent.
+		// That error belonged to an earlier datagram, so send this one again.
 		_, err = f.server.Write(data)
 	}
 	if err != nil && !refused(err) {
-		r.end(f) // the next datagram begins anew, perhaps by another route
+		r.end(f) // the next datagram starts a new flow, perhaps by another route
 	}
 }
 
-// refused reports whether the target host answered that the port is closed, which may
-// change.
+// refused reports whether the target answered that its port is closed, which may be temporary.
 func refused(err error) bool { return errors.Is(err, syscall.ECONNREFUSED) }
 
-// flow returns that of a client, and makes it the last one to be given up.
+// flow returns a client's flow, creating it if needed, and marks it as recently used. It returns nil if the client is
+// refused or the dial fails.
 func (r *relay) flow(from client) *flow {
 	r.mu.Lock()
 	f := r.flows[from]
@@ -130,7 +130,7 @@ func (r *relay) flow(from client) *flow {
 	f.active.Store(time.Now().UnixNano())
 	f.place, _ = r.proxy.enter(from.from.Addr(), connlimit.SilentFirst, func() { r.end(f) })
 	r.mu.Lock()
-	if !f.ended { // or another client has taken its place already
+	if !f.ended { // unless another client has already evicted it
 		r.flows[from] = f
 	}
 	r.mu.Unlock()
@@ -138,7 +138,7 @@ func (r *relay) flow(from client) *flow {
 	return f
 }
 
-// end forgets a flow. Its answers end, too.
+// end removes a flow and closes its socket, which also stops its answer goroutine.
 func (r *relay) end(f *flow) {
 	r.mu.Lock()
 	if !f.ended {
@@ -152,8 +152,7 @@ func (r *relay) end(f *flow) {
 	_ = f.server.Close()
 }
 
-// answer passes on what the target sends to the client of a flow, until both were silent
-// for long.
+// answer relays the target's replies to a flow's client, until the flow has been idle for IdleUDP.
 func (r *relay) answer(f *flow) {
 	defer f.place.Leave()
 	defer r.end(f)
@@ -179,7 +178,7 @@ func (r *relay) answer(f *flow) {
 				return
 			}
 		case refused(err):
-			// The container may be about to start again.
+			// The container may be restarting.
 		default:
 			return
 		}
@@ -193,8 +192,8 @@ type socket interface {
 	write(data []byte, to client) error
 }
 
-// newSocket asks for the addresses of datagrams, without which those bound to several
-// addresses might answer from the wrong one. A socket that cannot report them serves too.
+// newSocket enables reporting each datagram's destination address, without which a wildcard socket might reply from the
+// wrong one. A socket that cannot report it still works.
 func newSocket(conn *net.UDPConn) socket {
 	if local, ok := conn.LocalAddr().(*net.UDPAddr); ok && local.IP.To4() != nil {
 		s := socket4{ipv4.NewPacketConn(conn)}
@@ -237,8 +236,7 @@ func (s socket6) read(buffer []byte) (int, client, error) {
 		return 0, client{}, err
 	}
 	c := client{from: from.(*net.UDPAddr).AddrPort()}
-	// The address of a client with IPv4 cannot be set on a socket for both versions: the
-	// answer has the source address that the route prefers.
+	// A dual-stack socket cannot set an IPv4 source, so replies to IPv4 clients use the route's preferred address.
 	if control != nil && control.Dst.To4() == nil {
 		c.to, _ = netip.AddrFromSlice(control.Dst)
 	}
