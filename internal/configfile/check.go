@@ -16,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/subnets"
 )
 
-// Bounds of announcements, those of the labels netlabel.AdvertiseAddrNMsgs and
+// Limits of the address announcement settings. They are the same as for the labels netlabel.AdvertiseAddrNMsgs and
 // netlabel.AdvertiseAddrIntervalMs.
 const (
 	maxAnnounceCount    = 3
@@ -24,7 +24,7 @@ const (
 	maxAnnounceInterval = 2 * time.Second
 )
 
-// Problems are errors, on one line.
+// Problems is a list of configuration errors that prints on one line.
 type Problems []error
 
 // Error implements error.
@@ -39,7 +39,7 @@ func (p Problems) Error() string {
 // Unwrap returns the errors.
 func (p Problems) Unwrap() []error { return p }
 
-// Err returns an error of the kind Invalid for those that are not nil, or nil if all are.
+// Err returns the non-nil errors as one error of kind Invalid, or nil if there are none.
 func (p Problems) Err() error {
 	found := slices.DeleteFunc(slices.Clone(p), func(err error) bool { return err == nil })
 	if len(found) == 0 {
@@ -48,7 +48,8 @@ func (p Problems) Err() error {
 	return cnm.E("configuration", cnm.Invalid, found)
 }
 
-// Check returns all that is wrong with the settings, or nil. It changes nothing, and looks at no file.
+// Check validates the settings and returns all problems as one error, or nil. It does not access the files that they
+// name.
 func (f *File) Check() error {
 	found := slices.Concat(f.Daemon.Check(), f.Dnet.Check())
 	for _, scope := range []struct {
@@ -62,7 +63,7 @@ func (f *File) Check() error {
 	return found.Err()
 }
 
-// Check returns what is wrong; elements may be nil.
+// Check returns the problems with the [daemon] settings. Elements may be nil.
 func (d *Daemon) Check() Problems {
 	found := Problems{
 		CheckPath("data dir", d.DataDir),
@@ -90,7 +91,7 @@ func (d *Daemon) Check() Problems {
 	return found
 }
 
-// leastRotation is far more than an exchange of keys takes.
+// leastRotation is the minimum key rotation interval. It is far longer than a key exchange takes.
 const leastRotation = time.Minute
 
 func (d *Daemon) checkRotation() error {
@@ -110,7 +111,7 @@ func (d *Daemon) checkAnnouncements() error {
 	return nil
 }
 
-// CheckPath refuses a path that is neither empty nor absolute.
+// CheckPath returns an error unless name is empty or an absolute path. what names the setting in the error.
 func CheckPath(what, name string) error {
 	switch {
 	case name == "":
@@ -123,8 +124,8 @@ func CheckPath(what, name string) error {
 	return nil
 }
 
-// ValidName reports whether name can name a network, endpoint or driver: it holds something besides space,
-// and no control characters, which would break the lines of the files that names are written to.
+// ValidName reports whether name is valid for a network, endpoint or driver. It must not be blank or contain control
+// characters, which would corrupt the line-based files that names are written to.
 func ValidName(name string) bool {
 	return strings.TrimSpace(name) != "" && !strings.ContainsFunc(name, unicode.IsControl)
 }
@@ -136,7 +137,8 @@ func checkName(what, name string) error {
 	return fmt.Errorf("%s %q: must not be blank or contain control characters", what, name)
 }
 
-// Check refuses the store of a scope that lacks a provider, or an address that it needs.
+// Check validates the store settings of the named scope: a provider is required, and so is an address unless the store
+// is in memory.
 func (c Client) Check(scope string) error {
 	provider, address := strings.TrimSpace(c.Provider), strings.TrimSpace(c.Address)
 	switch {
@@ -150,17 +152,17 @@ func (c Client) Check(scope string) error {
 	return fmt.Errorf("store of scope %q: provider %q has no address", scope, c.Provider)
 }
 
-// AddressPool is a supply of subnets of one size.
+// AddressPool is an address range from which subnets of one size are allocated.
 type AddressPool struct {
 	// Base is a prefix in CIDR form, such as "10.0.0.0/8".
 	Base string
-	// Size is the length in bits of the subnets cut from it, such as 24.
+	// Size is the prefix length of the allocated subnets, such as 24.
 	Size int
 }
 
-// PoolPrefix is an AddressPool whose base has been read.
+// PoolPrefix is a parsed AddressPool.
 type PoolPrefix struct {
-	// Base is what subnets of Size bits are cut from.
+	// Base is the range that is divided into subnets of prefix length Size.
 	Base netip.Prefix
 	Size int
 }
@@ -187,7 +189,7 @@ func parseNeverUse(text string) (netip.Prefix, error) {
 	return prefix, err
 }
 
-// ParsePools returns the pools that subnets are cut from, and what no subnet may overlap. Bad text is Invalid.
+// ParsePools parses the address pools, and the prefixes that no subnet may overlap. Errors are of kind Invalid.
 func ParsePools(given []AddressPool, neverUse []string) (pools []PoolPrefix, never []netip.Prefix, err error) {
 	for _, pool := range given {
 		parsed, err := pool.parse()
@@ -219,8 +221,8 @@ func parsePrefix(text string) (netip.Prefix, error) {
 	return prefix, nil
 }
 
-// ParseMark reads the text of Daemon.AcceptMark: a packet's mark counts if it is the mark in the bits of the
-// mask. Without a mask all bits count; of an empty text none do, and the mask is 0. Another text is Invalid.
+// ParseMark parses Daemon.AcceptMark, "mark" or "mark/mask". A packet matches if its mark, masked, equals mark. The
+// mask defaults to all bits, and is 0 for an empty text. Errors are of kind Invalid.
 func ParseMark(text string) (mark, mask uint32, err error) {
 	if text == "" {
 		return 0, 0, nil

@@ -16,10 +16,10 @@ const (
 	LogJSON = "json"
 )
 
-// maxBridgeName is the longest name of a link, IFNAMSIZ less its zero byte.
+// maxBridgeName is the maximum length of a link name: IFNAMSIZ minus the terminating zero byte.
 const maxBridgeName = 15
 
-// maxPluginName leaves room for the folder in the path of the plugin's socket.
+// maxPluginName is the maximum length of a plugin name. It leaves room for the directory in the plugin's socket path.
 const maxPluginName = 64
 
 func validPluginName(name string) bool {
@@ -27,49 +27,43 @@ func validPluginName(name string) bool {
 	return len(name) <= maxPluginName && name[0] != '.' && !strings.ContainsFunc(name, func(r rune) bool { return !strings.ContainsRune(letters, r) })
 }
 
-// Dnet configures the daemon dnet. In the zero value each setting is the daemon's
-// default.
+// Dnet configures the dnet daemon. Zero fields select the defaults.
 type Dnet struct {
-	// Hosts are where to listen: unix:///path, tcp://address:port or fd://. Empty means
-	// the daemon's socket, or the sockets that systemd has opened.
+	// Hosts are the addresses to listen on: unix:///path, tcp://address:port or fd://. Empty means the default socket,
+	// or the sockets passed by systemd.
 	Hosts []string
 	// SocketGroup is the group, by name or number, that may use Unix sockets besides
 	// root. Empty means none.
 	SocketGroup string
-	// AllowedHosts are names by which clients reach TCP sockets, besides loopback names
-	// and addresses: what their Host header may say.
+	// AllowedHosts are the names accepted in the Host header of TCP clients, besides loopback names and addresses.
 	AllowedHosts []string
-	// TLSCACert, TLSCert and TLSKey are paths of PEM files: the authority that signs
-	// certificates of clients, and the daemon's own certificate and key. All or none are
-	// given.
+	// TLSCACert, TLSCert and TLSKey are paths of PEM files: the CA that signs client certificates, and the daemon's own
+	// certificate and key. Set all three or none.
 	TLSCACert, TLSCert, TLSKey string
-	// TokenFile is the path of a file with the token that clients by TCP must send; only its
-	// owner may have access to it. Empty means that there is none.
+	// TokenFile is the path of a file with the token that TCP clients must send. Only its owner may have access to it.
+	// Empty means no token.
 	TokenFile string
-	// Insecure lets the daemon listen at loopback addresses by TCP without certificates and
-	// token, so that every user of the machine has root's rights there.
+	// Insecure allows TCP listeners on loopback addresses without TLS or a token. Every local user then has root's
+	// rights on the daemon.
 	Insecure bool
 	// LogFormat is LogText or LogJSON; empty means LogText.
 	LogFormat string
 	// LogLevel is "debug", "info", "warn" or "error"; empty means "info".
 	LogLevel string
-	// PIDFile is a path where the process's number is written; empty means nowhere.
+	// PIDFile is the file to write the process ID to; empty means none.
 	PIDFile string
 	// DefaultBridge is the Linux bridge of the default network; empty means "dnet0".
 	DefaultBridge string
-	// DefaultSubnet is the IPv4 subnet of the default network, in CIDR form. Empty
-	// leaves it to the address manager.
+	// DefaultSubnet is the IPv4 subnet of the default network, in CIDR form. If empty, the IPAM driver chooses one.
 	DefaultSubnet string
-	// Plugin is the name by which a container engine on this host can use the daemon's
-	// networks, as a plugin. Empty means that there is none.
+	// Plugin is the name under which the daemon offers its networks as a plugin to a container engine on this host.
+	// Empty disables the plugin.
 	Plugin string
-	// DNS is an address of the host at which the daemon answers for the names of containers; empty means
-	// nowhere.
+	// DNS is a host address on which the daemon answers DNS queries for container names. Empty disables that listener.
 	DNS string
-	// ServiceMask has the bits of connections' marks that published ports of services may use, such as "0xff000000", which is
-	// also what empty means.
+	// ServiceMask selects the connection mark bits that published service ports may use. Empty means "0xff000000".
 	ServiceMask string
-	// DistrustImageLabels keeps the labels that a container has from its image from granting it anything.
+	// DistrustImageLabels prevents labels that a container inherits from its image from granting it anything.
 	DistrustImageLabels bool
 	// DefaultBindingIP is the host address for containers' published ports when neither the
 	// port nor its network names one. Empty means all addresses.
@@ -82,18 +76,17 @@ type Dnet struct {
 	// DisableIPTables and DisableIP6Tables turn off filtering and NAT for the IPv4 or IPv6
 	// traffic of bridge networks, with any firewall backend.
 	DisableIPTables, DisableIP6Tables bool
-	// NoDefaultNetwork keeps the daemon from making the default network.
+	// NoDefaultNetwork keeps the daemon from creating the default network.
 	NoDefaultNetwork bool
-	// ShutdownClean deletes all sandboxes, endpoints and networks at the end.
+	// ShutdownClean deletes all sandboxes, endpoints and networks at shutdown.
 	ShutdownClean bool
-	// ShutdownTimeout bounds the waiting for requests under way at the end; zero means 10
-	// seconds.
+	// ShutdownTimeout is how long shutdown waits for in-flight requests; zero means 10 seconds.
 	ShutdownTimeout time.Duration
-	// MaxConnections bounds the connections of clients; zero means 1024.
+	// MaxConnections is the maximum number of client connections; zero means 1024.
 	MaxConnections int
 }
 
-// Check returns what is wrong; elements may be nil.
+// Check returns the problems with the [dnet] settings. Elements may be nil.
 func (d *Dnet) Check() Problems {
 	found := Problems{
 		CheckPath("CA certificate", d.TLSCACert), CheckPath("certificate", d.TLSCert),
@@ -145,7 +138,8 @@ func (d *Dnet) checkAddresses() (found Problems) {
 		}
 	}
 	if d.DNS != "" {
-		// Who can ask there learns what containers are called, and has the host ask others.
+		// Refuse public addresses: anyone who reaches the listener can learn container names and use the host as a DNS
+		// forwarder.
 		if address, err := netip.ParseAddr(d.DNS); err != nil || !address.IsPrivate() && !address.IsLoopback() && !address.IsLinkLocalUnicast() {
 			found = append(found, fmt.Errorf("DNS address %q: want a private address of the host, such as that of a bridge", d.DNS))
 		}
@@ -153,7 +147,8 @@ func (d *Dnet) checkAddresses() (found Problems) {
 	return found
 }
 
-// ParseServiceMask reads the text of Dnet.ServiceMask: bits side by side, of which there must be two at least. Empty is 0.
+// ParseServiceMask parses Dnet.ServiceMask, which must have at least two bits set, all contiguous. It returns 0 for an
+// empty text.
 func ParseServiceMask(text string) (uint32, error) {
 	if text == "" {
 		return 0, nil

@@ -1,5 +1,5 @@
-// Package configfile reads the settings file of the daemon, and says what is wrong with settings. The
-// daemon and package config, which has them in the form of 2017, are built on it.
+// Package configfile reads and validates the daemon's configuration file. Both the daemon and the legacy package config
+// are built on it.
 package configfile
 
 import (
@@ -21,32 +21,32 @@ import (
 	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
-// Defaults.
+// Default values of the settings.
 const (
 	DefaultDataDir          = defaultpath.DataDir
 	DefaultExecRoot         = defaultpath.ExecRoot
 	defaultAnnounceCount    = 3
 	defaultAnnounceInterval = time.Second
-	// DefaultRotateKeys is how old a host's key for encrypted networks gets.
+	// DefaultRotateKeys is the default rotation interval of a host's key for encrypted networks.
 	DefaultRotateKeys = 30 * 24 * time.Hour
-	// storeFile is the place of the records below the data dir, as callers of 2017 know it.
+	// storeFile is the path of the local store relative to the data directory, where legacy callers expect it.
 	storeFile = "network/files/local-kv.db"
 )
 
-// Names of stores that need no server.
+// Names of the store providers that need no server.
 const (
 	StoreBolt   = "boltdb"
 	StoreMemory = "memory"
 )
 
-// labelPrefix starts the labels of this library; others belong to another program.
+// labelPrefix is the prefix of this library's labels. Other labels belong to other programs.
 const labelPrefix = "com.docker.network"
 
-// maxFileSize keeps a wrong path, such as a device, from being read for ever.
+// maxFileSize limits the file's size in bytes, so that a wrong path, such as a device, is not read forever.
 const maxFileSize = 1 << 20
 
-// File is what a settings file says, with the defaults of what it does not say. Its keys are the fields'
-// names, in any case.
+// File is a parsed configuration file, with defaults filled in. Its keys are the field names, matched
+// case-insensitively.
 type File struct {
 	Title         string
 	Daemon        Daemon
@@ -54,11 +54,11 @@ type File struct {
 	Scopes        Scopes
 	Datastore     Datastore
 	Orchestration Orchestration
-	// Dnet came after 2017.
+	// Dnet holds the daemon's own settings, which the legacy format lacks.
 	Dnet Dnet
 }
 
-// Daemon configures the controller itself; config.DaemonCfg says what the fields mean.
+// Daemon configures the controller itself. See config.DaemonCfg for the fields.
 type Daemon struct {
 	Debug               bool
 	DataDir             string
@@ -79,7 +79,7 @@ type Daemon struct {
 	RotateKeys          time.Duration
 }
 
-// Cluster says how nodes find each other; config.ClusterCfg says what the fields mean.
+// Cluster configures node discovery. See config.ClusterCfg for the fields.
 type Cluster struct {
 	Discovery string
 	Address   string
@@ -96,32 +96,32 @@ type Orchestration struct {
 	Peer string
 }
 
-// Scopes has the stores: of one host, and of all hosts.
+// Scopes configures the global store, which all hosts share, and this host's local store.
 type Scopes struct {
 	Global Scope
 	Local  Scope
 }
 
-// Scope has one store.
+// Scope configures the store of one scope.
 type Scope struct{ Client Client }
 
-// Client names a store, and says where it is. In the zero Client there is none.
+// Client holds a store's provider and address. The zero Client means no store.
 type Client struct {
 	Provider string
 	Address  string
-	// TLSCACert, TLSCert and TLSKey are PEM files for a connection with TLS: the authority that signed the
-	// servers' certificates, and this host's certificate and key. They go together.
+	// TLSCACert, TLSCert and TLSKey are paths of PEM files: the CA that signed the servers' certificates, and this
+	// host's certificate and key. Set all three or none.
 	TLSCACert, TLSCert, TLSKey string
 }
 
-// Datastore is the older form of the global scope. It is empty in a File that was read.
+// Datastore is the older form of Scopes.Global. Read moves its settings there and leaves it empty.
 type Datastore struct {
-	// Embedded says that there is no store outside, and thus no client.
+	// Embedded means that there is no external store, so Client must be empty.
 	Embedded bool
 	Client   Client
 }
 
-// Default returns the defaults.
+// Default returns a File with the default settings.
 func Default() *File {
 	f := &File{Daemon: Daemon{
 		DataDir: DefaultDataDir, ExecRoot: DefaultExecRoot, AnnounceCount: defaultAnnounceCount, AnnounceInterval: defaultAnnounceInterval,
@@ -135,7 +135,7 @@ func localStore(dataDir string) Client {
 	return Client{Provider: StoreBolt, Address: filepath.Join(dataDir, storeFile)}
 }
 
-// SetDataDir moves the data dir, and with it the records, unless there is another place for them.
+// SetDataDir sets the data directory. The local store moves with it, unless its location was configured explicitly.
 func (f *File) SetDataDir(dir string) {
 	if local := &f.Scopes.Local.Client; *local == localStore(f.Daemon.DataDir) || *local == (Client{}) {
 		*local = localStore(dir)
@@ -143,8 +143,8 @@ func (f *File) SetDataDir(dir string) {
 	f.Daemon.DataDir = dir
 }
 
-// Override puts what flags say in the place of the settings with the same names. They are the fields of a
-// struct, or pointers where zero says something; zero and nil change nothing.
+// Override replaces settings with the fields of the same name in the struct flags. Zero fields are skipped, so a flag
+// whose zero value is meaningful must be a pointer.
 func (f *File) Override(flags any) {
 	given := reflect.ValueOf(flags)
 	if dir := given.FieldByName("DataDir").String(); dir != "" {
@@ -160,9 +160,9 @@ func (f *File) Override(flags any) {
 	}
 }
 
-// Read reads a file. One that does not exist is NotFound. Bad syntax, an unknown key or a bad value is
-// Invalid, and the error names the key, the line where it can, and for an unknown key the nearest known
-// one.
+// Read reads and validates a configuration file. It returns NotFound if the file does not exist, and Invalid for bad
+// syntax, an unknown key or a bad value. The error names the key and, if possible, the line, and suggests the closest
+// match for an unknown key.
 func Read(name string) (*File, error) {
 	op := fmt.Sprintf("configuration file %q", name)
 	text, err := readFile(name)
@@ -214,7 +214,7 @@ func parse(text string) (*File, error) {
 	return f, nil
 }
 
-// describe words a decoder's error with its line and key.
+// describe reformats a TOML parse error to start with its line and key.
 func describe(err error) error {
 	var syntax toml.ParseError
 	if !errors.As(err, &syntax) {
@@ -227,7 +227,7 @@ func describe(err error) error {
 	return fmt.Errorf("%s: %s", where, strings.ReplaceAll(syntax.Message, "\n", " "))
 }
 
-// complete fills in what empty texts mean, and drops space around names.
+// complete fills in defaults for empty values, converts the older [datastore] form, and trims space around names.
 func (f *File) complete() error {
 	d, global, local := &f.Daemon, &f.Scopes.Global.Client, &f.Scopes.Local.Client
 	d.DataDir, d.ExecRoot = cmp.Or(d.DataDir, DefaultDataDir), cmp.Or(d.ExecRoot, DefaultExecRoot)

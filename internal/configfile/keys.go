@@ -11,15 +11,13 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// Bounds of the search for the lines of keys, which decodes the text once for each
-// line.
+// Size limits of a file in which locate finds line numbers. It decodes the text once per line, which is quadratic.
 const (
 	maxLines = 500
 	maxBytes = 1 << 16
 )
 
-// checkKeys refuses keys that nothing was decoded from, and keys that occur in two
-// spellings, of which only one would count.
+// checkKeys rejects unknown keys, and keys that occur in two spellings, of which only one would take effect.
 func checkKeys(text string, meta toml.MetaData) error {
 	found := append(doubleKeys(meta.Keys()), unknownKeys(meta.Undecoded())...)
 	if len(found) == 0 {
@@ -38,7 +36,7 @@ func checkKeys(text string, meta toml.MetaData) error {
 	return out
 }
 
-// keyError is the error for a key.
+// keyError is a problem with one key of the file.
 type keyError struct{ key, text string }
 
 // Error implements error.
@@ -63,7 +61,7 @@ func unknownKeys(keys []toml.Key) []keyError {
 	known := knownKeys(reflect.TypeFor[File](), "")
 	for _, key := range keys {
 		name := key.String()
-		// What is in an unknown table is unknown too, and so is each further element.
+		// Do not also report the keys inside an unknown table, or further elements of an unknown array.
 		if slices.ContainsFunc(found, func(e keyError) bool { return name == e.key || strings.HasPrefix(name, e.key+".") }) {
 			continue
 		}
@@ -73,7 +71,7 @@ func unknownKeys(keys []toml.Key) []keyError {
 	return found
 }
 
-// knownKeys returns the keys that a struct is decoded from, tables first.
+// knownKeys returns the TOML keys of struct type t, with each table before its keys.
 func knownKeys(t reflect.Type, table string) []string {
 	var keys []string
 	for i := range t.NumField() {
@@ -91,8 +89,8 @@ func knownKeys(t reflect.Type, table string) []string {
 	return keys
 }
 
-// hint suggests the known key that may be meant: one with the same last part, from
-// another table.
+// hint suggests a known key for an unknown one: a key of the same name in another table, or else a similarly spelled
+// one.
 func hint(known []string, name string) string {
 	last := func(key string) string { return key[strings.LastIndexByte(key, '.')+1:] }
 	for _, key := range known {
@@ -110,9 +108,9 @@ func hint(known []string, name string) string {
 	}))
 }
 
-// locate returns the line that each key starts on; nothing for a long text. The
-// decoder does not keep it; but a key appears with the first line up to which the
-// text decodes, and it started where the last such text had ended.
+// locate returns the line on which each key starts, or nil if the text is too long. The decoder does not record
+// positions, so locate decodes ever longer prefixes of the text. A key that first appears in one started on the line
+// after the previous valid prefix.
 func locate(text string) map[string]int {
 	lines := strings.SplitAfter(text, "\n")
 	if len(lines) > maxLines || len(text) > maxBytes {

@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// TLS reads the files with which the store is reached; nil without files.
+// TLS loads the TLS configuration for connecting to the store. It returns nil if no files are configured.
 func (c Client) TLS() (*tls.Config, error) {
 	if c.TLSCACert == "" {
 		return nil, nil
@@ -15,8 +15,8 @@ func (c Client) TLS() (*tls.Config, error) {
 	return LoadTLS(c.TLSCACert, c.TLSCert, c.TLSKey)
 }
 
-// LoadTLS reads what a client of a server needs: PEM files with the authority that signed the server's certificate,
-// and with the client's own certificate and key.
+// LoadTLS builds a client TLS configuration from PEM files: the CA that signed the server's certificate, and the
+// client's own certificate and key.
 func LoadTLS(authority, certificate, key string) (*tls.Config, error) {
 	pem, err := os.ReadFile(authority)
 	if err != nil {
