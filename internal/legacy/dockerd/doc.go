@@ -1,3 +1,3 @@
-// Package dockerd is what a Docker Engine links with the library, beside what it calls. It is empty without the build tag
-// dockerengine: see docs/library/docker-engine.md.
+// Package dockerd holds the initialisation that a Docker Engine built on this library needs. It is empty without the
+// build tag dockerengine: see docs/library/docker-engine.md.
 package dockerd

@@ -9,14 +9,14 @@ import (
 
 	"dockertypes"
 
-	// An engine may be told to use any of them.
+	// Link the optional features, since the engine may be configured to use them.
 	_ "github.com/docker/libnetwork/dhcp"
 	_ "github.com/docker/libnetwork/encryption"
 	"github.com/docker/libnetwork/internal/runtimes/hook"
 )
 
-// What the library logs belongs into the engine's log, and the engine names itself as the hook that tells it of a container's
-// namespace.
+// Send the library's log output to the engine's log, and register the setkey hook: the engine re-executes itself to
+// report a container's namespace.
 func init() {
 	slog.SetDefault(slog.New(dockertypes.LogHandler()))
 	dockertypes.OnStart(hook.SetKeyName, func() {

@@ -18,20 +18,21 @@ import (
 )
 
 const (
-	// atOnce is how many requests are carried out at a time; more wait in the kernel.
+	// atOnce is the maximum number of concurrent requests. Further clients wait in the listen backlog.
 	atOnce = 32
-	// messageTime is what a client has for sending its request, and for taking the
-	// answer: it is on the same machine.
+	// messageTime is the timeout for reading a request, and for writing the response. It is short because the client is
+	// local.
 	messageTime = 5 * time.Second
-	// longestSocket is how long the path of a Unix socket may be, in bytes (unix(7)).
+	// longestSocket is the maximum length in bytes of a Unix socket path (unix(7)).
 	longestSocket = 107
 )
 
-// Serve carries out requests that come by a listener, which it closes, until ctx is done.
+// Serve calls set for each request on listener until ctx is done, and then closes the listener.
 func Serve(ctx context.Context, listener *net.UnixListener, set func(context.Context, Request) error, log *slog.Logger) {
 	var group sync.WaitGroup
 	defer group.Wait()
-	// Closing removes the socket. The loop can see that ctx is done before the function below has run.
+	// Close here too, so that the socket file is gone on return: the loop can see that ctx is done before the AfterFunc
+	// has run.
 	defer listener.Close() //nolint:errcheck // it may be closed already
 	defer context.AfterFunc(ctx, func() { _ = listener.Close() })()
 	room := make(chan struct{}, atOnce)
@@ -60,7 +61,7 @@ func Serve(ctx context.Context, listener *net.UnixListener, set func(context.Con
 	}
 }
 
-// answer serves one client, which has the limit for each message. It makes no difference whether the answer arrives.
+// answer serves one client, with limit as the timeout of each message. A failure to deliver the response is ignored.
 func answer(ctx context.Context, conn *net.UnixConn, set func(context.Context, Request) error, limit time.Duration) {
 	defer conn.Close() //nolint:errcheck // all has been written or is of no use
 	if err := conn.SetReadDeadline(time.Now().Add(limit)); err != nil {
@@ -89,8 +90,8 @@ func carryOut(ctx context.Context, conn *net.UnixConn, set func(context.Context,
 	return set(ctx, request)
 }
 
-// Listen opens the socket in a folder that no other user can enter, so that none
-// can connect before the socket has its mode either.
+// Listen creates the socket in a directory that only its owner can enter, so that no other user can connect before the
+// socket's mode is set.
 func Listen(path string) (*net.UnixListener, error) {
 	op := fmt.Sprintf("listen at %q", path)
 	if len(path) > longestSocket {
@@ -122,7 +123,7 @@ func Listen(path string) (*net.UnixListener, error) {
 	return listener, nil
 }
 
-// Listening reports whether a controller listens at its socket.
+// Listening reports whether a controller is listening on the socket at path.
 func Listening(path string) bool {
 	conn, err := net.Dial("unix", path)
 	if err != nil {
@@ -132,8 +133,8 @@ func Listening(path string) bool {
 	return true
 }
 
-// removeDeadSocket removes the socket of a controller that has been killed. No other
-// process has this controller's id now, since this one holds the store.
+// removeDeadSocket removes a stale socket left by a killed controller. That is safe because this process holds the
+// store, so no other has the same controller ID.
 func removeDeadSocket(path string) error {
 	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {

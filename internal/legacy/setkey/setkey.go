@@ -1,11 +1,9 @@
-// Package setkey is the protocol of 2017 by which a hook of a container runtime gives the
-// controller the namespace of a container: one request and one answer by a Unix socket.
-// It is apart from the controller so that a hook, which is started for each container,
-// needs to hold little more than this.
+// Package setkey implements the legacy protocol by which a container runtime's hook passes a container's network
+// namespace to the controller: one request and one response over a Unix socket. It is a separate package to keep the
+// hook small, since the hook is started for each container.
 //
-// The request is {"ContainerID": "...", "Key": "/proc/PID/ns/net"}; further fields, such as
-// OTelTrace of later years, are not looked at. The answer is "success" or what was wrong,
-// and the end of the stream.
+// The request is {"ContainerID": "...", "Key": "/proc/PID/ns/net"}. Other fields, such as OTelTrace from later
+// versions, are ignored. The response is "success" or an error message, followed by EOF.
 package setkey
 
 import (
@@ -25,21 +23,20 @@ import (
 	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
-// DefaultExecRoot is config.DefaultExecRoot, without all that comes with that package.
+// DefaultExecRoot equals config.DefaultExecRoot. It is repeated here to avoid that package's dependencies.
 const DefaultExecRoot = defaultpath.ExecRoot
 
-// Success is the answer to a request that was carried out. Controllers of early 2017 say
-// nothing instead.
+// Success is the response to a successful request. Controllers of early 2017 send an empty response instead.
 const Success = "success"
 
-// What is read at most, in bytes: of a request, which holds a path (PATH_MAX is 4096), an
-// id, and what is not looked at; and of an answer.
+// Maximum sizes in bytes of a request and of a response. A request holds a path (PATH_MAX is 4096), an ID and ignored
+// fields.
 const (
 	largestRequest = 16 << 10
 	largestAnswer  = 64 << 10
 )
 
-// socketID is how much of a controller's id is in the name of its socket.
+// socketID is the number of characters of the controller ID in a socket's name.
 const socketID = 12
 
 // Request names a container and its namespace.
@@ -49,16 +46,15 @@ type Request struct {
 	Key string
 }
 
-// Folder returns the folder of the sockets.
+// Folder returns the directory that holds the controllers' sockets.
 func Folder(execRoot string) string { return filepath.Join(execRoot, "libnetwork") }
 
-// Socket returns the path of a controller's socket; the id may be whole, or its first 12
-// digits.
+// Socket returns the path of a controller's socket. controllerID may be the full ID or its first 12 digits.
 func Socket(execRoot, controllerID string) string {
 	return filepath.Join(Folder(execRoot), controllerID[:min(socketID, len(controllerID))]+".sock")
 }
 
-// Check refuses what is no request: Invalid.
+// Check returns an error of kind Invalid if the request is malformed.
 func (r Request) Check() error {
 	switch {
 	case r.ContainerID == "":
@@ -68,7 +64,7 @@ func (r Request) Check() error {
 	case !filepath.IsAbs(r.Key) || strings.ContainsRune(r.Key, 0):
 		return invalid("key %q: want an absolute path, as /proc/PID/ns/net", r.Key)
 	}
-	// The path is followed by another process than the one that wrote it.
+	// The controller resolves the path, so "self" would mean the controller and not the sender.
 	for _, self := range []string{"/proc/self", "/proc/thread-self"} {
 		if clean := filepath.Clean(r.Key); clean == self || strings.HasPrefix(clean, self+"/") {
 			return invalid("key %q: would refer to the controller's own process; name the process by its PID", r.Key)
@@ -81,8 +77,8 @@ func invalid(format string, arguments ...any) error {
 	return cnm.E("", cnm.Invalid, fmt.Errorf(format, arguments...))
 }
 
-// Read reads a request, which may come in pieces, and checks it. What is no request is
-// Invalid, and one that does not come to its end in time is a Timeout.
+// Read reads and validates a request. It returns Invalid if the request is malformed, and Timeout if it is incomplete
+// at the read deadline.
 func Read(from io.Reader) (Request, error) {
 	var r Request
 	limited := &io.LimitedReader{R: from, N: largestRequest}
@@ -99,7 +95,7 @@ func Read(from io.Reader) (Request, error) {
 	}
 }
 
-// Answer writes the answer: what err says, or success if it is nil.
+// Answer writes the response: the text of err, or Success if err is nil.
 func Answer(to io.Writer, err error) error {
 	text := Success
 	if err != nil {
@@ -109,9 +105,8 @@ func Answer(to io.Writer, err error) error {
 	return err
 }
 
-// Send sends a request to the controller behind the socket and waits for the answer. A
-// controller that is not there is Unavailable, and what it refuses is Forbidden, with its
-// text: the protocol has no other kinds.
+// Send sends a request to the controller listening on socket and waits for the response. It returns Unavailable if
+// there is no controller. Any error that the controller reports is Forbidden, because the protocol carries only text.
 func Send(ctx context.Context, socket string, r Request) error {
 	if err := r.Check(); err != nil {
 		return err
@@ -131,8 +126,8 @@ func Send(ctx context.Context, socket string, r Request) error {
 	}
 }
 
-// survived distinguishes the success of a controller of early 2017, which sends no
-// answer, from the death of one during the work: a dead one does not listen.
+// survived interprets an empty response, which means success from a controller of early 2017 but can also mean a crash.
+// It returns nil if the controller is still listening.
 func survived(ctx context.Context, socket string) error {
 	conn, err := dial(ctx, socket)
 	if err != nil {
@@ -149,8 +144,7 @@ func exchange(ctx context.Context, socket string, r Request) (string, error) {
 	defer conn.Close() //nolint:errcheck // all has been written or is of no use
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
-	// The answer is worth more than an error of writing: it may say why the controller
-	// stopped reading.
+	// Prefer the response to a write error: it may explain why the controller stopped reading.
 	writeErr := json.NewEncoder(conn).Encode(r)
 	answer, err := io.ReadAll(io.LimitReader(conn, largestAnswer))
 	if len(answer) > 0 {

@@ -6,10 +6,10 @@ import (
 	"github.com/docker/libnetwork/internal/kernel"
 )
 
-// Key is the entry of the configuration's DriverCfg that holds a Machine. No driver has this name.
+// Key is the DriverCfg key under which a test stores a Machine. It cannot collide with a driver's name.
 const Key = ""
 
-// Machine replaces what a controller would open itself. Zero fields replace nothing.
+// Machine overrides the host, store and ID of a controller. Zero fields keep the defaults.
 type Machine struct {
 	Host  kernel.Host
 	Store cnm.Store

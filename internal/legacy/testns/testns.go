@@ -17,7 +17,8 @@ type Namespace struct {
 	thread string
 }
 
-// The legacy signatures have no parameter that could carry the namespace.
+// active lists the registered namespaces. It is global because the legacy signatures have no parameter that could carry
+// one.
 var active struct {
 	sync.Mutex
 	list []*Namespace
