@@ -1,5 +1,5 @@
-// Package registry knows what a program has linked beside the library: stores on servers,
-// gossip, encryption, and the client of DHCP. Each registers itself when its package is imported, as drivers of database/sql do.
+// Package registry records which optional features a program has linked: remote stores, gossip, encryption and the DHCP
+// client. Each registers itself when its package is imported, as database/sql drivers do.
 package registry
 
 import (
@@ -15,10 +15,11 @@ import (
 	"github.com/docker/libnetwork/internal/kernel"
 )
 
-// OpenStore opens a store. The servers are not asked yet.
+// OpenStore opens a remote store without contacting its servers.
 type OpenStore func(address string, options remotestore.Options) (cnm.Store, error)
 
-// OpenGossip returns a gossip node that has not joined yet. MTU bounds its packets, with their headers; zero suits a path of 1500 bytes.
+// OpenGossip returns a gossip node that has not joined a cluster yet. mtu is the maximum packet size, including
+// headers; zero suits a path MTU of 1500.
 type OpenGossip func(host *local.Host, mtu int, sockets cluster.Sockets, log *slog.Logger) cluster.Member
 
 var (
@@ -30,61 +31,60 @@ var (
 	dhcp       OpenDHCP
 )
 
-// OpenDHCP returns the address manager that asks DHCP servers.
+// OpenDHCP returns the IPAM driver that leases addresses from DHCP servers.
 type OpenDHCP func(cnm.ClientSockets) cnm.Lender
 
-// AddStore registers a kind of store. It is called by packages below stores when they are
-// initialised.
+// AddStore registers a store provider. The packages under stores call it from init.
 func AddStore(provider string, open OpenStore) {
 	mu.Lock()
 	defer mu.Unlock()
 	stores[provider] = open
 }
 
-// AddGossip registers gossip. It is called by package gossip when it is initialised.
+// AddGossip registers the gossip implementation. Package gossip calls it from init.
 func AddGossip(open OpenGossip) {
 	mu.Lock()
 	defer mu.Unlock()
 	gossip = open
 }
 
-// AddEncryption registers encryption. It is called by package encryption when it is initialised.
+// AddEncryption registers the WireGuard implementation. Package encryption calls it from init.
 func AddEncryption(open kernel.OpenWireGuard) {
 	mu.Lock()
 	defer mu.Unlock()
 	encryption = open
 }
 
-// AddDHCP registers the client of DHCP. It is called by package dhcp when it is initialised.
+// AddDHCP registers the DHCP client. Package dhcp calls it from init.
 func AddDHCP(open OpenDHCP) {
 	mu.Lock()
 	defer mu.Unlock()
 	dhcp = open
 }
 
-// DHCP returns how to ask DHCP servers, or nil if the program has not linked it.
+// DHCP returns the constructor of the DHCP IPAM driver, or nil if the program has not linked it.
 func DHCP() OpenDHCP {
 	mu.Lock()
 	defer mu.Unlock()
 	return dhcp
 }
 
-// Encryption returns how to encrypt, or nil if the program has not linked it.
+// Encryption returns the WireGuard constructor, or nil if the program has not linked it.
 func Encryption() kernel.OpenWireGuard {
 	mu.Lock()
 	defer mu.Unlock()
 	return encryption
 }
 
-// Store returns how to open a kind of store, nil if the program has not linked it, and the kinds
-// that it has.
+// Store returns the constructor of a store provider, or nil if the program has not linked it. It also returns the names
+// of all registered providers.
 func Store(provider string) (open OpenStore, known []string) {
 	mu.Lock()
 	defer mu.Unlock()
 	return stores[provider], slices.Sorted(maps.Keys(stores))
 }
 
-// Gossip returns how to take part in a cluster, or nil if the program has not linked it.
+// Gossip returns the constructor of gossip nodes, or nil if the program has not linked it.
 func Gossip() OpenGossip {
 	mu.Lock()
 	defer mu.Unlock()

@@ -1,4 +1,4 @@
-// Package providers finds the network and IPAM drivers by name: those of this build, and those that plugins serve.
+// Package providers looks up network and IPAM drivers by name, both built-in ones and plugins.
 package providers
 
 import (
@@ -20,10 +20,10 @@ import (
 	"github.com/docker/libnetwork/internal/util/spelling"
 )
 
-// Set has the drivers and address managers: those of this build, and those that plugins serve. Of
-// the latter there is one for each name that was asked for: whether a process answers shows when it is used.
+// Set holds the built-in network and IPAM drivers, and a client for each plugin name that has been requested. Whether a
+// plugin is running shows only when its client is used.
 type Set struct {
-	// Drivers and IPAMs are those of this build, by name.
+	// Drivers and IPAMs are the built-in drivers, by name.
 	Drivers map[string]cnm.Driver
 	IPAMs   map[string]cnm.IPAM
 	// Clustered is true if the host shares a store with others.
@@ -31,21 +31,21 @@ type Set struct {
 
 	Registry *plugin.Registry
 	log      *slog.Logger
-	// run starts what goes on until the engine is closed.
+	// run starts a background goroutine whose context ends when the engine is closed.
 	run func(func(context.Context))
 
 	mu            sync.Mutex // guards what follows
 	remoteDrivers map[string]*remote.Driver
 	remoteIPAMs   map[string]*remoteipam.IPAM
-	// nodes are those of the cluster, as far as they are known.
+	// nodes are the known cluster nodes.
 	nodes []remote.Node
 }
 
-// mostPlugins is how many names are remembered: a client that asks for others, which there hardly are,
-// cannot fill the memory with them.
+// mostPlugins is the maximum number of cached plugin clients of each kind, so that requests for made-up names cannot
+// exhaust memory.
 const mostPlugins = 1024
 
-// New returns a set without those of this build.
+// New returns a Set with no built-in drivers. The caller fills in Drivers and IPAMs.
 func New(options plugin.Options, log *slog.Logger, run func(func(context.Context))) *Set {
 	return &Set{
 		Registry: plugin.New(options), log: log, run: run,
@@ -53,8 +53,8 @@ func New(options plugin.Options, log *slog.Logger, run func(func(context.Context
 	}
 }
 
-// Driver returns what computes the parts of networks of a type: a driver of this build, or else what
-// plugins have answered.
+// Driver returns the built-in driver for a network type. For any other type it returns a driver that works from the
+// plugin's recorded responses.
 func (p *Set) Driver(networkType string) cnm.Driver {
 	if driver, ok := p.Drivers[networkType]; ok {
 		return driver
@@ -71,12 +71,12 @@ func (p *Set) PlanOf(n *cnm.Network) cnm.Plan {
 	return plan
 }
 
-// NetworkParts returns what a network itself needs on this host, by its driver.
+// NetworkParts returns the kernel objects that a network's driver needs on this host for the network itself.
 func (p *Set) NetworkParts(v *cnm.View, n *cnm.Network) ([]netstate.Part, error) {
 	return p.Driver(n.Driver).Network(v.Self(), n)
 }
 
-// PluginDriver returns the plugin that serves a network type; nil if this build does.
+// PluginDriver returns the plugin client for a network type, or nil if the type is built in.
 func (p *Set) PluginDriver(networkType string) *remote.Driver {
 	if _, builtin := p.Drivers[networkType]; builtin {
 		return nil
@@ -96,7 +96,7 @@ func (p *Set) PluginDriver(networkType string) *remote.Driver {
 	return driver
 }
 
-// Plan asks a network's driver, or its plugin, what it wants of addresses.
+// Plan asks a network's driver, built-in or plugin, for its addressing requirements.
 func (p *Set) Plan(ctx context.Context, n *cnm.Network) (cnm.Plan, error) {
 	if d := p.PluginDriver(n.Driver); d != nil {
 		return d.Plan(ctx, n)
@@ -104,8 +104,8 @@ func (p *Set) Plan(ctx context.Context, n *cnm.Network) (cnm.Plan, error) {
 	return p.Drivers[n.Driver].Plan(n)
 }
 
-// Manager returns an address manager: one of this build, or else that of a plugin of the name, whether
-// or not there is one.
+// Manager returns the built-in IPAM driver with the given name, or else a client for the plugin of that name, whether
+// or not the plugin exists. The second result is nil for a built-in driver.
 func (p *Set) Manager(name string) (cnm.IPAM, cnm.IPAMPlugin, error) {
 	name = cmp.Or(name, cnm.DefaultIPAM)
 	if manager, ok := p.IPAMs[name]; ok {
@@ -126,20 +126,21 @@ func (p *Set) Manager(name string) (cnm.IPAM, cnm.IPAMPlugin, error) {
 	return manager, manager, nil
 }
 
-// Shared reports whether a network's addresses are claimed in the cluster store, which need not answer at a restart.
+// Shared reports whether a network's addresses are allocated in the cluster store, which may be unreachable during a
+// restart.
 func (p *Set) Shared(n *cnm.Network) bool {
 	return n.Scope == cnm.Global && p.Clustered && p.IPAMs[cmp.Or(n.IPAM.Driver, cnm.DefaultIPAM)] != nil
 }
 
 func names[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// NoDriver is the error for a driver that neither this build has nor a plugin serves.
+// NoDriver returns the error for a network driver that is neither built in nor a running plugin.
 func (p *Set) NoDriver(name string) error {
 	return fmt.Errorf("%w, and no plugin of that name runs; %s", cnm.NetworkTypeError(name), spelling.Advice(name, names(p.Drivers)))
 }
 
-// NoIPAM says of an error of a plugin's address manager, if there is no such plugin, which address
-// managers there are.
+// NoIPAM replaces a NotFound error for an IPAM plugin with one that suggests the built-in drivers. It returns other
+// errors unchanged.
 func (p *Set) NoIPAM(name string, err error) error {
 	if _, builtin := p.IPAMs[name]; builtin || name == "" || !errors.Is(err, cnm.NotFound) {
 		return err
@@ -150,7 +151,7 @@ func (p *Set) NoIPAM(name string, err error) error {
 	return cnm.E("", cnm.NotFound, fmt.Errorf("IPAM driver %q: is not in this build, and no plugin of that name runs; %s", name, spelling.Advice(name, names(p.IPAMs))))
 }
 
-// NodesChanged tells plugins of nodes that came and went.
+// NodesChanged notifies network plugins of nodes that joined or left the cluster.
 func (p *Set) NodesChanged(ctx context.Context, self discovery.Node, change discovery.Change) {
 	convert := func(nodes []discovery.Node) (out []remote.Node) {
 		for _, n := range nodes {
@@ -167,8 +168,8 @@ func (p *Set) NodesChanged(ctx context.Context, self discovery.Node, change disc
 	}
 }
 
-// tellNodes tells a plugin of nodes. One that cannot be told now hears of those that there are when it
-// is used next.
+// tellNodes notifies one plugin of nodes that joined or left. A plugin that is unreachable now learns the current nodes
+// when it is next used.
 func (p *Set) tellNodes(ctx context.Context, driver *remote.Driver, joined, left []remote.Node) {
 	var errs []error
 	for _, node := range left {
