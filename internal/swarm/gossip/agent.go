@@ -16,59 +16,59 @@ import (
 	"github.com/docker/libnetwork/internal/swarm/networkdb"
 )
 
-// Options say how to take part.
+// Options configures an Agent.
 type Options struct {
 	// Node is the node's name, unique in the cluster. Required.
 	Node string
-	// Listen and Advertise are where this node listens, and where others find it: an IP
-	// address, or one with a port. Empty is any address, or Listen.
+	// Listen is the local address to bind, and Advertise the address that other nodes use. Each is an IP address with
+	// an optional port. Listen defaults to all addresses, and Advertise to Listen.
 	Listen, Advertise string
-	// Keys encrypt the traffic, the first one is primary; none leaves it in the clear.
+	// Keys encrypt gossip traffic; the first is the primary key. Without keys the traffic is unencrypted.
 	Keys [][]byte
 	// Changed is called, from one goroutine, when endpoints of other nodes on a network
 	// have changed. It must not wait for the agent. Required.
 	Changed func(network string)
 	// Dial connects to other nodes; nil is net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// MTU is how large packets may be, in bytes with their headers; zero is what a path of 1500 takes.
+	// MTU is the maximum packet size in bytes, including headers. Zero suits a path MTU of 1500.
 	MTU int
-	// Log gets what is worth knowing; nil means no log.
+	// Log receives log output; nil discards it.
 	Log *slog.Logger
 }
 
-// Agent is a node's part in a cluster. Start makes one, Close ends it. It is safe for
-// concurrent use.
+// Agent exchanges this node's endpoints with the other nodes of a gossip cluster. Create one with Start and stop it
+// with Close. It is safe for concurrent use.
 type Agent struct {
 	db      *networkdb.NetworkDB
 	node    string
 	changed func(string)
 	log     *slog.Logger
-	done    chan struct{} // closed when the goroutine has ended
+	done    chan struct{} // closed when follow has returned
 	cancel  func()
 
 	mu sync.Mutex // guards what follows
-	// keys are those of the database, the primary one first.
+	// keys are the encryption keys in use, the primary one first.
 	keys [][]byte
-	// others are the endpoints of other nodes, and peers what leads to them, by network and id.
+	// others holds the endpoints of other nodes, and peers their overlay peer records, by network and endpoint ID.
 	others map[string]map[string]Endpoint
 	peers  map[string]map[string]Peer
 	heard  uint64
-	// announced are this node's entries as the database has them.
+	// announced holds the encoded entries that this node has written to the database.
 	announced map[key]string
 }
 
-// key names an entry of a table.
+// key identifies a table entry.
 type key struct{ table, network, endpoint string }
 
 const (
-	// packetHeaders is what IPv6 (RFC 8200 section 3) and UDP (RFC 768) add to a packet, in bytes.
+	// packetHeaders is the size in bytes of the IPv6 (RFC 8200 section 3) and UDP (RFC 768) headers.
 	packetHeaders = 40 + 8
-	// leastMTU is what each host must be able to take (RFC 791 section 3.1).
+	// leastMTU is the datagram size that every host must accept (RFC 791 section 3.1).
 	leastMTU = 576
 )
 
-// Start begins to take part, alone at first. Sockets are opened in the network namespace
-// of the calling thread.
+// Start starts an agent, which is alone in its cluster until Join. Sockets are opened in the network namespace of the
+// calling thread.
 func Start(o Options) (*Agent, error) {
 	const op = "start cluster agent"
 	if o.Log == nil {
@@ -99,7 +99,7 @@ func Start(o Options) (*Agent, error) {
 	return a, nil
 }
 
-// splitAddress reads an IP address with or without a port.
+// splitAddress parses an IP address with an optional port.
 func splitAddress(text string) (address string, port int, err error) {
 	if text == "" {
 		return "", 0, nil
@@ -120,7 +120,7 @@ func splitAddress(text string) (address string, port int, err error) {
 	return host, port, nil
 }
 
-// Join makes the node part of the cluster that the members, host or host:port, belong to.
+// Join joins the cluster through the given members, each a host or host:port.
 func (a *Agent) Join(ctx context.Context, members []string) error { return a.db.Join(ctx, members) }
 
 // Close leaves the cluster.
@@ -130,12 +130,12 @@ func (a *Agent) Close() {
 	a.db.Close()
 }
 
-// Attach makes this node one of those that have a network.
+// Attach joins this node to a network, so that it receives the network's entries.
 func (a *Agent) Attach(ctx context.Context, network string) error {
 	return a.db.JoinNetwork(ctx, network)
 }
 
-// Detach takes it from them again, and its endpoints there with it.
+// Detach leaves a network and withdraws this node's endpoints on it.
 func (a *Agent) Detach(network string) error {
 	a.mu.Lock()
 	maps.DeleteFunc(a.announced, func(k key, _ string) bool { return k.network == network })
@@ -143,19 +143,18 @@ func (a *Agent) Detach(network string) error {
 	return a.db.LeaveNetwork(network)
 }
 
-// Announce makes endpoints, by their ids, those of this node on a network that it is
-// attached to, and withdraws all others of this node. Endpoints that other nodes have
-// under the same ids are an error; the rest is announced all the same.
+// Announce replaces this node's endpoints on an attached network with the given ones, keyed by ID. An ID that another
+// node owns is an error, but the other endpoints are still announced.
 func (a *Agent) Announce(network string, endpoints map[string]Endpoint) error {
 	return announce(a, EndpointTable, network, endpoints)
 }
 
-// Lead is Announce for what leads to endpoints of an overlay network.
+// Lead is like Announce, for the peer records of an overlay network.
 func (a *Agent) Lead(network string, peers map[string]Peer) error {
 	return announce(a, PeerTable, network, peers)
 }
 
-// announce makes records, by their keys, those of this node in a network's table.
+// announce replaces this node's entries in a network's table with records.
 func announce[R interface{ Marshal() []byte }](a *Agent, table, network string, records map[string]R) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -189,14 +188,15 @@ func announce[R interface{ Marshal() []byte }](a *Agent, table, network string, 
 	return errors.Join(errs...)
 }
 
-// Endpoints returns those of other nodes on a network, by id.
+// Endpoints returns the endpoints of other nodes on a network, by ID.
 func (a *Agent) Endpoints(network string) map[string]Endpoint {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return maps.Clone(a.others[network])
 }
 
-// Leads returns what leads to endpoints of other nodes on an overlay network, by their ids. An address has one endpoint.
+// Leads returns the peer records of other nodes on an overlay network, by endpoint ID. If several have the same
+// address, only the newest is returned.
 func (a *Agent) Leads(network string) map[string]Peer {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -209,10 +209,10 @@ func (a *Agent) Peers(network string) []networkdb.PeerInfo { return a.db.Peers(n
 // Nodes returns the active nodes of the cluster, this one included.
 func (a *Agent) Nodes() []networkdb.PeerInfo { return a.db.ClusterPeers() }
 
-// Status returns a picture of the database.
+// Status returns a snapshot of the database's state.
 func (a *Agent) Status() networkdb.Status { return a.db.Status() }
 
-// follow keeps the endpoints that other nodes announce.
+// follow applies database events to the cache of remote endpoints, and reports each change.
 func (a *Agent) follow(events <-chan networkdb.Event) {
 	defer close(a.done)
 	for event := range events {
@@ -222,7 +222,7 @@ func (a *Agent) follow(events <-chan networkdb.Event) {
 	}
 }
 
-// note returns the network whose endpoints of other nodes have changed, or nothing.
+// note applies one event to the cache of remote endpoints. It returns the network that changed, or "" if none did.
 func (a *Agent) note(event networkdb.Event) (network string) {
 	network, table, id := event.Subject()
 	var owner string
@@ -262,8 +262,8 @@ func (a *Agent) note(event networkdb.Event) (network string) {
 	return network
 }
 
-// keep has the record of an endpoint follow its value, which is nil if there is none any more. It reports whether that may
-// be news.
+// keep decodes value and stores it in all, or deletes the record if value is nil or malformed. It reports whether all
+// may have changed.
 func keep[R any](all map[string]map[string]R, network, id string, value []byte, read func([]byte) (R, error)) (changed bool, err error) {
 	record, err := read(value)
 	if err != nil || value == nil {

@@ -1,7 +1,6 @@
-// Package gossip is this node's part in a cluster: it takes part in the gossip database of
-// package networkdb, with the keys that the cluster manager hands out, attaches to the
-// networks that this node has, and carries the endpoints on them.
+// Package gossip makes this node a member of a gossip cluster. It runs the database of package networkdb with the keys
+// from the cluster manager, joins the networks that exist on this node, and exchanges their endpoints with other nodes.
 //
-// The records are those of the table endpoint_table of Docker's networking library, so that
-// nodes of both know each other's endpoints.
+// It uses the endpoint_table records of Docker's networking library, so that it can share endpoints with Docker
+// Engines.
 package gossip

@@ -9,12 +9,12 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Key is a key for the traffic of the database. Its secret has 16, 24 or 32 bytes, as AES wants it.
+// Key is a gossip encryption key. Its secret is an AES key of 16, 24 or 32 bytes.
 type Key = cluster.Key
 
-// Ring returns the secrets of keys as Options.Keys and Rotate want them. A cluster manager
-// hands out up to three: the one before, the one in use, and the one to come. So of several
-// the second oldest is primary. Invalid is for a secret of another size.
+// Ring returns the secrets of keys with the primary one first, as Options.Keys and Rotate expect. A cluster manager
+// hands out up to three keys (previous, current and next), so the second oldest is primary if there are several. A
+// secret of the wrong size is Invalid.
 func Ring(keys []Key) ([][]byte, error) {
 	own, err := cluster.SortKeys(keys)
 	if err != nil {
@@ -30,9 +30,8 @@ func Ring(keys []Key) ([][]byte, error) {
 	return out, nil
 }
 
-// Rotate makes keys those of the node: what is new is added, the first one becomes primary,
-// and what is gone is removed, in this order, so that at no moment a key is missing that
-// others use.
+// Rotate replaces the node's keys. It adds the new keys, makes the first one primary, and only then removes the old
+// ones, so that a key that other nodes use is never missing.
 func (a *Agent) Rotate(keys [][]byte) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -18,39 +18,39 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Node is this node's part in the cluster of a provider; it implements cluster.Member. It
-// compares the wanted state with the actual one whenever either may have changed.
+// Node implements cluster.Member for a gossip cluster whose settings come from a cluster.Provider. It reconciles the
+// actual state with the desired one whenever either may have changed.
 type Node struct {
 	local   *local.Host
 	mtu     int
 	sockets cluster.Sockets
 	log     *slog.Logger
-	// wake has room for one.
+	// wake triggers a reconciliation. It has a buffer of one.
 	wake chan struct{}
 
 	mu sync.Mutex // guards what follows
-	// provider is nil without a cluster. listening ends the listening to it.
+	// provider is nil outside a cluster. listening cancels the watch on it.
 	provider  cluster.Provider
 	listening context.CancelFunc
-	// keys are those of gossip, the primary one first. Before keyed the manager has not said whether there are any.
+	// keys are the gossip keys, the primary one first. keyed is set once the manager has supplied them, even if there
+	// are none.
 	keys  [][]byte
 	keyed bool
-	// agent is nil while the node takes no part. joined has the addresses of the nodes that it
-	// joined.
+	// agent is nil while gossip is not running. joined lists the addresses last passed to its Join.
 	agent  *Agent
 	joined string
-	// address is where the node takes frames of overlay networks.
+	// address is this node's data path address, where it receives overlay traffic.
 	address netip.Addr
-	// started is closed while the node takes part, and stopped while it does not.
+	// started is closed while the agent runs, and stopped while it does not.
 	started, stopped chan struct{}
-	// attached are the networks that others know this node to have, and own the endpoints there that it has announced.
+	// attached is the set of networks that the agent has joined, and own holds the endpoints announced on each.
 	attached map[string]bool
 	own      map[string]map[string]Endpoint
-	// withdrawn has the time until which a task is not announced, by its id. Only Run uses it.
+	// withdrawn maps a task's endpoint ID to the time until which it must not be announced. Only Run uses it.
 	withdrawn map[string]time.Time
 }
 
-// NewNode returns a node that takes no part yet.
+// NewNode returns a node that is not yet in a cluster.
 func NewNode(host *local.Host, mtu int, sockets cluster.Sockets, log *slog.Logger) *Node {
 	n := &Node{
 		local: host, mtu: mtu, sockets: sockets, log: log, wake: make(chan struct{}, 1), listening: func() {},
@@ -65,7 +65,7 @@ func NewNode(host *local.Host, mtu int, sockets cluster.Sockets, log *slog.Logge
 func (n *Node) Look() {
 	select {
 	case n.wake <- struct{}{}:
-	default: // a run is due already
+	default: // a reconciliation is already pending
 	}
 }
 
@@ -79,7 +79,7 @@ func (n *Node) Address() netip.Addr {
 	return n.address
 }
 
-// Clustered reports whether there is a provider.
+// Clustered reports whether a cluster provider is set.
 func (n *Node) Clustered() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -94,14 +94,14 @@ func (n *Node) Manages() bool {
 	return provider != nil && provider.IsManager()
 }
 
-// current returns the agent, or nil.
+// current returns the running agent, or nil.
 func (n *Node) current() *Agent {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.agent
 }
 
-// Peers returns the nodes of the cluster that have a network.
+// Peers returns the cluster nodes that are attached to a network.
 func (n *Node) Peers(networkID string) []cnm.Peer {
 	if a := n.current(); a != nil {
 		return a.Peers(networkID)
@@ -109,8 +109,8 @@ func (n *Node) Peers(networkID string) []cnm.Peer {
 	return nil
 }
 
-// SetProvider makes the node part of the provider's cluster, as long as the provider says so and
-// until ctx is done. Nil ends that.
+// SetProvider makes the node a member of the provider's cluster while the provider reports it as an agent or manager,
+// and watches the provider until ctx is done. A nil provider makes the node leave.
 func (n *Node) SetProvider(ctx context.Context, provider cluster.Provider) {
 	ctx, cancel := context.WithCancel(ctx)
 	n.mu.Lock()
@@ -122,11 +122,10 @@ func (n *Node) SetProvider(ctx context.Context, provider cluster.Provider) {
 		cancel()
 		return
 	}
-	go provider.Watch(ctx, n.Look) // ends with ctx, or with the next provider
+	go provider.Watch(ctx, n.Look) // ends when ctx is done or the provider is replaced
 }
 
-// Wait waits until the node takes part in the cluster of its provider; without one it returns at
-// once.
+// Wait blocks until the agent has started or ctx is done. It returns at once if there is no provider.
 func (n *Node) Wait(ctx context.Context) {
 	n.mu.Lock()
 	provider, started := n.provider, n.started
@@ -140,7 +139,7 @@ func (n *Node) Wait(ctx context.Context) {
 	}
 }
 
-// WaitStopped waits until the node takes no part in a cluster.
+// WaitStopped blocks until the agent has stopped or ctx is done.
 func (n *Node) WaitStopped(ctx context.Context) {
 	n.mu.Lock()
 	stopped := n.stopped
@@ -151,7 +150,7 @@ func (n *Node) WaitStopped(ctx context.Context) {
 	}
 }
 
-// SetKeys gives all keys of the cluster. While the node takes part they can be rotated.
+// SetKeys sets the complete list of gossip keys. If the agent is running, its keys are rotated.
 func (n *Node) SetKeys(keys []cluster.Key) error {
 	ring, err := Ring(keys)
 	if err != nil {
@@ -167,13 +166,13 @@ func (n *Node) SetKeys(keys []cluster.Key) error {
 	}
 	if err := running.Rotate(ring); err != nil && !errors.Is(err, cnm.Forbidden) {
 		return err
-	} else if err != nil { // encryption begins, or ends: by another agent
+	} else if err != nil { // turning encryption on or off needs a new agent
 		n.stop()
 	}
 	return nil
 }
 
-// compareEach is how often the wanted state is compared with the actual one in any case.
+// compareEach is the interval of periodic reconciliation.
 const compareEach = 5 * time.Second
 
 // Run implements cluster.Table.
@@ -209,7 +208,7 @@ func (n *Node) match(ctx context.Context) error {
 	}
 	if running == nil {
 		if provider.GetAdvertiseAddress() == "" || !keyed {
-			return nil // the cluster's manager is to say it yet
+			return nil // wait for the cluster manager to supply them
 		}
 		var err error
 		if running, err = n.start(ctx, provider); err != nil {
@@ -225,8 +224,8 @@ func (n *Node) start(ctx context.Context, provider cluster.Provider) (started *A
 	n.mu.Unlock()
 	advertise := withoutPort(provider.GetAdvertiseAddress())
 	address := addressFrom(cmp.Or(withoutPort(provider.GetDataPathAddress()), advertise))
-	// A name that the others do not know from before: their entries of an earlier life may be newer than the first ones of
-	// this, and would count.
+	// Use a new node name on each start. Other nodes may still hold entries from an earlier run, whose later timestamps
+	// would override this run's first ones.
 	options := Options{
 		Node: n.local.ID() + "-" + strings.ToLower(rand.Text()[:12]), Listen: withoutPort(provider.GetListenAddress()), Advertise: advertise, Keys: keys,
 		Changed: n.local.EndpointsChanged, Dial: n.sockets.Dial, MTU: n.mtu, Log: n.log,
@@ -252,8 +251,7 @@ func (n *Node) start(ctx context.Context, provider cluster.Provider) (started *A
 	return started, nil
 }
 
-// withoutPort removes the port, which is that of the cluster's manager: gossip has one of its
-// own.
+// withoutPort strips the port from an address. It is the cluster manager's port, and gossip uses its own.
 func withoutPort(address string) string {
 	if host, _, err := net.SplitHostPort(address); err == nil {
 		return host
@@ -278,7 +276,7 @@ func (n *Node) stop() {
 	}
 }
 
-// join joins the nodes that the provider names, each once: the database remembers them.
+// join joins the provider's remote addresses if they have changed. Once is enough, because the database remembers them.
 func (n *Node) join(ctx context.Context, provider cluster.Provider, running *Agent) error {
 	var remotes []string
 	for _, address := range provider.GetRemoteAddressList() {

@@ -7,22 +7,23 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// PeerTable is the table of what leads frames to endpoints of overlay networks, by the endpoints' ids.
+// PeerTable is the table of Peer records, keyed by endpoint ID.
 const PeerTable = "overlay_peer_table"
 
-// Peer says where frames for an endpoint of an overlay network go.
+// Peer tells other hosts where to tunnel the frames for an endpoint of an overlay network.
 type Peer struct {
-	// IP is the endpoint's address, with the length of its subnet: Docker Engines find the subnet by both.
+	// IP is the endpoint's address with its subnet's prefix length. Docker Engines need both to find the subnet.
 	IP  netip.Prefix
 	MAC [6]byte
-	// Host is where the endpoint's host takes frames of tunnels.
+	// Host is the tunnel endpoint (VTEP) address of the endpoint's host.
 	Host netip.Addr
-	// heard grows with each record that this node gets.
+	// heard is a sequence number: the order in which this node received the record.
 	heard uint64
 }
 
-// latest returns the peers without those whose address another one has taken over. The deletion of an endpoint may come
-// after the next one with its address, which is on another host; if that one goes first, the other counts again.
+// latest returns the most recently received peer for each address. An endpoint's deletion can arrive after the record
+// of a new endpoint with the same address on another host. If the newer record is deleted first, the older one applies
+// again.
 func latest(all map[string]Peer) map[string]Peer {
 	by := make(map[netip.Addr]string, len(all))
 	for id, p := range all {
@@ -39,22 +40,22 @@ func latest(all map[string]Peer) map[string]Peer {
 	return out
 }
 
-// Numbers of the record's fields.
+// Protobuf field numbers of a peer record.
 const (
 	fieldPeerIP   = 1
 	fieldPeerMAC  = 2
 	fieldPeerHost = 3
 )
 
-// Marshal returns the record's form on the wire.
+// Marshal returns the record's protobuf encoding.
 func (p Peer) Marshal() []byte {
 	out := appendText(nil, fieldPeerIP, p.IP.String())
 	out = appendText(out, fieldPeerMAC, net.HardwareAddr(p.MAC[:]).String())
 	return appendText(out, fieldPeerHost, addressText(p.Host))
 }
 
-// UnmarshalPeer reads a record. Invalid is for one that is malformed. A Peer that leads nowhere, for want of an address
-// or for one that cannot be, is the zero Peer.
+// UnmarshalPeer decodes a peer record. It returns Invalid if the encoding is malformed, and the zero Peer if an address
+// is missing or unusable.
 func UnmarshalPeer(wire []byte) (Peer, error) {
 	var p Peer
 	err := eachField(wire, func(number protowire.Number, text string, _ uint64) {
@@ -69,7 +70,7 @@ func UnmarshalPeer(wire []byte) (Peer, error) {
 			p.Host = addressFrom(text)
 		}
 	})
-	// The lowest bit of the first byte is set in addresses of groups (IEEE 802).
+	// The lowest bit of the first byte marks a multicast MAC address (IEEE 802).
 	if err != nil || !p.IP.IsValid() || p.MAC == [6]byte{} || p.MAC[0]&1 != 0 || !p.Host.IsValid() || p.Host.IsMulticast() || p.Host.IsUnspecified() || p.Host.IsLoopback() {
 		return Peer{}, err
 	}

@@ -13,13 +13,13 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Places implements cluster.Table. Services of the cluster's manager are among them: no host has them, but each task says
-// which one it is of.
+// Places implements cluster.Table. The result includes the cluster manager's services, which no host announces: they
+// are derived from their tasks' records.
 func (n *Node) Places(networkID string) map[string]*cluster.Place {
 	n.mu.Lock()
 	a, own := n.agent, n.own[networkID]
 	n.mu.Unlock()
-	if a == nil || own == nil { // the node learns of others when it attaches to the network
+	if a == nil || own == nil { // remote endpoints are unknown until the node attaches to the network
 		return nil
 	}
 	out, others := make(map[string]*cluster.Place), a.Endpoints(networkID)
@@ -29,14 +29,14 @@ func (n *Node) Places(networkID string) map[string]*cluster.Place {
 		}
 	}
 	for id, p := range a.Leads(networkID) {
-		if out[id] == nil { // it has no names, as what balances load for a Docker Engine
+		if out[id] == nil { // a peer without names, such as a Docker Engine's load balancer
 			out[id] = &cluster.Place{NetworkID: networkID, Addresses: []netip.Addr{p.IP.Addr().Unmap()}}
 		}
 		out[id].MAC, out[id].Host = p.MAC, p.Host
-		out[id].Node = p.Host.String() // names of nodes change with each start
+		out[id].Node = p.Host.String() // node names change with each start
 	}
 	for _, tasks := range []map[string]Endpoint{others, own} {
-		for _, id := range slices.Sorted(maps.Keys(tasks)) { // so that the same tasks give the same service
+		for _, id := range slices.Sorted(maps.Keys(tasks)) { // sorted, so that the result is deterministic
 			tasks[id].addService(networkID, out)
 		}
 	}
@@ -51,7 +51,7 @@ func (e Endpoint) place(networkID string) *cluster.Place {
 	return p
 }
 
-// task returns nil for an endpoint that is no task of a service.
+// task returns the endpoint's service membership, or nil if it is not a task of a service.
 func (e Endpoint) task() *cnm.Task {
 	if e.ServiceName == "" || e.ServiceID == "" {
 		return nil
@@ -59,7 +59,8 @@ func (e Endpoint) task() *cnm.Task {
 	return &cnm.Task{Service: e.ServiceName, ServiceID: e.ServiceID, VirtualIP: e.VirtualIP, Aliases: e.Aliases, Ports: e.Ports}
 }
 
-// names returns what the endpoint is called, the name of its own first. A service is found by the names of its tasks.
+// names returns the endpoint's DNS names, its own name first. Unless it is disabled, they include its service's name
+// and aliases.
 func (e Endpoint) names() (names []string) {
 	all := append([]string{e.Name}, e.TaskAliases...)
 	if !e.Disabled {
@@ -73,8 +74,8 @@ func (e Endpoint) names() (names []string) {
 	return names
 }
 
-// addService adds the service that the endpoint is a task of, if there is one. The name of one without a virtual address
-// answers with the addresses of its tasks.
+// addService adds the endpoint's service, if any, to the map. The name of a service without a virtual IP resolves to
+// the addresses of its tasks.
 func (e Endpoint) addService(networkID string, to map[string]*cluster.Place) {
 	task := e.task()
 	if task == nil || e.Unmanaged {
@@ -116,7 +117,7 @@ func (n *Node) publish(ctx context.Context, running *Agent) error {
 		n.own[id] = endpoints
 		n.mu.Unlock()
 		if !same {
-			n.local.EndpointsChanged(id) // this host may have the first task of a service, or the last one
+			n.local.EndpointsChanged(id) // this host may have added a service's first task, or removed its last
 		}
 	}
 	for id := range n.attached {
@@ -131,11 +132,12 @@ func (n *Node) publish(ctx context.Context, running *Agent) error {
 	return errors.Join(errs...)
 }
 
-// withdrawTime is how long a task's record stays deleted before another takes its place: several rounds of gossip.
+// withdrawTime is how long a task's record stays deleted before it is announced again. It covers several gossip rounds.
 const withdrawTime = time.Second
 
-// holdBack takes the tasks from a network's endpoints that Docker Engines would misread now. An engine sends connections to
-// each new task, disabled or not, and follows no update but the one that disables it.
+// holdBack removes from endpoints the tasks that Docker Engines would misread if announced now. An engine sends
+// connections to every new task, even a disabled one, and ignores all updates except disabling. Any other change is
+// therefore sent as a deletion and, after withdrawTime, a new record.
 func (n *Node) holdBack(networkID string, endpoints map[string]Endpoint) {
 	n.mu.Lock()
 	announced := n.own[networkID]
@@ -156,7 +158,7 @@ func (n *Node) holdBack(networkID string, endpoints map[string]Endpoint) {
 	})
 }
 
-// records returns what others learn of this host's endpoints in a network.
+// records converts this host's endpoints on a network to the endpoint and peer records to announce.
 func records(places map[string]*cluster.Place) (endpoints map[string]Endpoint, leads map[string]Peer) {
 	endpoints, leads = make(map[string]Endpoint), make(map[string]Peer)
 	for id, p := range places {
@@ -171,7 +173,7 @@ func records(places map[string]*cluster.Place) (endpoints map[string]Endpoint, l
 			_, e.Disabled = p.Withheld[t.Service]
 			names = slices.DeleteFunc(slices.Clone(names), t.Serves)
 		}
-		if len(names) > 0 { // without a first name, Docker Engines pass the others over
+		if len(names) > 0 { // Docker Engines ignore the aliases if Name is empty
 			e.Name, e.TaskAliases = names[0], names[1:]
 		}
 		endpoints[id] = e

@@ -9,7 +9,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Numbers of the fields of a published port.
+// Protobuf field numbers of a published port.
 const (
 	fieldPortName      = 1
 	fieldPortProtocol  = 2
@@ -17,7 +17,7 @@ const (
 	fieldPortPublished = 4
 )
 
-// protocols returns IANA's numbers of TCP, UDP and SCTP. Records have the index.
+// protocols returns the IANA numbers of TCP, UDP and SCTP. A record encodes a protocol as its index in this list.
 func protocols() []uint8 { return []uint8{6, 17, 132} }
 
 func marshalPort(p cnm.TaskPort) []byte {
@@ -27,7 +27,7 @@ func marshalPort(p cnm.TaskPort) []byte {
 	return appendNumber(out, fieldPortPublished, uint64(p.Published))
 }
 
-// appendPort reads a port, and appends it unless it is malformed.
+// appendPort decodes a published port and appends it to list, unless it is malformed.
 func appendPort(list []cnm.TaskPort, wire []byte) []cnm.TaskPort {
 	var name string
 	var protocol, target, published uint64

@@ -10,29 +10,30 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// EndpointTable is the table of endpoints, by their ids.
+// EndpointTable is the table of Endpoint records, keyed by endpoint ID.
 const EndpointTable = "endpoint_table"
 
-// Endpoint is an endpoint as other nodes know it.
+// Endpoint is the record that describes an endpoint to other nodes.
 type Endpoint struct {
-	// Name is empty for an anonymous one.
+	// Name is empty for an anonymous endpoint.
 	Name string
-	// ServiceName, ServiceID and VirtualIP are those of the service that it is a task of.
+	// ServiceName, ServiceID and VirtualIP describe the endpoint's service, if it is a task.
 	ServiceName, ServiceID string
 	VirtualIP              netip.Addr
-	// IP is its address.
+	// IP is the endpoint's address.
 	IP netip.Addr
-	// Aliases are further names of the service, and TaskAliases of the endpoint itself.
+	// Aliases are additional names of the service, and TaskAliases of the endpoint itself.
 	Aliases, TaskAliases []string
-	// Disabled says that it takes no part in its service.
+	// Disabled means that the endpoint receives none of its service's traffic.
 	Disabled bool
-	// Ports are those that all hosts publish for the service.
+	// Ports are the service's ingress ports, which every host publishes.
 	Ports []cnm.TaskPort
-	// Unmanaged says that the cluster's manager does not know the endpoint as a task: it is no sign that the service exists.
+	// Unmanaged means that the cluster manager does not know the endpoint as a task, so the record does not imply that
+	// the service exists.
 	Unmanaged bool
 }
 
-// Numbers of the record's fields.
+// Protobuf field numbers of an endpoint record.
 const (
 	fieldName        = 1
 	fieldServiceName = 2
@@ -43,17 +44,17 @@ const (
 	fieldAliases     = 7
 	fieldTaskAliases = 8
 	fieldDisabled    = 9
-	// Docker Engines do not know this field, and pass it over.
+	// Our extension. Docker Engines ignore it as an unknown field.
 	fieldUnmanaged = 1000
 )
 
-// Bounds of what another node may say.
+// Limits on records received from other nodes.
 const (
 	mostAliases = 256
 	longestName = 255
 )
 
-// Marshal returns the record's form on the wire.
+// Marshal returns the record's protobuf encoding.
 func (e Endpoint) Marshal() []byte {
 	out := appendText(nil, fieldName, e.Name)
 	out = appendText(out, fieldServiceName, e.ServiceName)
@@ -78,7 +79,7 @@ func (e Endpoint) Marshal() []byte {
 	return out
 }
 
-// appendNumber appends a field, unless it is zero.
+// appendNumber appends a varint field, unless value is zero.
 func appendNumber(out []byte, number protowire.Number, value uint64) []byte {
 	if value == 0 {
 		return out
@@ -86,7 +87,7 @@ func appendNumber(out []byte, number protowire.Number, value uint64) []byte {
 	return protowire.AppendVarint(protowire.AppendTag(out, number, protowire.VarintType), value)
 }
 
-// appendText appends a field, unless it is empty.
+// appendText appends a string field, unless value is empty.
 func appendText(out []byte, number protowire.Number, value string) []byte {
 	if value == "" {
 		return out
@@ -101,8 +102,8 @@ func addressText(address netip.Addr) string {
 	return address.String()
 }
 
-// Unmarshal reads a record. Invalid is for one that is malformed. Values that an endpoint cannot have are left out: a
-// record of another program is not lost for one of them.
+// Unmarshal decodes an endpoint record, and returns Invalid if the encoding is malformed. Unusable field values are
+// dropped, so that one of them does not lose another implementation's whole record.
 func Unmarshal(wire []byte) (Endpoint, error) {
 	var e Endpoint
 	err := eachField(wire, func(number protowire.Number, text string, count uint64) {
@@ -135,7 +136,7 @@ func Unmarshal(wire []byte) (Endpoint, error) {
 	return e, nil
 }
 
-// eachField calls take for the fields of a message that are texts or numbers.
+// eachField calls take for each length-delimited or varint field of a protobuf message.
 func eachField(wire []byte, take func(number protowire.Number, text string, count uint64)) error {
 	for len(wire) > 0 {
 		number, kind, n := protowire.ConsumeTag(wire)
@@ -169,8 +170,8 @@ func malformed(code int) error {
 	return cnm.E("record of another node", cnm.Invalid, protowire.ParseError(code))
 }
 
-// addressFrom reads an address, which may have a prefix length behind it; the zero Addr for anything else. Docker Engines
-// write "<nil>" where there is none.
+// addressFrom parses an address with an optional prefix length. It returns the zero Addr for anything else, such as the
+// "<nil>" that Docker Engines write for no address.
 func addressFrom(text string) netip.Addr {
 	if prefix, err := netip.ParsePrefix(text); err == nil {
 		return prefix.Addr().Unmap()
@@ -182,7 +183,7 @@ func addressFrom(text string) netip.Addr {
 	return address.Unmap()
 }
 
-// appendName appends a name that is one, if there is room.
+// appendName appends text to list if it is a valid name and the list is not full.
 func appendName(list []string, text string) []string {
 	name := nameFrom(text)
 	if name == "" || len(list) == mostAliases {
@@ -191,8 +192,8 @@ func appendName(list []string, text string) []string {
 	return append(list, name)
 }
 
-// nameFrom returns the name, or nothing if it is too long, is no text, or holds line breaks or control characters, which
-// would damage a log or a file.
+// nameFrom returns name, or "" if it is too long, is not valid UTF-8, or contains control characters, which would
+// corrupt a log or a file.
 func nameFrom(name string) string {
 	odd := func(r rune) bool { return unicode.IsControl(r) || r == unicode.ReplacementChar }
 	if len(name) > longestName || strings.ContainsFunc(name, odd) {

@@ -11,33 +11,34 @@ import (
 	"github.com/docker/libnetwork/internal/plugin"
 )
 
-// Config is what another program says of the cluster that it has brought this host into.
+// Config describes a managed cluster, as reported by the external program that joined this host to it.
 type Config struct {
-	// Plugin is the name of that program as a plugin: it finds the cluster's networks, and has their addresses from the manager.
+	// Plugin is that program's plugin name. The plugin looks up the cluster's networks and gets their addresses from
+	// the manager.
 	Plugin string
-	// Address is where other hosts reach this one, and Managers are the addresses of those to join through.
+	// Address is this host's address in the cluster, and Managers are the addresses of the hosts to join through.
 	Address  netip.Addr
 	Managers []netip.Addr
 	// Port is the UDP port of the cluster's overlay networks; zero means 4789.
 	Port uint16
-	// Keys are all those by which the hosts encrypt what they tell each other.
+	// Keys is the complete list of gossip encryption keys.
 	Keys []cluster.Key
-	// NetworkKeys are all those by which they encrypt networks.
+	// NetworkKeys is the complete list of IPsec keys for encrypted networks.
 	NetworkKeys []cluster.Key
 	// Ingress is nil if the cluster has no network for published ports.
 	Ingress *Ingress
 }
 
-// Ingress is the network that carries connections to the ports which all hosts of the cluster publish.
+// Ingress describes the network that carries connections to service ports published on every host.
 type Ingress struct {
 	ID, Name string
-	// Address is that of this host's load balancer, with the length of the subnet.
+	// Address is the address of this host's load balancer, with the subnet's prefix length.
 	Address netip.Prefix
-	// Options are those of the driver for overlay networks.
+	// Options are the overlay driver's options.
 	Options map[string]string
 }
 
-// Ports that a manager can choose for overlay networks.
+// The range of UDP ports that a manager can choose for overlay networks.
 const leastClusterPort, lastClusterPort = 1024, 49151
 
 func (m *Config) check() error {
@@ -68,7 +69,7 @@ func sameKeys(a, b []cluster.Key) bool {
 	return slices.EqualFunc(a, b, func(a, b cluster.Key) bool { return a.Time == b.Time && slices.Equal(a.Secret, b.Secret) })
 }
 
-// provider implements cluster.Provider. It never changes: another one takes its place.
+// provider implements cluster.Provider. It is immutable; a new Config gets a new provider.
 type provider struct{ *Config }
 
 func (provider) IsManager() bool               { return false }

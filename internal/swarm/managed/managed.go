@@ -1,4 +1,5 @@
-// Package managed makes a host part of a cluster that has managers of its own, such as a Docker Swarm. Another program tells of it.
+// Package managed joins a host to a cluster that has its own managers, such as a Docker Swarm. An external program
+// supplies the cluster's settings.
 package managed
 
 import (
@@ -19,14 +20,14 @@ import (
 	"github.com/docker/libnetwork/internal/plugin/protocol"
 )
 
-// Networks are the operations that a Cluster needs.
+// Networks is the subset of the engine's operations that a Cluster needs.
 type Networks interface {
 	CreateNetwork(context.Context, cnm.Network) (*cnm.Network, error)
 	DeleteNetwork(context.Context, *cnm.Network) error
 	DeleteEndpoint(ctx context.Context, ep *cnm.Endpoint, force bool) error
 }
 
-// Cluster is this host's part in such a cluster.
+// Cluster is this host's membership in a managed cluster.
 type Cluster struct {
 	Agent    *agent.Agent
 	Overlay  *overlayfeature.Feature
@@ -34,7 +35,7 @@ type Cluster struct {
 	Networks Networks
 	Plugins  *plugin.Registry
 
-	// config is nil unless the host has joined; changing is held to change it.
+	// config is nil unless the host has joined. Writers hold changing.
 	config   atomic.Pointer[Config]
 	changing sync.Mutex
 }
@@ -42,8 +43,8 @@ type Cluster struct {
 // Joined reports whether Join has made this host part of a cluster.
 func (c *Cluster) Joined() bool { return c.config.Load() != nil }
 
-// Join makes this host part of a cluster of which another program tells, and may be called again at any time: what is as before
-// stays as it is. Containers go on when that program ends.
+// Join joins this host to the cluster that m describes. It may be called again at any time, and then applies only the
+// changes. Containers keep working if the program that supplied m exits.
 func (c *Cluster) Join(ctx context.Context, m Config) (err error) {
 	defer func() { err = cnm.Wrap("join a managed cluster", err) }()
 	if err := m.check(); err != nil {
@@ -70,7 +71,7 @@ func (c *Cluster) Join(ctx context.Context, m Config) (err error) {
 	}
 	overlay.SetClusterPort(m.Port)
 	if was != nil && was.Address != m.Address {
-		c.Agent.SetProvider(nil) // sockets are at the old address
+		c.Agent.SetProvider(nil) // the gossip sockets are bound to the old address
 		c.Agent.WaitStopped()
 	}
 	if was == nil || was.Address != m.Address || !slices.Equal(was.Managers, m.Managers) {
@@ -80,7 +81,7 @@ func (c *Cluster) Join(ctx context.Context, m Config) (err error) {
 	return c.matchIngress(ctx, m.Ingress)
 }
 
-// matchIngress makes this host's copy of the ingress network, and deletes one that the cluster does not have any more.
+// matchIngress creates this host's copy of the ingress network, and deletes any copy that no longer matches want.
 func (c *Cluster) matchIngress(ctx context.Context, want *Ingress) error {
 	for _, n := range c.View.Networks() {
 		if n.Ingress && (want == nil || n.ID != want.ID || n.BalancerIP != want.Address.Addr()) {
@@ -99,8 +100,8 @@ func (c *Cluster) matchIngress(ctx context.Context, want *Ingress) error {
 	return cnm.Wrap("containers can use its networks, but this host does not publish the ports of its services", err)
 }
 
-// Leave takes this host out of that cluster, and deletes its copies of the cluster's networks. It is refused while containers are
-// there, unless force is true: then they lose their connection.
+// Leave removes this host from the cluster and deletes its copies of the cluster's networks. It fails while containers
+// are attached to them, unless force is true, which disconnects the containers.
 func (c *Cluster) Leave(ctx context.Context, force bool) (err error) {
 	defer func() { err = cnm.Wrap("leave the managed cluster", err) }()
 	c.changing.Lock()
@@ -135,8 +136,8 @@ func (c *Cluster) Leave(ctx context.Context, force bool) (err error) {
 	return nil
 }
 
-// Network has this host know a network of the manager's cluster, by its name or id. NotFound means that there is none, or
-// no such cluster.
+// Network looks up a cluster network by name or ID and returns this host's copy, creating it if needed. It returns
+// NotFound if there is no such network or the host is not in a managed cluster.
 func (c *Cluster) Network(ctx context.Context, name string) (*cnm.Network, error) {
 	managed := c.config.Load()
 	if managed == nil {
@@ -174,7 +175,7 @@ func (c *Cluster) Network(ctx context.Context, name string) (*cnm.Network, error
 	}
 	n, err := c.Networks.CreateNetwork(ctx, draft)
 	if there := c.View.Network(found.ID); err != nil && there != nil {
-		return there, nil // another request was first
+		return there, nil // a concurrent request created it first
 	}
 	return n, err
 }
@@ -198,5 +199,5 @@ func (c *Cluster) deleteStale(ctx context.Context, ipam, name string, found *pro
 	return nil
 }
 
-// findTime is how long the manager of a cluster may take to find a network.
+// findTime is the timeout for the cluster manager's lookup of a network.
 const findTime = 15 * time.Second

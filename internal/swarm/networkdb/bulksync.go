@@ -12,14 +12,14 @@ import (
 	"github.com/docker/libnetwork/internal/swarm/networkdb/message"
 )
 
-// bulkBytes bounds one bulk sync message. Memberlist takes 20 MiB; what is more goes in
-// further messages.
+// bulkBytes is the maximum payload of one bulk sync message; more data is split across messages. Memberlist accepts up
+// to 20 MiB.
 const bulkBytes = 4 << 20
 
 var errNested = errors.New("messages are nested too deeply")
 
-// bulkMessages returns all entries of the networks as bulk sync messages. Only the last
-// one asks for an answer, or is one.
+// bulkMessages encodes all entries of the networks as bulk sync messages. If unsolicited is true, the last message
+// requests a reply.
 func (s *state) bulkMessages(networks []string, unsolicited bool, now time.Time) [][]byte {
 	var out, events [][]byte
 	size := 0
@@ -51,8 +51,7 @@ func (s *state) bulkMessages(networks []string, unsolicited bool, now time.Time)
 	return out
 }
 
-// handleBulkSync takes in all entries of another node. If it asks for ours, a worker
-// answers.
+// handleBulkSync merges the entries in another node's bulk sync message. If it requests a reply, a worker sends ours.
 func (d *NetworkDB) handleBulkSync(b message.BulkSync) error {
 	now := time.Now()
 	kind, data, err := message.Decode(b.Payload)
@@ -83,7 +82,7 @@ func (d *NetworkDB) handleBulkSync(b message.BulkSync) error {
 			d.mu.Unlock()
 			return
 		}
-		// Docker Engines from 29.6 on take only what is later than their question for its answer.
+		// Docker Engines 29.6 and later accept a reply only if its time is later than their request's.
 		d.state.tableClock.tick()
 		to, out := peer.member, d.state.bulkMessages(shared, false, now)
 		d.mu.Unlock()
@@ -96,12 +95,12 @@ func (d *NetworkDB) handleBulkSync(b message.BulkSync) error {
 	return nil
 }
 
-// shared returns those of the networks that this node has joined.
+// shared filters networks down to the ones that this node has joined.
 func (s *state) shared(networks []string) []string {
 	return slices.DeleteFunc(slices.Clone(networks), func(id string) bool { return s.joined(id) == nil })
 }
 
-// answered wakes the callers that wait for a node's answer.
+// answered wakes the callers that are waiting for a node's bulk sync reply.
 func (d *NetworkDB) answered(name string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -111,12 +110,11 @@ func (d *NetworkDB) answered(name string) {
 	delete(d.awaited, name)
 }
 
-// firstSyncTimeout is how long one node's answer is awaited after joining a network. A
-// node that does not know this one yet does not answer; another one may.
+// firstSyncTimeout is how long to wait for one node's reply after joining a network. It is short because a node that
+// does not know this one yet never replies, while another may.
 const firstSyncTimeout = 2 * time.Second
 
-// syncWith exchanges all entries of the networks that this node shares with another one,
-// and waits for its answer.
+// syncWith exchanges all entries of the networks that this node shares with the named node, and waits for its reply.
 func (d *NetworkDB) syncWith(ctx context.Context, name string, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, min(timeout, d.config.BulkSyncTimeout))
 	defer cancel()
@@ -165,8 +163,7 @@ func (d *NetworkDB) syncWith(ctx context.Context, name string, timeout time.Dura
 	return nil
 }
 
-// syncNetwork exchanges entries with one of the nodes that have the network, trying a few.
-// It is no error if there is none.
+// syncNetwork bulk syncs with one of the network's other nodes, trying up to three. It returns nil if there are none.
 func (d *NetworkDB) syncNetwork(ctx context.Context, id string) error {
 	const tries = 3
 	d.mu.Lock()
@@ -187,9 +184,8 @@ func (d *NetworkDB) syncNetwork(ctx context.Context, id string) error {
 	return err
 }
 
-// bulkSync synchronises networks that have not been synchronised yet as soon as another
-// node is reachable, and all of them from time to time with random nodes that do not
-// compare sums, until the context ends.
+// bulkSync runs bulk syncs until ctx is done. A network that has never been synced is synced as soon as another node is
+// reachable. Every BulkSyncInterval, each network is also synced with a random node that does not support digests.
 func (d *NetworkDB) bulkSync(ctx context.Context) {
 	ticker := time.NewTicker(d.config.DigestInterval)
 	defer ticker.Stop()
@@ -216,7 +212,8 @@ func (d *NetworkDB) bulkSync(ctx context.Context) {
 	}
 }
 
-// toSync returns nodes so that each network that is due is shared with one of them, and those whose entries may have been missed.
+// toSync returns the nodes to bulk sync with: one for each network that is due, and any node whose entries may have
+// been missed.
 func (d *NetworkDB) toSync(all bool) (names []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -1,17 +1,16 @@
 package networkdb
 
-// clock is a Lamport clock: it never goes back, and is ahead of every time it has seen.
+// clock is a Lamport clock: it never decreases, and is at least as late as every time it has seen.
 type clock struct {
 	now uint64
 }
 
 const (
-	// maxLeap is how far ahead of the clock a time may be. A clock advances by one for
-	// each event, so that no honest node is further ahead; a leap to the end of the
-	// numbers would leave no room for later events.
+	// maxLeap is how far ahead of the clock a received time may be. Clocks advance by one per event, so no honest node
+	// is further ahead, and a jump to the maximum value would leave no room for later events.
 	maxLeap = 1 << 40
-	// A young clock, below youngClock, takes any time up to firstLeap: the node may be
-	// new to a cluster that has gone on for long.
+	// A clock below youngClock accepts any time up to firstLeap, because the node may have just joined a long-running
+	// cluster.
 	youngClock = 1 << 20
 	firstLeap  = 1 << 62
 )
@@ -22,8 +21,8 @@ func (c *clock) tick() uint64 {
 	return c.now
 }
 
-// witness takes note of a time that another node had. It returns false, and does nothing,
-// if there cannot be such a time.
+// witness advances the clock to a time received from another node. It returns false, and leaves the clock unchanged, if
+// the time is implausibly far ahead.
 func (c *clock) witness(t uint64) bool {
 	limit := c.now + maxLeap
 	if c.now < youngClock {

@@ -13,75 +13,72 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// DefaultPort is the port, of UDP and TCP, that Docker uses for this.
+// DefaultPort is Docker's UDP and TCP port for gossip.
 const DefaultPort = 7946
 
-// Bounds of names and values, in bytes. What is longer is refused, from here and from
-// others.
+// Maximum lengths in bytes of names, keys and values. They apply to local calls and to received events.
 const (
 	MaxNameLength  = 255
 	MaxKeyLength   = 1024
 	MaxValueLength = 256 << 10
 )
 
-// Config says how a node takes part. Only NodeID is required; zero fields get the
-// defaults, which are those of Docker's networking library where it has the field.
+// Config configures a NetworkDB. Only NodeID is required. Zero fields get defaults, which match Docker's networking
+// library where it has the same field.
 type Config struct {
-	// NodeID is the node's name, and unique in the cluster. A node that starts again
-	// may have the same or another one.
+	// NodeID is the node's name, unique in the cluster. A restarted node may keep its name or use a new one.
 	NodeID string
-	// BindAddr is the IP address to listen on; "" is 0.0.0.0.
+	// BindAddr is the IP address to listen on. The default is 0.0.0.0.
 	BindAddr string
-	// BindPort is the port to listen on, by UDP and TCP; zero is DefaultPort.
+	// BindPort is the UDP and TCP port to listen on. The default is DefaultPort.
 	BindPort int
-	// AdvertiseAddr and AdvertisePort are where others find the node; "" is BindAddr,
-	// or a private address of the machine, and zero is BindPort.
+	// AdvertiseAddr and AdvertisePort are the address that other nodes use to reach this one. They default to BindAddr,
+	// or else a private address of the machine, and to BindPort.
 	AdvertiseAddr string
 	AdvertisePort int
-	// PacketBufferSize bounds packets, in bytes, so that none is fragmented: 1400.
+	// PacketBufferSize is the maximum packet size in bytes, to avoid fragmentation. The default is 1400.
 	PacketBufferSize int
-	// Keys encrypt the traffic with AES; each has 16, 24 or 32 bytes. The first is the
-	// primary one, which encrypts what is sent; each of them can decrypt what is
-	// received. Without keys everything is in the clear, and remains so.
+	// Keys are AES keys of 16, 24 or 32 bytes. The first, the primary key, encrypts outgoing messages; any of them can
+	// decrypt incoming ones. Without keys traffic is unencrypted, and keys cannot be added later.
 	Keys [][]byte
-	// Transport replaces sockets; BindAddr, BindPort and the advertised address are not
-	// used then. New takes it over: it is shut down with the database.
+	// Transport, if set, is used instead of sockets, and BindAddr, BindPort and the advertised address are ignored. New
+	// takes ownership of it and shuts it down with the database.
 	Transport memberlist.Transport
 	// Dial connects to other nodes, for a node whose sockets are in another network
 	// namespace than its process; nil is net.Dialer. It is unused if Transport is set.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Logger gets the log; nil means that nothing is logged.
+	// Logger receives log output; nil discards it.
 	Logger *slog.Logger
 
-	// GossipInterval is the pace of cluster events: 200 ms.
+	// GossipInterval is the time between memberlist's gossip rounds. The default is 200 ms.
 	GossipInterval time.Duration
-	// ProbeInterval is how often a node probes another one: 1 s. A node that does not
-	// answer has failed after some four of these.
+	// ProbeInterval is the time between probes of other nodes. A silent node is declared failed after about four
+	// intervals. The default is 1 s.
 	ProbeInterval time.Duration
-	// PushPullInterval is how often all attachments are exchanged: 30 s.
+	// PushPullInterval is the time between full exchanges of network attachments. The default is 30 s.
 	PushPullInterval time.Duration
-	// BulkSyncInterval is how often all entries are exchanged with a random node: 30 s.
+	// BulkSyncInterval is the time between full exchanges of entries with a random node. The default is 30 s.
 	BulkSyncInterval time.Duration
-	// BulkSyncTimeout is how long an answer to it is awaited: 30 s.
+	// BulkSyncTimeout is how long to wait for the reply to a bulk sync. The default is 30 s.
 	BulkSyncTimeout time.Duration
-	// DigestInterval is how often sums are compared with a random node: 1 s.
+	// DigestInterval is the time between digest exchanges with a random node. The default is 1 s.
 	DigestInterval time.Duration
-	// RejoinInterval is how often nodes that failed, and those of Join that are no
-	// members, are looked for: 1 s.
+	// RejoinInterval is the time between attempts to reach failed nodes, and addresses passed to Join that are not
+	// members. The default is 1 s.
 	RejoinInterval time.Duration
-	// ReapInterval is how often what has expired is looked for: 5 s.
+	// ReapInterval is the time between removals of expired state. The default is 5 s.
 	ReapInterval time.Duration
-	// TombstoneTime is how long a deletion is remembered: 30 min. It must be longer
-	// than news take to reach every node.
+	// TombstoneTime is how long a deletion is remembered. It must exceed the time that an event takes to reach every
+	// node. The default is 30 min.
 	TombstoneTime time.Duration
-	// NodeTime is how long a node that failed or left is remembered: 24 h.
+	// NodeTime is how long a node that failed or left is remembered. The default is 24 h.
 	NodeTime time.Duration
-	// MaxBytes bounds what all entries take: 256 MiB. What is more is refused.
+	// MaxBytes limits the total size of all entries; entries beyond it are refused. The default is 256 MiB.
 	MaxBytes int
 }
 
-// extraNetworkTime is how much longer than an entry's a network's end is remembered, so
-// that deletions in it go first.
+// extraNetworkTime is how much longer than TombstoneTime a node's leaving a network is remembered, so that the
+// network's tombstones expire first.
 const extraNetworkTime = 25 * time.Second
 
 func (c Config) withDefaults() Config {
@@ -113,7 +110,8 @@ func setDefault[T comparable](field *T, value T) {
 	}
 }
 
-// Bounds of a packet: what a minimal IPv4 host must take, and what UDP can carry.
+// Limits of PacketBufferSize in bytes: the UDP payload that every IPv4 host must accept, and about the most that UDP
+// can carry.
 const (
 	minPacket = 508
 	maxPacket = 65000
@@ -168,7 +166,7 @@ func checkName(what, name string, limit int) error {
 	return nil
 }
 
-// checkEntry checks what names an entry, and its value.
+// checkEntry validates an entry's network, table, key and value.
 func checkEntry(op, network, table, key string, value []byte) error {
 	err := errors.Join(checkName("network", network, MaxNameLength), checkName("table", table, MaxNameLength),
 		checkName("key", key, MaxKeyLength))

@@ -10,21 +10,21 @@ import (
 	"github.com/docker/libnetwork/internal/swarm/networkdb/message"
 )
 
-// Bounds of one conversation. What is beyond them is for the next one.
+// Limits of one digest exchange. Differences beyond them are left for the next exchange.
 const (
 	maxSummaries   = 1 << 16
 	maxRepairBytes = 1 << 20
-	// exchangePause is how often, at most, the nodes of the cluster are exchanged with
-	// another one because they differ. They do for some seconds whenever a node fails.
+	// exchangePause is the minimum time between member list exchanges triggered by a checksum mismatch. Lists differ
+	// for a few seconds whenever a node fails.
 	exchangePause = 2 * time.Second
-	// offerPackets bounds what begins a conversation; a packet has sums of 15 networks or
-	// more.
+	// offerPackets is the maximum number of Offer packets that start an exchange. Each holds the checksums of at least
+	// 15 networks.
 	offerPackets = 8
-	// answersPerSecond bounds how many such packets a node answers.
+	// answersPerSecond is the rate limit on answering Offer packets.
 	answersPerSecond = 50
 )
 
-// tableSum is the sum over what active, attached nodes own in the network.
+// tableSum returns the checksum of the network's entries whose owners are active and attached.
 func (s *state) tableSum(n *network) (sum uint64) {
 	for owner, h := range n.holdings {
 		if s.compared(n, owner) {
@@ -34,14 +34,13 @@ func (s *state) tableSum(n *network) (sum uint64) {
 	return sum
 }
 
-// compared reports whether the entries of a node are compared. Those of failed nodes are
-// not: there is no way to say which copy is right, and nodes forget them at different
-// times.
+// compared reports whether an owner's entries are included in digests. A failed node's entries are not: there is no way
+// to tell which copy is right, and nodes expire them at different times.
 func (s *state) compared(n *network, owner string) bool {
 	return n.attached(owner) && s.nodes[owner].condition() == active
 }
 
-// offer begins a conversation with a node, or with a random one if there is no name.
+// offer returns the messages that start a digest exchange with the named node, or with a random one if name is empty.
 func (s *state) offer(name string) (out []sending) {
 	peer := s.nodes[name]
 	if name == "" {
@@ -51,7 +50,7 @@ func (s *state) offer(name string) (out []sending) {
 		return nil
 	}
 	var shared []*network
-	for _, n := range s.networks { // in random order: those left out come another time
+	for _, n := range s.networks { // random order, so networks that do not fit get a later turn
 		if n.joined && n.attached(peer.name) {
 			shared = append(shared, n)
 		}
@@ -72,8 +71,7 @@ func (s *state) offer(name string) (out []sending) {
 	return out
 }
 
-// randomComparer returns a random node that compares sums, if possible one with a network
-// of ours.
+// randomComparer returns a random node that supports digests, preferring one that shares a network with this node.
 func (s *state) randomComparer() *node {
 	var any, sharing []*node
 	for _, p := range s.nodes {
@@ -99,7 +97,7 @@ func (s *state) randomComparer() *node {
 	return any[rand.IntN(len(any))]
 }
 
-// digest handles a step of a conversation and returns the next one.
+// digest handles one step of a digest exchange and returns the messages to send in reply.
 func (s *state) digest(d *message.Digest, now time.Time) []sending {
 	peer := s.nodes[d.Node]
 	if peer.condition() != active || d.Node == s.self {
@@ -153,7 +151,7 @@ func (s *state) digest(d *message.Digest, now time.Time) []sending {
 	return out
 }
 
-// repairs packs events for a node, by packets if they are few.
+// repairs packs the events that peer lacks into messages: packets if they are few, or else one stream message.
 func (s *state) repairs(peer *node, events [][]byte) []sending {
 	size := 0
 	for i, e := range events {
@@ -212,7 +210,7 @@ func (s *state) answerOwners(n *network, theirs *message.NetworkDigest) *message
 	return next
 }
 
-// summaries returns those of a node's entries, tombstones included, in random order.
+// summaries returns up to room summaries of an owner's entries, including tombstones, in random order.
 func summaries(h *holding, room int) []message.Summary {
 	if h == nil {
 		return nil
@@ -227,8 +225,8 @@ func summaries(h *holding, room int) []message.Summary {
 	return list
 }
 
-// answerEntries compares summaries with the entries here: the other node gets what it
-// lacks, and is asked for what this one lacks.
+// answerEntries compares a peer's summaries with the local entries. It returns a request for the entries that this node
+// lacks, and events for the ones that the peer lacks.
 func (s *state) answerEntries(n *network, theirs *message.NetworkDigest, now time.Time) (*message.NetworkDigest, [][]byte) {
 	var events [][]byte
 	next := &message.NetworkDigest{Network: n.id}
@@ -246,7 +244,7 @@ func (s *state) answerEntries(n *network, theirs *message.NetworkDigest, now tim
 				events = append(events, e.event(n.id, message.Create, now).Encode())
 			}
 		}
-		if len(o.Entries) < maxSummaries/2 { // otherwise there may be more of theirs
+		if len(o.Entries) < maxSummaries/2 { // otherwise their list may have been truncated
 			for _, e := range mine {
 				if !e.deleted {
 					events = append(events, e.event(n.id, message.Create, now).Encode())
@@ -285,7 +283,7 @@ func (s *state) answerWant(n *network, theirs *message.NetworkDigest, now time.T
 	return events
 }
 
-// handleDigest answers a step of a conversation.
+// handleDigest processes one step of a digest exchange and sends the reply.
 func (d *NetworkDB) handleDigest(step *message.Digest, now time.Time) {
 	if step.Step < message.Offer || step.Step > message.Agreed {
 		return
@@ -305,7 +303,8 @@ func (d *NetworkDB) handleDigest(step *message.Digest, now time.Time) {
 	d.mu.Unlock()
 	d.send(out)
 	if address != "" {
-		// Either node lacks a node that memberlist's gossip has missed.
+		// The member lists differ, so one side has missed a node in memberlist's gossip. Joining exchanges the full
+		// lists.
 		d.submit(func(context.Context) {
 			if _, err := d.members.Join([]string{address}); err != nil {
 				d.log.Debug("exchange members", "node", step.Node, "error", err)
@@ -314,10 +313,10 @@ func (d *NetworkDB) handleDigest(step *message.Digest, now time.Time) {
 	}
 }
 
-// compare begins conversations with random nodes, and at once with those that came back,
-// until the context ends.
+// compare starts digest exchanges until ctx is done: periodically with a random node, and immediately with each node
+// that joins or recovers.
 func (d *NetworkDB) compare(ctx context.Context) {
-	// The first one comes at a random time, so that nodes started together spread.
+	// Delay the first exchange randomly, so that nodes started together do not run in lockstep.
 	timer := time.NewTimer(rand.N(d.config.DigestInterval))
 	defer timer.Stop()
 	for {
@@ -340,7 +339,7 @@ func (d *NetworkDB) compare(ctx context.Context) {
 	}
 }
 
-// allowance limits how many things happen in a second.
+// allowance is a per-second rate limiter.
 type allowance struct {
 	perSecond int
 	second    time.Time
@@ -355,10 +354,10 @@ func (a *allowance) take(now time.Time) bool {
 	return a.used <= a.perSecond
 }
 
-// callList is of nodes to compare with soon. It keeps a few; the others are compared with
-// at random.
+// callList holds the nodes that are due an immediate digest exchange. It keeps only a few; the rest wait for the
+// periodic exchanges.
 type callList struct {
-	wake chan struct{} // of capacity one
+	wake chan struct{} // buffer of one
 
 	mu    sync.Mutex
 	names []string

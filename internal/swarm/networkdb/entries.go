@@ -10,21 +10,19 @@ import (
 	"github.com/docker/libnetwork/internal/swarm/networkdb/message"
 )
 
-// CreateEntry makes an entry, which belongs to this node. It is Exists if there is one
-// with that key, also if another node owns it, and Forbidden if this node has not joined
-// the network.
+// CreateEntry creates an entry owned by this node. It returns Exists if the key is in use, even by another node, and
+// Forbidden if this node has not joined the network.
 func (d *NetworkDB) CreateEntry(table, network, key string, value []byte) error {
 	return d.change("create", message.Create, table, network, key, value)
 }
 
-// UpdateEntry gives an entry of this node another value. It is NotFound if there is none,
-// and Forbidden if it belongs to another node.
+// UpdateEntry changes the value of an entry. It returns NotFound if there is no such entry, and Forbidden if another
+// node owns it.
 func (d *NetworkDB) UpdateEntry(table, network, key string, value []byte) error {
 	return d.change("update", message.Update, table, network, key, value)
 }
 
-// DeleteEntry deletes an entry of this node. It is NotFound if there is none, and Forbidden
-// if it belongs to another node.
+// DeleteEntry deletes an entry. It returns NotFound if there is no such entry, and Forbidden if another node owns it.
 func (d *NetworkDB) DeleteEntry(table, network, key string) error {
 	return d.change("delete", message.Delete, table, network, key, nil)
 }
@@ -71,21 +69,21 @@ func (d *NetworkDB) change(verb string, action message.Action, table, network, k
 	return nil
 }
 
-// Entry is an entry as WalkTable sees it.
+// Entry is a table entry, as FindEntry and WalkTable report it.
 type Entry struct {
 	NetworkID, Table, Key string
 	Value                 []byte
-	// Owner is the node that it belongs to.
+	// Owner is the name of the node that owns the entry.
 	Owner string
 }
 
-// GetEntry returns the value of an entry, also if another node owns it.
+// GetEntry returns the value of an entry, whichever node owns it.
 func (d *NetworkDB) GetEntry(table, network, key string) ([]byte, error) {
 	e, err := d.FindEntry(table, network, key)
 	return e.Value, err
 }
 
-// FindEntry returns an entry. It is NotFound if there is none, or none is shown.
+// FindEntry returns an entry, or NotFound if it does not exist or is hidden.
 func (d *NetworkDB) FindEntry(table, network, key string) (Entry, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -104,9 +102,8 @@ func (e *entry) public(network string) Entry {
 	return Entry{NetworkID: network, Table: e.table, Key: e.key, Value: bytes.Clone(e.value), Owner: e.owner}
 }
 
-// WalkTable calls fn for each entry of a table, in all networks that this node joined,
-// until fn returns true. It goes over what there was at the beginning, in no order, so
-// that fn may call the database.
+// WalkTable calls fn for each entry of a table in all joined networks, in no particular order, until fn returns true.
+// It iterates over a snapshot, so fn may call the database.
 func (d *NetworkDB) WalkTable(table string, fn func(Entry) (stop bool)) {
 	for _, e := range d.table(table) {
 		if fn(e) {
@@ -128,13 +125,11 @@ func (d *NetworkDB) table(table string) (found []Entry) {
 	return found
 }
 
-// Watch reports changes of entries, first a [CreateEvent] for each entry that exists. An
-// empty table, network or key matches all of them. Changes by this node are reported too;
-// each event names the owner of the entry.
+// Watch reports changes to entries, starting with a [CreateEvent] for each existing entry. An empty table, network or
+// key matches all. This node's own changes are included; each event names the entry's owner.
 //
-// A slow reader gets only the latest state of each entry: changes that follow each other
-// are merged, and dropped if they cancel out. The function ends the watch; the channel is
-// closed then, and when the database is. It must be called in the end.
+// A slow reader gets only the latest state of each entry: consecutive changes are merged, and dropped if they cancel
+// out. The caller must call cancel to end the watch. The channel is closed then, or when the database is closed.
 func (d *NetworkDB) Watch(table, network, key string) (events <-chan Event, cancel func()) {
 	w := newWatcher(table, network, key)
 	ctx, stop := context.WithCancel(d.ctx)

@@ -9,19 +9,19 @@ import (
 	"github.com/docker/libnetwork/internal/swarm/networkdb/message"
 )
 
-// entryID names an entry within a network.
+// entryID identifies an entry within a network.
 type entryID struct {
 	table, key string
 }
 
-// entry is one version of an entry; it does not change.
+// entry is one immutable version of a table entry.
 type entry struct {
 	entryID
 	owner string
 	time  uint64
 	value []byte
-	// deleted makes it a tombstone, to be forgotten at expires. Its value is the last one of the entry: Docker Engines
-	// before 29.0 learn from it what they have to take away.
+	// deleted marks a tombstone, which is removed at expires. A tombstone keeps the entry's last value, because Docker
+	// Engines before 29.0 need it to know what to remove.
 	deleted bool
 	expires time.Time
 	// keySum and sum are the hashes in message.Summary; sum is zero if deleted.
@@ -38,8 +38,8 @@ func newTombstone(id entryID, owner string, at uint64, last []byte, expires time
 	return &entry{entryID: id, owner: owner, time: at, value: last, deleted: true, expires: expires, keySum: sumOf(0, id.table, id.key)}
 }
 
-// newerThan orders versions of an entry: by time; at the same time, which happens to a
-// node that lost its memory, in an order that all nodes see alike.
+// newerThan reports whether e supersedes other. Equal times, which can occur after a node has restarted and lost its
+// state, are resolved the same way on all nodes.
 func (e *entry) newerThan(other *entry) bool {
 	switch {
 	case other == nil:
@@ -57,11 +57,11 @@ func (e *entry) is(event message.TableEvent) bool {
 	return e.time == event.Time && e.deleted == (event.Action == message.Delete) && (e.deleted || bytes.Equal(e.value, event.Value))
 }
 
-// size is what the entry takes in memory, roughly.
+// size returns the entry's approximate size in memory, in bytes.
 func (e *entry) size() int { return sizeOf(e.entryID, e.value) }
 
 func sizeOf(id entryID, value []byte) int {
-	const fixed = 256 // the structure, and its places in maps
+	const fixed = 256 // the struct and its map entries
 	return fixed + len(id.table) + len(id.key) + len(value)
 }
 
@@ -77,9 +77,9 @@ func (e *entry) event(network string, action message.Action, now time.Time) mess
 	return t
 }
 
-// sumOf hashes a number and texts, each with its length, so that no two lists look alike.
-// It is a cryptographic hash, cut: keys and values come from anywhere, and an attacker
-// who could make two sums equal would hide a difference.
+// sumOf returns the checksum of a number and some strings. Each string is prefixed with its length, so that different
+// lists encode differently. It is a truncated cryptographic hash, because keys and values are untrusted and a forged
+// collision would hide a difference.
 func sumOf(number uint64, texts ...string) uint64 {
 	size := 8
 	for _, t := range texts {
@@ -91,5 +91,5 @@ func sumOf(number uint64, texts ...string) uint64 {
 		b = append(b, t...)
 	}
 	sum := sha256.Sum256(b)
-	return max(1, binary.BigEndian.Uint64(sum[:])) // zero means none
+	return max(1, binary.BigEndian.Uint64(sum[:])) // zero is reserved for "no checksum"
 }

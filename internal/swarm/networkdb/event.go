@@ -2,32 +2,32 @@ package networkdb
 
 // Event is a [CreateEvent], an [UpdateEvent] or a [DeleteEvent].
 type Event interface {
-	// Subject returns which entry the event is about.
+	// Subject identifies the entry that the event is about.
 	Subject() (network, table, key string)
 }
 
-// CreateEvent reports that an entry is shown now: it was created, or its owner came back.
+// CreateEvent reports that an entry has become visible: it was created, or its owner recovered.
 type CreateEvent struct {
 	NetworkID, Table, Key string
 	Value                 []byte
-	// Owner is the node that the entry belongs to.
+	// Owner is the name of the node that owns the entry.
 	Owner string
 }
 
-// UpdateEvent reports that an entry has another value or owner.
+// UpdateEvent reports that an entry's value or owner has changed.
 type UpdateEvent struct {
 	NetworkID, Table, Key string
 	Value                 []byte
 	Owner                 string
-	// Previous is the value in the event before this one.
+	// Previous is the value in the previous event for this entry.
 	Previous []byte
 }
 
-// DeleteEvent reports that an entry is not shown any more: it was deleted, or its owner
-// failed or left, or this node left the network.
+// DeleteEvent reports that an entry is no longer visible: it was deleted, its owner failed or left, or this node left
+// the network.
 type DeleteEvent struct {
 	NetworkID, Table, Key string
-	// Value and Owner are those of the event before this one.
+	// Value and Owner are the same as in the previous event for this entry.
 	Value []byte
 	Owner string
 }

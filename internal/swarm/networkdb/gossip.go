@@ -12,37 +12,36 @@ import (
 )
 
 const (
-	// fanOut is the number of nodes that a round sends events to; memberlist's is the
-	// same.
+	// fanOut is the number of nodes that each gossip round sends to. It equals memberlist's default.
 	fanOut = 3
 	// retransmitFactor, times the logarithm of the number of nodes, is how many times an
 	// event is sent; memberlist has the same factor for its own broadcasts.
 	retransmitFactor = 4
-	// pulse is how long the first event waits for others to share its packets; pause is
-	// the time between rounds while there are more.
+	// pulse is how long the first queued event waits, so that others can share its packets. pause is the time between
+	// rounds while events remain.
 	pulse = 10 * time.Millisecond
 	pause = 50 * time.Millisecond
-	// roundPackets bounds the packets of one round to one node about one network, so that
-	// sockets' buffers take them, and roundTotal, more or less, all packets of a round.
+	// roundPackets is the maximum number of packets per round, node and network, so that they fit into socket buffers.
+	// roundTotal is the approximate maximum for a whole round.
 	roundPackets = 8
 	roundTotal   = 96
-	// packetOverhead is what memberlist adds to a packet: its type, a checksum, and what
-	// encryption needs in the older of its two forms.
+	// packetOverhead is the number of bytes that memberlist adds to a packet: its type, a checksum, and the overhead of
+	// the older of its two encryption formats.
 	packetOverhead = 64
 )
 
-// sending is a message for a node.
+// sending is an outgoing message and its destination.
 type sending struct {
 	to   memberlist.Node
 	data []byte
-	// reliable sends by a stream; packets are for what fits, and may be lost.
+	// reliable selects a TCP stream instead of a UDP packet, which is limited in size and may be lost.
 	reliable bool
 }
 
 // packet returns how many bytes of a Gossip message fit into a packet.
 func (c Config) packet() int { return c.PacketBufferSize - packetOverhead }
 
-// transmissions is how many times an event of a network is sent.
+// transmissions returns how many times each event of a network is sent.
 func (s *state) transmissions(n *network) int {
 	return transmissions(len(n.members))
 }
@@ -51,18 +50,18 @@ func transmissions(nodes int) int {
 	return max(fanOut, retransmitFactor*int(math.Ceil(math.Log10(float64(nodes+1)))))
 }
 
-// round takes the events of one round from the queues, and reports whether more are left.
+// round dequeues the events for one gossip round and returns the messages to send. more reports whether events remain.
 func (s *state) round() (out []sending, more bool) {
 	for _, n := range s.networks {
 		if !n.joined || n.queue.len() == 0 {
 			continue
 		}
-		if len(out) >= roundTotal { // others come first next time: the order is random
+		if len(out) >= roundTotal { // map order is random, so no network starves
 			return out, true
 		}
 		peers := s.peers(n)
 		if len(peers) == 0 {
-			n.queue.clear() // a node that comes compares, or gets all
+			n.queue.clear() // a node that joins later gets them by digest or bulk sync
 			continue
 		}
 		s.nextFirst(peers)
@@ -90,15 +89,15 @@ func (s *state) round() (out []sending, more bool) {
 	return out, more
 }
 
-// nextFirst shuffles nodes, but puts the next node of the ring first. Random choice alone
-// misses a node now and then. As every node also sends to its successor in the ring, a
-// node is missed only if all nodes before it are.
+// nextFirst shuffles peers and moves this node's successor on the hash ring to the front. Random choice alone
+// occasionally misses a node. Because every node also sends to its successor, a node is missed only if all its
+// predecessors are.
 func (s *state) nextFirst(peers []*node) {
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 	self := ringPlace(s.self)
 	best := 0
 	for i, peer := range peers {
-		// Unsigned, the distance goes around the ring by itself.
+		// Unsigned subtraction wraps around, which gives the distance along the ring.
 		if peer.place-self < peers[best].place-self {
 			best = i
 		}
@@ -106,11 +105,11 @@ func (s *state) nextFirst(peers []*node) {
 	peers[0], peers[best] = peers[best], peers[0]
 }
 
-// ringPlace is a node's place in the ring.
+// ringPlace returns a node's position on the hash ring.
 func ringPlace(name string) uint64 { return sumOf(0, name) }
 
-// pack puts messages into packets of up to size bytes, each with the digest if there is
-// one. What is larger goes by itself, by a stream.
+// pack batches messages into packets of up to size bytes, each carrying digest if it is not nil. A message too large
+// for a packet is sent alone over a stream.
 func pack(to memberlist.Node, messages [][]byte, digest *message.Digest, size int) (out []sending) {
 	header := message.CompoundHeader
 	if digest != nil {
@@ -173,7 +172,7 @@ func (d *NetworkDB) gossip(ctx context.Context) {
 	}
 }
 
-// wake has the gossip loop look at the queues.
+// wake signals the gossip loop that events are queued.
 func (d *NetworkDB) wake() {
 	select {
 	case d.news <- struct{}{}:
@@ -181,7 +180,7 @@ func (d *NetworkDB) wake() {
 	}
 }
 
-// send sends messages. What needs a stream is left to a worker.
+// send sends packets directly, and hands stream messages to a worker.
 func (d *NetworkDB) send(out []sending) {
 	for _, s := range out {
 		if s.reliable {
@@ -195,7 +194,7 @@ func (d *NetworkDB) send(out []sending) {
 	}
 }
 
-// sendReliable sends by a stream; it blocks for as long as the transport lets it.
+// sendReliable sends data over a stream and reports whether it succeeded. It can block until the transport times out.
 func (d *NetworkDB) sendReliable(to memberlist.Node, data []byte) bool {
 	if err := d.out.SendReliable(&to, data); err != nil {
 		d.counters.unsent.Add(1)
@@ -205,7 +204,7 @@ func (d *NetworkDB) sendReliable(to memberlist.Node, data []byte) bool {
 	return true
 }
 
-// sendFitting sends data as a packet if it fits, or else by a stream.
+// sendFitting returns a message that goes as a packet if data fits into one, or else over a stream.
 func (s *state) sendFitting(to *node, data []byte) sending {
 	return sending{to: to.member, data: data, reliable: len(data) > s.config.packet()}
 }

@@ -6,18 +6,18 @@ import (
 	"github.com/docker/libnetwork/internal/swarm/networkdb/message"
 )
 
-// A Docker Engine drops the entries of a node that it does not know to be attached to the network, and gets them by the
-// next bulk sync only, up to 30 s later. The attachment goes by memberlist's broadcasts, which are slower than entries.
-// So entries that are for nodes without digests come with the attachments of their owners, and are told a second time.
+// A Docker Engine drops entries from a node that it does not yet know to be attached to the network, and gets them only
+// at the next bulk sync, up to 30 s later. Attachments travel by memberlist's broadcasts, which are slower than
+// entries. So for nodes without digests, entries are sent together with their owners' attachments, and are sent twice.
 
 const (
-	// introduceFor is how long after an attachment the entries of its node come with it.
+	// introduceFor is how long after a node joins a network its attachment is sent along with its entries.
 	introduceFor = 5 * time.Second
-	// repeatAfter is when this node's first entries in a network are told again.
+	// repeatAfter is the delay before this node's first entries in a network are sent again.
 	repeatAfter = time.Second
 )
 
-// introductions returns the attachments of those nodes that own some of the events and have joined the network lately.
+// introductions returns encoded join events for the owners of items that joined the network recently.
 func (s *state) introductions(n *network, items []*queued, now time.Time) (messages [][]byte) {
 	introduced := make(map[string]bool)
 	for _, item := range items {
@@ -32,8 +32,8 @@ func (s *state) introductions(n *network, items []*queued, now time.Time) (messa
 	return messages
 }
 
-// tellAgain has this node's entries in a network told a second time, if it joined the network lately. The caller has the
-// lock.
+// tellAgain schedules a second transmission of this node's entries in a network that it has just joined. The caller
+// must hold d.mu.
 func (d *NetworkDB) tellAgain(n *network) {
 	if n.repeats || time.Since(n.members[d.state.self].since) > repeatAfter {
 		return
@@ -52,7 +52,8 @@ func (d *NetworkDB) tellAgain(n *network) {
 	})
 }
 
-// repeatOwn queues this node's entries in a network once more, if a node there has no digests to find them by.
+// repeatOwn queues this node's entries in a network again, if any peer there lacks digests and so cannot detect their
+// loss. It reports whether it queued them.
 func (s *state) repeatOwn(n *network, now time.Time) bool {
 	own := n.holdings[s.self]
 	if !n.joined || own == nil {

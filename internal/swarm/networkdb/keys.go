@@ -11,9 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// SetKey adds a key to the ring: from now on messages that were encrypted with it can be
-// decrypted. A rotation adds the new key on every node, then makes it the primary one on
-// every node, then removes the old one.
+// SetKey adds a key to the keyring, so that messages encrypted with it can be decrypted. To rotate keys, add the new
+// key on every node, then make it primary on every node, then remove the old one.
 func (d *NetworkDB) SetKey(key []byte) error {
 	const op = "set key"
 	if err := memberlist.ValidateKey(key); err != nil {
@@ -22,7 +21,7 @@ func (d *NetworkDB) SetKey(key []byte) error {
 	return d.withRing(op, func(ring *memberlist.Keyring) error { return ring.AddKey(key) })
 }
 
-// SetPrimaryKey makes a key of the ring the one that encrypts what is sent.
+// SetPrimaryKey selects the key in the keyring that encrypts outgoing messages.
 func (d *NetworkDB) SetPrimaryKey(key []byte) error {
 	const op = "set primary key"
 	return d.withRing(op, func(ring *memberlist.Keyring) error {
@@ -33,8 +32,7 @@ func (d *NetworkDB) SetPrimaryKey(key []byte) error {
 	})
 }
 
-// RemoveKey removes a key from the ring. It is no error if the ring does not have it;
-// the primary key stays.
+// RemoveKey removes a key from the keyring. An unknown key is not an error, but the primary key cannot be removed.
 func (d *NetworkDB) RemoveKey(key []byte) error {
 	const op = "remove key"
 	return d.withRing(op, func(ring *memberlist.Keyring) error {
@@ -45,10 +43,9 @@ func (d *NetworkDB) RemoveKey(key []byte) error {
 		if bytes.Equal(key, primary) {
 			return cnm.E(op, cnm.Forbidden, errors.New("it is the primary key: make another one primary first"))
 		}
-		// Memberlist removes a key by moving those behind it, in a list that its readers
-		// use meanwhile. Behind the last one there is none. A key that is made primary
-		// goes to the front, and so for a moment others of the ring, which every node
-		// that follows a rotation understands, are primary.
+		// Memberlist removes a key by shifting the later keys within a slice that readers use concurrently, so only the
+		// last key can be removed safely. Move the later keys to the front by making each primary in turn. That is
+		// harmless, because every node that follows a rotation has them.
 		keys := slices.Clone(ring.GetKeys())
 		for _, behind := range keys[slices.IndexFunc(keys, func(k []byte) bool { return bytes.Equal(k, key) })+1:] {
 			if err := ring.UseKey(behind); err != nil {
@@ -66,7 +63,7 @@ func hasKey(ring *memberlist.Keyring, key []byte) bool {
 	return slices.ContainsFunc(ring.GetKeys(), func(k []byte) bool { return bytes.Equal(k, key) })
 }
 
-// withRing calls fn, alone, with the ring.
+// withRing calls fn with the keyring while holding ringMu.
 func (d *NetworkDB) withRing(op string, fn func(*memberlist.Keyring) error) error {
 	if d.ring == nil {
 		return cnm.E(op, cnm.Forbidden, errors.New("the database was started without keys: start it with some"))

@@ -9,8 +9,8 @@ import (
 	"github.com/docker/libnetwork/internal/swarm/networkdb/message"
 )
 
-// delegate is what memberlist calls: with messages from others, for messages to them, and
-// when nodes come and go. It may hold locks of its own meanwhile.
+// delegate implements memberlist's callbacks for messages and membership changes. Memberlist may hold its own locks
+// while it calls them.
 type delegate struct {
 	db *NetworkDB
 }
@@ -72,8 +72,8 @@ func (g delegate) NotifyUpdate(member *memberlist.Node) {
 	g.db.state.nodeUpdated(member)
 }
 
-// countNodes keeps the number of active nodes for memberlist's broadcasts, which ask for
-// it while the state may be locked.
+// countNodes caches the number of active nodes for memberlist's broadcast queue, which may ask for it while the state
+// is locked.
 func (d *NetworkDB) countNodes() {
 	count := 0
 	for _, n := range d.state.nodes {
@@ -84,7 +84,7 @@ func (d *NetworkDB) countNodes() {
 	d.active.Store(int64(count))
 }
 
-// broadcast is an event about nodes or networks on its way through memberlist.
+// broadcast is a node or network event in memberlist's broadcast queue.
 type broadcast struct {
 	name string
 	data []byte
@@ -105,9 +105,9 @@ func (b *broadcast) Message() []byte { return b.data }
 // Finished implements memberlist.Broadcast.
 func (*broadcast) Finished() {}
 
-// logLines turns memberlist's lines, which begin with a level, into records. Most of them
-// report what this package handles anyway, and any host can cause some by sending
-// rubbish. So errors are only counted, and the last one is kept for the status.
+// logLines forwards memberlist's log lines, which start with a level, to slog. Most report conditions that this package
+// handles anyway, and any host can trigger some by sending garbage. Errors are therefore logged only at debug level and
+// counted, and the last one is kept for Status.
 type logLines struct{ db *NetworkDB }
 
 // Write implements io.Writer.

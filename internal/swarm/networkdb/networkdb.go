@@ -24,21 +24,21 @@ type NetworkDB struct {
 	log       *slog.Logger
 	transport *meter
 	members   *memberlist.Memberlist
-	out       sender // members
-	// broadcasts are events about nodes and networks.
+	out       sender // members, except in tests
+	// broadcasts queues outgoing node and network events.
 	broadcasts *memberlist.TransmitLimitedQueue
 	active     atomic.Int64
 	counters   counters
-	// ready is set when members is: memberlist may have messages for us before that.
+	// ready is true once members has been assigned. Memberlist may deliver messages before that.
 	ready atomic.Bool
 
-	ringMu sync.Mutex // orders changes of the ring
+	ringMu sync.Mutex // serialises changes to ring
 	ring   *memberlist.Keyring
 
-	ctx      context.Context // the life of the goroutines
+	ctx      context.Context // cancelled to stop the goroutines
 	stop     context.CancelFunc
 	running  sync.WaitGroup
-	news     chan struct{} // of capacity one: events are queued
+	news     chan struct{} // signals queued events; buffer of one
 	work     chan func(context.Context)
 	returned callList
 
@@ -48,19 +48,19 @@ type NetworkDB struct {
 	bootstrap []string // addresses given to Join
 	awaited   map[string][]chan struct{}
 	answers   allowance
-	exchanged time.Time // when the nodes of the cluster were last found to differ
+	exchanged time.Time // when member lists were last exchanged because they differed
 }
 
-// sender sends a message to a node, by a packet or by a stream.
+// sender sends a message to a node, as a packet or over a stream.
 type sender interface {
 	SendBestEffort(to *memberlist.Node, data []byte) error
 	SendReliable(to *memberlist.Node, data []byte) error
 }
 
-// counters count what went wrong, and steps of conversations.
+// counters counts failures, and the digest steps received.
 type counters struct {
 	unsent, dropped atomic.Uint64
-	// errors are those that memberlist wrote of, and lastError is the last of them.
+	// errors counts the errors that memberlist logged, and lastError is the latest one.
 	errors    atomic.Uint64
 	lastError atomic.Pointer[string]
 	steps     [message.Agreed + 1]atomic.Uint64
@@ -73,15 +73,15 @@ var (
 )
 
 const (
-	// workers send what needs a stream, and queueLength things may wait for them.
+	// workers is the number of goroutines that send over streams, and queueLength the number of tasks that may wait for
+	// them.
 	workers     = 4
 	queueLength = 256
-	// handoff is how many messages memberlist lets wait for being handled.
+	// handoff is the length of memberlist's queue of received messages.
 	handoff = 4096
 )
 
-// New starts a node, which is alone at first; others can reach it at its address from
-// now on. It runs until Close.
+// New starts a node that is not yet in a cluster, but that other nodes can already reach. It runs until Close.
 func New(config Config) (*NetworkDB, error) {
 	const op = "start network database"
 	config = config.withDefaults()
@@ -147,8 +147,8 @@ func (d *NetworkDB) memberConfig() *memberlist.Config {
 	c.ProbeTimeout = min(c.ProbeTimeout, d.config.ProbeInterval/2)
 	c.PushPullInterval = d.config.PushPullInterval
 	c.HandoffQueueDepth = handoff
-	// Compression hardly makes names and values smaller, and takes more time than all
-	// the rest together. Compressed messages of others can be read.
+	// Compression barely shrinks names and values, and costs more time than everything else together. Compressed
+	// messages from other nodes are still accepted.
 	c.EnableCompression = false
 	// A node that failed may come back under another address.
 	c.DeadNodeReclaimTime = 10 * time.Second
@@ -158,8 +158,7 @@ func (d *NetworkDB) memberConfig() *memberlist.Config {
 	return c
 }
 
-// submit leaves work to a worker. It returns false, without waiting, if too much waits
-// already.
+// submit queues fn for a worker. It returns false, without blocking, if the queue is full.
 func (d *NetworkDB) submit(fn func(context.Context)) bool {
 	select {
 	case d.work <- fn:
@@ -196,10 +195,9 @@ func (d *NetworkDB) reap(ctx context.Context) {
 	}
 }
 
-// Close leaves the cluster and ends everything, watchers included. To others this node's
-// entries are gone.
+// Close leaves the cluster and stops all goroutines and watchers. Other nodes drop this node's entries.
 func (d *NetworkDB) Close() {
-	// leaveTimeout is how long the goodbye may take to get out.
+	// leaveTimeout is how long to wait for the leave message to be sent.
 	const leaveTimeout = time.Second
 	d.mu.Lock()
 	if d.closed {
@@ -216,7 +214,7 @@ func (d *NetworkDB) Close() {
 	d.shutdown()
 }
 
-// shutdown ends everything, without a message to others.
+// shutdown stops memberlist and all goroutines without notifying other nodes.
 func (d *NetworkDB) shutdown() {
 	d.stop()
 	if err := d.members.Shutdown(); err != nil {
@@ -228,10 +226,9 @@ func (d *NetworkDB) shutdown() {
 // NodeID returns the name of this node.
 func (d *NetworkDB) NodeID() string { return d.config.NodeID }
 
-// JoinNetwork attaches this node to a network, and gets the entries of those that are
-// attached already. It waits for them for some seconds at most, and no longer than the
-// context lasts. It is no error if none of them answers: the entries come later then.
-// Joining again does nothing.
+// JoinNetwork attaches this node to a network and fetches the entries of the nodes already attached. It waits for them
+// for a few seconds at most, or until ctx is done. If no node replies, that is not an error, and the entries arrive
+// later. Joining again does nothing.
 func (d *NetworkDB) JoinNetwork(ctx context.Context, network string) error {
 	op := fmt.Sprintf("join network %q", network)
 	if err := checkName("network", network, MaxNameLength); err != nil {
@@ -262,8 +259,8 @@ func (d *NetworkDB) JoinNetwork(ctx context.Context, network string) error {
 	return nil
 }
 
-// LeaveNetwork detaches this node from a network and forgets all its entries; others
-// forget this node's.
+// LeaveNetwork detaches this node from a network and drops the network's entries. Other nodes drop this node's entries
+// in it.
 func (d *NetworkDB) LeaveNetwork(network string) error {
 	op := fmt.Sprintf("leave network %q", network)
 	d.mu.Lock()
@@ -281,8 +278,7 @@ func (d *NetworkDB) LeaveNetwork(network string) error {
 	return nil
 }
 
-// Peers returns the active nodes that are attached to a network, this one included, by
-// name.
+// Peers returns the active nodes that are attached to a network, including this one, sorted by name.
 func (d *NetworkDB) Peers(network string) []PeerInfo {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -297,7 +293,7 @@ func (d *NetworkDB) Peers(network string) []PeerInfo {
 	return sorted(peers)
 }
 
-// ClusterPeers returns the active nodes of the cluster, this one included, by name.
+// ClusterPeers returns the active nodes of the cluster, including this one, sorted by name.
 func (d *NetworkDB) ClusterPeers() []PeerInfo {
 	d.mu.Lock()
 	defer d.mu.Unlock()

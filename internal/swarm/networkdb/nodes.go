@@ -10,23 +10,22 @@ import (
 	"github.com/docker/libnetwork/internal/swarm/networkdb/message"
 )
 
-// Bounds of what others can make a node remember.
+// Limits on the state that other nodes can make this node store.
 const (
 	maxNodes       = 1 << 16
 	maxNetworks    = 1 << 16
 	maxAttachments = 1 << 20
-	// maxUnknown is how many attachments of nodes that memberlist does not know are
-	// remembered, until they are known.
+	// maxUnknown is the maximum number of stored attachments of nodes that memberlist has not reported yet.
 	maxUnknown = 1 << 13
-	// unknownTime is how long they are remembered.
+	// unknownTime is how long an attachment of such an unknown node is kept.
 	unknownTime = 5 * time.Minute
 )
 
-// digestMeta, as a node's metadata, announces that the node compares sums. Other
-// implementations have no metadata and ignore ours.
+// digestMeta is the memberlist metadata by which a node announces that it supports digests. Other implementations have
+// no metadata and ignore ours.
 const digestMeta = "libnetwork/digest/1"
 
-// nodeAlive takes note that memberlist reaches a node.
+// nodeAlive records that memberlist reports a node as alive.
 func (s *state) nodeAlive(member *memberlist.Node, now time.Time) {
 	n := s.nodes[member.Name]
 	if n == nil {
@@ -40,7 +39,7 @@ func (s *state) nodeAlive(member *memberlist.Node, now time.Time) {
 	gone := false
 	if own := s.nodes[s.self]; n != own {
 		s.purgeFormerLives(member, now)
-		gone = own != nil && samePlace(member, &own.member) // a former life of this node, which others do not know to have ended
+		gone = own != nil && samePlace(member, &own.member) // this node before a restart, which others still think is alive
 	}
 	n.member = *member
 	n.member.Addr = bytes.Clone(member.Addr)
@@ -49,11 +48,11 @@ func (s *state) nodeAlive(member *memberlist.Node, now time.Time) {
 	s.stand(n, true, gone, now)
 }
 
-// samePlace reports whether two nodes have one address and port.
+// samePlace reports whether two nodes have the same address and port.
 func samePlace(a, b *memberlist.Node) bool { return a.Port == b.Port && a.Addr.Equal(b.Addr) }
 
-// purgeFormerLives ends nodes that had the address of a new one: a node that was
-// started again under another name will not come back under the old one.
+// purgeFormerLives marks as left any other node with member's address. A node that has restarted under a new name will
+// not return under the old one.
 func (s *state) purgeFormerLives(member *memberlist.Node, now time.Time) {
 	for _, other := range s.nodes {
 		if other.name == member.Name || other.name == s.self || other.gone {
@@ -65,21 +64,21 @@ func (s *state) purgeFormerLives(member *memberlist.Node, now time.Time) {
 	}
 }
 
-// nodeUpdated takes note of new metadata.
+// nodeUpdated records a node's new metadata.
 func (s *state) nodeUpdated(member *memberlist.Node) {
 	if n := s.nodes[member.Name]; n != nil {
 		n.digests = string(member.Meta) == digestMeta
 	}
 }
 
-// nodeDead takes note that memberlist does not reach a node any more.
+// nodeDead records that memberlist can no longer reach a node.
 func (s *state) nodeDead(name string, now time.Time) {
 	if n := s.nodes[name]; n != nil && name != s.self {
 		s.stand(n, false, n.gone, now)
 	}
 }
 
-// stand sets the condition of a node, and updates its entries.
+// stand sets a node's condition, and shows, hides or drops its entries accordingly.
 func (s *state) stand(n *node, alive, gone bool, now time.Time) {
 	before := n.condition()
 	n.alive, n.gone = alive, gone
@@ -102,7 +101,7 @@ func (s *state) stand(n *node, alive, gone bool, now time.Time) {
 	}
 }
 
-// nodeEvent handles what a node said of itself, and reports whether it is news.
+// nodeEvent applies a node's join or leave event, and reports whether it was new.
 func (s *state) nodeEvent(e message.NodeEvent, now time.Time) bool {
 	if e.Node == "" || (e.Presence != message.Join && e.Presence != message.Leave) || !s.networkClock.witness(e.Time) {
 		s.refused++
@@ -113,7 +112,7 @@ func (s *state) nodeEvent(e message.NodeEvent, now time.Time) bool {
 		return false
 	}
 	if e.Node == s.self {
-		if e.Presence == message.Leave { // of an earlier life
+		if e.Presence == message.Leave { // left over from before a restart
 			s.announceNode(message.Join)
 		}
 		return false
@@ -123,7 +122,7 @@ func (s *state) nodeEvent(e message.NodeEvent, now time.Time) bool {
 	return true
 }
 
-// announceNode sends that this node joined or leaves the cluster.
+// announceNode broadcasts that this node has joined or is leaving the cluster.
 func (s *state) announceNode(p message.Presence) {
 	e := message.NodeEvent{Presence: p, Time: s.networkClock.tick(), Node: s.self}
 	if n := s.nodes[s.self]; n != nil {
@@ -132,9 +131,8 @@ func (s *state) announceNode(p message.Presence) {
 	s.announce("node "+s.self, e.Encode())
 }
 
-// networkEvent handles that a node was attached or detached. It reports whether that is
-// news. If hearsay is true, it comes from another node's list, and not from a new
-// event.
+// networkEvent applies an event about a node joining or leaving a network, and reports whether it was new. hearsay
+// means that it comes from another node's attachment list, not from a broadcast.
 func (s *state) networkEvent(e message.NetworkEvent, hearsay bool, now time.Time) bool {
 	if !s.acceptable(e) {
 		s.refused++
@@ -155,8 +153,8 @@ func (s *state) networkEvent(e message.NetworkEvent, hearsay bool, now time.Time
 	}
 	switch {
 	case old == nil && leaving && hearsay:
-		// Others may have forgotten it already. If all learned it anew from nodes that
-		// run another program, it would never be forgotten.
+		// Ignore a leave for an unknown attachment, which may already have expired here. If nodes kept relearning it
+		// from other implementations, it would never expire.
 		return false
 	case old == nil && !s.room(known == nil):
 		s.refused++
@@ -184,7 +182,7 @@ func (s *state) acceptable(e message.NetworkEvent) bool {
 		(e.Presence == message.Join || e.Presence == message.Leave) && s.networkClock.witness(e.Time)
 }
 
-// room reports whether one more attachment may be remembered.
+// room reports whether the limits allow one more attachment. unknown means that its node is not known yet.
 func (s *state) room(unknown bool) bool {
 	if unknown && s.unknown >= maxUnknown {
 		return false
@@ -192,12 +190,12 @@ func (s *state) room(unknown bool) bool {
 	return len(s.networks) < maxNetworks && s.attached < maxAttachments
 }
 
-// setMember and detach change the members of a network.
+// setMember stores a node's attachment to a network and updates the counters.
 func (s *state) setMember(n *network, name string, a *attachment) {
 	if n.members[name] == nil {
 		s.attached++
 		if s.nodes[name] == nil {
-			s.unknown++ // counted anew when what has expired is looked for
+			s.unknown++ // reap recounts this
 		}
 	}
 	n.members[name] = a
@@ -218,8 +216,7 @@ func newAttachment(name, network string, at uint64, leaving bool) *attachment {
 	return a
 }
 
-// correctAttachment announces this node's true attachment if others say something else
-// about it.
+// correctAttachment announces this node's true attachment if a received event contradicts it.
 func (s *state) correctAttachment(e message.NetworkEvent) {
 	n := s.networks[e.Network]
 	var mine *attachment
@@ -240,7 +237,7 @@ func (s *state) correctAttachment(e message.NetworkEvent) {
 	s.attach(s.network(e.Network), presence)
 }
 
-// attach attaches this node to a network or detaches it, and announces that.
+// attach records and broadcasts that this node joins or leaves a network.
 func (s *state) attach(n *network, p message.Presence) {
 	a := newAttachment(s.self, n.id, s.networkClock.tick(), p == message.Leave)
 	a.since = time.Now()
@@ -265,7 +262,7 @@ func (s *state) attachments() message.PushPull {
 	return p
 }
 
-// mergeAttachments adds the attachments that another node knows.
+// mergeAttachments merges the attachments in another node's push-pull message.
 func (s *state) mergeAttachments(p message.PushPull, now time.Time) {
 	if !s.networkClock.witness(p.Time) {
 		s.refused++
@@ -282,13 +279,13 @@ func (s *state) mergeAttachments(p message.PushPull, now time.Time) {
 	}
 }
 
-// plain reports whether a node that is known does not compare sums.
+// plain reports whether the named node is known and does not support digests.
 func (s *state) plain(name string) bool {
 	n := s.nodes[name]
 	return n != nil && !n.digests
 }
 
-// attachmentSum is the sum over what active nodes are attached to.
+// attachmentSum returns the checksum of the active nodes' attachments.
 func (s *state) attachmentSum() (sum uint64) {
 	for _, n := range s.networks {
 		for name, a := range n.members {
@@ -300,7 +297,7 @@ func (s *state) attachmentSum() (sum uint64) {
 	return sum
 }
 
-// memberSum is the sum over the active nodes.
+// memberSum returns the checksum of the set of active nodes.
 func (s *state) memberSum() (sum uint64) {
 	for _, n := range s.nodes {
 		if n.condition() == active {

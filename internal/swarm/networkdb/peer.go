@@ -2,5 +2,5 @@ package networkdb
 
 import "github.com/docker/libnetwork/internal/cnm"
 
-// PeerInfo describes another node that has a network.
+// PeerInfo holds the name and address of a cluster node.
 type PeerInfo = cnm.Peer

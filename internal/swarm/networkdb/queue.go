@@ -4,8 +4,7 @@ import (
 	"container/list"
 )
 
-// maxQueue bounds how many events of one network wait to be sent. Other nodes find the
-// dropped ones by comparing sums.
+// maxQueue is the maximum number of queued events per network. Other nodes recover dropped events through digests.
 const maxQueue = 16384
 
 // queued is an event to be sent to several nodes.
@@ -20,14 +19,14 @@ type queued struct {
 	next bool
 }
 
-// queueID names the entry of an event; a newer event replaces an older one.
+// queueID identifies the entry that an event is about. A newer event replaces a queued one with the same ID.
 type queueID struct {
 	entryID
 	owner string
 }
 
-// queue holds the events of a network that are to be sent, those first that the fewest
-// nodes know. Among events that no other node has, the node's own come first.
+// queue holds a network's outgoing events, ordered by how few nodes are known to have them. Among events that no other
+// node has, this node's own come first.
 type queue struct {
 	items  map[queueID]*list.Element // of *queued, in the list of its level
 	levels []*list.List
@@ -44,7 +43,7 @@ func (q *queue) level(n int) *list.List {
 	return q.levels[n]
 }
 
-// add puts an event in. Urgent ones come first in their level.
+// add queues an event, replacing any older one for the same entry. An urgent event goes to the front of its level.
 func (q *queue) add(item *queued, urgent bool) {
 	id := queueID{item.entryID, item.owner}
 	if at, ok := q.items[id]; ok {
@@ -67,7 +66,7 @@ func (q *queue) remove(at *list.Element) *queued {
 	return item
 }
 
-// dropOne drops the event that is known best.
+// dropOne drops the event that the most nodes already have.
 func (q *queue) dropOne() {
 	for n := len(q.levels) - 1; n >= 0; n-- {
 		if at := q.levels[n].Back(); at != nil {
@@ -77,8 +76,8 @@ func (q *queue) dropOne() {
 	}
 }
 
-// heard takes note that another node knows the version too. That node passes it on, so
-// this one can save a transmission.
+// heard records that another node also has this version. That node forwards it too, which saves this one a
+// transmission.
 func (q *queue) heard(id queueID, time uint64) {
 	at, ok := q.items[id]
 	if !ok {
@@ -91,18 +90,18 @@ func (q *queue) heard(id queueID, time uint64) {
 	}
 }
 
-// listener is the kind of node that events are sent to.
+// listener says how the recipient of a gossip message was chosen.
 type listener int
 
 const (
-	someNode listener = iota // a random one
-	nextNode                 // the next one of the ring
-	soleNode                 // the only one, and so both
+	someNode listener = iota // a random peer
+	nextNode                 // this node's successor on the ring
+	soleNode                 // the only peer, which counts as both
 )
 
-// take returns events for one node, as many as fit into budget bytes, with overhead for
-// each; each of them moves up one level. An event that was sent limit times is kept for
-// the next node of the ring only, and dropped once that node has it.
+// take returns the events to send to one node, as many as fit into budget bytes with overhead bytes each, and moves
+// each up one level. An event that has been sent limit times is kept only until it has also been sent to the ring
+// successor.
 func (q *queue) take(to listener, budget, overhead, limit int) []*queued {
 	var taken []*queued
 	for n := 0; n < len(q.levels) && budget > 0; n++ {

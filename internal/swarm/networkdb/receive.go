@@ -16,8 +16,8 @@ func (d *NetworkDB) receive(data []byte) {
 	}
 }
 
-// handle dispatches one message. A message that contains others must not be inside
-// another one, so that no sender can make the stack grow.
+// handle dispatches one message. Container messages are accepted only at the outer level, so that a sender cannot grow
+// the stack by nesting them.
 func (d *NetworkDB) handle(data []byte, from source, outer bool) error {
 	kind, data, err := message.Decode(data)
 	if err != nil {
@@ -66,8 +66,7 @@ func (d *NetworkDB) handle(data []byte, from source, outer bool) error {
 	return nil
 }
 
-// passOn has the state handle an event about nodes or networks, and forwards the event if
-// it is news.
+// passOn applies a node or network event by calling handle, and rebroadcasts the event if it was new.
 func (d *NetworkDB) passOn(data []byte, name string, handle func(*state) bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -76,7 +75,8 @@ func (d *NetworkDB) passOn(data []byte, name string, handle func(*state) bool) {
 	}
 }
 
-// handleCompound takes runs of table events together, under one lock.
+// handleCompound dispatches the messages in a compound message. It applies all table events together, taking the lock
+// once.
 func (d *NetworkDB) handleCompound(data []byte, from source, now time.Time) error {
 	c, err := message.DecodeCompound(data)
 	if err != nil {
@@ -108,8 +108,7 @@ func (d *NetworkDB) handleCompound(data []byte, from source, now time.Time) erro
 	return failed
 }
 
-// handleTables takes in table events, given by their data. A malformed one does not keep
-// the others out.
+// handleTables decodes and applies table events. A malformed event does not prevent the others from being applied.
 func (d *NetworkDB) handleTables(events [][]byte, from source, now time.Time) (failed error) {
 	decoded := make([]message.TableEvent, 0, len(events))
 	for _, data := range events {

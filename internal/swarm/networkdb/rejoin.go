@@ -13,10 +13,9 @@ import (
 	"github.com/docker/libnetwork/internal/swarm/networkdb/message"
 )
 
-// Join makes this node part of the cluster that the members belong to, each given as an
-// address or a name, with or without a port. One answer is enough; if none does, the
-// error is Unavailable. The members are remembered: whenever one of them is not part of
-// the cluster, it is looked for, so that halves of a cluster find each other again.
+// Join joins the cluster through members, each an address or host name with an optional port. One reply is enough; with
+// none, the error is Unavailable. The members are remembered and retried whenever they are missing from the cluster, so
+// that a partition heals.
 func (d *NetworkDB) Join(ctx context.Context, members []string) error {
 	const op = "join cluster"
 	var addresses []string
@@ -55,8 +54,8 @@ func (d *NetworkDB) Join(ctx context.Context, members []string) error {
 	}
 }
 
-// joinAddresses exchanges states with nodes, and announces this one: with a time later
-// than any that it learned, since others may remember that it left before a restart.
+// joinAddresses exchanges state with the nodes at addresses, and then announces this node. The announcement must be
+// later than any time learned from them, because they may remember that this node left before a restart.
 func (d *NetworkDB) joinAddresses(addresses []string) error {
 	if _, err := d.members.Join(addresses); err != nil {
 		return cnm.E("", cnm.Unavailable, err)
@@ -69,7 +68,7 @@ func (d *NetworkDB) joinAddresses(addresses []string) error {
 	return nil
 }
 
-// resolve returns the addresses, with ports, of a member.
+// resolve resolves a member to a list of IP:port addresses.
 func (d *NetworkDB) resolve(ctx context.Context, member string) ([]string, error) {
 	host, port := member, strconv.Itoa(d.config.BindPort)
 	if h, p, err := net.SplitHostPort(member); err == nil {
@@ -95,7 +94,7 @@ func (d *NetworkDB) resolve(ctx context.Context, member string) ([]string, error
 	return ips, nil
 }
 
-// target is a node to look for: one that failed, or, without a name, an address.
+// target is a node to reconnect to: a failed node, or a bootstrap address, which has no name.
 type target struct {
 	name, address string
 }
@@ -104,9 +103,8 @@ type target struct {
 func (target) Network() string  { return "udp" }
 func (t target) String() string { return t.address }
 
-// lookForOthers looks for failed nodes, and for members of Join that are none, until the
-// context ends. It asks by packet first, which costs little; nodes that answer are
-// joined.
+// lookForOthers periodically tries to rejoin failed nodes and missing bootstrap addresses, until ctx is done. It first
+// sends a ping, which is cheap, and joins only the nodes that reply.
 func (d *NetworkDB) lookForOthers(ctx context.Context) {
 	ticker := time.NewTicker(d.config.RejoinInterval)
 	defer ticker.Stop()
@@ -157,7 +155,7 @@ func (d *NetworkDB) missing() []target {
 	return append(pick(lost, few), pick(seeds, 1)...)
 }
 
-// pick returns up to n random ones.
+// pick shuffles from and returns up to n of its elements.
 func pick(from []target, n int) []target {
 	rand.Shuffle(len(from), func(i, j int) { from[i], from[j] = from[j], from[i] })
 	return from[:min(n, len(from))]

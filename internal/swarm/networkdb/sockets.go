@@ -14,21 +14,20 @@ import (
 )
 
 const (
-	// receiveBuffer is what the kernel is asked to hold of packets that wait; it gives
-	// less where it may.
+	// receiveBuffer is the requested size in bytes of the UDP receive buffer. The kernel may grant less.
 	receiveBuffer = 2 << 20
-	// errorPause is the time between tries when a socket only returns errors.
+	// errorPause is the delay before retrying after a socket error.
 	errorPause = 50 * time.Millisecond
 )
 
-// sockets is the transport over UDP and TCP. Memberlist has one of its own, which takes 64
-// KiB of new memory for each packet: a fifth of the time that a busy node needs.
+// sockets is a memberlist transport over UDP and TCP. It replaces memberlist's own, which allocates 64 KiB per packet
+// and so accounts for a fifth of a busy node's time.
 type sockets struct {
 	packets     *net.UDPConn
 	listener    *net.TCPListener
 	incoming    chan *memberlist.Packet
 	connections chan net.Conn
-	// life ends with Shutdown.
+	// life is cancelled by Shutdown.
 	life    context.Context
 	end     context.CancelFunc
 	running sync.WaitGroup
@@ -36,7 +35,7 @@ type sockets struct {
 
 var _ memberlist.NodeAwareTransport = (*sockets)(nil)
 
-// listen opens both sockets at an address.
+// listen opens the UDP and TCP sockets on an address and port.
 func listen(address string, port int) (*sockets, error) {
 	ip := net.ParseIP(address)
 	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: ip, Port: port})
@@ -47,7 +46,7 @@ func listen(address string, port int) (*sockets, error) {
 	if err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}
-	_ = packets.SetReadBuffer(receiveBuffer) // what is lost for want of it is sent again
+	_ = packets.SetReadBuffer(receiveBuffer) // best effort: dropped packets are retransmitted
 	s := &sockets{
 		packets: packets, listener: listener, incoming: make(chan *memberlist.Packet), connections: make(chan net.Conn),
 	}
@@ -79,8 +78,8 @@ func (s *sockets) FinalAdvertiseAddr(address string, port int) (net.IP, int, err
 	return ip, port, nil
 }
 
-// privateAddress returns the first private IPv4 address (RFC 1918), or, if those will do,
-// private IPv6 address (RFC 4193).
+// privateAddress returns the first private IPv4 address (RFC 1918). If there is none and ipv6 is true, it returns the
+// first private IPv6 address (RFC 4193).
 func privateAddress(addresses []net.Addr, ipv6 bool) net.IP {
 	var found net.IP
 	for _, a := range addresses {
@@ -131,7 +130,7 @@ func (s *sockets) PacketCh() <-chan *memberlist.Packet { return s.incoming }
 // StreamCh implements memberlist.Transport.
 func (s *sockets) StreamCh() <-chan net.Conn { return s.connections }
 
-// Shutdown implements memberlist.Transport. It returns when nothing runs any more.
+// Shutdown implements memberlist.Transport. It waits for the transport's goroutines to exit.
 func (s *sockets) Shutdown() error {
 	defer s.running.Wait()
 	if s.life.Err() != nil {
@@ -183,8 +182,7 @@ func (s *sockets) accept() {
 	}
 }
 
-// ended reports, after an error, whether the cause is Shutdown. If it is not, it waits a
-// little.
+// ended reports whether a socket error was caused by Shutdown. If not, it first sleeps for errorPause.
 func (s *sockets) ended() bool {
 	select {
 	case <-s.life.Done():

@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/swarm/networkdb/message"
 )
 
-// state is what a node knows. It sends nothing itself; NetworkDB guards it with a lock.
+// state is a node's view of the cluster, its networks and their entries. It does no I/O, and NetworkDB.mu guards it.
 type state struct {
 	self         string
 	config       Config
@@ -20,13 +20,13 @@ type state struct {
 	networkClock clock
 	tableClock   clock
 	watchers     map[*watcher]bool
-	// announce queues an event about nodes or networks for memberlist's broadcasts. A
-	// later one of the same name replaces it.
+	// announce queues a node or network event for memberlist to broadcast. It replaces any queued event of the same
+	// name.
 	announce func(name string, data []byte)
-	// bytes is the size of all entries, attached the number of attachments, and unknown
-	// the number of those whose node is not known.
+	// bytes is the size of all entries. attached is the number of attachments, and unknown the number of attachments
+	// whose node is not known.
 	bytes, attached, unknown int
-	// refused counts events that were malformed, or beyond a bound.
+	// refused counts events that were malformed or exceeded a limit.
 	refused uint64
 }
 
@@ -35,25 +35,26 @@ type condition int
 
 const (
 	active condition = iota
-	failed           // memberlist does not reach it; it may come back as it was
-	left             // it said goodbye, or another node has its address
+	failed           // unreachable for memberlist; it may recover with its state
+	left             // it announced that it left, or another node has its address
 )
 
 func (s condition) String() string { return [...]string{"active", "failed", "left"}[s] }
 
-// node is what is known of a node.
+// node is the state of one cluster node.
 type node struct {
 	name string
-	// member is memberlist's description of it.
+	// member is memberlist's record of the node.
 	member memberlist.Node
-	// alive is what memberlist says, gone what the node said, at the time of its event.
+	// alive is the liveness that memberlist reports. gone is true if the node has left, and time is the Lamport time of
+	// its last join or leave event.
 	alive, gone bool
 	time        uint64
 	// since is when the condition last changed.
 	since time.Time
-	// digests is true if the node compares sums.
+	// digests is true if the node supports digest exchanges.
 	digests bool
-	// place is the node's in the ring.
+	// place is the node's position on the hash ring.
 	place uint64
 }
 
@@ -69,57 +70,55 @@ func (n *node) condition() condition {
 	return active
 }
 
-// network is what is known of a network.
+// network is the state of one network: its attached nodes and, if this node has joined it, its entries.
 type network struct {
 	id string
-	// members are the nodes that were attached, by name.
+	// members holds the current and recently ended attachments, by node name.
 	members map[string]*attachment
-	// joined is true if this node is attached; what follows is empty otherwise.
+	// joined is true if this node is attached. Otherwise the fields below are empty.
 	joined   bool
 	holdings map[string]*holding // by owner
 	slots    map[entryID]*slot
 	queue    *queue
-	// silent is a node without digests whose attachment this node has not heard from itself, and so perhaps none of its entries; empty
-	// if there is none.
+	// silent names a node without digests whose attachment was learned only from a push-pull exchange, so that its
+	// entries may have been missed too. It is empty if there is none.
 	silent string
 	// synced is true if all entries have been exchanged with another node since
 	// joining.
 	synced bool
-	// compared is the time of the last comparison, and agreed the last time that one
-	// found no difference, or that the network was joined. differs is true if the last
-	// one found a difference.
+	// compared is the time of the last digest exchange, and differs is true if that found a difference. agreed is the
+	// last time that one found none, or the time of joining.
 	compared, agreed time.Time
 	differs          bool
-	// repeats is true while this node's first entries wait for being told again.
+	// repeats is true while the second transmission of this node's first entries is pending.
 	repeats bool
 }
 
-// attachment is that of a node to a network.
+// attachment records that a node has joined or left a network.
 type attachment struct {
 	time    uint64
 	leaving bool
-	// since is when this node learned of it.
+	// since is when this node learned of the attachment.
 	since time.Time
-	// expires is when the attachment is forgotten: one that ended, or one of a node
-	// that is not known.
+	// expires is when the attachment is removed. It is set only if the attachment has ended or its node is unknown.
 	expires time.Time
 	sum     uint64
 }
 
-// holding is what one node owns in a network.
+// holding holds the entries that one node owns in a network.
 type holding struct {
 	entries map[entryID]*entry
-	// sum is that of the sums of all entries.
+	// sum is the sum of the entries' checksums.
 	sum uint64
-	// orphaned is when the owner was last found to be unattached; zero if it is not.
+	// orphaned is when the owner was found not to be attached, or zero if it is attached.
 	orphaned time.Time
 }
 
-// slot is a key's place in a table.
+// slot holds all versions of one key of a table.
 type slot struct {
-	// versions are those of different owners; usually there is one.
+	// versions has one version per owner; usually there is only one.
 	versions map[string]*entry
-	// shown is what watchers know; nil is nothing.
+	// shown is the visible version, as last reported to watchers, or nil.
 	shown *entry
 }
 
@@ -130,7 +129,7 @@ func newState(c Config) *state {
 	}
 }
 
-// network returns the network, making it if need be.
+// network returns the network with the given ID, creating it if needed.
 func (s *state) network(id string) *network {
 	n, ok := s.networks[id]
 	if !ok {
@@ -154,7 +153,7 @@ func (n *network) attached(name string) bool {
 	return a != nil && !a.leaving
 }
 
-// peers returns the active nodes besides this one that are attached.
+// peers returns the other active nodes that are attached to a network.
 func (s *state) peers(n *network) []*node {
 	var found []*node
 	for name := range n.members {
@@ -165,12 +164,12 @@ func (s *state) peers(n *network) []*node {
 	return found
 }
 
-// visible reports whether the version may be shown.
+// visible reports whether a version may be visible: it is not deleted, and its owner is active and attached.
 func (s *state) visible(n *network, e *entry) bool {
 	return !e.deleted && n.attached(e.owner) && s.nodes[e.owner].condition() == active
 }
 
-// refresh decides what is shown for a key, and notifies watchers if that changes.
+// refresh recomputes the visible version of a key, and notifies watchers if it changed.
 func (s *state) refresh(n *network, id entryID) {
 	place := n.slots[id]
 	if place == nil {
@@ -203,7 +202,7 @@ func (s *state) notify(about subject, from, to *entry) {
 	}
 }
 
-// refreshOwner decides again what is shown of a node's entries, in one network.
+// refreshOwner calls refresh for each of an owner's entries in a network.
 func (s *state) refreshOwner(n *network, owner string) {
 	if h := n.holdings[owner]; h != nil {
 		for id := range h.entries {
@@ -212,7 +211,7 @@ func (s *state) refreshOwner(n *network, owner string) {
 	}
 }
 
-// put stores a version in place of an older one.
+// put stores a version, replacing its owner's previous one.
 func (s *state) put(n *network, e *entry) {
 	h := n.holdings[e.owner]
 	if h == nil {
@@ -235,7 +234,7 @@ func (s *state) put(n *network, e *entry) {
 	s.refresh(n, e.entryID)
 }
 
-// drop forgets a version.
+// drop removes a version without leaving a tombstone.
 func (s *state) drop(n *network, e *entry) {
 	h := n.holdings[e.owner]
 	delete(h.entries, e.entryID)
@@ -250,7 +249,7 @@ func (s *state) drop(n *network, e *entry) {
 	s.refresh(n, e.entryID)
 }
 
-// dropOwner forgets all entries of a node in a network.
+// dropOwner removes all of an owner's entries in a network.
 func (s *state) dropOwner(n *network, owner string) {
 	if h := n.holdings[owner]; h != nil {
 		for e := range maps.Values(maps.Clone(h.entries)) {
@@ -259,15 +258,15 @@ func (s *state) dropOwner(n *network, owner string) {
 	}
 }
 
-// tidy forgets a network that has no attached nodes.
+// tidy removes a network that has no attachments left.
 func (s *state) tidy(n *network) {
 	if !n.joined && len(n.members) == 0 {
 		delete(s.networks, n.id)
 	}
 }
 
-// enqueue queues an entry for other nodes. Own entries come first. An entry found in a
-// comparison is probably known to most nodes, and needs a few transmissions only.
+// enqueue queues an entry for gossip, with this node's own entries first. level is the number of transmissions to skip:
+// an entry found by a digest exchange needs only a few, since most nodes probably have it.
 func (s *state) enqueue(n *network, e *entry, action message.Action, level int, now time.Time) {
 	n.queue.add(&queued{
 		entryID: e.entryID, owner: e.owner, time: e.time, level: level,

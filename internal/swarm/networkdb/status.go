@@ -8,13 +8,13 @@ import (
 	"github.com/docker/libnetwork/internal/swarm/networkdb/message"
 )
 
-// Status is a picture of a database, for people and for metrics.
+// Status is a snapshot of a database's state, for diagnostics and metrics.
 type Status struct {
 	Node string `json:"node"`
 	// NetworkClock and TableClock are the two Lamport clocks.
 	NetworkClock uint64 `json:"networkClock"`
 	TableClock   uint64 `json:"tableClock"`
-	// Bytes is what all entries take, and MaxBytes what they may.
+	// Bytes is the total size of all entries, and MaxBytes its limit.
 	Bytes    int             `json:"bytes"`
 	MaxBytes int             `json:"maxBytes"`
 	Nodes    []NodeStatus    `json:"nodes"`
@@ -23,26 +23,25 @@ type Status struct {
 	// how many tasks wait for a worker.
 	ClusterQueue int `json:"clusterQueue"`
 	Work         int `json:"work"`
-	// Watchers is how many watches there are, and Backlog for how many entries their
-	// readers have news to read.
+	// Watchers is the number of watches, and Backlog the number of changed entries that their readers have yet to
+	// receive.
 	Watchers int `json:"watchers"`
 	Backlog  int `json:"backlog"`
-	// Refused counts messages and events that were malformed or beyond a bound, Unsent
-	// what the transport did not take, and Dropped what workers had no time for.
+	// Refused counts messages and events that were malformed or exceeded a limit. Unsent counts messages that the
+	// transport failed to send, and Dropped tasks that found the worker queue full.
 	Refused uint64 `json:"refused"`
 	Unsent  uint64 `json:"unsent"`
 	Dropped uint64 `json:"dropped"`
-	// Errors counts what went wrong with packets and streams: nodes that do not answer,
-	// and messages that another key encrypted. LastError is the last one, in words.
+	// Errors counts memberlist's packet and stream errors, such as nodes that do not reply and messages encrypted with
+	// an unknown key. LastError is the text of the latest one.
 	Errors    uint64        `json:"errors"`
 	LastError string        `json:"lastError,omitempty"`
 	Sent      TrafficStatus `json:"sent"`
-	// Steps counts what other nodes sent of conversations about differences: offers of
-	// sums, sums of owners, summaries of entries, requests, and that there is none.
+	// Steps counts the digest messages received, by step: Offer, Owners, Entries, Want and Agreed.
 	Steps [5]uint64 `json:"steps"`
 }
 
-// TrafficStatus counts what was sent. Streams are those that this node began.
+// TrafficStatus counts sent traffic. Only streams that this node opened are counted.
 type TrafficStatus struct {
 	Packets     uint64 `json:"packets"`
 	PacketBytes uint64 `json:"packetBytes"`
@@ -50,45 +49,43 @@ type TrafficStatus struct {
 	StreamBytes uint64 `json:"streamBytes"`
 }
 
-// NodeStatus is what is known of a node.
+// NodeStatus describes one cluster node.
 type NodeStatus struct {
 	Name string `json:"name"`
-	// Address has the port.
+	// Address is the node's IP address and port.
 	Address string `json:"address"`
-	// Standing is "active", "failed" or "left", since Since.
+	// Standing is "active", "failed" or "left". Since is when it last changed.
 	Standing string    `json:"standing"`
 	Since    time.Time `json:"since"`
 	// Condition equals Standing: releases have used both names.
 	Condition string `json:"condition"`
-	// Compares is true if the node compares sums.
+	// Compares is true if the node supports digest exchanges.
 	Compares bool `json:"compares"`
 }
 
-// NetworkStatus is what is known of a network.
+// NetworkStatus describes one network.
 type NetworkStatus struct {
 	ID string `json:"id"`
-	// Peers are the active nodes that are attached. The rest is zero for a network that
-	// this node has not joined.
+	// Peers are the active nodes attached to the network. The fields below are zero if this node has not joined it.
 	Peers  []string `json:"peers"`
 	Joined bool     `json:"joined"`
 	// Synced is true if all entries have been exchanged with some node since joining.
 	Synced bool `json:"synced"`
-	// Entries are those shown, by table.
+	// Entries is the number of visible entries, by table.
 	Entries map[string]int `json:"entries,omitempty"`
-	// Hidden is how many versions of entries are not shown: their owners have failed, or
-	// a newer one of another owner is. Tombstones is how many deletions are remembered.
+	// Hidden is the number of versions that are not visible, because their owner has failed or another owner's version
+	// is newer. Tombstones is the number of remembered deletions.
 	Hidden     int `json:"hidden"`
 	Tombstones int `json:"tombstones"`
 	// Queue is how many events wait to be sent.
 	Queue int `json:"queue"`
-	// Compared is when sums were last compared with those of another node; the zero time
-	// is never. Lag is zero if they were equal, and otherwise how long ago they last were,
-	// or the network was joined.
+	// Compared is the time of the last digest exchange, or zero if there was none. Lag is zero if the checksums
+	// matched, and otherwise the time since they last did, or since the network was joined.
 	Compared time.Time     `json:"compared"`
 	Lag      time.Duration `json:"lag"`
 }
 
-// Status returns a picture of the database at this moment.
+// Status returns a snapshot of the database's state.
 func (d *NetworkDB) Status() Status {
 	now := time.Now()
 	d.mu.Lock()

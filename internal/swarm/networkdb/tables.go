@@ -11,9 +11,9 @@ import (
 type source int
 
 const (
-	byGossip source = iota // sent to a few nodes, which pass it on
-	bySync                 // sent with all entries: nodes that lack it synchronise too
-	byRepair               // found in a comparison: others may lack it too
+	byGossip source = iota // sent to a few nodes, which forward it
+	bySync                 // part of a bulk sync; not forwarded, since others sync too
+	byRepair               // found by a digest exchange; others may lack it too
 )
 
 // tableEvent handles an event that another node sent.
@@ -60,8 +60,8 @@ func (s *state) tableEvent(e message.TableEvent, from source, now time.Time) {
 	}
 }
 
-// fits reports whether there is room for a version in place of an older one. A tombstone that would take more than its entry
-// gets the value of that.
+// fits reports whether replacing old with version stays within MaxBytes. A tombstone that is larger than old is given
+// old's value, so that a deletion always fits.
 func (s *state) fits(version, old *entry) bool {
 	growth := version.size()
 	if old != nil {
@@ -83,8 +83,7 @@ func (s *state) without(n *network, name string) bool {
 	return a != nil && a.leaving
 }
 
-// repairTransmissions is how many times an entry is sent after a comparison found that
-// a node lacked it.
+// repairTransmissions is how many times an entry is forwarded after a digest exchange showed that this node lacked it.
 const repairTransmissions = 3
 
 func (s *state) tableAcceptable(e message.TableEvent) bool {
@@ -97,14 +96,14 @@ func (s *state) tableAcceptable(e message.TableEvent) bool {
 		s.tableClock.witness(e.Time)
 }
 
-// versionOf returns the version to store for an event; nil means none.
+// versionOf returns the version to store for an event, or nil if the event should be ignored.
 func (s *state) versionOf(id entryID, e message.TableEvent, old *entry, from source, now time.Time) *entry {
 	if e.Action != message.Delete {
 		return newEntry(id, e.Node, e.Time, bytes.Clone(e.Value))
 	}
 	if old == nil && from != byGossip && e.Residual <= 0 {
-		// The sender does not know how old the deletion is. If each such message
-		// started its time anew, it would never be forgotten.
+		// The sender does not say how old the deletion is. If each such message restarted the tombstone's lifetime, it
+		// would never expire.
 		return nil
 	}
 	remember := s.config.TombstoneTime
@@ -118,8 +117,8 @@ func (s *state) versionOf(id entryID, e message.TableEvent, old *entry, from sou
 	return newTombstone(id, e.Node, e.Time, bytes.Clone(last), now.Add(remember))
 }
 
-// correctEntry announces the true state of an entry if others have another one in this
-// node's name: it may be left over from an earlier run under the same name.
+// correctEntry handles a received event in this node's own name. If the event is wrong, such as one from an earlier run
+// under the same name, it announces the entry's true state.
 func (s *state) correctEntry(n *network, id entryID, e message.TableEvent, now time.Time) {
 	var mine *entry
 	if h := n.holdings[s.self]; h != nil {
@@ -145,7 +144,8 @@ func (s *state) correctEntry(n *network, id entryID, e message.TableEvent, now t
 	}
 }
 
-// setOwn makes a new version of an own entry, and queues it for other nodes. The value of a deletion is the last one.
+// setOwn stores a new version of one of this node's entries and queues it for gossip. For a deletion, value is the
+// entry's last value.
 func (s *state) setOwn(n *network, id entryID, value []byte, action message.Action, now time.Time) {
 	at := s.tableClock.tick()
 	e := newEntry(id, s.self, at, value)
@@ -156,7 +156,7 @@ func (s *state) setOwn(n *network, id entryID, value []byte, action message.Acti
 	s.enqueue(n, e, action, 0, now)
 }
 
-// shown returns the version of an entry that is shown, or nil.
+// shown returns the visible version of an entry, or nil.
 func (s *state) shown(network, table, key string) *entry {
 	n := s.joined(network)
 	if n == nil {
@@ -168,7 +168,7 @@ func (s *state) shown(network, table, key string) *entry {
 	return nil
 }
 
-// own returns this node's own live version, or nil.
+// own returns this node's version of an entry, or nil if it has none or has deleted it.
 func (s *state) own(n *network, id entryID) *entry {
 	h := n.holdings[s.self]
 	if h == nil || h.entries[id] == nil || h.entries[id].deleted {
@@ -177,7 +177,7 @@ func (s *state) own(n *network, id entryID) *entry {
 	return h.entries[id]
 }
 
-// reap forgets what has expired.
+// reap removes expired nodes, attachments and entries.
 func (s *state) reap(now time.Time) {
 	for _, n := range s.nodes {
 		if n.condition() != active && now.Sub(n.since) > s.config.NodeTime {
@@ -218,7 +218,7 @@ func (s *state) reapHolding(n *network, owner string, h *holding, now time.Time)
 	}
 }
 
-// forget removes a node, and all that it had.
+// forget removes a node with its attachments and entries.
 func (s *state) forget(n *node) {
 	delete(s.nodes, n.name)
 	for _, net := range s.networks {

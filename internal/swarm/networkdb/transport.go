@@ -10,18 +10,18 @@ import (
 )
 
 const (
-	// dialTimeout bounds what it takes to reach a node by a stream, so that one that is
-	// cut off does not hold up a worker: time for two lost packets.
+	// dialTimeout is the timeout for opening a stream, so that an unreachable node does not hold up a worker. It allows
+	// for two lost packets.
 	dialTimeout = 3 * time.Second
-	// streamTimeout bounds the life of a stream that this node began.
+	// streamTimeout is the maximum lifetime of a stream that this node opened.
 	streamTimeout = 10 * time.Second
 )
 
-// meter is a transport that counts, and bounds the time that streams take: memberlist
-// writes to them without a deadline.
+// meter wraps a transport to count sent traffic and to set a deadline on streams, which memberlist writes to without
+// one.
 type meter struct {
 	memberlist.Transport
-	// dial, if it is not nil, connects in the transport's place.
+	// dial, if not nil, opens streams instead of Transport.
 	dial                                       func(ctx context.Context, network, address string) (net.Conn, error)
 	packets, packetBytes, streams, streamBytes atomic.Uint64
 }

@@ -7,28 +7,26 @@ import (
 	"sync"
 )
 
-// subject names an entry as watchers see it.
+// subject identifies an entry across networks.
 type subject struct {
 	network string
 	entryID
 }
 
-// watcher keeps what the reader of its channel has not received yet: for each entry the
-// state that the reader knows and the state it is in. So a slow reader costs one place
-// for each entry that changed, however often.
+// watcher holds the changes that its reader has not received yet. For each entry it keeps only the state that the
+// reader last saw and the current one, so a slow reader costs one element per changed entry.
 type watcher struct {
-	// filter: an empty field matches everything.
+	// The watch's filter. An empty field matches everything.
 	network, table, key string
 	events              chan Event
-	wake                chan struct{} // of capacity one
+	wake                chan struct{} // buffer of one
 
 	mu      sync.Mutex
 	pending map[subject]*list.Element // of *change
 	order   *list.List
 }
 
-// change has the state of an entry that the reader knows and the current one; nil means
-// not shown.
+// change holds the version of an entry that the reader last saw, and the current one. Nil means not visible.
 type change struct {
 	subject
 	known, shown *entry
@@ -46,7 +44,7 @@ func (w *watcher) matches(s subject) bool {
 	return (w.network == "" || w.network == s.network) && (w.table == "" || w.table == s.table) && (w.key == "" || w.key == s.key)
 }
 
-// offer takes note of a change of what is shown.
+// offer queues a change of an entry's visible version, merging it with any pending change.
 func (w *watcher) offer(s subject, from, to *entry) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -74,7 +72,7 @@ func sameToReader(a, b *entry) bool {
 	return a.owner == b.owner && bytes.Equal(a.value, b.value)
 }
 
-// next takes the oldest change, or returns nil.
+// next dequeues the oldest change as an event, or returns nil.
 func (w *watcher) next() Event {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -87,7 +85,7 @@ func (w *watcher) next() Event {
 	return c.event()
 }
 
-// backlog returns for how many entries there is news.
+// backlog returns the number of pending changes.
 func (w *watcher) backlog() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()

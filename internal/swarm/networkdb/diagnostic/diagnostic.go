@@ -16,8 +16,8 @@ import (
 	"github.com/docker/libnetwork/internal/swarm/networkdb"
 )
 
-// maxQuery bounds a request's query, in bytes: a value of the greatest length, with every
-// byte escaped, and the rest.
+// maxQuery is the maximum length in bytes of a query string: a value of maximum length with every byte escaped, plus
+// the other parameters.
 const maxQuery = 3*networkdb.MaxValueLength + 8192
 
 // Entry is an entry of a table.
@@ -25,13 +25,13 @@ type Entry struct {
 	Network string `json:"nid"`
 	Table   string `json:"tname"`
 	Key     string `json:"key"`
-	// Value is in base64. Text is the same as it is, if it is UTF-8.
+	// Value is base64-encoded in JSON. Text repeats it unencoded if it is valid UTF-8.
 	Value []byte `json:"value"`
 	Text  string `json:"text,omitempty"`
 	Owner string `json:"owner"`
 }
 
-// Event is a line of the answer to watchtable.
+// Event is one line of the response to /watchtable.
 type Event struct {
 	// Type is "create", "update" or "delete".
 	Type string `json:"type"`
@@ -39,30 +39,29 @@ type Event struct {
 	Time time.Time `json:"time"`
 }
 
-// Peer is a node.
+// Peer is the name and address of a cluster node.
 type Peer struct {
 	Name string `json:"name"`
 	IP   string `json:"ip"`
 }
 
-// command is the function behind a path. Its result is written as JSON, unless it is a
-// stream.
+// command is the handler of one path: run, whose result is written as JSON, or stream.
 type command struct {
 	path, use string
-	// changes is true if the command changes something: it needs POST then.
+	// changes is true if the command modifies the database, and so requires POST.
 	changes bool
 	run     func(*http.Request) (any, error)
 	stream  func(http.ResponseWriter, *http.Request) error
 }
 
-// server answers for one database.
+// server serves the diagnostic commands of one database.
 type server struct {
 	db       *networkdb.NetworkDB
 	commands []command
 }
 
-// Handler returns the commands for a database. Paths are as in 2017; what changes
-// something wants POST.
+// Handler returns the HTTP handler of a database's diagnostic commands. The paths are the legacy library's, but
+// commands that modify the database require POST.
 func Handler(db *networkdb.NetworkDB) http.Handler {
 	s := &server{db: db}
 	s.commands = s.table()
@@ -99,7 +98,7 @@ func (s *server) table() []command {
 	}
 }
 
-// guard refuses requests from other machines, and those of web pages.
+// guard rejects requests from other machines and from web pages.
 func guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		const op = "diagnose"
@@ -173,7 +172,7 @@ func fail(w http.ResponseWriter, err error) {
 	write(w, status, map[string]string{"error": err.Error(), "kind": string(kind)})
 }
 
-// parameters returns query parameters, which must be there, in the order of their names.
+// parameters returns the values of the named query parameters, or an error if one is missing.
 func parameters(r *http.Request, names ...string) ([]string, error) {
 	query := r.URL.Query()
 	values := make([]string, len(names))
@@ -197,7 +196,7 @@ func (s *server) help(*http.Request) (any, error) {
 	return uses, nil
 }
 
-// done is the answer of commands without a result.
+// done returns the response of a command that has no result.
 func done(err error) (any, error) { return map[string]bool{"done": err == nil}, err }
 
 func (s *server) join(r *http.Request) (any, error) {
@@ -302,7 +301,7 @@ func (s *server) getTable(r *http.Request) (any, error) {
 	return list, nil
 }
 
-// watch writes a line of JSON for each event, until the client goes or the database ends.
+// watch writes a line of JSON for each event, until the client disconnects or the database is closed.
 func (s *server) watch(w http.ResponseWriter, r *http.Request) error {
 	query := r.URL.Query()
 	control := http.NewResponseController(w)

@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// value is one field as it was received: number for varints and fixed64, data for the rest.
+// value is a decoded protobuf field. number is set for varint and fixed64 fields, and data for length-delimited ones.
 type value struct {
 	number uint64
 	data   []byte
@@ -100,8 +100,8 @@ func enum[T ~int32](v value, into *T) error {
 	return nil
 }
 
-// maxElements bounds lists of messages: an empty element takes two bytes on the wire and
-// some fifty in memory.
+// maxElements is the maximum length of a repeated field. It bounds memory use: an empty element takes two bytes on the
+// wire but about fifty in memory.
 const maxElements = 1 << 18
 
 func bounded(length int, err error) error {
@@ -118,8 +118,8 @@ func decoded(what string, err error) error {
 	return cnm.E("decode "+what, cnm.Invalid, err)
 }
 
-// Decode opens a Gossip message: what type it is of, and its data, for the Decode
-// function of that type. A type that is not among ours is no error.
+// Decode unwraps a Gossip message. It returns the type, and the data to pass to that type's Decode function. An unknown
+// type is not an error.
 func Decode(b []byte) (t Type, data []byte, err error) {
 	err = fields(b, func(field protowire.Number, v value) error {
 		switch field {
@@ -355,7 +355,7 @@ func decodeOwnerDigest(data []byte) (o OwnerDigest, err error) {
 	return o, err
 }
 
-// unpack calls fn for each piece of size bytes.
+// unpack splits a packed field into elements of size bytes and calls fn for each.
 func unpack(v value, size int, fn func([]byte)) error {
 	if !v.isData() || len(v.data)%size != 0 {
 		return fmt.Errorf("no list of elements of %d bytes", size)

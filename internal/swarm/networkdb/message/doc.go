@@ -1,12 +1,9 @@
-// Package message is the language of network databases: what they write into the packets
-// and streams between nodes, as values, and its encoding.
+// Package message defines and encodes the messages that networkdb nodes exchange.
 //
-// The encoding is that of Protocol Buffers, version 3, with the field numbers that the
-// networking library of Docker uses, so that both can share a cluster. Fields that a
-// reader does not know are skipped, absent ones are zero. [Digest] is ours alone; it
-// travels in a field that others skip.
+// The encoding is Protocol Buffers version 3, with the field numbers of Docker's networking library, so that both can
+// share a cluster. Unknown fields are skipped, and absent ones are zero. [Digest] is our extension, in a field that
+// other implementations skip.
 //
-// Decoding never trusts a length: a malformed message is an error of kind cnm.Invalid,
-// and what decoding allocates is bounded by the size of what was received. Decoded byte
-// slices alias the input; decoded strings do not.
+// Decoding never trusts a length: a malformed message is an error of kind cnm.Invalid, and allocation is bounded by the
+// size of the input. Decoded byte slices alias the input; decoded strings do not.
 package message

@@ -6,8 +6,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// digestField is the number of Compound's field for a Digest. Others have one field, and
-// may number their next ones from 2.
+// digestField is the field number of Compound.Digest. It is high because other implementations have only field 1, and
+// may add fields from 2.
 const digestField = 2017
 
 func appendUint(b []byte, field protowire.Number, v uint64) []byte {
@@ -35,7 +35,7 @@ func appendBytes(b []byte, field protowire.Number, v []byte) []byte {
 	return appendElement(b, field, v)
 }
 
-// appendElement writes v even if it is empty, as elements of a list must be.
+// appendElement appends v even if it is empty, as elements of a repeated field require.
 func appendElement(b []byte, field protowire.Number, v []byte) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(b, field, protowire.BytesType), v)
 }
@@ -47,7 +47,7 @@ func appendFixed(b []byte, field protowire.Number, v uint64) []byte {
 	return protowire.AppendFixed64(protowire.AppendTag(b, field, protowire.Fixed64Type), v)
 }
 
-// gossip wraps data, the encoding of a message of type t.
+// gossip wraps the encoded message data of type t in a Gossip envelope.
 func gossip(t Type, data []byte) []byte {
 	b := make([]byte, 0, len(data)+2+protowire.SizeTag(2)+protowire.SizeBytes(len(data)))
 	b = appendUint(b, 1, uint64(t))
@@ -102,7 +102,7 @@ func (e TableEvent) Encode() []byte {
 	return gossip(TypeTableEvent, b)
 }
 
-// Encode returns the synchronisation as a Gossip message.
+// Encode returns the bulk sync as a Gossip message.
 func (s BulkSync) Encode() []byte {
 	b := make([]byte, 0, 256+len(s.Payload))
 	b = appendUint(b, 1, s.Time)
@@ -115,14 +115,14 @@ func (s BulkSync) Encode() []byte {
 	return gossip(TypeBulkSync, b)
 }
 
-// CompoundOverhead is the most that one message of the given length adds to a Compound,
-// and CompoundHeader the most that a Compound of up to 64 KiB has besides.
+// CompoundOverhead is the maximum number of framing bytes per message in a Compound. CompoundHeader is the maximum size
+// of the envelope of a Compound of up to 64 KiB.
 const (
 	CompoundOverhead = 8
 	CompoundHeader   = 8
 )
 
-// Encode returns all of it as one Gossip message.
+// Encode returns the messages and the digest as one Gossip message.
 func (c Compound) Encode() []byte {
 	size := 0
 	for _, m := range c.Messages {
@@ -185,5 +185,5 @@ func (o *OwnerDigest) append(b []byte) []byte {
 	return b
 }
 
-// summarySize is that of a packed Summary, in bytes: three numbers of 64 bits.
+// summarySize is the size in bytes of a packed Summary: three 64-bit numbers.
 const summarySize = 24

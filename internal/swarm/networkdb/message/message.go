@@ -1,6 +1,6 @@
 package message
 
-// Type says what a Gossip message carries.
+// Type identifies the content of a Gossip message.
 type Type int32
 
 // The types of a gossip message, with their numbers on the wire.
@@ -37,7 +37,7 @@ func (t Type) String() string {
 // Presence says, in events about nodes and networks, whether the node joined or left.
 type Presence int32
 
-// The two ways, with their numbers on the wire.
+// Presence values, with their numbers on the wire.
 const (
 	Join  Presence = 1
 	Leave Presence = 2
@@ -46,7 +46,7 @@ const (
 // Action says what happened to a table entry.
 type Action int32
 
-// What can happen, with its number on the wire.
+// Action values, with their numbers on the wire.
 const (
 	Create Action = 1
 	Update Action = 2
@@ -56,7 +56,7 @@ const (
 // NodeEvent reports that a node joined or left the cluster.
 type NodeEvent struct {
 	Presence Presence
-	// Time is by the Lamport clock for nodes and networks.
+	// Time is the event's time on the Lamport clock for nodes and networks.
 	Time uint64
 	Node string
 }
@@ -64,45 +64,45 @@ type NodeEvent struct {
 // NetworkEvent reports that a node was attached to a network, or detached from it.
 type NetworkEvent struct {
 	Presence Presence
-	// Time is by the Lamport clock for nodes and networks.
+	// Time is the event's time on the Lamport clock for nodes and networks.
 	Time    uint64
 	Node    string
 	Network string
 }
 
-// NetworkEntry is what a node knows of another one's attachment to a network.
+// NetworkEntry describes one node's attachment to a network.
 type NetworkEntry struct {
 	Network string
-	// Time is that of the event which made it so.
+	// Time is the Lamport time of the node's last join or leave event.
 	Time uint64
 	Node string
 	// Leaving is true if the node left the network at Time.
 	Leaving bool
 }
 
-// PushPull is all that a node knows of the attachments of nodes to networks.
+// PushPull lists all network attachments that the sender knows.
 type PushPull struct {
 	// Time is the sender's clock for nodes and networks.
 	Time     uint64
 	Networks []NetworkEntry
-	// Node is the sender; nodes of 2017 leave it empty.
+	// Node is the sender's name. Nodes of the 2017 library leave it empty.
 	Node string
 }
 
-// TableEvent announces the new state of an entry of a table. Only the owner of the
-// entry makes such events; all nodes pass them on.
+// TableEvent announces the new state of a table entry. Only the entry's owner creates such events; all nodes forward
+// them.
 type TableEvent struct {
 	Action Action
-	// Time is by the Lamport clock for tables.
+	// Time is the event's time on the Lamport clock for tables.
 	Time uint64
-	// Node is the owner.
+	// Node is the entry's owner.
 	Node    string
 	Network string
 	Table   string
 	Key     string
 	Value   []byte
-	// Residual is, in deletions, how many seconds more the deletion is to be
-	// remembered; zero means the receiver's full time. Nodes of 2017 leave it out.
+	// Residual is the remaining lifetime of a deletion's tombstone, in seconds. Zero means the receiver's full
+	// tombstone time. Nodes of the 2017 library omit it.
 	Residual int32
 }
 
@@ -110,7 +110,7 @@ type TableEvent struct {
 type BulkSync struct {
 	// Time is the sender's clock for tables.
 	Time uint64
-	// Unsolicited asks for an answer, which has false here.
+	// Unsolicited is true in a request, which asks for a reply, and false in the reply.
 	Unsolicited bool
 	Node        string
 	Networks    []string
@@ -118,43 +118,41 @@ type BulkSync struct {
 	Payload []byte
 }
 
-// Compound is several encoded Gossip messages in one.
+// Compound bundles several encoded Gossip messages.
 type Compound struct {
 	Messages [][]byte
-	// Digest is nil in messages of other implementations, which skip it in ours.
+	// Digest is our extension. Other implementations never set it, and skip it when decoding.
 	Digest *Digest
 }
 
-// Step is a position in the conversation about differences, see [Digest].
+// Step identifies a step of a digest exchange. See [Digest].
 type Step uint64
 
-// The steps of the conversation, in their order.
+// The steps of a digest exchange, in order.
 const (
-	// Offer gives one sum for each network, and those for all nodes and attachments.
+	// Offer carries a checksum for each network, and checksums of the member list and the attachments.
 	Offer Step = 1
-	// Owners gives, for networks whose sum differed, one sum for each owner.
+	// Owners carries a checksum per owner, for each network whose checksum differed.
 	Owners Step = 2
-	// Entries gives, for owners whose sum differed, a summary of each entry.
+	// Entries carries a summary per entry, for each owner whose checksum differed.
 	Entries Step = 3
 	// Want lists the entries that the sender lacks.
 	Want Step = 4
-	// Agreed lists, for a node that asked with Confirm, the networks whose sum was
-	// equal.
+	// Agreed lists the networks whose checksums matched. It is sent only if the Offer had Confirm set.
 	Agreed Step = 5
 )
 
-// Digest lets two nodes find out which entries one of them lacks, without sending those
-// that both have. The receiver of a step answers with the next step, about what
-// differs, and with the events that the sender lacks.
+// Digest is one step of an exchange in which two nodes find the entries that either lacks, without sending the ones
+// that both have. The receiver replies with the next step for the parts that differ, and with the events that the
+// sender lacks.
 type Digest struct {
 	Step Step
 	Node string
-	// Members and Attachments are, in an Offer, sums over the active nodes and over what
-	// they are attached to.
+	// Members and Attachments are checksums of the active nodes and of their attachments. They are set in an Offer.
 	Members, Attachments uint64
 	// SendAttachments asks for a PushPull message.
 	SendAttachments bool
-	// Confirm, in an Offer, asks for a list of the networks that are equal, too.
+	// Confirm, in an Offer, requests an Agreed reply for the networks that match.
 	Confirm  bool
 	Networks []NetworkDigest
 }
@@ -162,27 +160,27 @@ type Digest struct {
 // NetworkDigest is the part of a Digest about one network.
 type NetworkDigest struct {
 	Network string
-	// Sum is, in an Offer, the sum over the network's entries.
+	// Sum is the checksum of the network's entries. It is set in an Offer.
 	Sum    uint64
 	Owners []OwnerDigest
 }
 
-// OwnerDigest is the part about entries of one owner.
+// OwnerDigest is the part of a NetworkDigest about one owner's entries.
 type OwnerDigest struct {
 	Node string
-	// Sum is that of the owner's entries, in the step Owners.
+	// Sum is the checksum of the owner's entries. It is set in the Owners step.
 	Sum uint64
-	// Entries are summaries, in the step Entries.
+	// Entries summarises each of the owner's entries. It is set in the Entries step.
 	Entries []Summary
-	// Want has the Key of summaries, in the step Want.
+	// Want lists the Summary.Key of each requested entry. It is set in the Want step.
 	Want []uint64
 }
 
-// Summary stands for one entry.
+// Summary identifies one version of an entry without its content.
 type Summary struct {
 	// Key is a hash of the table and the key.
 	Key uint64
-	// Time is that of the entry.
+	// Time is the entry's Lamport time.
 	Time uint64
 	// Sum is a hash of the whole entry; zero if it is deleted.
 	Sum uint64
