@@ -10,28 +10,26 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// NetworkController makes and finds networks and sandboxes. Its methods may be
-// called from any goroutine.
+// NetworkController creates and looks up networks and sandboxes. It is safe for concurrent use.
 //
-// Errors answer to the marker interfaces of package types, such as
-// types.NotFoundError, and to errors.Is with the kinds of package cnm.
+// Its errors implement the marker interfaces of package types, such as types.NotFoundError, and match error kinds such
+// as engine.NotFound with errors.Is.
 //
-// This interface and those below have the methods of 2021 and no others, so that what other programs
-// put in their place goes on to compile. What is newer is in interfaces of its own, which the same values
-// implement: ControllerContext, Inspector, and so on.
+// This and the related interfaces have exactly the methods of libnetwork in 2021, so that other implementations, such
+// as mocks, still compile. Newer methods are in separate interfaces that the same values implement, such as
+// ControllerContext and Inspector.
 type NetworkController interface {
-	// ID returns the controller's identity, which stays the same for a data dir.
+	// ID returns the controller's ID, which is stable for a data directory.
 	ID() string
-	// BuiltinDrivers returns the network types of this build, sorted.
+	// BuiltinDrivers returns the sorted names of the built-in network drivers.
 	BuiltinDrivers() []string
-	// BuiltinIPAMDrivers returns the address managers of this build, sorted.
+	// BuiltinIPAMDrivers returns the sorted names of the built-in IPAM drivers.
 	BuiltinIPAMDrivers() []string
 	// Config returns a copy of the configuration.
 	Config() config.Config
 
-	// NewNetwork makes a network. An empty networkType is the configured default
-	// driver; an empty id lets the controller choose. A name in use is a
-	// NetworkNameError, an unknown type a NetworkTypeError.
+	// NewNetwork creates a network. An empty networkType means the configured default driver, and an empty id is
+	// generated. It returns NetworkNameError if the name is taken, and NetworkTypeError for an unknown type.
 	NewNetwork(networkType, name string, id string, options ...NetworkOption) (Network, error)
 	// Networks returns all networks, sorted by name.
 	Networks() []Network
@@ -41,8 +39,7 @@ type NetworkController interface {
 	NetworkByName(name string) (Network, error)
 	NetworkByID(id string) (Network, error)
 
-	// NewSandbox makes the network stack of a container. A second one for the same
-	// container is forbidden.
+	// NewSandbox creates the network stack of a container. Each container can have only one.
 	NewSandbox(containerID string, options ...SandboxOption) (Sandbox, error)
 	// Sandboxes returns all sandboxes, sorted by container id.
 	Sandboxes() []Sandbox
@@ -50,35 +47,35 @@ type NetworkController interface {
 	WalkSandboxes(walker SandboxWalker)
 	// SandboxByID returns the sandbox with the id.
 	SandboxByID(id string) (Sandbox, error)
-	// SandboxDestroy deletes the sandbox of a container; there need not be one.
+	// SandboxDestroy deletes a container's sandbox. It is not an error if there is none.
 	SandboxDestroy(containerID string) error
 
-	// Stop releases what the controller holds in the process. Networks and
-	// sandboxes stay; a new controller on the same data dir finds them.
+	// Stop releases the controller's resources in this process. Networks and sandboxes are left in place, and a new
+	// controller on the same data directory restores them.
 	Stop()
-	// ReloadConfiguration takes over options that may change while running: labels
-	// and cluster settings. Others are refused.
+	// ReloadConfiguration applies the options that can change at run time: labels and cluster settings. It rejects all
+	// others.
 	ReloadConfiguration(cfgOptions ...config.Option) error
 
-	// SetClusterProvider makes this node part of the provider's cluster, as long as the
-	// provider says so: nodes then know each other's endpoints on networks of global
-	// scope. Nil ends that. A second provider takes the place of the first.
+	// SetClusterProvider joins the provider's cluster, for as long as the provider reports membership. Nodes then
+	// exchange their endpoints on global-scope networks. A nil provider leaves the cluster, and a new provider replaces
+	// the previous one.
 	SetClusterProvider(provider cluster.Provider)
-	// AgentInitWait waits until this node takes part in the cluster of its provider; without
-	// one it returns at once.
+	// AgentInitWait blocks until this node has joined its provider's cluster. It returns immediately if there is no
+	// provider.
 	AgentInitWait()
-	// AgentStopWait waits until this node no longer takes part in a cluster, after its provider has said
-	// so; without a provider it returns at once.
+	// AgentStopWait blocks until this node has left the cluster, after its provider has reported that. It returns
+	// immediately if there is no provider.
 	AgentStopWait()
-	// SetKeys gives the keys of the cluster, all that there are, in any order. The node takes part from the first call on: with no
-	// keys in the clear. While it does they can be rotated: keys come and go one by one. Those for encrypted networks may all
-	// be new.
+	// SetKeys sets the complete list of the cluster's encryption keys, in any order. The node joins only after the
+	// first call; with no keys, gossip is unencrypted. Once it has joined, gossip keys are rotated by adding and
+	// removing one at a time. The keys for encrypted networks may all be replaced at once.
 	SetKeys(keys []*types.EncryptionKey) error
 
-	// StartDiagnostic serves what the controller knows by HTTP, at 127.0.0.1 and the port: GET /help lists
-	// the pages. What goes wrong is logged. A server that runs already goes on as it is.
+	// StartDiagnostic starts an HTTP server on 127.0.0.1:port that exposes the controller's state; GET /help lists its
+	// pages. Errors are logged. It does nothing if the server is already running.
 	StartDiagnostic(port int)
-	// StopDiagnostic ends that server, if there is one.
+	// StopDiagnostic stops the diagnostic server, if it is running.
 	StopDiagnostic()
 	IsDiagnosticEnabled() bool
 }
@@ -89,11 +86,10 @@ type Network interface {
 	ID() string
 	// Type returns the name of the driver.
 	Type() string
-	// CreateEndpoint makes an endpoint with an address; its name is unique in the
-	// network.
+	// CreateEndpoint creates an endpoint and allocates its addresses. The name must be unique in the network.
 	CreateEndpoint(name string, options ...EndpointOption) (Endpoint, error)
-	// Delete removes the network. A network with endpoints gives ActiveEndpointsError, and so does one
-	// with settings that other networks have from it.
+	// Delete removes the network. It returns ActiveEndpointsError if the network has endpoints, or if other networks
+	// take their configuration from it.
 	Delete(options ...NetworkDeleteOption) error
 	// Endpoints returns all endpoints, sorted by name.
 	Endpoints() []Endpoint
@@ -106,10 +102,9 @@ type Network interface {
 
 // NetworkInfo has the details of a network.
 type NetworkInfo interface {
-	// IpamConfig returns the address manager's name, its options, and what was
-	// asked of it.
+	// IpamConfig returns the IPAM driver's name, its options, and the requested IPv4 and IPv6 pools.
 	IpamConfig() (string, map[string]string, []*IpamConf, []*IpamConf)
-	// IpamInfo returns what the address manager allocated.
+	// IpamInfo returns the allocated IPv4 and IPv6 pools.
 	IpamInfo() ([]*IpamInfo, []*IpamInfo)
 	DriverOptions() map[string]string
 	// Scope is "local" or "global".
@@ -118,27 +113,27 @@ type NetworkInfo interface {
 	Internal() bool
 	Attachable() bool
 	Ingress() bool
-	// ConfigFrom returns the name of the network that this one has its settings from; empty means its own.
+	// ConfigFrom returns the name of the config-only network that this network's settings come from, or "".
 	ConfigFrom() string
-	// ConfigOnly reports whether the network has settings for other networks, and nothing else.
+	// ConfigOnly reports whether the network only holds settings for other networks.
 	ConfigOnly() bool
 	Labels() map[string]string
 	Dynamic() bool
 	Created() time.Time
-	// Peers returns the nodes of the cluster that have the network; none without a cluster.
+	// Peers returns the cluster nodes that participate in the network, or nil outside a cluster.
 	Peers() []networkdb.PeerInfo
-	// Services returns the services on the network, by name, with their members on all hosts.
+	// Services returns the network's services by name, with their backends on all hosts.
 	Services() map[string]ServiceInfo
 }
 
-// Endpoint is a place in a network that one sandbox at a time can take.
+// Endpoint is a name and addresses on a network, used by at most one sandbox at a time.
 type Endpoint interface {
 	ID() string
 	Name() string
 	// Network returns the name of the network.
 	Network() string
-	// Join puts the endpoint into the sandbox: when it returns, the container has
-	// the interface. An endpoint that is in a sandbox already is forbidden.
+	// Join attaches the endpoint to the sandbox; the container has the interface when it returns. It fails if the
+	// endpoint is already in a sandbox.
 	Join(sandbox Sandbox, options ...EndpointOption) error
 	// Leave takes the endpoint out of the sandbox, which must be the one that it is in.
 	Leave(sandbox Sandbox, options ...EndpointOption) error
@@ -146,8 +141,8 @@ type Endpoint interface {
 	// DriverInfo returns the driver's information on the endpoint, by label, such as
 	// netlabel.MacAddress.
 	DriverInfo() (map[string]interface{}, error)
-	// Delete removes the endpoint. An endpoint in a sandbox gives ActiveContainerError
-	// unless force is true, which makes it leave first.
+	// Delete removes the endpoint. If it is in a sandbox, Delete returns ActiveContainerError unless force is true,
+	// which detaches it first.
 	Delete(force bool) error
 }
 
@@ -161,7 +156,7 @@ type EndpointInfo interface {
 	StaticRoutes() []*types.StaticRoute
 	// Sandbox returns nil while the endpoint is in none.
 	Sandbox() Sandbox
-	// LoadBalancer reports whether the endpoint is one of CreateOptionLoadBalancer.
+	// LoadBalancer reports whether the endpoint is a service, whose addresses are load-balanced VIPs.
 	LoadBalancer() bool
 }
 
@@ -184,15 +179,15 @@ type Sandbox interface {
 	ContainerID() string
 	// Labels returns the values given with OptionGeneric.
 	Labels() map[string]interface{}
-	// Statistics returns the counters of each interface, by its name inside.
+	// Statistics returns the counters of each interface, keyed by its name in the container.
 	Statistics() (map[string]*types.InterfaceStatistics, error)
-	// Refresh replaces the options and rewrites the files that follow from them.
+	// Refresh replaces the sandbox's options and regenerates its hosts and resolv.conf files.
 	Refresh(options ...SandboxOption) error
-	// SetKey gives an external sandbox its namespace, by the path of its file.
+	// SetKey binds an external sandbox to the network namespace at the path key.
 	SetKey(key string) error
 	// Rename gives the sandbox's endpoints another name.
 	Rename(name string) error
-	// Delete leaves and deletes the sandbox's endpoints and removes the namespace.
+	// Delete detaches and deletes the sandbox's endpoints, and removes its namespace.
 	Delete() error
 	// Endpoints returns the endpoints in the sandbox, the one with the default
 	// route first.
@@ -200,8 +195,8 @@ type Sandbox interface {
 	// ResolveService returns the targets of a service name such as _http._tcp.web, with
 	// their addresses, as the sandbox's DNS server does.
 	ResolveService(name string) ([]*net.SRV, []net.IP)
-	// DisableService keeps new connections of services away from the sandbox's endpoints, and EnableService lets them
-	// come again. Open ones stay. A sandbox is enabled from the beginning.
+	// DisableService stops sending new service connections to the sandbox's endpoints, and EnableService resumes it.
+	// Open connections are kept. A new sandbox is enabled.
 	EnableService() error
 	DisableService() error
 }
@@ -215,7 +210,7 @@ type EndpointWalker func(ep Endpoint) bool
 // SandboxWalker is called for each sandbox until it returns true.
 type SandboxWalker func(sb Sandbox) bool
 
-// SandboxContainerWalker finds the sandbox of a container.
+// SandboxContainerWalker returns a walker that stores the sandbox of the given container in out.
 func SandboxContainerWalker(out *Sandbox, containerID string) SandboxWalker {
 	return func(sb Sandbox) bool {
 		if sb.ContainerID() != containerID {
@@ -226,7 +221,7 @@ func SandboxContainerWalker(out *Sandbox, containerID string) SandboxWalker {
 	}
 }
 
-// SandboxKeyWalker finds the sandbox of a namespace's path.
+// SandboxKeyWalker returns a walker that stores the sandbox with the given namespace path in out.
 func SandboxKeyWalker(out *Sandbox, key string) SandboxWalker {
 	return func(sb Sandbox) bool {
 		if sb.Key() != key {
@@ -253,7 +248,7 @@ type Task struct {
 	Info       map[string]string
 }
 
-// PortConfig_Protocol is a transport protocol of a service's port. Its numbers are those of the cluster's manager.
+// PortConfig_Protocol is the transport protocol of a service's port. Its values match the swarm manager's.
 type PortConfig_Protocol int32 //nolint:revive,staticcheck // the name of 2017
 
 // Transport protocols of a service's port.

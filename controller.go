@@ -12,12 +12,12 @@ import (
 
 type inside = engine.Inside
 
-// controller is the one implementation of NetworkController: the API of 2017 over an engine.
+// controller implements NetworkController, the legacy API, on top of an engine.
 type controller struct {
 	inside
 
 	mu sync.RWMutex // guards config
-	// config is what New was given, and ReloadConfiguration changed.
+	// config is the configuration passed to New, as updated by ReloadConfiguration.
 	config config.Config
 
 	networks  handles[networkKey, network]
@@ -27,8 +27,8 @@ type controller struct {
 	diagnostic diagnostic
 }
 
-// New returns a controller. On a data dir that has been used before it finds what an earlier
-// controller made there, repairs what differs, and removes what is dead.
+// New returns a controller. If the data directory was used before, it restores the earlier controller's networks and
+// sandboxes, repairs kernel state that differs, and removes stale objects.
 func New(cfgOptions ...config.Option) (NetworkController, error) {
 	c, err := open(context.Background(), config.ParseConfigOptions(cfgOptions...))
 	if err != nil {

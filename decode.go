@@ -9,8 +9,8 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// This file turns the loosely typed values of the public API into those of the records.
-// All other code uses the latter.
+// This file converts between the loosely typed values of the legacy API and the typed values that records and all other
+// code use.
 
 func portsFrom(ports []types.TransportPort) []cnm.Port {
 	var out []cnm.Port
@@ -60,7 +60,7 @@ func bindingsTo(bindings []cnm.PortBinding) []types.PortBinding {
 	return out
 }
 
-// addrFrom gives the zero Addr for an empty net.IP.
+// addrFrom converts a net.IP to a netip.Addr. An empty IP yields the zero Addr.
 func addrFrom(ip net.IP) (netip.Addr, error) {
 	if len(ip) == 0 {
 		return netip.Addr{}, nil
@@ -72,7 +72,7 @@ func addrFrom(ip net.IP) (netip.Addr, error) {
 	return address.Unmap(), nil
 }
 
-// ipTo gives nil for the zero Addr.
+// ipTo converts a netip.Addr to a net.IP. The zero Addr yields nil.
 func ipTo(address netip.Addr) net.IP {
 	if !address.IsValid() {
 		return nil
@@ -80,7 +80,7 @@ func ipTo(address netip.Addr) net.IP {
 	return net.IP(address.AsSlice())
 }
 
-// ipNetTo keeps the host part, and gives nil for the zero Prefix.
+// ipNetTo converts a prefix to a net.IPNet, keeping the host bits. The zero Prefix yields nil.
 func ipNetTo(prefix netip.Prefix) *net.IPNet {
 	if !prefix.IsValid() {
 		return nil
@@ -99,7 +99,7 @@ func ipNetsTo(prefixes []netip.Prefix) []*net.IPNet {
 	return out
 }
 
-// gatewayTo gives nil where everything is on the link.
+// gatewayTo converts a gateway address to a net.IP. The unspecified address, which means an on-link route, yields nil.
 func gatewayTo(address netip.Addr) net.IP {
 	if address.IsUnspecified() {
 		return nil

@@ -9,8 +9,8 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// checkDefaultBridge refuses a Docker Engine's default network on a missing bridge, unless that is docker0. The option
-// --bridge names a bridge that the operator has created, so a missing one is a typing error.
+// checkDefaultBridge rejects Docker's default network if its bridge does not exist, unless that is docker0. Docker's
+// --bridge option names a bridge created by the operator, so a missing one is a typo.
 func checkDefaultBridge(n *cnm.Network) error {
 	isDefault, _ := strconv.ParseBool(n.Options[netlabel.BridgeDefault]) // the driver refuses other values
 	name := n.Options[netlabel.BridgeName]

@@ -20,7 +20,7 @@ type diagnostic struct {
 	server *http.Server
 }
 
-// diagnosticPages is what GET /help answers.
+// diagnosticPages is the response of GET /help.
 const diagnosticPages = `/help        this list
 /ready       OK
 /records     networks, endpoints and sandboxes, as JSON
@@ -61,7 +61,7 @@ func (c *controller) StopDiagnostic() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.server != nil {
-		_ = d.server.Close() // what fails is a connection that is closed already
+		_ = d.server.Close() // can only fail for a connection that is already closed
 		d.server = nil
 	}
 }
@@ -88,10 +88,10 @@ func (c *controller) diagnosticHandler() http.Handler {
 		"/": text(diagnosticPages), "/help": text(diagnosticPages), "/ready": text("OK\n"),
 		"/records":    data(func() any { return c.Records() }),
 		"/statistics": data(func() any { return c.Statistics() }),
-		"/stackdump":  func(w io.Writer) error { return pprof.Lookup("goroutine").WriteTo(w, 2) }, // 2 is the form of a crash
+		"/stackdump":  func(w io.Writer) error { return pprof.Lookup("goroutine").WriteTo(w, 2) }, // debug level 2 prints stacks as a panic does
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// A web page that a browser shows under another name must not read this.
+		// Check the Host header to prevent DNS rebinding attacks from web pages.
 		host, _, err := net.SplitHostPort(r.Host)
 		if err != nil {
 			host = r.Host

@@ -1,25 +1,24 @@
-// Package libnetwork gives containers networks, by the Container Network Model: a
-// sandbox is a container's network stack, a network is a set of endpoints that reach
-// each other, and an endpoint that joins a sandbox gives it an interface.
+// Package libnetwork implements the Container Network Model: a sandbox is a container's network stack, a network is a
+// set of endpoints that can reach each other, and an endpoint that joins a sandbox gives it an interface.
 //
-// [New] returns a controller; everything else comes from it. What it makes stays
-// when the program ends, and a new controller on the same data dir finds it again.
+// Start with [New], which returns a [NetworkController]. Use it to create a [Network] and a [Sandbox], then create an
+// [Endpoint] in the network and join it to the sandbox. These objects outlive the process, and a new controller on the
+// same data directory restores them.
 //
-// This is the API of 2017, in its own names. New programs may prefer package engine, which does the
-// work: there a context comes first, and options are plain values.
+// This package is compatible with the API of Docker's libnetwork. It is a thin layer over package engine, which new
+// programs may prefer: it takes contexts and plain option values.
 //
 // # How it works
 //
-// Records are the truth. Networks, endpoints and sandboxes are values in a store; links, addresses,
-// routes and the rules of the packet filter are computed from them. An operation says which records
-// change, and one function reserves what the new ones need, commits them, makes the machine hold what
-// they describe, and makes them known. A step that fails takes back all before it.
+// Networks, endpoints and sandboxes are records in a store. Links, addresses, routes and firewall rules are derived
+// from those records. Each operation describes which records change, and a single commit path reserves their resources,
+// stores them, applies them to the kernel and publishes them. If a step fails, the earlier steps are rolled back.
 //
-// A controller that dies on the way leaves records that a restart completes, or links with its mark
-// that a restart deletes. docs/internals/design.md has more.
+// After a crash, the next controller completes records that lack their links, and deletes links that carry its mark but
+// have no record. See docs/internals/design.md for details.
 //
 // # Concurrency
 //
-// All methods may be called at once. Readers wait for no operation; operations wait for each other if they change the same
-// network, endpoint or sandbox.
+// All methods are safe for concurrent use. Reads never wait for an operation. Operations wait for each other only if
+// they change the same network, endpoint or sandbox.
 package libnetwork

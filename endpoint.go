@@ -16,9 +16,9 @@ import (
 // endpoint is the one implementation of Endpoint, EndpointInfo and InterfaceInfo.
 type endpoint struct {
 	n *network
-	// last is the record at the latest lookup, for handles that outlive it.
+	// last is the most recently seen record, so that the handle still works after the endpoint is deleted.
 	last atomic.Pointer[cnm.Endpoint]
-	// draft is true if the endpoint is recorded only when it joins.
+	// draft is true while storing the endpoint is deferred until it joins a sandbox.
 	draft atomic.Bool
 }
 
@@ -101,14 +101,14 @@ func (ep *endpoint) StaticRoutes() []*types.StaticRoute {
 }
 
 func (ep *endpoint) Sandbox() Sandbox {
-	// A nil *sandbox in the interface would not be nil.
+	// Avoid returning a non-nil interface that holds a nil *sandbox.
 	if rec := ep.n.c.View().Sandbox(ep.record().SandboxID); rec != nil {
 		return ep.n.c.sandbox(rec)
 	}
 	return nil
 }
 
-// LoadBalancer implements EndpointInfo: services have their addresses without an endpoint in a sandbox.
+// LoadBalancer implements EndpointInfo. It is true for a service, which holds VIPs and never joins a sandbox.
 func (ep *endpoint) LoadBalancer() bool { return ep.record().Balanced }
 
 func (ep *endpoint) SrcName() string { return ep.record().Interface }

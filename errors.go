@@ -9,13 +9,13 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// published gives err the marker method of its kind, as callers of 2017 expect,
-// and keeps it answering to errors.Is. It is the last thing a public method does.
+// published wraps err in the marker type of package types that matches its kind, as legacy callers expect, while
+// errors.Is keeps working. Every public method passes its error through it last.
 func published(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case marked(err), cnm.IsSubject(err): // engines look for these types, and not for their causes
+	case marked(err), cnm.IsSubject(err): // Docker matches these types without unwrapping
 		return err
 	}
 	switch cnm.KindOf(err) {
@@ -38,7 +38,7 @@ func published(err error) error {
 	}
 }
 
-// marked reports whether err itself, not a cause, bears a marker.
+// marked reports whether err itself, without unwrapping, implements a marker interface of package types.
 func marked(err error) bool {
 	switch err.(type) { //nolint:errorlint // the marker must be on the outermost error
 	case types.BadRequestError, types.NotFoundError, types.ForbiddenError, types.NoServiceError,
@@ -57,21 +57,21 @@ func joinErrors(op string, errs []error) error {
 	return cnm.E(op, cnm.KindOf(errs[0]), errors.Join(errs...))
 }
 
-// Errors that callers look for by their types.
+// Error types that callers can match with a type assertion or errors.As.
 type (
-	// ErrNoSuchNetwork is the error for a network that is not there; its value is the name or id that was asked for.
+	// ErrNoSuchNetwork is returned when a network does not exist. Its value is the requested name or ID.
 	ErrNoSuchNetwork = cnm.ErrNoSuchNetwork
-	// ErrNoSuchEndpoint is the error for an endpoint that is not there; its value is the name or id that was asked for.
+	// ErrNoSuchEndpoint is returned when an endpoint does not exist. Its value is the requested name or ID.
 	ErrNoSuchEndpoint = cnm.ErrNoSuchEndpoint
-	// ErrInvalidNetworkDriver is the error for a network type that is no name.
+	// ErrInvalidNetworkDriver is returned when a network type is not a valid driver name.
 	ErrInvalidNetworkDriver = cnm.ErrInvalidNetworkDriver
 	// ErrNoContainer is the error for an endpoint that is in no sandbox.
 	ErrNoContainer = cnm.ErrNoContainer
-	// ErrInvalidID is the error for an id that cannot be one.
+	// ErrInvalidID is returned for a malformed ID.
 	ErrInvalidID = cnm.ErrInvalidID
-	// ErrInvalidName is the error for a name that cannot be one.
+	// ErrInvalidName is returned for a name that is blank or contains control characters.
 	ErrInvalidName = cnm.ErrInvalidName
-	// InvalidContainerIDError is the error for a container id that cannot be one.
+	// InvalidContainerIDError is returned for an empty or blank container ID.
 	InvalidContainerIDError = cnm.InvalidContainerIDError
 	// NetworkTypeError is the error for a network type that no driver provides.
 	NetworkTypeError = cnm.NetworkTypeError
@@ -83,10 +83,11 @@ type (
 	UnknownEndpointError = cnm.UnknownEndpointError
 	// ActiveEndpointsError is the error for deleting a network that has endpoints.
 	ActiveEndpointsError = cnm.ActiveEndpointsError
-	// ErrDataStoreNotInitialized is the error for a network of several hosts, where this one has nothing in common with others.
+	// ErrDataStoreNotInitialized is returned for a multi-host network when this host has neither a shared store nor a
+	// cluster.
 	ErrDataStoreNotInitialized = cnm.ErrDataStoreNotInitialized
-	// ManagerRedirectError is the error for a network that only the managers of a cluster can make, at one of them. Its value is
-	// the network's name.
+	// ManagerRedirectError is returned for a network that must be created on a swarm manager. Its value is the
+	// network's name.
 	ManagerRedirectError = cnm.ManagerRedirectError
 	// ActiveContainerError is the error for deleting an endpoint that is in a sandbox.
 	ActiveContainerError = cnm.ActiveContainerError
@@ -112,8 +113,8 @@ func (cf ErrInvalidConfigFile) Error() string {
 	return fmt.Sprintf("configuration file %q: cannot be read", string(cf))
 }
 
-// operationError names the operation, unless err is one of the types above, which
-// callers look for as they are.
+// operationError prefixes err with the operation and adds its marker type. An error that already has a marker is
+// returned unchanged, because callers match it without unwrapping.
 func operationError(op string, err error) error {
 	if err == nil || marked(err) {
 		return err

@@ -10,9 +10,8 @@ import (
 	"github.com/docker/libnetwork/internal/legacy/setkey"
 )
 
-// ExternalKey is the namespace of a container whose sandbox, made with OptionUseExternalKey, belongs to
-// a controller of another process on this machine. In the controller's own process there is
-// Sandbox.SetKey.
+// ExternalKey passes a container's network namespace to a controller in another process on this machine. The sandbox
+// must have been created with OptionUseExternalKey. Within the controller's own process, use Sandbox.SetKey.
 type ExternalKey struct {
 	// ControllerID is what NetworkController.ID returns, or its first 12 digits.
 	ControllerID string
@@ -20,12 +19,12 @@ type ExternalKey struct {
 	// Key is the absolute path of a network namespace, as the controller sees it, such as
 	// /proc/PID/ns/net.
 	Key string
-	// ExecRoot is the controller's; empty means config.DefaultExecRoot.
+	// ExecRoot is the controller's run-time directory. Empty means config.DefaultExecRoot.
 	ExecRoot string
 }
 
-// Set gives the sandbox its namespace, by the controller's socket EXECROOT/libnetwork/CONTROLLER.sock. A
-// controller that does not listen there is Unavailable; what it refuses is Forbidden, in its words.
+// Set sends the namespace to the controller through its socket, EXECROOT/libnetwork/CONTROLLER.sock. The error is
+// Unavailable if no controller listens there, and Forbidden, with the controller's message, if it refuses.
 func (k ExternalKey) Set(ctx context.Context) error {
 	op := fmt.Sprintf("set key %q of %s", k.Key, quote("sandbox of container", k.ContainerID))
 	if err := engine.CheckID(k.ControllerID); err != nil {
@@ -35,7 +34,7 @@ func (k ExternalKey) Set(ctx context.Context) error {
 	return operationError(op, setkey.Send(ctx, socket, setkey.Request{ContainerID: k.ContainerID, Key: k.Key}))
 }
 
-// SetExternalKey is ExternalKey.Set. It waits as long as the controller takes.
+// SetExternalKey calls ExternalKey.Set without a timeout.
 func SetExternalKey(controllerID string, containerID string, key string, execRoot string) error {
 	return ExternalKey{ControllerID: controllerID, ContainerID: containerID, Key: key, ExecRoot: execRoot}.Set(context.Background())
 }

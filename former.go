@@ -17,19 +17,20 @@ import (
 	"github.com/docker/libnetwork/netlabel"
 )
 
-// The libraries of 2017 to 2021 have their networks in the same file, under these keys, with the id behind them.
+// Key prefixes under which Docker's libnetwork (2017 to 2021) stored its networks in the same file. The network ID
+// follows the prefix.
 const (
 	formerNetworks = "docker/network/v1.0/network/"
 	formerBridges  = "docker/network/v1.0/bridge/"
-	// keyTaken starts the keys that say which of them are taken over, by id.
+	// keyTaken is the prefix of the keys that mark a legacy network as migrated, by ID.
 	keyTaken = "former/"
-	// takenVersion is the format of their values. Earlier releases wrote an empty value.
+	// takenVersion is the format version of the migration marks. Earlier releases wrote an empty value.
 	takenVersion = 1
-	// formerHeader is how many bytes of a value, a counter, come before its JSON.
+	// formerHeader is the size in bytes of the counter that precedes the JSON in a legacy value.
 	formerHeader = 8
 )
 
-// formerNetwork is the record of a network as those libraries write it.
+// formerNetwork is a network record as stored by the legacy libnetwork.
 type formerNetwork struct {
 	ID, Name, NetworkType  string
 	Created                time.Time
@@ -47,16 +48,16 @@ type formerNetwork struct {
 	IpamV6Config           quoted[[]IpamConf]
 	IpamV4Info, IpamV6Info quoted[[]formerSubnet]
 
-	// bridge is the link that the library made for the network; empty if there is none.
+	// bridge is the name of the bridge that the legacy library created for the network; empty if none.
 	bridge string
 }
 
-// formerSubnet is what a network was given.
+// formerSubnet is a subnet allocated to a network by the legacy libnetwork.
 type formerSubnet struct {
 	IPAMData quoted[struct{ Pool, Gateway netip.Prefix }]
 }
 
-// quoted is a value whose JSON is in a string.
+// quoted decodes a value whose JSON is nested in a JSON string.
 type quoted[T any] struct{ is T }
 
 // UnmarshalJSON implements json.Unmarshaler.
@@ -68,8 +69,8 @@ func (q *quoted[T]) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal([]byte(inner), &q.is)
 }
 
-// takeOver makes the networks anew that a library of 2017 to 2021 has recorded in the same store, each of them once. Its records
-// stay as they are. What goes wrong with a network is logged, and tried again by the next controller.
+// takeOver migrates the networks that the legacy libnetwork (2017 to 2021) recorded in the same store, by re-creating
+// each of them once. The legacy records are left unchanged. A failure is logged, and retried by the next controller.
 func (c *controller) takeOver(ctx context.Context) {
 	found, err := c.former(ctx)
 	if err != nil {
@@ -84,7 +85,7 @@ func (c *controller) takeOver(ctx context.Context) {
 	}
 }
 
-// former returns the networks that are to be taken over, those that others have settings from first.
+// former returns the legacy networks that still need migrating, config-only networks first.
 func (c *controller) former(ctx context.Context) (found []*formerNetwork, err error) {
 	var errs []error
 	err = c.Store.View(ctx, func(tx cnm.Tx) error {
@@ -107,7 +108,8 @@ func (c *controller) former(ctx context.Context) (found []*formerNetwork, err er
 				errs = append(errs, fmt.Errorf("record of network %q: %w", id, err))
 				continue
 			}
-			// Networks of a swarm come from its managers, and the default one is made anew by an engine that starts without containers.
+			// Skip swarm networks, which come from the managers, and the default network, which Docker re-creates when
+			// it starts without containers.
 			if n.InDelete || n.Scope != "" && n.Scope != string(cnm.Local) || n.isDefault() && !c.adopting() {
 				continue
 			}
@@ -127,11 +129,11 @@ func (c *controller) former(ctx context.Context) (found []*formerNetwork, err er
 	return found, errors.Join(append(errs, err)...)
 }
 
-// adopting reports whether containers run that an engine has started before, perhaps with the library of before. Their links need
-// the bridges.
+// adopting reports whether Docker has containers still running from before this start, possibly set up by the legacy
+// library. Their interfaces need the existing bridges.
 func (c *controller) adopting() bool { return len(c.Config().ActiveSandboxes) > 0 }
 
-// isDefault reports whether it is the network of containers that name none.
+// isDefault reports whether n is Docker's default bridge network.
 func (n *formerNetwork) isDefault() bool {
 	options, _ := n.Generic[netlabel.GenericData].(map[string]any)
 	return options[netlabel.BridgeDefault] == "true"
@@ -144,7 +146,7 @@ func decodeFormer(value []byte, into any) error {
 	return json.Unmarshal(value[formerHeader:], into)
 }
 
-// formerBridge returns the name of the link in a record of the bridge driver, if the driver made it.
+// formerBridge returns the bridge name in a legacy bridge driver record, or "" unless the driver created that bridge.
 func formerBridge(value []byte) string {
 	const byDriver = 1
 	var record struct {
@@ -178,12 +180,13 @@ func (c *controller) takeOverNetwork(ctx context.Context, n *formerNetwork) erro
 	return c.Store.Update(ctx, func(tx cnm.Tx) error { return tx.Put(keyTaken+n.ID, value) })
 }
 
-// taken marks a network as taken over.
+// taken is the stored mark of a migrated legacy network.
 type taken struct {
 	Version int `json:"version"`
 }
 
-// checkTaken reports a mark that this release cannot read. Its network is not taken over again.
+// checkTaken returns an error if this release cannot read a migration mark. The network is not migrated again either
+// way.
 func checkTaken(value []byte) error {
 	if len(value) == 0 {
 		return nil
@@ -195,13 +198,14 @@ func checkTaken(value []byte) error {
 	return cnm.CheckVersion(mark.Version, takenVersion)
 }
 
-// options returns what makes the network again, with the subnets that it had.
+// options returns the options that re-create the legacy network with the same subnets.
 func (n *formerNetwork) options() []NetworkOption {
 	options := []NetworkOption{NetworkOptionLabels(n.Labels), NetworkOptionAttachable(n.Attachable)}
 	if n.Internal {
 		options = append(options, NetworkOptionInternalNetwork())
 	}
-	// A network has no settings of its own if it has those of another. If that one leaves the subnet open, this one keeps its own.
+	// A network that uses a config-only network cannot have settings of its own. If that configuration names no subnet,
+	// copy the settings instead, to keep the allocated subnet.
 	if n.ConfigFrom != "" && slices.ContainsFunc(n.IpamV4Config.is, func(conf IpamConf) bool { return conf.PreferredPool != "" }) {
 		return append(options, NetworkOptionConfigFrom(n.ConfigFrom))
 	}
@@ -215,7 +219,7 @@ func (n *formerNetwork) options() []NetworkOption {
 		NetworkOptionIpam(cmp.Or(n.IpamType, "default"), "", formerPools(n.IpamV4Config.is, n.IpamV4Info.is), formerPools(n.IpamV6Config.is, n.IpamV6Info.is), n.IpamOptions))
 }
 
-// formerPools asks for the subnets that a network was given, with what it had asked for.
+// formerPools returns pool requests that combine a legacy network's original requests with the subnets allocated to it.
 func formerPools(asked []IpamConf, given []formerSubnet) []*IpamConf {
 	var out []*IpamConf
 	for i := range max(len(asked), len(given)) {
@@ -225,7 +229,8 @@ func formerPools(asked []IpamConf, given []formerSubnet) []*IpamConf {
 		}
 		if i < len(given) {
 			data := given[i].IPAMData.is
-			// The first address of a subnet that was asked for is the gateway, unless something else is said.
+			// The gateway of a requested subnet defaults to its first address, so set it only where that default would
+			// not apply.
 			if gateway := data.Gateway.Addr(); data.Gateway.IsValid() && (conf.PreferredPool == "" || conf.SubPool != "" || gateway != data.Pool.Addr().Next()) {
 				conf.Gateway = gateway.String()
 			}

@@ -38,7 +38,7 @@ func (h *handles[K, H]) forget(key K) {
 	}
 }
 
-// networkKey tells a network from a deleted one with the same ID, which the caller can choose.
+// networkKey identifies a network by ID and creation time, because callers can reuse the ID of a deleted network.
 type networkKey struct {
 	id      string
 	created int64

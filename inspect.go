@@ -9,43 +9,42 @@ import (
 	"github.com/docker/libnetwork/internal/feature/event"
 )
 
-// Inspector has what the interfaces of 2017 lack. The controller that New returns is one:
+// Inspector adds inspection and repair methods that the legacy interfaces lack. The controller that New returns
+// implements it:
 //
 //	inspector := controller.(libnetwork.Inspector)
 type Inspector interface {
-	// Records returns what is recorded at the moment. An operation under way is in them completely or
-	// not at all.
+	// Records returns a snapshot of the current records. It never shows an operation half applied.
 	Records() Records
-	// Events returns events, from the one after the given number on, and goes on until ctx is done or
-	// the controller stops. Zero begins with the oldest event that is kept; a number that is not
-	// reached yet begins with the next event. Where events are missing, because they are not kept any
-	// more or were an earlier controller's, there is an event with the action EventMissed.
+	// Events streams the events that follow the one numbered after, until ctx is done or the controller stops. Zero
+	// starts with the oldest buffered event, and a number in the future starts with the next new event. Events that are
+	// no longer buffered, or belonged to an earlier controller, are replaced by one with the action EventMissed.
 	Events(ctx context.Context, after uint64) iter.Seq[Event]
-	// RepairWith compares what the kernel holds with the records, repairs what differs, forgets sandboxes whose namespace
-	// is gone, and deletes what bears the controller's mark without a record. It is what New does on an old data dir. It
-	// returns what differed, sorted by subject, also if there was an error. Kernel settings are written anew without being
-	// compared, and not reported.
+	// RepairWith reconciles the kernel state with the records, as New does on an existing data directory. It restores
+	// whatever differs, deletes sandboxes whose namespace is gone, and removes objects that carry the controller's mark
+	// but have no record. It returns the differences sorted by subject, even on error. Sysctls are rewritten without
+	// comparison and are not reported.
 	RepairWith(ctx context.Context, options RepairOptions) ([]Difference, error)
-	// Resolve returns what a process in the sandbox gets when it asks for a name or, by its text form,
-	// an address. It asks no server outside.
+	// Resolve reports how a DNS query from the sandbox would be answered; for an IP address, the reverse lookup. It
+	// does not contact upstream servers.
 	Resolve(sandboxID, name string) (Resolution, error)
-	// AddressUse returns the state of a network's addresses, one entry for each subnet, IPv4 first.
+	// AddressUse returns the address usage of each of a network's subnets, IPv4 first.
 	AddressUse(networkID string) ([]SubnetUse, error)
-	// Statistics returns what the controller has counted since it was made.
+	// Statistics returns the controller's counters since it was created.
 	Statistics() Statistics
 }
 
-// What an Inspector tells is what an engine tells.
+// Types used by Inspector. They are aliases of the engine's types.
 type (
-	// Records are all that a controller has at one moment.
+	// Records is a snapshot of a controller's networks, endpoints and sandboxes.
 	Records = engine.Records
-	// Event tells of a change that has been recorded and realised.
+	// Event describes a change that has been stored and applied.
 	Event = engine.Event
-	// EventType says what an event concerns.
+	// EventType is the type of object that an event is about.
 	EventType = event.Type
 	// EventAction says what has happened.
 	EventAction = event.Action
-	// RepairOptions say how to repair.
+	// RepairOptions configures Inspector.RepairWith.
 	RepairOptions = engine.RepairOptions
 	// MendOptions is the former name of RepairOptions.
 	//
@@ -53,15 +52,15 @@ type (
 	MendOptions = RepairOptions
 	// Difference is a difference between the kernel's state and the records.
 	Difference = engine.Difference
-	// Resolution is what answers for a name.
+	// Resolution describes how a DNS name resolves in a sandbox.
 	Resolution = engine.Resolution
-	// SubnetUse is the state of a subnet's addresses.
+	// SubnetUse describes the address usage of one subnet.
 	SubnetUse = engine.SubnetUse
-	// AddressHolder is what holds an address.
+	// AddressHolder identifies what an allocated address is used by.
 	AddressHolder = engine.AddressHolder
-	// Statistics are what a controller has counted.
+	// Statistics holds a controller's counters.
 	Statistics = engine.Statistics
-	// OperationStatistics are those of one kind of operation.
+	// OperationStatistics holds the counters of one kind of operation.
 	OperationStatistics = engine.OperationStatistics
 	// Histogram is a distribution of durations.
 	Histogram = engine.Histogram
@@ -87,8 +86,8 @@ const (
 
 // Transient has the additional methods of a controller made with config.OptionTransient.
 type Transient interface {
-	// CloseStore closes the records for other processes to use, since Stop may have to wait until the
-	// kernel has freed what was deleted. After it, only Stop may be called.
+	// CloseStore closes the store early so that other processes can open it, because Stop may block until the kernel
+	// has freed deleted links. Only Stop may be called afterwards.
 	CloseStore() error
 }
 

@@ -10,8 +10,7 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// IpamConf asks for one pool of a network. Empty fields leave the choice to the
-// address manager.
+// IpamConf requests one address pool for a network. The IPAM driver fills in empty fields.
 type IpamConf struct {
 	// PreferredPool is the subnet in CIDR form.
 	PreferredPool string
@@ -19,7 +18,7 @@ type IpamConf struct {
 	SubPool string
 	// Gateway is the gateway's address.
 	Gateway string
-	// AuxAddresses are kept away from endpoints, by a name of the caller's.
+	// AuxAddresses are reserved addresses that endpoints never get, by caller-chosen name.
 	AuxAddresses map[string]string
 }
 
@@ -46,11 +45,11 @@ func invalid(format string, args ...any) error {
 	return cnm.E("", cnm.Invalid, fmt.Errorf(format, args...))
 }
 
-// IpamInfo is a pool that an address manager allocated to a network.
+// IpamInfo is a pool that an IPAM driver allocated to a network.
 type IpamInfo struct {
-	// PoolID is the address manager's name for the pool.
+	// PoolID is the IPAM driver's identifier for the pool.
 	PoolID string
-	// Meta is what the address manager added.
+	// Meta is additional data returned by the IPAM driver.
 	Meta map[string]string
 	driverapi.IPAMData
 }

@@ -10,16 +10,17 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 	"github.com/docker/libnetwork/internal/kernel"
 	"github.com/docker/libnetwork/internal/kernel/iptables"
-	_ "github.com/docker/libnetwork/internal/legacy/dockerd" // what an engine has beside what it calls
+	_ "github.com/docker/libnetwork/internal/legacy/dockerd" // run-time support that only Docker Engine needs
 )
 
-// inEngine says that this is a part of a Docker Engine: the MAC addresses of endpoints follow from their IP addresses, by which users of
-// Docker find containers in the tables of switches, and containers that the engine does not name have ended with the last one.
+// inEngine is true when the library is built into Docker Engine. MAC addresses are then derived from IP addresses,
+// because Docker users rely on that to find containers in switch tables, and containers that Docker does not list as
+// active are taken to have exited with its previous process.
 const inEngine = true
 
-// firewall returns the back end of the packet filter for the settings of the driver "bridge". Users of Docker have rules in the
-// chain DOCKER-USER, and on a host whose chain FORWARD drops the rest. Both count for containers with iptables, where it is
-// installed. What an engine with the former library has left there is removed.
+// firewall returns the firewall backend to use, given the bridge driver's settings. It prefers iptables if that is
+// installed, because Docker users rely on rules in the DOCKER-USER chain and on hosts whose FORWARD chain drops by
+// default, and both need iptables. It also removes the rules left by a Docker Engine with the legacy library.
 func firewall(ctx context.Context, asked string, bridge map[string]string) string {
 	if asked != "" || bridge["EnableIPTables"] == "false" {
 		return asked

@@ -7,5 +7,5 @@ import "context"
 // inEngine is true in a Docker Engine.
 const inEngine = false
 
-// firewall returns the back end of the packet filter that the configuration names.
+// firewall returns the configured firewall backend unchanged.
 func firewall(_ context.Context, asked string, _ map[string]string) string { return asked }

@@ -21,7 +21,7 @@ import (
 // network is the one implementation of Network and NetworkInfo.
 type network struct {
 	c *controller
-	// last is the record at the latest lookup, for handles that outlive it.
+	// last is the most recently seen record, so that the handle still works after the network is deleted.
 	last atomic.Pointer[cnm.Network]
 }
 
@@ -79,7 +79,7 @@ func (n *network) EndpointByID(id string) (Endpoint, error) {
 	return nil, ErrNoSuchEndpoint(id)
 }
 
-// IpamConfig implements NetworkInfo. Networks without addresses have the default manager, too.
+// IpamConfig implements NetworkInfo. It reports the default IPAM driver even for networks without addresses.
 func (n *network) IpamConfig() (string, map[string]string, []*IpamConf, []*IpamConf) {
 	ipam := n.record().IPAM
 	return cmp.Or(ipam.Driver, ipamapi.DefaultIPAM), maps.Clone(ipam.Options), ipamConfs(ipam.IPv4), ipamConfs(ipam.IPv6)
@@ -131,7 +131,7 @@ func ipamInfos(space string, subnets []cnm.Subnet) []*IpamInfo {
 	return out
 }
 
-// DriverOptions implements NetworkInfo. Callers write what they get as JSON, where nil would show.
+// DriverOptions implements NetworkInfo. It never returns nil, which callers would encode as JSON null.
 func (n *network) DriverOptions() map[string]string {
 	options := make(map[string]string)
 	maps.Copy(options, n.record().Options)
@@ -203,7 +203,7 @@ func (n *network) DeleteContext(ctx context.Context, options ...NetworkDeleteOpt
 			option(&params)
 		}
 	}
-	if n.Ingress() && !params.removeLB { // an engine tries to delete the networks of each task that ends
+	if n.Ingress() && !params.removeLB { // Docker tries to delete a task's networks whenever the task ends
 		return published(&cnm.ActiveEndpointsError{Name: n.Name(), ID: n.ID(), Endpoints: []string{swarm.BalancerEndpoint}})
 	}
 	return published(n.c.DeleteNetwork(ctx, n.last.Load()))

@@ -25,7 +25,7 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// open makes a controller as the configuration of 2017 says.
+// open creates a controller from a legacy configuration.
 func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -35,7 +35,7 @@ func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 	if err != nil {
 		return nil, cnm.Wrap(quote("driver", "bridge"), err)
 	}
-	// The configuration is valid, and so are its mark, its pools and its limit.
+	// Validate has passed, so parsing the mark, the pools and the limit cannot fail.
 	mark, mask, _ := config.ParseMark(cfg.Daemon.AcceptMark)
 	pools, never, _ := cfg.Daemon.Pools()
 	given, _ := cfg.Daemon.DriverCfg[substitute.Key].(substitute.Machine)
@@ -74,7 +74,7 @@ func open(ctx context.Context, cfg *config.Config) (*controller, error) {
 	return c, nil
 }
 
-// openStores opens the stores of both scopes, but for the file that an engine opens itself.
+// openStores opens the local and global stores, except for a local store file, which the engine opens itself.
 func openStores(cfg *config.Config, to *engine.Config) (err error) {
 	if local := cfg.Scopes[datastore.LocalScope]; to.Store == nil && local != nil {
 		client := local.Client
@@ -116,7 +116,7 @@ func pluginOptions(cfg *config.Config) plugin.Options {
 	return options
 }
 
-// openDiscovery returns the source of nodes that the configuration names, or nil. It is not asked yet.
+// openDiscovery returns the configured source of cluster nodes, or nil. It does not contact any server yet.
 func openDiscovery(cfg *config.Config) (_ *discovery.Membership, err error) {
 	options := engine.NodeOptions{Self: cfg.Cluster.Address, Heartbeat: time.Duration(cfg.Cluster.Heartbeat) * time.Second}
 	if watcher := cfg.Cluster.Watcher; watcher != nil {
@@ -130,7 +130,7 @@ func openDiscovery(cfg *config.Config) (_ *discovery.Membership, err error) {
 	return engine.OpenNodes(cfg.Cluster.Discovery, options)
 }
 
-// watcher2017 adapts a watcher of the 2017 API.
+// watcher2017 adapts a legacy config.Watcher to discovery.Watcher.
 type watcher2017 struct{ config.Watcher }
 
 // Watch implements discovery.Watcher.
@@ -180,10 +180,10 @@ func (c *controller) SetClusterProvider(provider cluster.Provider) {
 	c.Cluster().SetProvider(provider2021{provider})
 }
 
-// provider2021 adapts a provider of the public API.
+// provider2021 adapts a legacy cluster.Provider to the engine's provider interface.
 type provider2021 struct{ cluster.Provider }
 
-// Watch implements the provider that the engine knows.
+// Watch calls changed for each of the provider's cluster events, until ctx is done.
 func (p provider2021) Watch(ctx context.Context, changed func()) {
 	events := p.ListenClusterEvents()
 	for {
@@ -205,8 +205,7 @@ func (c *controller) AgentInitWait() { c.Cluster().Wait() }
 // AgentStopWait implements NetworkController.
 func (c *controller) AgentStopWait() { c.Cluster().WaitStopped() }
 
-// What keys of a cluster are for: the traffic of the gossip database, and that of the networks
-// themselves.
+// Subsystems of cluster encryption keys: gossip traffic, and IPsec for the networks' own traffic.
 const (
 	subsystemGossip = "networking:gossip"
 	subsystemIPSec  = "networking:ipsec"

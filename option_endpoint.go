@@ -15,16 +15,16 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// EndpointOption changes how an endpoint is made, joins or leaves.
+// EndpointOption configures the creation, join or leave of an endpoint.
 type EndpointOption func(ep *endpointSpec)
 
-// endpointSpec gathers options: the record that they describe, and their errors.
+// endpointSpec collects the result of applying EndpointOptions: a draft record and any errors.
 type endpointSpec struct {
 	record   cnm.Endpoint
-	priority int // of a join
-	// recordWithJoin is CreateOptionRecordWithJoin.
+	priority int // set by JoinOptionPriority
+	// recordWithJoin is set by CreateOptionRecordWithJoin.
 	recordWithJoin bool
-	// managed says that the network is one of a cluster's manager, and ingress that it carries the published ports.
+	// managed is true if a swarm manager created the network, and ingress if it is the swarm's ingress network.
 	managed, ingress bool
 	errs             []error
 }
@@ -40,8 +40,7 @@ func (ep *endpointSpec) apply(options []EndpointOption) error {
 	return joinErrors("", ep.errs)
 }
 
-// CreateOptionIpam asks for addresses, and gives options to the address manager.
-// Nil addresses leave the choice to it.
+// CreateOptionIpam requests addresses and passes options to the IPAM driver, which chooses any address that is nil.
 func CreateOptionIpam(ipV4, ipV6 net.IP, llIPs []net.IP, ipamOptions map[string]string) EndpointOption {
 	ipamOptions = maps.Clone(ipamOptions)
 	return func(ep *endpointSpec) {
@@ -62,8 +61,8 @@ func (ep *endpointSpec) address(ip net.IP) netip.Addr {
 	return address
 }
 
-// EndpointOptionGeneric gives labels: netlabel.MacAddress, netlabel.PortMap,
-// netlabel.ExposedPorts, netlabel.DNSServers, and what the driver knows.
+// EndpointOptionGeneric sets options by label: netlabel.MacAddress, netlabel.PortMap, netlabel.ExposedPorts,
+// netlabel.DNSServers, and driver-specific ones.
 func EndpointOptionGeneric(generic map[string]interface{}) EndpointOption {
 	generic = maps.Clone(generic)
 	return func(ep *endpointSpec) {
@@ -116,8 +115,8 @@ func CreateOptionExposedPorts(exposedPorts []types.TransportPort) EndpointOption
 	return func(ep *endpointSpec) { ep.record.ExposedPorts = ports }
 }
 
-// CreateOptionPortMapping publishes ports of the container on the host, whenever the
-// endpoint is in a sandbox. Endpoint.DriverInfo has the ports of the host that they got.
+// CreateOptionPortMapping publishes container ports on the host while the endpoint is in a sandbox. Endpoint.DriverInfo
+// returns the host ports that were allocated.
 func CreateOptionPortMapping(portBindings []types.PortBinding) EndpointOption {
 	bindings, err := bindingsFrom(portBindings)
 	return func(ep *endpointSpec) {
@@ -128,14 +127,13 @@ func CreateOptionPortMapping(portBindings []types.PortBinding) EndpointOption {
 	}
 }
 
-// CreateOptionDNS names servers that the endpoint's network wants to be asked; they
-// are recorded for the embedded resolver.
+// CreateOptionDNS sets the upstream servers that the embedded DNS server uses for this endpoint's container.
 func CreateOptionDNS(dns []string) EndpointOption {
 	dns = slices.Clone(dns)
 	return func(ep *endpointSpec) { ep.record.DNS = dns }
 }
 
-// CreateOptionLabels gives labels of the user's, which nothing here interprets.
+// CreateOptionLabels sets user labels on the endpoint.
 func CreateOptionLabels(labels map[string]string) EndpointOption {
 	labels = maps.Clone(labels)
 	return func(ep *endpointSpec) { ep.record.Labels = labels }
@@ -146,27 +144,25 @@ func CreateOptionAnonymous() EndpointOption {
 	return func(ep *endpointSpec) { ep.record.Anonymous = true }
 }
 
-// CreateOptionDisableResolution keeps the sandbox without the embedded resolver.
+// CreateOptionDisableResolution disables the embedded DNS server for the sandbox.
 func CreateOptionDisableResolution() EndpointOption {
 	return func(ep *endpointSpec) { ep.record.DisableResolution = true }
 }
 
-// CreateOptionRecordWithJoin leaves it to the join to record the endpoint, in the one commit
-// that this takes anyway: each commit waits for the disk twice. It is for endpoints that join
-// at once. An endpoint that has not joined is lost with the process, as if it had not been
-// made; it has nothing in the kernel.
+// CreateOptionRecordWithJoin defers storing the endpoint until it joins a sandbox, which saves a commit and its two
+// disk syncs. Use it for endpoints that join immediately. An endpoint that has not joined has no kernel state, and is
+// lost when the process exits.
 func CreateOptionRecordWithJoin() EndpointOption {
 	return func(ep *endpointSpec) { ep.recordWithJoin = true }
 }
 
-// CreateOptionMACFromIP makes a MAC address that is not chosen follow from the IP address, in place
-// of a random one.
+// CreateOptionMACFromIP derives the MAC address from the IP address instead of choosing it at random, unless one is
+// requested.
 func CreateOptionMACFromIP() EndpointOption {
 	return func(ep *endpointSpec) { ep.record.MACFromIP = true }
 }
 
-// CreateOptionAlias lets the sandbox call the endpoint name by alias; it is
-// recorded for the embedded resolver.
+// CreateOptionAlias makes alias resolve to the endpoint called name, in this endpoint's sandbox only.
 func CreateOptionAlias(name string, alias string) EndpointOption {
 	return func(ep *endpointSpec) {
 		if ep.record.Aliases == nil {
@@ -176,19 +172,18 @@ func CreateOptionAlias(name string, alias string) EndpointOption {
 	}
 }
 
-// CreateOptionMyAlias gives the endpoint a further name for the whole network; it
-// is recorded for the embedded resolver.
+// CreateOptionMyAlias adds a DNS name for the endpoint, visible in the whole network.
 func CreateOptionMyAlias(alias string) EndpointOption {
 	return func(ep *endpointSpec) { ep.record.MyAliases = append(ep.record.MyAliases, alias) }
 }
 
-// CreateOptionService makes the endpoint a member of a service, by the service's name in the network. The service gets an
-// address with its first member: the id counts for nothing, and an address of one's own choice is unsupported. The ports are
-// published for the service on all hosts of a cluster. The aliases are further names of the endpoint.
+// CreateOptionService makes the endpoint a backend of the named service in its network. The service gets a VIP with its
+// first backend; id is ignored, and passing a vip is unsupported. ingressPorts are published for the service on all
+// hosts of a cluster, and aliases are additional names of the endpoint.
 //
-// In a network that the manager of a cluster has made (NetworkOptionDynamic) the service is the manager's: it says the id, the
-// address, and the aliases of the service, and publishes ports by its ingress network. The endpoint gets connections
-// there after Sandbox.EnableService, which an engine calls when the task is healthy.
+// In a network created by a swarm manager (NetworkOptionDynamic), the manager owns the service: it supplies the id, the
+// vip and the service's aliases, and publishes ports through its ingress network. The endpoint then receives
+// connections only after Sandbox.EnableService, which Docker calls once the task is healthy.
 func CreateOptionService(name, id string, vip net.IP, ingressPorts []*PortConfig, aliases []string) EndpointOption {
 	return func(ep *endpointSpec) {
 		ports, err := taskPorts(name, ingressPorts)
@@ -228,16 +223,16 @@ func taskPorts(service string, ports []*PortConfig) (out []cnm.TaskPort, _ error
 	return out, nil
 }
 
-// CreateOptionLoadBalancer makes the endpoint one that balances the load of a network's services. In this library services
-// have their addresses without one: see CreateOptionService.
+// CreateOptionLoadBalancer is unsupported, and makes CreateEndpoint fail. Services need no load balancer endpoint in
+// this library; see CreateOptionService.
 func CreateOptionLoadBalancer() EndpointOption {
 	return func(ep *endpointSpec) {
 		ep.fail(unsupported("endpoints that balance load: services have their addresses without them"))
 	}
 }
 
-// JoinOptionPriority sets the priority of the endpoint that joins, when the sandbox chooses its default route: the
-// highest wins. It is 0 otherwise.
+// JoinOptionPriority sets the endpoint's priority for providing the sandbox's default route. The highest wins, and the
+// default is 0.
 func JoinOptionPriority(prio int) EndpointOption {
 	return func(ep *endpointSpec) { ep.priority = prio }
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/docker/libnetwork/internal/util/label"
 )
 
-// NetworkOption changes how NewNetwork makes a network.
+// NetworkOption configures a network in NewNetwork.
 type NetworkOption func(n *networkSpec)
 
-// networkSpec gathers options: the record that they describe, and their errors.
+// networkSpec collects the result of applying NetworkOptions: a draft record and any errors.
 type networkSpec struct {
-	// swarm says that the scope is that of a cluster with a manager.
+	// swarm is true if the requested scope was "swarm".
 	swarm  bool
 	record cnm.Network
 	errs   []error
@@ -24,9 +24,8 @@ type networkSpec struct {
 
 func (n *networkSpec) fail(err error) { n.errs = append(n.errs, err) }
 
-// NetworkOptionGeneric gives labels. Those that concern every driver, such as
-// netlabel.EnableIPv6, may stand beside netlabel.GenericData, whose value is the
-// driver's own options: a map, with values that are text or have a plain text form.
+// NetworkOptionGeneric sets options by label. Driver-independent labels, such as netlabel.EnableIPv6, go at the top
+// level. Driver options go in a map under netlabel.GenericData; their values must be strings or have a plain text form.
 func NetworkOptionGeneric(generic map[string]interface{}) NetworkOption {
 	generic = maps.Clone(generic)
 	return func(n *networkSpec) { n.options(generic) }
@@ -44,9 +43,9 @@ func (n *networkSpec) options(given any) {
 	}
 }
 
-// NetworkOptionScope makes the network one of this host ("local"), of all hosts that
-// share a store ("global"), or of a cluster ("swarm"); without it the driver decides. Networks of some drivers can be
-// either: containers of several hosts are on one segment by the parents of their links.
+// NetworkOptionScope sets the network's scope: "local" for this host, "global" for all hosts that share a store, or
+// "swarm". By default the driver decides. Drivers with a parent interface support both local and wider scopes, because
+// their containers share a LAN segment across hosts.
 func NetworkOptionScope(scope string) NetworkOption {
 	swarm := scope == datastore.SwarmScope
 	if swarm {
@@ -55,20 +54,19 @@ func NetworkOptionScope(scope string) NetworkOption {
 	return func(n *networkSpec) { n.record.Scope, n.swarm = cnm.Scope(scope), swarm }
 }
 
-// NetworkOptionDriverOpts gives the driver's own options as text.
+// NetworkOptionDriverOpts sets driver-specific options.
 func NetworkOptionDriverOpts(opts map[string]string) NetworkOption {
 	opts = maps.Clone(opts)
 	return func(n *networkSpec) { n.options(opts) }
 }
 
-// NetworkOptionLabels gives labels of the user's, which nothing here interprets.
+// NetworkOptionLabels sets user labels on the network.
 func NetworkOptionLabels(labels map[string]string) NetworkOption {
 	labels = maps.Clone(labels)
 	return func(n *networkSpec) { n.record.Labels = labels }
 }
 
-// NetworkOptionIpam chooses the address manager, by name, with its address space,
-// pools and options. Empty names mean the defaults.
+// NetworkOptionIpam selects the IPAM driver and its address space, pools and options. Empty names mean the defaults.
 func NetworkOptionIpam(ipamDriver string, addrSpace string, ipV4 []*IpamConf, ipV6 []*IpamConf, opts map[string]string) NetworkOption {
 	opts = maps.Clone(opts)
 	return func(n *networkSpec) {
@@ -107,20 +105,19 @@ func NetworkOptionEnableIPv4(enableIPv4 bool) NetworkOption {
 	return func(n *networkSpec) { n.record.EnableIPv4 = enableIPv4 }
 }
 
-// NetworkOptionDNS adds a name server, by its IP address, which the network's containers
-// ask unless they, or their endpoints, were given others. Containers of an internal
-// network ask none.
+// NetworkOptionDNS adds the IP address of an upstream DNS server, used by the network's containers unless they or their
+// endpoints specify others. Containers on an internal network use no upstream server.
 func NetworkOptionDNS(dns string) NetworkOption {
 	return func(n *networkSpec) { n.record.DNS = append(n.record.DNS, dns) }
 }
 
-// NetworkOptionInternalNetwork gives the network's endpoints no default route.
+// NetworkOptionInternalNetwork makes the network internal: its endpoints get no default route.
 func NetworkOptionInternalNetwork() NetworkOption {
 	return func(n *networkSpec) { n.record.Internal = true }
 }
 
-// NetworkOptionAttachable marks the network as one that single containers may use;
-// it is recorded for the cluster's manager.
+// NetworkOptionAttachable marks a swarm network as open to standalone containers. The flag is only recorded, for the
+// swarm manager.
 func NetworkOptionAttachable(attachable bool) NetworkOption {
 	return func(n *networkSpec) { n.record.Attachable = attachable }
 }
@@ -131,14 +128,14 @@ func NetworkOptionIngress(ingress bool) NetworkOption {
 	return func(n *networkSpec) { n.record.Ingress = ingress }
 }
 
-// NetworkOptionDynamic marks the network as one that the manager of a cluster has made, and that has what it says: number of
-// the tunnel, subnets, and addresses of endpoints. An overlay network is then one with Docker Engines in the cluster.
+// NetworkOptionDynamic marks the network as created by a swarm manager, which dictates its VNI, subnets and endpoint
+// addresses. An overlay network then interoperates with the swarm's Docker Engines.
 func NetworkOptionDynamic() NetworkOption {
 	return func(n *networkSpec) { n.record.Dynamic = true }
 }
 
-// NetworkOptionPersist with false asks that the network end with the controller: the next one on the same data dir deletes
-// it, unless containers are in it.
+// NetworkOptionPersist with false makes the network temporary: the next controller on the same data directory deletes
+// it, unless containers are still attached.
 func NetworkOptionPersist(persist bool) NetworkOption {
 	return func(n *networkSpec) { n.record.Temporary = !persist }
 }
@@ -149,22 +146,22 @@ func NetworkOptionDeferIPv6Alloc(enable bool) NetworkOption {
 	return func(n *networkSpec) { n.record.IPv6FromMAC = enable }
 }
 
-// NetworkOptionConfigOnly makes a network of settings for others, which name it with NetworkOptionConfigFrom. It has
-// nothing in the kernel, takes no endpoints, and its driver is "null".
+// NetworkOptionConfigOnly creates a network that only holds settings for other networks, which refer to it with
+// NetworkOptionConfigFrom. It has no kernel state and no endpoints, and its driver is "null".
 func NetworkOptionConfigOnly() NetworkOption {
 	return func(n *networkSpec) { n.record.ConfigOnly = true }
 }
 
-// NetworkOptionConfigFrom gives the network the settings of another, by its name: subnets, address manager, options,
-// labels, and whether there is IPv6. It can have none of its own.
+// NetworkOptionConfigFrom copies the subnets, IPAM driver, options, labels and IPv6 setting from the named config-only
+// network. The new network cannot have such settings of its own.
 func NetworkOptionConfigFrom(name string) NetworkOption {
 	return func(n *networkSpec) { n.record.ConfigFrom = name }
 }
 
-// NetworkOptionLBEndpoint names the address that a cluster's manager keeps free for what balances the load of the network's
-// services on this host. Only the ingress network uses it: containers balance their own connections.
+// NetworkOptionLBEndpoint sets the address that the swarm manager reserved for this host's load balancer in the
+// network. Only the ingress network uses it; elsewhere, containers balance their own connections.
 func NetworkOptionLBEndpoint(ip net.IP) NetworkOption {
-	address, _ := netip.AddrFromSlice(ip) // an ingress network is refused without one
+	address, _ := netip.AddrFromSlice(ip) // an invalid address is rejected later, for ingress networks
 	return func(n *networkSpec) { n.record.BalancerIP = address.Unmap() }
 }
 
@@ -172,12 +169,12 @@ func NetworkOptionLBEndpoint(ip net.IP) NetworkOption {
 type NetworkDeleteOption func(p *networkDeleteParams)
 
 type networkDeleteParams struct {
-	// removeLB is NetworkDeleteOptionRemoveLB.
+	// removeLB is set by NetworkDeleteOptionRemoveLB.
 	removeLB bool
 }
 
-// NetworkDeleteOptionRemoveLB deletes the endpoint that balances the load of the network's services on this host, too. Only
-// the ingress network has one, and is not deleted without this option.
+// NetworkDeleteOptionRemoveLB also deletes this host's load balancer endpoint in the network. Only the ingress network
+// has one, and it cannot be deleted without this option.
 func NetworkDeleteOptionRemoveLB(p *networkDeleteParams) { p.removeLB = true }
 
 func unsupported(what string) error { return cnm.E("", cnm.Unsupported, errors.New(what)) }

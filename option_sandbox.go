@@ -9,18 +9,18 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// SandboxOption changes how NewSandbox makes a sandbox.
+// SandboxOption configures a sandbox in NewSandbox.
 type SandboxOption func(sb *sandboxSpec)
 
-// sandboxSpec gathers options: the record that they describe, and their errors.
+// sandboxSpec collects the result of applying SandboxOptions: a draft record and any errors.
 type sandboxSpec struct {
 	record cnm.Sandbox
-	// recordWithJoin is OptionRecordWithJoin.
+	// recordWithJoin is set by OptionRecordWithJoin.
 	recordWithJoin bool
 	errs           []error
 }
 
-// newSandboxSpec gathers the options of a container's sandbox.
+// newSandboxSpec applies options to a new draft of a container's sandbox.
 func newSandboxSpec(containerID string, options []SandboxOption) (*sandboxSpec, error) {
 	spec := &sandboxSpec{record: cnm.Sandbox{ContainerID: containerID}}
 	for _, option := range options {
@@ -49,9 +49,8 @@ func OptionDomainname(name string) SandboxOption {
 	return func(sb *sandboxSpec) { sb.record.Domainname = name }
 }
 
-// OptionHostsPath says where the sandbox's hosts file is to be; without it the
-// controller chooses a place. Symbolic links among its folders are followed now, and none
-// later.
+// OptionHostsPath sets the path of the sandbox's hosts file; by default the controller chooses one. Symbolic links in
+// its directory path are resolved once, now, and never followed later.
 func OptionHostsPath(path string) SandboxOption {
 	return func(sb *sandboxSpec) { sb.record.HostsPath = path }
 }
@@ -62,8 +61,8 @@ func OptionOriginHostsPath(path string) SandboxOption {
 	return func(sb *sandboxSpec) { sb.record.OriginHostsPath = path }
 }
 
-// OptionExtraHost adds a name to the hosts file, or several with blanks between them. The IP "host-gateway" stands for the
-// host, at its addresses in the networks that give the sandbox its default routes.
+// OptionExtraHost adds an entry to the hosts file; name may hold several names separated by spaces. The special IP
+// "host-gateway" stands for the host's addresses in the networks that provide the sandbox's default routes.
 func OptionExtraHost(name string, IP string) SandboxOption {
 	return func(sb *sandboxSpec) {
 		for _, one := range hostNames(name) {
@@ -72,7 +71,8 @@ func OptionExtraHost(name string, IP string) SandboxOption {
 	}
 }
 
-// hostNames returns the names of a line of a hosts file. No name is an empty one, which is refused later.
+// hostNames splits a space-separated list of host names. A blank list is returned as one name, so that validation
+// rejects it later.
 func hostNames(names string) []string {
 	if all := strings.Fields(names); len(all) > 0 {
 		return all
@@ -90,8 +90,8 @@ func OptionParentUpdate(cid string, name, ip string) SandboxOption {
 	}
 }
 
-// OptionResolvConfPath says where the sandbox's resolv.conf is to be; without it
-// the controller chooses a place. Symbolic links are followed as for OptionHostsPath.
+// OptionResolvConfPath sets the path of the sandbox's resolv.conf; by default the controller chooses one. Symbolic
+// links are handled as for OptionHostsPath.
 func OptionResolvConfPath(path string) SandboxOption {
 	return func(sb *sandboxSpec) { sb.record.ResolvConfPath = path }
 }
@@ -117,51 +117,47 @@ func OptionDNSOptions(options string) SandboxOption {
 	return func(sb *sandboxSpec) { sb.record.DNSOptions = append(sb.record.DNSOptions, options) }
 }
 
-// OptionUseDefaultSandbox makes the sandbox the host's own namespace.
+// OptionUseDefaultSandbox makes the sandbox use the host's network namespace.
 func OptionUseDefaultSandbox() SandboxOption {
 	return func(sb *sandboxSpec) { sb.setNamespace(cnm.Namespace{Kind: cnm.HostNamespace}) }
 }
 
-// OptionUseExternalKey says that another program makes the namespace, and names it
-// later with SetKey.
+// OptionUseExternalKey leaves the network namespace to another program, which creates it and passes it to SetKey later.
 func OptionUseExternalKey() SandboxOption {
 	return func(sb *sandboxSpec) { sb.setNamespace(cnm.Namespace{Kind: cnm.Awaited}) }
 }
 
-// OptionHandover says that another program, such as another engine, takes the interfaces to
-// the container and gives them their addresses and routes. Until then each waits on the
-// host, down and without addresses, under the name that EndpointInfo's record has as
-// Interface. From then on that program is responsible for it: Repair does not bring it back.
-// There are no files and no DNS server for such a sandbox.
+// OptionHandover leaves it to another program, such as Docker, to move the interfaces into the container and configure
+// their addresses and routes. Until then each interface stays on the host, down and without addresses, under the name
+// in its endpoint record's Interface field. Afterwards that program is responsible for it, and Repair does not restore
+// it. Such a sandbox has no hosts or resolv.conf file and no DNS server.
 func OptionHandover() SandboxOption {
 	return func(sb *sandboxSpec) { sb.setNamespace(cnm.Namespace{Kind: cnm.Handover}) }
 }
 
-// OptionNamespace makes the sandbox of a namespace that is there already, by the path of
-// its file, which stays where it is: its creator removes it. There are no files for such a
-// sandbox unless OptionHostsPath or OptionResolvConfPath names them. Repair deletes it once
-// its namespace is gone.
+// OptionNamespace uses the existing network namespace at path, which its creator must remove. The sandbox has no hosts
+// or resolv.conf file unless OptionHostsPath or OptionResolvConfPath is given. Repair deletes the sandbox once its
+// namespace is gone.
 func OptionNamespace(path string) SandboxOption {
 	return func(sb *sandboxSpec) { sb.setNamespace(cnm.Namespace{Kind: cnm.Given, Path: path}) }
 }
 
-// OptionRecordWithJoin leaves it to the first join to record a sandbox of OptionNamespace, in
-// the one commit that this takes anyway: see CreateOptionRecordWithJoin. Other sandboxes have
-// something in the kernel before a join, and are recorded first all the same.
+// OptionRecordWithJoin defers storing a sandbox created with OptionNamespace until its first join, which saves a
+// commit; see CreateOptionRecordWithJoin. Other sandboxes have kernel state before any join, so they are always stored
+// immediately.
 func OptionRecordWithJoin() SandboxOption {
 	return func(sb *sandboxSpec) { sb.recordWithJoin = true }
 }
 
-// OptionIngress makes the sandbox the one of the cluster's ingress network. It is unsupported: the library makes that
-// sandbox itself, see NetworkOptionIngress.
+// OptionIngress is unsupported, and makes NewSandbox fail. The library creates the ingress sandbox itself; see
+// NetworkOptionIngress.
 func OptionIngress() SandboxOption {
 	return func(sb *sandboxSpec) {
 		sb.fail(unsupported("ingress sandbox: the library makes it with the ingress network"))
 	}
 }
 
-// OptionLoadBalancer makes the sandbox the one that balances the load of a network's services on this host. In this library
-// services have their addresses without one.
+// OptionLoadBalancer is unsupported, and makes NewSandbox fail. Services need no load balancer sandbox in this library.
 func OptionLoadBalancer(nid string) SandboxOption {
 	return func(sb *sandboxSpec) {
 		sb.fail(unsupported(fmt.Sprintf("sandbox that balances load of network %q: services have their addresses without one", nid)))
@@ -187,8 +183,8 @@ func OptionPortMapping(portBindings []types.PortBinding) SandboxOption {
 	}
 }
 
-// OptionGeneric gives values that Sandbox.Labels returns. After a restart they have
-// the types that JSON gives them.
+// OptionGeneric sets values that Sandbox.Labels returns. They are stored as JSON, so after a restart they have JSON's
+// types.
 func OptionGeneric(generic map[string]interface{}) SandboxOption {
 	generic = maps.Clone(generic)
 	return func(sb *sandboxSpec) {

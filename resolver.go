@@ -26,10 +26,10 @@ type Resolver interface {
 	Start() error
 	// Stop closes the sockets. To start again, run SetupFunc first.
 	Stop()
-	// NameServer and ResolverOptions return what belongs in the clients' resolv.conf.
+	// NameServer and ResolverOptions return the values to write into the clients' resolv.conf.
 	NameServer() string
 	ResolverOptions() []string
-	// SetExtServers sets the servers that get the queries which the backend does not answer.
+	// SetExtServers sets the upstream servers for queries that the backend does not answer.
 	SetExtServers([]ExtDNSEntry)
 }
 

@@ -63,7 +63,7 @@ func (b dnsAdapter) Answer(header dns.RR_Header) (answer, extra []dns.RR, known 
 	return answer, extra, len(answer) > 0 || b.knows(name)
 }
 
-// knows keeps queries of other types for a local name from being forwarded.
+// knows reports whether name is a local name. Queries of other record types for such a name are not forwarded.
 func (b dnsAdapter) knows(name string) bool {
 	v4, exists4 := b.ResolveName(name, types.IPv4)
 	v6, exists6 := b.ResolveName(name, types.IPv6)

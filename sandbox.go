@@ -15,9 +15,9 @@ import (
 // sandbox is the one implementation of Sandbox.
 type sandbox struct {
 	c *controller
-	// last is the record at the latest lookup, for handles that outlive it.
+	// last is the most recently seen record, so that the handle still works after the sandbox is deleted.
 	last atomic.Pointer[cnm.Sandbox]
-	// draft is true if the sandbox is recorded only with its first join.
+	// draft is true while storing the sandbox is deferred until its first join.
 	draft atomic.Bool
 }
 
