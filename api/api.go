@@ -1,5 +1,5 @@
-// Package api serves the HTTP interface for a controller of a program's own, as programs of 2017 to 2021 do that are
-// daemons themselves. It has the routes of docs/reference/rest-api.md, but for those about the daemon dnetd.
+// Package api serves the REST API for a controller embedded in another daemon, as in the legacy libnetwork. It has the
+// routes of docs/reference/rest-api.md, except those that are specific to dnetd.
 package api
 
 import (
@@ -12,11 +12,11 @@ import (
 	"github.com/docker/libnetwork/internal/httpserver"
 )
 
-// NewHTTPHandler returns the function that answers requests, with or without a version in front of the path, as
-// /v1.21/networks. It does not ask who the client is: who reaches it can do with the host's networks as root can. So
-// it belongs behind a socket that only root can open.
+// NewHTTPHandler returns the API's handler. It accepts paths with or without a version prefix, as in /v1.21/networks.
+// It does not authenticate clients, and any client can change the host's networks as root can, so serve it only on a
+// socket that only root can open.
 //
-// The controller must be one of libnetwork.New; for another implementation of its interface, all requests fail.
+// The controller must come from libnetwork.New; with any other implementation, all requests fail.
 func NewHTTPHandler(c libnetwork.NetworkController) func(w http.ResponseWriter, req *http.Request) {
 	ours, ok := c.(interface{ Inside() engine.Inside })
 	if !ok {
