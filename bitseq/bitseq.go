@@ -1,5 +1,5 @@
-// Package bitseq gives out numbers, each once, and can keep the account in a store that several programs have in
-// common. It is for programs that were written for the library of 2017 to 2021, which called a number a bit.
+// Package bitseq allocates unique numbers (bits) from a range, and can persist the allocations in a store shared by
+// several processes. It exists for compatibility with the legacy libnetwork API.
 package bitseq
 
 import (
@@ -14,38 +14,37 @@ import (
 )
 
 var (
-	// ErrNoBitAvailable is the error if all numbers, or all of a range, are given out.
+	// ErrNoBitAvailable is returned when every number in the requested range is allocated.
 	ErrNoBitAvailable = errors.New("no bit available")
-	// ErrBitAllocated is the error for a number that is given out already.
+	// ErrBitAllocated is returned when the requested number is already allocated.
 	ErrBitAllocated = errors.New("requested bit is already allocated")
 )
 
-// Handle gives out the numbers from 0 on. It is safe for concurrent use. NewHandle makes one.
+// Handle allocates numbers starting at 0. It is safe for concurrent use. Create one with NewHandle.
 type Handle struct {
-	// Mutex guards the rest. It is for the methods.
+	// Mutex guards the other fields. The methods lock it themselves.
 	sync.Mutex
 
 	app, id string
 	bits    uint64
 	set     spans
-	// next is where the search for a serial number begins.
+	// next is where a serial allocation starts searching.
 	next uint64
 
-	store  datastore.DataStore // nil if the account is kept here only
+	store  datastore.DataStore // nil if the allocations are kept only in memory
 	index  uint64
 	exists bool
 }
 
-// state is what is kept of a Handle.
+// state is the stored form of a Handle.
 type state struct {
 	Bits uint64 `json:"bits"`
 	Set  spans  `json:"set"`
 	Next uint64 `json:"next"`
 }
 
-// NewHandle returns a handle for the numbers below numElements. With a store, the account is kept there under the
-// names of the program and of the handle; if there is one, it is taken over, and numElements does not count. ds may
-// be nil.
+// NewHandle returns a handle for the numbers below numElements. If ds is not nil, the allocations are stored there
+// under app and id; if such a record already exists, it is loaded and numElements is ignored.
 func NewHandle(app string, ds datastore.DataStore, id string, numElements uint64) (*Handle, error) {
 	h := &Handle{app: app, id: id, bits: numElements, store: ds}
 	if ds == nil {
@@ -57,7 +56,7 @@ func NewHandle(app string, ds datastore.DataStore, id string, numElements uint64
 			err = ds.PutObjectAtomic(h)
 		}
 		if errors.Is(err, datastore.ErrKeyModified) {
-			continue // another program was first
+			continue // another process created the record first
 		}
 		if err != nil {
 			return nil, fmt.Errorf("numbers %q of %q: %w", id, app, err)
@@ -66,7 +65,7 @@ func NewHandle(app string, ds datastore.DataStore, id string, numElements uint64
 	}
 }
 
-// Bits returns how many numbers there are, given out or not.
+// Bits returns the size of the range, including allocated numbers.
 func (h *Handle) Bits() uint64 {
 	h.Lock()
 	defer h.Unlock()
@@ -80,14 +79,14 @@ func (h *Handle) Unselected() uint64 {
 	return h.bits - h.set.count()
 }
 
-// IsSet reports whether a number is given out.
+// IsSet reports whether a number is allocated.
 func (h *Handle) IsSet(ordinal uint64) bool {
 	h.Lock()
 	defer h.Unlock()
 	return h.set.has(ordinal)
 }
 
-// Set gives out a number of the caller's choice. If it is given out already, the error is ErrBitAllocated.
+// Set allocates the given number. It returns ErrBitAllocated if the number is already allocated.
 func (h *Handle) Set(ordinal uint64) error {
 	return h.change(func() error {
 		switch {
@@ -101,7 +100,7 @@ func (h *Handle) Set(ordinal uint64) error {
 	})
 }
 
-// Unset takes a number back; it is no error if it was not given out.
+// Unset releases a number. It is not an error if the number was free.
 func (h *Handle) Unset(ordinal uint64) error {
 	return h.change(func() error {
 		if ordinal >= h.bits {
@@ -114,8 +113,8 @@ func (h *Handle) Unset(ordinal uint64) error {
 	})
 }
 
-// SetAny gives out the lowest free number or, if serial, the next free one behind the last that was given out so. If
-// there is none, the error is ErrNoBitAvailable.
+// SetAny allocates the lowest free number or, if serial is true, the next free one after the last serial allocation. It
+// returns ErrNoBitAvailable if none is free.
 func (h *Handle) SetAny(serial bool) (uint64, error) {
 	if h.Bits() == 0 {
 		return 0, ErrNoBitAvailable
@@ -152,8 +151,8 @@ func (h *Handle) SetAnyInRange(start, end uint64, serial bool) (uint64, error) {
 	return given, nil
 }
 
-// change changes the handle, and the store with it. If another program was there first, it starts again from what
-// that has written; if the store fails, the handle stays as it was.
+// change applies do to the handle and writes the result to the store. If another process wrote first, it reloads and
+// retries. If the store fails, the handle is unchanged.
 func (h *Handle) change(do func() error) error {
 	h.Lock()
 	defer h.Unlock()
@@ -185,7 +184,7 @@ func (h *Handle) change(do func() error) error {
 	}
 }
 
-// read takes over what the store has; the caller has the lock.
+// read reloads the handle from the store. The caller holds the lock.
 func (h *Handle) read() error {
 	fresh := h.copy()
 	if err := h.store.GetObject(datastore.Key(h.Key()...), fresh); err != nil {
@@ -195,7 +194,7 @@ func (h *Handle) read() error {
 	return nil
 }
 
-// copy needs the lock.
+// copy returns a deep copy of h. The caller holds the lock.
 func (h *Handle) copy() *Handle {
 	return &Handle{
 		app: h.app, id: h.id, bits: h.bits, set: slices.Clone(h.set), next: h.next,
@@ -203,7 +202,7 @@ func (h *Handle) copy() *Handle {
 	}
 }
 
-// CheckConsistency returns an error if the account makes no sense. With a store, the one there is looked at, too.
+// CheckConsistency returns an error if the set of allocations is corrupt. With a store, it reloads the handle first.
 func (h *Handle) CheckConsistency() error {
 	h.Lock()
 	defer h.Unlock()
@@ -218,7 +217,7 @@ func (h *Handle) CheckConsistency() error {
 	return nil
 }
 
-// Destroy deletes the account from the store.
+// Destroy deletes the handle's record from the store.
 func (h *Handle) Destroy() error {
 	h.Lock()
 	defer h.Unlock()
@@ -240,7 +239,7 @@ func (h *Handle) Destroy() error {
 	return nil
 }
 
-// String returns the account in short, for people to read.
+// String returns a short, human-readable summary of the allocations.
 func (h *Handle) String() string {
 	h.Lock()
 	defer h.Unlock()
@@ -256,7 +255,7 @@ func (h *Handle) MarshalJSON() ([]byte, error) {
 
 func (h *Handle) encode() ([]byte, error) { return json.Marshal(state{h.bits, h.set, h.next}) }
 
-// UnmarshalJSON implements json.Unmarshaler. What makes no sense is a types.BadRequestError, and changes nothing.
+// UnmarshalJSON implements json.Unmarshaler. Inconsistent data returns a types.BadRequestError and changes nothing.
 func (h *Handle) UnmarshalJSON(data []byte) error {
 	var read state
 	if err := json.Unmarshal(data, &read); err != nil {

@@ -5,13 +5,13 @@ import (
 	"sort"
 )
 
-// span is a run of numbers, with both ends.
+// span is an inclusive range of numbers.
 type span struct{ First, Last uint64 }
 
-// spans is a set of numbers: runs in order that neither overlap nor touch.
+// spans is a set of numbers, stored as sorted ranges that neither overlap nor touch.
 type spans []span
 
-// at returns the place of the first run that ends at or behind a number.
+// at returns the index of the first range that ends at or after n.
 func (s spans) at(n uint64) int {
 	return sort.Search(len(s), func(i int) bool { return s[i].Last >= n })
 }
@@ -27,11 +27,11 @@ func (s spans) free(first, last uint64) (n uint64, ok bool) {
 	if i == len(s) || first < s[i].First {
 		return first, first <= last
 	}
-	// The run behind this one does not touch it.
+	// Ranges never touch, so the number after this one is free.
 	return s[i].Last + 1, s[i].Last < last
 }
 
-// with returns the set with a number that is not in it.
+// with returns the set with n added. n must not be in the set.
 func (s spans) with(n uint64) spans {
 	i := s.at(n)
 	before, behind := i > 0 && s[i-1].Last+1 == n, i < len(s) && s[i].First == n+1
@@ -49,7 +49,7 @@ func (s spans) with(n uint64) spans {
 	return s
 }
 
-// without returns the set without a number that is in it.
+// without returns the set with n removed. n must be in the set.
 func (s spans) without(n uint64) spans {
 	i := s.at(n)
 	switch run := s[i]; {
@@ -66,7 +66,7 @@ func (s spans) without(n uint64) spans {
 	return s
 }
 
-// count returns how many numbers there are; a set of all 2^64 is not possible here.
+// count returns the size of the set. It cannot overflow, because no set holds all 2^64 numbers.
 func (s spans) count() (total uint64) {
 	for _, run := range s {
 		total += run.Last - run.First + 1
@@ -74,7 +74,7 @@ func (s spans) count() (total uint64) {
 	return total
 }
 
-// valid reports whether the runs are as they must be, for numbers below a limit.
+// valid reports whether the ranges are sorted, separate, and below limit.
 func (s spans) valid(limit uint64) bool {
 	for i, run := range s {
 		if run.First > run.Last || run.Last >= limit || i > 0 && (run.First <= s[i-1].Last || run.First == s[i-1].Last+1) {

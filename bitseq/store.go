@@ -5,7 +5,7 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// The methods below make a Handle an object of a datastore.DataStore.
+// The methods in this file let a datastore.DataStore persist a Handle.
 
 // Key implements datastore.KVObject.
 func (h *Handle) Key() []string { return []string{h.app, h.id} }
@@ -15,18 +15,18 @@ func (h *Handle) KeyPrefix() []string { return []string{h.app} }
 
 // Value implements datastore.KVObject.
 func (h *Handle) Value() []byte {
-	// Numbers cannot fail to be encoded.
+	// Encoding numbers cannot fail.
 	value, _ := h.MarshalJSON()
 	return value
 }
 
-// SetValue implements datastore.KVObject. The error is that of UnmarshalJSON.
+// SetValue implements datastore.KVObject by calling UnmarshalJSON.
 func (h *Handle) SetValue(value []byte) error { return h.UnmarshalJSON(value) }
 
-// ToByteArray returns the account, for FromByteArray.
+// ToByteArray serializes the allocations for FromByteArray.
 func (h *Handle) ToByteArray() ([]byte, error) { return h.MarshalJSON() }
 
-// FromByteArray takes over an account from ToByteArray. The error is that of UnmarshalJSON.
+// FromByteArray restores allocations serialized by ToByteArray. It fails like UnmarshalJSON.
 func (h *Handle) FromByteArray(ba []byte) error { return h.UnmarshalJSON(ba) }
 
 // Index implements datastore.KVObject.
@@ -50,10 +50,10 @@ func (h *Handle) Exists() bool {
 	return h.exists
 }
 
-// Skip implements datastore.KVObject: a handle is always kept.
+// Skip implements datastore.KVObject. A handle is always stored.
 func (h *Handle) Skip() bool { return false }
 
-// DataScope implements datastore.KVObject: it is that of the handle's store, and empty without one.
+// DataScope implements datastore.KVObject. It returns the scope of the handle's store, or "" if it has none.
 func (h *Handle) DataScope() string {
 	if h.store == nil {
 		return ""
