@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Apply makes a declaration true: all of it or nothing. With dryRun it only reports what there is to do.
+// Apply applies a declaration atomically. With dryRun it only reports the steps that it would take.
 func (c *Client) Apply(ctx context.Context, declaration httpapi.Apply, dryRun bool) (httpapi.ApplyReport, error) {
 	r := post(declaration, "apply")
 	if dryRun {
@@ -17,16 +17,18 @@ func (c *Client) Apply(ctx context.Context, declaration httpapi.Apply, dryRun bo
 	return ask[httpapi.ApplyReport](ctx, c, r)
 }
 
-// Declaration returns what there is in the form that Apply takes: what an owner has declared, or all if the owner is empty.
+// Declaration exports the current state in the form that Apply accepts: the objects of one owner, or all objects if
+// owner is empty.
 func (c *Client) Declaration(ctx context.Context, owner string) (httpapi.Declaration, error) {
 	out, err := ask[httpapi.Declaration](ctx, c, get("apply").where("owner", owner))
-	if errors.Is(err, cnm.Unsupported) { // daemons of earlier releases would refuse the parameter
+	if errors.Is(err, cnm.Unsupported) { // retry with egress=true, which is not sent at first because older daemons reject it
 		return ask[httpapi.Declaration](ctx, c, get("apply").where("owner", owner, "egress", "true"))
 	}
 	return out, err
 }
 
-// Confirm keeps what an owner has applied for a time only. NotFound means that it has gone back already.
+// Confirm makes permanent a declaration that owner applied with ConfirmSeconds. NotFound means that it has already been
+// rolled back.
 func (c *Client) Confirm(ctx context.Context, owner string) error {
 	return c.execute(ctx, post(nil, "apply", owner, "confirm"))
 }

@@ -7,17 +7,17 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// BalancedServices lists the services that have several containers behind them, of a network or, if that is empty, of all.
+// BalancedServices lists the load-balanced services of a network, or of all networks if network is empty.
 func (c *Client) BalancedServices(ctx context.Context, network string) ([]httpapi.BalancedService, error) {
 	return ask[[]httpapi.BalancedService](ctx, c, get("balanced-services").where("network", network))
 }
 
-// BalancedService returns a service with its members.
+// BalancedService returns a load-balanced service with its backends.
 func (c *Client) BalancedService(ctx context.Context, service string) (httpapi.BalancedService, error) {
 	return ask[httpapi.BalancedService](ctx, c, get("balanced-services", service))
 }
 
-// CreateBalancedService makes a service for several containers and returns its id.
+// CreateBalancedService creates a load-balanced service and returns its ID.
 func (c *Client) CreateBalancedService(ctx context.Context, service httpapi.BalancedServiceCreate) (id string, err error) {
 	return ask[string](ctx, c, post(service, "balanced-services"))
 }
@@ -27,23 +27,23 @@ func (c *Client) UpdateBalancedService(ctx context.Context, service string, upda
 	return c.execute(ctx, post(update, "balanced-services", service, "update"))
 }
 
-// DeleteBalancedService deletes a service. Its members go on.
+// DeleteBalancedService deletes a service. Its backends keep running.
 func (c *Client) DeleteBalancedService(ctx context.Context, service string) error {
 	return c.execute(ctx, remove("balanced-services", service))
 }
 
-// DrainMember keeps new connections of services away from an endpoint, and ends those that are still open after a time. It does not wait
-// for that: Endpoint tells how far it is.
+// DrainMember stops sending new service connections to an endpoint, and resets those still open after limit. It does
+// not wait; call Endpoint to follow the progress.
 func (c *Client) DrainMember(ctx context.Context, endpoint string, limit time.Duration) error {
 	return c.execute(ctx, post(httpapi.MemberDrain{Seconds: limit.Seconds()}, "endpoints", endpoint, "drain"))
 }
 
-// DisableMember keeps new connections of services away from an endpoint. Open ones go on.
+// DisableMember stops sending new service connections to an endpoint. Open connections are kept.
 func (c *Client) DisableMember(ctx context.Context, endpoint string) error {
 	return c.execute(ctx, post(nil, "endpoints", endpoint, "disable"))
 }
 
-// EnableMember takes DisableMember and DrainMember back.
+// EnableMember undoes DisableMember and DrainMember.
 func (c *Client) EnableMember(ctx context.Context, endpoint string) error {
 	return c.execute(ctx, post(nil, "endpoints", endpoint, "enable"))
 }

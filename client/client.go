@@ -15,16 +15,16 @@ import (
 	"github.com/docker/libnetwork/internal/util/apiconn"
 )
 
-// Where a daemon listens by default: DefaultAddress, and the host and port that an
-// address such as "tcp://" leaves out.
+// DefaultAddress is where a daemon listens by default. DefaultHost and DefaultPort complete a partial address such as
+// "tcp://".
 const (
 	DefaultAddress = apiconn.DefaultAddress
 	DefaultHost    = apiconn.DefaultHost
 	DefaultPort    = apiconn.DefaultPort
 )
 
-// Client asks one daemon. It is safe for concurrent use, and keeps connections between
-// requests; Close closes them.
+// Client talks to one daemon. It is safe for concurrent use, and reuses connections between requests; Close closes
+// them.
 type Client struct {
 	place     apiconn.Place
 	base      url.URL
@@ -33,11 +33,10 @@ type Client struct {
 	transport *http.Transport
 }
 
-// Option changes a Client that is being made.
+// Option configures a Client in New.
 type Option func(*Client) error
 
-// WithTLS encrypts connections by TCP. The configuration's ServerName, if it is empty, is
-// the host of the address.
+// WithTLS enables TLS on TCP connections. An empty ServerName defaults to the host in the daemon's address.
 func WithTLS(configuration *tls.Config) Option {
 	return func(c *Client) error {
 		if c.place.Network == "unix" {
@@ -49,10 +48,9 @@ func WithTLS(configuration *tls.Config) Option {
 	}
 }
 
-// WithTLSFiles is WithTLS with files in PEM form: the authority that the daemon's
-// certificate is signed by, and the client's own certificate and key. An empty authority
-// means those of the system; certificate and key may be empty together, for a daemon that
-// asks for none.
+// WithTLSFiles is like WithTLS, but reads PEM files: the CA that signed the daemon's certificate, and the client's own
+// certificate and key. An empty authority means the system's root CAs. certificate and key may both be empty if the
+// daemon does not require a client certificate.
 func WithTLSFiles(authority, certificate, key string) Option {
 	return func(c *Client) error {
 		configuration := &tls.Config{MinVersion: tls.VersionTLS12}
@@ -77,8 +75,8 @@ func WithTLSFiles(authority, certificate, key string) Option {
 	}
 }
 
-// WithToken sends a token with each request, for daemons that want one by TCP. Beyond this
-// machine it needs TLS, since others could read it on the way.
+// WithToken sends a bearer token with each request, for daemons that require one over TCP. Unless the daemon is local,
+// TLS is required so that the token cannot be intercepted.
 func WithToken(token string) Option {
 	return func(c *Client) error {
 		c.token = token
@@ -86,7 +84,7 @@ func WithToken(token string) Option {
 	}
 }
 
-// WithTransport wraps what sends the requests, to watch or change them.
+// WithTransport wraps the client's http.RoundTripper, for example to log or modify requests.
 func WithTransport(wrap func(http.RoundTripper) http.RoundTripper) Option {
 	return func(c *Client) error {
 		c.http.Transport = wrap(c.http.Transport)
@@ -94,9 +92,8 @@ func WithTransport(wrap func(http.RoundTripper) http.RoundTripper) Option {
 	}
 }
 
-// New returns a client of the daemon at an address: unix:///path, or tcp://host:port,
-// where host and port may be left out. An empty address is DefaultAddress. It does not
-// connect yet.
+// New returns a client for the daemon at address: unix:///path, or tcp://host:port, where host and port are optional.
+// An empty address means DefaultAddress. It does not connect yet.
 func New(address string, options ...Option) (*Client, error) {
 	place, err := apiconn.Parse(address)
 	if err != nil {
@@ -122,11 +119,10 @@ func New(address string, options ...Option) (*Client, error) {
 	return c, nil
 }
 
-// Address returns where the daemon is, as it was given to New.
+// Address returns the daemon's address, as it was passed to New.
 func (c *Client) Address() string { return c.place.Address }
 
-// Local reports whether the daemon is on this machine: it is asked by a Unix socket or at
-// a loopback address.
+// Local reports whether the daemon is on this machine, that is, reached through a Unix socket or a loopback address.
 func (c *Client) Local() bool {
 	if c.place.Network == "unix" || c.base.Hostname() == "localhost" {
 		return true

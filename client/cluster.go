@@ -12,17 +12,17 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// CreateCluster begins a cluster on the daemon's host. The answer lets other hosts join.
+// CreateCluster creates a cluster on the daemon's host. It returns the address and token that other hosts need to join.
 func (c *Client) CreateCluster(ctx context.Context, r httpapi.ClusterCreate) (httpapi.ClusterInvitation, error) {
 	return ask[httpapi.ClusterInvitation](ctx, c, post(r, "cluster"))
 }
 
-// JoinCluster makes the daemon's host part of another host's cluster.
+// JoinCluster joins the daemon's host to an existing cluster.
 func (c *Client) JoinCluster(ctx context.Context, r httpapi.ClusterJoin) (httpapi.ClusterJoined, error) {
 	return ask[httpapi.ClusterJoined](ctx, c, post(r, "cluster", "join"))
 }
 
-// InviteHosts makes a token that lets hosts join for some time, in whole seconds; zero means an hour.
+// InviteHosts creates a join token that is valid for life, rounded up to whole seconds. Zero means one hour.
 func (c *Client) InviteHosts(ctx context.Context, life time.Duration) (httpapi.ClusterInvitation, error) {
 	return ask[httpapi.ClusterInvitation](ctx, c, post(httpapi.ClusterInvite{Seconds: int(math.Ceil(life.Seconds()))}, "cluster", "tokens"))
 }
@@ -37,48 +37,50 @@ func (c *Client) InviteWorkers(ctx context.Context, life time.Duration) (httpapi
 	return out, err
 }
 
-// RecoverCluster makes the daemon's host the only etcd member of a cluster that has lost quorum, with the data that it has.
+// RecoverCluster makes the daemon's host the only etcd member of a cluster that has lost quorum, using its local copy
+// of the data.
 func (c *Client) RecoverCluster(ctx context.Context) (httpapi.ClusterRecovered, error) {
 	return ask[httpapi.ClusterRecovered](ctx, c, post(nil, "cluster", "recover"))
 }
 
-// RevokeTokens makes all tokens worthless. Hosts that are in the cluster stay.
+// RevokeTokens invalidates the join tokens. Hosts that have already joined are not affected.
 func (c *Client) RevokeTokens(ctx context.Context) error {
 	return c.execute(ctx, remove("cluster", "tokens"))
 }
 
-// RotateKeys has all hosts that share the store replace their keys for encrypted networks. It does not wait for that: Hosts
-// tells how far they are.
+// RotateKeys asks all hosts in the cluster to replace their keys for encrypted networks. It does not wait; call Hosts
+// to follow the progress.
 func (c *Client) RotateKeys(ctx context.Context) (httpapi.ClusterRotation, error) {
 	return ask[httpapi.ClusterRotation](ctx, c, post(nil, "cluster", "keys"))
 }
 
-// BackupCluster writes what ClusterCreate.Backup takes. It holds the cluster's secrets.
+// BackupCluster writes a backup of the cluster, which ClusterCreate.Backup can restore. The backup contains the
+// cluster's secrets.
 func (c *Client) BackupCluster(ctx context.Context, to io.Writer) error {
 	r := get("cluster", "backup")
 	r.accept = "application/octet-stream"
 	return c.copy(ctx, r, to)
 }
 
-// LeaveCluster ends the membership of the daemon's host. While it is still needed there, that is an error without
-// force.
+// LeaveCluster removes the daemon's host from its cluster. Without force, it fails while the cluster still needs the
+// host.
 func (c *Client) LeaveCluster(ctx context.Context, force bool) (httpapi.ClusterLeft, error) {
 	return ask[httpapi.ClusterLeft](ctx, c, remove("cluster").forced(force))
 }
 
-// ClusterReach has all hosts measure whom they reach, which takes up to some seconds.
+// ClusterReach asks all hosts to test their connectivity to each other. It can take several seconds.
 func (c *Client) ClusterReach(ctx context.Context) (httpapi.ClusterReach, error) {
 	return ask[httpapi.ClusterReach](ctx, c, get("cluster", "reach"))
 }
 
-// SetClusterManager makes the daemon's host part of a cluster with a manager, which the caller has joined. It may be called again at any
-// time: what is as before stays as it is, and a daemon that has started again needs it.
+// SetClusterManager joins the daemon's host to an externally managed cluster, such as a swarm, that the caller has
+// joined. It is idempotent, and must be called again after the daemon restarts.
 func (c *Client) SetClusterManager(ctx context.Context, r httpapi.ClusterManager) error {
 	return c.execute(ctx, request{method: http.MethodPut, path: []string{"cluster", "manager"}, body: r})
 }
 
-// EndClusterManager takes the daemon's host out of that cluster, with its networks. It is refused while containers are there, unless
-// force is true: then they lose their connection.
+// EndClusterManager removes the daemon's host from the externally managed cluster and deletes that cluster's networks
+// locally. It fails while containers are attached to them, unless force is true, which disconnects them.
 func (c *Client) EndClusterManager(ctx context.Context, force bool) error {
 	return c.execute(ctx, remove("cluster", "manager").forced(force))
 }

@@ -1,11 +1,13 @@
-// Package client asks a dnet daemon over its HTTP interface, by a Unix socket or by TCP.
+// Package client is the Go client for the REST API of a dnet daemon, over a Unix socket or TCP.
 //
 //	c, err := client.New("")
 //	networks, err := c.Networks(ctx, client.NetworkFilter{})
 //
-// Every method takes a context, and nothing else limits the time it takes. Errors that
-// the daemon reports, and those of not reaching it, are found by errors.As with
-// *api.Error, and by errors.Is with the kinds of package cnm. What is a network, an
-// endpoint, a service or a sandbox to a method may be given by id, by the unique
-// beginning of an id, or by name; a sandbox also by the id of its container.
+// The request and response types are in package [httpapi].
+//
+// Every request takes a context, which is its only timeout. Errors reported by the daemon, and failures to reach it,
+// match *[httpapi.Error] with errors.As, and an error kind such as engine.NotFound with errors.Is.
+//
+// A network, endpoint, service or sandbox can be identified by its ID, a unique ID prefix or its name, and a sandbox
+// also by its container's ID.
 package client

@@ -6,15 +6,14 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// EndpointFilter says which endpoints to list; fields that are empty are not looked at.
+// EndpointFilter selects the endpoints to list. Empty fields are ignored.
 type EndpointFilter struct {
-	// Network is the id, its beginning, or the name of a network. Only Endpoints and
-	// Services look at it.
+	// Network is a network's ID, ID prefix or name. Only Endpoints and Services use it.
 	Network string
-	// Name is the whole name, PartialID the beginning of the id.
+	// Name must match exactly; PartialID is an ID prefix.
 	Name, PartialID string
-	// Container and Labels are looked at by Endpoints only. Labels have the form key or
-	// key=value; an endpoint must have all of them.
+	// Container and Labels are used only by Endpoints. Each label is "key" or "key=value", and an endpoint must have
+	// all of them.
 	Container string
 	Labels    []string
 }
@@ -30,8 +29,8 @@ func (c *Client) Endpoint(ctx context.Context, endpoint string) (httpapi.Endpoin
 	return ask[httpapi.Endpoint](ctx, c, get("endpoints", endpoint))
 }
 
-// DeleteEndpoint deletes an endpoint of any network. With force it leaves its sandbox
-// first; without, one that is in a sandbox is an error.
+// DeleteEndpoint deletes an endpoint of any network. It fails if the endpoint is in a sandbox, unless force is true,
+// which detaches it first.
 func (c *Client) DeleteEndpoint(ctx context.Context, endpoint string, force bool) error {
 	return c.execute(ctx, remove("endpoints", endpoint).forced(force))
 }
@@ -47,7 +46,7 @@ func (c *Client) NetworkEndpoint(ctx context.Context, network, endpoint string) 
 	return ask[httpapi.Endpoint](ctx, c, get("networks", network, "endpoints", endpoint))
 }
 
-// CreateEndpoint makes an endpoint in a network and returns its id.
+// CreateEndpoint creates an endpoint in a network and returns its ID.
 func (c *Client) CreateEndpoint(ctx context.Context, network string, endpoint httpapi.EndpointCreate) (id string, err error) {
 	return ask[string](ctx, c, post(endpoint, "networks", network, "endpoints"))
 }
@@ -57,7 +56,7 @@ func (c *Client) DeleteNetworkEndpoint(ctx context.Context, network, endpoint st
 	return c.execute(ctx, remove("networks", network, "endpoints", endpoint))
 }
 
-// Join puts an endpoint into a sandbox and returns the sandbox's key.
+// Join attaches an endpoint to a sandbox and returns the sandbox's key, the path of its network namespace.
 func (c *Client) Join(ctx context.Context, network, endpoint string, join httpapi.EndpointJoin) (key string, err error) {
 	return ask[string](ctx, c, post(join, "networks", network, "endpoints", endpoint, "sandboxes"))
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/apiconn"
 )
 
-// reported reads an error that the daemon answers.
+// reported converts an error response from the daemon into an error.
 func reported(answer *http.Response) error {
 	text, err := io.ReadAll(io.LimitReader(answer.Body, errorLimit))
 	return apiconn.Answer{

@@ -17,36 +17,33 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// FromNow as EventOptions.After begins with the next event that happens.
+// FromNow is the value of EventOptions.After that skips past events and starts with the next new one.
 const FromNow uint64 = math.MaxUint64
 
-// How long to wait before the daemon is asked again after it was lost, at first and at
-// most.
+// Initial and maximum delay before reconnecting to the daemon's event stream.
 const (
 	firstWait = 100 * time.Millisecond
 	longWait  = 3 * time.Second
 )
 
-// longestEvent is far above what an event takes, in bytes.
+// longestEvent is the maximum size of an event in bytes, far above any real event.
 const longestEvent = 1 << 20
 
-// EventOptions say which events to read.
+// EventOptions selects the events to stream.
 type EventOptions struct {
-	// After is the sequence of the event behind which to begin. Zero begins with the
-	// oldest that the daemon remembers.
+	// After starts the stream after the event with this sequence number. Zero starts with the oldest event that the
+	// daemon has buffered.
 	After uint64
-	// Type and Action, if not empty, are those of the events wanted.
+	// Type and Action, if not empty, restrict the stream to matching events.
 	Type, Action string
-	// Lost, if it is not nil, is called when the connection is lost and will be made
-	// again, with the reason.
+	// Lost, if not nil, is called with the reason each time the connection is lost, before reconnecting.
 	Lost func(error)
 }
 
-// Events returns events, until ctx is done, which ends it without an error. If the
-// daemon is lost on the way, it is asked again behind the last event seen, however long
-// that takes; a daemon that was started anew is asked for all its events, also if none
-// was seen before. The first request is not repeated: its error is the only one, and
-// ends it. So does an error that says that asking again is of no use.
+// Events streams events until ctx is done, which ends the stream without an error. If the connection is lost, it
+// reconnects for as long as it takes and resumes after the last event seen. After a daemon restart it reads all of the
+// new daemon's events, even if it had seen none before. It yields an error and stops only if the first request fails,
+// or if a later one fails in a way that retrying cannot fix.
 func (c *Client) Events(ctx context.Context, options EventOptions) iter.Seq2[httpapi.Event, error] {
 	return func(yield func(httpapi.Event, error) bool) {
 		started, err := c.started(ctx)
@@ -84,8 +81,7 @@ func (c *Client) Events(ctx context.Context, options EventOptions) iter.Seq2[htt
 	}
 }
 
-// errEnough ends a stream whose reader has stopped; errBroken is for a stream that had
-// begun.
+// errEnough means that the caller stopped reading events. errBroken means that an established stream ended.
 var (
 	errEnough = errors.New("no more events are wanted")
 	errBroken = errors.New("the event stream ended")
@@ -100,8 +96,8 @@ func isFinal(err error) bool {
 	return false
 }
 
-// started returns when the daemon was started, which distinguishes one run of it from
-// the next. Servers that do not say it count as never restarted.
+// started returns the daemon's start time, which is used to detect restarts. A server that does not report it counts as
+// never restarted.
 func (c *Client) started(ctx context.Context) (time.Time, error) {
 	info, err := c.Info(ctx)
 	if errors.Is(err, cnm.NotFound) || errors.Is(err, cnm.Unsupported) {
@@ -139,8 +135,7 @@ func (c *Client) stream(ctx context.Context, after *uint64, options EventOptions
 	return seen, errBroken
 }
 
-// messages returns the data of each server-sent event. Comments, and fields other than
-// data, are left out: what they say is in the data too.
+// messages yields the data of each server-sent event. It skips comments and other fields, which only repeat the data.
 func messages(from io.Reader) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		lines := bufio.NewScanner(from)

@@ -14,7 +14,7 @@ import (
 
 // FlowFilter selects flows. Zero fields select all.
 type FlowFilter struct {
-	// Container is the name or ID of either end, For has its labels, and Network is its network's name.
+	// Container, For and Network match either end of a flow: by container name or ID, by labels, and by network name.
 	Container string
 	For       map[string]string
 	Network   string
@@ -25,9 +25,9 @@ type FlowFilter struct {
 	Port   uint16
 	// Since leaves out flows whose last connection is older.
 	Since time.Duration
-	// After is the Cursor of an earlier report.
+	// After is the Cursor of an earlier report. Only flows that changed since then are returned.
 	After string
-	// Local asks no other host.
+	// Local limits the query to the daemon's own host.
 	Local bool
 }
 
@@ -38,10 +38,10 @@ func (r request) local(local bool) request {
 	return r.where("local", "true")
 }
 
-// Flows returns what the hosts have seen: the verdicts of policies, and the connections of recordings. More is set only if new flows
-// come faster than they can be read.
+// Flows returns the flows that the hosts have observed: policy verdicts, and connections captured by recordings. It
+// fetches all pages; More is set only if new flows arrive faster than they can be read.
 func (c *Client) Flows(ctx context.Context, f FlowFilter) (httpapi.FlowReport, error) {
-	const mostPages = 100 // more than a host's full table takes
+	const mostPages = 100 // more pages than a host's full flow table needs
 	all := []httpapi.Flow{}
 	for page := 1; ; page++ {
 		report, err := c.flowPage(ctx, f)
@@ -69,23 +69,25 @@ func (c *Client) RecordFlows(ctx context.Context, recording httpapi.FlowRecordin
 	return ask[[]httpapi.FlowHost](ctx, c, post(recording, "flows", "recordings").local(local))
 }
 
-// StopRecordingFlows ends the recording of a name. What it has seen stays.
+// StopRecordingFlows stops the named recording. The flows it has captured are kept.
 func (c *Client) StopRecordingFlows(ctx context.Context, name string, local bool) ([]httpapi.FlowHost, error) {
 	return ask[[]httpapi.FlowHost](ctx, c, remove("flows", "recordings", name).local(local))
 }
 
 const (
-	// followLease is how long the hosts go on recording for a follower that was killed, in seconds.
+	// followLease is how long, in seconds, the hosts keep recording after a follower is killed.
 	followLease = 20
-	// followPause is the time between two reports of one host; those of a cluster pass through its store, and take four times that.
+	// followPause is the polling interval on a single host. In a cluster it is four times as long, because reports pass
+	// through the store.
 	followPause = 250 * time.Millisecond
 	// stopTime bounds the request that ends a follower's recording.
 	stopTime = 5 * time.Second
 )
 
-// FollowFlows returns a report of what has been seen, and then reports of what has changed, until ctx is done. Meanwhile the connections
-// of the containers that the filter selects are recorded, unless it wants only drops or audits. An error of the first request ends it. Later
-// ones do not, unless the caller stops: a daemon that restarts is asked again.
+// FollowFlows yields a report of the flows observed so far, and then reports of changes until ctx is done. Meanwhile it
+// records the connections of the containers that the filter selects, unless the filter asks only for drops or audits.
+// An error in the first request ends the stream. Later errors are yielded and polling continues, so it survives a
+// daemon restart.
 func (c *Client) FollowFlows(ctx context.Context, f FlowFilter) iter.Seq2[httpapi.FlowReport, error] {
 	return func(yield func(httpapi.FlowReport, error) bool) {
 		follower := &follower{client: c, filter: f, recording: httpapi.FlowRecording{
@@ -120,7 +122,7 @@ type follower struct {
 	// asked is when the recording was last requested, and refusals are the hosts' errors then, by their IDs.
 	asked    time.Time
 	refusals map[string]string
-	// lapsed says that a host lacks the recording, as after a restart.
+	// lapsed is true if a host has lost the recording, as after a restart.
 	lapsed bool
 }
 
@@ -158,5 +160,5 @@ func (f *follower) stop(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTime)
 	defer cancel()
-	_, _ = f.client.StopRecordingFlows(ctx, f.recording.Name, f.filter.Local) // otherwise its lease ends it
+	_, _ = f.client.StopRecordingFlows(ctx, f.recording.Name, f.filter.Local) // on failure, the recording expires by itself
 }

@@ -26,7 +26,7 @@ func splitService(text string) (service, network string) {
 	return text, ""
 }
 
-// findService looks in the default network if text names none.
+// findService looks up SERVICE[.NETWORK], in the default network if none is given.
 func (c *NetworkCli) findService(text string) (cliObject, error) {
 	name, network := splitService(text)
 	if network == "" {

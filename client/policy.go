@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Policies lists the ingress policies of a network or, if that is empty, of all.
+// Policies lists the ingress policies of a network, or of all networks if network is empty.
 func (c *Client) Policies(ctx context.Context, network string) ([]httpapi.Policy, error) {
 	return ask[[]httpapi.Policy](ctx, c, get("policies").where("network", network))
 }
@@ -16,7 +16,7 @@ func (c *Client) Policies(ctx context.Context, network string) ([]httpapi.Policy
 // EgressPolicies is Policies for egress policies. A daemon of an earlier release has none.
 func (c *Client) EgressPolicies(ctx context.Context, network string) ([]httpapi.Policy, error) {
 	found, err := ask[[]httpapi.Policy](ctx, c, get("egress-policies").where("network", network))
-	if errors.Is(err, cnm.NotFound) { // the route: an unknown network has an empty list
+	if errors.Is(err, cnm.NotFound) { // the route is missing; an unknown network would return an empty list
 		return []httpapi.Policy{}, nil
 	}
 	return found, err
@@ -27,7 +27,7 @@ func (c *Client) Policy(ctx context.Context, policy string) (httpapi.Policy, err
 	return ask[httpapi.Policy](ctx, c, get("policies", policy))
 }
 
-// CreatePolicy makes a policy, which is in force when it returns, and returns NAME.NETWORK.
+// CreatePolicy creates a policy and returns its name as NAME.NETWORK. The policy is enforced by the time it returns.
 func (c *Client) CreatePolicy(ctx context.Context, policy httpapi.PolicyCreate) (name string, err error) {
 	if policy.Egress == nil {
 		return ask[string](ctx, c, post(policy, "policies"))

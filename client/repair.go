@@ -10,23 +10,22 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// RepairOptions say how to repair.
+// RepairOptions configures Client.Repair.
 type RepairOptions struct {
-	// DryRun changes nothing.
+	// DryRun reports the differences without changing anything.
 	DryRun bool
-	// Sandbox, if it is not empty, is the one sandbox to repair, with its networks: its id,
-	// the beginning of it, or its container's.
+	// Sandbox, if set, limits the repair to one sandbox and its networks. It is a sandbox ID, an ID prefix, or a
+	// container ID.
 	Sandbox string
-	// Controller, if it is not empty, is another controller, whose records are lost: what it has left
-	// on the daemon's host is deleted, and containers of it lose their networks.
+	// Controller, if set, is the ID of another controller whose records are lost. Everything it left on the daemon's
+	// host is deleted, which disconnects its containers.
 	Controller string
-	// Progress, if it is not nil, is called while the repair goes on, from the goroutine
-	// that called Repair.
+	// Progress, if not nil, is called during the repair, on the goroutine that called Repair.
 	Progress func(httpapi.RepairProgress)
 }
 
-// Repair makes the kernel hold what the records say, and reports what differed. The
-// report also has what could not be repaired.
+// Repair reconciles the kernel state with the daemon's records. The report lists the differences, and anything that
+// could not be repaired.
 func (c *Client) Repair(ctx context.Context, options RepairOptions) (httpapi.RepairReport, error) {
 	r := post(nil, "repair")
 	if options.DryRun {

@@ -15,13 +15,13 @@ import (
 	"github.com/docker/libnetwork/internal/util/apiconn"
 )
 
-// What is read of an error, and of an answer that is thrown away.
+// errorLimit bounds how many bytes of an error or discarded response are read. jsonType is the API's media type.
 const (
 	errorLimit = 64 << 10
 	jsonType   = "application/json"
 )
 
-// request is what is asked of the daemon.
+// request describes one HTTP request to the daemon.
 type request struct {
 	method string
 	// path has elements that are escaped one by one.
@@ -34,8 +34,8 @@ type request struct {
 	header map[string]string
 }
 
-// send sends a request. An answer of status 400 and above is an error, except for the
-// status also. The caller closes the body.
+// send sends a request. A status of 400 or above is returned as an error, unless it is listed in also. The caller
+// closes the response body.
 func (c *Client) send(ctx context.Context, r request, also ...int) (*http.Response, error) {
 	address := c.base
 	escaped := make([]string, len(r.path))
@@ -65,7 +65,7 @@ func (c *Client) send(ctx context.Context, r request, also ...int) (*http.Respon
 	}
 	asked.Header.Set("Accept", jsonType)
 	if r.accept != "" {
-		// Errors are wanted as JSON whatever the answer is.
+		// Errors should be JSON, whatever the type of a successful response.
 		asked.Header.Set("Accept", r.accept+", "+jsonType)
 	}
 	if r.body != nil {
@@ -110,7 +110,7 @@ func (c *Client) execute(ctx context.Context, r request) error {
 		return err
 	}
 	defer answer.Body.Close() //nolint:errcheck // read only
-	// A connection is used again only if its last answer was read.
+	// Drain the body so that the connection can be reused.
 	_, _ = io.Copy(io.Discard, io.LimitReader(answer.Body, errorLimit))
 	return nil
 }
@@ -131,7 +131,7 @@ func (r request) forced(force bool) request {
 	return r.where("force", "true")
 }
 
-// where adds parameters; empty ones are left out.
+// where adds query parameters from key-value pairs, skipping empty values.
 func (r request) where(pairs ...string) request {
 	if r.query == nil {
 		r.query = url.Values{}

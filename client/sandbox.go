@@ -6,9 +6,9 @@ import (
 	"github.com/docker/libnetwork/httpapi"
 )
 
-// SandboxFilter says which sandboxes to list; fields that are empty are not looked at.
+// SandboxFilter selects the sandboxes to list. Empty fields are ignored.
 type SandboxFilter struct {
-	// ContainerID is whole, PartialContainerID and PartialID are beginnings of ids.
+	// ContainerID must match exactly; PartialContainerID and PartialID are ID prefixes.
 	ContainerID, PartialContainerID, PartialID string
 	// Labels have the form key or key=value; a sandbox must have all of them.
 	Labels []string
@@ -25,20 +25,20 @@ func (c *Client) Sandbox(ctx context.Context, sandbox string) (httpapi.Sandbox, 
 	return ask[httpapi.Sandbox](ctx, c, get("sandboxes", sandbox))
 }
 
-// CreateSandbox makes a sandbox for a container and returns its id. With the lifetime
-// httpapi.LifetimeProcess it lasts as long as this process, or the one with number OwnerPID.
+// CreateSandbox creates a sandbox for a container and returns its ID. With httpapi.LifetimeProcess, the sandbox is
+// deleted when this process exits, or the process OwnerPID if that is set.
 func (c *Client) CreateSandbox(ctx context.Context, sandbox httpapi.SandboxCreate) (id string, err error) {
 	return ask[string](ctx, c, post(sandbox, "sandboxes"))
 }
 
-// DeleteSandbox deletes a sandbox and the endpoints in it. Without force, one that a process
-// uses is an error, unless the sandbox depends on the process that asks.
+// DeleteSandbox deletes a sandbox and its endpoints. Without force it fails while a process uses the sandbox, unless
+// the sandbox's lifetime is tied to the calling process.
 func (c *Client) DeleteSandbox(ctx context.Context, sandbox string, force bool) error {
 	return c.execute(ctx, remove("sandboxes", sandbox).forced(force))
 }
 
-// SetSandboxKey gives an external sandbox its namespace, by a path as in
-// /proc/PID/ns/net, and returns the sandbox's own key.
+// SetSandboxKey binds an external sandbox to the network namespace at key, such as /proc/PID/ns/net, and returns the
+// sandbox's own namespace path.
 func (c *Client) SetSandboxKey(ctx context.Context, sandbox, key string) (own string, err error) {
 	return ask[string](ctx, c, post(httpapi.SandboxKey{Key: key}, "sandboxes", sandbox, "key"))
 }
@@ -53,8 +53,7 @@ func (c *Client) Statistics(ctx context.Context) ([]httpapi.SandboxStatistics, e
 	return ask[[]httpapi.SandboxStatistics](ctx, c, get("statistics"))
 }
 
-// Resolve returns what a process in the sandbox gets when it asks for a name, and which
-// server or network answers.
+// Resolve reports how a DNS name resolves in the sandbox, and which network or upstream server answers.
 func (c *Client) Resolve(ctx context.Context, sandbox, name string) (httpapi.Resolution, error) {
 	return ask[httpapi.Resolution](ctx, c, get("sandboxes", sandbox, "resolve").where("name", name))
 }

@@ -24,7 +24,7 @@ func (c *Client) Version(ctx context.Context) (string, error) {
 	return out.Version, err
 }
 
-// Health reports whether the daemon works. A daemon that does not is no error.
+// Health returns the daemon's health status. An unhealthy daemon is reported in the result, not as an error.
 func (c *Client) Health(ctx context.Context) (httpapi.Health, error) {
 	answer, err := c.send(ctx, get("health"), http.StatusServiceUnavailable)
 	if err != nil {
@@ -38,30 +38,31 @@ func (c *Client) Health(ctx context.Context) (httpapi.Health, error) {
 	return out, nil
 }
 
-// Hosts lists the hosts that share the store of the daemon's.
+// Hosts lists the hosts in the daemon's cluster.
 func (c *Client) Hosts(ctx context.Context) ([]httpapi.Host, error) {
 	return ask[[]httpapi.Host](ctx, c, get("hosts"))
 }
 
-// RemoveHost shuts a host out, and frees its names and addresses. One whose daemon was there a moment ago
-// is an error without force.
+// RemoveHost removes a host from the cluster and frees its names and addresses. Without force, it fails if the host's
+// daemon was seen recently.
 func (c *Client) RemoveHost(ctx context.Context, host string, force bool) error {
 	return c.execute(ctx, remove("hosts", host).forced(force))
 }
 
-// Metrics writes the daemon's metrics, in the text form of Prometheus.
+// Metrics writes the daemon's metrics in the Prometheus text format.
 func (c *Client) Metrics(ctx context.Context, to io.Writer) error {
 	r := get("metrics")
 	r.accept = "text/plain"
 	return c.copy(ctx, r, to)
 }
 
-// OpenAPI returns the description of the HTTP interface.
+// OpenAPI returns the OpenAPI description of the REST API.
 func (c *Client) OpenAPI(ctx context.Context) (json.RawMessage, error) {
 	return ask[json.RawMessage](ctx, c, get("openapi.json"))
 }
 
-// Doctor returns what the daemon finds wrong, and right, with the machine and itself.
+// Doctor runs the daemon's diagnostic checks of the host and of itself, and returns the findings, including passed
+// checks.
 func (c *Client) Doctor(ctx context.Context) ([]httpapi.Finding, error) {
 	return ask[[]httpapi.Finding](ctx, c, get("doctor"))
 }
@@ -71,14 +72,15 @@ func (c *Client) CheckFirewall(ctx context.Context) ([]httpapi.Finding, error) {
 	return ask[[]httpapi.Finding](ctx, c, get("doctor").where("only", "firewall"))
 }
 
-// Explain returns the way of a packet to a port, and the rules that decide. Protocol
-// empty is "tcp".
+// Explain traces the path of a packet from one source to a destination port, and returns the rules that decide its
+// fate. An empty protocol means "tcp".
 func (c *Client) Explain(ctx context.Context, from, to string, port uint16, protocol string) (httpapi.Explanation, error) {
 	return c.ExplainOn(ctx, "", from, to, port, protocol)
 }
 
-// ExplainOn is Explain for a sender on a host of the cluster, given by name or ID; empty is the daemon's own. Another host answers
-// for its containers on cluster networks, "host" and "outside", and needs the cluster store to be asked.
+// ExplainOn is like Explain, but for a sender on the cluster host with the given name or ID; empty means the daemon's
+// own. Another host can answer for its containers on cluster networks, "host" and "outside". The request reaches it
+// through the cluster store.
 func (c *Client) ExplainOn(ctx context.Context, host, from, to string, port uint16, protocol string) (httpapi.Explanation, error) {
 	return ask[httpapi.Explanation](ctx, c, get("why").where(
 		"host", host, "from", from, "to", to, "port", strconv.Itoa(int(port)), "protocol", protocol))
@@ -90,7 +92,7 @@ func (c *Client) State(ctx context.Context) (json.RawMessage, error) {
 	return ask[json.RawMessage](ctx, c, get("debug", "state"))
 }
 
-// Goroutines writes what the daemon's goroutines are doing.
+// Goroutines writes the stack traces of the daemon's goroutines.
 func (c *Client) Goroutines(ctx context.Context, to io.Writer) error {
 	r := get("debug", "goroutines")
 	r.accept = "text/plain"
@@ -104,7 +106,7 @@ func (c *Client) Bundle(ctx context.Context, to io.Writer) error {
 	return c.copy(ctx, r, to)
 }
 
-// copy writes an answer as it comes.
+// copy sends a request and streams the response body to to.
 func (c *Client) copy(ctx context.Context, r request, to io.Writer) error {
 	answer, err := c.send(ctx, r)
 	if err != nil {
@@ -121,13 +123,13 @@ func (c *Client) copy(ctx context.Context, r request, to io.Writer) error {
 	return nil
 }
 
-// reader remembers its error, to distinguish it from an error of writing.
+// reader records read errors, so that they can be told apart from write errors after io.Copy.
 type reader struct {
 	from io.Reader
 	err  error
 }
 
-// Read reads.
+// Read implements io.Reader.
 func (r *reader) Read(buffer []byte) (int, error) {
 	n, err := r.from.Read(buffer)
 	if err != nil && err != io.EOF { //nolint:errorlint // readers return io.EOF itself
