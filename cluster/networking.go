@@ -2,22 +2,23 @@
 
 package cluster
 
-// NetworkingConfig says how a container is in its networks. With the build tag dockerengine it is Docker's own type.
+// NetworkingConfig describes a container's network attachments. With the build tag dockerengine, it is an alias of
+// Docker's type.
 type NetworkingConfig struct {
-	// EndpointsConfig is by network name.
+	// EndpointsConfig holds the attachments by network name.
 	EndpointsConfig map[string]*EndpointSettings
 }
 
-// EndpointSettings says how a container is in one network. Empty fields are not
-// known, or left to the library.
+// EndpointSettings describes a container's attachment to one network. Empty fields are unknown, or left for the library
+// to choose.
 type EndpointSettings struct {
-	// IPAMConfig is what was asked for; nil asks for nothing in particular.
+	// IPAMConfig holds the requested addresses; nil requests none in particular.
 	IPAMConfig *EndpointIPAMConfig
 	// Aliases are further names of the container in the network.
 	Aliases    []string
 	NetworkID  string
 	EndpointID string
-	// The fields below were allocated. IPPrefixLen and GlobalIPv6PrefixLen are in bits.
+	// Gateway and the following fields are the allocated values. IPPrefixLen and GlobalIPv6PrefixLen are in bits.
 	Gateway             string
 	IPAddress           string
 	IPPrefixLen         int
@@ -27,7 +28,7 @@ type EndpointSettings struct {
 	MacAddress          string
 }
 
-// EndpointIPAMConfig asks for addresses; empty fields leave the choice open.
+// EndpointIPAMConfig requests static addresses. Empty fields are allocated automatically.
 type EndpointIPAMConfig struct {
 	IPv4Address  string
 	IPv6Address  string

@@ -4,7 +4,7 @@ package cluster
 
 import "dockertypes"
 
-// How a container is in its networks: these are Docker's types.
+// Aliases of Docker's types for a container's network attachments.
 type (
 	NetworkingConfig   = dockertypes.NetworkingConfig
 	EndpointSettings   = dockertypes.EndpointSettings

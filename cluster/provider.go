@@ -1,20 +1,20 @@
-// Package cluster connects the library with the manager of a cluster of nodes.
+// Package cluster defines the interface between the library and an external cluster manager, such as Docker Swarm.
 package cluster
 
 import "context"
 
-// ConfigEventType says what has changed at a node.
+// ConfigEventType identifies a change in a node's cluster state.
 type ConfigEventType uint8
 
-// What has changed at a node.
+// Cluster state changes reported by Provider.ListenClusterEvents.
 const (
-	// EventSocketChange means the addresses of the cluster manager.
+	// EventSocketChange means that the cluster manager's addresses have changed.
 	EventSocketChange ConfigEventType = iota
 	// EventNodeReady means that the node takes part in the cluster.
 	EventNodeReady
 	// EventNodeLeave means that the node leaves the cluster.
 	EventNodeLeave
-	// EventNetworkKeysAvailable means that the keys of the cluster have come, by NetworkController.SetKeys.
+	// EventNetworkKeysAvailable means that the cluster's keys have been passed to NetworkController.SetKeys.
 	EventNetworkKeysAvailable
 )
 
@@ -31,20 +31,20 @@ type Provider interface {
 	GetListenAddress() string
 	// GetAdvertiseAddress returns the address at which other nodes reach this one.
 	GetAdvertiseAddress() string
-	// GetDataPathAddress returns the address of this node that other nodes send traffic of containers to; empty means
-	// the one of GetAdvertiseAddress.
+	// GetDataPathAddress returns the address at which this node receives container traffic from other nodes. Empty
+	// means the advertise address.
 	GetDataPathAddress() string
 	// GetRemoteAddressList returns the addresses of other nodes to join through.
 	GetRemoteAddressList() []string
-	// ListenClusterEvents returns a channel that says when any of the above may have changed.
+	// ListenClusterEvents returns a channel that receives an event whenever the result of another Provider method may
+	// have changed.
 	ListenClusterEvents() <-chan ConfigEventType
 	// AttachNetwork makes a cluster network available on this node for a container
 	// that wants the given addresses. Arguments: network, container, addresses.
 	AttachNetwork(string, string, []string) (*NetworkingConfig, error)
-	// DetachNetwork takes that back. Arguments: network, container.
+	// DetachNetwork undoes AttachNetwork. Arguments: network, container.
 	DetachNetwork(string, string) error
-	// UpdateAttachment reports to the cluster what the container got. Arguments:
-	// network, container.
+	// UpdateAttachment reports a container's allocated settings to the cluster. Arguments: network, container.
 	UpdateAttachment(string, string, *NetworkingConfig) error
 	// WaitForDetachment returns when the attachment is gone. Arguments: network id,
 	// network name, task id, container id.
