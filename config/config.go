@@ -24,17 +24,18 @@ const (
 	DefaultAnnounceInterval = time.Second
 )
 
-// Values of DaemonCfg.FirewallBackend: what filters and translates packets.
+// Values of DaemonCfg.FirewallBackend.
 const (
-	// FirewallNFTables talks to the kernel itself.
+	// FirewallNFTables programs nftables directly over netlink.
 	FirewallNFTables = "nftables"
 	// FirewallIPTables runs the programs iptables-restore and ip6tables-restore.
 	FirewallIPTables = "iptables"
-	// FirewallIPTablesNFT and FirewallIPTablesLegacy are the two kinds of them, over
-	// nf_tables and over x_tables, where a host has both.
+	// FirewallIPTablesNFT and FirewallIPTablesLegacy select the nf_tables or x_tables variant of iptables, on a host
+	// that has both.
 	FirewallIPTablesNFT    = "iptables-nft"
 	FirewallIPTablesLegacy = "iptables-legacy"
-	// FirewallNone leaves it to the operator: no port can be published, except by proxy.
+	// FirewallNone installs no rules and leaves the firewall to the operator. Ports can then be published only through
+	// the userland proxy.
 	FirewallNone = "none"
 )
 
@@ -45,19 +46,19 @@ type Config struct {
 	// Scopes holds the store of each scope, by datastore.LocalScope or
 	// datastore.GlobalScope. See LoadDefaultScopes for the defaults.
 	Scopes map[string]*datastore.ScopeCfg
-	// ActiveSandboxes holds the sandboxes to keep at a restart, by id, with their
-	// options; nil means that the records decide.
+	// ActiveSandboxes holds the sandboxes to keep after a restart, by ID, with their options. Nil keeps all recorded
+	// sandboxes.
 	ActiveSandboxes map[string]interface{}
 	// PluginGetter finds plugins; nil means that the library looks for them itself.
 	PluginGetter PluginGetter
-	// DNSSockets keeps the sockets of containers' DNS servers while no controller runs; nil does not.
+	// DNSSockets, if not nil, keeps the sockets of containers' DNS servers open while no controller runs.
 	DNSSockets SocketStore
-	// Orchestration is what dnet does in a cluster; the library ignores it.
+	// Orchestration holds dnet's cluster settings. The library ignores it.
 	Orchestration OrchestrationCfg
-	// Dnet is what the daemon dnet does around the controller; the library ignores it.
+	// Dnet holds the settings of the dnet daemon itself. The library ignores it.
 	Dnet DnetCfg
 
-	// problems are errors of options, for Validate.
+	// problems collects the errors of options, which Validate returns.
 	problems []error
 }
 
@@ -76,31 +77,28 @@ type DaemonCfg struct {
 	// ExecRoot is where run-time files are kept: namespaces and sockets; an absolute
 	// path. Empty means DefaultExecRoot.
 	ExecRoot string
-	// HostNamespace is the path of the network namespace that plays the host. Empty
-	// means the namespace that the process started in.
+	// HostNamespace is the path of the network namespace to treat as the host. Empty means the namespace that the
+	// process started in.
 	HostNamespace string
-	// DefaultNetwork is the network meant by an empty name. Empty means that there is
-	// none; nothing is filled in.
+	// DefaultNetwork is the network to use when a request names none. Empty means no default.
 	DefaultNetwork string
-	// DefaultDriver is the network type meant by an empty one. Empty means that there
-	// is none; nothing is filled in.
+	// DefaultDriver is the driver to use when a network names none. Empty means no default.
 	DefaultDriver string
 	// Labels have the form key=value and start with netlabel.Prefix.
 	Labels []string
 	// DriverCfg holds the options of drivers, by network type; each is a
 	// map[string]interface{} by label.
 	DriverCfg map[string]interface{}
-	// DefaultAddressPools replaces the pools that subnets are cut from. Empty means
-	// the built-in ones.
+	// DefaultAddressPools are the address ranges from which subnets are allocated automatically. Empty means the
+	// built-in ranges.
 	DefaultAddressPools []AddressPool
 	// NeverUse lists prefixes, in CIDR form, that no automatic subnet may overlap.
 	NeverUse []string
-	// FirewallBackend is FirewallNFTables, FirewallIPTables, one of the kinds of the
-	// latter, or FirewallNone. Empty means nftables if the kernel has it, and iptables
-	// otherwise.
+	// FirewallBackend is one of the Firewall constants, such as FirewallNFTables. Empty means nftables if the kernel
+	// supports it, and iptables otherwise.
 	FirewallBackend string
-	// AcceptMark lets packets into all networks that bear this mark, written as mark or
-	// mark/mask in any base, such as "0x1/0xff". Empty means none.
+	// AcceptMark admits packets with this firewall mark into all networks. It is written as mark or mark/mask in any
+	// base, such as "0x1/0xff". Empty disables it.
 	AcceptMark string
 	// DisableFastPath sends every packet between containers through the bridge and the
 	// firewall, not only the start of each connection.
@@ -108,27 +106,26 @@ type DaemonCfg struct {
 	// ConntrackLimit is how many connections one container can have open in the host's conntrack
 	// table: a number from 100 on, or "off" or "0" for no limit. Empty means half of the table.
 	ConntrackLimit string
-	// Transient says that the process ends with one operation. New then only loads the
-	// records: it repairs and watches nothing, and neither names nor ports are served by
-	// the process. Repair can be called.
+	// Transient is for processes that exit after a single operation. New then only loads the records: it repairs and
+	// watches nothing, and the process serves neither DNS nor ports. Repair can still be called.
 	Transient bool
-	// Plugins says where plugins are, and how long to wait for them.
+	// Plugins configures plugin discovery and timeouts.
 	Plugins PluginsCfg
-	// Announce says how new addresses are made known on the link.
+	// Announce configures the gratuitous ARPs and neighbour advertisements for new addresses.
 	Announce AnnounceCfg
-	// RotateKeys is how old this host's key for encrypted overlay networks gets until a new one takes its place: a minute
-	// or more, or 0 for ever.
+	// RotateKeys is the age at which this host replaces its key for encrypted overlay networks: at least one minute, or
+	// 0 for never.
 	RotateKeys time.Duration
-	// NetworkControlPlaneMTU is how large packets of gossip between the nodes of a cluster may be, in bytes with their
-	// headers; zero means what a path of 1500 takes.
+	// NetworkControlPlaneMTU is the maximum size of gossip packets in bytes, including headers. Zero assumes a path MTU
+	// of 1500.
 	NetworkControlPlaneMTU int
 	// ClusterProvider is the cluster manager; nil means none.
 	ClusterProvider cluster.Provider
-	// DisableProvider ends the use of ClusterProvider; the controller makes it.
+	// DisableProvider exists for source compatibility. The controller neither sets nor reads it.
 	DisableProvider chan struct{}
 }
 
-// PluginsCfg configures the use of plugins. The zero value is what Docker does.
+// PluginsCfg configures plugin discovery and timeouts. The zero value matches Docker's behaviour.
 type PluginsCfg struct {
 	// SocketFolders are searched for NAME.sock and NAME/NAME.sock. Empty means
 	// /run/docker/plugins on Linux.
@@ -138,17 +135,17 @@ type PluginsCfg struct {
 	SpecFolders []string
 	// CallTimeout bounds the wait for an answer; zero means 30 s.
 	CallTimeout time.Duration
-	// RetryFor bounds how long a plugin that does not listen is tried again; zero means
-	// 30 s, and less than zero that it is not tried again.
+	// RetryFor is how long to retry a plugin that is not listening. Zero means 30 s, and a negative value disables
+	// retries.
 	RetryFor time.Duration
 }
 
 // AnnounceCfg configures unsolicited ARP and neighbour advertisements. In the zero
 // value nothing is announced.
 type AnnounceCfg struct {
-	// Count is how many are sent: 0 to 3.
+	// Count is the number of announcements per address, from 0 to 3.
 	Count int
-	// Interval is the time between them: 100 ms to 2 s, if Count is not 0.
+	// Interval is the time between announcements, from 100 ms to 2 s. It is ignored if Count is 0.
 	Interval time.Duration
 }
 
@@ -156,13 +153,12 @@ type AnnounceCfg struct {
 type ClusterCfg struct {
 	// Watcher reports the nodes of the cluster; nil means none.
 	Watcher Watcher
-	// Address is what other nodes reach this one at, host:port.
+	// Address is the host:port at which other nodes reach this one.
 	Address string
 	// Discovery is the URL of the service that knows the nodes, such as
 	// consul://192.0.2.1:8500/nodes.
 	Discovery string
-	// Heartbeat is the time in seconds between signs of life; 0 means the service's
-	// default.
+	// Heartbeat is the interval between heartbeats in seconds; 0 means the discovery service's default.
 	Heartbeat uint64
 }
 
@@ -179,8 +175,7 @@ func newConfig() *Config {
 	}
 }
 
-// ParseConfigOptions returns the defaults changed by the options. Call Validate on
-// the result.
+// ParseConfigOptions returns the default configuration with the options applied. Call Validate on the result.
 func ParseConfigOptions(cfgOptions ...Option) *Config {
 	cfg := newConfig()
 	cfg.ProcessOptions(cfgOptions...)
@@ -188,8 +183,8 @@ func ParseConfigOptions(cfgOptions ...Option) *Config {
 	return cfg
 }
 
-// LoadDefaultScopes adds the scopes of datastore.DefaultScopes that are missing, and
-// what is missing in a scope that names the default's provider or none.
+// LoadDefaultScopes adds any missing scopes from datastore.DefaultScopes. In a scope that has the default provider or
+// none, it also fills in missing settings.
 func (c *Config) LoadDefaultScopes(dataDir string) {
 	for name, standard := range datastore.DefaultScopes(dataDir) {
 		client := &c.scope(name).Client
@@ -208,7 +203,7 @@ func (c *Config) LoadDefaultScopes(dataDir string) {
 	}
 }
 
-// scope returns the scope's configuration to change, made if need be.
+// scope returns the mutable configuration of the named scope, creating it if necessary.
 func (c *Config) scope(name string) *datastore.ScopeCfg {
 	if c.Scopes == nil {
 		c.Scopes = make(map[string]*datastore.ScopeCfg)
@@ -219,8 +214,7 @@ func (c *Config) scope(name string) *datastore.ScopeCfg {
 	return c.Scopes[name]
 }
 
-// Clone returns a copy that can be changed without changing c; that of nil is nil.
-// Only the values in DriverCfg and ActiveSandboxes are shared.
+// Clone returns a deep copy of c, or nil if c is nil. Only the values in DriverCfg and ActiveSandboxes are shared.
 func (c *Config) Clone() *Config {
 	if c == nil {
 		return nil
@@ -243,7 +237,6 @@ func (c *Config) Clone() *Config {
 	return &out
 }
 
-// IsValidName reports whether name can name a network, endpoint or driver: it holds
-// something besides space, and no control characters, which would break the lines
-// of the files that names are written to.
+// IsValidName reports whether name is valid for a network, endpoint or driver. It must not be blank or contain control
+// characters, which would break the files that names are written to.
 func IsValidName(name string) bool { return configfile.ValidName(name) }

@@ -12,13 +12,12 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// ParseConfig reads a TOML file and returns the defaults changed by it. Keys are in
-// any case; see the package's example for them.
+// ParseConfig reads a TOML file and returns its settings applied over the defaults. Keys are case-insensitive; the
+// package's example lists them.
 //
-// A file that does not exist is a types.NotFoundError, one that cannot be read a
-// types.InternalError. Bad syntax, an unknown key or a bad value is a
-// types.BadRequestError that names the key, the line where it can, and for an
-// unknown key the nearest known one.
+// A file that does not exist is a types.NotFoundError, one that cannot be read a types.InternalError. Bad syntax, an
+// unknown key or a bad value is a types.BadRequestError that names the key, the line where it can, and for an unknown
+// key the nearest known one.
 func ParseConfig(tomlCfgFile string) (*Config, error) {
 	f, err := configfile.Read(tomlCfgFile)
 	switch {
@@ -57,8 +56,8 @@ func ParseConfig(tomlCfgFile string) (*Config, error) {
 	return c, nil
 }
 
-// Validate returns all that is wrong with the configuration, as one
-// types.BadRequestError, or nil. It changes nothing, and looks at no file.
+// Validate returns all problems in the configuration as one types.BadRequestError, or nil. It changes nothing and reads
+// no files.
 func (c *Config) Validate() error {
 	d := &c.Daemon
 	daemon := configfile.Daemon{
@@ -85,23 +84,20 @@ func badRequest(err error) error {
 	return types.BadRequestErrorf("%w", err)
 }
 
-// ParseMark reads the text of DaemonCfg.AcceptMark: a packet's mark counts if it is the
-// mark in the bits of the mask. Without a mask all bits count; of an empty text none do,
-// and the mask is 0. Another text is a types.BadRequestError.
+// ParseMark parses DaemonCfg.AcceptMark. A packet matches if its firewall mark ANDed with mask equals mark. An omitted
+// mask means all bits, and an empty text yields a zero mask. Invalid text returns a types.BadRequestError.
 func ParseMark(text string) (mark, mask uint32, err error) {
 	mark, mask, err = configfile.ParseMark(text)
 	return mark, mask, badRequest(err)
 }
 
-// AddressPool is a supply of subnets of one size: Size is the length in bits of those that are cut from
-// Base, a prefix in CIDR form.
+// AddressPool is an address range, Base in CIDR form, that is divided into subnets of prefix length Size.
 type AddressPool = configfile.AddressPool
 
-// PoolPrefix is an AddressPool whose base has been read.
+// PoolPrefix is an AddressPool whose base has been parsed.
 type PoolPrefix = configfile.PoolPrefix
 
-// Pools returns DefaultAddressPools and NeverUse as prefixes. What Validate refuses is a
-// types.BadRequestError.
+// Pools parses DefaultAddressPools and NeverUse. Invalid values return a types.BadRequestError, as from Validate.
 func (d *DaemonCfg) Pools() (pools []PoolPrefix, never []netip.Prefix, err error) {
 	pools, never, err = configfile.ParsePools(d.DefaultAddressPools, d.NeverUse)
 	return pools, never, badRequest(err)
@@ -111,7 +107,7 @@ func (d *DaemonCfg) Pools() (pools []PoolPrefix, never []netip.Prefix, err error
 // default.
 type DnetCfg = configfile.Dnet
 
-// OrchestrationCfg configures dnet as a node of a cluster of its own.
+// OrchestrationCfg configures dnet as a node of its own cluster.
 type OrchestrationCfg = configfile.Orchestration
 
 // Values of DnetCfg.LogFormat.

@@ -15,8 +15,7 @@ import (
 // Option changes a configuration.
 type Option func(c *Config)
 
-// ProcessOptions applies the options in order; nil ones are passed over. Call
-// Validate afterwards to know of bad input.
+// ProcessOptions applies the options in order, skipping nil ones. Call Validate afterwards to detect invalid input.
 func (c *Config) ProcessOptions(options ...Option) {
 	for _, option := range options {
 		if option != nil {
@@ -25,19 +24,17 @@ func (c *Config) ProcessOptions(options ...Option) {
 	}
 }
 
-// record keeps a problem for Validate.
+// record saves an option's error for Validate to return.
 func (c *Config) record(format string, params ...any) {
 	c.problems = append(c.problems, types.BadRequestErrorf(format, params...))
 }
 
-// OptionDefaultNetwork sets the network that an empty name means. Space around it
-// is dropped.
+// OptionDefaultNetwork sets the network to use when a request names none. Surrounding spaces are trimmed.
 func OptionDefaultNetwork(dn string) Option {
 	return func(c *Config) { c.Daemon.DefaultNetwork = strings.TrimSpace(dn) }
 }
 
-// OptionDefaultDriver sets the network type that an empty one means. Space around
-// it is dropped.
+// OptionDefaultDriver sets the driver to use when a network names none. Surrounding spaces are trimmed.
 func OptionDefaultDriver(dd string) Option {
 	return func(c *Config) { c.Daemon.DefaultDriver = strings.TrimSpace(dd) }
 }
@@ -67,8 +64,7 @@ func OptionLabels(labels []string) Option {
 	return func(c *Config) { c.Daemon.Labels = append(c.Daemon.Labels, labels...) }
 }
 
-// OptionDataDir sets the directory for what survives a reboot; empty means
-// DefaultDataDir.
+// OptionDataDir sets the directory for persistent state; empty means DefaultDataDir.
 func OptionDataDir(dataDir string) Option {
 	if dataDir == "" {
 		dataDir = DefaultDataDir
@@ -84,26 +80,27 @@ func OptionExecRoot(execRoot string) Option {
 	return func(c *Config) { c.Daemon.ExecRoot = execRoot }
 }
 
-// OptionHostNamespace sets the path of the network namespace that plays the host;
-// empty means the namespace that the process started in.
+// OptionHostNamespace sets the path of the network namespace to treat as the host; empty means the namespace that the
+// process started in.
 func OptionHostNamespace(path string) Option {
 	return func(c *Config) { c.Daemon.HostNamespace = path }
 }
 
-// OptionTransient says that the process ends with one operation, such as a program that a
-// runtime calls for each container: see DaemonCfg.Transient.
+// OptionTransient is for processes that exit after a single operation, such as a plugin that a runtime runs for each
+// container. See DaemonCfg.Transient.
 func OptionTransient() Option {
 	return func(c *Config) { c.Daemon.Transient = true }
 }
 
-// OptionDefaultAddressPools sets what subnets are cut from; none means the built-in
-// pools.
+// OptionDefaultAddressPools sets the address ranges from which subnets are allocated; an empty list means the built-in
+// ranges.
 func OptionDefaultAddressPools(pools []AddressPool) Option {
 	pools = slices.Clone(pools)
 	return func(c *Config) { c.Daemon.DefaultAddressPools = pools }
 }
 
-// OptionDefaultAddressPoolConfig is OptionDefaultAddressPools in the form of 2021; nil entries are passed over.
+// OptionDefaultAddressPoolConfig is like OptionDefaultAddressPools, with the legacy argument type. Nil entries are
+// skipped.
 func OptionDefaultAddressPoolConfig(addressPool []*ipamutils.NetworkToSplit) Option {
 	var pools []AddressPool
 	for _, pool := range addressPool {
@@ -114,8 +111,8 @@ func OptionDefaultAddressPoolConfig(addressPool []*ipamutils.NetworkToSplit) Opt
 	return OptionDefaultAddressPools(pools)
 }
 
-// OptionNetworkControlPlaneMTU sets how large packets of gossip between the nodes of a cluster may be, in bytes with their
-// headers. A value below 576, which every host accepts, counts as 576. Zero means what a path of 1500 takes.
+// OptionNetworkControlPlaneMTU sets the maximum size of gossip packets in bytes, including headers. A value below 576,
+// which every host accepts, is raised to 576. Zero assumes a path MTU of 1500.
 func OptionNetworkControlPlaneMTU(mtu int) Option {
 	return func(c *Config) {
 		if mtu < 0 || mtu > 65000 {
@@ -132,15 +129,14 @@ func OptionNeverUse(prefixes ...string) Option {
 	return func(c *Config) { c.Daemon.NeverUse = append(c.Daemon.NeverUse, prefixes...) }
 }
 
-// OptionFirewallBackend sets what filters packets: FirewallNFTables, FirewallIPTables, one
-// of the kinds of the latter, or FirewallNone; empty means the first that works of the
-// former two.
+// OptionFirewallBackend selects the firewall backend by one of the Firewall constants. Empty means nftables if it
+// works, and iptables otherwise.
 func OptionFirewallBackend(name string) Option {
 	return func(c *Config) { c.Daemon.FirewallBackend = name }
 }
 
-// OptionAcceptMark lets packets into all networks that bear a mark, such as "0x1/0xff";
-// empty means none.
+// OptionAcceptMark admits packets with the given firewall mark, such as "0x1/0xff", into all networks. Empty disables
+// it.
 func OptionAcceptMark(mark string) Option {
 	return func(c *Config) { c.Daemon.AcceptMark = mark }
 }
@@ -155,8 +151,8 @@ func OptionDisableFastPath(disable bool) Option {
 	return func(c *Config) { c.Daemon.DisableFastPath = disable }
 }
 
-// OptionAnnounce sets how often (0 to 3 times) and at what interval (100 ms to 2 s)
-// new addresses are made known on the link. With 0 times the interval is ignored.
+// OptionAnnounce sets how many gratuitous ARPs or neighbour advertisements announce a new address (0 to 3), and their
+// interval (100 ms to 2 s). The interval is ignored if count is 0.
 func OptionAnnounce(count int, interval time.Duration) Option {
 	return func(c *Config) { c.Daemon.Announce = AnnounceCfg{Count: count, Interval: interval} }
 }
@@ -177,13 +173,12 @@ func OptionDiscoveryAddress(address string) Option {
 	return func(c *Config) { c.Cluster.Address = strings.TrimSpace(address) }
 }
 
-// OptionPluginGetter sets what finds plugins; nil means that the library looks for them
-// itself.
+// OptionPluginGetter sets the PluginGetter; nil means that the library discovers plugins itself.
 func OptionPluginGetter(pg PluginGetter) Option {
 	return func(c *Config) { c.PluginGetter = pg }
 }
 
-// OptionPlugins says where plugins are, and how long to wait for them.
+// OptionPlugins configures plugin discovery and timeouts.
 func OptionPlugins(plugins PluginsCfg) Option {
 	plugins.SocketFolders, plugins.SpecFolders = slices.Clone(plugins.SocketFolders), slices.Clone(plugins.SpecFolders)
 	return func(c *Config) { c.Daemon.Plugins = plugins }
@@ -222,8 +217,7 @@ func OptionLocalKVProviderConfig(config *datastore.StoreConfig) Option {
 	return func(c *Config) { c.scope(datastore.LocalScope).Client.Config = config.Clone() }
 }
 
-// OptionInMemoryStore keeps the local scope's records in memory, to end with the
-// process.
+// OptionInMemoryStore keeps the local records in memory, so they are lost when the process exits.
 func OptionInMemoryStore() Option {
 	return func(c *Config) {
 		*c.scope(datastore.LocalScope) = datastore.ScopeCfg{

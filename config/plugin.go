@@ -4,7 +4,8 @@ package config
 
 import "net"
 
-// Watcher reports the nodes of a cluster. With the build tag dockerengine it, and the types below, are Docker's own.
+// Watcher reports the nodes of a cluster. With the build tag dockerengine, this and the plugin types are aliases of
+// Docker's.
 type Watcher interface {
 	// Watch delivers the complete list of nodes at each change, until stopCh is
 	// closed, and errors on the second channel.
@@ -14,7 +15,7 @@ type Watcher interface {
 // Entries is a list of nodes.
 type Entries []*Entry
 
-// Entry is where a node can be reached.
+// Entry is the address of a cluster node.
 type Entry struct {
 	Host string
 	Port string
@@ -25,22 +26,22 @@ func (e *Entry) String() string { return net.JoinHostPort(e.Host, e.Port) }
 
 // PluginGetter finds plugins.
 type PluginGetter interface {
-	// Get returns the plugin of that name with the capability, for instance
-	// "NetworkDriver". mode says how its use is counted: 1 more, -1 less, 0 as it is.
+	// Get returns the named plugin with the given capability, such as "NetworkDriver". mode adjusts its reference
+	// count: 1 increments it, -1 decrements it, and 0 leaves it unchanged.
 	Get(name, capability string, mode int) (Plugin, error)
 	// GetAllByCap returns all plugins with the capability.
 	GetAllByCap(capability string) ([]Plugin, error)
-	// Handle has callback called for each plugin with the capability, now and later.
+	// Handle registers callback to be called for each current and future plugin with the capability.
 	Handle(capability string, callback func(name string, client PluginClient))
 }
 
 // Plugin is a plugin that was found.
 type Plugin interface {
 	Name() string
-	// BasePath is put before paths that the plugin names; empty for plugins that see
-	// the host's files.
+	// BasePath returns the prefix for paths that the plugin reports; empty for plugins that share the host's file
+	// system.
 	BasePath() string
-	// IsV1 reports whether the plugin is found by its socket, not installed.
+	// IsV1 reports whether this is a legacy plugin, discovered by its socket instead of installed.
 	IsV1() bool
 	Client() PluginClient
 }

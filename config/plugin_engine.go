@@ -4,7 +4,7 @@ package config
 
 import "dockertypes"
 
-// How nodes and plugins are found: these are Docker's types.
+// Aliases of Docker's types for node and plugin discovery.
 type (
 	Watcher      = dockertypes.Watcher
 	Entries      = dockertypes.Entries
