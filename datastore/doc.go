@@ -1,3 +1,3 @@
-// Package datastore names the scopes and stores of the public API, and says how a store is
-// configured. With NewDataStore a program of 2017 keeps objects of its own.
+// Package datastore defines the store scopes, providers and configuration of the legacy API. Legacy programs can also
+// store their own objects with NewDataStore.
 package datastore

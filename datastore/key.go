@@ -14,10 +14,10 @@ const (
 	EndpointKeyPrefix = "endpoint"
 )
 
-// root starts every key, as in the stores of 2017.
+// root is the prefix of every key, as in the legacy library's stores.
 const root = "docker/network/v1.0/"
 
-// Errors of stores. They are not to be changed.
+// Errors returned by stores. Do not reassign them.
 var (
 	// ErrKeyModified says that another program changed the value meanwhile. It is a
 	// types.RetryError and cnm.Conflict.
@@ -25,8 +25,8 @@ var (
 	// ErrKeyNotFound says that there is no such key. It is a types.NotFoundError and
 	// cnm.NotFound.
 	ErrKeyNotFound = types.NotFoundErrorf("store: no such key")
-	// ErrNotImplmented says that the store lacks the ability. It is a
-	// types.NotImplementedError and cnm.Unsupported. The spelling is that of 2017.
+	// ErrNotImplmented means that the store does not support the operation. It is a types.NotImplementedError and
+	// cnm.Unsupported. The misspelling is kept for compatibility.
 	ErrNotImplmented = types.NotImplementedErrorf("store: this kind of store cannot do that")
 )
 
@@ -36,8 +36,8 @@ func Key(key ...string) string {
 	return root + strings.Join(key, "/") + "/"
 }
 
-// ParseKey returns the elements of a key that Key made; slashes at either end may
-// be missing. Anything else is a types.BadRequestError.
+// ParseKey splits a key built by Key into its elements; leading and trailing slashes are optional. Any other key
+// returns a types.BadRequestError.
 func ParseKey(key string) ([]string, error) {
 	rest, ok := strings.CutPrefix(strings.Trim(key, "/"), root)
 	if !ok || rest == "" {

@@ -1,32 +1,32 @@
 package datastore
 
-// SwarmScope is data of a swarm, which its managers hand to the hosts.
+// SwarmScope is the scope of data that swarm managers distribute to the hosts.
 const SwarmScope = "swarm"
 
-// ErrNotImplemented is ErrNotImplmented, spelt as it is since 2018.
+// ErrNotImplemented is the correctly spelled name of ErrNotImplmented.
 var ErrNotImplemented = ErrNotImplmented
 
-// KVObject is what a DataStore keeps.
+// KVObject is an object that a DataStore can store.
 type KVObject interface {
-	// Key is where the object is kept, in elements without slashes.
+	// Key returns the elements of the object's key. They must not contain slashes.
 	Key() []string
-	// KeyPrefix is the part of the key that all objects of this kind have in common.
+	// KeyPrefix returns the key elements shared by all objects of this type.
 	KeyPrefix() []string
-	// Value returns the object as it is to be kept, and SetValue reads it from that.
+	// Value serializes the object, and SetValue deserializes it.
 	Value() []byte
 	SetValue([]byte) error
 	// Index is the revision of the object that was read or written last, 0 for a new one. The store sets it.
 	Index() uint64
 	SetIndex(uint64)
-	// Exists reports whether the object has been in the store, which SetIndex says.
+	// Exists reports whether the object was read from or written to the store, that is, whether SetIndex was called.
 	Exists() bool
 	// DataScope is the scope of the store that is to keep the object.
 	DataScope() string
-	// Skip reports whether the object is not to be kept at all.
+	// Skip reports whether the object should not be stored.
 	Skip() bool
 }
 
-// KVConstructor makes objects that a list is read into.
+// KVConstructor creates the objects that DataStore.List and Map decode into.
 type KVConstructor interface {
 	// New returns an empty object.
 	New() KVObject
@@ -34,31 +34,32 @@ type KVConstructor interface {
 	CopyTo(KVObject) error
 }
 
-// DataStore keeps objects. It is safe for concurrent use. NewDataStore opens one.
+// DataStore stores KVObjects. It is safe for concurrent use. Open one with NewDataStore.
 type DataStore interface {
 	// GetObject reads the object at a key that Key has made. If there is none, the error is ErrKeyNotFound.
 	GetObject(key string, o KVObject) error
-	// PutObject writes an object, whatever was there.
+	// PutObject writes an object unconditionally.
 	PutObject(kvObject KVObject) error
-	// PutObjectAtomic writes an object unless another one was written since it was read: the error is ErrKeyModified
-	// then.
+	// PutObjectAtomic writes an object only if the stored one is unchanged since it was read. Otherwise it returns
+	// ErrKeyModified.
 	PutObjectAtomic(kvObject KVObject) error
-	// DeleteObject deletes an object, whatever was there; it is no error if there is none.
+	// DeleteObject deletes an object unconditionally. A missing object is not an error.
 	DeleteObject(kvObject KVObject) error
-	// DeleteObjectAtomic is to DeleteObject as PutObjectAtomic is to PutObject.
+	// DeleteObjectAtomic deletes an object only if the stored one is unchanged since it was read. Otherwise it returns
+	// ErrKeyModified.
 	DeleteObjectAtomic(kvObject KVObject) error
-	// DeleteTree deletes all objects below the KeyPrefix of one.
+	// DeleteTree deletes all objects under kvObject's KeyPrefix.
 	DeleteTree(kvObject KVObject) error
-	// List returns the objects below a key that Key has made; kvObject, a KVConstructor, makes them. If there are
-	// none, the error is ErrKeyNotFound.
+	// List returns the objects under a key built by Key. kvObject must implement KVConstructor. It returns
+	// ErrKeyNotFound if there are none.
 	List(key string, kvObject KVObject) ([]KVObject, error)
-	// Map is List by the objects' keys.
+	// Map is like List, but returns the objects by key.
 	Map(key string, kvObject KVObject) (map[string]KVObject, error)
-	// Scope is the one that the store was opened for.
+	// Scope returns the scope that the store was opened for.
 	Scope() string
-	// Watchable reports whether Watch works. It does for no store here.
+	// Watchable reports whether Watch is supported. It is false for all stores of this package.
 	Watchable() bool
-	// Watch reports changes of an object; the error is ErrNotImplemented.
+	// Watch is not supported, and returns ErrNotImplemented.
 	Watch(kvObject KVObject, stopCh <-chan struct{}) (<-chan KVObject, error)
 	// RestartWatch does nothing, as there are no watches.
 	RestartWatch()

@@ -11,9 +11,9 @@ import (
 
 // Scopes of data.
 const (
-	// LocalScope is data of one host.
+	// LocalScope is the scope of data that belongs to one host.
 	LocalScope = "local"
-	// GlobalScope is data that all hosts of a cluster have in common.
+	// GlobalScope is the scope of data shared by all hosts of a cluster.
 	GlobalScope = "global"
 )
 
@@ -21,12 +21,12 @@ const (
 const (
 	// ProviderBolt is a file of package go.etcd.io/bbolt; its address is the path.
 	ProviderBolt = "boltdb"
-	// ProviderEtcd, ProviderConsul and ProviderZooKeeper are stores on servers, for many
-	// hosts; their address is host:port/prefix, or several servers with commas between.
+	// ProviderEtcd, ProviderConsul and ProviderZooKeeper are remote stores shared by many hosts. Their address is
+	// host:port/prefix; separate several servers with commas.
 	ProviderEtcd      = "etcd"
 	ProviderConsul    = "consul"
 	ProviderZooKeeper = "zk"
-	// ProviderMemory is a store that ends with the process; it has no address.
+	// ProviderMemory is an in-memory store that is lost when the process exits. It has no address.
 	ProviderMemory = "memory"
 )
 
@@ -38,7 +38,7 @@ const (
 	// DefaultConnectionTimeout bounds the wait for a local store that another
 	// process has open.
 	DefaultConnectionTimeout = time.Second
-	// localFile is the store's place below the data dir, as callers of 2017 know it.
+	// localFile is the path of the local store relative to the data directory. Legacy callers rely on it.
 	localFile = "network/files/local-kv.db"
 )
 
@@ -60,7 +60,7 @@ type ScopeClientCfg struct {
 // StoreConfig holds the settings that stores have in common. A store ignores what
 // it has no use for.
 type StoreConfig struct {
-	// TLS nil means a connection without TLS.
+	// TLS configures TLS for the connection. Nil disables TLS.
 	TLS *tls.Config
 	// ConnectionTimeout bounds the opening of the store; 0 means the store's default.
 	ConnectionTimeout time.Duration
@@ -73,7 +73,7 @@ type StoreConfig struct {
 	Password string
 }
 
-// Clone returns a copy; that of nil is nil. TLS is cloned too.
+// Clone returns a copy of c, including its TLS configuration, or nil if c is nil.
 func (c *StoreConfig) Clone() *StoreConfig {
 	if c == nil {
 		return nil
@@ -83,7 +83,7 @@ func (c *StoreConfig) Clone() *StoreConfig {
 	return &out
 }
 
-// Clone returns a copy that shares nothing; that of nil is nil.
+// Clone returns a deep copy of cfg, or nil if cfg is nil.
 func (cfg *ScopeCfg) Clone() *ScopeCfg {
 	if cfg == nil {
 		return nil

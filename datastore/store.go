@@ -17,9 +17,9 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// NewDataStore opens a store for objects of the program's own. A controller's records are in a store that it opens
-// itself, by the same configuration; a file can be open once only. cfg may be nil, or name no provider: the default
-// of the scope is meant then. Stores on servers must be linked by importing their package below stores.
+// NewDataStore opens a store for the caller's own objects. A controller opens its store separately from the same
+// configuration, and a store file can be open only once. If cfg is nil or names no provider, the scope's default is
+// used. For a remote store, the program must import the matching package under stores.
 func NewDataStore(scope string, cfg *ScopeCfg) (DataStore, error) {
 	if cfg == nil || cfg.Client.Provider == "" {
 		if cfg = DefaultScopes("")[scope]; cfg == nil {
@@ -33,7 +33,8 @@ func NewDataStore(scope string, cfg *ScopeCfg) (DataStore, error) {
 	return &store{scope: scope, kv: kv}, nil
 }
 
-// NewDataStoreFromConfig is NewDataStore for the settings that drivers get. Their field Config must be a *StoreConfig or nil.
+// NewDataStoreFromConfig is like NewDataStore, but takes the store settings that drivers receive. dsc.Config must be a
+// *StoreConfig or nil.
 func NewDataStoreFromConfig(dsc discoverapi.DatastoreConfigData) (DataStore, error) {
 	config, ok := dsc.Config.(*StoreConfig)
 	if !ok && dsc.Config != nil {
@@ -61,7 +62,7 @@ func open(client ScopeClientCfg) (cnm.Store, error) {
 	return open(client.Address, remotestore.Options{TLS: config.TLS, Username: config.Username, Password: config.Password, Timeout: config.ConnectionTimeout})
 }
 
-// store is a DataStore. A value begins with its revision, in 8 bytes.
+// store implements DataStore. Each stored value starts with its 8-byte revision.
 type store struct {
 	scope string
 	kv    cnm.Store
@@ -69,7 +70,7 @@ type store struct {
 
 const revisionSize = 8
 
-// entry is what is at a key; the zero entry is for none.
+// entry is the revision and value stored at a key. The zero entry means that the key does not exist.
 type entry struct {
 	revision uint64
 	value    []byte
@@ -93,8 +94,8 @@ func get(tx cnm.Tx, key string) (entry, error) {
 	return decode(key, content)
 }
 
-// put writes an object if that is allowed by what is there. The revision is of the time, so that an object which is
-// made anew does not get one that the old object had.
+// put writes an object if allowed accepts the current entry. Revisions are based on the clock, so that a re-created
+// object never reuses a revision of the old one.
 func (s *store) put(o KVObject, allowed func(entry) error) error {
 	if o == nil {
 		return types.BadRequestErrorf("write to store: there is no object")
@@ -127,7 +128,7 @@ func (s *store) put(o KVObject, allowed func(entry) error) error {
 
 func always(entry) error { return nil }
 
-// unchanged allows what replaces the revision that the object was read with.
+// unchanged returns a check that the stored revision is still the one that o was read with.
 func unchanged(o KVObject) func(entry) error {
 	expected := uint64(0)
 	if o != nil && o.Exists() {
@@ -282,5 +283,5 @@ func (s *store) Active() bool {
 	return s.kv.View(context.Background(), func(cnm.Tx) error { return nil }) == nil
 }
 
-// Close implements DataStore. The interface has no place for an error; what was written stays.
+// Close implements DataStore. It ignores errors, which the interface cannot return; committed writes are not affected.
 func (s *store) Close() { _ = s.kv.Close() }
