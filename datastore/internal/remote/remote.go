@@ -14,7 +14,7 @@ import (
 
 // Options are engine.StoreOptions in the form of the first release, which was comparable.
 type Options struct {
-	// TLS nil means no TLS.
+	// TLS configures TLS for the connection. Nil disables TLS.
 	TLS                *tls.Config
 	Username, Password string
 	// Timeout bounds how long an operation waits for the servers. Zero means 10 seconds.
@@ -37,7 +37,7 @@ func (o Options) Complete() (Options, error) {
 // CheckLogin refuses a password without a user name.
 func (o Options) CheckLogin() error { return o.convert().CheckLogin() }
 
-// Share is the part of Timeout that one request may take.
+// Share returns the part of Timeout that a single attempt may take.
 func (o Options) Share() time.Duration { return o.convert().AttemptTimeout() }
 
 // Ask retries request while it is Unavailable, until Timeout has passed.
@@ -58,7 +58,7 @@ func (o Options) Race(ctx context.Context, store string, attempt func(context.Co
 	return complete.Race(ctx, store, func(ctx context.Context) error {
 		err := attempt(ctx)
 		if errors.Is(err, cnm.Conflict) {
-			return remotestore.ErrLost // the only error that is retried, which callers cannot name
+			return remotestore.ErrLost // only this error is retried, and callers cannot import it
 		}
 		return err
 	})
