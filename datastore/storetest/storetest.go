@@ -11,7 +11,7 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/storetest"
 )
 
-// A Factory opens the stores under test. The other two wrap a store.
+// A Factory opens the stores under test. CountingStore and FailingStore wrap a store.
 //
 //nolint:revive // each type is documented where it is defined
 type (
@@ -20,7 +20,7 @@ type (
 	FailingStore  = storetest.FailingStore
 )
 
-// Run tests what every store must do.
+// Run tests the behaviour required of every store.
 func Run(t *testing.T, f Factory) { storetest.Run(t, f) }
 
 // RunShared tests a store that several clients use at once.
@@ -34,7 +34,7 @@ func Disturbed(t *testing.T, s cnm.Store, rounds int, disturb func(done <-chan s
 	storetest.Disturbed(t, s, rounds, disturb)
 }
 
-// Outage checks a store whose servers stop with gone and return with back.
+// Outage tests a store through a server outage. gone must stop the servers, and back restart them.
 func Outage(t *testing.T, s cnm.Store, timeout time.Duration, gone, back func()) {
 	storetest.Outage(t, s, timeout, gone, back)
 }
