@@ -1,9 +1,9 @@
-// Package dhcp lets a program have networks whose containers get their addresses from the DHCP server of a LAN. Importing it
-// is enough.
+// Package dhcp registers the IPAM driver "dhcp", which leases container addresses from a LAN's DHCP server. Import it
+// for its side effect:
 //
 //	import _ "github.com/docker/libnetwork/dhcp"
 //
-// The address manager is called "dhcp"; docs/guides/dhcp.md has its use.
+// See docs/guides/dhcp.md for its use.
 package dhcp
 
 import (
