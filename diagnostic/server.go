@@ -35,7 +35,7 @@ func (s *Server) Init() {
 	page := func(text func() string) HTTPHandlerFunc {
 		return func(_ any, w http.ResponseWriter, r *http.Request) {
 			_, format := ParseHTTPFormOptions(r)
-			_, _ = HTTPReply(w, CommandSucceed(&StringCmd{Info: text()}), format) // the client has gone
+			_, _ = HTTPReply(w, CommandSucceed(&StringCmd{Info: text()}), format) // fails only if the client has disconnected
 		}
 	}
 	s.RegisterHandler(s, map[string]HTTPHandlerFunc{
@@ -109,7 +109,7 @@ func (s *Server) EnableDiagnostic(ip string, port int) {
 		}
 	})
 	s.stop = func() {
-		_ = server.Close() // fails only for what is closed already
+		_ = server.Close() // fails only if already closed
 		serving.Wait()
 	}
 }
