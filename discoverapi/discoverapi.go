@@ -1,9 +1,8 @@
-// Package discoverapi has the messages to drivers about the other nodes of a cluster,
-// in the form of the 2017 API and the plugin protocol.
+// Package discoverapi defines the notifications that drivers receive about other cluster nodes, as used by the legacy
+// API and the plugin protocol.
 package discoverapi
 
-// DiscoveryType says what a piece of discovery data is. The numbers are part of
-// the plugin protocol.
+// DiscoveryType identifies the type of a discovery notification's data. The values are part of the plugin protocol.
 type DiscoveryType int
 
 // Types of discovery data.
@@ -18,7 +17,7 @@ const (
 	EncryptionKeysUpdate
 )
 
-// Discover gets news of the cluster.
+// Discover is implemented by drivers to receive cluster notifications.
 type Discover interface {
 	// DiscoverNew reports something new, such as a node that joined.
 	DiscoverNew(dType DiscoveryType, data interface{}) error
@@ -32,7 +31,7 @@ type NodeDiscoveryData struct {
 	Address string
 	// BindAddress is where the node listens; empty means Address.
 	BindAddress string
-	// Self says that it is the node itself.
+	// Self is true if the notification describes the local node.
 	Self bool
 }
 
@@ -45,23 +44,22 @@ type DatastoreConfigData struct {
 	Config interface{}
 }
 
-// DriverEncryptionConfig holds all keys for the traffic between nodes, the one to
-// encrypt with first.
+// DriverEncryptionConfig holds all keys for traffic between nodes. The first is the primary key, used to encrypt.
 type DriverEncryptionConfig struct {
 	Keys [][]byte
 	// Tags number the keys; Tags[i] belongs to Keys[i].
 	Tags []uint64
 }
 
-// DriverEncryptionUpdate changes the keys. An empty key means none of that sort.
+// DriverEncryptionUpdate describes a key rotation step. Empty keys are ignored.
 type DriverEncryptionUpdate struct {
-	// Key is to be added, under the number Tag.
+	// Key is a key to add, identified by Tag.
 	Key []byte
 	Tag uint64
-	// Primary is to encrypt with from now on.
+	// Primary is the key to encrypt with from now on.
 	Primary    []byte
 	PrimaryTag uint64
-	// Prune is to be forgotten.
+	// Prune is a key to remove.
 	Prune    []byte
 	PruneTag uint64
 }
