@@ -1,6 +1,6 @@
-// Package driverapi holds the names, data and errors of network drivers in the form
-// of the 2017 API and the plugin protocol.
+// Package driverapi defines the network driver interfaces, data types and errors of the legacy API and the plugin
+// protocol.
 //
-// The drivers of this library fulfil cnm.Driver instead; the interfaces here are
-// for code that was written against them.
+// This library's own drivers implement cnm.Driver instead; these interfaces exist for code that was written against
+// them.
 package driverapi

@@ -7,17 +7,15 @@ import (
 	"github.com/docker/libnetwork/discoverapi"
 )
 
-// NetworkPluginEndpointType is what a plugin that is a network driver says it
-// implements.
+// NetworkPluginEndpointType is the interface name that a network driver plugin announces.
 const NetworkPluginEndpointType = "NetworkDriver"
 
 // Capability says what a driver can do.
 type Capability struct {
-	// DataScope is datastore.LocalScope or datastore.GlobalScope: how far its
-	// networks reach.
+	// DataScope is the scope of the driver's networks: datastore.LocalScope or datastore.GlobalScope.
 	DataScope string
-	// ConnectivityScope is how far containers reach each other in one of its networks, by the same names. Empty means
-	// that it is not said.
+	// ConnectivityScope is the scope within which containers on one of the driver's networks can reach each other, with
+	// the same values as DataScope. Empty means unspecified.
 	ConnectivityScope string
 }
 
@@ -28,9 +26,9 @@ type EventType uint8
 const (
 	// Create means that the entry is new.
 	Create EventType = 1 + iota
-	// Update means that its value changed.
+	// Update means that the entry's value changed.
 	Update
-	// Delete means that it is gone.
+	// Delete means that the entry was deleted.
 	Delete
 )
 
@@ -52,19 +50,19 @@ func IsValidType(objType ObjectType) bool {
 	return objType >= EndpointObject && objType <= OpaqueObject
 }
 
-// Driver makes networks of one type. nid and eid are the ids of the network and the
-// endpoint; options are by label, as in package netlabel.
+// Driver implements one network type. nid and eid are network and endpoint IDs, and options are keyed by the labels of
+// package netlabel.
 type Driver interface {
 	discoverapi.Discover
 
 	// NetworkAllocate reserves what a network of global scope needs in the cluster,
 	// and returns the options to create it with on each node.
 	NetworkAllocate(nid string, options map[string]string, ipV4Data, ipV6Data []IPAMData) (map[string]string, error)
-	// NetworkFree releases that.
+	// NetworkFree releases what NetworkAllocate reserved.
 	NetworkFree(nid string) error
 	CreateNetwork(nid string, options map[string]interface{}, nInfo NetworkInfo, ipV4Data, ipV6Data []IPAMData) error
 	DeleteNetwork(nid string) error
-	// CreateEndpoint may set what ifInfo has empty, and nothing else of it.
+	// CreateEndpoint creates an endpoint. It may set only those addresses in ifInfo that are still empty.
 	CreateEndpoint(nid, eid string, ifInfo InterfaceInfo, options map[string]interface{}) error
 	DeleteEndpoint(nid, eid string) error
 	// EndpointOperInfo returns the driver's information on an endpoint, by label.
@@ -75,13 +73,12 @@ type Driver interface {
 	// ProgramExternalConnectivity publishes the ports of the endpoint that became
 	// the gateway of its sandbox.
 	ProgramExternalConnectivity(nid, eid string, options map[string]interface{}) error
-	// RevokeExternalConnectivity takes that back.
+	// RevokeExternalConnectivity undoes ProgramExternalConnectivity.
 	RevokeExternalConnectivity(nid, eid string) error
 	// EventNotify reports a change in a table that the driver asked for with
 	// NetworkInfo.TableEventRegister.
 	EventNotify(event EventType, nid string, tableName string, key string, value []byte)
-	// DecodeTableEntry returns, for people to read, the key of an entry and what it
-	// says.
+	// DecodeTableEntry returns a table entry's key and content in human-readable form.
 	DecodeTableEntry(tablename string, key string, value []byte) (string, map[string]string)
 	// Type returns the network type.
 	Type() string
@@ -89,7 +86,7 @@ type Driver interface {
 	IsBuiltIn() bool
 }
 
-// DriverCallback is where drivers make themselves known.
+// DriverCallback is the interface through which drivers register themselves.
 type DriverCallback interface {
 	// GetPluginGetter returns nil if there are no plugins.
 	GetPluginGetter() config.PluginGetter
@@ -97,17 +94,18 @@ type DriverCallback interface {
 	RegisterDriver(name string, driver Driver, capability Capability) error
 }
 
-// NetworkInfo is what a driver can do with a network it is creating.
+// NetworkInfo gives a driver access to the network that it is creating.
 type NetworkInfo interface {
-	// TableEventRegister asks for EventNotify about a table.
+	// TableEventRegister subscribes the driver's EventNotify to changes in a table.
 	TableEventRegister(tableName string, objType ObjectType) error
-	// UpdateIpamConfig replaces the subnets, by those that a driver found on its host. Drivers for Windows do that.
+	// UpdateIpamConfig replaces the network's subnets with those that the driver found on its host. Windows drivers use
+	// it.
 	UpdateIpamConfig(ipV4Data []IPAMData)
 }
 
 // InterfaceInfo holds the addresses of an endpoint; absent ones are nil.
 type InterfaceInfo interface {
-	// SetMacAddress is forbidden if there is one already.
+	// SetMacAddress sets the MAC address. It fails if one is already set.
 	SetMacAddress(mac net.HardwareAddr) error
 	// SetIPAddress sets the address of ip's family; it is forbidden if there is one
 	// already.
@@ -117,22 +115,20 @@ type InterfaceInfo interface {
 	AddressIPv6() *net.IPNet
 }
 
-// InterfaceNameInfo takes the name of an endpoint's interface.
+// InterfaceNameInfo lets a driver name an endpoint's interface.
 type InterfaceNameInfo interface {
-	// SetNames gives the interface's name before the join, and the start of the one
-	// it shall have in the sandbox.
+	// SetNames sets the interface's name on the host, and the prefix of its name in the sandbox.
 	SetNames(srcName, dstPrefix string) error
 }
 
-// JoinInfo takes what a driver says about a join.
+// JoinInfo lets a driver configure the sandbox during a join.
 type JoinInfo interface {
 	InterfaceName() InterfaceNameInfo
 	SetGateway(net.IP) error
 	SetGatewayIPv6(net.IP) error
 	// AddStaticRoute takes types.NEXTHOP or types.CONNECTED as routeType.
 	AddStaticRoute(destination *net.IPNet, routeType int, nextHop net.IP) error
-	// DisableGatewayService says that the sandbox needs no second interface for a
-	// way out.
+	// DisableGatewayService keeps the sandbox from getting a second interface on the default gateway network.
 	DisableGatewayService()
 	// AddTableEntry publishes an entry to the other nodes.
 	AddTableEntry(tableName string, key string, value []byte) error

@@ -21,8 +21,7 @@ func (enn ErrNoNetwork) NotFound() {}
 // Unwrap makes errors.Is(err, cnm.NotFound) true.
 func (enn ErrNoNetwork) Unwrap() error { return cnm.NotFound }
 
-// ErrEndpointExists is the error for a second endpoint of the same id, which is its
-// value.
+// ErrEndpointExists is returned when an endpoint ID is already in use. Its value is the ID.
 type ErrEndpointExists string
 
 // Error implements error.
@@ -51,8 +50,7 @@ func (ene ErrNoEndpoint) NotFound() {}
 // Unwrap makes errors.Is(err, cnm.NotFound) true.
 func (ene ErrNoEndpoint) Unwrap() error { return cnm.NotFound }
 
-// ErrActiveRegistration is the error for a second driver of the same network type,
-// which is its value.
+// ErrActiveRegistration is returned when a driver is already registered for a network type. Its value is the type.
 type ErrActiveRegistration string
 
 // Error implements error.
@@ -66,8 +64,7 @@ func (ar ErrActiveRegistration) Forbidden() {}
 // Unwrap makes errors.Is(err, cnm.Exists) and cnm.Forbidden true.
 func (ar ErrActiveRegistration) Unwrap() []error { return []error{cnm.Exists, cnm.Forbidden} }
 
-// ErrNotImplemented is the error for what a driver cannot do. It is used by
-// pointer.
+// ErrNotImplemented is returned, as a pointer, for an operation that a driver does not support.
 type ErrNotImplemented struct{}
 
 // Error implements error.

@@ -8,14 +8,14 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// IPAMData is a pool that a network got, with its gateway.
+// IPAMData describes an address pool allocated to a network, with its gateway.
 type IPAMData struct {
 	AddressSpace string
 	// Pool is the subnet.
 	Pool *net.IPNet
 	// Gateway is the gateway's address with the subnet's mask; nil if there is none.
 	Gateway *net.IPNet
-	// AuxAddresses are kept away from endpoints, by the name the user gave.
+	// AuxAddresses are reserved addresses that endpoints never get, by user-given name.
 	AuxAddresses map[string]*net.IPNet
 }
 
@@ -100,12 +100,12 @@ func (i *IPAMData) contains(address *net.IPNet) bool {
 	return types.IsIPNetValid(address) && i.Pool.Contains(address.IP)
 }
 
-// IsV6 reports whether the pool is of IPv6.
+// IsV6 reports whether the pool is an IPv6 subnet.
 func (i *IPAMData) IsV6() bool {
 	return i != nil && i.Pool != nil && i.Pool.IP.To4() == nil && i.Pool.IP.To16() != nil
 }
 
-// String returns all of it on one line; absent addresses are "<nil>".
+// String formats all fields on one line; absent addresses are "<nil>".
 func (i *IPAMData) String() string {
 	if i == nil {
 		return "<nil>"
