@@ -1,5 +1,5 @@
-// Package bridge has what programs of 2017 to 2021 know of the bridge driver. The driver itself is part of each
-// controller.
+// Package bridge holds the bridge driver's option names for compatibility with the legacy API. The driver itself is
+// built into every controller.
 package bridge
 
 import (
@@ -12,7 +12,7 @@ import (
 const (
 	// BridgeName holds the name of the bridge's interface; absent means "br-" and the start of the network's id.
 	BridgeName = netlabel.BridgeName
-	// EnableIPMasquerade says whether outgoing traffic gets the host's address; true if absent.
+	// EnableIPMasquerade enables source NAT to the host's address for outgoing traffic; true if absent.
 	EnableIPMasquerade = netlabel.BridgeEnableIPMasquerade
 	// EnableICC says whether containers of the network reach each other; true if absent.
 	EnableICC = netlabel.BridgeEnableICC
@@ -24,19 +24,19 @@ const (
 	DefaultBridge = netlabel.BridgeDefault
 )
 
-// DefaultBridgeName is the interface of a container engine's default network.
+// DefaultBridgeName is the name of the bridge of Docker's default network.
 const DefaultBridgeName = "docker0"
 
-// Names of auxiliary addresses that are the network's gateways in place of the bridge's own address.
+// Names of auxiliary addresses that replace the bridge's own address as the network's gateway.
 const (
-	// DefaultGatewayV4AuxKey is for IPv4.
+	// DefaultGatewayV4AuxKey names the auxiliary address that is the IPv4 gateway.
 	DefaultGatewayV4AuxKey = "DefaultGatewayIPv4"
-	// DefaultGatewayV6AuxKey is for IPv6.
+	// DefaultGatewayV6AuxKey names the auxiliary address that is the IPv6 gateway.
 	DefaultGatewayV6AuxKey = "DefaultGatewayIPv6"
 )
 
-// Init registered the driver with what made networks on the host. It is a types.NotImplementedError now: controllers
-// have the driver built in. For a cluster manager there is package brmanager.
+// Init always returns a types.NotImplementedError, because the driver is built into every controller and cannot be
+// registered separately. Cluster managers should use package brmanager.
 func Init(dc driverapi.DriverCallback, config map[string]interface{}) error {
 	return nodelocal.BuiltIn("bridge", "bridge/brmanager")
 }
