@@ -1,6 +1,5 @@
-// Package nodelocal is what a cluster manager knows of the types of network that each host makes for itself: there is
-// nothing to allocate for them in the cluster. The networks are made by controllers, which have their drivers built
-// in.
+// Package nodelocal provides placeholder drivers that tell a cluster manager about node-local network types, for which
+// nothing is allocated cluster-wide. Controllers create these networks with their built-in drivers.
 package nodelocal
 
 import (
@@ -10,18 +9,20 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// Register makes a type of network known. The connectivity is that of driverapi.Capability.
+// Register registers a placeholder driver for a network type. connectivity is its
+// driverapi.Capability.ConnectivityScope.
 func Register(dc driverapi.DriverCallback, networkType, connectivity string) error {
 	return dc.RegisterDriver(networkType, driver(networkType), driverapi.Capability{DataScope: datastore.LocalScope, ConnectivityScope: connectivity})
 }
 
-// BuiltIn returns the error of Init functions that registered what makes networks on the host.
+// BuiltIn returns the error for the legacy Init function of a driver that is now built in. instead names the package
+// that cluster managers should use.
 func BuiltIn(networkType, instead string) error {
 	return types.NotImplementedErrorf("register network driver %q: controllers have it built in, and no other program can use it; "+
 		"make networks with libnetwork.New, and register package drivers/%s for a cluster manager", networkType, instead)
 }
 
-// New returns a driver that refuses, as a types.NotImplementedError, what would be done on a host or for a cluster.
+// New returns a driver whose host and cluster operations all return a types.NotImplementedError.
 func New(networkType string) driverapi.Driver { return driver(networkType) }
 
 // driver implements driverapi.Driver; its value is the type of network.
@@ -69,7 +70,7 @@ func (d driver) ProgramExternalConnectivity(string, string, map[string]interface
 
 func (d driver) RevokeExternalConnectivity(string, string) error { return d.refuse("unpublish ports") }
 
-// EventNotify has nothing to tell, as the driver asks for no table.
+// EventNotify does nothing, because the driver subscribes to no table.
 func (driver) EventNotify(driverapi.EventType, string, string, string, []byte) {}
 
 // DecodeTableEntry has nothing to decode, as the driver has no table.
