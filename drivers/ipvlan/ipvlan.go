@@ -1,5 +1,4 @@
-// Package ipvlan has what programs of 2017 to 2021 know of the ipvlan driver. The driver itself is part of each
-// controller.
+// Package ipvlan exists for compatibility with the legacy API. The ipvlan driver itself is built into every controller.
 package ipvlan
 
 import (
@@ -7,8 +6,8 @@ import (
 	"github.com/docker/libnetwork/drivers/internal/nodelocal"
 )
 
-// Init registered the driver with what made networks on the host. It is a types.NotImplementedError now: controllers
-// have the driver built in. For a cluster manager there is package ivmanager.
+// Init always returns a types.NotImplementedError, because the driver is built into every controller and cannot be
+// registered separately. Cluster managers should use package ivmanager.
 func Init(dc driverapi.DriverCallback, config map[string]interface{}) error {
 	return nodelocal.BuiltIn("ipvlan", "ipvlan/ivmanager")
 }
