@@ -1,5 +1,5 @@
-// Package mvmanager tells a cluster manager about macvlan networks. It is for programs that were written for the
-// library of 2018 to 2021.
+// Package mvmanager registers the macvlan network type with a cluster manager. It exists for compatibility with the
+// legacy libnetwork API.
 package mvmanager
 
 import (
@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/drivers/internal/nodelocal"
 )
 
-// Init registers the driver "macvlan". Its networks are made by each host for itself, so there is nothing that a
-// cluster manager could allocate: all methods that would are a types.NotImplementedError. The config is not used.
+// Init registers the driver "macvlan". Each host creates such networks itself, so a cluster manager has nothing to
+// allocate, and the allocation methods return a types.NotImplementedError. config is ignored.
 func Init(dc driverapi.DriverCallback, config map[string]interface{}) error {
 	return nodelocal.Register(dc, "macvlan", datastore.GlobalScope)
 }
