@@ -1,5 +1,5 @@
-// Package null tells a cluster manager about the network that has only a loopback. It is for programs that were
-// written for the library of 2018 to 2021.
+// Package null registers the loopback-only network type with a cluster manager. It exists for compatibility with the
+// legacy libnetwork API.
 package null
 
 import (
@@ -8,8 +8,8 @@ import (
 	"github.com/docker/libnetwork/drivers/internal/nodelocal"
 )
 
-// Init registers the driver "null". Its networks are made by each host for itself, so there is nothing that a cluster
-// manager could allocate: all methods that would are a types.NotImplementedError. The config is not used.
+// Init registers the driver "null". Each host creates such networks itself, so a cluster manager has nothing to
+// allocate, and the allocation methods return a types.NotImplementedError. config is ignored.
 func Init(dc driverapi.DriverCallback, config map[string]interface{}) error {
 	return nodelocal.Register(dc, "null", datastore.LocalScope)
 }
