@@ -1,4 +1,4 @@
-// Package overlay has what programs of 2017 to 2021 know of the overlay driver. The driver itself is part of each
+// Package overlay exists for compatibility with the legacy API. The overlay driver itself is built into every
 // controller.
 package overlay
 
@@ -7,8 +7,8 @@ import (
 	"github.com/docker/libnetwork/drivers/internal/nodelocal"
 )
 
-// Init registered the driver with what made networks on the host. It is a types.NotImplementedError now: controllers
-// have the driver built in. For a cluster manager there is package ovmanager.
+// Init always returns a types.NotImplementedError, because the driver is built into every controller and cannot be
+// registered separately. Cluster managers should use package ovmanager.
 func Init(dc driverapi.DriverCallback, config map[string]interface{}) error {
 	return nodelocal.BuiltIn("overlay", "overlay/ovmanager")
 }
