@@ -1,5 +1,5 @@
-// Package overlayutils has the UDP port by which the hosts of a cluster reach each other for the overlay networks of its
-// manager, for programs that were written for the library of 2019 to 2021.
+// Package overlayutils configures the VXLAN UDP port of swarm overlay networks. It exists for compatibility with the
+// legacy libnetwork API.
 package overlayutils
 
 import (
@@ -7,11 +7,11 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// Ports that a manager can choose.
+// The range of VXLAN ports that a swarm manager may choose.
 const leastPort, lastPort = 1024, 49151
 
-// ConfigVXLANUDPPort sets the port for networks that are made from now on. Zero stands for 4789; other ports must be from
-// 1024 to 49151, or the error is a types.BadRequestError.
+// ConfigVXLANUDPPort sets the VXLAN port for networks created from now on. Zero means 4789; any other port must be
+// between 1024 and 49151, or the error is a types.BadRequestError.
 func ConfigVXLANUDPPort(vxlanPort uint32) error {
 	if vxlanPort != 0 && (vxlanPort < leastPort || vxlanPort > lastPort) {
 		return types.BadRequestErrorf("UDP port %d for overlay networks: want one from %d to %d", vxlanPort, leastPort, lastPort)
@@ -20,6 +20,6 @@ func ConfigVXLANUDPPort(vxlanPort uint32) error {
 	return nil
 }
 
-// VXLANUDPPort returns the port, which packet filters between the hosts must let through. Networks of hosts that share a
-// store have another one, 4788.
+// VXLANUDPPort returns the VXLAN port of swarm networks, which firewalls between the hosts must allow. Networks of
+// hosts that share a store use port 4788 instead.
 func VXLANUDPPort() uint32 { return uint32(overlay.ClusterPort()) }
