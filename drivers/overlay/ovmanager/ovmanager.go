@@ -1,5 +1,5 @@
-// Package ovmanager allocates for the managers of a cluster what its overlay networks need: the numbers of their
-// tunnels. It is for programs that were written for the library of 2017 to 2021.
+// Package ovmanager allocates VXLAN network identifiers (VNIs) for overlay networks on a cluster manager. It exists for
+// compatibility with the legacy libnetwork API.
 package ovmanager
 
 import (
@@ -20,25 +20,25 @@ import (
 
 const networkType = "overlay"
 
-// The numbers of tunnels, which have 24 bits (RFC 7348 section 4). Managers give out those from 4096 on, and leave
-// the rest to users.
+// VNIs have 24 bits (RFC 7348 section 4). Managers allocate them from 4096 upwards, and leave lower ones for users to
+// choose.
 const (
 	firstAutomatic = 4096
 	last           = 1<<24 - 1
 )
 
-// driver implements driverapi.Driver; what hosts do with networks is refused by the one that it embeds.
+// driver implements driverapi.Driver for a cluster manager. The embedded driver rejects all per-host operations.
 type driver struct {
 	driverapi.Driver
 
 	mu       sync.Mutex // guards networks
 	networks map[string][]uint64
-	numbers  *idm.Idm // all but 0, which is no number of a network
+	numbers  *idm.Idm // all VNIs except 0, which is invalid
 }
 
-// Init registers the driver "overlay". It allocates a number for each IPv4 subnet of a network, or takes those that
-// the option netlabel.OverlayVxlanIDList asks for, and returns them under that. Nothing is stored: after a restart
-// the manager asks again with the options that it got. The config is not used.
+// Init registers the driver "overlay". The driver allocates a VNI for each IPv4 subnet of a network, or reserves those
+// in the option netlabel.OverlayVxlanIDList, and returns them in that option. Nothing is stored: after a restart, the
+// manager repeats its requests with the returned options. config is ignored.
 func Init(dc driverapi.DriverCallback, config map[string]interface{}) error {
 	numbers, err := idm.New(nil, "vxlan", 1, last)
 	if err != nil {
@@ -83,7 +83,8 @@ func (d *driver) NetworkAllocate(nid string, options map[string]string, ipV4Data
 	return out, nil
 }
 
-// take returns the number for a subnet: the one that was asked for, or any.
+// take allocates the VNI for the subnet with the given index: the requested one if there is one, otherwise any free
+// one.
 func (d *driver) take(wanted []uint64, subnet int) (uint64, error) {
 	if subnet < len(wanted) {
 		if err := d.numbers.GetSpecificID(wanted[subnet]); err != nil {
