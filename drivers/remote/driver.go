@@ -11,13 +11,13 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// driver implements driverapi.Driver by the methods of a plugin.
+// driver implements driverapi.Driver by calling a network plugin.
 type driver struct {
 	name   string
 	client caller
 }
 
-// call asks the plugin. The answer has a text of its own if the call failed.
+// call invokes a plugin method. It returns the error message in the plugin's response, if there is one.
 func (d *driver) call(method string, request interface{}, answer interface{ GetError() string }) error {
 	err := d.client.Call(driverapi.NetworkPluginEndpointType+"."+method, request, answer)
 	if err == nil && answer.GetError() != "" {
@@ -29,7 +29,7 @@ func (d *driver) call(method string, request interface{}, answer interface{ GetE
 	return nil
 }
 
-// refuse returns the error for an answer that makes no sense.
+// refuse returns the error for an invalid plugin response.
 func (d *driver) refuse(method string, err error) error {
 	return fmt.Errorf("network plugin %q: %s: the answer: %w", d.name, method, err)
 }
@@ -87,7 +87,7 @@ func (d *driver) CreateEndpoint(nid, eid string, ifInfo driverapi.InterfaceInfo,
 	return nil
 }
 
-// take hands over the addresses that a plugin has chosen. All are read before the first is set.
+// take copies the addresses that a plugin chose into to. It parses all of them before it sets any.
 func take(to driverapi.InterfaceInfo, from *api.EndpointInterface) error {
 	if from == nil {
 		return nil
@@ -132,7 +132,7 @@ func (d *driver) EndpointOperInfo(nid, eid string) (map[string]interface{}, erro
 	return answer.Value, err
 }
 
-// Join implements driverapi.Driver. If the answer cannot be used, the plugin is told to leave again.
+// Join implements driverapi.Driver. If the plugin's response is invalid, the join is undone with Leave.
 func (d *driver) Join(nid, eid, sboxKey string, jinfo driverapi.JoinInfo, options map[string]interface{}) error {
 	var answer api.JoinResponse
 	if err := d.call("Join", &api.JoinRequest{NetworkID: nid, EndpointID: eid, SandboxKey: sboxKey, Options: options}, &answer); err != nil {
@@ -207,8 +207,7 @@ func (*driver) EventNotify(driverapi.EventType, string, string, string, []byte) 
 // DecodeTableEntry implements driverapi.Driver: the protocol has no tables.
 func (*driver) DecodeTableEntry(string, string, []byte) (string, map[string]string) { return "", nil }
 
-// DiscoverNew implements discoverapi.Discover. Plugins are told of nodes only, as keys and stores are not their
-// business.
+// DiscoverNew implements discoverapi.Discover. Only node events are passed to plugins, never keys or store settings.
 func (d *driver) DiscoverNew(dType discoverapi.DiscoveryType, data interface{}) error {
 	return d.discover("DiscoverNew", dType, data)
 }

@@ -1,5 +1,5 @@
-// Package remote lets programs of 2017 to 2021 use network plugins as drivers: it makes those that a plugin getter
-// finds known to a registry. A controller finds its plugins itself.
+// Package remote registers the network plugins found by a plugin getter as drivers in a registry. It exists for
+// compatibility with the legacy libnetwork API; a controller discovers its plugins itself.
 package remote
 
 import (
@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// Init registers each network plugin that the plugin getter of dc has or will find. Without a plugin getter there are
-// none. A plugin that cannot be registered is logged. The options are not used.
+// Init registers every current and future network plugin of dc's plugin getter, if it has one. Registration failures
+// are logged. options is ignored.
 func Init(dc driverapi.DriverCallback, options map[string]interface{}) error {
 	getter := dc.GetPluginGetter()
 	if getter == nil {
@@ -36,8 +36,8 @@ func Init(dc driverapi.DriverCallback, options map[string]interface{}) error {
 	return nil
 }
 
-// running returns the plugins that run. An engine also finds those that have a socket in a folder, and waits for each that does
-// not answer: it registers them when somebody wants them.
+// running returns the running network plugins. With Docker it lists only managed plugins, because the general lookup
+// also finds plugins by their sockets and waits for each one that does not answer. Docker registers those on first use.
 func running(getter config.PluginGetter) ([]config.Plugin, error) {
 	type manager interface {
 		GetAllManagedPluginsByCap(capability string) []config.Plugin
@@ -48,7 +48,7 @@ func running(getter config.PluginGetter) ([]config.Plugin, error) {
 	return getter.GetAllByCap(driverapi.NetworkPluginEndpointType)
 }
 
-// caller is config.PluginClient.
+// caller has the methods of config.PluginClient.
 type caller interface {
 	Call(method string, args, ret interface{}) error
 }
