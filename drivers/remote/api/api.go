@@ -1,9 +1,9 @@
-// Package api has the messages between container engines and network plugins, for plugins written in Go. Each is a
-// JSON object of the fields' names. A call is an HTTP POST to /NetworkDriver.METHOD; the types are named after the
-// methods.
+// Package api defines the messages between container engines and network plugins, for plugins written in Go. Each
+// message is a JSON object keyed by field name. A call is an HTTP POST to /NetworkDriver.METHOD, and the types are
+// named after the methods.
 //
-// Ids are those of networks and endpoints. Options are by label, as in package netlabel. Subnets and addresses with a
-// length are text in CIDR form, such as "172.18.0.2/16"; empty text stands for none.
+// Options are keyed by the labels of package netlabel. Subnets and interface addresses are in CIDR form, such as
+// "172.18.0.2/16"; an empty string means none.
 package api
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/docker/libnetwork/driverapi"
 )
 
-// Response is part of each answer.
+// Response is embedded in every plugin response.
 type Response struct {
 	// Err says what went wrong; empty means that the call succeeded.
 	Err string
@@ -27,14 +27,15 @@ type GetCapabilityResponse struct {
 	Response
 	// Scope is "local" for networks of one host, and "global" for those that all hosts of a cluster know.
 	Scope string
-	// ConnectivityScope says how far containers reach each other, by the same names; empty means as far as Scope.
+	// ConnectivityScope is the scope within which containers can reach each other, "local" or "global". Empty means the
+	// same as Scope.
 	ConnectivityScope string
 }
 
-// AllocateNetworkRequest asks a global driver, on a manager of the cluster, for what a new network needs.
+// AllocateNetworkRequest asks a global-scope driver, on a cluster manager, to allocate the resources of a new network.
 type AllocateNetworkRequest struct {
 	NetworkID string
-	// Options are those of the driver that the user gave.
+	// Options are the driver options given by the user.
 	Options            map[string]string
 	IPv4Data, IPv6Data []driverapi.IPAMData
 }
@@ -42,11 +43,11 @@ type AllocateNetworkRequest struct {
 // AllocateNetworkResponse answers AllocateNetworkRequest.
 type AllocateNetworkResponse struct {
 	Response
-	// Options are those to create the network with on each host.
+	// Options are passed to CreateNetwork on each host.
 	Options map[string]string
 }
 
-// FreeNetworkRequest gives back what was allocated for a network.
+// FreeNetworkRequest releases the resources allocated for a network.
 type FreeNetworkRequest struct{ NetworkID string }
 
 // FreeNetworkResponse answers FreeNetworkRequest.
@@ -55,7 +56,7 @@ type FreeNetworkResponse struct{ Response }
 // CreateNetworkRequest asks for a network on this host.
 type CreateNetworkRequest struct {
 	NetworkID string
-	// Options has the driver's own ones under netlabel.GenericData.
+	// Options holds the network's options, with the driver-specific ones under netlabel.GenericData.
 	Options            map[string]interface{}
 	IPv4Data, IPv6Data []driverapi.IPAMData
 }
@@ -92,7 +93,7 @@ type CreateEndpointResponse struct {
 	Interface *EndpointInterface
 }
 
-// Interface is an EndpointInterface whose addresses have been read; it is no message.
+// Interface is the parsed form of an EndpointInterface. It is not sent over the wire.
 type Interface struct {
 	Address, AddressIPv6 *net.IPNet
 	MacAddress           net.HardwareAddr
@@ -104,13 +105,13 @@ type DeleteEndpointRequest struct{ NetworkID, EndpointID string }
 // DeleteEndpointResponse answers DeleteEndpointRequest.
 type DeleteEndpointResponse struct{ Response }
 
-// EndpointInfoRequest asks what the plugin knows of an endpoint. The method is EndpointOperInfo.
+// EndpointInfoRequest asks the plugin for an endpoint's operational data. The method is EndpointOperInfo.
 type EndpointInfoRequest struct{ NetworkID, EndpointID string }
 
 // EndpointInfoResponse answers EndpointInfoRequest.
 type EndpointInfoResponse struct {
 	Response
-	// Value is for people to read.
+	// Value holds operational data for display.
 	Value map[string]interface{}
 }
 
@@ -126,7 +127,7 @@ type JoinRequest struct {
 type InterfaceName struct {
 	// SrcName is its name on the host.
 	SrcName string
-	// DstPrefix is what the name begins with in the container; the engine adds a number.
+	// DstPrefix is the prefix of the interface's name in the container. The engine appends a number.
 	DstPrefix string
 	// DstName is the whole name in the container; empty leaves it to DstPrefix.
 	DstName string
@@ -137,7 +138,7 @@ type StaticRoute struct {
 	Destination string
 	// RouteType is types.NEXTHOP or types.CONNECTED.
 	RouteType int
-	// NextHop is the address of the next router, without a length; empty for types.CONNECTED.
+	// NextHop is the gateway address, without a prefix length; empty for types.CONNECTED.
 	NextHop string
 }
 
@@ -145,10 +146,10 @@ type StaticRoute struct {
 type JoinResponse struct {
 	Response
 	InterfaceName *InterfaceName
-	// Gateway and GatewayIPv6 are addresses without a length.
+	// Gateway and GatewayIPv6 are plain addresses, without a prefix length.
 	Gateway, GatewayIPv6 string
 	StaticRoutes         []StaticRoute
-	// DisableGatewayService says that the container needs no second interface for a way out.
+	// DisableGatewayService keeps the container from getting a second interface on the default gateway network.
 	DisableGatewayService bool
 }
 
@@ -158,7 +159,8 @@ type LeaveRequest struct{ NetworkID, EndpointID string }
 // LeaveResponse answers LeaveRequest.
 type LeaveResponse struct{ Response }
 
-// ProgramExternalConnectivityRequest asks to publish the ports of an endpoint, which became its container's way out.
+// ProgramExternalConnectivityRequest asks the plugin to publish the ports of an endpoint that now provides its
+// container's default route.
 type ProgramExternalConnectivityRequest struct {
 	NetworkID, EndpointID string
 	// Options has the ports under netlabel.PortMap and netlabel.ExposedPorts.
@@ -168,16 +170,16 @@ type ProgramExternalConnectivityRequest struct {
 // ProgramExternalConnectivityResponse answers ProgramExternalConnectivityRequest.
 type ProgramExternalConnectivityResponse struct{ Response }
 
-// RevokeExternalConnectivityRequest takes that back.
+// RevokeExternalConnectivityRequest undoes a ProgramExternalConnectivityRequest.
 type RevokeExternalConnectivityRequest struct{ NetworkID, EndpointID string }
 
 // RevokeExternalConnectivityResponse answers RevokeExternalConnectivityRequest.
 type RevokeExternalConnectivityResponse struct{ Response }
 
-// DiscoveryNotification has news of the cluster. The methods are DiscoverNew and DiscoverDelete.
+// DiscoveryNotification is the request of DiscoverNew and DiscoverDelete, which report cluster events.
 type DiscoveryNotification struct {
 	DiscoveryType discoverapi.DiscoveryType
-	// DiscoveryData is what the type says, such as a discoverapi.NodeDiscoveryData.
+	// DiscoveryData depends on DiscoveryType; for example, it is a discoverapi.NodeDiscoveryData.
 	DiscoveryData interface{}
 }
 
