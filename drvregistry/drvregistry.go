@@ -1,6 +1,5 @@
-// Package drvregistry knows network drivers and address managers by their names. It is for programs that were written
-// for the library of 2017 to 2021, such as managers of clusters, which allocate networks and make none. A controller
-// has the drivers of its own.
+// Package drvregistry is a registry of network and IPAM drivers by name. It exists for users of the legacy libnetwork
+// API, such as cluster managers, which allocate networks but do not create them. A controller has its own drivers.
 package drvregistry
 
 import (
@@ -28,9 +27,9 @@ type ipamData struct {
 	local, global string // address spaces
 }
 
-// DrvRegistry is the registry. It is safe for concurrent use. New makes one.
+// DrvRegistry holds network and IPAM drivers by name. It is safe for concurrent use. Create one with New.
 type DrvRegistry struct {
-	// Mutex guards the maps. It is for the methods.
+	// Mutex guards the maps. The methods lock it themselves.
 	sync.Mutex
 	drivers map[string]driverData
 	ipams   map[string]ipamData
@@ -40,23 +39,23 @@ type DrvRegistry struct {
 	getter   config.PluginGetter
 }
 
-// InitFunc registers a driver with dc, which is the registry. Those of packages below drivers are called Init.
+// InitFunc registers a driver with the registry dc. The packages under drivers export one named Init.
 type InitFunc func(dc driverapi.DriverCallback, config map[string]interface{}) error
 
-// IPAMWalkFunc is called for an address manager; true ends the walk.
+// IPAMWalkFunc is called for each IPAM driver. Returning true ends the walk.
 type IPAMWalkFunc func(name string, driver ipamapi.Ipam, cap *ipamapi.Capability) bool
 
 // DriverWalkFunc is called for a driver; true ends the walk.
 type DriverWalkFunc func(name string, driver driverapi.Driver, capability driverapi.Capability) bool
 
-// IPAMNotifyFunc is called before an address manager is registered, which an error prevents.
+// IPAMNotifyFunc is called before an IPAM driver is registered. An error aborts the registration.
 type IPAMNotifyFunc func(name string, driver ipamapi.Ipam, cap *ipamapi.Capability) error
 
-// DriverNotifyFunc is called before a driver is registered, which an error prevents.
+// DriverNotifyFunc is called before a network driver is registered. An error aborts the registration.
 type DriverNotifyFunc func(name string, driver driverapi.Driver, capability driverapi.Capability) error
 
-// New returns an empty registry. The functions, and the plugin getter, may be nil. The registry keeps nothing, so lDs
-// and gDs, the stores of both scopes in 2017, are not used.
+// New returns an empty registry. The callbacks and the plugin getter may be nil. The registry persists nothing, so the
+// legacy store arguments lDs and gDs are ignored.
 func New(lDs, gDs interface{}, dfn DriverNotifyFunc, ifn IPAMNotifyFunc, pg config.PluginGetter) (*DrvRegistry, error) {
 	return &DrvRegistry{
 		drivers: make(map[string]driverData), ipams: make(map[string]ipamData),
@@ -64,7 +63,7 @@ func New(lDs, gDs interface{}, dfn DriverNotifyFunc, ifn IPAMNotifyFunc, pg conf
 	}, nil
 }
 
-// AddDriver has a driver register itself, with its options. The type of network is for errors.
+// AddDriver calls fn to register a driver with the given options. ntype is used only in error messages.
 func (r *DrvRegistry) AddDriver(ntype string, fn InitFunc, config map[string]interface{}) error {
 	if err := fn(r, config); err != nil {
 		return fmt.Errorf("add network driver %q: %w", ntype, err)
@@ -72,7 +71,7 @@ func (r *DrvRegistry) AddDriver(ntype string, fn InitFunc, config map[string]int
 	return nil
 }
 
-// WalkIPAMs calls a function for the address managers, by name.
+// WalkIPAMs calls ifn for each IPAM driver, in name order.
 func (r *DrvRegistry) WalkIPAMs(ifn IPAMWalkFunc) {
 	r.Lock()
 	all := maps.Clone(r.ipams)
@@ -84,7 +83,7 @@ func (r *DrvRegistry) WalkIPAMs(ifn IPAMWalkFunc) {
 	}
 }
 
-// WalkDrivers calls a function for the drivers, by name.
+// WalkDrivers calls dfn for each network driver, in name order.
 func (r *DrvRegistry) WalkDrivers(dfn DriverWalkFunc) {
 	r.Lock()
 	all := maps.Clone(r.drivers)
@@ -96,7 +95,7 @@ func (r *DrvRegistry) WalkDrivers(dfn DriverWalkFunc) {
 	}
 }
 
-// Driver returns the driver of a type of network and what it can do, or nil for both.
+// Driver returns the named network driver and its capability, or nil for both.
 func (r *DrvRegistry) Driver(name string) (driverapi.Driver, *driverapi.Capability) {
 	r.Lock()
 	defer r.Unlock()
@@ -107,7 +106,7 @@ func (r *DrvRegistry) Driver(name string) (driverapi.Driver, *driverapi.Capabili
 	return d.driver, &d.capability
 }
 
-// IPAM returns the address manager of a name and what it needs, or nil for both.
+// IPAM returns the named IPAM driver and its capability, or nil for both.
 func (r *DrvRegistry) IPAM(name string) (ipamapi.Ipam, *ipamapi.Capability) {
 	r.Lock()
 	defer r.Unlock()
@@ -115,8 +114,8 @@ func (r *DrvRegistry) IPAM(name string) (ipamapi.Ipam, *ipamapi.Capability) {
 	return i.driver, i.capability
 }
 
-// IPAMDefaultAddressSpaces returns the spaces in which an address manager allocates for networks of one host, and of
-// several. An unknown one is a types.NotFoundError.
+// IPAMDefaultAddressSpaces returns an IPAM driver's default address spaces for local and global networks. An unknown
+// driver returns a types.NotFoundError.
 func (r *DrvRegistry) IPAMDefaultAddressSpaces(name string) (local, global string, err error) {
 	r.Lock()
 	defer r.Unlock()
@@ -130,8 +129,8 @@ func (r *DrvRegistry) IPAMDefaultAddressSpaces(name string) (local, global strin
 // GetPluginGetter implements driverapi.DriverCallback and ipamapi.Callback.
 func (r *DrvRegistry) GetPluginGetter() config.PluginGetter { return r.getter }
 
-// RegisterDriver implements driverapi.DriverCallback. A plugin may take the place of one with its name, as it does
-// when it has been started again.
+// RegisterDriver implements driverapi.DriverCallback. A plugin may replace an earlier one with the same name, as
+// happens when it restarts.
 func (r *DrvRegistry) RegisterDriver(ntype string, driver driverapi.Driver, capability driverapi.Capability) error {
 	if strings.TrimSpace(ntype) == "" {
 		return errors.New("register network driver: it has no name")
@@ -150,13 +149,13 @@ func (r *DrvRegistry) RegisterDriver(ntype string, driver driverapi.Driver, capa
 	r.Lock()
 	defer r.Unlock()
 	if known, exists := r.drivers[ntype]; exists && known.driver.IsBuiltIn() {
-		return driverapi.ErrActiveRegistration(ntype) // another was faster
+		return driverapi.ErrActiveRegistration(ntype) // registered concurrently
 	}
 	r.drivers[ntype] = driverData{driver, capability}
 	return nil
 }
 
-// RegisterIpamDriver implements ipamapi.Callback for an address manager without needs.
+// RegisterIpamDriver implements ipamapi.Callback, for an IPAM driver without special capabilities.
 func (r *DrvRegistry) RegisterIpamDriver(name string, driver ipamapi.Ipam) error {
 	return r.RegisterIpamDriverWithCapabilities(name, driver, &ipamapi.Capability{})
 }
