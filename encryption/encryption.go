@@ -1,6 +1,7 @@
-// Package encryption lets a program have overlay networks that are encrypted. Importing it is enough.
+// Package encryption adds support for encrypted overlay networks. Import it for its side effect:
 //
 //	import _ "github.com/docker/libnetwork/encryption"
 //
-// On a kernel without WireGuard the program dnet-wireguard must be there too, beside the importing one or in PATH.
+// On a kernel without WireGuard, the dnet-wireguard executable must also be installed, next to the importing program or
+// in PATH.
 package encryption
