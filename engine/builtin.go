@@ -40,7 +40,7 @@ import (
 	"github.com/docker/libnetwork/internal/swarm/managed"
 )
 
-// This file has the tables of what this build consists of: drivers, address managers and features.
+// This file wires up the built-in network drivers, IPAM drivers and features.
 
 func (e opening) setDrivers(settings bridge.Config) {
 	e.providers.Drivers = map[string]cnm.Driver{
@@ -53,7 +53,8 @@ func (e opening) setDrivers(settings bridge.Config) {
 	}
 }
 
-// setFeatures creates the features, each after those that it uses, and gives them to the core in the order in which they see a change.
+// setFeatures creates the features in dependency order, and registers them with the core in the order in which they
+// process a change.
 func (e opening) setFeatures(ctx context.Context) error {
 	e.claims, e.events = identity.NewClaims(), event.New()
 	e.identity = identity.New(e.claims, e.providers)
@@ -108,7 +109,7 @@ func (e opening) setFeatures(ctx context.Context) error {
 	return nil
 }
 
-// defaultServiceMask has bits that few programs use.
+// defaultServiceMask selects connection mark bits that other software rarely uses.
 const defaultServiceMask = 0xff000000
 
 // setServiceFeatures creates the features for VIPs, published services and a swarm's routing mesh.
@@ -140,7 +141,7 @@ func (e opening) setAgent(ctx context.Context) error {
 		return err
 	}
 	e.providers.IPAMs = map[string]cnm.IPAM{address.Default: local, "null": null.New()}
-	if open := registry.DHCP(); open != nil && !e.config.Transient && !e.portable() { // leases must be renewed
+	if open := registry.DHCP(); open != nil && !e.config.Transient && !e.portable() { // leases need a long-running process to renew them
 		e.providers.IPAMs[cnm.DHCP] = open(e.host.Ports())
 	}
 	e.agent, err = agent.New(ctx, agent.Options{

@@ -15,15 +15,15 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// Cluster is an engine's part in a cluster that another program manages.
+// Cluster groups the engine's multi-host operations: membership, keys and peers.
 type Cluster struct{ *Engine }
 
-// Cluster returns the engine's part in a cluster.
+// Cluster returns the engine's multi-host operations.
 func (e *Engine) Cluster() Cluster { return Cluster{e} }
 
-// SetProvider makes this host part of the cluster that the provider tells of, as long as it says so: hosts
-// then know each other's endpoints on networks of global scope. Nil ends that. The program must have
-// linked package gossip.
+// SetProvider joins the cluster that provider describes, for as long as the provider reports membership. Hosts then
+// exchange their endpoints on global-scope networks. A nil provider leaves the cluster. The program must import package
+// gossip.
 func (e Cluster) SetProvider(provider cluster.Provider) {
 	if err := e.needLinux("clusters"); err != nil && provider != nil {
 		e.log.Error("join a cluster", "error", err)
@@ -32,21 +32,21 @@ func (e Cluster) SetProvider(provider cluster.Provider) {
 	e.agent.SetProvider(provider)
 }
 
-// Manages reports whether the provider says that this host is one of the cluster's managers.
+// Manages reports whether this host is a cluster manager, according to the provider.
 func (e Cluster) Manages() bool { return e.member != nil && e.member.Manages() }
 
-// Wait waits until this host takes part in the cluster of its provider; without one it returns
-// at once.
+// Wait blocks until this host has joined its provider's cluster. It returns immediately if there is no provider.
 func (e Cluster) Wait() {
 	if e.member != nil {
 		e.member.Wait(e.background.ctx)
 	}
 }
 
-// WaitStopped waits until this host takes no part in a provider's cluster any more.
+// WaitStopped blocks until this host has left its provider's cluster.
 func (e Cluster) WaitStopped() { e.agent.WaitStopped() }
 
-// Matched waits until this host has the networks that are in the store which it shares with others, or ctx is done.
+// Matched blocks until this host's networks are in sync with the cluster store, or ctx is done. It returns nil
+// immediately if there is no cluster store.
 func (e Cluster) Matched(ctx context.Context) error {
 	if e.shared == nil {
 		return nil
@@ -64,7 +64,7 @@ func (e Cluster) Matched(ctx context.Context) error {
 // ClusterHost is a host that shares a store with others.
 type ClusterHost = cluster.Host
 
-// Hosts returns the hosts that share the store of this one, sorted by name.
+// Hosts returns the hosts that share this host's cluster store, sorted by name.
 func (e Cluster) Hosts(ctx context.Context) ([]ClusterHost, error) {
 	if e.shared == nil {
 		return nil, cnm.E("list hosts", cnm.Unsupported, errors.New("this host has no cluster store: configure one, such as etcd, for the global scope"))
@@ -73,9 +73,9 @@ func (e Cluster) Hosts(ctx context.Context) ([]ClusterHost, error) {
 	return hosts, cnm.Wrap("list hosts", err)
 }
 
-// RemoveHost shuts a host out, and frees its names and addresses. Its services, which are those of all hosts, become this host's, and
-// keep their names and addresses. A host that reported lately is refused without force. One that reaches the store without a record
-// there, as one of the user does, publishes its endpoints again.
+// RemoveHost removes a host from the cluster and frees its names and addresses. This host takes over its services,
+// which keep their names and addresses. A host with a recent heartbeat is refused unless force is true. If the removed
+// host can still reach the store, as with a user-managed store, it publishes its endpoints again.
 func (e Cluster) RemoveHost(ctx context.Context, h ClusterHost, force bool) error {
 	err := e.MayRemove(h, force)
 	if err == nil {
@@ -84,10 +84,11 @@ func (e Cluster) RemoveHost(ctx context.Context, h ClusterHost, force bool) erro
 	return cnm.Wrap(fmt.Sprintf("remove host %q", cmp.Or(h.Name, ShortID(h.ID))), err)
 }
 
-// takeTime is how long this host may take to learn that another one's names and addresses are free.
+// takeTime is how long to wait for this host to learn that another host has released a name or address.
 const takeTime = 5 * time.Second
 
-// WhileTaken tries again while a name or an address is still in use that another host has just given up.
+// WhileTaken calls do, and retries for up to five seconds while it returns Exists. Use it for a name or address that
+// another host has just released.
 func (Inside) WhileTaken(ctx context.Context, do func() error) error {
 	for end := time.Now().Add(takeTime); ; time.Sleep(takeTime / 100) {
 		if err := do(); !errors.Is(err, cnm.Exists) || ctx.Err() != nil || time.Now().After(end) {
@@ -96,7 +97,8 @@ func (Inside) WhileTaken(ctx context.Context, do func() error) error {
 	}
 }
 
-// MayRemove returns the error that RemoveHost would begin with; nil if it would try.
+// MayRemove checks the preconditions of RemoveHost without removing anything. It returns nil if RemoveHost would
+// proceed.
 func (e Cluster) MayRemove(h ClusterHost, force bool) error {
 	if e.shared == nil {
 		return cnm.E("", cnm.Unsupported, errors.New("this host has no cluster store"))
@@ -104,7 +106,7 @@ func (e Cluster) MayRemove(h ClusterHost, force bool) error {
 	return e.shared.MayRemove(h, force)
 }
 
-// MayLeave returns an error while endpoints of this host are on networks that all hosts have. Services do not count if another host
+// MayLeave returns an error if this host still has endpoints on cluster networks. Services are ignored if another host
 // can take them over.
 func (e Cluster) MayLeave() error {
 	if e.shared == nil {
@@ -113,22 +115,22 @@ func (e Cluster) MayLeave() error {
 	return e.agent.MayLeave()
 }
 
-// Leave hands this host's services to another host, and deletes what else it has of the networks that all hosts have: its endpoints
-// there, and its copies of the networks. Other hosts keep theirs. The engine must be closed after it, and opened again without the
-// store; ForgetHost does the rest.
+// Leave transfers this host's services to another host, and deletes its endpoints on cluster networks and its local
+// copies of those networks. Other hosts keep their copies. Afterwards, close the engine and reopen it without the
+// shared store; ForgetHost then cleans up the store.
 func (e Cluster) Leave(ctx context.Context) error {
-	defer e.access.Hold()() // or peers would join the networks again
+	defer e.access.Hold()() // keep WireGuard peers from rejoining the networks
 	if e.shared != nil {
 		if err := e.agent.Leave(ctx); err != nil {
 			return err
 		}
 	}
-	// The next cluster gets to know this host by another key.
+	// Drop the WireGuard keys, so that the host joins its next cluster with a new one.
 	return overlay.ForgetKeys(ctx, e.store)
 }
 
-// ForgetHost frees in a store what the engine of that id has claimed there. The engine must be closed, or without the
-// store.
+// ForgetHost releases everything that the engine with the given ID has claimed in a cluster store. That engine must be
+// closed, or running without the store.
 func ForgetHost(ctx context.Context, in Store, id string) error {
 	replica := func() (cnm.IPAM, error) { return builtin.New(builtin.Config{}) }
 	addresses, err := shared.New(in, replica, shared.Options{Node: id})
@@ -138,7 +140,7 @@ func ForgetHost(ctx context.Context, in Store, id string) error {
 	return store.ForgetHost(ctx, in, id, addresses.ReleaseNode)
 }
 
-// SetKeys gives all keys by which the hosts of the cluster encrypt what they tell each other.
+// SetKeys sets the complete list of keys that encrypt gossip between the cluster's hosts.
 func (e Cluster) SetKeys(keys []cluster.Key) error {
 	if err := e.needLinux("clusters"); err != nil {
 		return err
@@ -146,7 +148,8 @@ func (e Cluster) SetKeys(keys []cluster.Key) error {
 	return e.agent.SetKeys(keys)
 }
 
-// SetChannelKeys gives all keys by which the hosts of the cluster encrypt networks. Hosts may get new ones at different times.
+// SetChannelKeys sets the complete list of IPsec keys for encrypted networks. Hosts may receive new keys at different
+// times.
 func (e Cluster) SetChannelKeys(keys []cluster.Key) error {
 	if err := e.needLinux("clusters"); err != nil {
 		return err
@@ -154,13 +157,13 @@ func (e Cluster) SetChannelKeys(keys []cluster.Key) error {
 	return e.overlay.SetIPsecKeys(keys)
 }
 
-// RotateKeys has all hosts of the cluster replace their keys for encrypted networks. It returns when that has begun. A
-// host has done so when its Rotation is the number that is returned, or a higher one, and it has a single key.
+// RotateKeys asks all hosts in the cluster to replace their keys for encrypted networks. It returns the rotation's
+// number once it has started. A host has finished when its Rotation is at least that number and it has a single key.
 func (e Cluster) RotateKeys(context.Context) (number int, err error) {
 	return e.overlay.Rotate(e.shared)
 }
 
-// Peers returns the hosts of the cluster that have a network; none without a cluster.
+// Peers returns the cluster's hosts that participate in a network, or nil outside a cluster.
 func (e Cluster) Peers(networkID string) []cnm.Peer {
 	if e.member == nil {
 		return nil

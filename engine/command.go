@@ -11,16 +11,16 @@ import (
 	"github.com/docker/libnetwork/internal/kernel/enter"
 )
 
-// Cmd is an exec.Cmd whose program runs in the network of a container. It is used like that one; the four methods
-// below start it.
+// Cmd is an exec.Cmd that runs in a container's network namespace. Use it like an exec.Cmd, and start it with its own
+// Start, Run, Output or CombinedOutput.
 type Cmd struct {
 	*exec.Cmd
 	at enter.Place
 }
 
-// Command returns a command that runs a program of the host in the container's network namespace, where it sees the
-// container's own hosts and resolv.conf in /etc, and its host name. All else, such as files and processes, is the host's.
-// Like that of exec.CommandContext the program is killed when ctx is done before it has ended. It needs root, and Linux.
+// Command returns a command that runs a host executable in the container's network namespace, with the container's host
+// name, /etc/hosts and /etc/resolv.conf. It shares everything else, such as files and processes, with the host. As with
+// exec.CommandContext, the process is killed if ctx is done first. It requires Linux and root.
 func (c *Container) Command(ctx context.Context, name string, args ...string) *Cmd {
 	sb := c.Sandbox()
 	cmd := &Cmd{Cmd: exec.CommandContext(ctx, name, args...), at: enter.Place{
@@ -40,10 +40,10 @@ func (c *Container) Command(ctx context.Context, name string, args ...string) *C
 	return cmd
 }
 
-// Start starts the program, and does not wait for its end.
+// Start starts the command and does not wait for it to exit.
 func (c *Cmd) Start() error { return enter.Start(c.at, c.Cmd) }
 
-// Run starts the program, and waits for its end.
+// Run starts the command and waits for it to exit.
 func (c *Cmd) Run() error {
 	if err := c.Start(); err != nil {
 		return err
@@ -51,7 +51,8 @@ func (c *Cmd) Run() error {
 	return c.Wait()
 }
 
-// Output runs the program, and returns its standard output. If Stderr is nil, an *exec.ExitError has what it wrote there.
+// Output runs the command and returns its standard output. If Stderr is nil, a returned *exec.ExitError holds the
+// standard error output.
 func (c *Cmd) Output() ([]byte, error) {
 	if c.Stdout != nil {
 		return nil, errTwice
@@ -69,7 +70,7 @@ func (c *Cmd) Output() ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// CombinedOutput runs the program, and returns its standard output and its errors.
+// CombinedOutput runs the command and returns its combined standard output and standard error.
 func (c *Cmd) CombinedOutput() ([]byte, error) {
 	if c.Stdout != nil || c.Stderr != nil {
 		return nil, errTwice

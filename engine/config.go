@@ -21,56 +21,54 @@ const (
 	DefaultExecRoot = defaultpath.ExecRoot
 )
 
-// storeFile is the place of the records below the data dir, as callers of 2017 know it.
+// storeFile is the path of the store relative to the data directory. Legacy callers rely on it.
 const storeFile = "network/files/local-kv.db"
 
-// Config says where an engine works and how. The zero Config is a host of its own, with its records
-// in DefaultDataDir.
+// Config configures an engine. The zero value is a standalone host that stores its records in DefaultDataDir.
 type Config struct {
-	// DataDir is where records are kept, an absolute path. Empty means DefaultDataDir.
+	// DataDir is the absolute path of the directory for persistent state. Empty means DefaultDataDir.
 	DataDir string
-	// LockTimeout bounds the wait for records that another process has open; zero is a second.
+	// LockTimeout is how long to wait for the store file while another process has it open. Zero means one second.
 	LockTimeout time.Duration
-	// ExecRoot is where run-time files are: namespaces, sockets and the files of containers; an
-	// absolute path. Empty means DefaultExecRoot.
+	// ExecRoot is the absolute path of the directory for run-time files: namespaces, sockets, and containers' hosts and
+	// resolv.conf files. Empty means DefaultExecRoot.
 	ExecRoot string
-	// HostNamespace is the path of the network namespace that plays the host. Empty means the one
-	// of the process.
+	// HostNamespace is the path of the network namespace to treat as the host. Empty means the process's own.
 	HostNamespace string
-	// StorePath is the file that keeps the records; empty means one in DataDir.
+	// StorePath is the path of the store file. Empty means a file in DataDir.
 	StorePath string
-	// Store keeps the records in place of the file, if it is not nil.
+	// Store, if not nil, holds the records instead of the file at StorePath.
 	Store Store
-	// Shared is a store that all hosts of a cluster have in common; nil is none. It need not answer.
+	// Shared is the store shared by all hosts of a cluster; nil for a standalone host. The engine opens even if it is
+	// unreachable.
 	Shared Store
-	// Address is this host's for the others of the cluster, which send to containers there. The zero Addr
-	// means the one that packets to the others have: if that changes, the other hosts follow.
+	// Address is the address at which other hosts send overlay traffic to this host. If zero, the source address of the
+	// route to the other hosts is used, and they are updated when it changes.
 	Address netip.Addr
-	// Toward returns another host of the cluster, by which that address is found. Nil stands for a host in the
-	// shared store, and the zero Addr for any address outside.
+	// Toward returns the address of another host in the cluster; the route to it determines Address when that is zero.
+	// If Toward is nil, a host from the shared store is used. If it returns the zero Addr, the default route is used.
 	Toward func() netip.Addr
-	// Site finds paths through NAT. It is the daemon's, and nil in other programs.
+	// Site implements NAT traversal. Only the daemon sets it; other programs leave it nil.
 	Site cluster.Site
-	// GossipMTU is how large packets of gossip between hosts may be, in bytes with their headers. Zero is what a path of 1500
-	// takes.
+	// GossipMTU is the maximum size of gossip packets in bytes, including headers. Zero assumes a path MTU of 1500.
 	GossipMTU int
-	// RotateKeys is how old this host's key for encrypted networks gets, before a new one takes its place. Nothing is lost
-	// meanwhile. Zero keeps it until Cluster.RotateKeys is called on a host.
+	// RotateKeys is the age at which this host replaces its key for encrypted networks. No traffic is lost during a
+	// rotation. Zero keeps the key until Cluster.RotateKeys is called on any host.
 	RotateKeys time.Duration
 
-	// DNS is an address of the host at which names of containers are answered for, in all networks: for programs
-	// of the host, and containers of other engines. The zero Addr is none.
+	// DNS is a host address on which to serve the container names of all networks, for host processes and other
+	// runtimes' containers. The zero Addr disables this server.
 	DNS netip.Addr
 
-	// DefaultDriver is the driver of networks that name none; empty means that there is none.
+	// DefaultDriver is the driver for networks that do not specify one. Empty means no default.
 	DefaultDriver string
-	// Bridge are options of the driver "bridge" as a whole, such as EnableUserlandProxy.
+	// Bridge holds the global options of the "bridge" driver, such as EnableUserlandProxy.
 	Bridge map[string]string
-	// Firewall is the back end of the packet filter: nftables, iptables, iptables-nft, iptables-legacy
-	// or none. Empty means nftables if the kernel has it, and iptables otherwise.
+	// Firewall selects the firewall backend: nftables, iptables, iptables-nft, iptables-legacy or none. Empty means
+	// nftables if the kernel supports it, and iptables otherwise.
 	Firewall string
-	// AcceptMark and AcceptMask let packets into all networks whose mark, masked, is the mark. A mask
-	// of zero lets none in.
+	// AcceptMark and AcceptMask admit a packet into any network if its firewall mark ANDed with AcceptMask equals
+	// AcceptMark. A zero mask disables this.
 	AcceptMark, AcceptMask uint32
 	// DisableFastPath sends every packet between containers through the bridge and the firewall, not only the start of each
 	// connection.
@@ -78,58 +76,59 @@ type Config struct {
 	// ConntrackLimit is how many connections one container can have open in the host's conntrack table; the host drops its
 	// further ones. Zero means half of the table, and a negative value means no limit.
 	ConntrackLimit int
-	// ServiceMask has the bits of connections' marks that published ports of services may use, two or more side by side. Others
-	// are left as they are. Zero means 0xff000000, which is enough for a cluster of 128 hosts.
+	// ServiceMask selects the connection mark bits that published service ports may use: two or more contiguous bits.
+	// Other bits are left unchanged. Zero means 0xff000000, which is enough for a cluster of 128 hosts.
 	ServiceMask uint32
-	// Pools replace those that subnets are cut from; nil means the built-in ones. No automatic subnet
-	// overlaps one of NeverUse.
+	// Pools are the address ranges from which subnets are allocated automatically; nil means the built-in ranges. An
+	// automatic subnet never overlaps a prefix in NeverUse.
 	Pools    []Pool
 	NeverUse []netip.Prefix
-	// AnnounceCount and AnnounceInterval are how often new addresses are announced on the link, and
-	// how far apart. Zero announces none.
+	// AnnounceCount is how many gratuitous ARPs or neighbour advertisements are sent for a new address, and
+	// AnnounceInterval is the time between them. A count of zero sends none.
 	AnnounceCount    int
 	AnnounceInterval time.Duration
-	// Plugins say where plugins are, and how long to wait for them.
+	// Plugins configures plugin discovery and timeouts.
 	Plugins PluginOptions
 
-	// Nodes tells plugins of the nodes of a cluster; nil tells of none.
+	// Nodes, if not nil, is the source of the node join and leave notifications sent to plugins. See OpenNodes.
 	Nodes *Membership
 
-	// Transient says that the process ends with one operation: the records are loaded, and nothing is
-	// repaired, watched or served.
+	// Transient is for processes that exit after a single operation. The engine loads the records, but does not repair,
+	// watch or serve anything.
 	Transient bool
-	// Keep says at the start which sandboxes, by id, are still wanted; nil keeps all.
+	// Keep is called at start-up for each stored sandbox, and reports whether to keep it. Nil keeps all.
 	Keep func(sandboxID string) bool
-	// Sockets keeps those of containers' DNS servers for the next engine on the same records; nil does
-	// not, and containers are refused an answer until there is one.
+	// Sockets keeps the sockets of containers' DNS servers open for the next engine on the same records. If it is nil,
+	// DNS queries are refused while no engine runs.
 	Sockets SocketStore
-	// Proxies keeps userland proxies running for the next engine of this process. It is the daemon's, and nil in other programs.
+	// Proxies keeps userland proxies running for the next engine in this process. Only the daemon sets it; other
+	// programs leave it nil.
 	Proxies *portmap.Standby
-	// Log nil means slog.Default.
+	// Log is the engine's logger. Nil means slog.Default.
 	Log *slog.Logger
 
-	// Machine plays the host, for tests; ID is then the engine's identity.
+	// Machine replaces the real kernel, for tests. ID is then the engine's ID.
 	Machine kernel.Host
 	ID      string
 }
 
-// Pool is a supply of subnets of one size.
+// Pool is an address range that is divided into subnets of equal size.
 type Pool struct {
 	Base netip.Prefix
-	// Size is the length in bits of the subnets cut from it.
+	// Size is the prefix length of the subnets allocated from Base.
 	Size int
 }
 
-// Store keeps records.
+// Store is a transactional key-value store for an engine's records.
 type Store = cnm.Store
 
-// SocketStore keeps sockets while no engine serves them.
+// SocketStore keeps containers' DNS sockets open while no engine is running.
 type SocketStore = cnm.SocketStore
 
-// PluginOptions say where plugins are.
+// PluginOptions configures plugin discovery and timeouts.
 type PluginOptions = plugin.Options
 
-// Membership is where the nodes of a cluster are known.
+// Membership tracks the nodes of a cluster. See OpenNodes.
 type Membership = discovery.Membership
 
 func (c *Config) complete() {

@@ -7,13 +7,14 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// ConnectionLimit returns the limit on each container's tracked connections, and what it has dropped. It is Unsupported if the
-// kernel cannot enforce it.
+// ConnectionLimit returns the per-container limit on conntrack entries and its drop counters. It returns Unsupported if
+// the kernel cannot enforce the limit.
 func (e Inside) ConnectionLimit(ctx context.Context) (netstate.ConnectionLimit, error) {
 	return e.host.Firewall().ConnectionLimit(ctx)
 }
 
-// Tracked counts the host's conntrack entries by source address. It returns nil if the table has fewer than least.
+// Tracked counts the host's conntrack entries by source address. It returns nil if the table has fewer than least
+// entries.
 func (e Inside) Tracked(ctx context.Context, least int) (map[netip.Addr]int, error) {
 	return e.host.Firewall().Tracked(ctx, least)
 }

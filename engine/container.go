@@ -10,16 +10,17 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Container is a container as an engine has it: a network stack, which is called a sandbox, and places in networks,
-// which are called endpoints. Its methods tell what is so at the moment.
+// Container is a handle to a container's networking: its network stack (a sandbox) and its network attachments
+// (endpoints). Its methods always return the current state.
 type Container struct {
 	engine Inside
-	// sandbox is the record as it was when the container was made or looked up.
+	// sandbox is the record at the time the container was created or looked up.
 	sandbox *Sandbox
 }
 
-// AddContainer makes the network stack of a container, whose id is the caller's own and the container's name in its
-// networks. Without WithNetwork it has a loopback interface only. If something fails, nothing is left of it.
+// AddContainer creates the network stack of a container. The caller chooses id, which is also the container's DNS name
+// in its networks. Without WithNetwork the container has only a loopback interface. On failure, everything is rolled
+// back.
 func (e *Engine) AddContainer(ctx context.Context, id string, options ...ContainerOption) (c *Container, err error) {
 	draft := ContainerDraft{Sandbox: Sandbox{ContainerID: id}}
 	for _, option := range options {
@@ -53,8 +54,8 @@ func (e *Engine) AddContainer(ctx context.Context, id string, options ...Contain
 	return c, nil
 }
 
-// Container returns the container of an id, which this engine or an earlier one on the same data dir has, or an error
-// of the kind NotFound.
+// Container returns the container with the given ID, or a NotFound error. It also finds containers added by an earlier
+// engine with the same data directory.
 func (e *Engine) Container(id string) (*Container, error) {
 	for _, c := range e.Containers() {
 		if c.ID() == id {
@@ -77,11 +78,11 @@ func (e *Engine) Containers() []*Container {
 // ID returns the id that the container was added with.
 func (c *Container) ID() string { return c.sandbox.ContainerID }
 
-// Namespace returns the path of the container's network namespace, for the program that starts its processes.
+// Namespace returns the path of the container's network namespace, in which the caller can start its processes.
 func (c *Container) Namespace() string { return c.engine.Key(c.Sandbox()) }
 
-// SetNamespace gives a container that was added with AwaitNamespace its network namespace, such as /proc/PID/ns/net: it has
-// its interfaces when this returns.
+// SetNamespace supplies the network namespace, such as /proc/PID/ns/net, of a container added with AwaitNamespace. The
+// interfaces are configured by the time it returns.
 func (c *Container) SetNamespace(ctx context.Context, path string) error {
 	return c.engine.SetNamespace(ctx, c.sandbox, path)
 }
@@ -111,8 +112,8 @@ func (c *Container) Addresses() []netip.Addr {
 	return out
 }
 
-// Ports returns the published ports, with the host's ports as they were reserved: one entry for IPv4, and one for IPv6
-// if a network has that.
+// Ports returns the published ports with the host ports actually reserved. Each has one entry for IPv4, and another for
+// IPv6 if a network has it enabled.
 func (c *Container) Ports() []PortBinding {
 	var out []PortBinding
 	for _, ep := range c.Endpoints() {
@@ -138,7 +139,7 @@ func (c *Container) join(ctx context.Context, draft Endpoint) error {
 	return c.engine.Join(ctx, Attachment{Endpoint: ep, NewEndpoint: true, Sandbox: c.sandbox})
 }
 
-// Disconnect takes the container out of a network.
+// Disconnect disconnects the container from a network.
 func (c *Container) Disconnect(ctx context.Context, n *Network) error {
 	var errs []error
 	in := false
@@ -154,5 +155,6 @@ func (c *Container) Disconnect(ctx context.Context, n *Network) error {
 	return errors.Join(errs...)
 }
 
-// Delete deletes the container's network stack and its places in networks. Programs that still run in it have no network.
+// Delete deletes the container's network stack and its endpoints. Processes still running in it lose their
+// connectivity.
 func (c *Container) Delete(ctx context.Context) error { return c.engine.DeleteSandbox(ctx, c.sandbox) }

@@ -11,28 +11,29 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-// Declarations: what an owner wants to be there, as one change.
+// Types for Declare, which applies a desired state as one change.
 type (
-	// Declared is all that an owner wants to be there.
+	// Declared is the complete desired state of one owner.
 	Declared = core.Declared
-	// DeclaredNetwork is a network that is to be there.
+	// DeclaredNetwork is a network in a declaration.
 	DeclaredNetwork = core.DeclaredNetwork
-	// DeclaredEndpoint is a service, or a container in a network, that is to be there.
+	// DeclaredEndpoint is a service, or a container's attachment to a network, in a declaration.
 	DeclaredEndpoint = core.DeclaredEndpoint
-	// DeclaredContainer has the labels and published ports of a container as a whole.
+	// DeclaredContainer holds the container-wide labels and published ports in a declaration.
 	DeclaredContainer = core.DeclaredContainer
-	// DeclaredStep is what becomes of one object.
+	// DeclaredStep is the action that Declare takes on one object.
 	DeclaredStep = core.Step
 )
 
-// Declare makes true what an owner declares: all of it, or nothing if a step fails or the process is killed. What the owner has
-// and does not declare any more is deleted. It returns the steps; with dryRun they are not done.
+// Declare applies an owner's desired state atomically: if a step fails or the process is killed, nothing changes.
+// Objects of the owner that are no longer declared are deleted. It returns the steps taken or, with dryRun, the steps
+// it would take.
 func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []DeclaredStep, err error) {
 	defer e.begin("declare")(&err)
 	if err := d.Draft(e.View(), core.NewID, core.Now(), func(n *DeclaredNetwork) error { return e.draftNetwork(ctx, n) }); err != nil {
 		return nil, err
 	}
-	// Most declarations are as they were: that needs no lock.
+	// Most declarations change nothing, so plan without locks first.
 	v := e.View().WithServices()
 	steps, change, err := d.Plan(v)
 	if err == nil && d.Warn != nil {
@@ -48,7 +49,8 @@ func (e Inside) Declare(ctx context.Context, d Declared, dryRun bool) (_ []Decla
 	return e.core.Declare(ctx, &d)
 }
 
-// takeServices takes over the services of other hosts that a planned change concerns, and leaves the rest out of the declaration.
+// takeServices moves to this host the other hosts' services that the planned change modifies, and removes the remaining
+// remote services from the declaration.
 func (e Inside) takeServices(ctx context.Context, d *Declared, v *cnm.View, change *cnm.Change) error {
 	for _, p := range change.Endpoints {
 		if p.Was != nil && p.Was.Balanced {
@@ -67,7 +69,7 @@ func (e Inside) takeServices(ctx context.Context, d *Declared, v *cnm.View, chan
 	return nil
 }
 
-// draftNetwork gives a declared network what its driver says of it.
+// draftNetwork fills in the fields of a declared network that depend on its driver: Scope and Internal.
 func (e Inside) draftNetwork(ctx context.Context, n *DeclaredNetwork) error {
 	if !n.External {
 		if err := e.setScope(ctx, &n.Network); err != nil {

@@ -1,16 +1,20 @@
-// Package engine connects containers: it is the library's face for new programs.
+// Package engine creates container networks and attaches containers to them. New programs should start here.
 //
 //	e, err := engine.Open(ctx, engine.Config{})
 //	web, err := e.EnsureNetwork(ctx, "web", engine.WithSubnet("10.88.0.0/24"))
 //	www, err := e.AddContainer(ctx, "www", engine.WithNetwork(web), engine.Publish("8080:80"))
 //	err = www.Command(ctx, "python3", "-m", "http.server", "80").Run()
 //
-// What an [Engine] makes stays when the program ends, and the next engine on the same data dir finds it again.
-// A [Network], an [Endpoint] and a [Sandbox] are records, with all that was asked for and granted.
+// Networks and containers created by an [Engine] outlive the process, and the next engine opened on the same data
+// directory restores them. Their state is kept in immutable records that hold both the requested settings and the
+// allocated resources: a [Network], a [Sandbox] for each container's network stack, and an [Endpoint] for each
+// attachment of a container to a network.
 //
-// Methods may be called from any goroutine. Their context bounds the waiting for other operations and
-// for plugins, not the undoing of what has been done. Errors answer to errors.Is with the kinds
-// below, such as [NotFound].
+// [Engine.Events] streams changes, [Engine.Repair] reconciles the kernel with the records, and [Engine.Cluster] groups
+// the multi-host operations.
+//
+// All methods are safe for concurrent use. Their context limits how long they wait for other operations and for
+// plugins; it does not interrupt a rollback. Test errors with errors.Is and an error kind, such as [NotFound].
 package engine
 
 import (
@@ -50,37 +54,37 @@ import (
 	"github.com/docker/libnetwork/internal/util/opstats"
 )
 
-// Records and what is in them.
+// Record types and their components.
 type (
 	// Network is the record of a network.
 	Network = cnm.Network
-	// Endpoint is the record of an endpoint.
+	// Endpoint is the record of an endpoint: a name and addresses on a network.
 	Endpoint = cnm.Endpoint
-	// Sandbox is the record of a sandbox.
+	// Sandbox is the record of a container's network stack.
 	Sandbox = cnm.Sandbox
-	// Namespace is the network namespace of a sandbox; the zero Namespace is one that the engine makes.
+	// Namespace describes the network namespace of a sandbox. The zero value asks the engine to create one.
 	Namespace = cnm.Namespace
-	// IPAMConfig is what a network asks of its address manager.
+	// IPAMConfig is the address configuration requested for a network.
 	IPAMConfig = cnm.IPAMConfig
 	// PoolConfig asks for one subnet of a network.
 	PoolConfig = cnm.PoolConfig
-	// PortBinding publishes a port.
+	// PortBinding publishes a container port on the host.
 	PortBinding = cnm.PortBinding
 	// HostEntry is a line of a container's hosts file.
 	HostEntry = cnm.HostEntry
-	// View shows the records.
+	// View gives read-only access to an engine's records.
 	View = cnm.View
 )
 
 // Kinds of namespace, for Namespace.Kind.
 const (
-	// Awaited namespaces are made by a container runtime; SetNamespace names them later.
+	// Awaited is a namespace that a container runtime creates later and passes to SetNamespace.
 	Awaited = cnm.Awaited
 	// Given namespaces exist already, at Namespace.Path. The engine does not remove them.
 	Given = cnm.Given
-	// HostNamespace is the host's own.
+	// HostNamespace is the host's own network namespace.
 	HostNamespace = cnm.HostNamespace
-	// NoNamespace is what sandboxes get on other systems than Linux, where they are only records.
+	// NoNamespace is the kind of all sandboxes on systems other than Linux, where a sandbox is only a record.
 	NoNamespace = cnm.NoNamespace
 )
 
@@ -98,7 +102,7 @@ const (
 	Internal    = cnm.Internal
 )
 
-// Engine connects the containers of one host.
+// Engine manages the networks and containers of one host. Create one with Open.
 type Engine struct {
 	id     string
 	config Config
@@ -119,7 +123,7 @@ type Engine struct {
 	floating *floating.Feature
 	swarm    *swarm.Feature
 
-	// What the features have to tell besides.
+	// The features, for the engine methods that call them directly.
 	claims    *identity.Claims
 	identity  *identity.Feature
 	addresses *address.Feature
@@ -136,7 +140,7 @@ type Engine struct {
 	flows     *flows.Feature
 
 	statistics opstats.Recorder[cnm.Kind]
-	// repaired counts the times that something was made true again.
+	// repaired counts repairs of kernel state.
 	repaired   atomic.Uint64
 	background background
 }
@@ -148,34 +152,34 @@ type background struct {
 	group  sync.WaitGroup
 }
 
-// run starts what goes on until the engine is closed.
+// run starts do in a goroutine. Close cancels its context and waits for it.
 func (b *background) run(do func(context.Context)) { b.group.Go(func() { do(b.ctx) }) }
 
-// await has Close call wait, which returns when work that has started elsewhere has ended.
+// await makes Close block until wait returns. Use it for goroutines that were started elsewhere.
 func (b *background) await(wait func()) { b.group.Go(wait) }
 
 func newPaths(execRoot, id string) attach.Paths {
 	return attach.Paths{Namespaces: filepath.Join(execRoot, "netns"), Prefix: ShortID(id)[:6] + "-", Files: filepath.Join(execRoot, "sandboxes", ShortID(id))}
 }
 
-// ShortID is the part of an id that is shown, and used in file names.
+// ShortID returns the first 12 characters of an ID, as used in output and file names.
 func ShortID(id string) string { return id[:min(12, len(id))] }
 
-// ID returns the engine's identity, which stays the same for its records.
+// ID returns the engine's ID, which is stored with its records and survives restarts.
 func (e *Engine) ID() string { return e.id }
 
-// HostNamespace returns a path that stands for the host's own network namespace.
+// HostNamespace returns a path that refers to the host's own network namespace.
 func (e *Engine) HostNamespace() string { return e.host.Namespaces().HostPath() }
 
-// View returns the records: each look shows them as they are then. They are shared, and must not be
-// changed.
+// View returns a live view of the records: each call on it sees the current state. The records are shared and must not
+// be modified.
 func (e *Engine) View() *View { return e.core.View() }
 
-// Context is done when the engine is closed.
+// Context returns a context that is cancelled when the engine is closed.
 func (e *Engine) Context() context.Context { return e.background.ctx }
 
-// Close releases what the engine holds in the process, and waits for what goes on in the background.
-// Networks and sandboxes stay.
+// Close stops the engine's background work, waits for it, and releases the engine's resources in this process. Networks
+// and sandboxes are left in place.
 func (e *Engine) Close() {
 	if e.core.Running() != nil {
 		return
@@ -190,7 +194,7 @@ func (e *Engine) Close() {
 	}
 	closing("the plugin connections", e.providers.Registry.Close)
 	e.events.Close()
-	if e.nodeport != nil { // or Open has failed before it had all features
+	if e.nodeport != nil { // nil if Open failed before creating all features
 		e.floating.Wait()
 		e.publish.Stop()
 		e.nodeport.Stop()
@@ -203,9 +207,8 @@ func (e *Engine) Close() {
 	}
 }
 
-// CloseStore lets other processes at the records, while Close may have to wait until the kernel has
-// freed what was deleted. Nothing else may be called after it but Close. It is for an engine with
-// Config.Transient.
+// CloseStore closes the store early so that other processes can open it, because Close may block until the kernel has
+// freed deleted links. Only Close may be called afterwards. It requires Config.Transient.
 func (e *Engine) CloseStore() error {
 	if !e.config.Transient {
 		return cnm.E("close the store", cnm.Forbidden, errors.New("the engine is not transient"))
@@ -213,8 +216,7 @@ func (e *Engine) CloseStore() error {
 	return cnm.Wrap("close the store", e.store.Close())
 }
 
-// begin starts to count an operation, which ends when what it returns is called, deferred, with the
-// operation's error.
+// begin starts timing an operation for Statistics. Defer the returned function with a pointer to the operation's error.
 func (e *Engine) begin(name string) (end func(*error)) {
 	start := time.Now()
 	return func(err *error) {

@@ -7,7 +7,7 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// FastPaths returns the fast paths that the kernel holds, by link, or why this host has none.
+// FastPaths returns the fast paths installed in the kernel, by link name, or an error that says why this host has none.
 func (e Inside) FastPaths(ctx context.Context) (map[string]netstate.FastPath, error) {
 	if e.config.DisableFastPath {
 		return nil, errors.New("the setting disablefastpath is on")

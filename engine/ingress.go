@@ -15,18 +15,19 @@ func (e Inside) IngressPorts(networkID, service string) []PortBinding {
 	return e.nodeport.Published(networkID, service)
 }
 
-// IngressTrouble returns why ports of services are not published here as they should be; nil if they are.
+// IngressTrouble returns the last error in publishing service ports on this host, or nil if they are all published.
 func (e Inside) IngressTrouble() error { return e.core.Queue.Err(nodeport.Kind, "") }
 
-// HandsOver reports whether this host hands connections to published services over to other hosts.
+// HandsOver reports whether this host forwards connections for published services to other hosts.
 func (e Inside) HandsOver() bool {
 	return slices.ContainsFunc(e.View().Self().IngressTunnels, func(h cnm.IngressTunnel) bool { return !h.Idle })
 }
 
-// PublishedService is what this host does with connections to a port of its own that is published for a service.
+// PublishedService describes how this host handles connections to a published service port.
 type PublishedService = nodeport.Answer
 
-// PublishedAt returns what this host does with connections to a port of its own that is published for a service.
+// PublishedAt returns how this host handles connections to the given host port, and whether a service is published
+// there.
 func (e Inside) PublishedAt(protocol netstate.Protocol, port uint16, ipv6 bool) (PublishedService, bool) {
 	if ipv6 {
 		return e.PublishedAtAddress(protocol, port, netip.IPv6Unspecified())

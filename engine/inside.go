@@ -24,7 +24,7 @@ import (
 	"github.com/docker/libnetwork/internal/kernel"
 )
 
-// Inside is what the rest of this module needs of an engine, beyond what programs do.
+// Inside exposes engine internals to the other packages of this module. It is not part of the stable API.
 type Inside struct {
 	*Engine
 
@@ -34,20 +34,20 @@ type Inside struct {
 	Access *access.Feature
 	Egress *egress.Feature
 	Flows  *flows.Feature
-	Shared *store.Table // nil without a store in common
+	Shared *store.Table // nil without a cluster store
 	Agent  *agent.Agent
 	Store  Store
-	// Config has its defaults filled in.
+	// Config is the engine's configuration with defaults filled in.
 	Config Config
 }
 
-// Inside returns what the engine consists of. It is for this module alone, and may change any day.
+// Inside returns the engine's internals. It is only for use within this module, and may change at any time.
 func (e *Engine) Inside() Inside {
 	return Inside{Engine: e, Claims: e.claims, Outbox: e.outbox, Naming: e.dns, Access: e.access, Egress: e.egress, Flows: e.flows, Shared: e.shared, Agent: e.agent, Store: e.store, Config: e.config}
 }
 
-// Records are all that an engine has at one moment, each list sorted by id. They are shared, and must not
-// be changed.
+// Records is a snapshot of an engine's records, each list sorted by ID. The records are shared and must not be
+// modified.
 type Records struct {
 	Networks  []*Network
 	Endpoints []*Endpoint
@@ -56,7 +56,7 @@ type Records struct {
 	parts func(owner string) []Part
 }
 
-// Parts returns what the machine must hold for a network or an endpoint, by its Owner.
+// Parts returns the desired kernel state of the network or endpoint whose Owner is owner.
 func (r Records) Parts(owner string) []Part {
 	if r.parts == nil {
 		return nil
@@ -64,7 +64,7 @@ func (r Records) Parts(owner string) []Part {
 	return r.parts(owner)
 }
 
-// Records returns what is recorded at the moment.
+// Records returns a snapshot of the current records.
 func (e Inside) Records() Records {
 	v := e.View()
 	all := Records{Networks: v.Networks(), Endpoints: v.Endpoints(), Sandboxes: v.Sandboxes(), parts: e.Parts}
@@ -74,23 +74,24 @@ func (e Inside) Records() Records {
 	return all
 }
 
-// Sees returns what a sandbox's DNS server answers from.
+// Sees returns the names that a sandbox's DNS server can resolve.
 func (e Inside) Sees(sandboxID string) *resolver.View { return e.dns.Sees(sandboxID) }
 
-// ResolverStatistics returns what a sandbox's DNS server has counted.
+// ResolverStatistics returns the counters of a sandbox's DNS server.
 func (e Inside) ResolverStatistics(sandboxID string) resolver.Statistics {
 	return e.dns.Served(sandboxID)
 }
 
-// Address returns that of the host which packets to the outside have; the zero Addr without a default route.
+// Address returns the host's source address for external traffic, or the zero Addr if there is no default route.
 func (e Inside) Address(ctx context.Context) netip.Addr { return e.agent.Underlay.Outside(ctx) }
 
-// Source returns the address that this host sends to another one from; the zero Addr if it has no route.
+// Source returns the source address that this host uses to reach to, or the zero Addr if it has no route.
 func (e Inside) Source(ctx context.Context, to netip.Addr) netip.Addr {
 	return e.agent.Underlay.Source(ctx, to)
 }
 
-// Failures returns the background work whose last attempt failed, but for what IngressTrouble and Statistics report.
+// Failures returns the background tasks whose last attempt failed, except those that IngressTrouble and Statistics
+// report.
 func (e Inside) Failures() []core.Failure {
 	return slices.DeleteFunc(e.core.Queue.Failures(), func(f core.Failure) bool { return f.Kind == nodeport.Kind || f.Kind == core.KindFirewall })
 }
@@ -98,13 +99,13 @@ func (e Inside) Failures() []core.Failure {
 // WaitIdle waits until the queue of background work is empty. Tests call it before they compare the kernel with the records.
 func (e Inside) WaitIdle(ctx context.Context) error { return e.core.Queue.WaitIdle(ctx) }
 
-// Self returns what this host tells the others of a cluster of itself.
+// Self returns the host record that this host publishes to the cluster.
 func (e Inside) Self() cluster.Host { return e.agent.Local.Record() }
 
 // CarriesMulticast reports whether n is an overlay network that copies multicast to all its hosts.
 func (e Inside) CarriesMulticast(n *Network) bool { return e.attach.CarriesMulticast(n) }
 
-// PathMTUs returns those that were measured to other hosts, by host id.
+// PathMTUs returns the measured path MTUs to other hosts, by host ID.
 func (e Inside) PathMTUs() map[string]int { return e.agent.Underlay.PathMTUs() }
 
 // Elsewhere returns the endpoints that other hosts have in a network.
@@ -115,13 +116,13 @@ func (e Inside) Elsewhere(networkID string) []*cluster.Place {
 // Places returns the endpoints that other hosts have in a network, by their ids.
 func (e Inside) Places(networkID string) map[string]*cluster.Place { return e.agent.Places(networkID) }
 
-// Received returns how many bytes have come from other hosts in encrypted networks, by the hosts' keys; nil without such
-// networks.
+// Received returns the bytes received from other hosts over WireGuard, by public key. It returns nil if there are no
+// encrypted networks.
 func (e Inside) Received(ctx context.Context) map[cluster.PublicKey]int64 {
 	return e.overlay.Received(ctx)
 }
 
-// Discard sends an empty datagram to the port for what is to be dropped (RFC 863) of each address, from the host's namespace.
+// Discard sends an empty UDP datagram from the host's namespace to the discard port (RFC 863) of each address.
 func (e Inside) Discard(ctx context.Context, addresses []netip.Addr) error {
 	for _, address := range addresses {
 		conn, err := e.host.Ports().Dial(ctx, "udp", netip.AddrPortFrom(address, discardPort).String())
@@ -138,13 +139,13 @@ func (e Inside) Discard(ctx context.Context, addresses []netip.Addr) error {
 
 const discardPort = 9
 
-// Publishing returns the endpoint that publishes what its sandbox asks for, or nil.
+// Publishing returns the endpoint through which the sandbox's own ports are published, or nil.
 func (e Inside) Publishing(sandboxID string) *Endpoint {
 	v := e.View()
 	return core.Publishing(v, v.Members(sandboxID))
 }
 
-// Key returns the path of a sandbox's namespace, also if that is the host's.
+// Key returns the path of a sandbox's network namespace, even if that is the host's namespace.
 func (e Inside) Key(sb *Sandbox) string {
 	if sb.Namespace.Kind == HostNamespace {
 		return e.HostNamespace()
@@ -155,8 +156,8 @@ func (e Inside) Key(sb *Sandbox) string {
 // Members returns the endpoints in a sandbox, by priority and then by network name. The gateway network is last.
 func (e Inside) Members(sandboxID string) []*Endpoint { return core.Listed(e.View(), sandboxID) }
 
-// EndpointInfo returns what a network's plugin tells of an endpoint beyond its record; nil if a driver of
-// this build serves the network.
+// EndpointInfo returns the operational data that a network plugin reports for an endpoint. It returns nil for built-in
+// drivers.
 func (e Inside) EndpointInfo(ctx context.Context, ep *Endpoint) (map[string]any, error) {
 	n := e.View().Network(ep.NetworkID)
 	if n == nil {
@@ -170,7 +171,7 @@ func (e Inside) EndpointInfo(ctx context.Context, ep *Endpoint) (map[string]any,
 	return info, named("driver info of "+subject(core.OfEndpoint(ep)), err)
 }
 
-// Parts returns what the machine must hold for a network, or for an endpoint that is in a sandbox.
+// Parts returns the desired kernel state of a network or a joined endpoint, given its owner name.
 func (e Inside) Parts(owner string) []Part {
 	v, change := e.View(), &cnm.Change{}
 	if n := v.Network(core.OwnerID("network", owner)); n != nil {
@@ -189,7 +190,7 @@ func (e Inside) Parts(owner string) []Part {
 	})
 }
 
-// Filter returns what the packet filter is to hold, and what it holds.
+// Filter returns the desired and the installed firewall intents, by owner.
 func (e Inside) Filter(ctx context.Context) (wanted, held []Part, err error) {
 	v := e.View()
 	all, err := e.core.Parts(v, core.All(v))
@@ -211,7 +212,7 @@ func (e Inside) Filter(ctx context.Context) (wanted, held []Part, err error) {
 	return intents(all), intents(observed), nil
 }
 
-// InterfaceStatistics returns the counters of a sandbox's interfaces, by their names inside.
+// InterfaceStatistics returns the counters of a sandbox's interfaces, keyed by their names in the container.
 func (e Inside) InterfaceStatistics(ctx context.Context, sandboxID string) (map[string]kernel.Statistics, error) {
 	v := e.View()
 	sb := v.Sandbox(sandboxID)
@@ -231,7 +232,7 @@ func (e Inside) InterfaceStatistics(ctx context.Context, sandboxID string) (map[
 	return counters, named("statistics of "+subject(core.OfSandbox(sb)), err)
 }
 
-// DraftEndpoint checks a draft and gives it an identity.
+// DraftEndpoint validates an endpoint draft and assigns it an ID.
 func (e Inside) DraftEndpoint(draft Endpoint) (*Endpoint, error) {
 	ep, err := core.DraftEndpoint(draft)
 	return ep, e.notCreated(&draft, err)
@@ -240,12 +241,12 @@ func (e Inside) DraftEndpoint(draft Endpoint) (*Endpoint, error) {
 // TakeEndpoint returns the draft for an endpoint that moves to this host. It keeps its ID and its addresses.
 func (Inside) TakeEndpoint(was Endpoint) (*Endpoint, error) { return agent.DraftMoved(was) }
 
-// KeepEndpoint creates an endpoint from the draft that TakeEndpoint has returned, in no sandbox.
+// KeepEndpoint creates an unattached endpoint from a draft returned by TakeEndpoint.
 func (e Inside) KeepEndpoint(ctx context.Context, ep *Endpoint) error {
 	return e.notCreated(ep, e.core.CreateEndpoint(ctx, ep))
 }
 
-// DraftSandbox checks a draft and gives it an identity, and a place for its namespace and files.
+// DraftSandbox validates a sandbox draft, and assigns it an ID and the paths of its namespace and files.
 func (e Inside) DraftSandbox(ctx context.Context, draft Sandbox) (*Sandbox, error) {
 	sb, err := e.attach.DraftSandbox(ctx, draft)
 	return sb, named("create "+subject(core.OfSandbox(&draft)), err)

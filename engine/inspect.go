@@ -20,19 +20,19 @@ import (
 	"github.com/docker/libnetwork/internal/util/opstats"
 )
 
-// What an engine has to tell.
+// Types returned by the engine's inspection methods.
 type (
-	// Event tells of a change that has been recorded and realised.
+	// Event describes a change that has been stored and applied.
 	Event = event.Event
-	// Resolution is what answers for a name.
+	// Resolution describes how a DNS name resolves in a sandbox.
 	Resolution = dns.Resolution
-	// Difference is what the machine held otherwise than the records say.
+	// Difference is a mismatch between the kernel state and the records.
 	Difference = core.Difference
-	// Part is what one owner has in one network namespace.
+	// Part is the kernel state that one network, endpoint or sandbox owns in one network namespace.
 	Part = netstate.Part
 )
 
-// Types of events, and what has happened, for Event.Type and Event.Action.
+// Values of Event.Type and Event.Action.
 const (
 	NetworkEvent    = event.Network
 	EndpointEvent   = event.Endpoint
@@ -45,23 +45,22 @@ const (
 	EventLeave   = event.Leave
 	EventRename  = event.Rename
 	EventRefresh = event.Refresh
-	// EventReady: a sandbox has the namespace that it awaited.
+	// EventReady reports that a sandbox has received the namespace it was waiting for.
 	EventReady = event.Ready
-	// EventRepair: what the machine held otherwise than the records say is true again.
+	// EventRepair reports that kernel state was repaired to match the records.
 	EventRepair = event.Repair
-	// EventMissed stands for events that are forgotten, or were those of an earlier engine.
+	// EventMissed replaces events that are no longer buffered, or that belonged to an earlier engine.
 	EventMissed = event.Missed
 )
 
-// Events returns what happens, from the event behind the one numbered after on, and goes on until ctx is
-// done or the engine is closed. Zero begins with the oldest event that is remembered, and a number yet to
-// come with the next one.
+// Events streams the events that follow the one numbered after, until ctx is done or the engine is closed. Zero starts
+// with the oldest buffered event, and a number in the future starts with the next new event.
 func (e *Engine) Events(ctx context.Context, after uint64) iter.Seq[Event] {
 	return e.events.Read(ctx, after)
 }
 
-// Resolve tells what answers when a process in the sandbox asks for a name or, by its text form, an
-// address.
+// Resolve reports how a DNS query from the sandbox would be answered. If name is an IP address, it describes the
+// reverse lookup.
 func (e *Engine) Resolve(sandboxID, name string) (Resolution, error) {
 	if e.View().Sandbox(sandboxID) == nil {
 		return Resolution{}, cnm.E("", cnm.NotFound, fmt.Errorf("sandbox %q: not found", sandboxID))
@@ -69,15 +68,15 @@ func (e *Engine) Resolve(sandboxID, name string) (Resolution, error) {
 	return e.dns.Resolve(sandboxID, name), nil
 }
 
-// The state of addresses.
+// Types returned by AddressUse.
 type (
-	// SubnetUse is that of a subnet's.
+	// SubnetUse describes the address usage of one subnet.
 	SubnetUse = address.SubnetUse
-	// AddressHolder is what holds one.
+	// AddressHolder identifies what an allocated address is used by.
 	AddressHolder = address.Holder
 )
 
-// AddressUse returns the state of a network's addresses, one entry for each subnet, IPv4 first.
+// AddressUse returns the address usage of each of a network's subnets, IPv4 first.
 func (e *Engine) AddressUse(networkID string) ([]SubnetUse, error) {
 	n := e.View().Network(networkID)
 	if n == nil {
@@ -87,24 +86,23 @@ func (e *Engine) AddressUse(networkID string) ([]SubnetUse, error) {
 	return use, named("addresses of "+subject(core.OfNetwork(n)), err)
 }
 
-// RepairOptions say how to repair.
+// RepairOptions configures Engine.Repair.
 type RepairOptions struct {
-	// DryRun changes nothing.
+	// DryRun reports the differences without changing anything.
 	DryRun bool
-	// Sandbox, if it is not empty, is the id of the one sandbox to repair, with its networks. What has
-	// no record is then left alone.
+	// Sandbox, if set, limits the repair to the sandbox with this ID and its networks. Objects without a record are
+	// then left alone.
 	Sandbox string
-	// Controller, if it is not empty, is another controller, whose records are lost: the first 12 digits of
-	// its id. All that it has left on this host is deleted, and containers of it lose their networks.
+	// Controller, if set, is the first 12 digits of the ID of another controller whose records are lost. Repair then
+	// deletes everything it left on this host, which disconnects its containers.
 	Controller string
-	// Progress, if it is not nil, is called after each network and sandbox, once at a time.
+	// Progress, if not nil, is called after each network and sandbox. Calls are never concurrent.
 	Progress func(done, total int, subject string)
 }
 
-// Repair compares what the machine holds with the records, makes true again what differs, forgets
-// sandboxes whose namespace is gone, and deletes what bears our mark without a record. It returns what
-// differed, sorted by subject, also if there was an error. Kernel settings are written anew without being
-// compared, and not reported.
+// Repair reconciles the kernel state with the records. It restores whatever differs, deletes sandboxes whose namespace
+// is gone, and removes objects that carry this engine's mark but have no record. It returns the differences sorted by
+// subject, even on error. Sysctls are rewritten without comparison and are not reported.
 func (e *Engine) Repair(ctx context.Context, options RepairOptions) (_ []Difference, err error) {
 	defer e.begin("repair")(&err)
 	if options.Controller != "" {
@@ -123,8 +121,8 @@ func (e *Engine) repair(ctx context.Context, r *core.Repair) error {
 	err := e.core.Repair(ctx, r)
 	if r.Sandbox == "" && e.core.Running() == nil {
 		before := pinned(e.View())
-		// One that is being made has no record yet; it has one when no operation is under way any more. So the
-		// records are looked at last.
+		// A sandbox that is being created has no record until its operation ends. To avoid a race, check for a running
+		// operation first and read the records last.
 		err = errors.Join(err,
 			e.attach.Sweep(ctx, func(path string) bool {
 				return before[path] || e.core.UnderWay(strings.TrimPrefix(path, e.paths.Namespace(""))) || pinned(e.View())[path]
@@ -137,7 +135,8 @@ func (e *Engine) repair(ctx context.Context, r *core.Repair) error {
 	return err
 }
 
-// noteRepair counts a repair, and makes an event of each detail. Grants of egress policies are lost with the firewall's rules.
+// noteRepair counts a repair and emits an event for each detail. It also restores the addresses opened by egress
+// policies, which are lost with the firewall rules.
 func (e *Engine) noteRepair(details ...string) {
 	e.egress.Restore()
 	e.repaired.Add(1)
@@ -146,8 +145,8 @@ func (e *Engine) noteRepair(details ...string) {
 	}
 }
 
-// pinned returns the paths at which sandboxes have pinned their namespaces. One that awaits its namespace has
-// its path, too; what is there was pinned by a process that was killed before it had recorded that.
+// pinned returns the set of paths at which sandboxes' namespaces are bind-mounted. It omits sandboxes that still await
+// their namespace: a mount at such a path was left by a process killed before it could record it.
 func pinned(v *cnm.View) map[string]bool {
 	paths := make(map[string]bool)
 	for _, sb := range v.Sandboxes() {
@@ -158,21 +157,20 @@ func pinned(v *cnm.View) map[string]bool {
 	return paths
 }
 
-// Statistics are what an engine has counted since it was opened.
+// Statistics holds an engine's counters since it was opened.
 type Statistics struct {
-	// Operations are by the names of what was called, such as "join endpoint", sorted.
+	// Operations has one entry per operation name, such as "join endpoint", sorted by name.
 	Operations []OperationStatistics
-	// Forwarder is what name servers outside were asked.
+	// Forwarder counts the queries forwarded to upstream DNS servers.
 	Forwarder resolver.ForwarderStatistics
-	// Proxies is what the userland proxies of published ports relay, and what they refused.
+	// Proxies counts the connections that userland proxies relay and refuse.
 	Proxies proxy.BudgetStatistics
-	// Firewall is the back end of the packet filter in use; empty if it cannot be told.
+	// Firewall is the firewall backend in use; empty if unknown.
 	Firewall string
-	// Repaired counts the times that something was made true again, by Repair or because another program
-	// had changed the packet filter.
+	// Repaired counts repairs of kernel state, whether by Repair or after another program changed the firewall.
 	Repaired uint64
-	// RepairError says why the packet filter, which another program has changed, is not yet again what the
-	// records say; it is empty after the next try that succeeds.
+	// RepairError says why the firewall rules could not be restored after another program changed them. It is cleared
+	// by the next successful attempt.
 	RepairError string
 	// Deprecated: Use Repaired, which has the same value.
 	Mended uint64
@@ -180,26 +178,26 @@ type Statistics struct {
 	MendError string
 }
 
-// OperationStatistics are those of one kind of operation.
+// OperationStatistics holds the counters of one kind of operation.
 type OperationStatistics struct {
 	Name string
-	// Failures counts those that ended with an error, by kind.
+	// Failures counts the failed calls by error kind.
 	Failures map[cnm.Kind]uint64
-	// Duration is of all, failed ones too.
+	// Duration is the latency distribution of all calls, including failed ones.
 	Duration Histogram
 }
 
 // Histogram is a distribution of durations.
 type Histogram struct {
-	// Bounds are the upper bounds of the buckets, inclusive and ascending. Buckets has one entry more,
-	// for what is above the last.
+	// Bounds are the inclusive upper bounds of the buckets, in ascending order. Buckets has one extra entry for values
+	// above the last bound.
 	Bounds  []time.Duration
 	Buckets []uint64
 	Count   uint64
 	Sum     time.Duration
 }
 
-// Statistics returns what the engine has counted.
+// Statistics returns the engine's current counters.
 func (e *Engine) Statistics() Statistics {
 	out := Statistics{Forwarder: e.dns.Statistics(), Proxies: e.ports.Proxies(), Repaired: e.repaired.Load()}
 	for _, count := range e.statistics.Counts() {
@@ -212,7 +210,7 @@ func (e *Engine) Statistics() Statistics {
 		out.RepairError = err.Error()
 	}
 	out.Mended, out.MendError = out.Repaired, out.RepairError
-	// An unknown back end is worth no error: the caller wants numbers.
+	// Ignore the error: the counters are useful even if the backend is unknown.
 	out.Firewall, _ = e.host.Firewall().Backend(context.Background())
 	return out
 }

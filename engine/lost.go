@@ -18,21 +18,21 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// This file is about controllers whose records are lost, for instance because a damaged file was moved
-// aside. Their containers go on, and no record says so.
+// This file cleans up after controllers whose records are lost, for example because a damaged store file was moved
+// aside. Their containers keep running without any record.
 
-// lost is an engine that looks after what others have left.
+// lost groups the engine methods that clean up after controllers whose records are lost.
 type lost struct{ *Engine }
 
-// originSuffix ends the name of a file beside a controller's socket, which says where its records are.
+// originSuffix is the suffix of the file, next to a controller's socket, that holds the path of its store.
 const originSuffix = ".records"
 
 func originFile(execRoot, id string) string {
 	return strings.TrimSuffix(setkey.Socket(execRoot, id), ".sock") + originSuffix
 }
 
-// noteOrigin writes where the records of this engine are, and returns controllers that had theirs in the
-// same file: no process can have these any more.
+// noteOrigin writes the path of this engine's store to its origin file. It returns the IDs of other controllers that
+// used the same path, whose records are therefore lost.
 func (e lost) noteOrigin() (lost []string, err error) {
 	own := originFile(e.config.ExecRoot, e.id)
 	files, err := filepath.Glob(filepath.Join(filepath.Dir(own), "*"+originSuffix))
@@ -47,7 +47,7 @@ func (e lost) noteOrigin() (lost []string, err error) {
 		case file == own:
 			written = true
 		default:
-			// One that runs has taken its records elsewhere.
+			// A controller that is still running has moved its store, and is not lost.
 			if id := strings.TrimSuffix(filepath.Base(file), originSuffix); !setkey.Listening(setkey.Socket(e.config.ExecRoot, id)) {
 				lost = append(lost, id)
 			}
@@ -59,8 +59,8 @@ func (e lost) noteOrigin() (lost []string, err error) {
 	return lost, atomicfile.Write(own, []byte(e.config.StorePath), 0o600)
 }
 
-// closeLostPorts closes the published ports of controllers whose records are lost: a port that is
-// published anew must not lead to a container of before.
+// closeLostPorts unpublishes the ports of controllers whose records are lost, so that a port published again does not
+// forward to an old container.
 func (e lost) closeLostPorts(ctx context.Context) {
 	lost, err := e.noteOrigin()
 	if err != nil {
@@ -93,7 +93,7 @@ func (e lost) closePorts(ctx context.Context, id string) error {
 	return other.host.Apply(ctx, netstate.Diff(published, nil))
 }
 
-// openLost opens an engine that is another controller, without records.
+// openLost opens a transient engine with another controller's ID and an empty store.
 func (e lost) openLost(ctx context.Context, id string) (*Engine, error) {
 	return Open(ctx, Config{
 		ID: id, Store: memory.New(), ExecRoot: e.config.ExecRoot, HostNamespace: e.config.HostNamespace,
@@ -103,7 +103,7 @@ func (e lost) openLost(ctx context.Context, id string) (*Engine, error) {
 
 var validShortID = regexp.MustCompile(`^[0-9a-f]{12}$`)
 
-// removeLost deletes what another controller has left.
+// removeLost deletes the kernel state and files left by the controller options.Controller.
 func (e lost) removeLost(ctx context.Context, options RepairOptions) ([]Difference, error) {
 	id := options.Controller
 	switch {

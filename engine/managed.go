@@ -6,19 +6,20 @@ import (
 	"github.com/docker/libnetwork/internal/swarm/managed"
 )
 
-// Clusters that have managers of their own.
+// Types for clusters that are run by an external manager, such as Docker Swarm.
 type (
-	// Managed is what another program says of the cluster that it has brought this host into.
+	// Managed describes an externally managed cluster that this host has joined.
 	Managed = managed.Config
-	// ManagedIngress is the network that carries connections to the ports which all hosts of the cluster publish.
+	// ManagedIngress describes the cluster's ingress network, which carries connections to ports published on all
+	// hosts.
 	ManagedIngress = managed.Ingress
 )
 
 // Managed reports whether SetManaged has made this host part of a cluster.
 func (e Cluster) Managed() bool { return e.managed.Joined() }
 
-// SetManaged makes this host part of a cluster of which another program tells, and may be called again at any time: what is as before
-// stays as it is. Containers go on when that program ends.
+// SetManaged joins the externally managed cluster that m describes. It can be called again at any time, and applies
+// only what changed. Containers keep running if the managing program exits.
 func (e Cluster) SetManaged(ctx context.Context, m Managed) error {
 	if err := e.needLinux("clusters"); err != nil {
 		return err
@@ -26,14 +27,14 @@ func (e Cluster) SetManaged(ctx context.Context, m Managed) error {
 	return e.managed.Join(ctx, m)
 }
 
-// EndManaged takes this host out of that cluster, and deletes its copies of the cluster's networks. It is refused while containers are
-// there, unless force is true: then they lose their connection.
+// EndManaged leaves the externally managed cluster and deletes this host's copies of its networks. It fails while
+// containers are attached to them, unless force is true, which disconnects them.
 func (e Cluster) EndManaged(ctx context.Context, force bool) error {
 	return e.managed.Leave(ctx, force)
 }
 
-// ManagedNetwork has this host know a network of the manager's cluster, by its name or id. NotFound means that there is none, or
-// no such cluster.
+// ManagedNetwork makes a network of the externally managed cluster available on this host, given its name or ID. It
+// returns NotFound if there is no such network or no such cluster.
 func (e Cluster) ManagedNetwork(ctx context.Context, name string) (*Network, error) {
 	return e.managed.Network(ctx, name)
 }

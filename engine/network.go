@@ -12,9 +12,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// EnsureNetwork returns the network of this name. If there is none, it is made: a bridge with a free IPv4 subnet,
-// unless Config.DefaultDriver or the options say otherwise. One that is there, but is not what an option asks for, is an
-// error of the kind Exists; labels do not count.
+// EnsureNetwork returns the network with the given name, creating it if necessary. A new network is a bridge with a
+// free IPv4 subnet, unless Config.DefaultDriver or the options say otherwise. If the network exists but conflicts with
+// an option, the error is Exists. Labels are not compared.
 func (e *Engine) EnsureNetwork(ctx context.Context, name string, options ...NetworkOption) (*Network, error) {
 	usual := Network{Name: name, Driver: cmp.Or(e.config.DefaultDriver, "bridge"), EnableIPv4: true}
 	draft := usual
@@ -40,11 +40,11 @@ func (e *Engine) EnsureNetwork(ctx context.Context, name string, options ...Netw
 	return found, nil
 }
 
-// beingMade is how long a network is waited for that another goroutine, or another host, is making.
+// beingMade is how long to wait for a network that another goroutine or host is creating.
 const beingMade = 10 * time.Second
 
-// awaitNetwork returns the network by which a name is in use, as the error of making one says; nil if that is not the
-// error, or there is none in time.
+// awaitNetwork waits for the named network to appear if err says that its name is taken. It returns nil for other
+// errors and on timeout.
 func (e *Engine) awaitNetwork(ctx context.Context, name string, err error) *Network {
 	var inUse cnm.NetworkNameError
 	if !errors.As(err, &inUse) {
@@ -66,7 +66,7 @@ func (e *Engine) awaitNetwork(ctx context.Context, name string, err error) *Netw
 	}
 }
 
-// Network returns the network of a name, or an error of the kind NotFound.
+// Network returns the network with the given name, or a NotFound error.
 func (e *Engine) Network(name string) (*Network, error) {
 	if n := e.View().NetworkByName(name); n != nil {
 		return n, nil
@@ -74,8 +74,8 @@ func (e *Engine) Network(name string) (*Network, error) {
 	return nil, cnm.E(fmt.Sprintf("network %q", name), NotFound, errors.New("not found; create it with EnsureNetwork"))
 }
 
-// differs returns what a network has and what it should have instead, of what a draft asks for beyond the usual; both
-// are empty if it has all of it.
+// differs compares n with the settings of draft that differ from the defaults in usual. It returns the actual and
+// wanted values of the first mismatch, or two empty strings.
 func differs(n, draft, usual *Network) (is, wanted string) {
 	for _, field := range []struct{ what, is, wanted, usual string }{
 		{"driver", n.Driver, draft.Driver, usual.Driver},
@@ -122,5 +122,5 @@ func describePool(pool PoolConfig) string {
 	return pool.Pool.String()
 }
 
-// Plan returns what a network is to its driver, such as whether it is encrypted.
+// Plan returns the properties that the driver derives from a network's options, such as whether it is encrypted.
 func (e *Engine) Plan(n *Network) cnm.Plan { return e.providers.PlanOf(n) }

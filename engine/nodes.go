@@ -8,22 +8,21 @@ import (
 	"github.com/docker/libnetwork/internal/datastore/discovery"
 )
 
-// NodeOptions say how this host takes part in the list of nodes.
+// NodeOptions configures node discovery for OpenNodes.
 type NodeOptions struct {
-	// Self is this node, as HOST:PORT, which is registered where the nodes are in a store. Empty registers
-	// none.
+	// Self is the HOST:PORT under which this node registers in the store. If it is empty, the node does not register.
 	Self string
 	// Heartbeat is how often the registration is renewed; zero means 20 s.
 	Heartbeat time.Duration
 	// Store says how to reach the servers of a store.
 	Store StoreOptions
-	// Watcher, if it is not nil, tells of the nodes in place of the source.
+	// Watcher, if not nil, supplies the nodes instead of the source passed to OpenNodes.
 	Watcher discovery.Watcher
 }
 
-// OpenNodes returns where the nodes of a cluster are known, for Config.Nodes: a list that never changes,
-// such as "nodes://192.0.2.[1-20]:2377", or a store, such as "etcd://192.0.2.1:2379/PREFIX", whose package the
-// program has imported. No server is asked yet.
+// OpenNodes returns a source of cluster nodes for Config.Nodes. source is either a static list, such as
+// "nodes://192.0.2.[1-20]:2377", or a store, such as "etcd://192.0.2.1:2379/PREFIX", whose package the program must
+// import. It does not contact any server.
 func OpenNodes(source string, options NodeOptions) (_ *Membership, err error) {
 	m := &Membership{Watcher: options.Watcher, Log: slog.Default()}
 	if options.Self != "" {

@@ -24,15 +24,15 @@ import (
 	"github.com/docker/libnetwork/internal/util/defaultpath"
 )
 
-// readyNamespaces are enough for containers that are started one after the other; each takes the kernel some
-// 100 KiB.
+// readyNamespaces is the number of namespaces created in advance. It is enough for containers started one after
+// another; each costs about 100 KiB of kernel memory.
 const readyNamespaces = 4
 
-// opening is an engine that is being put together.
+// opening groups the methods that initialize an engine during Open.
 type opening struct{ *Engine }
 
-// Open returns an engine. On records that have been used before it finds what an earlier engine made,
-// makes true again what differs, and removes what is dead.
+// Open starts an engine. If the store has records from an earlier engine, it restores their networks and sandboxes,
+// repairs kernel state that differs, and removes stale objects.
 func Open(ctx context.Context, config Config) (*Engine, error) {
 	config.complete()
 	if err := config.checkSystem(); err != nil {
@@ -69,7 +69,7 @@ func Open(ctx context.Context, config Config) (*Engine, error) {
 	return e.Engine, nil
 }
 
-// open opens the records and the machine.
+// open opens the store and the kernel interface.
 func (e opening) open(ctx context.Context, settings bridge.Config) (err error) {
 	if e.store == nil {
 		if e.store, err = bolt.Open(e.config.StorePath, bolt.Options{LockTimeout: e.config.LockTimeout}); err != nil {
@@ -106,7 +106,7 @@ func (e opening) open(ctx context.Context, settings bridge.Config) (err error) {
 	return nil
 }
 
-// assemble puts the engine together and loads the records.
+// assemble creates the core and the features, and loads the records.
 func (e opening) assemble(ctx context.Context) error {
 	e.paths = newPaths(e.config.ExecRoot, e.id)
 	e.paths.NoNamespaces = e.portable()
@@ -123,7 +123,7 @@ func (e opening) assemble(ctx context.Context) error {
 		return err
 	}
 	e.agent.Load(ctx, messages)
-	e.dns.Resume(ctx) // programs in containers wait for answers
+	e.dns.Resume(ctx) // start DNS first: containers are waiting for answers
 	e.outbox.Load(messages)
 	e.identity.Load(e.View())
 	e.attach.Load(e.View())
@@ -137,23 +137,23 @@ func (e opening) assemble(ctx context.Context) error {
 	return nil
 }
 
-// start makes the machine what the records say, and begins what goes on until the engine is closed.
+// start reconciles the kernel with the records and starts the background work.
 func (e opening) start(ctx context.Context) {
 	repair := &core.Repair{}
 	if keep := e.config.Keep; keep != nil {
 		repair.Keep = func(sb *cnm.Sandbox) bool { return keep(sb.ID) }
 	}
-	// What could not be made true can be tried again; the records stand.
+	// A failed repair is not fatal: the records are intact, and it can be retried.
 	if err := e.repair(plugin.Haste(ctx), repair); err != nil {
 		e.log.Error("restore: some records could not be applied; try Repair", "error", err)
 	}
 	e.dropTemporary(ctx)
 	e.attach.WarnTaken(ctx, e.View())
-	// What another back end had stays in force until this one stands.
+	// Remove a previous firewall backend's rules only now that the current one is in place.
 	if err := e.host.Firewall().Clean(ctx); err != nil && !errors.Is(err, cnm.Unsupported) {
 		e.log.Error("restore: cannot remove the rules of another firewall backend", "error", err)
 	}
-	if e.config.Machine == nil && defaultpath.ResolvConf != "" { // a test's machine has neither runtime hooks nor this one's resolv.conf
+	if e.config.Machine == nil && defaultpath.ResolvConf != "" { // a fake kernel has no runtime hooks, and must not follow the real resolv.conf
 		names := dns.HostNames()
 		e.takeKeys()
 		e.background.run(func(ctx context.Context) { e.dns.FollowHost(ctx, names) })
@@ -192,7 +192,7 @@ func (e opening) start(ctx context.Context) {
 	}
 }
 
-// dropTemporary deletes networks that were for an earlier engine only, and have no containers any more.
+// dropTemporary deletes the Temporary networks left by an earlier engine, unless containers are still attached.
 func (e opening) dropTemporary(ctx context.Context) {
 	v := e.View()
 	for _, n := range v.Networks() {
@@ -204,7 +204,8 @@ func (e opening) dropTemporary(ctx context.Context) {
 		for _, ep := range endpoints {
 			err = errors.Join(err, e.core.DeleteEndpoint(ctx, ep, false))
 		}
-		// Other hosts keep a network of the common store, with its subnets. Those of any other are free now.
+		// For a network in the cluster store, delete only this host's copy: other hosts keep it and its subnets. Any
+		// other network's subnets are freed.
 		shared := n.Scope == cnm.Global && e.shared != nil
 		if err = errors.Join(err, e.core.DeleteNetwork(ctx, n.ID, shared)); err != nil {
 			e.log.Error("restore: cannot delete a network that belonged to the previous engine", "network", n.Name, "error", err)
@@ -212,8 +213,8 @@ func (e opening) dropTemporary(ctx context.Context) {
 	}
 }
 
-// takeKeys lets hooks of container runtimes, which are other processes, give sandboxes the namespaces that
-// they await. Without it they cannot, and all else works.
+// takeKeys serves the socket on which container runtime hooks pass namespaces to the sandboxes that await them. A
+// failure is only logged, because nothing else depends on it.
 func (e opening) takeKeys() {
 	if e.portable() {
 		return

@@ -12,10 +12,10 @@ import (
 	"github.com/docker/libnetwork/internal/plugin"
 )
 
-// CheckID accepts what is safe as a key in a store and in a file name.
+// CheckID returns an error unless id is safe to use as a store key and as a file name.
 func CheckID(id string) error { return cnm.CheckID(id) }
 
-// named gives an error the operation, unless it is one of the types that callers look for as they are.
+// named prefixes err with the operation, except for the legacy error types, which callers match without unwrapping.
 func named(op string, err error) error {
 	if err == nil || cnm.IsSubject(err) {
 		return err
@@ -26,8 +26,8 @@ func named(op string, err error) error {
 // subject names a network, endpoint or sandbox in an error.
 func subject(l core.Lock) string { return l.Subject }
 
-// CreateNetwork makes a network of a draft. An empty Driver is the configured default, and an empty ID
-// lets the engine choose.
+// CreateNetwork creates a network from a draft. An empty Driver means the configured default, and an empty ID is
+// generated.
 func (e Inside) CreateNetwork(ctx context.Context, draft Network) (_ *Network, err error) {
 	defer e.begin("create network")(&err)
 	n := &draft
@@ -69,8 +69,8 @@ func (e *Engine) createNetwork(ctx context.Context, n *Network) error {
 	return e.providers.NoIPAM(n.IPAM.Driver, e.core.CreateNetwork(ctx, n, false))
 }
 
-// setScope completes a network's scope: that of its driver, unless the user says otherwise and the
-// driver's networks can be one on several hosts. A plugin that is not there is a NetworkTypeError.
+// setScope sets the network's scope to its driver's default, unless the user asked for global scope and the driver's
+// networks can span hosts. It returns a NetworkTypeError for a missing plugin.
 func (e *Engine) setScope(ctx context.Context, n *Network) error {
 	scope, spans, tunnel := cnm.Local, false, false
 	switch _, builtin := e.providers.Drivers[n.Driver]; {
@@ -97,7 +97,7 @@ func (e *Engine) setScope(ctx context.Context, n *Network) error {
 		}
 	}
 	switch {
-	case n.Scope == "" || n.Scope == scope, n.Dynamic && !spans: // a manager has each host make a bridge of its own
+	case n.Scope == "" || n.Scope == scope, n.Dynamic && !spans: // a swarm-scoped bridge is a separate local network on each host
 		n.Scope = scope
 	case n.Scope == cnm.Local:
 		return invalid("scope %q: networks of driver %q are of scope %q", n.Scope, n.Driver, scope)
@@ -110,7 +110,7 @@ func (e *Engine) setScope(ctx context.Context, n *Network) error {
 	return e.agent.MayCreate(ctx, n, tunnel)
 }
 
-// DeleteNetwork deletes a network, from all hosts that have it. One with endpoints is refused.
+// DeleteNetwork deletes a network from all hosts. It fails if the network has endpoints.
 func (e *Engine) DeleteNetwork(ctx context.Context, n *Network) (err error) {
 	defer e.begin("delete network")(&err)
 	if n.Ingress {
@@ -124,8 +124,8 @@ func (e *Engine) DeleteNetwork(ctx context.Context, n *Network) (err error) {
 	return named("delete "+subject(core.OfNetwork(n)), err)
 }
 
-// CreateEndpoint makes an endpoint of a draft, in no sandbox. The addresses that the draft names are
-// taken, and others chosen.
+// CreateEndpoint creates an unattached endpoint from a draft. It reserves the addresses that the draft requests and
+// allocates the rest.
 func (e Inside) CreateEndpoint(ctx context.Context, draft Endpoint) (_ *Endpoint, err error) {
 	defer e.begin("create endpoint")(&err)
 	ep, err := e.DraftEndpoint(draft)
@@ -150,17 +150,17 @@ func networkOf(v *View, ep *Endpoint) string {
 	return fmt.Sprintf("network %q", ep.NetworkID)
 }
 
-// Attachment is an endpoint that joins a sandbox. With drafts of one of both or of both, all is one
-// commit, which waits for the disk once.
+// Attachment pairs an endpoint with the sandbox that it joins. If either is a draft, it is created in the same commit,
+// which syncs the disk only once.
 type Attachment = core.Attachment
 
-// Join puts an endpoint into a sandbox: when it returns, the container has the interface. If the machine
-// turns out not to hold the network as it was made, such as when its bridge was deleted, that is made
-// true first.
+// Join attaches an endpoint to a sandbox; the container has the interface when it returns. If the network's kernel
+// state is missing, for example because its bridge was deleted, Join repairs it first.
 func (e Inside) Join(ctx context.Context, a Attachment) (err error) {
 	defer e.begin("join endpoint")(&err)
 	err = e.core.Join(ctx, a)
-	// Where nothing watches, more may be gone than this network: there the caller repairs all.
+	// A transient engine does not watch the kernel, so more than this network may be missing. Its caller runs a full
+	// repair instead.
 	if errors.Is(err, cnm.NotFound) && !cnm.IsSubject(err) && !e.config.Transient {
 		if restored, _ := e.core.RestoreOwner(ctx, "network/"+a.Endpoint.NetworkID); restored {
 			err = e.core.Join(ctx, a)
@@ -169,8 +169,8 @@ func (e Inside) Join(ctx context.Context, a Attachment) (err error) {
 	return named(fmt.Sprintf("join %s on %s to %s", subject(core.OfEndpoint(a.Endpoint)), networkOf(e.View(), a.Endpoint), subject(core.OfSandbox(a.Sandbox))), err)
 }
 
-// Attach makes the network stack of a container with an endpoint in a network, of drafts, and records both at
-// once. An endpoint without a name gets that of the container.
+// Attach creates a sandbox and an endpoint from drafts and joins them, in one commit. The endpoint's name defaults to
+// the container ID.
 func (e Inside) Attach(ctx context.Context, sandbox Sandbox, endpoint Endpoint) (*Sandbox, *Endpoint, error) {
 	sb, err := e.DraftSandbox(ctx, sandbox)
 	if err != nil {
@@ -201,7 +201,7 @@ func (e Inside) DeleteEndpoint(ctx context.Context, ep *Endpoint, force bool) (e
 	return named(fmt.Sprintf("delete %s on %s", subject(core.OfEndpoint(ep)), networkOf(e.View(), ep)), e.core.DeleteEndpoint(ctx, ep, force))
 }
 
-// CreateSandbox makes the network stack of a container of a draft.
+// CreateSandbox creates a container's network stack from a draft.
 func (e Inside) CreateSandbox(ctx context.Context, draft Sandbox) (_ *Sandbox, err error) {
 	defer e.begin("create sandbox")(&err)
 	if err := e.core.Running(); err != nil {
@@ -223,7 +223,7 @@ func (e Inside) DeleteSandbox(ctx context.Context, sb *Sandbox) (err error) {
 	return named("delete "+subject(core.OfSandbox(sb)), e.core.DeleteSandbox(ctx, sb.ID))
 }
 
-// SetNamespace gives a sandbox that awaits its namespace the one at a path, such as /proc/PID/ns/net.
+// SetNamespace binds a sandbox that awaits its namespace to the one at path, such as /proc/PID/ns/net.
 func (e Inside) SetNamespace(ctx context.Context, sb *Sandbox, path string) (err error) {
 	defer e.begin("set key of sandbox")(&err)
 	op := fmt.Sprintf("set key %q of %s", path, subject(core.OfSandbox(sb)))
@@ -236,8 +236,8 @@ func (e Inside) SetNamespace(ctx context.Context, sb *Sandbox, path string) (err
 	return named(op, e.core.SetNamespace(ctx, sb.ID, path))
 }
 
-// UpdateSandbox makes a draft what a sandbox asks for. What makes the sandbox what it is stays: its
-// namespace, and the paths of its files unless new ones are given.
+// UpdateSandbox replaces a sandbox's settings with those of draft. It keeps the sandbox's IDs and namespace, and its
+// file paths unless the draft sets new ones.
 func (e Inside) UpdateSandbox(ctx context.Context, sb *Sandbox, draft Sandbox) (err error) {
 	defer e.begin("refresh sandbox")(&err)
 	err = e.core.EditSandbox(ctx, sb.ID, func(v *cnm.View, was *cnm.Sandbox) (*cnm.Change, error) {
@@ -257,7 +257,7 @@ func (e Inside) UpdateSandbox(ctx context.Context, sb *Sandbox, draft Sandbox) (
 	return named("refresh "+subject(core.OfSandbox(sb)), err)
 }
 
-// AddNames gives an endpoint that is in a sandbox further names.
+// AddNames adds DNS aliases to an endpoint that is in a sandbox.
 func (e Inside) AddNames(ctx context.Context, ep *Endpoint, names ...string) (err error) {
 	defer e.begin("name endpoint")(&err)
 	if now := e.View().Endpoint(ep.ID); now != nil {
@@ -276,7 +276,7 @@ func (e Inside) AddNames(ctx context.Context, ep *Endpoint, names ...string) (er
 	return named("name "+subject(core.OfEndpoint(ep)), err)
 }
 
-// Rename gives the endpoints of a sandbox another name.
+// Rename renames the endpoints of a sandbox.
 func (e Inside) Rename(ctx context.Context, sb *Sandbox, name string) (err error) {
 	defer e.begin("rename endpoints")(&err)
 	err = cnm.CheckPrintable(name)

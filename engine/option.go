@@ -10,18 +10,18 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// NetworkOption says what a network shall be like. It changes a draft, so that a program can have options of its
-// own for fields that no function below is for.
+// NetworkOption configures a network for EnsureNetwork. It edits the draft record, so callers can write their own
+// options for fields that have none.
 type NetworkOption func(draft *Network) error
 
-// WithDriver chooses what connects the containers: "bridge", which is usual, "macvlan", "ipvlan", "overlay", or the
-// name of a plugin.
+// WithDriver selects the network driver: "bridge" (the default), "macvlan", "ipvlan", "overlay", or the name of a
+// plugin.
 func WithDriver(name string) NetworkOption {
 	return func(draft *Network) error { draft.Driver = name; return nil }
 }
 
-// WithSubnet gives a network a subnet in CIDR form, such as "10.88.0.0/24" or "fd00:88::/64". One of IPv6 turns IPv6 on.
-// Without it a free one of IPv4 is chosen.
+// WithSubnet adds a subnet in CIDR form, such as "10.88.0.0/24" or "fd00:88::/64". An IPv6 subnet enables IPv6. By
+// default a free IPv4 subnet is allocated.
 func WithSubnet(subnet string) NetworkOption {
 	return func(draft *Network) error {
 		pool, err := cnm.ParsePoolConfig(subnet, "", "", nil)
@@ -35,8 +35,7 @@ func WithSubnet(subnet string) NetworkOption {
 	}
 }
 
-// WithPool is WithSubnet for those who also choose the gateway, the range of automatic addresses, or addresses that no
-// container gets.
+// WithPool is like WithSubnet, but can also set the gateway, the range for automatic addresses, and reserved addresses.
 func WithPool(pool PoolConfig) NetworkOption {
 	return func(draft *Network) error {
 		if !pool.Pool.IsValid() {
@@ -51,29 +50,28 @@ func WithPool(pool PoolConfig) NetworkOption {
 	}
 }
 
-// WithIPv6 gives containers IPv6 addresses too, in a subnet that is chosen unless WithSubnet names one.
+// WithIPv6 enables IPv6 in addition to IPv4. A subnet is allocated unless WithSubnet specifies one.
 func WithIPv6() NetworkOption {
 	return func(draft *Network) error { draft.EnableIPv6 = true; return nil }
 }
 
-// WithIPAM chooses what gives the network its addresses: "default", "null", "dhcp" for the DHCP server of a LAN, which a program
-// imports package dhcp for, or the name of a plugin.
+// WithIPAM selects the IPAM driver: "default", "null", "dhcp", or the name of a plugin. "dhcp" leases addresses from
+// the LAN's DHCP server, and requires importing package dhcp.
 func WithIPAM(name string) NetworkOption {
 	return func(draft *Network) error { draft.IPAM.Driver = name; return nil }
 }
 
-// WithoutOutside makes a network whose containers reach each other only.
+// WithoutOutside makes the network internal: its containers can reach only each other.
 func WithoutOutside() NetworkOption {
 	return func(draft *Network) error { draft.Internal = true; return nil }
 }
 
-// WithOption gives the driver one of its options, such as "com.docker.network.driver.mtu". The documentation of
-// labels and options lists them.
+// WithOption sets a driver option, such as "com.docker.network.driver.mtu". docs/reference/options.md lists them.
 func WithOption(key, value string) NetworkOption {
 	return func(draft *Network) error { return draft.SetOption(key, value) }
 }
 
-// WithLabel notes something on a network that is made, for its user.
+// WithLabel sets a user label on the network if it is created. An existing network's labels are not changed.
 func WithLabel(key, value string) NetworkOption {
 	return func(draft *Network) error {
 		if draft.Labels == nil {
@@ -84,11 +82,11 @@ func WithLabel(key, value string) NetworkOption {
 	}
 }
 
-// EndpointOption says what a container's place in a network shall be like. It changes a draft.
+// EndpointOption configures a container's attachment to a network by editing the draft endpoint.
 type EndpointOption func(draft *Endpoint) error
 
-// WithAddress gives the container this address in the network: one of IPv4 and one of IPv6 at most. Without it a free
-// one is chosen.
+// WithAddress requests a static IP address in the network, at most one each for IPv4 and IPv6. By default a free
+// address is allocated.
 func WithAddress(address string) EndpointOption {
 	return func(draft *Endpoint) error {
 		a, err := netip.ParseAddr(address)
@@ -108,22 +106,23 @@ func WithAddress(address string) EndpointOption {
 	}
 }
 
-// WithMAC gives the container's interface this hardware address. Without it one is chosen.
+// WithMAC sets the MAC address of the container's interface. By default one is generated.
 func WithMAC(address string) EndpointOption {
 	return func(draft *Endpoint) error { return draft.SetMAC(address) }
 }
 
-// WithAlias gives the container further names, by which others in the network find it.
+// WithAlias adds DNS names under which other containers in the network can resolve this one.
 func WithAlias(names ...string) EndpointOption {
 	return func(draft *Endpoint) error { draft.AddNames(names...); return nil }
 }
 
-// WithService makes the container a member of a service: others in the network find all members by its name.
+// WithService makes the container a backend of the named service. Other containers in the network reach the backends
+// through that name.
 func WithService(name string) EndpointOption {
 	return func(draft *Endpoint) error { draft.Service = name; return nil }
 }
 
-// Labeled gives the endpoint a label, by which policies know the container.
+// Labeled sets a label on the endpoint, which policies can use to select the container.
 func Labeled(key, value string) EndpointOption {
 	return func(draft *Endpoint) error {
 		labels := maps.Clone(draft.Labels)
@@ -136,28 +135,28 @@ func Labeled(key, value string) EndpointOption {
 	}
 }
 
-// PublishService publishes ports of the container's service, which WithService names, on all hosts of the cluster: "8080:80", or "80"
-// for the same port. Its members see the client's address.
+// PublishService publishes ports of the service named by WithService on all hosts of the cluster: "8080:80", or "80"
+// for the same host port. Backends see the client's source address.
 func PublishService(ports ...string) EndpointOption {
 	return func(draft *Endpoint) error {
 		return addPorts(&draft.IngressPorts, ports)
 	}
 }
 
-// ContainerDraft is what a container is to have.
+// ContainerDraft collects the settings that ContainerOptions make for AddContainer.
 type ContainerDraft struct {
 	Sandbox Sandbox
-	// Endpoints are its places in networks, by their NetworkID.
+	// Endpoints has one draft for each network to connect, identified by its NetworkID.
 	Endpoints []Endpoint
-	// Replace is what the option Replace says.
+	// Replace deletes an existing container with the same ID first. The Replace option sets it.
 	Replace bool
 }
 
-// ContainerOption says what the network stack of a container shall be like. It changes a draft.
+// ContainerOption configures a container for AddContainer by editing its draft.
 type ContainerOption func(draft *ContainerDraft) error
 
-// WithNetwork connects the container to a network. Of several that have a way out, the first by name gives the default
-// route.
+// WithNetwork connects the container to a network. If several networks have external connectivity, the first by name
+// provides the default route.
 func WithNetwork(n *Network, options ...EndpointOption) ContainerOption {
 	return func(draft *ContainerDraft) error {
 		ep, err := newPlace(draft.Sandbox.ContainerID, n, options)
@@ -166,13 +165,13 @@ func WithNetwork(n *Network, options ...EndpointOption) ContainerOption {
 	}
 }
 
-// Replace deletes a container of the same id that is there already, such as one that an earlier run of the program left.
-// Without it that is an error of the kind Exists.
+// Replace deletes any existing container with the same ID, such as one left by an earlier run of the program. Without
+// it, AddContainer returns Exists.
 func Replace() ContainerOption {
 	return func(draft *ContainerDraft) error { draft.Replace = true; return nil }
 }
 
-// newPlace returns a draft of a container's place in a network.
+// newPlace returns the draft endpoint that attaches a container to n, with the options applied.
 func newPlace(containerID string, n *Network, options []EndpointOption) (Endpoint, error) {
 	if n == nil {
 		return Endpoint{}, invalid("network: is nil; create one with EnsureNetwork")
@@ -186,9 +185,8 @@ func newPlace(containerID string, n *Network, options []EndpointOption) (Endpoin
 	return ep, nil
 }
 
-// Publish makes ports of the container reachable at ports of the host, as container engines write them:
-// "8080:80", "53:53/udp", "127.0.0.1:8080:80", "[::1]:8080:80", "8000-8009:80-89", or "80" for any free port of the
-// host, which Container.Ports tells.
+// Publish forwards host ports to the container, in Docker's syntax: "8080:80", "53:53/udp", "127.0.0.1:8080:80",
+// "[::1]:8080:80" or "8000-8009:80-89". A bare "80" picks a free host port, which Container.Ports returns.
 func Publish(ports ...string) ContainerOption {
 	return func(draft *ContainerDraft) error {
 		return addPorts(&draft.Sandbox.PortBindings, ports)
@@ -206,7 +204,8 @@ func addPorts(to *[]PortBinding, texts []string) error {
 	return nil
 }
 
-// ParsePort reads what Publish takes. A range whose ports of the host are free to choose is a binding for each port.
+// ParsePort parses a port mapping in the syntax of Publish. A container port range without host ports yields one
+// binding per port.
 func ParsePort(text string) ([]PortBinding, error) {
 	m, err := httpapi.ParsePortMapping(text)
 	if err != nil {
@@ -239,12 +238,12 @@ const (
 
 var protocols = map[string]uint8{"tcp": TCP, "udp": UDP, "sctp": SCTP}
 
-// WithHostname is what the container sees as the host's name.
+// WithHostname sets the container's host name.
 func WithHostname(name string) ContainerOption {
 	return func(draft *ContainerDraft) error { draft.Sandbox.Hostname = name; return nil }
 }
 
-// WithHost adds a line to the container's hosts file. The address "host-gateway" is the host's.
+// WithHost adds an entry to the container's hosts file. The special address "host-gateway" resolves to the host.
 func WithHost(name, address string) ContainerOption {
 	return func(draft *ContainerDraft) error {
 		draft.Sandbox.ExtraHosts = append(draft.Sandbox.ExtraHosts, HostEntry{Name: name, IP: address})
@@ -252,7 +251,7 @@ func WithHost(name, address string) ContainerOption {
 	}
 }
 
-// WithDNS are the name servers that answer what no container is called; without it the host's.
+// WithDNS sets the upstream DNS servers for names that are not containers. By default the host's servers are used.
 func WithDNS(servers ...string) ContainerOption {
 	return func(draft *ContainerDraft) error {
 		draft.Sandbox.DNS = append(draft.Sandbox.DNS, servers...)
@@ -260,16 +259,16 @@ func WithDNS(servers ...string) ContainerOption {
 	}
 }
 
-// WithNamespace connects the network namespace at a path, which another program has made and will remove, such as
-// /proc/PID/ns/net. Without it the engine makes one.
+// WithNamespace uses the existing network namespace at path, such as /proc/PID/ns/net. The engine never removes it. By
+// default the engine creates a namespace.
 func WithNamespace(path string) ContainerOption {
 	return func(draft *ContainerDraft) error {
 		return draft.Sandbox.SetNamespace(Namespace{Kind: Given, Path: path})
 	}
 }
 
-// AwaitNamespace leaves the network namespace to a container runtime, which makes it later: Container.SetNamespace or the
-// hook libnetwork-setkey names it then.
+// AwaitNamespace defers the network namespace to a container runtime, which creates it later and passes it in through
+// Container.SetNamespace or the libnetwork-setkey hook.
 func AwaitNamespace() ContainerOption {
 	return func(draft *ContainerDraft) error { return draft.Sandbox.SetNamespace(Namespace{Kind: Awaited}) }
 }

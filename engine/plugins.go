@@ -8,15 +8,15 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Drivers returns the network types of this build that this system can run, sorted.
+// Drivers returns the sorted names of the built-in network drivers that can run on this system.
 func (e *Engine) Drivers() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(e.providers.Drivers)), e.linuxDriver)
 }
 
-// IPAMs returns the address managers of this build, sorted.
+// IPAMs returns the sorted names of the built-in IPAM drivers.
 func (e *Engine) IPAMs() []string { return slices.Sorted(maps.Keys(e.providers.IPAMs)) }
 
-// deliver sends a message of the outbox.
+// deliver routes an outbox message to the cluster store, an IPAM driver or a network plugin.
 func (e opening) deliver(ctx context.Context, m *cnm.Message) error {
 	switch {
 	case m.Claim != "":
@@ -27,14 +27,14 @@ func (e opening) deliver(ctx context.Context, m *cnm.Message) error {
 	return e.calls.Deliver(ctx, m)
 }
 
-// kindReplay is that of an IPAM plugin's scope in the core's queue.
+// kindReplay is the queue kind for replaying allocations to an IPAM plugin.
 const kindReplay = "the addresses of an IPAM plugin"
 
-// replayPlugins has the queue tell plugins' address managers again of what they have granted, if they want to hear that.
+// replayPlugins queues a replay of the recorded pools and addresses to each IPAM plugin that requires one.
 func (e opening) replayPlugins() {
 	byName := make(map[string][]*cnm.Network)
 	e.core.Queue.Handle(kindReplay, func(ctx context.Context, name string) error {
-		_, manager, _ := e.providers.Manager(name) // it has been found before
+		_, manager, _ := e.providers.Manager(name) // the lookup succeeded when this was queued
 		if required, err := manager.RequiresReplay(ctx); err != nil || !required {
 			return err
 		}

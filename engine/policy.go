@@ -9,19 +9,20 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-// Policies, which a Network has in Policies.
+// Types for network policies, which are stored in Network.Policies.
 type (
-	// Policy says who may reach containers of a network.
+	// Policy restricts the traffic to or from selected containers of a network.
 	Policy = cnm.Policy
-	// PolicyPeer names some who may.
+	// PolicyPeer is a traffic source that a policy allows.
 	PolicyPeer = cnm.PolicyPeer
-	// PolicyPorts are ports that they may reach.
+	// PolicyPorts is a range of destination ports that a policy allows.
 	PolicyPorts = cnm.PolicyPorts
 )
 
-// NewPolicy returns a policy as it is typed. To is the labels of the containers that it selects, such as "app=db" or
-// "app=db,tier=back"; empty selects the whole network. Each of from is labels, an address, a subnet, "network:NAME" or
-// "all"; "none" or an empty list allows no source. Ports are such as "5432/tcp", "8000-8100/udp" or "icmp"; none are all, of all protocols.
+// NewPolicy builds an ingress policy from its text form. to holds the labels of the containers to select, such as
+// "app=db" or "app=db,tier=back"; empty selects the whole network. Each element of from is labels, an address, a
+// subnet, "network:NAME" or "all"; "none" or an empty list allows no source. Ports look like "5432/tcp",
+// "8000-8100/udp" or "icmp"; without any, all ports and protocols are allowed.
 func NewPolicy(name, to string, from []string, ports ...string) (p Policy, err error) {
 	if p, err = cnm.ParsePolicy(name, from, ports); err != nil {
 		return p, err
@@ -34,8 +35,8 @@ func NewPolicy(name, to string, from []string, ports ...string) (p Policy, err e
 	return p, p.Check()
 }
 
-// CreatePolicy adds a policy to a network, on all hosts that have it. When it returns, the policy is in force on this host.
-// Connections that are open stay open. One of the same name is an error of the kind Exists.
+// CreatePolicy adds a policy to a network on all hosts. It is enforced on this host by the time the call returns.
+// Established connections stay open. A duplicate name returns Exists.
 func (e *Engine) CreatePolicy(ctx context.Context, n *Network, draft Policy) (err error) {
 	defer e.begin("create policy")(&err)
 	draft.Number, draft.Created = 0, core.Now()
@@ -55,7 +56,7 @@ func (e *Engine) CreatePolicy(ctx context.Context, n *Network, draft Policy) (er
 	return named(fmt.Sprintf("create policy %q of %s", draft.Name, subject(core.OfNetwork(n))), err)
 }
 
-// DeletePolicy takes a policy from a network, on all hosts that have it.
+// DeletePolicy removes a policy from a network on all hosts.
 func (e *Engine) DeletePolicy(ctx context.Context, n *Network, name string) (err error) {
 	defer e.begin("delete policy")(&err)
 	err = e.core.EditPolicies(ctx, n.ID, func(there []Policy) ([]Policy, error) {

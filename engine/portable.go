@@ -15,9 +15,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// This file refuses what needs Linux, on other systems.
+// This file rejects Linux-only features on other operating systems.
 
-// portable reports whether the engine runs without a kernel side.
+// portable reports whether the engine runs without kernel networking support, as on systems other than Linux.
 func (e *Engine) portable() bool { return nokernel.Selected(e.config.Machine) }
 
 // needLinux returns an Unsupported error about the subject, unless the engine runs on Linux.
@@ -33,13 +33,13 @@ func (e *Engine) linuxDriver(name string) bool {
 	return e.portable() && name != "null" && e.providers.Drivers[name] != nil
 }
 
-// request is a feature that needs Linux, and whether the caller asks for it.
+// request pairs the name of a Linux-only feature with whether the caller asked for it.
 type request struct {
 	feature string
 	asked   bool
 }
 
-// refuse returns the error for the first feature that is asked for, or nil.
+// refuse returns an Unsupported error for the first feature that was asked for, or nil.
 func refuse(requests ...request) error {
 	for _, r := range requests {
 		if r.asked {
@@ -49,7 +49,8 @@ func refuse(requests ...request) error {
 	return nil
 }
 
-// refuseOptions returns the error for the first option that starts with one of the prefixes, in any case, or nil.
+// refuseOptions returns an Unsupported error for the first option whose key starts with one of the prefixes, ignoring
+// case, or nil.
 func refuseOptions(options map[string]string, prefixes ...string) error {
 	for _, key := range slices.Sorted(maps.Keys(options)) {
 		if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(strings.ToLower(key), prefix) }) {
@@ -59,7 +60,8 @@ func refuseOptions(options map[string]string, prefixes ...string) error {
 	return nil
 }
 
-// checkSystem refuses settings that this system cannot carry out. It then closes the stores, which the engine would have owned.
+// checkSystem rejects settings that this operating system does not support. On error it closes the stores, because the
+// engine would have owned them.
 func (c *Config) checkSystem() error {
 	if !nokernel.Selected(c.Machine) {
 		return nil
@@ -80,7 +82,8 @@ func (c *Config) checkSystem() error {
 	return err
 }
 
-// systemCheck implements cnm.Feature. It comes before all features that allocate something or call a plugin.
+// systemCheck is a cnm.Feature that rejects records which need Linux. It runs before any feature that allocates
+// resources or calls a plugin.
 type systemCheck struct{ *Engine }
 
 // Reserve implements cnm.Feature. Records from a Linux host still load, and can be deleted.
@@ -118,7 +121,7 @@ func (systemCheck) Parts(*cnm.View, *cnm.Change) ([]netstate.Part, error) { retu
 // Follow implements cnm.Feature.
 func (systemCheck) Follow(context.Context, *cnm.View, *cnm.Change) {}
 
-// network refuses a network that this system cannot have.
+// network returns an error if n needs Linux and this system is not Linux.
 func (s systemCheck) network(n *Network) error {
 	if !s.portable() {
 		return nil
@@ -149,7 +152,7 @@ func (systemCheck) sandbox(sb *Sandbox) error {
 	)
 }
 
-// endpoint refuses an endpoint that this system cannot have. A network that has just been deleted is nil.
+// endpoint returns an error if ep needs Linux. n is nil if the network has just been deleted.
 func (s systemCheck) endpoint(n *Network, ep *Endpoint) error {
 	if n != nil && s.linuxDriver(n.Driver) {
 		return s.network(n)

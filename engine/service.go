@@ -13,23 +13,23 @@ import (
 
 // Services, which are endpoints with Balanced set.
 type (
-	// ServiceStatus is a service as it is now, with its members.
+	// ServiceStatus is the current state of a service and its backends.
 	ServiceStatus = service.Status
-	// ServiceMember is a member of a service as it is now.
+	// ServiceMember is the current state of one backend of a service.
 	ServiceMember = service.Member
-	// ServiceOptions are what a service was made with.
+	// ServiceOptions holds a service's settings, such as its health check.
 	ServiceOptions = cnm.ServiceOptions
-	// ServicePort is a port of a service that has a name.
+	// ServicePort is a named port of a service.
 	ServicePort = cnm.ServicePort
 )
 
-// Services returns the services of a network on all hosts, sorted by name. It counts the connections to this host's members, which
-// takes time in proportion to them.
+// Services returns the services of a network on all hosts, sorted by name. It counts the connections to local backends,
+// so its cost grows with their number.
 func (e *Engine) Services(ctx context.Context, networkID string) []ServiceStatus {
 	return e.service.Services(ctx, networkID, "")
 }
 
-// Service returns one of a network's services by the id of its endpoint; false if there is none.
+// Service returns the service with the given endpoint ID in a network, and whether it exists.
 func (e *Engine) Service(ctx context.Context, networkID, id string) (ServiceStatus, bool) {
 	found := e.service.Services(ctx, networkID, id)
 	if len(found) == 0 {
@@ -38,23 +38,24 @@ func (e *Engine) Service(ctx context.Context, networkID, id string) (ServiceStat
 	return found[0], true
 }
 
-// Member returns an endpoint that is in a sandbox as a member of services: Reason is empty unless it is disabled.
+// Member returns the backend state of an endpoint that is in a sandbox. Reason is empty unless the backend is disabled.
 func (e *Engine) Member(ctx context.Context, ep *Endpoint) ServiceMember {
 	return e.service.Member(ctx, ep)
 }
 
-// EnableMember lets an endpoint that is in a sandbox get new connections as a member of services, as it does without being told.
+// EnableMember lets a backend receive new service connections again, which is the default. The endpoint must be in a
+// sandbox.
 func (e *Engine) EnableMember(ctx context.Context, ep *Endpoint) error {
 	return e.setMember(ctx, "enable", ep, cnm.Membership{})
 }
 
-// DisableMember keeps new connections of services away from an endpoint. Open ones stay.
+// DisableMember stops sending new service connections to a backend. Open connections are kept.
 func (e *Engine) DisableMember(ctx context.Context, ep *Endpoint) error {
 	return e.setMember(ctx, "disable", ep, cnm.Membership{Disabled: true})
 }
 
-// DrainMember is DisableMember, and ends the connections that are still open after a time. It does not wait for that: what Service
-// returns of the member tells how far it is. The endpoint stays drained until EnableMember.
+// DrainMember is like DisableMember, but also resets the connections that are still open after limit. It does not wait;
+// call Service to follow the progress. The backend stays drained until EnableMember.
 func (e *Engine) DrainMember(ctx context.Context, ep *Endpoint, limit time.Duration) error {
 	if limit < 0 {
 		return cnm.E("drain "+subject(core.OfEndpoint(ep)), cnm.Invalid, fmt.Errorf("the time %s is negative", limit))
@@ -68,10 +69,10 @@ func (e *Engine) setMember(ctx context.Context, verb string, ep *Endpoint, m cnm
 	return named(verb+" "+subject(core.OfEndpoint(ep)), err)
 }
 
-// OwnService returns the record of a network's service. If another host keeps that, this one takes it over first.
+// OwnService returns the record of a service. If another host owns the service, this host takes it over first.
 func (e Inside) OwnService(ctx context.Context, n *Network, id string) (*Endpoint, error) {
 	if e.shared != nil && e.shared.Places(n.ID)[id] != nil {
-		if err := e.shared.ForgetTaken(ctx); err != nil { // this host may still have an earlier record
+		if err := e.shared.ForgetTaken(ctx); err != nil { // drop any stale local record of the service
 			return nil, err
 		}
 	}
@@ -84,14 +85,14 @@ func (e Inside) OwnService(ctx context.Context, n *Network, id string) (*Endpoin
 	return e.agent.TakeService(ctx, n, id)
 }
 
-// UpdateService has edit change a service, which keeps its VIPs and its open connections.
+// UpdateService calls edit to modify a service. The service keeps its VIPs and its open connections.
 func (e Inside) UpdateService(ctx context.Context, n *Network, id string, edit func(*Endpoint) error) (err error) {
 	defer e.begin("update service")(&err)
 	if _, err := e.OwnService(ctx, n, id); err != nil {
 		return err
 	}
 	return e.core.EditEndpoint(ctx, id, func(draft *cnm.Endpoint) error {
-		draft.Implied = false // it is the user's now, and outlives its backends
+		draft.Implied = false // an edited service is explicit, and outlives its backends
 		if err := edit(draft); err != nil {
 			return err
 		}

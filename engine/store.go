@@ -11,11 +11,11 @@ import (
 	"github.com/docker/libnetwork/internal/registry"
 )
 
-// StoreOptions say how to reach the servers of a store. Zero is a plain connection without login.
+// StoreOptions configures the connection to a remote store. The zero value uses neither TLS nor authentication.
 type StoreOptions = remotestore.Options
 
-// SetStore says where the records are: "boltdb" is a file at the address, "memory" ends with the process, and
-// others are as for OpenStore. An empty provider changes nothing.
+// SetStore selects where the records are kept: "boltdb" uses the file at address, "memory" is lost when the process
+// exits, and other providers are passed to OpenStore. An empty provider changes nothing.
 func (c *Config) SetStore(provider, address string, options StoreOptions) (err error) {
 	switch provider {
 	case "":
@@ -31,8 +31,7 @@ func (c *Config) SetStore(provider, address string, options StoreOptions) (err e
 	return err
 }
 
-// SetAddress reads Address from text that may have a port behind it, as addresses of nodes have. A name changes
-// nothing.
+// SetAddress sets Address from "IP" or "IP:PORT". Anything else, such as a host name, is ignored.
 func (c *Config) SetAddress(text string) {
 	if address, err := netip.ParseAddrPort(text); err == nil {
 		c.Address = address.Addr().Unmap()
@@ -41,10 +40,9 @@ func (c *Config) SetAddress(text string) {
 	}
 }
 
-// OpenStore opens a store on servers, for Config.Shared or Config.Store; closing the engine closes it.
-// The provider is "etcd", "consul" or "zk". The program must import its package below stores, or the
-// error is Unsupported. An address is "HOST:PORT,HOST:PORT/PREFIX", where the prefix starts all keys;
-// without one that is "libnetwork". No server is asked yet.
+// OpenStore opens a remote store for Config.Shared or Config.Store; closing the engine closes it. provider is "etcd",
+// "consul" or "zk". The program must import the matching package under stores, or the error is Unsupported. address has
+// the form "HOST:PORT,HOST:PORT/PREFIX"; the key prefix defaults to "libnetwork". It does not contact any server yet.
 func OpenStore(provider, address string, options StoreOptions) (Store, error) {
 	open, linked := registry.Store(provider)
 	if open == nil {
