@@ -1,8 +1,8 @@
-// Package etchosts writes and edits hosts files (hosts(5)). It is for programs that were written for the library of
-// 2017 to 2021: a controller keeps the files of its containers without it.
+// Package etchosts writes and edits hosts files (hosts(5)). It exists for compatibility with the legacy libnetwork API;
+// a controller maintains its containers' files itself.
 //
-// A file that exists is edited in place, as it may be mounted into a container. Functions may run at the same time on
-// one file, as long as all are of this process.
+// Existing files are edited in place, because they may be bind-mounted into a container. Concurrent calls on one file
+// are safe within one process.
 package etchosts
 
 import (
@@ -24,12 +24,12 @@ import (
 
 // Record is a line of a hosts file.
 type Record struct {
-	// Hosts are the names, with blanks between; the first is the canonical one.
+	// Hosts holds the names, separated by spaces. The first is the canonical name.
 	Hosts string
 	IP    string
 }
 
-// WriteTo writes the line with its end, and returns how many bytes it has.
+// WriteTo writes the record as one line, including the newline, and returns the number of bytes written.
 func (r Record) WriteTo(w io.Writer) (int64, error) {
 	n, err := fmt.Fprintf(w, "%s\t%s\n", r.IP, r.Hosts)
 	return int64(n), err
@@ -42,31 +42,31 @@ func (r Record) check() error {
 	return nil
 }
 
-// is reports whether a line of a file says what the record says, however wide the blanks are.
+// is reports whether line has the same address and names as r, ignoring differences in whitespace.
 func (r Record) is(line string) bool {
 	words := fields(line)
 	return len(words) > 1 && words[0] == r.IP && slices.Equal(words[1:], strings.Fields(r.Hosts))
 }
 
-// fields returns the words of a line without its comment. Only blanks of ASCII count, as for libc.
+// fields splits a line into words, without its comment. Like libc, it splits only at ASCII whitespace.
 func fields(line string) []string {
 	text, _, _ := strings.Cut(line, "#")
 	return strings.FieldsFunc(text, func(r rune) bool { return r < unicode.MaxASCII && unicode.IsSpace(r) })
 }
 
-// largest is how long a file may be that is edited, in bytes: a container can make its own as long as it likes.
+// largest is the maximum size in bytes of a file to edit, because a container can make its own hosts file arbitrarily
+// large.
 const largest = 16 << 20
 
-// locks are by the path of a file.
+// locks serializes edits, by file path.
 var locks keylock.Locks
 
-// Drop did away with what was remembered about a path. Nothing is remembered any more, so there is nothing to do;
-// programs call it when they delete a file.
+// Drop does nothing. It exists because legacy callers call it when they delete a hosts file.
 func Drop(string) {}
 
-// Build writes a new file: a line for the container if IP is not empty, those that each hosts file has, such as
-// localhost, and the extra ones. With a domain name the container's names are hostname.domainname and hostname;
-// without, they are hostname and, if that has a dot, what stands before it.
+// Build writes a new hosts file with a line for the container (if IP is not empty), the standard entries such as
+// localhost, and extraContent. With a domain name, the container's names are hostname.domainname and hostname. Without
+// one, they are hostname and, if that contains a dot, its first label.
 func Build(path, IP, hostname, domainname string, extraContent []Record) error {
 	var records []Record
 	if IP != "" {
@@ -124,8 +124,8 @@ func Add(path string, recs []Record) error {
 	})
 }
 
-// Delete removes the lines that say what one of the records says: the same address and the same names in the same
-// order. It is no error if there are none, but the file must exist.
+// Delete removes the lines that match one of the records: the same address, and the same names in the same order. It is
+// not an error if none match, but the file must exist.
 func Delete(path string, recs []Record) error {
 	if len(recs) == 0 {
 		return nil
@@ -141,8 +141,8 @@ func Delete(path string, recs []Record) error {
 	})
 }
 
-// Update gives another address to the lines whose first name is the hostname, or the hostname with a domain behind
-// it. It is no error if there are none, but the file must exist.
+// Update sets the address of the lines whose first name is hostname, with or without a domain. It is not an error if
+// none match, but the file must exist.
 func Update(path, IP, hostname string) error {
 	if err := (Record{Hosts: hostname, IP: IP}).check(); err != nil {
 		return err
@@ -165,7 +165,7 @@ func edit(path string, change func(content string) string) error {
 		return err
 	}
 	defer release()
-	// Callers ask os.IsNotExist, which does not look into errors of ours.
+	// Return the error unwrapped, because callers test it with os.IsNotExist.
 	if _, err := os.Stat(path); err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func edit(path string, change func(content string) string) error {
 		return err
 	}
 	return atomicfile.Edit(resolved, largest, 0o644, func(content []byte) ([]byte, error) {
-		if content == nil { // it is gone since
+		if content == nil { // deleted since the Stat
 			return nil, &fs.PathError{Op: "edit", Path: path, Err: fs.ErrNotExist}
 		}
 		return []byte(change(string(content))), nil
