@@ -1,5 +1,5 @@
-// Package gossip lets a program take part in a cluster whose nodes exchange their
-// endpoints by gossip. Importing it is enough.
+// Package gossip adds support for clusters whose nodes exchange endpoints by gossip, such as Docker Swarm. Import it
+// for its side effect:
 //
 //	import _ "github.com/docker/libnetwork/gossip"
 package gossip
