@@ -1,6 +1,5 @@
-// Package hostdiscovery tells a program which nodes join and leave a cluster. It is for programs that were written
-// for the library of 2017 to 2021; a controller that is given a watcher (config.OptionDiscoveryWatcher) looks after
-// it itself.
+// Package hostdiscovery reports nodes that join and leave a cluster. It exists for compatibility with the legacy
+// libnetwork API; a controller does this itself when it is given config.OptionDiscoveryWatcher.
 package hostdiscovery
 
 import (
@@ -17,7 +16,7 @@ import (
 // JoinCallback gets the addresses of nodes that are new.
 type JoinCallback func(entries []net.IP)
 
-// ActiveCallback is called whenever the watcher has reported the nodes, before the other functions.
+// ActiveCallback is called each time the watcher reports the nodes, before the join and leave callbacks.
 type ActiveCallback func()
 
 // LeaveCallback gets the addresses of nodes that are gone.
@@ -25,11 +24,11 @@ type LeaveCallback func(entries []net.IP)
 
 // HostDiscovery watches the nodes of a cluster. NewHostDiscovery returns one.
 type HostDiscovery interface {
-	// Watch begins to watch, and returns. It works once.
+	// Watch starts watching in the background. It can be called only once.
 	Watch(activeCallback ActiveCallback, joinCallback JoinCallback, leaveCallback LeaveCallback) error
-	// StopDiscovery ends that. It is an error if nobody watches.
+	// StopDiscovery stops watching. It returns an error if no watch is running.
 	StopDiscovery() error
-	// Fetch returns the addresses of the nodes that are there now.
+	// Fetch returns the addresses of the current nodes.
 	Fetch() []net.IP
 }
 
@@ -37,12 +36,12 @@ type discovery struct {
 	watcher config.Watcher
 
 	mu    sync.Mutex    // guards what follows
-	stop  chan struct{} // nil while nobody watches
+	stop  chan struct{} // nil while no watch is running
 	began bool
-	nodes []netip.Addr // in order
+	nodes []netip.Addr // sorted
 }
 
-// NewHostDiscovery returns what asks a watcher. Nodes whose host is no address are left out.
+// NewHostDiscovery returns a HostDiscovery that reads from watcher. Nodes whose host is not an IP address are ignored.
 func NewHostDiscovery(watcher config.Watcher) HostDiscovery { return &discovery{watcher: watcher} }
 
 func (d *discovery) Watch(active ActiveCallback, join JoinCallback, leave LeaveCallback) error {
@@ -61,7 +60,7 @@ func (d *discovery) Watch(active ActiveCallback, join JoinCallback, leave LeaveC
 				return
 			case err, ok := <-failures:
 				if !ok {
-					failures = nil // so that it is not ready any more
+					failures = nil // disable this select case
 				} else if err != nil {
 					slog.Warn("watch the nodes of the cluster", "error", err)
 				}
@@ -87,7 +86,7 @@ func (d *discovery) Watch(active ActiveCallback, join JoinCallback, leave LeaveC
 	return nil
 }
 
-// update takes over a list of nodes, and returns what is new and what is gone.
+// update replaces the list of nodes, and returns those that joined and left.
 func (d *discovery) update(hosts []string) (joined, left []net.IP) {
 	var nodes []netip.Addr
 	for _, host := range hosts {
