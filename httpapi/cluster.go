@@ -5,22 +5,22 @@ import (
 	"time"
 )
 
-// ClusterCreate begins a cluster on the daemon's host.
+// ClusterCreate is the body of POST /cluster, which creates a cluster on the daemon's host.
 type ClusterCreate struct {
-	// Address is where other hosts reach this one. The zero Addr means the one that packets to the outside have.
+	// Address is where other hosts reach this one. Zero means the source address of the default route.
 	Address netip.Addr `json:"address,omitzero"`
-	// AddressName gives Address by an interface of the daemon's host, or by a DNS name. It is resolved once.
+	// AddressName sets Address from an interface name on the daemon's host, or from a DNS name. It is resolved once.
 	AddressName string `json:"address_name,omitempty"`
-	// Backup is the path of a file on the daemon's host that GET /cluster/backup has written: the cluster begins with what is
-	// there. Empty means a new one.
+	// Backup is the path, on the daemon's host, of a backup from GET /cluster/backup to restore. Empty creates a new
+	// cluster.
 	Backup string `json:"backup,omitempty"`
 }
 
-// ClusterInvite makes a token.
+// ClusterInvite is the body of POST /cluster/tokens, which creates a join token.
 type ClusterInvite struct {
-	// Seconds is how long it is valid; 0 means an hour.
+	// Seconds is the token's lifetime; 0 means one hour.
 	Seconds int `json:"seconds,omitempty"`
-	// Role is that of the hosts that join with it: "administrator", which empty means, or "worker".
+	// Role is the role of hosts that join with the token: "administrator" (the default) or "worker".
 	Role string `json:"role,omitempty"`
 }
 
@@ -32,7 +32,7 @@ const (
 	RoleWorker = "worker"
 )
 
-// ClusterRecovered is a cluster that goes on with one etcd member.
+// ClusterRecovered is the response of POST /cluster/recover, which reduces the cluster to one etcd member.
 type ClusterRecovered struct {
 	// Dropped are the addresses of the hosts that are no longer etcd members. They remain hosts of the cluster.
 	Dropped []netip.Addr `json:"dropped"`
@@ -40,12 +40,12 @@ type ClusterRecovered struct {
 	Warning string `json:"warning,omitempty"`
 }
 
-// ClusterInvitation is what another host needs to join.
+// ClusterInvitation holds the address and token that another host needs to join the cluster.
 type ClusterInvitation struct {
-	// Host is where to ask, as ClusterJoin takes it.
+	// Host is the address to join through, in the form of ClusterJoin.Host.
 	Host  string `json:"host"`
 	Token string `json:"token"`
-	// Expires is when the token is not valid any more.
+	// Expires is when the token becomes invalid.
 	Expires time.Time `json:"expires"`
 	// Role is "worker" for a token that admits workers. Older daemons ignore the role that is asked for, and omit it here.
 	Role string `json:"role,omitempty"`
@@ -53,72 +53,79 @@ type ClusterInvitation struct {
 	Warning string `json:"warning,omitempty"`
 }
 
-// ClusterJoin makes the daemon's host part of a cluster.
+// ClusterJoin is the body of POST /cluster/join, which joins the daemon's host to a cluster.
 type ClusterJoin struct {
-	// Host is a name or an address of a host that lets others in, with a port or without.
+	// Host is the name or address, with an optional port, of a cluster host that accepts joins.
 	Host  string `json:"host"`
 	Token string `json:"token"`
-	// Address is where other hosts reach this one. The zero Addr means the one from which it reaches the other host.
+	// Address is where other hosts reach this one. Zero means the source address of the route to Host.
 	Address netip.Addr `json:"address,omitzero"`
-	// AddressName gives Address by an interface of the daemon's host, or by a DNS name. It is resolved once.
+	// AddressName sets Address from an interface name on the daemon's host, or from a DNS name. It is resolved once.
 	AddressName string `json:"address_name,omitempty"`
 }
 
-// ClusterJoined is a membership that has begun.
+// ClusterJoined is the response of POST /cluster/join.
 type ClusterJoined struct {
-	// Name is that of the host that has let this one in.
+	// Name is the name of the host that admitted this one.
 	Name string `json:"name"`
-	// Address is where other hosts reach this one. With NAT they cannot call it, and this is its private address.
+	// Address is where other hosts reach this one. If NAT is true, they cannot connect to it, and this is its private
+	// address.
 	Address netip.Addr `json:"address"`
 	NAT     bool       `json:"nat,omitempty"`
 	// Warning says what the test of the data path has found wrong, and how to fix it.
 	Warning string `json:"warning,omitempty"`
 }
 
-// ClusterRotation is a request to all hosts for new keys of encrypted networks.
+// ClusterRotation is the response of POST /cluster/keys, which asks all hosts to replace their keys for encrypted
+// networks.
 type ClusterRotation struct {
-	// Number is above that of all earlier ones. A host has followed it when its Rotation is as high, and it has one key.
+	// Number identifies the rotation, and is higher than all earlier ones. A host has finished when its Rotation is at
+	// least Number and it has one key.
 	Number int `json:"number"`
 }
 
-// ClusterLeft is a membership that has ended.
+// ClusterLeft is the response of DELETE /cluster, which removes the daemon's host from its cluster.
 type ClusterLeft struct {
-	// Ended says that the cluster has ended with it, since this host had its store.
+	// Ended is true if the cluster no longer exists, because this host ran its store.
 	Ended bool `json:"ended"`
-	// Warning says what this host has left behind in the cluster, if that could not be freed, and how to free it.
+	// Warning lists this host's resources that could not be freed in the cluster, and how to free them.
 	Warning string `json:"warning,omitempty"`
 }
 
-// ClusterManager says what a program knows of a cluster with a manager, such as a Docker Swarm, that it has brought the daemon's host into.
+// ClusterManager is the body of PUT /cluster/manager. It describes an externally managed cluster, such as a Docker
+// Swarm, that the calling program has joined on behalf of the daemon's host.
 type ClusterManager struct {
-	// Plugin is the name of that program as a plugin: it finds the cluster's networks, and has addresses from the manager.
+	// Plugin is the calling program's plugin name. That plugin looks up the cluster's networks and gets addresses from
+	// the manager.
 	Plugin string `json:"plugin"`
 	// Address is where other hosts reach this one, and Managers are the addresses of those to join through.
 	Address  netip.Addr   `json:"address"`
 	Managers []netip.Addr `json:"managers"`
 	// Port is the UDP port of the cluster's overlay networks; 0 means 4789.
 	Port uint16 `json:"port,omitempty"`
-	// Keys are all those by which the hosts encrypt what they tell each other.
+	// Keys is the complete list of keys that encrypt gossip between the hosts.
 	Keys []ClusterKey `json:"keys"`
-	// NetworkKeys are all those by which they encrypt networks.
+	// NetworkKeys is the complete list of keys for encrypted networks.
 	NetworkKeys []ClusterKey `json:"network_keys,omitempty"`
-	// Ingress is missing if the cluster has no network for published ports.
+	// Ingress is the cluster's network for published ports; nil if it has none.
 	Ingress *ClusterIngress `json:"ingress,omitempty"`
 }
 
-// ClusterIngress is the network that carries connections to the ports which all hosts of a manager's cluster publish.
+// ClusterIngress describes the ingress network of an externally managed cluster, which carries connections to ports
+// published on all hosts.
 type ClusterIngress struct {
 	ID   string `json:"id"`
 	Name string `json:"name"`
-	// Address is that of this host's load balancer, with the length of the subnet.
+	// Address is the address of this host's load balancer, with the subnet's prefix length.
 	Address netip.Prefix `json:"address"`
-	// Options are those of the driver for overlay networks.
+	// Options are the overlay driver's options.
 	Options map[string]string `json:"options,omitempty"`
 }
 
-// ClusterKey is a key of a cluster with a manager.
+// ClusterKey is an encryption key of an externally managed cluster.
 type ClusterKey struct {
-	// Time orders the keys, by a clock that the manager keeps: of several, the second oldest is used to send.
+	// Time is the manager's Lamport time, which orders the keys. If there are several, the second oldest is used for
+	// sending.
 	Time uint64 `json:"time"`
 	// Secret has 16, 24 or 32 bytes.
 	Secret []byte `json:"secret"`

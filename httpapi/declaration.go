@@ -10,39 +10,41 @@ import (
 // LabelOwner is the label of networks and endpoints that were declared. Its value is the owner of the declaration.
 const LabelOwner = cnm.LabelOwner
 
-// Declaration says which networks and services are to be there, and which networks containers are to be in. Its keys are those of
-// compose files where these have any.
+// Declaration describes the desired networks and services, and the networks that containers should be attached to. Its
+// keys match those of Compose files where possible.
 type Declaration struct {
-	// Networks by name.
+	// Networks are the declared networks, by name.
 	Networks map[string]DeclaredNetwork `json:"networks,omitempty"`
-	// Services for several containers, by name. Two of one name in different networks are written as NAME.NETWORK.
+	// Services are the load-balanced services, by name. Write NAME.NETWORK to tell apart services with the same name in
+	// different networks.
 	Services map[string]DeclaredService `json:"services,omitempty"`
-	// Containers by id. They must be there, and stay in other networks that they are in.
+	// Containers are the declared containers, by ID. They must already exist, and stay attached to networks that are
+	// not listed.
 	Containers map[string]DeclaredContainer `json:"containers,omitempty"`
 }
 
 // DeclaredNetwork is a network of a Declaration.
 type DeclaredNetwork struct {
-	// Driver empty is the daemon's default.
+	// Driver is the network driver. Empty means the daemon's default.
 	Driver string `json:"driver,omitempty"`
 	// DriverOpts are the driver's own options.
 	DriverOpts map[string]string `json:"driver_opts,omitempty"`
-	// EnableIPv4 left out is true.
+	// EnableIPv4 enables IPv4. The default is true.
 	EnableIPv4 *bool `json:"enable_ipv4,omitempty"`
-	// EnableIPv6 follows from a subnet of IPv6, too.
+	// EnableIPv6 enables IPv6. An IPv6 subnet implies it.
 	EnableIPv6 bool `json:"enable_ipv6,omitempty"`
-	// Internal networks have no way out.
+	// Internal networks have no external connectivity.
 	Internal bool `json:"internal,omitempty"`
-	// Attachable lets containers of a cluster join by hand.
+	// Attachable lets standalone containers connect to a cluster network.
 	Attachable bool `json:"attachable,omitempty"`
-	// Scope is "local", or "global" for a network of all hosts that share a store; empty leaves it to the driver.
+	// Scope is "local", or "global" for a network on all hosts of the cluster. Empty means the driver's default.
 	Scope string `json:"scope,omitempty"`
-	// DNS are name servers for containers that have none of their own.
+	// DNS lists the default upstream DNS servers for containers that specify none.
 	DNS []string `json:"dns,omitempty"`
-	// IPAM says which addresses the network has; left out, the daemon chooses.
+	// IPAM configures the network's subnets. If omitted, the daemon chooses them.
 	IPAM   DeclaredIPAM      `json:"ipam,omitzero"`
 	Labels map[string]string `json:"labels,omitempty"`
-	// Policies say who may reach the network's containers, and where these may connect to, by name.
+	// Policies are the network's ingress and egress policies, by name.
 	Policies map[string]DeclaredPolicy `json:"policies,omitempty"`
 	// External declares only the policies of a network that already exists.
 	External bool `json:"external,omitempty"`
@@ -52,11 +54,11 @@ type DeclaredNetwork struct {
 
 // DeclaredPolicy is a policy of a network. Its fields are as in PolicyRule.
 type DeclaredPolicy struct {
-	// To has the labels of the containers that are selected; left out, they are all of the network.
+	// To holds the labels of the containers to select. If omitted, the whole network is selected.
 	To map[string]string `json:"to,omitempty"`
-	// From are those who may reach them, as "app=web" or "10.0.0.0/8"; left out, it is nobody.
+	// From lists the allowed sources, such as "app=web" or "10.0.0.0/8". If omitted, none is allowed.
 	From []string `json:"from,omitempty"`
-	// Ports are those that they may reach, as "80/tcp"; left out, they are all.
+	// Ports lists the allowed ports, such as "80/tcp". If omitted, all are allowed.
 	Ports  []string          `json:"ports,omitempty"`
 	Labels map[string]string `json:"labels,omitempty"`
 	// Egress makes it an egress policy, which has no to, from or ports.
@@ -65,20 +67,22 @@ type DeclaredPolicy struct {
 
 // EgressRule says where containers may connect to, on all their networks.
 type EgressRule struct {
-	// For has the labels of the containers that are restricted; left out, they are all of the network.
+	// For holds the labels of the containers to restrict. If omitted, the whole network is restricted.
 	For map[string]string `json:"for,omitempty"`
-	// Allow are the destinations, as "*.example.org:443", "192.0.2.0/24:5432", "app=db", "network:backend,app=db", "service:web",
-	// "lookup:_ldap._tcp.example.org" or "all:53/udp"; left out, there is none.
+	// Allow lists the destinations, such as "*.example.org:443", "192.0.2.0/24:5432", "app=db",
+	// "network:backend,app=db", "service:web", "lookup:_ldap._tcp.example.org" or "all:53/udp". If omitted, none is
+	// allowed.
 	Allow []string `json:"allow"`
 	// Audit logs what the policy would drop, and drops nothing.
 	Audit bool `json:"audit,omitempty"`
-	// KeepOpen is how long the address of an allowed name stays open after the last DNS answer or packet, from "5m" to "720h"; left out, it is "5m".
+	// KeepOpen is how long the address of an allowed name stays open after the last DNS answer or packet, from "5m" to
+	// "720h". The default is "5m".
 	KeepOpen string `json:"keep_open,omitempty"`
 }
 
 // DeclaredIPAM says where the addresses of a network come from.
 type DeclaredIPAM struct {
-	// Driver empty is the built-in one.
+	// Driver is the IPAM driver. Empty means the built-in one.
 	Driver string `json:"driver,omitempty"`
 	// Config has one entry for each subnet.
 	Config  []DeclaredSubnet  `json:"config,omitempty"`
@@ -88,30 +92,30 @@ type DeclaredIPAM struct {
 // DeclaredSubnet is a subnet of a network.
 type DeclaredSubnet struct {
 	Subnet netip.Prefix `json:"subnet"`
-	// IPRange is the part that automatic addresses come from; left out, it is all of the subnet.
+	// IPRange is the part of the subnet used for automatic addresses. The default is the whole subnet.
 	IPRange netip.Prefix `json:"ip_range,omitzero"`
-	// Gateway left out is the first address.
+	// Gateway is the gateway address. The default is the subnet's first address.
 	Gateway netip.Addr `json:"gateway,omitzero"`
-	// AuxAddresses are not given to containers. Their names are for people.
+	// AuxAddresses are reserved addresses that containers never get. Their names are only descriptive.
 	AuxAddresses map[string]netip.Addr `json:"aux_addresses,omitempty"`
 }
 
-// DeclaredService is a service of a Declaration: one name and address for several containers.
+// DeclaredService is a load-balanced service in a Declaration.
 type DeclaredService struct {
-	// Network is the name of the one that the service is in.
+	// Network is the name of the service's network.
 	Network string `json:"network"`
-	// Aliases are further names. Containers that have one are members, too.
+	// Aliases are additional names of the service. Containers with one of these names are backends too.
 	Aliases []string `json:"aliases,omitempty"`
-	// IPv4Address and IPv6Address left out are any free ones.
+	// IPv4Address and IPv6Address are the service's VIPs. If omitted, free addresses are allocated.
 	IPv4Address netip.Addr `json:"ipv4_address,omitzero"`
 	IPv6Address netip.Addr `json:"ipv6_address,omitzero"`
 	// HealthCheck, SessionAffinity and EndpointMode are as in BalancedServiceCreate.
 	HealthCheck     string `json:"health_check,omitempty"`
 	SessionAffinity string `json:"session_affinity,omitempty"`
 	EndpointMode    string `json:"endpoint_mode,omitempty"`
-	// NamedPorts are those that clients find by SRV records, as "http=80".
+	// NamedPorts are ports that clients can look up as SRV records, such as "http=80".
 	NamedPorts []string `json:"named_ports,omitempty"`
-	// Ports are published on all hosts, as "8080:80", or on those that PublishOn names.
+	// Ports are published on all hosts, or only on those named in PublishOn. An example is "8080:80".
 	Ports     []string `json:"ports,omitempty"`
 	PublishOn []string `json:"publish_on,omitempty"`
 	// Floating makes the addresses of Ports floating addresses.
@@ -129,16 +133,16 @@ type DeclaredContainer struct {
 	Ports []string `json:"ports,omitempty"`
 }
 
-// DeclaredAttachment is the place of a container in a network.
+// DeclaredAttachment configures a container's attachment to one network.
 type DeclaredAttachment struct {
 	// Aliases are further names of the container in the network.
 	Aliases []string `json:"aliases,omitempty"`
-	// IPv4Address and IPv6Address left out are any free ones.
+	// IPv4Address and IPv6Address are static addresses. If omitted, free addresses are allocated.
 	IPv4Address netip.Addr `json:"ipv4_address,omitzero"`
 	IPv6Address netip.Addr `json:"ipv6_address,omitzero"`
-	// MACAddress left out is made from the IP address.
+	// MACAddress is the interface's MAC address. If omitted, it is derived from the IP address.
 	MACAddress string `json:"mac_address,omitempty"`
-	// Service is the name of the service that the container is a member of.
+	// Service names the service that the container is a backend of.
 	Service string `json:"service,omitempty"`
 	// Ports are published on this host, as "8080:80".
 	Ports []string `json:"ports,omitempty"`
@@ -154,16 +158,16 @@ type DeclaredAttachment struct {
 
 // Apply is the body of POST /apply.
 type Apply struct {
-	// Owner names the declaration. What was declared under the name before, and is not any more, is deleted.
+	// Owner names the declaration. Objects that were declared under this name before and are now missing are deleted.
 	Owner string `json:"owner"`
-	// Add keeps what was declared under the name before and is not any more.
+	// Add keeps the owner's objects that are missing from this declaration, instead of deleting them.
 	Add bool `json:"add,omitempty"`
 	Declaration
-	// Places say in errors where something is declared, as "shop.yaml:3", by its path in the declaration: "networks/web",
-	// "services/db", "containers/www/networks/web".
+	// Places maps paths in the declaration, such as "networks/web", "services/db" or "containers/www/networks/web", to
+	// source positions such as "shop.yaml:3", for error messages.
 	Places map[string]string `json:"places,omitempty"`
-	// ConfirmSeconds is after how long the daemon takes the declaration back, unless POST /apply/{owner}/confirm or another declaration of
-	// the owner comes before. Zero is never.
+	// ConfirmSeconds, if not zero, makes the daemon roll the declaration back after this many seconds, unless POST
+	// /apply/{owner}/confirm or another declaration of the same owner arrives first.
 	ConfirmSeconds float64 `json:"confirm_seconds,omitempty"`
 	// Source is the absolute path of the declaration's file. It is recorded on the declared objects.
 	Source string `json:"source,omitempty"`
@@ -173,21 +177,21 @@ type Apply struct {
 	Keep []string `json:"keep,omitempty"`
 }
 
-// ApplyReport is the answer of POST /apply.
+// ApplyReport is the response of POST /apply.
 type ApplyReport struct {
-	// Steps are what was done, or is to be done. None means that all is as declared.
+	// Steps lists the changes made, or planned in a dry run. It is empty if everything already matches the declaration.
 	Steps []ApplyStep `json:"steps"`
-	// ConfirmUntil is when the declaration is taken back that was to be confirmed.
+	// ConfirmUntil is when the declaration will be rolled back unless it is confirmed.
 	ConfirmUntil time.Time `json:"confirm_until,omitzero"`
 	// Warnings name likely mistakes, such as a selector that matches no container.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// ApplyStep is what becomes of one object.
+// ApplyStep is the action that POST /apply takes on one object.
 type ApplyStep struct {
 	// Action is "create", "change" or "delete".
 	Action string `json:"action"`
-	// Kind is "network", "service" or "container", and Network the name of the one that a service or a container is in.
+	// Kind is "network", "service" or "container". For a service or container, Network names its network.
 	Kind    string `json:"kind"`
 	Name    string `json:"name"`
 	Network string `json:"network,omitempty"`

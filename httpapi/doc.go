@@ -1,10 +1,9 @@
-// Package httpapi holds the types of the HTTP interface of dnet: what goes over the wire, in
-// both directions, and the table of errors. Package server answers it, package client asks.
+// Package httpapi defines the request and response types of dnet's REST API, and maps error kinds to HTTP statuses,
+// exit codes and CNI codes. The dnet daemon serves the API, and package client calls it.
 //
-// The routes, bodies and field names of 2017 are kept: lists and single objects have the
-// fields they had, and more beside them. JSON is what goes in and out, but for errors,
-// which are plain text unless the client says that it accepts application/json.
+// The API is compatible with the legacy libnetwork API of 2017: its routes, bodies and field names still work, and
+// objects have only gained fields. Bodies are JSON. Errors are plain text, unless the client accepts application/json;
+// see [Error].
 //
-// Every path also answers behind one leading element, as in /v1.0/networks, which is not
-// looked at.
+// Every path is also served under one leading version element, as in /v1.0/networks. That element is ignored.
 package httpapi

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// EndpointSummary is an endpoint as in 2017: where it is named within something else.
+// EndpointSummary is the short, legacy form of an endpoint, used where it is embedded in another object.
 type EndpointSummary struct {
 	Name string `json:"name"`
 	ID   string `json:"id"`
@@ -13,7 +13,7 @@ type EndpointSummary struct {
 	Network string `json:"network"`
 }
 
-// Endpoint is an endpoint; /services lists the same.
+// Endpoint describes an endpoint. The legacy /services route returns the same type.
 type Endpoint struct {
 	EndpointSummary
 
@@ -29,103 +29,100 @@ type Endpoint struct {
 	Policies []string `json:"policies,omitempty"`
 	// Interface is the name of the interface in the sandbox.
 	Interface string `json:"interface,omitempty"`
-	// Host is the name of the host that has the endpoint, if it is another one: /services lists those too, with what is
-	// known of them. HostID distinguishes hosts with the same name.
+	// Host is the name of the endpoint's host if that is another host; /services also lists such endpoints, with the
+	// fields that are known. HostID distinguishes hosts with the same name.
 	Host   string `json:"host,omitempty"`
 	HostID string `json:"host_id,omitempty"`
-	// HostLinks are the names of the endpoint's links on the host: its end of a pair.
+	// HostLinks are the names of the endpoint's interfaces on the host, such as its end of the veth pair.
 	HostLinks []string `json:"host_links,omitempty"`
 	// NetworkLinks are the names of the network's links on the host, such as its bridge.
 	NetworkLinks []string `json:"network_links,omitempty"`
 	MAC          string   `json:"mac,omitempty"`
-	// MTU is that of the interface, in bytes; it is left out if it is that of a parent, a link
-	// of the host.
+	// MTU is the interface's MTU in bytes. It is omitted if it is inherited from a parent interface on the host.
 	MTU int `json:"mtu,omitempty"`
-	// Addresses hold the length of their subnet: IPv4, IPv6, and link-local ones.
+	// Addresses are the IPv4, IPv6 and link-local addresses, with their prefix lengths.
 	Addresses []netip.Prefix `json:"addresses,omitempty"`
-	// Lease is what the IPv4 address is lent by; absent if it is not from a DHCP server.
+	// Lease is the DHCP lease of the IPv4 address; absent if the address does not come from DHCP.
 	Lease *Lease `json:"lease,omitempty"`
 	// Gateways are the next hops that the endpoint offers for default routes.
 	Gateways []netip.Addr `json:"gateways,omitempty"`
 	Routes   []Route      `json:"routes,omitempty"`
 	Priority int          `json:"priority,omitempty"`
-	// MyAliases are further names of the endpoint; Aliases are what its container calls
-	// others, as alias to name.
+	// MyAliases are additional DNS names of the endpoint. Aliases maps link aliases, visible only to its container, to
+	// other endpoints' names.
 	MyAliases []string          `json:"my_aliases,omitempty"`
 	Aliases   map[string]string `json:"aliases,omitempty"`
 	Anonymous bool              `json:"anonymous,omitempty"`
-	// Service is the one that the endpoint is a member of. An endpoint that is a service has Members in its place: the
-	// names of the endpoints that are behind its addresses. Balance tells more of it.
+	// Service names the service that the endpoint is a backend of. If the endpoint is itself a service, Members lists
+	// the names of its backends instead, and Balance has their status.
 	Service string         `json:"service,omitempty"`
 	Members []string       `json:"members,omitempty"`
 	Balance *ServiceStatus `json:"balance,omitempty"`
-	// Membership is that of an endpoint that was told to get no new connections from services.
+	// Membership is set if the endpoint was disabled or drained as a backend.
 	Membership *Membership `json:"membership,omitempty"`
-	// HealthCheck is what the members of the service must pass.
+	// HealthCheck is the check that the service's backends must pass.
 	HealthCheck  string            `json:"health_check,omitempty"`
 	DNS          []string          `json:"dns,omitempty"`
 	DriverOpts   map[string]string `json:"driver_opts,omitempty"`
 	ExposedPorts []string          `json:"exposed_ports,omitempty"`
-	// Ports are those published through the endpoint, with the host's ports as they were
-	// reserved; outside of a sandbox, those that are asked for.
+	// Ports are the ports published through the endpoint, with the host ports actually reserved. While it is in no
+	// sandbox, they are the requested ones.
 	Ports []PortMapping `json:"ports,omitempty"`
-	// IngressPorts are published on all hosts for the service that the endpoint is, or is a member of.
+	// IngressPorts are the ports published on all hosts for this service or, on a backend, for its service.
 	IngressPorts []PortMapping `json:"ingress_ports,omitempty"`
 	// Floating has the floating addresses of a service.
 	Floating []FloatingAddress `json:"floating,omitempty"`
 }
 
-// Lease is what a DHCP server has granted an endpoint.
+// Lease describes an endpoint's DHCP lease.
 type Lease struct {
 	Server netip.Addr `json:"server"`
-	// ClientID is what the server knows the endpoint by.
+	// ClientID is the endpoint's DHCP client identifier.
 	ClientID string `json:"client_id"`
-	// End is absent if the lease has none. It is prolonged long before.
+	// End is when the lease expires; absent for an infinite lease. The lease is renewed long before.
 	End time.Time `json:"end,omitzero"`
 }
 
 // Route is a route of a sandbox through an endpoint's interface.
 type Route struct {
 	Destination netip.Prefix `json:"destination"`
-	// NextHop zero means that the destination is on the link.
+	// NextHop is the route's gateway; zero for an on-link route.
 	NextHop netip.Addr `json:"next_hop,omitzero"`
 }
 
-// EndpointCreate is the body of POST /networks/{id}/endpoints; the answer is the id. The
-// first two fields are those of 2017.
+// EndpointCreate is the body of POST /networks/{id}/endpoints; the response is the ID. The first two fields are from
+// the legacy API.
 type EndpointCreate struct {
 	Name      string   `json:"name"`
 	MyAliases []string `json:"my_aliases,omitempty"`
-	// Service is the name of the service in the network that the endpoint is to be a member of.
+	// Service names the service in the network that the endpoint will be a backend of.
 	Service string `json:"service,omitempty"`
 
-	// IPv4 and IPv6 zero leave the choice to the address manager.
+	// IPv4 and IPv6 request static addresses. If they are zero, the IPAM driver chooses.
 	IPv4      netip.Addr        `json:"ipv4,omitzero"`
 	IPv6      netip.Addr        `json:"ipv6,omitzero"`
 	LinkLocal []netip.Addr      `json:"link_local,omitempty"`
 	IPAMOpts  map[string]string `json:"ipam_opts,omitempty"`
-	// MAC empty leaves the choice to the driver, unless MACFromIP is true: then it follows from
-	// the IP address, so that neighbours know the MAC address of the next container with the IP address.
+	// MAC requests a MAC address. If it is empty, the driver chooses one or, with MACFromIP, derives it from the IP
+	// address, so that neighbours' ARP caches stay valid when the IP address is reused.
 	MAC        string            `json:"mac,omitempty"`
 	MACFromIP  bool              `json:"mac_from_ip,omitempty"`
 	DriverOpts map[string]string `json:"driver_opts,omitempty"`
 	Labels     map[string]string `json:"labels,omitempty"`
-	// Anonymous endpoints have no name in name resolution; DisableResolution keeps the
-	// sandbox without a DNS server of its own.
+	// Anonymous omits the endpoint's name from DNS. DisableResolution disables the sandbox's embedded DNS server.
 	Anonymous         bool     `json:"anonymous,omitempty"`
 	DisableResolution bool     `json:"disable_resolution,omitempty"`
 	DNS               []string `json:"dns,omitempty"`
 	// Ports are published whenever the endpoint is in a sandbox.
 	Ports        []PortMapping `json:"ports,omitempty"`
 	ExposedPorts []string      `json:"exposed_ports,omitempty"`
-	// IngressPorts are published on all hosts, for the service that the endpoint is or is a member of: each leads to the
-	// members, on whatever host. HostPort zero is the same as ContainerPort, and there is no HostIP.
+	// IngressPorts are published on all hosts for this service or, on a backend, for its service, and forward to the
+	// backends on any host. A zero HostPort means the same as ContainerPort.
 	IngressPorts []PortMapping `json:"ingress_ports,omitempty"`
 }
 
-// EndpointJoin is the body of POST /networks/{id}/endpoints/{id}/sandboxes and of
-// POST /services/{id}/backend; the answer is the sandbox's key. The first two fields are
-// those of 2017.
+// EndpointJoin is the body of POST /networks/{id}/endpoints/{id}/sandboxes and of POST /services/{id}/backend; the
+// response is the sandbox's namespace path. The first two fields are from the legacy API.
 type EndpointJoin struct {
 	SandboxID string `json:"sandbox_id"`
 	// Aliases have the form container:alias, and are private to the sandbox.
@@ -134,7 +131,7 @@ type EndpointJoin struct {
 	Priority int `json:"priority,omitempty"`
 }
 
-// ServiceCreate is the body of POST /services; the answer is the id.
+// ServiceCreate is the body of the legacy POST /services, which creates an endpoint; the response is the ID.
 type ServiceCreate struct {
 	EndpointCreate
 	// Network is a network's name; empty is the default network.
@@ -144,6 +141,6 @@ type ServiceCreate struct {
 // ServiceDelete is the body of DELETE /services/{id}, and may be left out.
 type ServiceDelete struct {
 	Name string `json:"name,omitempty"`
-	// Force makes the service leave its sandbox first.
+	// Force detaches the endpoint from its sandbox first.
 	Force bool `json:"force,omitempty"`
 }

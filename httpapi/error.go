@@ -2,8 +2,8 @@ package httpapi
 
 import "github.com/docker/libnetwork/internal/cnm"
 
-// Statuses of HTTP (RFC 9110, section 15). Package net/http has them too, and takes longer to start than
-// some clients have.
+// HTTP status codes (RFC 9110, section 15). They are repeated here because importing net/http would slow the start of
+// short-lived clients.
 const (
 	badRequest          = 400
 	unauthorized        = 401
@@ -15,14 +15,14 @@ const (
 	serviceUnavailable  = 503
 )
 
-// Error is the body of an error for a client that accepts JSON. The client returns it as
-// an error that answers to errors.Is with the kinds of package cnm.
+// Error is the body of an error response for clients that accept JSON. Package client returns it as an error, which
+// errors.Is matches against error kinds such as engine.NotFound.
 type Error struct {
-	// Message says what happened to what and why.
+	// Message names the operation and object that failed, and the cause.
 	Message string `json:"message"`
-	// Kind is one of package cnm's.
+	// Kind classifies the error, for example "not found" or "invalid".
 	Kind cnm.Kind `json:"kind"`
-	// Detail says what to do, if there is more to say than the message does.
+	// Detail gives advice on what to do, if the message does not already.
 	Detail string `json:"detail,omitempty"`
 }
 
@@ -32,19 +32,19 @@ func (e *Error) Error() string { return e.Message }
 // Unwrap returns the kind, for errors.Is and cnm.KindOf.
 func (e *Error) Unwrap() error { return e.Kind }
 
-// kind says what a kind of error corresponds to in other interfaces.
+// kind maps an error kind to its codes in other interfaces.
 type kind struct {
 	kind cnm.Kind
-	// status is that of HTTP, as in 2017 where there was such a kind.
+	// status is the HTTP status, matching the legacy API where it had this kind.
 	status int
 	// exit is the exit code of the command line.
 	exit int
-	// cni is the code of a CNI plugin's error; those from 100 on are its own.
+	// cni is the CNI error code. Codes from 100 on are plugin-specific.
 	cni uint
 }
 
-// kinds is the table of kinds of errors and their codes in other interfaces. Of several
-// with one status, the first is what the status stands for.
+// kinds returns the table of error kinds and their codes. If several kinds share an HTTP status, that status maps back
+// to the first.
 func kinds() []kind {
 	return []kind{
 		{cnm.Invalid, badRequest, 2, 7},
@@ -70,8 +70,8 @@ func Status(k cnm.Kind) int {
 	return internalServerError
 }
 
-// ExitCode returns the exit code of a kind: 1 for a defect or a kind unknown, 2 and above
-// for what the caller can do something about.
+// ExitCode returns the command-line exit code for an error kind: 1 for internal errors and unknown kinds, and 2 or more
+// for errors that the caller can act on.
 func ExitCode(k cnm.Kind) int {
 	for _, known := range kinds() {
 		if known.kind == k {
@@ -81,9 +81,9 @@ func ExitCode(k cnm.Kind) int {
 	return 1
 }
 
-// CNICode returns the code that a CNI plugin reports for a kind, as section "Error" of the
-// specification lists them: 2 for what is not supported, 7 for an invalid configuration, 11
-// for what may work later, and 100 and above for what it has no code for.
+// CNICode returns the CNI error code for an error kind, following section "Error" of the CNI specification: 2 for
+// unsupported, 7 for an invalid configuration, 11 for "try again later", and 100 or more for kinds without a standard
+// code.
 func CNICode(k cnm.Kind) uint {
 	const other = 100
 	for _, known := range kinds() {

@@ -5,40 +5,42 @@ import (
 	"time"
 )
 
-// Host is one of those that share a store.
+// Host describes one host of a cluster.
 type Host struct {
-	// ID is that of the daemon's controller. Name is empty for a host that has never reported.
+	// ID is the controller ID of the host's daemon. Name is empty if the host has never sent a heartbeat.
 	ID   string `json:"id"`
 	Name string `json:"name"`
-	// Address is where other hosts send to containers of overlay networks.
+	// Address is where other hosts send this host's overlay traffic.
 	Address netip.Addr `json:"address,omitzero"`
 	// Seen is when its daemon was last heard, by a heartbeat or a probe. One that runs is heard every 10 seconds at least.
 	Seen time.Time `json:"seen,omitzero"`
-	// Endpoints counts those on networks that the hosts have in common.
+	// Endpoints counts the host's endpoints on cluster networks.
 	Endpoints int `json:"endpoints"`
-	// Rotation is the number of the latest request for new keys of encrypted networks that the host has followed. While it
-	// has Keys 2, it is exchanging them, and Waits is what that waits for. It has Keys 0 if it has no part in such networks.
+	// Rotation is the number of the last key rotation that the host has acted on. Keys is its number of keys: 2 during
+	// a rotation, when Waits says what it is waiting for, and 0 if it takes no part in encrypted networks.
 	Rotation int    `json:"rotation"`
 	Keys     int    `json:"keys"`
 	Waits    string `json:"waits,omitempty"`
-	// Store says that the host keeps the data of the cluster, alone or with others.
+	// Store is true if the host runs an etcd member of the cluster.
 	Store bool `json:"store"`
-	// Self says that it is the host that answers.
+	// Self is true for the host that served the request.
 	Self bool `json:"self"`
-	// Status is one of the constants below, as the host that answers sees it; empty if that is not known, as without an overlay network.
+	// Status is HostUp, HostDown or HostNoQuorum, as seen by the host that served the request. It is empty if unknown,
+	// for example without an overlay network.
 	Status string `json:"status,omitempty"`
 	// Format is the highest version of shared records that the host reads.
 	Format int `json:"format,omitempty"`
-	// NAT says that other hosts cannot call it. It has no Address then.
+	// NAT is true if the host is behind NAT, so that other hosts cannot connect to it. It then has no Address.
 	NAT bool `json:"nat,omitempty"`
-	// Path is one of the constants below: how encrypted packets get there from the host that answers. It is empty for that host.
-	// Endpoint is where a direct path leads, and Relay the name of the host that relays.
+	// Path is PathDirect, PathRelayed or PathNone: how encrypted packets reach this host from the one that served the
+	// request. It is empty for that host itself. Endpoint is the remote address of a direct path, and Relay names the
+	// relaying host.
 	Path     string         `json:"path,omitempty"`
 	Endpoint netip.AddrPort `json:"endpoint,omitzero"`
 	Relay    string         `json:"relay,omitempty"`
-	// MTU is the size of the longest packet that it sends to other hosts, in bytes.
+	// MTU is the size of the largest packet that the host sends to other hosts, in bytes.
 	MTU int `json:"mtu,omitempty"`
-	// PathMTU is that from the host that answers to this one, if it could be measured.
+	// PathMTU is the measured path MTU to this host from the one that served the request; zero if unknown.
 	PathMTU int `json:"pathMTU,omitempty"`
 	// Floating has the floating addresses that it holds; nil if there are none. As a pointer, it keeps Host comparable.
 	Floating *[]netip.Addr `json:"floating,omitempty"`
@@ -55,55 +57,57 @@ const (
 const (
 	HostUp   = "up"
 	HostDown = "down"
-	// HostNoQuorum is for the host that answers: it does not reach the cluster store, and the list is its last view.
+	// HostNoQuorum is the status of the serving host when it cannot reach the cluster store. The list then comes from
+	// its last known view.
 	HostNoQuorum = "no quorum"
 )
 
-// ClusterReach says which hosts of a cluster reach each other's containers, as they have just measured it.
+// ClusterReach is the response of GET /cluster/reach: a fresh measurement of container connectivity between the
+// cluster's hosts.
 type ClusterReach struct {
 	// Hosts are sorted by name.
 	Hosts []ReachHost `json:"hosts"`
-	// Pairs has the ways from a host to another one. Two hosts without containers in one overlay network are there only if
-	// hosts have encrypted networks, and are not very many.
+	// Pairs has one result per direction between two hosts. Hosts that have no containers in a common overlay network
+	// are included only in a small cluster with encrypted networks.
 	Pairs []ReachPair `json:"pairs"`
 	// Problems say what is wrong, the worst first.
 	Problems []ReachProblem `json:"problems"`
 }
 
-// ReachHost is a host of a cluster, and what it has.
+// ReachHost describes one host in a ClusterReach.
 type ReachHost struct {
 	Host
-	// Networks are the names of those that the hosts have in common and this one has containers in.
+	// Networks names the cluster networks in which this host has containers.
 	Networks []string `json:"networks"`
-	// Measured says that the host has answered in time. Containers counts all that it has; without an answer it is 0.
+	// Measured is true if the host answered in time. Containers is its total number of containers, or 0 if it did not
+	// answer.
 	Measured   bool `json:"measured"`
 	Containers int  `json:"containers"`
 }
 
-// ReachPair is what became of packets that one host has sent to another.
+// ReachPair is the result of probing from one host to another.
 type ReachPair struct {
 	// From and To are ids of hosts.
 	From string `json:"from"`
 	To   string `json:"to"`
-	// Network is the name of the one whose containers have sent and answered pings; empty if the hosts have none in
-	// common. Then Arrives is all that is known.
+	// Network names the network whose containers exchanged the pings. It is empty if the hosts have no network in
+	// common; only Arrives is meaningful then.
 	Network string `json:"network,omitempty"`
-	// Port is that of UDP by which the other host takes what is for its containers.
+	// Port is the UDP port on which the destination host receives overlay traffic.
 	Port uint16 `json:"port"`
-	// Microseconds is how long a short packet took there and back; 0 if none was answered.
+	// Microseconds is the round-trip time of a small packet; 0 if there was no reply.
 	Microseconds int64 `json:"microseconds"`
-	// Size is the length of the longest packets in the network, in bytes, and Whole says that one of these was
-	// answered.
+	// Size is the network's largest packet size in bytes. Whole is true if a packet of that size was answered.
 	Size  int  `json:"size"`
 	Whole bool `json:"whole"`
-	// Arrives says that packets get to the other host, answered or not. Without an answer that is known for encrypted
-	// networks only.
+	// Arrives is true if packets reach the destination host, even if no reply comes back. Without a reply, this is
+	// known only for encrypted networks.
 	Arrives bool `json:"arrives"`
 }
 
-// ReachProblem is something that is wrong with a host, or between two.
+// ReachProblem describes a problem with one host, or between two hosts.
 type ReachProblem struct {
-	// From is the id of a host. To is that of the one that it does not reach; empty if the problem is the host's own.
+	// From is a host ID. To is the ID of the host that it cannot reach, or empty if the problem concerns From alone.
 	From string `json:"from"`
 	To   string `json:"to,omitempty"`
 	// Message says what is wrong, with the names of the hosts, and Fix what to do.

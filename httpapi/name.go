@@ -2,21 +2,20 @@ package httpapi
 
 import "strings"
 
-// Names that stand for something else wherever a program is to be given networks, as they do
-// for container engines. Upper and lower case are the same.
+// Reserved network names, which have the same special meaning as in Docker wherever a container's networks are
+// specified. They are case-insensitive.
 const (
-	// NoNetwork is a loopback only.
+	// NoNetwork gives the container only a loopback interface.
 	NoNetwork = "none"
 	// HostNetwork is the host's own network.
 	HostNetwork = "host"
-	// DefaultNetwork is the one that the daemon has for containers that name none.
+	// DefaultNetwork is the daemon's default network, used by containers that specify none.
 	DefaultNetwork = "default"
-	// ContainerNetwork, with a colon and the name of a container, is that container's.
+	// ContainerNetwork, as in "container:NAME", shares the network stack of another container.
 	ContainerNetwork = "container"
 )
 
-// MeaningOfNetwork says what a name stands for, if it is one of those above; it is empty for
-// all others.
+// MeaningOfNetwork describes a reserved network name, such as NoNetwork, in words. It returns "" for all other names.
 func MeaningOfNetwork(name string) string {
 	name, _, _ = strings.Cut(strings.ToLower(name), ":")
 	return map[string]string{

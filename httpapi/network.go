@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// LabelPlugin is the label of networks that were made for a container engine, by the plugin
-// of that name. The engine counts on them, and so pruning leaves them alone.
+// LabelPlugin marks networks created for a container engine; its value is the plugin's name. The engine relies on these
+// networks, so pruning skips them.
 const LabelPlugin = "dnet.plugin"
 
-// Network is a network. The first four fields are those of 2017.
+// Network describes a network. The first four fields are from the legacy API.
 type Network struct {
 	Name string `json:"name"`
 	ID   string `json:"id"`
@@ -27,7 +27,7 @@ type Network struct {
 	EnableIPv6 bool              `json:"enable_ipv6"`
 	Internal   bool              `json:"internal"`
 	Attachable bool              `json:"attachable"`
-	// DNS are the name servers that containers ask which were given none of their own.
+	// DNS lists the default upstream DNS servers for containers that specify none.
 	DNS        []string          `json:"dns,omitempty"`
 	IPAMDriver string            `json:"ipam_driver"`
 	IPAMOpts   map[string]string `json:"ipam_opts,omitempty"`
@@ -47,18 +47,17 @@ const (
 	NotEncrypted = "not encrypted, not authenticated"
 )
 
-// Subnet is a pool of addresses of a network, with the state of its addresses.
+// Subnet is one of a network's address pools, with its usage.
 type Subnet struct {
 	Pool netip.Prefix `json:"pool"`
 	// Range, if valid, is the part of the pool that automatic addresses come from.
 	Range   netip.Prefix `json:"range,omitzero"`
 	Gateway netip.Addr   `json:"gateway,omitzero"`
-	// Used counts the addresses in use. Available counts those that an endpoint may still
-	// get without asking for one; it is left out if the address manager does not report it,
-	// and the largest number of 64 bits stands for that or more.
+	// Used counts the addresses in use. Available counts the addresses left for automatic allocation, capped at the
+	// maximum uint64; it is omitted if the IPAM driver does not report it.
 	Used      int     `json:"used"`
 	Available *uint64 `json:"available,omitempty"`
-	// Holders are in the order of addresses. Lists of networks leave them out.
+	// Holders lists the users of the allocated addresses, sorted by address. Network lists omit it.
 	Holders []Holder `json:"holders,omitempty"`
 }
 
@@ -70,44 +69,42 @@ type Holder struct {
 	Address netip.Addr `json:"address"`
 	// Kind is "gateway", "auxiliary" or "endpoint".
 	Kind string `json:"kind"`
-	// Name is that of the endpoint, or of the auxiliary address.
+	// Name is the name of the endpoint or auxiliary address.
 	Name string `json:"name,omitempty"`
-	// ID is the endpoint's.
+	// ID is the endpoint's ID.
 	ID string `json:"id,omitempty"`
 	// Container is the id of the container whose sandbox the endpoint is in, if it is on this host.
 	Container string `json:"container,omitempty"`
-	// Host is the id of another host that has the endpoint, as in the list of hosts; empty for this one's.
+	// Host is the ID of the endpoint's host, as in GET /hosts; empty for this host.
 	Host string `json:"host,omitempty"`
 }
 
-// NetworkCreate is the body of POST /networks; the answer is the id. The first six fields
-// are those of 2017.
+// NetworkCreate is the body of POST /networks; the response is the ID. The first six fields are from the legacy API.
 type NetworkCreate struct {
 	Name string `json:"name"`
-	// ID empty leaves the choice to the daemon.
+	// ID is the network's ID. If it is empty, the daemon generates one.
 	ID string `json:"id,omitempty"`
-	// NetworkType empty is the default driver.
+	// NetworkType is the network driver. Empty means the default driver.
 	NetworkType string       `json:"network_type,omitempty"`
 	IPv4Conf    []IPAMConfig `json:"ipv4_configuration,omitempty"`
 	// DriverOpts are the driver's own. An overlay network is encrypted unless its option "encrypted" is "false".
 	DriverOpts map[string]string `json:"driver_opts,omitempty"`
-	// NetworkOpts are labels that concern every driver, such as
-	// com.docker.network.internal, whose values are "true" or "false".
+	// NetworkOpts are driver-independent options, such as com.docker.network.internal, with the values "true" or
+	// "false".
 	NetworkOpts map[string]string `json:"network_opts,omitempty"`
 
 	IPv6Conf []IPAMConfig `json:"ipv6_configuration,omitempty"`
-	// IPAMDriver empty is the default one, and so is an empty AddressSpace.
+	// IPAMDriver and AddressSpace select the IPAM driver and its address space. Empty means the default.
 	IPAMDriver   string            `json:"ipam_driver,omitempty"`
 	AddressSpace string            `json:"address_space,omitempty"`
 	IPAMOpts     map[string]string `json:"ipam_opts,omitempty"`
 	Labels       map[string]string `json:"labels,omitempty"`
-	// EnableIPv4 nil means true.
+	// EnableIPv4 enables IPv4. Nil means true.
 	EnableIPv4 *bool `json:"enable_ipv4,omitempty"`
 	EnableIPv6 bool  `json:"enable_ipv6,omitempty"`
 	Internal   bool  `json:"internal,omitempty"`
 	Attachable bool  `json:"attachable,omitempty"`
-	// Scope is "local", or "global" for a network of all hosts that share a store; empty
-	// leaves it to the driver.
+	// Scope is "local", or "global" for a network on all hosts of the cluster. Empty means the driver's default.
 	Scope string   `json:"scope,omitempty"`
 	DNS   []string `json:"dns,omitempty"`
 	// HostAccess lets the processes of all hosts reach an overlay network.
@@ -119,8 +116,7 @@ type NetworkUpdate struct {
 	HostAccess *bool `json:"host_access,omitempty"`
 }
 
-// IPAMConfig asks for one pool. Empty fields leave the choice to the address manager. Its
-// JSON names are those of 2017.
+// IPAMConfig requests one address pool. The IPAM driver fills in empty fields. The JSON names are from the legacy API.
 type IPAMConfig struct {
 	// PreferredPool is the subnet in CIDR form, and SubPool the part of it that automatic
 	// addresses come from.
@@ -130,35 +126,33 @@ type IPAMConfig struct {
 	AuxAddresses  map[string]string `json:"AuxAddresses,omitempty"`
 }
 
-// NetworkConnect is the body of POST /networks/{id}/connect: an endpoint is made and joins
-// the container's sandbox, or neither. The answer is the Endpoint.
+// NetworkConnect is the body of POST /networks/{id}/connect, which atomically creates an endpoint and attaches it to
+// the container's sandbox. The response is the Endpoint.
 type NetworkConnect struct {
 	// Container is the id of a container, or of its sandbox.
 	Container string `json:"container,omitempty"`
-	// Sandbox, if it is there, is made first, and Container left empty: the sandbox and the
-	// endpoint in it, or neither. It is refused if the container has a sandbox.
+	// Sandbox, if set, is created atomically with the endpoint, and Container must be empty. The request fails if the
+	// container already has a sandbox.
 	Sandbox *SandboxCreate `json:"sandbox,omitempty"`
-	// NetworkLabels are those that the network must have: one without them counts as not
-	// found.
+	// NetworkLabels are labels that the network must have. A network without them is reported as not found.
 	NetworkLabels map[string]string `json:"network_labels,omitempty"`
-	// EndpointCreate is the endpoint to be; an empty name is the container's id.
+	// EndpointCreate describes the new endpoint. Its name defaults to the container ID.
 	EndpointCreate
-	// Aliases are what this container calls others, each as alias to name.
+	// Aliases maps link aliases, visible only to this container, to other containers' names.
 	Aliases map[string]string `json:"aliases,omitempty"`
 	// Priority decides which network gives the default route: the highest wins.
 	Priority int `json:"priority,omitempty"`
 }
 
-// NetworkDisconnect is the body of POST /networks/{id}/disconnect: the container's endpoint
-// leaves and is deleted.
+// NetworkDisconnect is the body of POST /networks/{id}/disconnect, which detaches and deletes the container's endpoint.
 type NetworkDisconnect struct {
 	// Container is the id of a container, or of its sandbox.
 	Container string `json:"container"`
 }
 
-// PruneReport is the answer of POST /networks/prune, which deletes networks without
-// endpoints. The default network, and those that cannot be deleted, stay.
+// PruneReport is the response of POST /networks/prune, which deletes networks without endpoints. The default network,
+// and those that cannot be deleted, stay.
 type PruneReport struct {
-	// Deleted are sorted by name; their endpoints are left out.
+	// Deleted lists the deleted networks by name, without their endpoints.
 	Deleted []Network `json:"deleted"`
 }

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// PeerCreate is the body of POST /peers; the answer is the Peer.
+// PeerCreate is the body of POST /peers; the response is the Peer.
 type PeerCreate struct {
 	Name string `json:"name"`
-	// Networks are the names or IDs of those that the peer may reach.
+	// Networks lists the names or IDs of the networks that the peer may reach.
 	Networks []string `json:"networks"`
 	// PublicKey is the client's WireGuard key, in base64.
 	PublicKey string `json:"public_key"`
 	// Port is the UDP port on which this host listens for the peer; 0 chooses a free one.
 	Port uint16 `json:"port,omitempty"`
-	// Labels are those by which policies select the peer.
+	// Labels are the labels that policies can use to select the peer.
 	Labels map[string]string `json:"labels,omitempty"`
 }
 
@@ -25,9 +25,9 @@ type Peer struct {
 	Networks  []string          `json:"networks"`
 	Labels    map[string]string `json:"labels,omitempty"`
 	PublicKey string            `json:"public_key"`
-	// HostKey is the public key that this host has for the peer.
+	// HostKey is this host's WireGuard public key for the peer's tunnel.
 	HostKey string `json:"host_key"`
-	// HostAddress is the one that other hosts know this one by, or else that of its default route.
+	// HostAddress is this host's cluster address or, outside a cluster, the source address of its default route.
 	HostAddress netip.Addr `json:"host_address,omitzero"`
 	Port        uint16     `json:"port"`
 	// Addresses, AllowedIPs, DNS and MTU are the values of the client's WireGuard configuration.

@@ -13,14 +13,14 @@ import (
 type PortMapping struct {
 	// Protocol is "tcp", "udp" or "sctp"; empty is "tcp".
 	Protocol string `json:"protocol"`
-	// ContainerPort is the container's port. ContainerPortEnd, if it is not zero, ends a
-	// range, which is published at as many ports of the host in a row.
+	// ContainerPort is the container's port. ContainerPortEnd, if not zero, is the last port of a range, which maps to
+	// an equally long range of host ports.
 	ContainerPort    uint16 `json:"container_port"`
 	ContainerPortEnd uint16 `json:"container_port_end,omitempty"`
-	// HostIP zero is the default binding address.
+	// HostIP is the host address to bind. Zero means the default binding address.
 	HostIP netip.Addr `json:"host_ip,omitzero"`
-	// HostPort zero is any free one. For a single port of the container HostPortEnd ends a
-	// range of which one free port is taken.
+	// HostPort is the port on the host; zero means any free port. For a single container port, a non-zero HostPortEnd
+	// picks one free port between the two.
 	HostPort    uint16 `json:"host_port,omitempty"`
 	HostPortEnd uint16 `json:"host_port_end,omitempty"`
 	// Held says that the caller binds the host port itself, as podman and nerdctl do, so the daemon
@@ -61,7 +61,7 @@ func parsePortMapping(text string) (m PortMapping, err error) {
 	return m, m.check()
 }
 
-// parseHost reads [HOSTIP:]HOSTPORT[-END], where the port may be empty behind an address.
+// parseHost parses [HOSTIP:]HOSTPORT[-END]. The port may be empty if there is an address.
 func (m *PortMapping) parseHost(text string) (err error) {
 	ports := text
 	if i := strings.LastIndexByte(text, ':'); i >= 0 {
@@ -111,7 +111,7 @@ func parsePort(text string) (uint16, error) {
 	return uint16(port), nil
 }
 
-// check refuses ranges that do not fit together.
+// check returns an error if the host and container port ranges differ in length.
 func (m *PortMapping) check() error {
 	if m.ContainerPortEnd == 0 || m.HostPort == 0 {
 		return nil
@@ -126,7 +126,7 @@ func (m *PortMapping) check() error {
 	return nil
 }
 
-// String returns the form that ParsePortMapping reads.
+// String formats the mapping in the syntax of ParsePortMapping.
 func (m PortMapping) String() string {
 	var b strings.Builder
 	switch {

@@ -2,7 +2,7 @@ package httpapi
 
 import "time"
 
-// Sandbox is the network stack of a container. The first three fields are those of 2017.
+// Sandbox describes the network stack of a container. The first three fields are from the legacy API.
 type Sandbox struct {
 	ID string `json:"id"`
 	// Key is the path of the network namespace.
@@ -12,11 +12,11 @@ type Sandbox struct {
 	// RuntimeName is what Docker, podman or containerd calls the container.
 	RuntimeName string    `json:"runtime_name,omitempty"`
 	Created     time.Time `json:"created"`
-	// NamespaceIdentity tells a namespace that another program has made from others that come
-	// to be at Key after it. It is text without a meaning, to be compared.
+	// NamespaceIdentity distinguishes an externally created namespace from later ones at the same Key. It is an opaque
+	// string, only for comparison.
 	NamespaceIdentity string `json:"namespace_identity,omitempty"`
-	// Host says that the sandbox is the host's own namespace, External that another program
-	// makes the namespace, and Ready that it is there.
+	// Host is true if the sandbox uses the host's namespace, and External if another program creates the namespace.
+	// Ready is true once the namespace exists.
 	Host           bool           `json:"host,omitempty"`
 	External       bool           `json:"external,omitempty"`
 	Ready          bool           `json:"ready"`
@@ -31,10 +31,10 @@ type Sandbox struct {
 	ExposedPorts   []string       `json:"exposed_ports,omitempty"`
 	Ports          []PortMapping  `json:"ports,omitempty"`
 	Labels         map[string]any `json:"labels,omitempty"`
-	// Lifetime is as in SandboxCreate; OwnerPID is the process that it depends on.
+	// Lifetime is as in SandboxCreate. OwnerPID is the process whose exit deletes the sandbox.
 	Lifetime string `json:"lifetime,omitempty"`
 	OwnerPID int    `json:"owner_pid,omitempty"`
-	// Endpoints are those in the sandbox, the one with the default route first.
+	// Endpoints lists the sandbox's endpoints, starting with the one that provides the default route.
 	Endpoints []Endpoint `json:"endpoints,omitempty"`
 }
 
@@ -44,8 +44,8 @@ type ExtraHost struct {
 	Address string `json:"address"`
 }
 
-// SandboxCreate is the body of POST /sandboxes; the answer is the id. The fields up to
-// PortMapping are those of 2017.
+// SandboxCreate is the body of POST /sandboxes; the response is the ID. The fields up to PortMapping are from the
+// legacy API.
 type SandboxCreate struct {
 	ContainerID       string      `json:"container_id"`
 	HostName          string      `json:"host_name,omitempty"`
@@ -56,8 +56,7 @@ type SandboxCreate struct {
 	ExtraHosts        []ExtraHost `json:"extra_hosts,omitempty"`
 	UseDefaultSandbox bool        `json:"use_default_sandbox,omitempty"`
 	UseExternalKey    bool        `json:"use_external_key,omitempty"`
-	// ExposedPorts and PortMapping have the JSON form of 2017's library: Proto is the
-	// protocol's number.
+	// ExposedPorts and PortMapping use the legacy JSON form, in which Proto is the IANA protocol number.
 	ExposedPorts []TransportPort `json:"exposed_ports,omitempty"`
 	PortMapping  []PortBinding   `json:"port_mapping,omitempty"`
 
@@ -65,28 +64,27 @@ type SandboxCreate struct {
 	DNSOptions []string       `json:"dns_options,omitempty"`
 	Ports      []PortMapping  `json:"ports,omitempty"`
 	Labels     map[string]any `json:"labels,omitempty"`
-	// Namespace is the path of a network namespace that is there already, and stays where it
-	// is: its creator removes it. Empty makes one.
+	// Namespace is the path of an existing network namespace to use; the daemon never removes it. If it is empty, the
+	// daemon creates one.
 	Namespace string `json:"namespace,omitempty"`
-	// Lifetime "process" deletes the sandbox when the process that asks for it has ended,
-	// however it ended; it needs a connection by the Unix socket. Empty keeps it until it
-	// is deleted.
+	// Lifetime "process" deletes the sandbox when the requesting process exits, for any reason; this requires the Unix
+	// socket. Empty keeps the sandbox until it is deleted.
 	Lifetime string `json:"lifetime,omitempty"`
-	// OwnerPID, for lifetime "process", names another process than the one that asks, such
-	// as a container's first. Zero is the one that asks.
+	// OwnerPID, with Lifetime "process", ties the sandbox to another process, such as a container's init. Zero means
+	// the requesting process.
 	OwnerPID int `json:"owner_pid,omitempty"`
 }
 
-// LifetimeProcess is the one value of SandboxCreate.Lifetime that is not empty.
+// LifetimeProcess is the value of SandboxCreate.Lifetime that deletes the sandbox when its owning process exits.
 const LifetimeProcess = "process"
 
-// TransportPort is a port as 2017's library writes it.
+// TransportPort is a protocol number and port in the legacy API's JSON form.
 type TransportPort struct {
 	Proto uint8
 	Port  uint16
 }
 
-// PortBinding is a published port as 2017's library writes it.
+// PortBinding is a published port in the legacy API's JSON form.
 type PortBinding struct {
 	Proto       uint8
 	IP          string
@@ -96,15 +94,14 @@ type PortBinding struct {
 	HostPortEnd uint16
 }
 
-// SandboxKey is the body of POST /sandboxes/{id}/key, which gives an external sandbox its
-// namespace. The answer is the sandbox's own key.
+// SandboxKey is the body of POST /sandboxes/{id}/key, which binds an external sandbox to its network namespace. The
+// response is the sandbox's own namespace path.
 type SandboxKey struct {
 	// Key is the path of a network namespace, such as /proc/PID/ns/net.
 	Key string `json:"key"`
 }
 
-// SandboxStatistics is the answer of GET /sandboxes/{id}/statistics, and one entry of
-// that of GET /statistics.
+// SandboxStatistics is the response of GET /sandboxes/{id}/statistics. GET /statistics returns a list of them.
 type SandboxStatistics struct {
 	SandboxID   string `json:"sandbox_id"`
 	ContainerID string `json:"container_id"`
@@ -112,8 +109,7 @@ type SandboxStatistics struct {
 	Interfaces []InterfaceStatistics `json:"interfaces"`
 }
 
-// InterfaceStatistics are the counters of an interface, as its container sees them, since
-// it was made.
+// InterfaceStatistics holds the counters of a container's interface since it was created.
 type InterfaceStatistics struct {
 	Name string `json:"name"`
 	// Network is the name of the network that the interface is in.
@@ -128,18 +124,18 @@ type InterfaceStatistics struct {
 	TxDropped uint64 `json:"tx_dropped"`
 }
 
-// Resolution is the answer of GET /sandboxes/{id}/resolve?name=NAME: what a process in the
-// sandbox gets when it asks for the name, and where the answer comes from.
+// Resolution is the response of GET /sandboxes/{id}/resolve?name=NAME. It describes how the name resolves in the
+// sandbox, and where the answer comes from.
 type Resolution struct {
 	Name string `json:"name"`
-	// Source is "network" for what a container is called, "outside" for what the servers
-	// in Servers are asked for, and "none" if there is no server to ask.
+	// Source is "network" for a container's name, "outside" for a name that is forwarded to Servers, and "none" if
+	// there is no upstream server.
 	Source string `json:"source"`
-	// Answers are addresses, or names for a question by address.
+	// Answers are addresses, or names for a reverse lookup.
 	Answers []string `json:"answers"`
 	// Networks are the networks of the sandbox that know the name.
 	Networks []string `json:"networks,omitempty"`
-	// Servers are the name servers outside, in the order they are asked.
+	// Servers are the upstream DNS servers, in the order they are tried.
 	Servers []string `json:"servers,omitempty"`
 	// Reason says why there is no answer.
 	Reason string `json:"reason,omitempty"`

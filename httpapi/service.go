@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// BalancedService is a name and an address for several containers: its members are the endpoints that were connected with its name as
-// their service, or as an alias.
+// BalancedService is a load-balanced service: one name and VIP for several containers. Its backends are the endpoints
+// that have its name as their service or as an alias.
 type BalancedService struct {
 	EndpointSummary
 
@@ -17,7 +17,8 @@ type BalancedService struct {
 	Aliases     []string     `json:"aliases,omitempty"`
 	Addresses   []netip.Addr `json:"addresses,omitempty"`
 	HealthCheck string       `json:"health_check,omitempty"`
-	// IngressPorts are published on all hosts, for the service or by its members; or only on IngressHosts, if there are some.
+	// IngressPorts are the ports published by the service or its backends: on all hosts, or only on IngressHosts if
+	// that is not empty.
 	IngressPorts []PortMapping `json:"ingress_ports,omitempty"`
 	IngressHosts []string      `json:"ingress_hosts,omitempty"`
 	// Floating has the floating addresses among those of the published ports.
@@ -25,18 +26,18 @@ type BalancedService struct {
 	ServiceStatus
 }
 
-// ServiceStatus is how a service goes about its members, and how these are now.
+// ServiceStatus holds a service's balancing settings and the current state of its backends.
 type ServiceStatus struct {
-	// SessionAffinity is "ClientIP" if all connections of a client go to the same member; empty if not.
+	// SessionAffinity is "ClientIP" if all connections from one client go to the same backend; otherwise empty.
 	SessionAffinity string `json:"session_affinity,omitempty"`
 	// EndpointMode is "vip", or "dnsrr" for a service without an address: see BalancedServiceCreate.
 	EndpointMode string `json:"endpoint_mode"`
 	// Ports have the form name=number/protocol, such as "http=80/tcp".
 	Ports []string `json:"ports,omitempty"`
-	// Ready counts the members that get new connections, and Draining those that get none until their last ones have ended.
+	// Ready counts the backends that receive new connections, and Draining those that only finish their open ones.
 	Ready    int `json:"ready"`
 	Draining int `json:"draining"`
-	// Connections is how many are open to members on this host.
+	// Connections counts the open connections to backends on this host.
 	Connections int             `json:"connections"`
 	Members     []ServiceMember `json:"members"`
 }
@@ -50,28 +51,29 @@ type FloatingAddress struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// ServiceMember is a member of a service.
+// ServiceMember describes one backend of a service.
 type ServiceMember struct {
 	Name string `json:"name"`
 	ID   string `json:"id"`
-	// Host is the id of the host that it is on; empty for this one.
+	// Host is the ID of the backend's host; empty for this host.
 	Host      string       `json:"host,omitempty"`
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	Membership
 }
 
-// Membership says whether a member gets connections.
+// Membership is the load-balancing state of a backend.
 type Membership struct {
-	// State is "ready", or why the member gets no new connections: "disabled", "draining", "drained" or "failing", with the Reason.
+	// State is "ready", or else "disabled", "draining", "drained" or "failing", in which case the backend gets no new
+	// connections and Reason may explain why.
 	State  string `json:"state"`
 	Reason string `json:"reason,omitempty"`
-	// Connections is how many others have open to the member. It is known of members on this host only.
+	// Connections counts the open connections to the backend. It is known only for backends on this host.
 	Connections int `json:"connections"`
-	// Until is when connections end that are open then; it is left out if they go on.
+	// Until is the deadline of a drain, when open connections are reset. It is omitted if there is none.
 	Until time.Time `json:"until,omitzero"`
 }
 
-// States of members.
+// Values of Membership.State.
 const (
 	MemberReady    = "ready"
 	MemberDisabled = "disabled"
@@ -87,38 +89,38 @@ const (
 	ModeDNSRR        = "dnsrr"
 )
 
-// BalancedServiceCreate is the body of POST /balanced-services; the answer is the id.
+// BalancedServiceCreate is the body of POST /balanced-services; the response is the ID.
 type BalancedServiceCreate struct {
 	Name string `json:"name"`
 	// Network is a network's name; empty is the default network.
 	Network string `json:"network,omitempty"`
-	// Aliases are further names of the service. Containers that have one are members, too.
+	// Aliases are additional names of the service. Containers with one of these names are backends too.
 	Aliases []string `json:"aliases,omitempty"`
-	// IPv4 and IPv6 zero leave the choice to the address manager.
+	// IPv4 and IPv6 request specific VIPs. If they are zero, the IPAM driver chooses.
 	IPv4   netip.Addr        `json:"ipv4,omitzero"`
 	IPv6   netip.Addr        `json:"ipv6,omitzero"`
 	Labels map[string]string `json:"labels,omitempty"`
-	// HealthCheck is what members must pass to get connections: "tcp:PORT" for those that take some, "http:PORT/PATH" for those that
-	// answer without an error, and "exec:PROGRAM ARGUMENT" for a program of the host that succeeds in the member's network namespace,
-	// as the daemon's user. The last one is for networks of a single host.
+	// HealthCheck is the check that backends must pass to receive connections. "tcp:PORT" must accept a connection,
+	// "http:PORT/PATH" must answer without an error, and "exec:PROGRAM ARGUMENT" must succeed. The last runs a host
+	// executable in the backend's network namespace, as the daemon's user, and is allowed only on single-host networks.
 	HealthCheck string `json:"health_check,omitempty"`
-	// SessionAffinity is "ClientIP" to have all connections of a client go to the same member, as long as that is there; "None" or
-	// empty is not to.
+	// SessionAffinity "ClientIP" sends all connections from one client to the same backend, as long as that backend
+	// exists. "None" or empty disables affinity.
 	SessionAffinity string `json:"session_affinity,omitempty"`
-	// EndpointMode is "vip" or empty for a service with an address, or "dnsrr" for one whose name answers with the addresses of its
-	// members in turns.
+	// EndpointMode is "vip" (the default) for a service with a VIP, or "dnsrr" for DNS round robin, where the name
+	// resolves to the backends' addresses in rotating order.
 	EndpointMode string `json:"endpoint_mode,omitempty"`
-	// Ports have names, by which clients find them with SRV records, in the form name=number or name=number/protocol.
+	// Ports are named ports for SRV lookups, in the form name=number or name=number/protocol.
 	Ports []string `json:"ports,omitempty"`
-	// IngressPorts are as in EndpointCreate. IngressHosts are the names of the hosts that publish them; none stands for all.
+	// IngressPorts are as in EndpointCreate. IngressHosts names the hosts that publish them; empty means all hosts.
 	IngressPorts []PortMapping `json:"ingress_ports,omitempty"`
 	IngressHosts []string      `json:"ingress_hosts,omitempty"`
 	// Floating makes the addresses of IngressPorts floating addresses: one live host on an address's segment holds it.
 	Floating bool `json:"floating,omitempty"`
 }
 
-// BalancedServiceUpdate is the body of POST /balanced-services/{service}/update. Each field that is given replaces that of
-// BalancedServiceCreate.
+// BalancedServiceUpdate is the body of POST /balanced-services/{service}/update. Each non-nil field replaces the
+// setting of the same name; see BalancedServiceCreate.
 type BalancedServiceUpdate struct {
 	Aliases         *[]string      `json:"aliases,omitempty"`
 	HealthCheck     *string        `json:"health_check,omitempty"`
@@ -131,6 +133,6 @@ type BalancedServiceUpdate struct {
 
 // MemberDrain is the body of POST /endpoints/{id}/drain.
 type MemberDrain struct {
-	// Seconds is how long open connections may go on.
+	// Seconds is how long open connections may continue before they are reset.
 	Seconds float64 `json:"seconds"`
 }

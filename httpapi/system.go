@@ -2,7 +2,7 @@ package httpapi
 
 import "time"
 
-// Info is the answer of GET /info.
+// Info is the response of GET /info.
 type Info struct {
 	Version        string   `json:"version"`
 	ControllerID   string   `json:"controller_id"`
@@ -10,7 +10,7 @@ type Info struct {
 	IPAMDrivers    []string `json:"ipam_drivers"`
 	DefaultNetwork string   `json:"default_network"`
 	DefaultDriver  string   `json:"default_driver"`
-	// Firewall is the back end of the packet filter in use, or "none".
+	// Firewall is the firewall backend in use, or "none".
 	Firewall  string    `json:"firewall"`
 	DataDir   string    `json:"data_dir"`
 	ExecRoot  string    `json:"exec_root"`
@@ -20,59 +20,59 @@ type Info struct {
 	Networks  int       `json:"networks"`
 	Endpoints int       `json:"endpoints"`
 	Sandboxes int       `json:"sandboxes"`
-	// Kernel is the release of the running kernel, and Go what the daemon was built with.
+	// Kernel is the release of the running kernel, and Go is the Go version that the daemon was built with.
 	Kernel string `json:"kernel"`
 	Go     string `json:"go"`
 }
 
-// Version is the answer of GET /version.
+// Version is the response of GET /version.
 type Version struct {
 	Version string `json:"version"`
 }
 
-// Health is the answer of GET /health: 200 if Healthy is true, 503 otherwise.
+// Health is the response of GET /health: 200 if Healthy is true, 503 otherwise.
 type Health struct {
 	Healthy bool `json:"healthy"`
 	// Problems says what is wrong, a sentence each.
 	Problems []string `json:"problems,omitempty"`
 }
 
-// Event is a change that has been made. GET /events streams them as server-sent events: the
-// id is the Sequence, the event's name is "type.action", the data is this as JSON.
+// Event describes a committed change. GET /events streams them as server-sent events, with Sequence as the ID,
+// "type.action" as the event name, and this struct as JSON data.
 type Event struct {
-	// Sequence grows by one with each event of a daemon's life, and begins above those of
-	// the life before.
+	// Sequence increases by one with each event. After a daemon restart it continues at a higher number.
 	Sequence uint64    `json:"sequence"`
 	Time     time.Time `json:"time"`
 	// Type is "network", "endpoint", "sandbox" or "controller".
 	Type string `json:"type"`
-	// Action is "create", "delete", "join", "leave", "rename", "refresh", "ready",
-	// "repair", "rotate" for a new key of encrypted networks, "lease" if a DHCP server has not prolonged one as it was, or "missed" if the client was too slow and some events are lost to it.
+	// Action is "create", "delete", "join", "leave", "rename", "refresh", "ready", "repair", "rotate" (a new key for
+	// encrypted networks), "lease" (a DHCP lease was not renewed unchanged), or "missed" (the client was too slow, and
+	// lost events).
 	Action string `json:"action"`
-	// ID and Name are those of the network, endpoint or sandbox.
+	// ID and Name identify the network, endpoint or sandbox.
 	ID   string `json:"id,omitempty"`
 	Name string `json:"name,omitempty"`
-	// Network, NetworkID, Container and SandboxID say what else it concerns.
+	// Network, NetworkID, Container and SandboxID identify related objects.
 	Network   string `json:"network,omitempty"`
 	NetworkID string `json:"network_id,omitempty"`
 	Container string `json:"container_id,omitempty"`
 	SandboxID string `json:"sandbox_id,omitempty"`
-	// Detail is more in words.
+	// Detail is an optional human-readable description.
 	Detail string `json:"detail,omitempty"`
 }
 
-// RepairReport is the answer of POST /repair; with ?dry-run=true nothing is changed. A
-// client that accepts application/x-ndjson gets a RepairProgress a line before it.
+// RepairReport is the response of POST /repair; with ?dry-run=true nothing is changed. A client that accepts
+// application/x-ndjson receives a stream of RepairProgress lines instead, the last of which holds the report.
 type RepairReport struct {
 	DryRun bool `json:"dry_run"`
-	// Differences are what was repaired, or would be.
+	// Differences lists what was repaired, or would be in a dry run.
 	Differences []Difference `json:"differences"`
-	// Errors are what could not be repaired.
+	// Errors lists the failures of the repair.
 	Errors []string `json:"errors,omitempty"`
 }
 
-// RepairProgress says how far a repair has come. In a stream of lines of JSON, the last
-// line has the report, or the error that ended it.
+// RepairProgress reports the progress of a repair, as one line of a JSON stream. The last line has the Report, or the
+// Error that ended the repair.
 type RepairProgress struct {
 	Done    int           `json:"done"`
 	Total   int           `json:"total"`
@@ -83,13 +83,13 @@ type RepairProgress struct {
 
 // Difference is a difference between the kernel's state and the records.
 type Difference struct {
-	// Subject is what it concerns, such as `network "web"`, or what has no record.
+	// Subject names the affected object, such as `network "web"`, or a kernel object without a record.
 	Subject string `json:"subject"`
-	// Changes are the changes that repair it, one each.
+	// Changes describes each kernel change that the repair needs.
 	Changes []string `json:"changes"`
 }
 
-// Finding is an entry of the answer of GET /doctor.
+// Finding is the result of one diagnostic check in the response of GET /doctor.
 type Finding struct {
 	// Check is the name of the check, such as "ip-forwarding".
 	Check string `json:"check"`
@@ -111,50 +111,49 @@ const (
 	LevelError   = "error"
 )
 
-// Explanation is the answer of GET /why?from=A&to=B&port=N&protocol=tcp: the way of a packet
-// and what decides. With host=NAME, that host of the cluster answers.
+// Explanation is the response of GET /why?from=A&to=B&port=N&protocol=tcp. It traces a packet's path and the rules that
+// decide its fate. With host=NAME, that host of the cluster answers.
 type Explanation struct {
-	// From and To are as asked for; Address is where the packet goes.
+	// From and To repeat the request. Address is the destination address that To resolves to.
 	From     string `json:"from"`
 	To       string `json:"to"`
 	Address  string `json:"address"`
 	Port     int    `json:"port,omitempty"`
 	Protocol string `json:"protocol"`
-	// Allowed says whether the packet arrives, as far as what we decide.
+	// Allowed is true if nothing that dnet controls stops the packet.
 	Allowed bool `json:"allowed"`
-	// Outcome is one of those below.
+	// Outcome is OutcomeArrives, OutcomeUnheard, OutcomeDropped or OutcomeUnknown.
 	Outcome string `json:"outcome"`
-	// Next is what to do or to ask next, if there is something: a command, and why.
+	// Next, if set, suggests a command to run next, and why.
 	Next string `json:"next,omitempty"`
-	// Source is the address that the receiver sees; empty if it is the sender's own, and
-	// the sender has none that is known.
+	// Source is the source address that the receiver sees. It is empty if that is the sender's own address and it is
+	// unknown.
 	Source string `json:"source,omitempty"`
-	// Steps are the way, in order; the last one that decides says why.
+	// Steps is the packet's path, in order. The last step with a verdict explains the outcome.
 	Steps []Step `json:"steps"`
 }
 
-// Outcomes of a packet's way.
+// Values of Explanation.Outcome.
 const (
-	// OutcomeArrives is for a packet that gets to where it is sent, or on its way there out of
-	// reach of what we decide.
+	// OutcomeArrives means that the packet reaches its destination, or leaves the part of the path that dnet controls.
 	OutcomeArrives = "arrives"
-	// OutcomeUnheard is for one that gets there, and no program listens at the port.
+	// OutcomeUnheard means that the packet arrives, but nothing listens on the port.
 	OutcomeUnheard = "unheard"
-	// OutcomeDropped is for one that does not get there.
+	// OutcomeDropped means that the packet does not reach its destination.
 	OutcomeDropped = "dropped"
-	// OutcomeUnknown is for a name that only name servers outside know: they are not asked.
-	// It is also the outcome when the packet passes something that is not modelled, such as another
-	// program's NAT or proxy, or a rule that cannot be evaluated. A step that begins with "cannot tell" names it.
+	// OutcomeUnknown means that only upstream DNS servers, which are not queried, could resolve the name. It is also
+	// the outcome when the packet passes something that is not modelled, such as another program's NAT or proxy, or a
+	// rule that cannot be evaluated. A step that begins with "cannot tell" names it.
 	OutcomeUnknown = "unknown"
 )
 
-// Step is a station of a packet's way.
+// Step is one hop on a packet's path.
 type Step struct {
-	// Where is the place, such as `container "web"` or "host".
+	// Where is the location of the step, such as `container "web"` or "host".
 	Where string `json:"where"`
-	// What happens there, in words.
+	// What describes what happens to the packet at this step.
 	What string `json:"what"`
-	// Rule is what the packet filter has for it, or empty.
+	// Rule is the firewall rule that applies, if any.
 	Rule string `json:"rule,omitempty"`
 	// Verdict is "pass", "translate", "drop" or empty.
 	Verdict string `json:"verdict,omitempty"`
