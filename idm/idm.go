@@ -1,5 +1,5 @@
-// Package idm gives out ids of a range, each once, such as the numbers of tunnels. It is for programs that were
-// written for the library of 2017 to 2021.
+// Package idm allocates unique IDs from a range, such as VXLAN network identifiers. It exists for compatibility with
+// the legacy libnetwork API.
 package idm
 
 import (
@@ -11,19 +11,19 @@ import (
 	"github.com/docker/libnetwork/types"
 )
 
-// Idm gives out the ids of a range. It is safe for concurrent use. New makes one.
+// Idm allocates IDs from a range. It is safe for concurrent use. Create one with New.
 type Idm struct {
 	start, end uint64
 	numbers    *bitseq.Handle
 }
 
-// New returns an allocator for the ids from start to end. The id names it in the store, which may be nil: what is
-// given out is forgotten with the process then.
+// New returns an allocator for the IDs from start to end, stored in ds under the name id. If ds is nil, allocations are
+// kept only in memory.
 func New(ds datastore.DataStore, id string, start, end uint64) (*Idm, error) {
 	if id == "" {
 		return nil, types.BadRequestErrorf("allocator of ids: has no id of its own")
 	}
-	// The count of all 2^64 would be 0.
+	// The size of the full 64-bit range would overflow to 0.
 	if end <= start || end-start+1 == 0 {
 		return nil, types.BadRequestErrorf("allocator %q: %d to %d are no range of ids", id, start, end)
 	}
@@ -34,8 +34,8 @@ func New(ds datastore.DataStore, id string, start, end uint64) (*Idm, error) {
 	return &Idm{start, end, numbers}, nil
 }
 
-// GetID gives out the lowest free id or, if serial, the next free one behind the last that was given out so. If there
-// is none, the error is bitseq.ErrNoBitAvailable.
+// GetID allocates the lowest free ID or, if serial is true, the next free one after the last serial allocation. It
+// returns bitseq.ErrNoBitAvailable if none is free.
 func (i *Idm) GetID(serial bool) (uint64, error) { return i.GetIDInRange(i.start, i.end, serial) }
 
 // GetIDInRange is GetID for the ids from start to end.
@@ -53,8 +53,7 @@ func (i *Idm) GetIDInRange(start, end uint64, serial bool) (uint64, error) {
 	return i.start + number, nil
 }
 
-// GetSpecificID gives out an id of the caller's choice. If it is given out already, the error is
-// bitseq.ErrBitAllocated.
+// GetSpecificID allocates the given ID. It returns bitseq.ErrBitAllocated if the ID is already allocated.
 func (i *Idm) GetSpecificID(id uint64) error {
 	if i.numbers == nil {
 		return uninitialised()
@@ -65,11 +64,10 @@ func (i *Idm) GetSpecificID(id uint64) error {
 	return i.numbers.Set(id - i.start)
 }
 
-// Release takes an id back. One that was not given out, or is out of the range, changes nothing; neither does a
-// failure of the store.
+// Release frees an ID. It does nothing if the ID is free or out of range, or if the store fails.
 func (i *Idm) Release(id uint64) {
 	if i.numbers != nil && id >= i.start && id <= i.end {
-		// There is no way to tell the caller; the id stays given out.
+		// Release cannot return an error; on failure the ID stays allocated.
 		_ = i.numbers.Unset(id - i.start)
 	}
 }
