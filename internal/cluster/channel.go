@@ -13,12 +13,12 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// This file has what Docker Engines do where a network of a swarm is encrypted: all hosts derive the same from the
-// keys that they have in common, and tell each other nothing.
+// This file derives the IPsec parameters of an encrypted swarm network the way Docker Engine does. Every host computes
+// the same values from the cluster's shared keys, so no negotiation is needed.
 
-// Channels returns the channels between this host and others, by which it takes part in encrypted networks of a cluster's manager.
-// The manager gives three keys, and every 12 hours a new one in place of the oldest. A host sends with the second oldest and
-// takes all: so it does not matter in which order the hosts change.
+// Channels returns the IPsec channels from this host to each of the others, for encrypted swarm networks. The swarm
+// manager provides three keys, and replaces the oldest every 12 hours. A host sends with the second oldest key and
+// accepts all three, so hosts can rotate in any order.
 func Channels(local netip.Addr, others []netip.Addr, port uint16, keys []Key) ([]netstate.Channel, error) {
 	if err := CheckChannel(local); err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func Channels(local netip.Addr, others []netip.Addr, port uint16, keys []Key) ([
 	return slices.CompactFunc(out, func(a, b netstate.Channel) bool { return a.Remote == b.Remote }), nil
 }
 
-// CheckChannel returns an error if a host with this address cannot take part in encrypted networks of a cluster's manager.
+// CheckChannel returns an error unless local is an IPv4 address, which encrypted swarm networks require.
 func CheckChannel(local netip.Addr) error {
 	if local.Is4() {
 		return nil
@@ -56,7 +56,7 @@ func CheckChannel(local netip.Addr) error {
 		"have it join with an IPv4 address (--data-path-addr), or create the network without the option encrypted", local))
 }
 
-// SortKeys returns the keys, the oldest first. Invalid is for one that AES cannot use.
+// SortKeys returns the keys, oldest first. It returns an Invalid error if a key does not have an AES key length.
 func SortKeys(keys []Key) ([]Key, error) {
 	for _, key := range keys {
 		if !slices.Contains([]int{16, 24, 32}, len(key.Secret)) {
@@ -66,12 +66,12 @@ func SortKeys(keys []Key) ([]Key, error) {
 	return slices.SortedStableFunc(slices.Values(keys), Key.compare), nil
 }
 
-// association returns what encrypts from one host to another. The number follows from both addresses and the key's time, and
-// the salt is the number again.
+// association returns the IPsec security association from one host to another. The SPI is a hash of both addresses and
+// the key's time, and also serves as the salt.
 func association(from, to netip.Addr, key Key) netstate.Association {
 	sum := fnv.New32a()
 	source, destination := from.As16(), to.As16()
-	// A hash takes whatever is written.
+	// Writing to a hash never fails.
 	_, _ = sum.Write(source[:])
 	_, _ = sum.Write(binary.BigEndian.AppendUint32(nil, uint32(key.Time)))
 	_, _ = sum.Write(destination[:])

@@ -8,8 +8,8 @@ type Client struct {
 	Created    time.Time         `json:"created"`
 	NetworkIDs []string          `json:"networkIDs"`
 	Labels     map[string]string `json:"labels,omitempty"`
-	// Key is the client's.
+	// Key is the client's public key.
 	Key PublicKey `json:"key"`
-	// Port is where this host listens for it; zero in a draft chooses one.
+	// Port is the UDP port on which this host listens for the client. Zero in a draft allocates one.
 	Port uint16 `json:"port"`
 }

@@ -1,6 +1,5 @@
-// Package cluster is the contract by which hosts publish their endpoints to each other. There are
-// two implementations, which do not depend on each other: a common store, and gossip among the
-// hosts.
+// Package cluster defines the interfaces and records through which hosts publish their endpoints to each other. It has
+// two independent implementations: a shared store, and gossip among the hosts.
 package cluster
 
 import (
@@ -17,20 +16,23 @@ import (
 // Versions of the records that hosts share, which are separate from those of local records. A record is written with the lowest
 // version that expresses it.
 const (
-	// FirstVersion is what release 5e3af66 reads.
+	// FirstVersion is the record version that release 5e3af66 reads.
 	FirstVersion = 1
-	// RecordVersion is the highest that is written while hosts of release bd2ecaa are members: they take any record above it for deleted.
+	// RecordVersion is the highest version written while the cluster has hosts of release bd2ecaa, which treat any
+	// record of a higher version as deleted.
 	RecordVersion = 3
-	// EgressVersion is that of a network with egress policies.
+	// EgressVersion is the record version of a network with egress policies.
 	EgressVersion = 4
-	// Reads is the highest version that this release reads, and its format: see cnm.Requirement.
+	// Reads is the highest record version that this release reads. It is also the release's format number; see
+	// cnm.Requirement.
 	Reads = cnm.EgressOptionsFormat
 )
 
-// Place is an endpoint as tables carry it.
+// Place is an endpoint's record as it is shared between hosts.
 type Place = cnm.Remote
 
-// ShortNode returns the Node of a place as it is shown: the beginning of an id, or all of an address, by which gossip names hosts.
+// ShortNode formats a Place's Node for display. An ID is cut to 12 characters. An IP address, which gossip uses to
+// identify hosts, is returned whole.
 func ShortNode(node string) string {
 	if _, err := netip.ParseAddr(node); err == nil {
 		return node
@@ -41,44 +43,49 @@ func ShortNode(node string) string {
 // MaxSubnets bounds Host.Subnets and Host.Segments.
 const MaxSubnets = 64
 
-// Host is a host as others know it.
+// Host is the record that a host publishes about itself.
 type Host struct {
 	Schema int `json:"schema"`
-	// ID is that of the host's engine. Name is empty for a host that has never reported.
+	// ID is the host's engine ID. Name is empty if the host has never sent a heartbeat.
 	ID   string `json:"id"`
 	Name string `json:"name"`
-	// Address is where the host takes frames of tunnels; the zero Addr if it takes none, or cannot be called.
+	// Address is the host's tunnel endpoint. It is the zero Addr if the host has no tunnels or accepts no inbound
+	// connections.
 	Address netip.Addr `json:"address,omitzero"`
-	// MTU is how long packets may be that the host sends to others, in bytes; zero if that is not known.
+	// MTU is the largest packet that the host can send to other hosts, in bytes, or zero if unknown.
 	MTU int `json:"mtu,omitzero"`
 	// Subnets are private IPv4 subnets that the host has routes to, which new networks avoid.
 	Subnets []netip.Prefix `json:"subnets,omitempty"`
 	// Segments and Candidacies are those of cnm.Self.
 	Segments    []netip.Prefix  `json:"segments,omitempty"`
 	Candidacies []cnm.Candidacy `json:"floating,omitempty"`
-	// Keys are for encrypted networks: what others encrypt with, and where they send it. A host that takes no part in
-	// such networks has none, and one that changes its key has two for a while.
+	// Keys are the host's WireGuard public keys and endpoints. A host without WireGuard has none, and a host has two
+	// during a key rotation.
 	Keys []Peer `json:"keys,omitempty"`
-	// Reach is nil for a host that finds no paths.
+	// Reach has the host's NAT traversal data. It is nil if the host does no NAT traversal.
 	Reach *Reach `json:"reach,omitempty"`
-	// Rotation is the number of the latest request to all hosts for new keys that this one has followed, and Waits is
-	// why it cannot go on with that; empty if it can.
+	// Rotation is the number of the latest cluster-wide key rotation request that the host has acted on. Waits is the
+	// reason why its rotation is blocked, or empty.
 	Rotation int    `json:"rotation,omitzero"`
 	Waits    string `json:"waits,omitempty"`
-	// Seen is when the host reported last, by its own clock.
+	// Seen is the time of the host's last heartbeat, by its own clock.
 	Seen time.Time `json:"seen"`
 	// Reads is the highest version of shared records that the host reads; zero stands for RecordVersion or less.
 	Reads int `json:"reads,omitempty"`
-	// Receipts says that the host can acknowledge endpoints in a record for each pair of hosts, and lets workers write these.
+	// Receipts is true if the host supports acknowledging endpoints in one record per pair of hosts, and allows workers
+	// to write those records.
 	Receipts bool `json:"receipts,omitempty"`
-	// Quiet says that no heartbeats follow: its probes show that its daemon runs.
+	// Quiet is true if the host has stopped sending heartbeats, because its probes already show that its daemon is
+	// running.
 	Quiet bool `json:"quiet,omitempty"`
-	// Questions are those that the host waits for answers to.
+	// Questions are the host's pending requests to other hosts.
 	Questions []Question `json:"questions,omitempty"`
-	// Endpoints counts those on networks of all hosts, and Networks has the ids of these, sorted.
+	// Endpoints is the number of the host's endpoints on cluster networks. Networks has the sorted IDs of those
+	// networks.
 	Endpoints int      `json:"-"`
 	Networks  []string `json:"-"`
-	// Restricted says that the host is a worker, or has no admission to the built-in etcd. It is no etcd member, whatever its Address is.
+	// Restricted is true if the host is a worker, or has no admission to the built-in etcd. Such a host is not an etcd
+	// member, whatever its Address is.
 	Restricted bool `json:"-"`
 }
 
@@ -86,94 +93,94 @@ type Host struct {
 // and give up names and services that another host has taken.
 func (h Host) Current() bool { return h.Reads >= EgressVersion }
 
-// Question is what a host asks others by the store that they share.
+// Question is a request from one host to others, sent through the cluster store.
 type Question struct {
 	// Serial is greater than those of the host's earlier questions.
 	Serial int64 `json:"serial"`
-	// To are the ids of the hosts that are to answer; none stands for all, the one that asks included.
+	// To has the IDs of the hosts that should answer. If empty, all hosts answer, including the sender.
 	To []string `json:"to,omitempty"`
-	// Text is for those who answer. The table passes it on.
+	// Text is the request's payload. The table does not interpret it.
 	Text json.RawMessage `json:"text,omitempty"`
-	// Once says that it asks for a change, which must not be made after the question was withdrawn.
+	// Once marks a request that changes state. It must not be carried out after the question was withdrawn.
 	Once bool `json:"once,omitempty"`
 }
 
-// Admission is the record of a host that may use the store that the daemons run themselves. A host without one was
-// removed, whatever certificate it has.
+// Admission is the record that allows a host to use the built-in etcd. A host without one counts as removed, even if
+// its certificate is valid.
 type Admission struct {
 	Schema int `json:"schema"`
-	// ID, Name and Address are those of the host when it joined.
+	// ID, Name and Address are the values that the host had when it joined.
 	ID      string     `json:"id"`
 	Name    string     `json:"name"`
 	Address netip.Addr `json:"address"`
-	// KeySum is the SHA-256 sum of the public key of its certificates, which is the same in all of them.
+	// KeySum is the SHA-256 sum of the host's public key, which stays the same when its certificate is renewed.
 	KeySum []byte `json:"key_sum"`
 }
 
-// Admissions starts the keys of these records in the store; the id of the host follows.
+// Admissions is the store key prefix of Admission records. The host ID follows it.
 const Admissions = "global/admission/"
 
-// Places are endpoints by the ids of their networks and their own. A network without endpoints is
-// there too, if the host has it.
+// Places holds endpoints by network ID, then endpoint ID. It has an entry for each of the host's networks, even one
+// without endpoints.
 type Places map[string]map[string]*Place
 
-// Table publishes this host's endpoints, and has those of the other hosts.
+// Table publishes this host's endpoints, and tracks the endpoints of the other hosts.
 type Table interface {
-	// Run keeps the table up to date until ctx is done. What cannot be published now is published
-	// later.
+	// Run keeps the table up to date until ctx is done. It retries updates that fail.
 	Run(ctx context.Context)
 	// Look notifies the table that this host's endpoints may have changed.
 	Look()
-	// Places returns the endpoints of other hosts in a network, by their ids; nil as long as they are not known. The map is the caller's.
+	// Places returns the endpoints that other hosts have in a network, by ID, or nil if they are not known yet. The
+	// caller owns the map.
 	Places(networkID string) map[string]*Place
 }
 
-// Provider is the manager of a cluster: it says whether this node is part of the cluster, and at
-// which addresses.
+// Provider is an external cluster manager, such as swarm mode. It reports whether this node is in the cluster, and its
+// addresses.
 type Provider interface {
 	IsManager() bool
 	IsAgent() bool
 	GetListenAddress() string
 	GetAdvertiseAddress() string
-	// GetDataPathAddress returns where this node takes frames of overlay networks; empty means GetAdvertiseAddress.
+	// GetDataPathAddress returns this node's address for overlay traffic. If it is empty, GetAdvertiseAddress is used.
 	GetDataPathAddress() string
 	GetRemoteAddressList() []string
 	// Watch calls changed whenever any of the above may have changed, until ctx is done.
 	Watch(ctx context.Context, changed func())
 }
 
-// Key encrypts what the nodes of a cluster send each other.
+// Key is a shared key that encrypts traffic between the nodes of a cluster.
 type Key struct {
-	// Time orders keys: the newest is used first.
+	// Time is the key's logical timestamp, which orders keys from oldest to newest.
 	Time   uint64
 	Secret []byte
 }
 
 func (k Key) compare(o Key) int { return cmp.Compare(k.Time, o.Time) }
 
-// Member is a Table without a store: the nodes of a provider's cluster send their endpoints to
-// each other.
+// Member is a Table that uses gossip instead of a store: the nodes of a provider's cluster send their endpoints to each
+// other.
 type Member interface {
 	Table
-	// SetProvider makes this host part of the provider's cluster, as long as the provider says so
-	// and until ctx is done. Nil ends that.
+	// SetProvider joins the provider's cluster. The host stays in it while the provider reports it as a member, and
+	// until ctx is done. A nil provider leaves the cluster.
 	SetProvider(ctx context.Context, provider Provider)
-	// Clustered reports whether there is a provider, and Manages whether it says that this host is one of the managers.
+	// Clustered reports whether a provider is set, and Manages whether the provider reports this host as a manager.
 	Clustered() bool
 	Manages() bool
-	// Wait waits until this host takes part; without a provider it returns at once.
+	// Wait blocks until this host has joined the cluster. Without a provider it returns at once.
 	Wait(ctx context.Context)
-	// WaitStopped waits until this host takes no part any more.
+	// WaitStopped blocks until this host has left the cluster.
 	WaitStopped(ctx context.Context)
-	// Address returns where this host takes frames of the cluster's overlay networks; the zero Addr while it takes no part.
+	// Address returns this host's address for overlay traffic, or the zero Addr while it is not in a cluster.
 	Address() netip.Addr
-	// SetKeys gives all keys of the cluster.
+	// SetKeys replaces the cluster's encryption keys.
 	SetKeys(keys []Key) error
 	// Peers returns the nodes that have a network.
 	Peers(networkID string) []cnm.Peer
 }
 
-// Sockets are those of the host, whose namespace may be another than the process's.
+// Sockets opens sockets in the host's network namespace, which may differ from the process's.
 type Sockets interface {
 	Do(func() error) error
 	Dial(ctx context.Context, network, address string) (net.Conn, error)

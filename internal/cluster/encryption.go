@@ -10,9 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// EncryptedPort is the port of UDP at which hosts take what others encrypt for them. It is beside the one for
-// frames that are not encrypted, and not that of WireGuard, which a host may use for something else. OtherPort takes
-// turns with it each time that a host changes its key, since both keys are in use for a while.
+// EncryptedPort is the UDP port for encrypted traffic between hosts. It is near the VXLAN port, and avoids WireGuard's
+// default port, which the host may already use. A host alternates between it and OtherPort at each key rotation,
+// because the old and new keys are both in use for a while.
 const (
 	EncryptedPort = 4787
 	OtherPort     = 4786
@@ -21,10 +21,10 @@ const (
 // keyBytes is the length of keys (RFC 7748 section 5).
 const keyBytes = 32
 
-// PublicKey is what others encrypt for a host with.
+// PublicKey is a host's WireGuard public key.
 type PublicKey = netstate.PublicKey
 
-// PrivateKey is a host's own, by which it reads what others encrypt for it (X25519). It never leaves the host.
+// PrivateKey is a host's WireGuard private key (X25519). It never leaves the host.
 type PrivateKey [keyBytes]byte
 
 // MarshalText implements encoding.TextMarshaler, for this host's own records.
@@ -40,60 +40,61 @@ func NewPrivateKey() (PrivateKey, error) {
 		return PrivateKey{}, cnm.E("generate a key", cnm.Internal, err)
 	}
 	out := PrivateKey(key.Bytes())
-	// WireGuard keeps keys in this form (RFC 7748 section 5): another one would look like a change of the key.
+	// Clamp the key as WireGuard does (RFC 7748 section 5). Otherwise the key read back from the kernel would differ,
+	// and look like a change.
 	out[0] &= 0xf8
 	out[keyBytes-1] = out[keyBytes-1]&0x7f | 0x40
 	return out, nil
 }
 
-// Secret returns the key as parts have it.
+// Secret returns the key as a Secret, the type that parts use.
 func (k PrivateKey) Secret() netstate.Secret { return netstate.Secret(k[:]) }
 
-// Public returns the key for others.
+// Public returns the matching public key.
 func (k PrivateKey) Public() PublicKey {
-	// Each text of that length is a key.
+	// Any 32 bytes are a valid X25519 key.
 	key, _ := ecdh.X25519().NewPrivateKey(k[:])
 	return PublicKey(key.PublicKey().Bytes())
 }
 
-// Peer is a host for which others encrypt, or one of two if it changes its key.
+// Peer is a host's WireGuard public key and endpoint. A host has two during a key rotation.
 type Peer struct {
-	// Node is the id of the host's engine.
+	// Node is the host's engine ID.
 	Node string    `json:"-"`
 	Key  PublicKey `json:"key"`
-	// Endpoint is where the host takes what is encrypted for it.
+	// Endpoint is the address and UDP port at which the host receives traffic for this key.
 	Endpoint netip.AddrPort `json:"endpoint"`
 }
 
-// OwnKey is a key of this host. It has a link of its own.
+// OwnKey is one of this host's WireGuard keys. Each key has its own link.
 type OwnKey struct {
 	Key PrivateKey `json:"key"`
-	// Port is that of UDP at which the link takes what is encrypted for the key.
+	// Port is the UDP port on which the key's link listens.
 	Port uint16    `json:"port"`
 	Made time.Time `json:"made"`
 }
 
-// Keys are those of this host. It changes them in three steps, and none loses a packet: it can read what is encrypted
-// with the new key; when all others can, too, it sends by the new one; and when no other host uses the old one any
-// more, that goes.
+// Keys holds this host's WireGuard keys. A rotation takes three steps and loses no packets. First the host accepts
+// traffic for the new key. Once all other hosts know that key, it sends with it. Once no host uses the old key, it
+// deletes that one.
 type Keys struct {
 	Schema int `json:"schema"`
-	// Own is what the host sends by. Next is to take its place, and Last was there before it. One of the two is nil, or
-	// both are.
+	// Own is the key that the host sends with. Next is its replacement and Last its predecessor; at most one of those
+	// two is set.
 	Own  OwnKey  `json:"own"`
 	Next *OwnKey `json:"next,omitempty"`
 	Last *OwnKey `json:"last,omitempty"`
-	// Rotation is as in Host. It is 0 for a host that has not learned yet which requests there were before it came.
+	// Rotation is as in Host. It is 0 until a new host has learned the number of the latest rotation request.
 	Rotation int `json:"rotation"`
 }
 
-// NewKeys returns those of a host that has none.
+// NewKeys generates a host's first key.
 func NewKeys(now time.Time) (*Keys, error) {
 	key, err := NewPrivateKey()
 	return &Keys{Schema: cnm.SchemaVersion, Own: OwnKey{key, EncryptedPort, now}}, err
 }
 
-// All returns the keys that others may encrypt with. The host sends by the first one.
+// All returns all keys in use, starting with the one that the host sends with.
 func (k *Keys) All() []OwnKey {
 	out := []OwnKey{k.Own}
 	for _, other := range []*OwnKey{k.Next, k.Last} {
@@ -104,19 +105,19 @@ func (k *Keys) All() []OwnKey {
 	return out
 }
 
-// Changing reports whether a new key takes the place of an old one at the moment.
+// Changing reports whether a key rotation is in progress.
 func (k *Keys) Changing() bool { return k.Next != nil || k.Last != nil }
 
-// Age is that of the newest key, and so also how long a change has been going on.
+// Age returns the age of the newest key. During a rotation, that is also how long the rotation has run.
 func (k *Keys) Age() time.Duration {
 	newest := k.Own
 	if k.Next != nil {
 		newest = *k.Next
 	}
-	return time.Since(newest.Made).Abs() // of a clock that was set back, too
+	return time.Since(newest.Made).Abs() // Abs, in case the clock was set back
 }
 
-// Step returns the keys after the next step of a change. The first one makes a key.
+// Step returns the keys after the next step of a rotation. The first step generates a new key.
 func (k *Keys) Step(now time.Time) (*Keys, error) {
 	out := *k
 	switch {

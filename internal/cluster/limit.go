@@ -10,14 +10,16 @@ import (
 // defaultMarkBits is the width of the default service mask.
 const defaultMarkBits = 8
 
-// MostHosts returns the size up to which a cluster admits hosts: a published service marks each connection with a host and a direction.
-// A service mask that is narrower than the default, or zero, does not lower it.
+// MostHosts returns the maximum number of hosts in a cluster. The limit exists because a published service encodes a
+// host and a direction in each connection's mark. A service mask that is zero or narrower than the default does not
+// lower it.
 func MostHosts(serviceMask uint32) int {
-	const widest = 30 // for an int of 32 bits
+	const widest = 30 // fits a 32-bit int
 	return 1 << (min(max(bits.OnesCount32(serviceMask), defaultMarkBits), widest) - 1)
 }
 
-// CheckRoom refuses one more host in a cluster that has the most. A most of zero is no limit.
+// CheckRoom returns a Forbidden error if a cluster already has the maximum number of hosts. A most of zero means no
+// limit.
 func CheckRoom(hosts, most int) error {
 	if most == 0 || hosts < most {
 		return nil

@@ -17,29 +17,30 @@ const IPv6Room = 20
 type Reach struct {
 	// Key authenticates the host's pings, and the host at relays. Unlike its WireGuard keys, it is never rotated.
 	Key PublicKey `json:"key"`
-	// NAT says that the host cannot be called. It has no Address.
+	// NAT is true if the host accepts no inbound connections. Such a host has no Address.
 	NAT bool `json:"nat,omitempty"`
 	// Translated says that the host's Address is on none of its links, as behind 1:1 NAT.
 	Translated bool `json:"translated,omitempty"`
-	// Testing says that the host has just joined, and wants its pings answered. Blocked says that they were not.
+	// Testing is true while a host that has just joined waits for replies to its pings. Blocked is true if none came.
 	Testing bool `json:"testing,omitempty"`
 	Blocked bool `json:"blocked,omitempty"`
 	// Detour says that the host reaches etcd only through another host.
 	Detour bool `json:"detour,omitempty"`
 	// Relay says that the host offers to relay.
 	Relay bool `json:"relay,omitempty"`
-	// Addresses are those of its links, and Mappings those of its WireGuard ports outside its NAT.
+	// Addresses are the addresses of the host's links. Mappings are the public endpoints of its WireGuard ports, as
+	// seen from outside its NAT.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 	Mappings  []Mapping    `json:"mappings,omitempty"`
 }
 
-// Mapping is where another host has seen packets from a port come from.
+// Mapping is a NAT mapping: the public address and port from which another host saw packets of a local port arrive.
 type Mapping struct {
 	Port   uint16         `json:"port"`
 	Public netip.AddrPort `json:"public"`
 }
 
-// Equal reports whether both are nil, or say the same.
+// Equal reports whether r and o are both nil or have equal contents.
 func (r *Reach) Equal(o *Reach) bool {
 	if r == nil || o == nil {
 		return r == o
@@ -54,7 +55,8 @@ func (h Host) BehindNAT() bool { return h.Reach != nil && (h.Reach.NAT || h.Reac
 // UsesIPv6 reports whether the host's WireGuard endpoint is an IPv6 address.
 func (h Host) UsesIPv6() bool { return len(h.Keys) > 0 && h.Keys[0].Endpoint.Addr().Is6() }
 
-// Steered reports whether two hosts look for a path to each other, instead of using the endpoints in their records.
+// Steered reports whether two hosts need NAT traversal to reach each other, instead of using the endpoints in their
+// records.
 func Steered(a, b Host) bool {
 	if a.Reach == nil || b.Reach == nil || len(a.Keys) == 0 || len(b.Keys) == 0 {
 		return false
@@ -62,34 +64,35 @@ func Steered(a, b Host) bool {
 	return a.BehindNAT() || b.BehindNAT() || a.Reach.Blocked || b.Reach.Blocked || a.UsesIPv6() != b.UsesIPv6()
 }
 
-// Site finds the paths from this host to others.
+// Site does NAT traversal: it finds paths from this host to the others.
 type Site interface {
-	// Advertise turns what this host is on its links into what it publishes.
+	// Advertise adjusts this host's record for NAT before it is published.
 	Advertise(*Host)
 	// Run finds paths until ctx is done, and Look tells it that other hosts have changed. Look must not block.
 	Run(context.Context, Mesh)
 	Look()
-	// Paths returns those to the hosts that this one is Steered with, by id.
+	// Paths returns the current path to each host for which Steered is true, by host ID.
 	Paths() map[string]Path
-	// Trouble returns why paths cannot be found or relayed; nil if they can.
+	// Trouble returns the error that keeps the site from finding or relaying paths, or nil.
 	Trouble() error
 }
 
-// Mesh is what a Site works with.
+// Mesh holds the dependencies of Site.Run.
 type Mesh struct {
-	// Self returns this host as it is published, and Others the other hosts; nil before they are known.
+	// Self returns this host's published record. Others returns the other hosts' records, or nil until they are known.
 	Self   func() Host
 	Others func() []Host
-	// View has this host's WireGuard links, and Steer is that of kernel.Host.
+	// View has this host's WireGuard links. Steer is kernel.Host.Steer.
 	View  *cnm.View
 	Steer func(ctx context.Context, link string, decide func(PublicKey, netstate.Session) netstate.Course) error
-	// Changed is called when Advertise has something new. It does not block.
+	// Changed is called when the result of Advertise has changed. It does not block.
 	Changed func()
 }
 
-// Path is how encrypted packets get to another host. The zero Path is none.
+// Path is the route that encrypted packets take to another host: direct or through a relay. The zero Path means
+// unreachable.
 type Path struct {
-	// Endpoint is where a direct path leads, and Relay the id of the host that relays otherwise.
+	// Endpoint is the destination of a direct path. Otherwise Relay is the ID of the relaying host.
 	Endpoint netip.AddrPort
 	Relay    string
 }
