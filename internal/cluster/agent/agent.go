@@ -1,5 +1,6 @@
-// Package agent is this host's part in a cluster. It opens the tables that hosts share, turns their contents into records of the core,
-// and publishes this host's endpoints. As a feature, it claims the names of cluster networks and their endpoints in the cluster store.
+// Package agent connects this host to a cluster. It opens the shared tables, turns their contents into core records,
+// and publishes this host's endpoints. As a feature, it also claims the names of cluster networks and their endpoints
+// in the cluster store.
 package agent
 
 import (
@@ -40,7 +41,7 @@ type Options struct {
 	Disk, Shared cnm.Store
 	// Pools configures the subnets of cluster networks.
 	Pools builtin.Config
-	// Address, Toward, Site, GossipMTU, ServiceMask and Transient are those of engine.Config.
+	// Address, Toward, Site, GossipMTU, ServiceMask and Transient are copied from engine.Config.
 	Address     netip.Addr
 	Toward      func() netip.Addr
 	Site        cluster.Site
@@ -50,7 +51,8 @@ type Options struct {
 	Log         *slog.Logger
 }
 
-// Agent implements cnm.Feature. Every engine has one, also outside a cluster.
+// Agent keeps this host in sync with its cluster, and implements cnm.Feature. Every engine has one, even outside a
+// cluster.
 type Agent struct {
 	Local    *local.Host
 	Underlay *underlay.Underlay
@@ -70,13 +72,13 @@ type Agent struct {
 	learning sync.Mutex    // held from reading the tables until the core has learned their contents
 	adopting keylock.Mutex // held while a service is adopted
 
-	// matched is closed once this host has had all networks of the store.
+	// matched is closed once this host has first copied all networks from the store.
 	matched     chan struct{}
 	markMatched func()
-	following   keylock.Mutex // guards what follows, and is held while networks are matched
+	following   keylock.Mutex // guards the fields below, and is held while networks are synced with the store
 	// left is true once the host has left the cluster, and copies no networks any more.
 	left bool
-	// unsettled are the claims that an earlier process did not complete.
+	// unsettled has the outbox messages for claims that a previous process left incomplete.
 	unsettled []*cnm.Message
 }
 
@@ -98,7 +100,8 @@ func New(ctx context.Context, o Options) (*Agent, error) {
 	return a, nil
 }
 
-// openStore sets up the table, liveness and the address claims. A transient engine needs the store, and keeps nothing for later.
+// openStore sets up the table, the liveness monitor and the address claims. A transient engine works only while the
+// store is reachable, and caches nothing on disk.
 func (a *Agent) openStore(ctx context.Context) (err error) {
 	o := a.options
 	a.Local.Site, a.monitor = o.Site, liveness.New(a.core.View(), o.Host.Ports(), o.Log)
@@ -106,7 +109,7 @@ func (a *Agent) openStore(ctx context.Context) (err error) {
 	table := store.Options{Store: o.Shared, Local: a.Local, Liveness: a.monitor, Log: o.Log}
 	if !o.Transient {
 		table.Spares = ledger
-		if _, onServers := o.Disk.(cnm.Watcher); !onServers { // such records may be unavailable together with the shared ones
+		if _, onServers := o.Disk.(cnm.Watcher); !onServers { // a remote local store may be down together with the cluster store
 			table.Disk = o.Disk
 		}
 	}
@@ -132,8 +135,8 @@ func (a *Agent) openStore(ctx context.Context) (err error) {
 	return nil
 }
 
-// Load restores the last view and the claims from disk, after the core has loaded its records and these messages. Whatever cannot be
-// read comes from the store later.
+// Load restores the cached cluster view and the address claims from disk. Call it after the core has loaded its
+// records, with the stored outbox messages. Anything unreadable is fetched from the store later.
 func (a *Agent) Load(ctx context.Context, messages []*cnm.Message) {
 	if a.Table == nil {
 		return
@@ -174,7 +177,8 @@ func (a *Agent) Start(run func(func(context.Context))) {
 
 // followStore follows the store and probes the other hosts until ctx is done.
 func (a *Agent) followStore(ctx context.Context) {
-	// A host with a site was admitted by another. One with a last view or a network is a member, even if the store has lost its record.
+	// Wait for room only if this host is new to the cluster. A host with a Site was already admitted by another host.
+	// One with a cached view or a cluster network is a member, even if the store has lost its record.
 	if networks, _ := a.common(); a.options.Site == nil && len(networks) == 0 && a.Table.Others() == nil {
 		a.Table.AwaitRoom(ctx, cluster.MostHosts(a.options.ServiceMask))
 	}
@@ -186,5 +190,5 @@ func (a *Agent) followStore(ctx context.Context) {
 	group.Wait()
 }
 
-// Matched is closed when this host has the networks that are in the store.
+// Matched returns a channel that is closed once this host has copied the networks in the cluster store.
 func (a *Agent) Matched() <-chan struct{} { return a.matched }

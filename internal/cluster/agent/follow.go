@@ -19,7 +19,7 @@ func (a *Agent) Follow(_ context.Context, v *cnm.View, c *cnm.Change) {
 		a.followSelf(c.Self)
 		a.awaitOthers(v, c)
 	}
-	for _, p := range c.Networks { // the record of a network's remote endpoints comes and goes with it
+	for _, p := range c.Networks { // create and delete the record of remote endpoints together with the network
 		if n := cmp.Or(p.Is, p.Was); (p.Was == nil || p.Is == nil) && isGlobal(n) {
 			a.learn(false, []*cnm.Network{n})
 		}
@@ -48,7 +48,7 @@ func (a *Agent) selfChanged() {
 	a.learnHosts()
 }
 
-// publish tells the tables which of this host's endpoints a change concerns.
+// publish notifies the tables of the local endpoints that a change affects.
 func (a *Agent) publish(v *cnm.View, c *cnm.Change) {
 	if slices.ContainsFunc(c.Networks, func(p cnm.Pair[cnm.Network]) bool { return isGlobal(p.Is) || isGlobal(p.Was) }) {
 		for _, table := range a.tables {
@@ -60,7 +60,8 @@ func (a *Agent) publish(v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Endpoints {
 		concerned = append(concerned, p.Was, p.Is)
 	}
-	// Other hosts also learn a container's labels, and the families in which its other networks reach it.
+	// An endpoint's record also has its container's labels and reachable IP families, which depend on the container's
+	// other networks.
 	for _, id := range c.SandboxIDs() {
 		concerned = append(concerned, v.Members(id)...)
 	}
@@ -79,7 +80,7 @@ func (a *Agent) publish(v *cnm.View, c *cnm.Change) {
 
 func isGlobal(n *cnm.Network) bool { return n != nil && n.Scope == cnm.Global }
 
-// awaitOthers has an operation wait a little until other hosts know its policies and containers.
+// awaitOthers makes an operation wait briefly until the other hosts have acknowledged its new policies and containers.
 func (a *Agent) awaitOthers(v *cnm.View, c *cnm.Change) {
 	for _, p := range c.Networks {
 		if !c.Here && isGlobal(p.Was) && p.Is != nil && p.Was.PolicyRevision != p.Is.PolicyRevision {

@@ -9,7 +9,8 @@ import (
 
 var errNoGossip = errors.New("the program has not linked gossip; import github.com/docker/libnetwork/gossip")
 
-// SetProvider makes this host part of the provider's cluster, as long as that says so. Nil ends that.
+// SetProvider joins the provider's cluster, for as long as the provider reports this host as a member. A nil provider
+// leaves it.
 func (a *Agent) SetProvider(provider cluster.Provider) {
 	switch {
 	case a.Member != nil:
@@ -19,14 +20,14 @@ func (a *Agent) SetProvider(provider cluster.Provider) {
 	}
 }
 
-// WaitStopped waits until this host takes no part in a provider's cluster any more.
+// WaitStopped blocks until this host has left the provider's cluster.
 func (a *Agent) WaitStopped() {
 	if a.Member != nil {
 		a.Member.WaitStopped(a.options.Running)
 	}
 }
 
-// SetKeys gives all keys of that cluster's gossip.
+// SetKeys replaces the gossip encryption keys.
 func (a *Agent) SetKeys(keys []cluster.Key) error {
 	if a.Member == nil {
 		return cnm.E("", cnm.Unsupported, errNoGossip)

@@ -90,15 +90,16 @@ func (a *Agent) lost(n *cnm.Network, node string) bool {
 	return a.monitor.Lost(liveness.Path{Node: node, Encrypted: a.options.Drivers.PlanOf(n).Encrypted})
 }
 
-// Fences reports whether a host is cut off from a network here, because addresses that it knows have been used again.
+// Fences reports whether this host blocks another from a network, because it reused an address whose release that host
+// has not acknowledged.
 func (a *Agent) Fences(networkID, node string) bool { return a.claims.Fences(networkID, node) }
 
 // Peer is another host as this one sees it.
 type Peer struct {
 	cluster.Host
-	// Plain and Encrypted are the states of its tunnels.
+	// Plain and Encrypted are the states of the unencrypted and encrypted tunnels to the host.
 	Plain, Encrypted liveness.State
-	// Fenced has the names of the networks that it is cut off from.
+	// Fenced has the names of the networks from which this host blocks the peer.
 	Fenced []string
 }
 
@@ -108,7 +109,7 @@ func (p Peer) Down() bool { return p.Plain == liveness.Down || p.Encrypted == li
 // Up reports whether the host answers, and none of its tunnels is down.
 func (p Peer) Up() bool { return !p.Down() && (p.Plain == liveness.Up || p.Encrypted == liveness.Up) }
 
-// Peers returns the other hosts of the last view, sorted by name. It does not ask the store.
+// Peers returns the other hosts from the cached view, sorted by name. It does not query the store.
 func (a *Agent) Peers() (out []Peer) {
 	networks, _ := a.common()
 	for _, h := range a.Table.Others() {

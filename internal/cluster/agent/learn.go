@@ -7,9 +7,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// This file is the only way from the tables and probes to the records.
+// This file copies the contents of the tables, and probe results, into the core's records. No other code does.
 
-// learnQueued handles local.KindLearn. It waits for nothing but other calls of learn.
+// learnQueued handles local.KindLearn. It blocks only on concurrent calls of learn.
 func (a *Agent) learnQueued(_ context.Context, ids []string) map[string]error {
 	hosts, v := slices.Contains(ids, ""), a.core.View()
 	var networks []*cnm.Network
@@ -27,25 +27,27 @@ func (a *Agent) learnQueued(_ context.Context, ids []string) map[string]error {
 	return nil
 }
 
-// learnHosts has the core learn the other hosts, and the remote endpoints of all cluster networks and of some more.
+// learnHosts updates the core's records of the other hosts, and of the remote endpoints in all cluster networks and in
+// more.
 func (a *Agent) learnHosts(more ...*cnm.Network) {
 	a.learn(true, append(slices.DeleteFunc(a.core.View().Networks(), func(n *cnm.Network) bool { return !isGlobal(n) }), more...))
 	a.Underlay.Look()
 }
 
-// learn has the core learn the remote endpoints of some networks, and with hosts the other hosts too.
+// learn updates the core's records of the remote endpoints in networks. If hosts is true, it also updates the list of
+// other hosts.
 func (a *Agent) learn(hosts bool, networks []*cnm.Network) {
 	a.learning.Lock()
 	defer a.learning.Unlock()
 	v, change := a.core.View(), &cnm.Change{}
-	// A host of the first release shows only by its endpoints.
+	// Hosts of the first release have no host record, and are only visible through their endpoints.
 	if a.Table != nil && (hosts || !slices.Equal(a.Table.Legacy(), v.Legacy())) {
 		change.Cluster = a.Table.Cluster()
 	}
 	for _, n := range networks {
 		pair := cnm.Pair[cnm.Elsewhere]{Was: v.Elsewhere(n.ID), Is: a.remote(n.ID, v.Network(n.ID))}
 		if pair.Was == nil && pair.Is == nil {
-			pair.Was = &cnm.Elsewhere{NetworkID: n.ID} // features review the network all the same
+			pair.Was = &cnm.Elsewhere{NetworkID: n.ID} // so that features still review the network
 		}
 		change.Elsewhere = append(change.Elsewhere, pair)
 	}
@@ -58,7 +60,7 @@ func (a *Agent) remote(id string, n *cnm.Network) *cnm.Elsewhere {
 	out := &cnm.Elsewhere{NetworkID: id, Down: make(map[string]bool), Fenced: make(map[string]bool), Lost: make(map[string]bool)}
 	clustered := n != nil && a.Table != nil
 	if clustered {
-		out.Cursor = a.Table.Acks.Cursor(id) // before the endpoints, which may then be newer
+		out.Cursor = a.Table.Acks.Cursor(id) // read first, so that the endpoints are at least as new
 	}
 	if out.Endpoints = a.Places(id); out.Endpoints == nil || n == nil && len(out.Endpoints) == 0 {
 		return nil
@@ -77,8 +79,8 @@ func (a *Agent) remote(id string, n *cnm.Network) *cnm.Elsewhere {
 	return out
 }
 
-// Places returns the endpoints of other hosts in a network straight from the tables, including mere claims of names. It returns nil
-// until a table knows them. If two tables have the same endpoint, the first one counts.
+// Places returns the endpoints of other hosts in a network directly from the tables, including records that only
+// reserve a name. It returns nil until a table knows them. If two tables have the same endpoint, the first wins.
 func (a *Agent) Places(networkID string) (all map[string]*cnm.Remote) {
 	for _, table := range a.tables {
 		there := table.Places(networkID)

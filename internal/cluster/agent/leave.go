@@ -10,7 +10,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// common returns the networks that all hosts have, and this host's endpoints there, but for those of host access.
+// common returns the cluster networks, and this host's endpoints in them except host access endpoints.
 func (a *Agent) common() (networks []*cnm.Network, endpoints []*cnm.Endpoint) {
 	v := a.core.View()
 	for _, n := range v.Networks() {
@@ -21,7 +21,8 @@ func (a *Agent) common() (networks []*cnm.Network, endpoints []*cnm.Endpoint) {
 	return networks, slices.DeleteFunc(endpoints, v.IsHostAccess)
 }
 
-// Leave hands this host's services to another, and deletes its other endpoints on the networks of all hosts and its copies of these.
+// Leave transfers this host's services to another host, then deletes its remaining endpoints on cluster networks and
+// its local copies of those networks.
 func (a *Agent) Leave(ctx context.Context) (err error) {
 	a.following.Lock()
 	defer a.following.Unlock()
@@ -43,7 +44,7 @@ func (a *Agent) Leave(ctx context.Context) (err error) {
 	return errors.Join(a.Table.Discard(ctx), a.claims.Discard(ctx))
 }
 
-// MayLeave returns an error while this host has endpoints on the networks of all hosts that no other host can take over.
+// MayLeave returns an error if this host has endpoints on cluster networks that no other host can take over.
 func (a *Agent) MayLeave() error {
 	_, all := a.common()
 	var left []*cnm.Endpoint
@@ -58,8 +59,8 @@ func (a *Agent) MayLeave() error {
 	return nil
 }
 
-// RemoveHost shuts a host out first, and then frees its names and addresses. Its services become this host's. With force, a service
-// whose record is bad is deleted.
+// RemoveHost revokes a host's access, then frees its names and addresses. This host takes over its services. With
+// force, a service whose record is invalid is deleted.
 func (a *Agent) RemoveHost(ctx context.Context, h cluster.Host, force bool) error {
 	if err := a.Table.Revoke(ctx, h, force); err != nil {
 		return err
@@ -68,7 +69,7 @@ func (a *Agent) RemoveHost(ctx context.Context, h cluster.Host, force bool) erro
 	for _, n := range networks {
 		for id, p := range a.Table.Places(n.ID) {
 			if own := a.core.View().Endpoint(id); !p.Service || p.Node != h.ID || own != nil && (!own.Balanced || own.NetworkID != n.ID) {
-				continue // it is no service of that host, or has the ID of another endpoint
+				continue // not a service of that host, or its ID collides with a local endpoint
 			}
 			switch err := a.takeService(ctx, n, id, true); {
 			case err == nil, errors.Is(err, cnm.NotFound):
@@ -79,7 +80,7 @@ func (a *Agent) RemoveHost(ctx context.Context, h cluster.Host, force bool) erro
 			}
 		}
 	}
-	if a.options.Transient { // it follows no acknowledgements
+	if a.options.Transient { // a transient engine does not track acknowledgements
 		return a.Table.ForgetHost(ctx, h.ID, a.pools.ReleaseNode)
 	}
 	return a.Table.ForgetHost(ctx, h.ID, a.claims.ReleaseHost)

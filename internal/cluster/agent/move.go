@@ -10,8 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-// An endpoint without a container can move to another host. Its host deletes it and sends its record to the other one, which creates it.
-// A message in the outbox creates it here again if that does not happen, also after a restart.
+// This file moves an endpoint without a container to another host. The owner deletes the endpoint and sends its record
+// to the other host, which creates it. If that is not confirmed, an outbox message recreates the endpoint here, even
+// after a restart.
 
 // moveTimeout is how long the other host has to create the endpoint and to confirm that.
 const moveTimeout = 20 * time.Second
@@ -40,7 +41,7 @@ func moveMessage(ep *cnm.Endpoint) *cnm.Message {
 	return &cnm.Message{Claim: cnm.ClaimMove, Network: &cnm.Network{ID: ep.NetworkID}, Endpoint: ep}
 }
 
-// takeBack creates an endpoint again whose move was not confirmed, unless a host has it.
+// takeBack recreates an endpoint whose move was not confirmed, unless some host already has it.
 func (a *Agent) takeBack(ctx context.Context, m *cnm.Message) error {
 	if left := time.Until(m.NotBefore); left > 0 && left <= moveTimeout || !a.Table.Live() || a.Table.Away() { // the clock may have been set back
 		return cnm.E("", cnm.Conflict, errors.New("the other host may still create the endpoint"))

@@ -12,14 +12,15 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-// matchNetworks makes this host's copies of networks what the store has. It compares by content, since a restored store goes back in
-// time, and reads a record again before it acts on it: the watch may be behind an operation of this host.
+// matchNetworks syncs this host's copies of cluster networks with the store. It compares contents rather than
+// revisions, since a store restored from a backup goes back in time. It rereads each record before acting, because the
+// watch may lag behind this host's own operations.
 func (a *Agent) matchNetworks(ctx context.Context) error {
 	a.following.Lock()
 	defer a.following.Unlock()
 	there := a.Table.Networks()
 	if a.left || there == nil || a.Table.Away() {
-		return nil // the table calls again when the store answers
+		return nil // the table queues this again when the store is back
 	}
 	defer a.markMatched()
 	for len(a.unsettled) > 0 {
@@ -82,8 +83,8 @@ func unlessDeleted(id string, err error) error {
 	return err
 }
 
-// missing deletes this host's copy of a network that the store lacks. One that is in use here is claimed again: the store has been
-// restored, or a container has started without quorum.
+// missing handles a local network that the store lacks. An unused one is deleted. One in use is claimed again, since
+// that means the store was restored from a backup or a container started without quorum.
 func (a *Agent) missing(ctx context.Context, id string) error {
 	if a.core.View().InUse(id) {
 		if err := a.Table.ForgetTaken(ctx); err != nil { // another host may have deleted its services
@@ -135,7 +136,8 @@ func (a *Agent) reclaim(ctx context.Context, n *cnm.Network) error {
 	return nil
 }
 
-// eachPool claims a network's shared pools, unless it has them, and calls do for each. It fails at a pool that is another's.
+// eachPool claims each of a network's shared pools if it does not hold it yet, and calls do for it. It fails if another
+// network holds a pool.
 func (a *Agent) eachPool(ctx context.Context, n *cnm.Network, do func(cnm.Subnet) error) error {
 	_, space, err := a.pools.AddressSpaces(ctx)
 	if err != nil || n.IPAM.Driver != "default" || n.IPAM.AddressSpace != space {
@@ -152,7 +154,8 @@ func (a *Agent) eachPool(ctx context.Context, n *cnm.Network, do func(cnm.Subnet
 	return nil
 }
 
-// Deliver completes or rolls back, by this host's records, a change of a network that may have reached only one of the two stores.
+// Deliver handles an outbox message for a network change that may have reached only one of the local and cluster
+// stores. It completes or rolls back the change to match the local records.
 func (a *Agent) Deliver(ctx context.Context, m *cnm.Message) error {
 	if a.Table == nil {
 		return nil // this host has left that cluster
@@ -186,7 +189,7 @@ func (a *Agent) settle(ctx context.Context, m *cnm.Message) error {
 	})
 }
 
-// withdraw deletes a network whose creation has failed from the store, unless a host has begun to use it.
+// withdraw removes a network from the store after its creation failed, unless a host has started using it.
 func (a *Agent) withdraw(ctx context.Context, n *cnm.Network) error {
 	stored, err := a.Table.ReadNetwork(ctx, n.ID)
 	if stored == nil || !stored.Created.Equal(n.Created) || a.core.View().InUse(n.ID) {

@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/undo"
 )
 
-// Reserve implements cnm.Feature. The commit of this host's records decides: a message in the outbox makes the store follow if the
-// process is killed between the two.
+// Reserve implements cnm.Feature. It claims names in the cluster store. The local commit is authoritative: if the
+// process dies between the two writes, an outbox message brings the cluster store in line.
 func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.Change) error {
 	if a.Table == nil || c.Repair || c.Here {
 		return nil
@@ -50,8 +50,8 @@ func (a *Agent) Reserve(ctx context.Context, u *undo.Stack, v *cnm.View, c *cnm.
 	return a.catchUp(ctx, u, after, c)
 }
 
-// catchUp keeps this host's first container in an overlay network from starting on a view in which a reused address still has the
-// names and rights of its last holder.
+// catchUp delays this host's first container in an overlay network until the view is up to date. In a stale view, a
+// reused address would still have the names and rights of its previous holder.
 func (a *Agent) catchUp(ctx context.Context, u *undo.Stack, after *cnm.View, c *cnm.Change) error {
 	for _, p := range c.Endpoints {
 		if !cnm.Joins(p) {
@@ -109,7 +109,8 @@ func (a *Agent) checkUnencrypted(after *cnm.View, c *cnm.Change) (err error) {
 	return err
 }
 
-// changePolicies writes them to the store last: other features number them, and refuse some.
+// changePolicies schedules the write of a network's policies to the store. The write runs last, because other features
+// still number the policies and may reject some.
 func (a *Agent) changePolicies(u *undo.Stack, c *cnm.Change, p cnm.Pair[cnm.Network]) {
 	m := &cnm.Message{Claim: cnm.ClaimPolicies, Network: &cnm.Network{ID: p.Is.ID, Name: p.Is.Name, PolicyRevision: p.Is.PolicyRevision}}
 	c.Messages = append(c.Messages, cnm.Pair[cnm.Message]{Is: m})
@@ -168,7 +169,7 @@ func (a *Agent) reserveEndpoints(ctx context.Context, u *undo.Stack, after *cnm.
 	if len(gone) > 0 {
 		c.Later(func(ctx context.Context) { a.Table.ReleaseEndpoints(ctx, gone) })
 	}
-	if edited { // a service must outlive this host from when its command returns; after an error, the table tries again
+	if edited { // publish now, so that the service survives this host once the command returns; the table retries on error
 		c.Later(func(ctx context.Context) { _ = a.Table.Flush(ctx) })
 	}
 	return nil

@@ -9,7 +9,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// MayCreate returns an error if this host cannot create a network of its scope. Tunnel says that its driver leads to other hosts.
+// MayCreate returns an error if this host cannot create a network of the given scope. The tunnel argument is true if
+// the network's driver connects hosts.
 func (a *Agent) MayCreate(ctx context.Context, network *cnm.Network, tunnel bool) error {
 	switch {
 	case network.Scope == cnm.Global && a.Table == nil && (a.Member == nil || !a.Member.Clustered()):
@@ -26,10 +27,10 @@ func (a *Agent) MayCreate(ctx context.Context, network *cnm.Network, tunnel bool
 	return nil
 }
 
-// clusterTime is how long an operation waits until this host takes part in a cluster.
+// clusterTime is how long an operation waits for this host to join a provider's cluster.
 const clusterTime = 10 * time.Second
 
-// awaitManaged waits until this host takes part in the cluster whose manager has made the network.
+// awaitManaged waits until this host has joined the cluster whose manager created the network.
 func (a *Agent) awaitManaged(ctx context.Context, network *cnm.Network) error {
 	if a.Member != nil {
 		ctx, cancel := context.WithTimeout(ctx, clusterTime)

@@ -14,7 +14,8 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// TakeService makes this host the one that keeps a service's record, so that it can change the service. The other host need not run.
+// TakeService makes this host the owner of a service's record, so that it can change the service. The previous owner
+// may be down.
 func (a *Agent) TakeService(ctx context.Context, n *cnm.Network, id string) (*cnm.Endpoint, error) {
 	if err := a.takeService(ctx, n, id, false); err != nil {
 		return nil, err
@@ -55,15 +56,15 @@ func (a *Agent) adoptQueued(ctx context.Context, scope string) error {
 	return err
 }
 
-// adopt records a service that was handed to this host, and publishes it as its own.
+// adopt stores a service that was transferred to this host, and publishes it as this host's own.
 func (a *Agent) adopt(ctx context.Context, networkID, id string) error {
 	a.adopting.Lock()
 	defer a.adopting.Unlock()
 	n := a.core.View().Network(networkID)
 	if n == nil {
-		return nil // the next comparison finds it again
+		return nil // the next sync with the store retries
 	}
-	// A record from before another host had the service must go first.
+	// First drop any stale local record from before another host took the service.
 	if err := a.Table.ForgetTaken(ctx); err != nil {
 		return err
 	}
@@ -81,7 +82,7 @@ func (a *Agent) adopt(ctx context.Context, networkID, id string) error {
 	return a.Table.Flush(ctx)
 }
 
-// heir returns the host that gets this one's services when it leaves; empty if there is none.
+// heir returns the ID of the host that takes over this host's services when it leaves, or "" if there is none.
 func (a *Agent) heir() string {
 	if a.Table.Away() {
 		return ""
@@ -93,7 +94,8 @@ func (a *Agent) heir() string {
 	return slices.MaxFunc(peers, func(p, q Peer) int { return cmp.Compare(p.Seen.UnixNano(), q.Seen.UnixNano()) }).ID
 }
 
-// bequeath hands this host's services to its heir. Without quorum they are deleted with its other endpoints.
+// bequeath transfers this host's services to the host that heir selects. Without quorum it does nothing, and the
+// services are deleted with the other endpoints.
 func (a *Agent) bequeath(ctx context.Context) error {
 	heir := a.heir()
 	_, endpoints := a.common()
