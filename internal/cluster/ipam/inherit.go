@@ -9,10 +9,10 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// ReleaseHost frees the addresses of a removed host, whose endpoints the store no longer has. Those in overlay networks become this
-// host's first, and rest like its own until the other hosts have acknowledged the release.
+// ReleaseHost frees the addresses of a removed host, whose endpoints are already gone from the store. This host takes
+// over the addresses in overlay networks, which then rest until the other hosts acknowledge their release.
 func (k *Keeper) ReleaseHost(ctx context.Context, node string) error {
-	defer k.Verify() // which finds the new claims
+	defer k.Verify() // Verify adds the inherited claims to the ledger
 	for poolID, n := range k.sharedPools(ctx) {
 		if n.TunnelID == 0 {
 			continue
@@ -24,7 +24,7 @@ func (k *Keeper) ReleaseHost(ctx context.Context, node string) error {
 	return k.ReleaseNode(ctx, node)
 }
 
-// inherit makes a removed host's claims in a pool this host's, except for spares, which no other host knows.
+// inherit transfers a removed host's claims in a pool to this host. It skips spares, which no other host knows.
 func (k *Keeper) inherit(ctx context.Context, n *cnm.Network, poolID, node string) error {
 	claims, err := k.Claims(ctx, poolID)
 	if err != nil {
@@ -40,7 +40,7 @@ func (k *Keeper) inherit(ctx context.Context, n *cnm.Network, poolID, node strin
 			if err != nil {
 				return err
 			}
-			// No host waits for the acknowledgement of the one that releases, so this host must have forgotten the endpoints by now.
+			// No host waits for the releasing host's own acknowledgement, so apply and save the deletions here first.
 			if err := errors.Join(k.applyFences(ctx, n.ID), k.Table.Save(ctx)); err != nil {
 				return err
 			}

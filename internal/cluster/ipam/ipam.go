@@ -1,6 +1,7 @@
-// Package ipam manages this host's claims in the pools that hosts share. Policies and load balancers know containers by address,
-// so an address rests after its release until the other hosts have acknowledged that. Only a container with the same names and labels
-// gets it sooner. A few spare addresses let containers start without quorum.
+// Package ipam manages this host's address claims in the cluster's shared pools. Policies and load balancers identify
+// containers by address, so a released address "rests": it is not reused until the other hosts have acknowledged the
+// release. Only a container with the same names and labels may reuse it sooner. Each host also claims a few spare
+// addresses, so that containers can start without quorum.
 package ipam
 
 import (
@@ -30,7 +31,7 @@ type Options struct {
 	Log     *slog.Logger
 }
 
-// Keeper implements cnm.IPAM over the shared IPAM driver.
+// Keeper implements cnm.IPAM on top of the shared IPAM driver, adding resting and spare addresses.
 type Keeper struct {
 	*shared.IPAM
 	*Ledger
@@ -39,22 +40,23 @@ type Keeper struct {
 	Node string
 }
 
-// Ledger has this host's claims and fences, and keeps its spares and fences on disk. It never asks the cluster store.
+// Ledger tracks this host's address claims and fences, and persists its spares and fences on disk. It never queries the
+// cluster store.
 type Ledger struct {
 	Core *core.Core
 	Disk cnm.Store
-	// saving is held from when the record is made until it is on disk.
+	// saving is held from building the record until it is written to disk.
 	saving sync.Mutex
 	saved  string
 
 	mu     sync.Mutex // guards what follows, and is not held across I/O
 	claims map[key]*claim
 	fences []fence
-	// requests counts the requests that have begun, and pending those that have not ended.
+	// requests is the number of address requests ever started, and pending the number still running.
 	requests, pending int
-	// verified says that the claims were compared with the store, and need not be again.
+	// verified is true once the claims have been compared with the store, and swept once SweepPools has run.
 	verified, swept bool
-	// exposed says that the record on disk may list a spare that is about to be published.
+	// exposed is true if the record on disk may still list as spare an address that is about to be published.
 	exposed bool
 }
 
@@ -71,25 +73,27 @@ const (
 	spare
 )
 
-// claim is an address that the store has, or is to have, as this host's.
+// claim is an address that this host holds, or is about to hold, in the cluster store.
 type claim struct {
 	state
-	// endpoint is the id of its endpoint, and rights that one's as other hosts know it. Either may be unknown.
+	// endpoint is the ID of the endpoint that has or had the address. rights is that endpoint's published Rights.
+	// Either is empty if unknown.
 	endpoint, rights string
 	// release is set once the store no longer has the endpoint.
 	release *store.Release
-	// stored is what the store says of it; nil if that is not known.
+	// stored is the claim's state in the cluster store, or nil if unknown.
 	stored *shared.Idle
 	// busy says that the claim is being changed in the store.
 	busy bool
-	// lost says that the store has it as another host's.
+	// lost is true if the store assigns the address to another host.
 	lost bool
-	// private says that an endpoint has got it as a spare, and was never offered to the store. It is a spare again after its release.
+	// private is true if an endpoint got the address from the spares and was never published. The address becomes a
+	// spare again on release.
 	private bool
 }
 
-// fence keeps a host away from a network's containers here until it has acknowledged a release. One without a Host is that of
-// Keeper.Isolate.
+// fence blocks another host from this host's containers in a network until that host acknowledges an address release. A
+// fence with an empty Host, set by Keeper.Isolate, blocks all other hosts.
 type fence struct {
 	Host string `json:"host"`
 	store.Release
@@ -107,7 +111,7 @@ func New(ipam *shared.IPAM, ledger *Ledger, options Options) *Keeper {
 	return k
 }
 
-// applyFences returns when the kernel has a change of a network's fences.
+// applyFences waits until a change to a network's fences is applied to the kernel.
 func (k *Keeper) applyFences(ctx context.Context, networkID string) error {
 	if err := k.Local.AwaitLearned(ctx, networkID); err != nil {
 		return err
@@ -118,7 +122,7 @@ func (k *Keeper) applyFences(ctx context.Context, networkID string) error {
 // Changed queues a review of the claims, after a change of endpoints, networks or hosts.
 func (l *Ledger) Changed() { l.Core.Queue.Add(local.KindClaims, "") }
 
-// Verify has it compare all claims with the store, which may have lost some. It does not wait.
+// Verify queues a comparison of all claims with the store, which may have lost some. It does not wait for the result.
 func (k *Keeper) Verify() {
 	k.mu.Lock()
 	k.verified = false
@@ -126,7 +130,7 @@ func (k *Keeper) Verify() {
 	k.Changed()
 }
 
-// Fences reports whether a host is kept away from a network.
+// Fences reports whether this host blocks the given host from a network.
 func (k *Keeper) Fences(networkID, node string) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -143,7 +147,7 @@ func (k *Keeper) networkOf(poolID string) *cnm.Network {
 	return nil
 }
 
-// The record in this host's own store has what cannot be derived from the others.
+// Key and version of the local record that stores the spares and fences, which cannot be derived from other records.
 const (
 	keyRecord     = "claims"
 	recordVersion = 1
@@ -155,7 +159,8 @@ type record struct {
 	Fences []fence `json:"fences,omitempty"`
 }
 
-// Load restores the claims of an earlier process from the records and the last view: of the networks for which shared is true.
+// Load restores the claims after a restart, from the local records and the cached cluster view. It covers the networks
+// for which shared returns true.
 func (k *Keeper) Load(ctx context.Context, shared func(*cnm.Network) bool) error {
 	var r record
 	err := k.Disk.View(ctx, func(tx cnm.Tx) error {
@@ -173,7 +178,7 @@ func (k *Keeper) Load(ctx context.Context, shared func(*cnm.Network) bool) error
 	defer k.mu.Unlock()
 	k.fences = r.Fences
 	for _, at := range r.Spares {
-		if k.networkOf(at.Pool) != nil { // or the process ended before it had saved a deletion
+		if k.networkOf(at.Pool) != nil { // the process may have died before saving the network's deletion
 			k.claims[at] = &claim{state: spare}
 		}
 	}

@@ -8,8 +8,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Isolate is called when a container starts without quorum. If it is this host's first in the network, no host has waited for this one
-// before it reused an address. So all other hosts are cut off from the network here, until the view has caught up with the store.
+// Isolate is called when a container starts without quorum. If it is this host's first in the network, other hosts may
+// have reused addresses without waiting for this one. Isolate then blocks all other hosts from the network here, until
+// the view has caught up with the store.
 func (k *Keeper) Isolate(ctx context.Context, networkID string) error {
 	if k.Table.Listed(networkID) {
 		return nil

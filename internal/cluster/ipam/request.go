@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// markTime is how long another host may take to mark an address that it has just released, and restTime how long a request
-	// waits for acknowledgements.
+	// markTime is how long another host may take to mark a just-released address as resting. restTime is how long a
+	// request waits for other hosts to acknowledge a release.
 	markTime = 2 * time.Second
 	restTime = 6 * time.Second
-	// contendPause is between two looks at the claims of a pool.
+	// contendPause is the interval at which contend polls a pool's claims.
 	contendPause = 100 * time.Millisecond
 )
 
@@ -71,7 +71,8 @@ func isLast(n *cnm.Network, poolID string) bool {
 	return slices.ContainsFunc([][]cnm.Subnet{n.Subnets4, n.Subnets6}, func(s []cnm.Subnet) bool { return len(s) > 0 && s[len(s)-1].Pool.ID == poolID })
 }
 
-// allocate claims a free address in the store. Gateways and auxiliary addresses belong to the network, and are not kept here.
+// allocate claims a free address in the store. Gateway and auxiliary addresses belong to the network, so the ledger
+// does not track them.
 func (k *Keeper) allocate(ctx context.Context, r cnm.AddressRequest) (cnm.Address, error) {
 	allocated, err := k.IPAM.RequestAddress(ctx, r)
 	if err == nil && !r.Gateway && (r.Endpoint != "" || !r.Address.IsValid()) {
@@ -86,7 +87,8 @@ func (k *Keeper) claimed(at key, r cnm.AddressRequest) {
 	k.claims[at] = &claim{endpoint: r.Endpoint, stored: &shared.Idle{}}
 }
 
-// take marks the lowest address of a pool that fits as used, and returns it. Busy says that one which fits is being changed.
+// take marks as used the lowest address in the request's pool whose claim satisfies fits, and returns it. If there is
+// none, busy reports whether a matching claim is being updated in the store.
 func (k *Keeper) take(n *cnm.Network, r cnm.AddressRequest, fits func(*claim) bool) (address netip.Addr, busy bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -113,7 +115,8 @@ func (k *Keeper) take(n *cnm.Network, r cnm.AddressRequest, fits func(*claim) bo
 	return address, busy && best == nil
 }
 
-// takeBack returns the address that an endpoint with the same rights has had on this host, if that still rests.
+// takeBack reuses a resting address that an endpoint with the same rights had on this host. It returns the zero Addr if
+// there is none.
 func (k *Keeper) takeBack(ctx context.Context, n *cnm.Network, r cnm.AddressRequest) (netip.Addr, error) {
 	same := func(c *claim) bool { return c.state == resting && r.Rights != "" && c.rights == r.Rights }
 	address, busy := k.take(n, r, same)
@@ -140,7 +143,7 @@ func (k *Keeper) takeBack(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 	return netip.Addr{}, nil
 }
 
-// write makes a claim this host's, unless it is another's.
+// write assigns claim c to this host with the given idle state. It returns false if another host holds c.
 func (k *Keeper) write(c *shared.Claim, idle shared.Idle) bool {
 	if c.Node != "" && c.Node != k.Node {
 		return false
@@ -154,8 +157,8 @@ func (k *Keeper) takeSpare(n *cnm.Network, r cnm.AddressRequest) netip.Addr {
 	return address
 }
 
-// contend gets an address that a host has claimed and no endpoint has, when it was asked for or the pool has no other. Refusal is
-// what is returned if there is none.
+// contend tries to take over a spare or resting address. It is used when that specific address was requested, or the
+// pool has no free one. It returns the refusal error if there is none.
 func (k *Keeper) contend(ctx context.Context, n *cnm.Network, r cnm.AddressRequest, refusal error) (cnm.Address, error) {
 	for start := time.Now(); ; {
 		if k.inUse(key{r.PoolID, r.Address}) {
@@ -191,16 +194,18 @@ func (k *Keeper) inUse(at key) bool {
 	return k.claims[at] != nil && k.claims[at].state == used
 }
 
-// takeIdle takes a spare or resting address, or else returns the hosts that one is held back for. The request began at start.
+// takeIdle takes a spare or resting address. If none is available, it returns the hosts whose acknowledgement is still
+// missing. start is when the request began.
 func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequest, claims []shared.Claim, start time.Time) (_ netip.Addr, unaware []string, _ error) {
 	claims = slices.DeleteFunc(claims, func(c shared.Claim) bool {
 		wanted := r.Address == c.Address || !r.Address.IsValid() && automatic(n, r.PoolID).Contains(c.Address)
-		// A host without quorum may be using its spares, so only an address that was asked for is taken from a host that is up.
+		// Another host may be using its spares without quorum. So take its spare only if that address was requested and
+		// the host is up.
 		spare := c.Spare && (c.Node == k.Node || r.Address.IsValid() && !k.Table.Down(c.Node))
 		return !wanted || !spare && !c.Resting || k.inUse(key{c.Pool, c.Address})
 	})
 	slices.SortFunc(claims, func(a, b shared.Claim) int { return int(a.Count - b.Count) })
-	tried := make(map[string]bool) // a host's later releases are not acknowledged sooner
+	tried := make(map[string]bool) // try only each host's oldest release: later ones are acknowledged later
 	for _, c := range claims {
 		release := store.Release{NetworkID: n.ID, Node: c.Node, Count: c.Count, At: start}
 		if c.Resting && (r.Rights == "" || c.Rights != r.Rights) {
@@ -224,7 +229,7 @@ func (k *Keeper) takeIdle(ctx context.Context, n *cnm.Network, r cnm.AddressRequ
 	return netip.Addr{}, unaware, nil
 }
 
-// seize takes an idle claim, unless it has changed.
+// seize takes over a spare or resting claim for this host. It returns false if the claim has changed since it was read.
 func (k *Keeper) seize(ctx context.Context, idle shared.Claim, r cnm.AddressRequest) (bool, error) {
 	at := key{idle.Pool, idle.Address}
 	k.mu.Lock()
@@ -233,7 +238,7 @@ func (k *Keeper) seize(ctx context.Context, idle shared.Claim, r cnm.AddressRequ
 		k.mu.Unlock()
 		return false, nil
 	}
-	delete(k.claims, at) // if the commit fails, Verify finds what is still this host's
+	delete(k.claims, at) // if the commit fails, Verify restores the claim
 	k.mu.Unlock()
 	_, taken, err := k.Swap(ctx, at.Pool, at.Address, func(c *shared.Claim) bool {
 		if *c != idle {
@@ -251,7 +256,8 @@ func (k *Keeper) seize(ctx context.Context, idle shared.Claim, r cnm.AddressRequ
 	return taken, err
 }
 
-// fence keeps hosts that are down away from a network, so that an address can be used again before they know of its release.
+// fence blocks hosts that are down from a network, so that an address can be reused before they acknowledge its
+// release.
 func (k *Keeper) fence(ctx context.Context, release store.Release, hosts []string) error {
 	if len(hosts) == 0 {
 		return nil
@@ -277,7 +283,8 @@ func (k *Keeper) fence(ctx context.Context, release store.Release, hosts []strin
 	return k.applyFences(ctx, release.NetworkID)
 }
 
-// automatic returns the part of a pool that addresses come from which are not asked for.
+// automatic returns the range of a pool from which addresses are allocated automatically: its sub-pool if set, else the
+// whole pool.
 func automatic(n *cnm.Network, poolID string) (prefix netip.Prefix) {
 	for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
 		if subnet.Pool.ID == poolID {

@@ -9,12 +9,12 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/builtin"
 )
 
-// Scoped serves the address space of this host by itself, and that of all hosts by the store that
-// they share.
+// Scoped routes IPAM requests by address space: the cluster's space goes to Shared, and all others to the built-in
+// driver.
 type Scoped struct {
 	*builtin.IPAM
 	Shared cnm.IPAM
-	// Space is the address space of all hosts; ids of pools begin with that of theirs.
+	// Space is the name of the cluster's address space. The IDs of its pools start with it.
 	Space string
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/docker/libnetwork/internal/ipams/shared"
 )
 
-// settle makes the store say of each claim what this host knows, and releases those that have rested. It is pending while
-// something waits for other hosts.
+// settle writes this host's claims to the store, and releases resting addresses that all hosts have acknowledged. It
+// returns core.ErrPending while it waits for other hosts.
 func (k *Keeper) settle(ctx context.Context) error {
 	if k.Table.Away() || !k.Table.Live() {
 		return nil // Verify is called when the store answers
@@ -31,7 +31,7 @@ func (k *Keeper) settle(ctx context.Context) error {
 			break
 		}
 	}
-	// What was claimed just before an outage must outlast a restart during it.
+	// Save even after an error: a claim made just before an outage must survive a restart during the outage.
 	if err := errors.Join(append(errs, k.save(ctx))...); err != nil || !pending {
 		return err
 	}
@@ -40,7 +40,7 @@ func (k *Keeper) settle(ctx context.Context) error {
 
 // sharedPools returns the networks by the ids of their pools in the shared address space.
 func (k *Keeper) sharedPools(ctx context.Context) map[string]*cnm.Network {
-	_, space, _ := k.AddressSpaces(ctx) // it has no error
+	_, space, _ := k.AddressSpaces(ctx) // never fails
 	out := make(map[string]*cnm.Network)
 	for _, n := range k.Core.View().Networks() {
 		for _, subnet := range slices.Concat(n.Subnets4, n.Subnets6) {
@@ -52,7 +52,8 @@ func (k *Keeper) sharedPools(ctx context.Context) map[string]*cnm.Network {
 	return out
 }
 
-// verify reads what the store says of this host's claims. Those that it does not know of are left from a crash, and rest.
+// verify compares this host's claims with the store. Stored claims that the ledger lacks are left over from a crash,
+// and become resting or spare.
 func (k *Keeper) verify(ctx context.Context) (err error) {
 	k.mu.Lock()
 	verified, swept := k.verified, k.swept
@@ -100,7 +101,7 @@ func (k *Keeper) verifyPool(ctx context.Context, n *cnm.Network, poolID string) 
 		}
 	}
 	if len(own) > 0 && (!idle || requests != k.requests) {
-		return core.ErrPending // one of them may be that of a request
+		return core.ErrPending // an unknown claim may belong to a request in progress
 	}
 	for address, stored := range own {
 		switch p := k.Table.Holder(n.ID, address); {
@@ -125,7 +126,7 @@ func isAuxiliary(n *cnm.Network, address netip.Addr) bool {
 	return false
 }
 
-// settleClaims settles each claim that the store does not have as it is.
+// settleClaims updates each claim whose stored state is out of date, and tries to release the resting ones.
 func (k *Keeper) settleClaims(ctx context.Context) error {
 	k.mu.Lock()
 	due := make(map[key]claim)
@@ -164,10 +165,11 @@ func (k *Keeper) settleClaims(ctx context.Context) error {
 	return core.ErrPending
 }
 
-// acknowledged has, by network, the lowest count of releases that was found unacknowledged in one pass.
+// acknowledged caches, for one pass, the lowest release count found unacknowledged in each network.
 type acknowledged map[string]int64
 
-// rest releases an address when all hosts know that it has no endpoint, and until then marks it for those who may need it.
+// rest releases a resting address once all hosts have acknowledged that its endpoint is gone. Until then it marks the
+// claim as resting in the store, for hosts that may need the address.
 func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks acknowledged) error {
 	if c.release == nil {
 		release, done, err := k.Table.Acks.Released(ctx, n.ID, c.endpoint, at.Address)
@@ -181,7 +183,8 @@ func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks
 		}
 		k.mu.Unlock()
 	}
-	// After a restart, an endpoint in the saved view stands for an address that is still this host's.
+	// Save the view first: after a restart, this host assumes that it still holds the address of every endpoint in the
+	// saved view.
 	if err := k.Table.Save(ctx); err != nil {
 		return err
 	}
@@ -203,7 +206,8 @@ func (k *Keeper) rest(ctx context.Context, n *cnm.Network, at key, c claim, acks
 	return core.ErrPending
 }
 
-// update writes a claim, or with nil releases it, if it is still as it was seen.
+// update writes a claim's idle state to the store, or releases the claim if idle is nil. It does nothing if the claim
+// no longer matches seen.
 func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Idle) error {
 	k.mu.Lock()
 	c := k.claims[at]
@@ -215,7 +219,7 @@ func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Id
 	k.mu.Unlock()
 	var err error
 	if idle == nil || seen.stored != nil && seen.stored.Spare {
-		err = k.save(ctx) // a restart must not take it for a spare
+		err = k.save(ctx) // so that a restart does not load the address as a spare
 	}
 	own := false
 	if err == nil {
@@ -246,7 +250,8 @@ func (k *Keeper) update(ctx context.Context, at key, seen claim, idle *shared.Id
 	return nil
 }
 
-// rewrite changes a stored claim, or with nil releases it, unless it is another host's.
+// rewrite sets the idle state of a stored claim, or releases the claim if idle is nil. It returns false if another host
+// holds it.
 func (k *Keeper) rewrite(stored *shared.Claim, idle *shared.Idle) bool {
 	if idle != nil {
 		return k.write(stored, *idle)
@@ -258,7 +263,7 @@ func (k *Keeper) rewrite(stored *shared.Claim, idle *shared.Idle) bool {
 	return mine
 }
 
-// liftFences lets the hosts back that have acknowledged what they were kept away for.
+// liftFences removes the fences whose hosts have acknowledged the release.
 func (k *Keeper) liftFences(ctx context.Context) error {
 	k.mu.Lock()
 	fences := slices.Clone(k.fences)

@@ -16,14 +16,15 @@ const (
 	// baseSpares is how many new containers can start on a network without quorum. Each container of Docker, podman or CNI
 	// adds one, since it may not be recognised when it restarts.
 	baseSpares = 4
-	// Spares come from the end of a range, below the topGap addresses that people like to choose. Ranges count as having at most
-	// 2^mostBits addresses, and need 2^leastBits for spares.
+	// Spares are taken from the end of a range, skipping the top topGap addresses, which people like to assign by hand.
+	// Only the first 2^mostBits addresses of a range count, and a range with fewer than 2^leastBits gets no spares.
 	topGap              = 16
 	mostBits, leastBits = 16, 6
 )
 
-// stock keeps spare addresses in the first pool of each network and family. All hosts together take a quarter of a pool at most, and
-// none once it is half full. Hosts of earlier releases could not get such an address by asking for it, so they keep none with them.
+// stock maintains spare addresses in the first pool of each network and IP family. All hosts together take at most a
+// quarter of a pool, and none once it is half full. No spares are kept while the cluster has hosts of earlier releases,
+// which could not get a spare address by requesting it.
 func (k *Keeper) stock(ctx context.Context) error {
 	hosts := len(k.Table.Others()) + 1
 	wanted := hosts > 1 && len(k.Table.Legacy()) == 0
@@ -53,8 +54,9 @@ func (k *Keeper) stock(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Withdraw is called before endpoints are written to the store. Other hosts will give rights to their addresses, so these are no
-// longer spares after their release, even if this host crashes now. It fails without quorum if one has a spare address.
+// Withdraw must be called before endpoints are published to the store. It removes their addresses from the spares on
+// disk: other hosts will grant rights to them, so they must not become spares again, even after a crash. During an
+// outage it fails if any endpoint has a spare address.
 func (l *Ledger) Withdraw(ctx context.Context, places map[string]*cnm.Remote, outage *store.Outage) error {
 	v := l.Core.View()
 	var keys []key
@@ -92,7 +94,7 @@ func (l *Ledger) Withdraw(ctx context.Context, places map[string]*cnm.Remote, ou
 	return err
 }
 
-// ofRuntimes counts this host's containers in a network that came by Docker or by a CNI or netavark plugin.
+// ofRuntimes counts this host's containers in a network that were attached by Docker or by the CNI or netavark plugin.
 func (k *Keeper) ofRuntimes(n *cnm.Network) (count int) {
 	v := k.Core.View()
 	ofDocker := make(map[string]bool)
@@ -109,7 +111,7 @@ func (k *Keeper) ofRuntimes(n *cnm.Network) (count int) {
 	return count
 }
 
-// spares returns those of a pool, and forgets those that another host has taken.
+// spares returns a pool's spare addresses, and drops those that another host has taken.
 func (k *Keeper) spares(n *cnm.Network, poolID string) (out []key) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -147,7 +149,7 @@ func (k *Keeper) claimSpares(ctx context.Context, n *cnm.Network, poolID string,
 		if claimed {
 			count--
 			k.mu.Lock()
-			if k.Core.View().Network(n.ID) != nil { // or ForgetNetwork may have run already
+			if k.Core.View().Network(n.ID) != nil { // otherwise ForgetNetwork may already have run
 				k.claims[key{poolID, address}] = &claim{state: spare, stored: &shared.Idle{Spare: true}}
 			}
 			k.mu.Unlock()
@@ -156,11 +158,11 @@ func (k *Keeper) claimSpares(ctx context.Context, n *cnm.Network, poolID string,
 	return nil
 }
 
-// nth returns an address of a range that has more than offset.
+// nth returns the address at offset in a range. The range must have more than offset addresses.
 func nth(within netip.Prefix, offset uint16) netip.Addr {
 	bytes := within.Masked().Addr().AsSlice()
 	last := bytes[len(bytes)-2:]
 	binary.BigEndian.PutUint16(last, binary.BigEndian.Uint16(last)|offset)
-	address, _ := netip.AddrFromSlice(bytes) // of the length that it had
+	address, _ := netip.AddrFromSlice(bytes) // cannot fail: the length is unchanged
 	return address
 }
