@@ -15,7 +15,7 @@ import (
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
-// Times in probe intervals.
+// Durations, counted in probe intervals.
 const (
 	// idleTicks is the pause between answered probes to a host without backends.
 	idleTicks = 12
@@ -26,13 +26,13 @@ const (
 	downTicks = 2
 )
 
-// Path is the way to a host by the encrypted or the unencrypted tunnel.
+// Path identifies the encrypted or the unencrypted tunnel to a host.
 type Path struct {
 	Node      string
 	Encrypted bool
 }
 
-// State is what is known of a path.
+// State is the liveness of a path.
 type State int
 
 // States of a path.
@@ -43,32 +43,33 @@ const (
 	Down
 )
 
-// path is written by Tick only, and its State with the monitor's lock held.
+// path is the probe state of a Path. Only Tick writes it, and holds the monitor's lock to write State.
 type path struct {
 	Path
 	State
 	mac      netstate.MAC
 	backends bool
-	// wanted and answered are the last ticks in which it was.
+	// wanted is the last tick in which the path was to be probed, and answered the last in which a reply arrived.
 	wanted, answered int
-	// age and idle count the ticks since the path is known and since its last answer, and misses the probes since that.
+	// age counts the ticks since the path was added, idle the ticks since its last reply, and misses the probes sent
+	// since that reply.
 	age, idle, misses int
 }
 
-// Monitor probes other hosts. New makes one.
+// Monitor probes other hosts and tracks which are down. Create one with New.
 type Monitor struct {
 	// view has this host's ID and its ingress tunnels, which carry the probes.
 	view  *cnm.View
 	ports sys.Ports
 	log   *slog.Logger
-	// Only Tick and Close use these. sockets are by whether their tunnel is encrypted.
+	// Only Tick and Close use these fields. sockets is keyed by whether the tunnel is encrypted.
 	sockets map[bool]sys.ProbeSocket
 	byMAC   map[netstate.MAC]*path
 	ticks   int
 
 	mu    sync.Mutex // guards what follows
 	paths map[Path]*path
-	// silent are the hosts that answer no probes and are down by the rule for them.
+	// silent has the hosts that cannot be probed and that Ping has found to be down.
 	silent map[string]bool
 	// unanswered counts the pings in a row that each of those has not answered.
 	unanswered map[string]int
@@ -92,7 +93,7 @@ func (m *Monitor) State(p Path) State {
 	return Unknown
 }
 
-// Down reports whether a host is down on a path, and up on none.
+// Down reports whether at least one path to a host is down and none is up.
 func (m *Monitor) Down(node string) bool {
 	plain, encrypted := m.State(Path{node, false}), m.State(Path{node, true})
 	return (plain == Down || encrypted == Down) && plain != Up && encrypted != Up
@@ -125,9 +126,9 @@ type Result struct {
 	Unanswered bool
 }
 
-// Tick reads the replies and sends the probes that are due. Call it once per probe interval. It counts probes and not time, so a stall
-// of this process takes no host down. Peers has the hosts that answer probes, with true for those with backends. Synced tells them that
-// this host reaches the cluster store.
+// Tick reads the replies and sends the probes that are due. Call it once per probe interval. It counts probes rather
+// than time, so a stall of this process marks no host down. peers has the hosts that answer probes, mapped to true if
+// they have backends. synced is sent in the probes, and tells peers that this host reaches the cluster store.
 func (m *Monitor) Tick(ctx context.Context, peers map[string]bool, synced bool) (out Result) {
 	m.ticks++
 	tunnels := make(map[bool]bool)
@@ -154,7 +155,7 @@ func (m *Monitor) Tick(ctx context.Context, peers map[string]bool, synced bool) 
 	return out
 }
 
-// want returns the paths of a tunnel that lead to peers, and keeps them for this tick.
+// want returns a tunnel's paths to the given peers, creating missing ones, and marks them as wanted in this tick.
 func (m *Monitor) want(tunnel cnm.IngressTunnel, peers map[string]bool) []*path {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -176,7 +177,8 @@ func (m *Monitor) want(tunnel cnm.IngressTunnel, peers map[string]bool) []*path 
 	return paths
 }
 
-// probe reads what has come through a tunnel, and sends the probes that are due. While this host's end is missing, nothing is known.
+// probe reads the probes and replies received on a tunnel, and sends the probes that are due. It changes no state while
+// the tunnel's local link is missing.
 func (m *Monitor) probe(ctx context.Context, tunnel cnm.IngressTunnel, paths []*path, synced bool, out *Result) {
 	socket := m.sockets[tunnel.Encrypted]
 	if socket == nil {
@@ -219,7 +221,8 @@ func (m *Monitor) probe(ctx context.Context, tunnel cnm.IngressTunnel, paths []*
 	}
 }
 
-// advance counts a tick on a path. It reports whether to probe it now, and whether it has gone down or come up.
+// advance moves a path on by one tick. It reports whether a probe is due, and whether the path has gone down or come
+// up.
 func (m *Monitor) advance(p *path) (due, changed bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
