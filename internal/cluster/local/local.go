@@ -13,9 +13,10 @@ import (
 	"github.com/docker/libnetwork/internal/registry/providers"
 )
 
-// Kinds of scope in the core's queue that the tables add and the agent handles.
+// Kinds of work that the tables add to the core's queue and the agent handles.
 const (
-	// KindLearn turns the tables into records. Its ID is a network ID, or empty if hosts or their liveness have changed.
+	// KindLearn copies the tables' contents into the core's records. Its ID is a network ID, or empty if hosts or their
+	// liveness have changed.
 	KindLearn = "the records of other hosts"
 	// KindNetworks makes this host's copies of networks match the store.
 	KindNetworks = "the cluster's networks"
@@ -23,11 +24,11 @@ const (
 	KindClaims = "address claims"
 	// KindResync compares all claims with a store that may have lost some.
 	KindResync = "the comparison with the cluster store"
-	// KindAdopt records a service that was transferred to this host. Its ID is NETWORK/SERVICE, by their IDs.
+	// KindAdopt stores a service that was transferred to this host. Its ID is "NETWORK-ID/SERVICE-ID".
 	KindAdopt = "a service from another host"
 )
 
-// Host describes this host to the others.
+// Host builds the records that this host publishes to the cluster.
 type Host struct {
 	Core    *core.Core
 	Drivers *providers.Set
@@ -44,7 +45,7 @@ func (h *Host) EndpointsChanged(networkID string) { h.Core.Queue.Add(KindLearn, 
 // HostsChanged queues a change of other hosts or their liveness, which concerns all cluster networks.
 func (h *Host) HostsChanged() { h.Core.Queue.Add(KindLearn, "") }
 
-// AwaitLearned waits until the view has a network's remote endpoints as the tables have them now.
+// AwaitLearned waits until the core's view has caught up with the tables for a network's remote endpoints.
 func (h *Host) AwaitLearned(ctx context.Context, networkID string) error {
 	if h.Core.Queue.Wait(ctx, KindLearn, networkID); ctx.Err() != nil {
 		return cnm.E("", cnm.Timeout, context.Cause(ctx))
@@ -52,7 +53,7 @@ func (h *Host) AwaitLearned(ctx context.Context, networkID string) error {
 	return nil
 }
 
-// Record returns this host's address, MTU, subnets and keys as the others are to know them.
+// Record returns the host record to publish, with this host's address, MTU, subnets and keys.
 func (h *Host) Record() cluster.Host { return h.RecordOf(h.Core.View().Self()) }
 
 // RecordOf is Record for a Self that may not be committed yet.
@@ -86,7 +87,7 @@ func (h *Host) Endpoints() cluster.Places {
 	return out
 }
 
-// Endpoint returns one record of Endpoints, or nil.
+// Endpoint returns the shared record of one of this host's endpoints, or nil if there is none.
 func (h *Host) Endpoint(networkID, id string) *cnm.Remote {
 	v := h.Core.View()
 	n, ep := v.Network(networkID), v.Endpoint(id)
