@@ -19,10 +19,11 @@ import (
 	"github.com/docker/libnetwork/internal/util/connlimit"
 )
 
-// directLead is how long a direct connection to an etcd member may take before one through another host is tried too.
+// directLead is the head start of a direct connection to an etcd member. After it, a tunnel through another host is
+// tried too.
 const directLead = 500 * time.Millisecond
 
-// maxTunnels bounds the connections to etcd that a host carries for others.
+// maxTunnels limits how many etcd connections a host forwards for other hosts.
 const maxTunnels = 1024
 
 // Access is how a host connects to the etcd members.
@@ -32,8 +33,9 @@ type Access struct {
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
-// Access returns how a host connects to etcd. One behind 1:1 NAT may not reach its own public address. One behind NAT, or one that reached no
-// member's address when it joined, falls back to a tunnel through a host that it reaches.
+// Access returns the TLS configuration and dialer with which a host connects to etcd. A host behind 1:1 NAT dials its
+// own member on loopback, since it may not reach its public address. A host behind NAT, or one that reached no member
+// directly when it joined, falls back to a tunnel through a join server.
 func (c Client) Access(host *Host) (Access, error) {
 	configuration, err := c.TLS()
 	if err != nil {
@@ -55,7 +57,7 @@ func (c Client) Access(host *Host) (Access, error) {
 
 // dialOrTunnel returns the first connection that succeeds: the direct one, or one through a join server.
 func (c Client) dialOrTunnel(ctx context.Context, member netip.AddrPort) (net.Conn, error) {
-	host, err := c.Load() // the members change
+	host, err := c.Load() // reload, since the member list changes
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +73,7 @@ func (c Client) dialOrTunnel(ctx context.Context, member netip.AddrPort) (net.Co
 		case results <- result{conn, err}:
 		case <-ctx.Done():
 			if err == nil {
-				_ = conn.Close() // another was faster
+				_ = conn.Close() // another connection won
 			}
 		}
 	}
@@ -119,7 +121,7 @@ func (h *Host) joinServers() []netip.AddrPort {
 	return slices.DeleteFunc(servers, func(at netip.AddrPort) bool { return at.Addr() == h.Address })
 }
 
-// joinServerTLS is for a host of the cluster that talks to a join server.
+// joinServerTLS returns the client TLS configuration with which a cluster host connects to a join server.
 func (f Directory) joinServerTLS() (*tls.Config, error) {
 	trusted, err := f.trusted()
 	if err != nil {
@@ -147,7 +149,7 @@ func (c Client) tunnel(ctx context.Context, server, member netip.AddrPort) (net.
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	var answer *http.Response
 	if _, err = fmt.Fprintf(conn, "CONNECT %s HTTP/1.1\r\nHost: %[1]s\r\n\r\n", member); err == nil {
-		// Nothing follows the answer before the client has spoken.
+		// Buffering loses nothing: the server sends no data after the response until the client has written.
 		answer, err = http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxHeaderSize)), &http.Request{Method: http.MethodConnect}) //nolint:bodyclose // it is the connection
 	}
 	if err == nil && answer.StatusCode != http.StatusOK {

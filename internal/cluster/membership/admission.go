@@ -20,21 +20,21 @@ import (
 	"github.com/docker/libnetwork/internal/util/shellcmd"
 )
 
-// How long the store may take to answer the join server, and a host that is called back.
+// Timeouts of the join server: for a store request, and for a connection back to a joining host.
 const (
 	storeTime       = 5 * time.Second
 	callbackTimeout = 3 * time.Second
 )
 
-// ErrRemoved is what a host is told that has a certificate, and is not in the cluster any more.
-// It is not to be changed.
+// ErrRemoved is returned to a host that has a valid certificate but is no longer in the cluster. Do not modify it.
 var ErrRemoved = errors.New(`this host was removed from the cluster; to join it again, run here "dnet cluster leave --force", ` +
 	`and then the line that "dnet cluster token" prints on another host`)
 
 // Admission is the record of a host in the store, with its role.
 type Admission = record.Admission
 
-// listedAdmission decodes the record of another host. A worker can write its own, so only an administrator's version is an error.
+// listedAdmission decodes another host's admission. A decoding error counts only for an administrator's record, because
+// a worker can write anything to its own.
 func listedAdmission(entry cnm.KeyValue) (Admission, error) {
 	a, err := record.DecodeAdmission(entry.Value)
 	if err != nil && !a.Worker {
@@ -43,7 +43,7 @@ func listedAdmission(entry cnm.KeyValue) (Admission, error) {
 	return a, nil
 }
 
-// admissionOf is the record of a certificate's owner.
+// admissionOf builds the admission record for a certificate's owner.
 func admissionOf(certificate *x509.Certificate, name string) (*Admission, error) {
 	owner, err := ca.Owner(certificate)
 	if err != nil {
@@ -53,7 +53,8 @@ func admissionOf(certificate *x509.Certificate, name string) (*Admission, error)
 	return &Admission{Admission: cluster.Admission{Schema: cluster.RecordVersion, ID: owner.ID, Name: name, Address: owner.Address, KeySum: sum[:]}, Worker: owner.Worker}, nil
 }
 
-// Identify returns the owner of a certificate, if its record in the store is of the same key. The value is empty if there is none.
+// Identify returns a certificate's owner, and reports whether the stored admission in value has the same ID and key.
+// Pass an empty value if the host has no admission.
 func Identify(certificate *x509.Certificate, value []byte) (owner ca.Host, admitted bool) {
 	own, err := admissionOf(certificate, "")
 	there, decodeErr := record.DecodeAdmission(value)
@@ -80,13 +81,14 @@ func Admissions(ctx context.Context, store cnm.Store) (map[string]Admission, err
 	return out, err
 }
 
-// Admit lets the owner of a certificate use the store, under the name that people call it. A host that would take the place of
-// another one is refused, unless it begins the store: then the other one is what a backup has of it.
+// Admit stores an admission for a certificate's owner under the given host name. It refuses a host whose ID or address
+// collides with another's. If begins is true, the host is starting a new store, so the colliding record comes from a
+// backup and is replaced.
 func Admit(ctx context.Context, store cnm.Store, certificate []byte, name string, begins bool) error {
 	return admitAmong(ctx, store, certificate, name, begins, 0)
 }
 
-// admitAmong is Admit for a cluster with at most so many hosts; zero is no limit.
+// admitAmong is Admit with a limit of most hosts. Zero means no limit.
 func admitAmong(ctx context.Context, store cnm.Store, certificate []byte, name string, begins bool, most int) error {
 	parsed, err := ca.ParseCertificate(certificate)
 	if err != nil {
@@ -100,7 +102,7 @@ func admitAmong(ctx context.Context, store cnm.Store, certificate []byte, name s
 	})
 }
 
-// Move notes the address that the owner of a certificate has now. An address of another host is refused.
+// Move updates a host's admission to the address in its new certificate. It refuses an address that another host has.
 func Move(ctx context.Context, store cnm.Store, certificate *x509.Certificate, name string) error {
 	return enter(ctx, store, certificate, name, 0, func(own, other *Admission) (replaced bool, err error) {
 		if own.ID != other.ID {
@@ -112,8 +114,8 @@ func Move(ctx context.Context, store cnm.Store, certificate *x509.Certificate, n
 	})
 }
 
-// enter writes the record of a certificate's owner. It asks of each host that is there whether the new record replaces it.
-// The limit of most hosts is only for one that has no record yet.
+// enter writes the admission of a certificate's owner. It calls meet for each existing admission, and deletes those for
+// which meet returns true. The limit of most hosts applies only if the owner has no admission yet.
 func enter(ctx context.Context, store cnm.Store, certificate *x509.Certificate, name string, most int, meet func(own, other *Admission) (replaced bool, err error)) error {
 	own, err := admissionOf(certificate, name)
 	if err != nil {
@@ -150,8 +152,8 @@ func enter(ctx context.Context, store cnm.Store, certificate *x509.Certificate, 
 	})
 }
 
-// collision refuses hosts of one identity, which would take each other's names and addresses away, and hosts of one address,
-// which would get each other's packets.
+// collision returns an error if two admissions share an ID but not an address, or an address but not an ID. Such hosts
+// would take each other's names and addresses, or receive each other's packets.
 func collision(own, other *Admission) error {
 	free := shellcmd.Line("dnet cluster rm", other.ID[:min(12, len(other.ID))])
 	switch {
@@ -165,8 +167,8 @@ func collision(own, other *Admission) error {
 	return nil
 }
 
-// admitted returns the owner of a certificate, with its role, and its address as the cluster has it. The error is Forbidden if it
-// is not in the cluster any more. After any other, the owner is what the certificate says.
+// admitted returns a certificate's owner with its stored role, and the address in its admission. It returns a Forbidden
+// error if the host is no longer in the cluster. With any other error, owner is taken from the certificate.
 func (d *JoinServer) admitted(ctx context.Context, certificate *x509.Certificate) (owner ca.Host, at netip.Addr, err error) {
 	if owner, err = ca.Owner(certificate); err != nil {
 		return owner, at, cnm.E("", cnm.Forbidden, err)
@@ -199,8 +201,8 @@ func (d *JoinServer) withStore(ctx context.Context, do func(context.Context, cnm
 	return errors.Join(do(ctx, store), store.Close())
 }
 
-// serveProof has this host say a text to those who connect to its address, until the returned function is called: so it proves
-// that the address is its own, although it sends from another one.
+// serveProof listens at address and sends a random proof string to every client, until stop is called. A joining host
+// uses it to prove that it owns address when its requests come from a different one.
 func serveProof(n Network, address netip.Addr) (proof string, stop func(), err error) {
 	if !IsLocal(n, address) { // behind 1:1 NAT
 		address = netip.IPv4Unspecified()
@@ -221,7 +223,8 @@ func serveProof(n Network, address netip.Addr) (proof string, stop func(), err e
 	return proof, func() { _ = listener.Close() }, nil
 }
 
-// verifyAddress checks that a host has the address that it names: it sends from there, or says its proof there.
+// verifyAddress checks that a joining host owns the address it claims: either the request comes from that address, or
+// the host serves its proof there.
 func (d *JoinServer) verifyAddress(ctx context.Context, from string, k *joinRequest) error {
 	if source, err := netip.ParseAddrPort(from); err == nil && source.Addr().Unmap() == k.Address {
 		return nil

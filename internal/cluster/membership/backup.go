@@ -14,14 +14,14 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Limits of a backup: its version, how large its file may be, in bytes, and how many records are written at once.
+// The backup format's version, the maximum file size in bytes, and the number of records restored per transaction.
 const (
 	backupVersion  = 1
 	largestBackup  = 1 << 30
 	restoredAtOnce = 500
 )
 
-// Backup is what a new store needs to go on as an earlier one, for hosts that know its authority.
+// Backup holds a cluster's CA and all store records. A store restored from it is accepted by the existing hosts.
 type Backup struct {
 	Version      int            `json:"version"`
 	Authority    []byte         `json:"authority"`
@@ -29,7 +29,7 @@ type Backup struct {
 	Records      []cnm.KeyValue `json:"records"`
 }
 
-// Backup writes the authority and all records of the store.
+// Backup writes the CA's certificate and key, and all store records, as JSON.
 func (d *JoinServer) Backup(ctx context.Context, store cnm.Store, to io.Writer) (err error) {
 	const op = "back up the cluster"
 	b := Backup{Version: backupVersion}
@@ -67,7 +67,8 @@ func ReadBackup(path string) (*Backup, error) {
 	return b, nil
 }
 
-// Restore writes the records into a store that is empty. Admissions come last, so that no other host reads half of the records.
+// Restore writes the records into an empty store. Admissions come last, so that no other host can read a partly
+// restored store.
 func (b *Backup) Restore(ctx context.Context, store cnm.Store) error {
 	var records, admissions []cnm.KeyValue
 	for _, record := range b.Records {

@@ -15,7 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// A host that boots at another address has either moved or is a copy of a disk. This file finds out which.
+// A host that boots with a different address has either moved or is a clone of another host's disk. This file finds out
+// which.
 
 // identityName is the TLS server name for which every host presents its own certificate at JoinPort. Older releases do not.
 const identityName = "host.dnet.invalid"
@@ -25,12 +26,13 @@ const probeTime = 30 * time.Second
 
 // probeReply is the answer to a host that asks whether another instance of it is running.
 type probeReply struct {
-	// Address is the host's in the cluster, and Alive says that it answers there.
+	// Address is the host's address according to the cluster. Alive is true if an instance answers there.
 	Address netip.Addr `json:"address"`
 	Alive   bool       `json:"alive"`
 }
 
-// identify is a tls.Config.GetCertificate.
+// identify implements tls.Config.GetCertificate. It returns the host's certificate for identityName, and nil for other
+// names.
 func (f Directory) identify(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if hello.ServerName != identityName {
 		return nil, nil
@@ -39,7 +41,8 @@ func (f Directory) identify(hello *tls.ClientHelloInfo) (*tls.Certificate, error
 	return &pair, err
 }
 
-// ServeIdentity takes the place of a join server on a host without one: it only proves who the host is. It closes the listener when ctx is done.
+// ServeIdentity serves the join port on a host without a join server. It only completes TLS handshakes, which prove the
+// host's identity. It closes the listener when ctx is done.
 func (f Directory) ServeIdentity(ctx context.Context, listener net.Listener, log *slog.Logger) error {
 	identify := func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		return f.identify(&tls.ClientHelloInfo{ServerName: identityName})
@@ -68,13 +71,13 @@ func (c Client) Answers(ctx context.Context, h ca.Host) bool {
 		},
 	})
 	if err == nil {
-		_ = conn.Close() // the handshake was all
+		_ = conn.Close() // only the handshake was needed
 	}
 	return err == nil
 }
 
-// FindOriginal asks a peer whether another instance of this host is running, and returns its address; the zero Addr if it is
-// silent. An error means that no peer could tell.
+// FindOriginal asks a peer whether another instance of this host is running. It returns that instance's address, or the
+// zero Addr if none answers. An error means that no peer could tell.
 func (c Client) FindOriginal(ctx context.Context, host *Host) (netip.Addr, error) {
 	var seen probeReply
 	err := c.ask(ctx, probePath, probeTime, renewRequest{}, &seen)
@@ -85,14 +88,15 @@ func (c Client) FindOriginal(ctx context.Context, host *Host) (netip.Addr, error
 		return netip.Addr{}, nil
 	case c.Answers(ctx, ca.Host{ID: host.ID, Address: host.Address}):
 		return host.Address, nil
-	case errors.Is(err, cnm.Unsupported): // a peer of an older release was reached, so the silence is not that of this host's link
+	case errors.Is(err, cnm.Unsupported): // a peer of an older release answered, so this host's link works and the original is really silent
 		return netip.Addr{}, ctx.Err()
 	}
 	return netip.Addr{}, err
 }
 
-// probe looks for another instance of the host that asks. A stopped daemon is not a dead host, and another machine may have got
-// the address, so both the daemon and the tunnel are asked to prove the host's keys.
+// probe checks whether another instance of the requesting host is running. It tests both the daemon and the WireGuard
+// tunnel, since a host may be up with its daemon stopped. Both must prove the host's keys, since another machine may
+// have its address now.
 func (d *JoinServer) probe(w http.ResponseWriter, r *http.Request, owner ca.Host) {
 	control := http.NewResponseController(w)
 	_, _ = control.SetReadDeadline(time.Time{}), control.SetWriteDeadline(time.Now().Add(probeTime))

@@ -18,16 +18,17 @@ import (
 	"github.com/docker/libnetwork/internal/util/atomicfile"
 )
 
-// Ports of a cluster's hosts. Those that etcd has by default belong to Kubernetes, which may be on the same host.
+// TCP ports of a cluster host. They avoid etcd's default ports, which Kubernetes may use on the same host.
 const (
 	// JoinPort is the port of the join server.
 	JoinPort = 2386
-	// StorePort is where a member of the store answers all hosts, and PeerPort where it answers the other members.
+	// StorePort is an etcd member's client port, and PeerPort its port for the other members.
 	StorePort = 2387
 	PeerPort  = 2388
 )
 
-// RecoverFlag follows the directory in the arguments of dnet-store to make its member the only one.
+// RecoverFlag makes dnet-store restart its etcd member as the only member of the cluster. It follows the directory
+// argument.
 const RecoverFlag = "--recover"
 
 // Directory holds a host's membership and credentials. It is created and removed atomically.
@@ -49,7 +50,7 @@ const (
 	suffixOld = ".old"
 )
 
-// Host is what a host knows of itself and of the cluster.
+// Host is a host's stored membership: its identity, role and the addresses of the etcd members.
 type Host struct {
 	// Version is the format of the whole directory. The first format, 0, omits it.
 	Version int `json:"version,omitempty"`
@@ -58,26 +59,28 @@ type Host struct {
 	Name string `json:"name"`
 	// Address is where the other hosts reach this one.
 	Address netip.Addr `json:"address"`
-	// Named says that the user has chosen the address. Any other one follows the way to the other hosts.
+	// Named is true if the user chose Address. Otherwise Address follows the source address of the route to the other
+	// hosts.
 	Named bool `json:"named,omitempty"`
-	// Local is the host's address on a link, if NAT hides that from the others. With NAT they cannot call the host at all, and
-	// Address only stands for it in certificates.
+	// Local is the host's link address, set only if NAT hides it from the other hosts. NAT is true if they cannot
+	// connect to the host at all; Address is then only a placeholder for certificates.
 	Local netip.Addr `json:"local,omitzero"`
 	NAT   bool       `json:"nat,omitempty"`
 	// Detour says that the host reached no etcd member at its address when it joined.
 	Detour bool `json:"detour,omitempty"`
-	// Worker says that the host joined with that role. The members of the store enforce it, whatever this says.
+	// Worker is true if the host joined as a worker. The etcd members enforce the role regardless of this field.
 	Worker bool `json:"worker,omitempty"`
-	// JoinServer is the join server that this host knows best, and Stores are the client endpoints of the voting etcd members.
+	// JoinServer is the join server that this host tries first. Stores are the client endpoints of the voting etcd
+	// members.
 	JoinServer netip.AddrPort   `json:"door"`
 	Stores     []netip.AddrPort `json:"stores"`
-	// StoreToken distinguishes a store that this host has begun from earlier ones at the same addresses.
+	// StoreToken distinguishes an etcd cluster that this host created from earlier ones at the same addresses.
 	StoreToken string `json:"store_token,omitempty"`
-	// Member says that the daemon runs a member of the store, and MemberID which one; 0 is one that has only begun.
+	// Member is true if the daemon runs an etcd member. MemberID is that member's ID, or 0 if it has only just started.
 	Member   bool   `json:"member"`
 	MemberID uint64 `json:"member_id,omitempty"`
-	// Peers are the hosts whose members were there when this one became a member, itself included; the first one of a
-	// cluster has none.
+	// Peers are the addresses of the etcd members at the time this host became one, including itself. It is empty on a
+	// cluster's first member.
 	Peers []netip.Addr `json:"peers,omitempty"`
 }
 
@@ -88,13 +91,13 @@ type Credentials struct {
 	AuthorityKey []byte
 }
 
-// In returns the directory of a daemon with that data dir.
+// In returns the membership directory inside a daemon's data directory.
 func In(dataDir string) Directory { return Directory(filepath.Join(dataDir, "cluster")) }
 
 func (f Directory) file(name string) string { return filepath.Join(string(f), name) }
 
-// AuthorityFile is the certificate of the cluster's authority, in PEM form like the others: for programs that read them
-// by themselves.
+// AuthorityFile returns the path of the cluster's CA certificate. Like the other files it is PEM, for programs that
+// read it directly.
 func (f Directory) AuthorityFile() string { return f.file(authorityFile) }
 
 // CertificateFile returns the path of the host's certificate.
@@ -103,10 +106,11 @@ func (f Directory) CertificateFile() string { return f.file(certificateFile) }
 // KeyFile returns the path of the host's private key.
 func (f Directory) KeyFile() string { return f.file(keyFile) }
 
-// Store is where a member of the store keeps its data.
+// Store returns the path of the etcd member's data directory.
 func (f Directory) Store() string { return f.file("store") }
 
-// Create makes the directory, at once: a host that is killed meanwhile is in the cluster or is not.
+// Create writes the directory atomically, so a host that is killed meanwhile is either fully in the cluster or not at
+// all.
 func (f Directory) Create(h Host, p Credentials) error {
 	const op = "save the membership"
 	if _, err := os.Stat(string(f)); !errors.Is(err, fs.ErrNotExist) {
@@ -136,7 +140,7 @@ func (f Directory) Create(h Host, p Credentials) error {
 	return cnm.Wrap(op, f.replace(hidden, f))
 }
 
-// Update replaces what the directory says of the host.
+// Update replaces the stored Host.
 func (f Directory) Update(h Host) error {
 	text, err := json.MarshalIndent(h, "", "  ")
 	if err != nil {
@@ -145,7 +149,7 @@ func (f Directory) Update(h Host) error {
 	return cnm.Wrap("save the membership", f.write(hostFile, text))
 }
 
-// replace renames a directory, so that it lasts.
+// replace renames a directory and syncs the rename to disk.
 func (f Directory) replace(from, to Directory) error {
 	err := os.Rename(string(from), string(to))
 	if err == nil {
@@ -157,7 +161,7 @@ func (f Directory) replace(from, to Directory) error {
 	return nil
 }
 
-// write writes a private file, which is on the disk then.
+// write atomically writes a file with mode 0600, and syncs it to disk.
 func (f Directory) write(name string, content []byte) error {
 	if err := atomicfile.Write(f.file(name), content, 0o600); err != nil {
 		return err
@@ -176,7 +180,7 @@ func syncFile(path string) error {
 	return errors.Join(file.Sync(), file.Close())
 }
 
-// Remove forgets the membership, and the data of a member of the store.
+// Remove deletes the directory, including the etcd member's data.
 func (f Directory) Remove() error {
 	const op = "delete the membership"
 	if err := os.RemoveAll(string(f + suffixOld)); err != nil {
@@ -188,10 +192,10 @@ func (f Directory) Remove() error {
 	return f.Tidy()
 }
 
-// Tidy removes what a host has left that was killed while it joined, left or restored.
+// Tidy cleans up after a process that was killed during a join, leave or restore.
 func (f Directory) Tidy() error {
 	for _, left := range []Directory{f + suffixNew, f + suffixOld} {
-		// On a disk that is read-only even what is not there cannot be removed.
+		// Check first: on a read-only file system, even removing a missing path fails.
 		if _, err := os.Lstat(string(left)); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -202,7 +206,7 @@ func (f Directory) Tidy() error {
 	return f.undoRestore()
 }
 
-// Load returns what the directory says; the error is NotFound if there is none.
+// Load returns the stored Host. It returns a NotFound error if the directory does not exist.
 func (f Directory) Load() (*Host, error) {
 	op := fmt.Sprintf("membership in %q", string(f))
 	text, err := os.ReadFile(f.file(hostFile))
@@ -256,7 +260,7 @@ func (f Directory) trusted() (ca.Fingerprint, error) {
 	return ca.FingerprintOf(certificate), nil
 }
 
-// TLS is for clients of the store.
+// TLS returns the client TLS configuration for connections to etcd.
 func (f Directory) TLS() (*tls.Config, error) {
 	var p Credentials
 	var errs [3]error
@@ -270,7 +274,7 @@ func (f Directory) TLS() (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Connections last longer than a certificate is valid, and new ones show the latest.
+	// The configuration outlives a certificate, so load the current one for each new connection.
 	out.Certificates, out.GetClientCertificate = nil, func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		pair, err := tls.LoadX509KeyPair(f.CertificateFile(), f.KeyFile())
 		return &pair, err
@@ -287,7 +291,7 @@ func (f Directory) Certificate() (*x509.Certificate, error) {
 	return ca.ParseCertificate(text)
 }
 
-// ServerTLS is for a server that only hosts with a certificate of the cluster connect to.
+// ServerTLS returns a server TLS configuration that accepts only clients with a certificate of this cluster.
 func (f Directory) ServerTLS() (*tls.Config, error) {
 	client, err := f.TLS()
 	if err != nil {
@@ -299,7 +303,7 @@ func (f Directory) ServerTLS() (*tls.Config, error) {
 	}, nil
 }
 
-// TLS is for clients of the store, and of other hosts' servers.
+// TLS returns the client TLS configuration for connections to etcd and to other hosts' servers.
 func (p Credentials) TLS() (*tls.Config, error) {
 	pair, err := tls.X509KeyPair(p.Certificate, p.Key)
 	if err != nil {

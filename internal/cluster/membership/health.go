@@ -5,31 +5,31 @@ import (
 	"time"
 )
 
-// Health is the state of the cluster's store and of this host's identity, as this host finds them.
+// Health is the state of the etcd members and of this host's identity, as seen from this host.
 type Health struct {
-	// Held is why this host takes no part in the cluster: it may be a clone. Nil if it does take part.
+	// Held is the reason why this host is kept out of the cluster, such as being a possible clone. It is nil otherwise.
 	Held error
 	// Starts and Expires bound the validity of this host's certificate, and CAStarts and CAExpires that of the CA's. They are zero if
 	// the certificate cannot be read.
 	Starts, Expires, CAStarts, CAExpires time.Time
-	// Members are the voting ones; none while the host is held.
+	// Members are the voting etcd members. It is empty while Held is set.
 	Members []MemberHealth
 }
 
 // MemberHealth is the state of an etcd member.
 type MemberHealth struct {
 	Address netip.Addr
-	// Err is why it serves no requests; nil if it does.
+	// Err is the reason why the member serves no requests, or nil if it is healthy.
 	Err error
-	// CertificateExpired says that Err is about a certificate's dates, that of either side.
+	// CertificateExpired is true if Err is caused by the validity dates of the client's or the member's certificate.
 	CertificateExpired bool
-	// Size and Quota are those of its database, in bytes; zero if they are not known.
+	// Size and Quota are the size and size limit of the member's database in bytes, or zero if unknown.
 	Size, Quota int64
-	// Alarms are those of the whole cluster.
+	// Alarms are the active etcd alarms of the whole cluster, not only of this member.
 	Alarms []string
 }
 
-// Alarms are the ones that etcd raises.
+// Alarms returns the names of all alarms that etcd can raise.
 func Alarms() []string { return []string{"NOSPACE", "CORRUPT"} }
 
 // Tolerance returns how many more members may fail; it is negative without quorum.

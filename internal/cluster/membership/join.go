@@ -27,17 +27,18 @@ import (
 // requestTimeout is how long another host may take to answer.
 const requestTimeout = 10 * time.Second
 
-// maxReplySize bounds what is read of an answer, in bytes.
+// maxReplySize is the maximum size of a join server's reply, in bytes.
 const maxReplySize = 64 << 10
 
 // JoinOptions describe the joining host and the join server.
 type JoinOptions struct {
-	// At is the other host: a name or an address, with a port if that is not JoinPort.
+	// At is the join server's host name or address, with an optional port that defaults to JoinPort.
 	At    string
 	Token ca.Token
 	ID    string
 	Name  string
-	// Address is where other hosts reach this one. The zero Addr means the one from which it reaches the other host.
+	// Address is where other hosts reach this one. The zero Addr selects the local address of the connection to the
+	// join server.
 	Address netip.Addr
 }
 
@@ -77,7 +78,7 @@ func Join(ctx context.Context, n Network, a JoinOptions) (*Joined, error) {
 	if err := k.check(); err != nil {
 		return nil, cnm.Wrap(op, err)
 	}
-	// Its packets may seem to come from another address on the way.
+	// NAT may rewrite the request's source address, so also serve a proof at the claimed address.
 	proof, stop, err := serveProof(n, a.Address)
 	if err == nil {
 		defer stop()
@@ -161,7 +162,7 @@ func isTimeout(err error) bool {
 
 var errGarbled = cnm.E("", cnm.Unavailable, errors.New("the other host's answer cannot be read; install the same version of dnet on both"))
 
-// ask sends a request on a connection of which the other end is known, and decodes the answer.
+// ask posts a JSON request over an established, verified TLS connection, and decodes the reply into out.
 func ask(ctx context.Context, conn *tls.Conn, path string, limit time.Duration, in, out any) error {
 	body, err := json.Marshal(in)
 	if err != nil {
@@ -201,8 +202,9 @@ func ask(ctx context.Context, conn *tls.Conn, path string, limit time.Duration, 
 	return nil
 }
 
-// reachStore connects to the store as its clients will. A host that has reached the join server at another address than a member's, as
-// through NAT or by the other IP family, may need the join server to reach them.
+// reachStore checks that the new host can connect to an etcd member. If it reached the join server at an address that
+// is no member's, for example through NAT or over the other IP family, and reaches no member directly, it sets Detour
+// instead.
 func (a *Joined) reachStore(ctx context.Context, n Network) error {
 	if h := &a.Host; h.NAT {
 		return nil

@@ -15,7 +15,8 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// blockedFile exists while UDP from this host does not reach the recorded endpoints of the others. It is empty.
+// blockedFile is an empty marker file. It exists while UDP from this host does not reach the other hosts' published
+// endpoints.
 const blockedFile = "udp-blocked"
 
 // Translated reports whether other hosts reach the host at an address that is on none of its links.
@@ -61,8 +62,9 @@ func Resolve(ctx context.Context, name string) (netip.Addr, error) {
 	return found, nil
 }
 
-// placeholderAddress returns the address in the certificate of a host that cannot be called. Its private address may be another host's, at
-// another site or as an etcd member, and its public one may be shared. The prefix is a unique local one (RFC 4193) without routes.
+// placeholderAddress returns the address to put in the certificate of a host that accepts no inbound connections. Its
+// real addresses are not unique: the private one may also belong to a host at another site or an etcd member, and the
+// public one may be shared. The result is in an unrouted unique local prefix (RFC 4193).
 func placeholderAddress(k *joinRequest, from string) netip.Addr {
 	source, _ := netip.ParseAddrPort(from)
 	address, sum := netip.MustParseAddr("fd48:abaf:7439::").As16(), sha256.Sum256(fmt.Append(nil, k.ID, k.Address, source.Addr()))
@@ -79,7 +81,7 @@ func (f Directory) ReachKey() (cluster.PrivateKey, error) {
 	return sha256.Sum256(append([]byte("dnet reach key\n"), key...)), nil
 }
 
-// Blocked returns what SetBlocked stored last.
+// Blocked reports whether UDP to the other hosts is blocked, as last stored by SetBlocked.
 func (f Directory) Blocked() bool {
 	_, err := os.Stat(f.file(blockedFile))
 	return err == nil

@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// Network is a host's TCP stack. Programs use HostNetwork; tests run clusters on one in memory.
+// Network abstracts a host's TCP stack. Programs use HostNetwork; tests use an in-memory implementation.
 type Network interface {
 	// Dial opens a TCP connection to host:port.
 	Dial(ctx context.Context, address string) (net.Conn, error)
@@ -61,7 +61,7 @@ type Client struct {
 // Client returns a client on the TCP stack of this process.
 func (f Directory) Client() Client { return Client{f, HostNetwork{}} }
 
-// handshake does on a Network what tls.Dialer does.
+// handshake dials address on n and completes a TLS handshake, like tls.Dialer.
 func handshake(ctx context.Context, n Network, address string, configuration *tls.Config) (*tls.Conn, error) {
 	plain, err := n.Dial(ctx, address)
 	if err != nil {

@@ -19,8 +19,9 @@ func (f Directory) Due(at time.Time) (bool, error) {
 	return ca.Due(certificate, at), nil
 }
 
-// Renew gets another certificate for the host's key, from itself or from a host that has the CA key. Clients
-// and servers take it from its file. A host that has moved gets one for its new address.
+// Renew gets a new certificate for the host's existing key, signed locally or by a host that has the CA key. It writes
+// the certificate file, which clients and servers reread. If moved is true, the certificate is for the host's new
+// address.
 func (c Client) Renew(ctx context.Context, moved bool) error {
 	const op = "renew the certificate of this host"
 	key, err := os.ReadFile(c.KeyFile())
@@ -54,7 +55,8 @@ func (c Client) Renew(ctx context.Context, moved bool) error {
 	return cnm.Wrap(op, c.write(certificateFile, certificate))
 }
 
-// checkRenewed refuses to replace a valid certificate with one that is not, as from a host whose clock is far behind.
+// checkRenewed refuses to replace a currently valid certificate with an invalid one, such as one issued by a host whose
+// clock is far behind.
 func (f Directory) checkRenewed(certificate []byte) error {
 	is, err := ca.ParseCertificate(certificate)
 	if err != nil {
@@ -66,7 +68,7 @@ func (f Directory) checkRenewed(certificate []byte) error {
 	return nil
 }
 
-// TakeKey gets the CA key, so that this host can let others in. Only hosts that keep the store get it.
+// TakeKey fetches the CA key from another host, so that this host can admit new hosts. Only etcd members get it.
 func (c Client) TakeKey(ctx context.Context) error {
 	const op = "get the cluster CA key"
 	var answer credentialsReply
@@ -83,7 +85,7 @@ func (c Client) TakeKey(ctx context.Context) error {
 	return cnm.Wrap(op, c.write(authorityKeyFile, answer.AuthorityKey))
 }
 
-// ask asks the other hosts that may have the CA key, until one answers within the limit.
+// ask sends a request to each join server in turn until one succeeds. limit is the timeout for each.
 func (c Client) ask(ctx context.Context, path string, limit time.Duration, in renewRequest, out any) error {
 	host, err := c.Load()
 	if err != nil {

@@ -11,10 +11,10 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// beforeFile is hostFile as it was before a restore that is not complete.
+// beforeFile is a copy of hostFile that exists while a restore is in progress.
 const beforeFile = "host.before-restore.json"
 
-// Owns returns an error unless a backup is of this host's cluster.
+// Owns returns an error unless backup b belongs to this host's cluster.
 func (f Directory) Owns(b *Backup) error {
 	a, err := ca.Load(b.Authority, b.AuthorityKey)
 	if err != nil {
@@ -27,8 +27,8 @@ func (f Directory) Owns(b *Backup) error {
 	return err
 }
 
-// BeginRestore makes a host without an etcd member the only member of a new, empty store. Until EndRestore, Tidy undoes that: an
-// empty store would tell the host that all networks were deleted.
+// BeginRestore makes a host without an etcd member the only member of a new, empty store. Until EndRestore is called,
+// Tidy rolls this back, because the host would take an empty store to mean that all networks were deleted.
 func (f Directory) BeginRestore(host Host, b *Backup) error {
 	before, err := os.ReadFile(f.file(hostFile))
 	if err == nil {
@@ -48,7 +48,7 @@ func (f Directory) BeginRestore(host Host, b *Backup) error {
 	return f.write(authorityKeyFile, b.AuthorityKey)
 }
 
-// EndRestore makes the new store the host's for good.
+// EndRestore commits the restore, so that Tidy no longer rolls it back.
 func (f Directory) EndRestore() error {
 	if err := errors.Join(os.Remove(f.file(beforeFile)), syncFile(string(f))); err != nil {
 		return cnm.E("complete the restore", cnm.Forbidden, err)

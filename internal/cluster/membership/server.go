@@ -30,7 +30,7 @@ const (
 	joinTimeout        = 10 * time.Second
 	maxHeaderSize      = 8 << 10
 	maxBodySize        = 16 << 10
-	// longestName bounds names and ids, in bytes.
+	// longestName is the maximum length of a host's name or ID, in bytes.
 	longestName = 255
 )
 
@@ -50,11 +50,12 @@ type joinRequest struct {
 	ID      string     `json:"id"`
 	Name    string     `json:"name"`
 	Address netip.Addr `json:"address"`
-	// Proof is what the host says at its address, if it does not send from there.
+	// Proof is the random string that the host serves at Address. It is checked if the request comes from a different
+	// address.
 	Proof string `json:"proof,omitempty"`
-	// Request asks for a certificate, in PEM form.
+	// Request is a certificate signing request in PEM form.
 	Request []byte `json:"request"`
-	// Roles says that the host's release can be a worker. Releases that cannot also lack NAT traversal.
+	// Roles is true if the host's release supports the worker role. Releases without it also lack NAT traversal.
 	Roles bool `json:"roles,omitempty"`
 	// NAT asks to join even if Address accepts no inbound connections.
 	NAT bool `json:"nat,omitempty"`
@@ -78,14 +79,14 @@ type joinReply struct {
 	Certificate []byte           `json:"certificate"`
 	Stores      []netip.AddrPort `json:"stores"`
 	Worker      bool             `json:"worker,omitempty"`
-	// StandIn is the address in the certificate of a host that could not be called.
+	// StandIn is the placeholder address in the certificate of a host that accepts no inbound connections.
 	StandIn netip.Addr `json:"stand_in,omitzero"`
 }
 
 // renewRequest asks for a new certificate for the owner of the client certificate.
 type renewRequest struct {
 	Request []byte `json:"request"`
-	// Moved asks for one with the address that the request comes from.
+	// Moved requests a certificate for the request's source address.
 	Moved bool `json:"moved,omitempty"`
 }
 
@@ -97,30 +98,33 @@ type credentialsReply struct {
 
 // JoinServer admits hosts to the cluster and renews their certificates. It is safe for concurrent use.
 type JoinServer struct {
-	// Tunnel reports whether the WireGuard link of a host answers, by the host's ID; nil means that none does. Enforced returns an
-	// error unless all etcd members enforce roles; nil admits no workers. Both are set before the join server is used.
+	// Tunnel reports whether the WireGuard link of the host with the given ID answers. If it is nil, no link counts as
+	// answering. Enforced returns an error unless all etcd members enforce roles. If it is nil, workers are refused.
+	// Set both before using the server.
 	Tunnel   func(ctx context.Context, id string) bool
 	Enforced func(context.Context) error
-	// Traverses returns an error unless all hosts find paths through NAT; nil admits no host that cannot be called.
+	// Traverses returns an error unless all hosts support NAT traversal. If it is nil, hosts that accept no inbound
+	// connections are refused.
 	Traverses func() error
-	// AdmitsOlder returns an error while the cluster uses what a host of an earlier format would get wrong; nil admits these.
+	// AdmitsOlder returns an error if the cluster uses a feature that a host of the given older format would mishandle.
+	// If it is nil, such hosts are admitted.
 	AdmitsOlder func(format int) error
 	// MostHosts is the size at which the cluster admits no new host; zero is no limit.
 	MostHosts int
 
 	client    Client
 	authority *ca.Authority
-	// store opens the cluster's, which says which hosts are in.
+	// store opens the cluster store, which holds the admissions.
 	store func() (cnm.Store, error)
 	log   *slog.Logger
-	// tunnels counts the connections to etcd that are carried for other hosts.
+	// tunnels limits the etcd connections forwarded for other hosts.
 	tunnels *connlimit.Level
 
 	mu sync.Mutex // guards the file with the tokens
 }
 
-// NewJoinServer returns the join server of a host that has the CA key; elsewhere the error is NotFound. Store opens the
-// cluster's; the join server closes it again.
+// NewJoinServer returns a join server, or a NotFound error if this host lacks the CA key. The server calls store to
+// open the cluster store, and closes it after each use.
 func NewJoinServer(c Client, store func() (cnm.Store, error), log *slog.Logger) (*JoinServer, error) {
 	a, err := c.Authority()
 	if err != nil {
@@ -129,7 +133,7 @@ func NewJoinServer(c Client, store func() (cnm.Store, error), log *slog.Logger) 
 	return &JoinServer{client: c, authority: a, store: store, log: log, tunnels: connlimit.New(maxTunnels)}, nil
 }
 
-// Serve answers at the listener, which it closes, until ctx is done.
+// Serve handles requests on listener until ctx is done, then closes it.
 func (d *JoinServer) Serve(ctx context.Context, listener net.Listener) error {
 	configuration := d.authority.ServerTLS()
 	configuration.GetCertificate = d.client.identify
@@ -139,7 +143,7 @@ func (d *JoinServer) Serve(ctx context.Context, listener net.Listener) error {
 func serve(ctx context.Context, listener net.Listener, handler http.Handler, configuration *tls.Config, log *slog.Logger) error {
 	defer listener.Close() //nolint:errcheck // a server that is closed before it serves leaves it open
 	protocols := new(http.Protocols)
-	protocols.SetHTTP1(true) // the other one has more to attack, and nobody needs it
+	protocols.SetHTTP1(true) // HTTP/2 adds attack surface, and no client needs it
 	s := &http.Server{
 		Handler: handler, Protocols: protocols, TLSConfig: configuration, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		ReadHeaderTimeout: joinTimeout, ReadTimeout: joinTimeout, WriteTimeout: joinTimeout, IdleTimeout: joinTimeout, MaxHeaderBytes: maxHeaderSize,
@@ -192,7 +196,7 @@ func (d *JoinServer) join(w http.ResponseWriter, r *http.Request) {
 	reply(w, answer)
 }
 
-// refuse answers with an error, of which the other host makes the same kind again.
+// refuse writes an error response whose status lets the client restore the error's kind.
 func refuse(w http.ResponseWriter, err error) {
 	status := http.StatusBadRequest
 	for kind, is := range statuses() {
@@ -203,7 +207,7 @@ func refuse(w http.ResponseWriter, err error) {
 	http.Error(w, err.Error(), status)
 }
 
-// statuses are those of HTTP for kinds of errors; the others are Invalid.
+// statuses maps error kinds to HTTP status codes. The client treats any other status as Invalid.
 func statuses() map[cnm.Kind]int {
 	return map[cnm.Kind]int{cnm.Forbidden: http.StatusForbidden, cnm.Exists: http.StatusConflict, cnm.Unavailable: http.StatusServiceUnavailable}
 }
@@ -213,8 +217,9 @@ func reply(w http.ResponseWriter, answer any) {
 	_ = json.NewEncoder(w).Encode(answer) // the host may have gone
 }
 
-// certified reports whether a request comes with a certificate of the cluster, whose signature the connection has verified. One that
-// is out of date is good only for its renewal, which the host's admission decides.
+// certified reports whether a request has a usable client certificate; the TLS handshake has already verified its
+// signature. A certificate outside its validity period is accepted only for a renewal, where the host's admission
+// decides.
 func certified(r *http.Request) bool {
 	return len(r.TLS.PeerCertificates) > 0 && (r.URL.Path == renewPath && r.Method == http.MethodPost || ca.Current(r.TLS.PeerCertificates[0], time.Now()))
 }
@@ -258,8 +263,8 @@ func (d *JoinServer) serveMember(w http.ResponseWriter, r *http.Request) {
 	reply(w, out)
 }
 
-// share returns the CA key for a host that keeps the store. It has all that the cluster knows anyway, and can let
-// hosts in when this one is gone.
+// share returns the CA key if the requesting host is an etcd member. Members hold all cluster data anyway, and with the
+// key they can admit hosts when this one is gone.
 func (d *JoinServer) share(with ca.Host) ([]byte, error) {
 	host, err := d.client.Load()
 	if err != nil {
@@ -305,7 +310,7 @@ func (d *JoinServer) admit(ctx context.Context, from string, k *joinRequest, wor
 	if err != nil {
 		return nil, err
 	}
-	host, err := d.client.Load() // the store's members change
+	host, err := d.client.Load() // reload, since the member list changes
 	if err != nil {
 		return nil, err
 	}
@@ -318,7 +323,7 @@ func (d *JoinServer) admit(ctx context.Context, from string, k *joinRequest, wor
 	return &joinReply{Name: host.Name, Authority: own, Certificate: certificate, Stores: host.Stores, Worker: worker, StandIn: instead}, nil
 }
 
-// checkWorker refuses a host that could not be held to the rights of a worker.
+// checkWorker returns an error if the worker role could not be enforced for the joining host.
 func (d *JoinServer) checkWorker(ctx context.Context, k *joinRequest) error {
 	if !k.Roles {
 		return cnm.E("", cnm.Forbidden, errors.New("the token is for workers, which the release of the joining host cannot be; upgrade it"))
@@ -340,7 +345,7 @@ func (k *joinRequest) check() error {
 	return CheckAddress(k.Address)
 }
 
-// CheckAddress refuses what other hosts cannot reach.
+// CheckAddress returns an error for an address that other hosts cannot reach, such as a loopback or link-local one.
 func CheckAddress(a netip.Addr) error {
 	if !a.IsValid() || a.IsUnspecified() || a.IsLoopback() || a.IsMulticast() || a.IsLinkLocalUnicast() || a.Zone() != "" {
 		return cnm.E(fmt.Sprintf("address %q", a), cnm.Invalid, errors.New("other hosts cannot reach it; want the one that they send to"))
@@ -348,7 +353,7 @@ func CheckAddress(a netip.Addr) error {
 	return nil
 }
 
-// Bound returns a listener with at most so many connections at once. Of more, those of the client give way that has the most.
+// Bound limits a listener to most concurrent connections. At the limit, the client with the most connections loses one.
 func Bound(l net.Listener, most int) net.Listener {
 	return &boundedListener{Listener: l, level: connlimit.New(most)}
 }
@@ -377,7 +382,7 @@ func (l *boundedListener) Accept() (net.Conn, error) {
 	}
 }
 
-// boundedConn gives its place back once it is closed.
+// boundedConn releases its connection slot on Close.
 type boundedConn struct {
 	net.Conn
 	place *connlimit.Place
@@ -389,8 +394,8 @@ func (c *boundedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// moved returns the address that a host has now. It must not be one at which others look for the store: a host that took
-// such an address from another one could then pretend to keep the data.
+// moved returns the new address of a host, which is the source of its request. It refuses the address of another etcd
+// member, since a certificate for that address would let the host impersonate the member.
 func (d *JoinServer) moved(owner ca.Host, from string) (netip.Addr, error) {
 	at, err := netip.ParseAddrPort(from)
 	if err != nil {

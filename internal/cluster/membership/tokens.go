@@ -17,22 +17,23 @@ import (
 
 // Limits of tokens.
 const (
-	// DefaultLife is how long a token lets hosts in, unless the user says otherwise.
+	// DefaultLife is the default lifetime of a join token.
 	DefaultLife = time.Hour
 	longestLife = 30 * 24 * time.Hour
-	// maxTokens bounds what a forgotten script leaves behind.
+	// maxTokens limits the number of valid tokens, in case a script keeps creating them.
 	maxTokens = 100
 )
 
-// invitation is what is kept of a token.
+// invitation is the stored form of a join token: the hash of its secret, and its expiry.
 type invitation struct {
-	// One of the sums is empty. A worker's has a field of its own so that an older release does not take it for an administrator's.
+	// Exactly one of Sum and WorkerSum is set. Worker tokens use a separate field so that an older release does not
+	// accept them as administrator tokens.
 	Sum       []byte    `json:"sum"`
 	WorkerSum []byte    `json:"worker_sum,omitempty"`
 	Expires   time.Time `json:"expires"`
 }
 
-// invitations returns those that are still good.
+// invitations returns the stored tokens that have not expired.
 func (f Directory) invitations() ([]invitation, error) {
 	text, err := os.ReadFile(f.file(tokenFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -56,7 +57,7 @@ func (f Directory) saveInvitations(all []invitation) error {
 	return cnm.Wrap("save the cluster's tokens", f.write(tokenFile, text))
 }
 
-// Invite makes a token that lets hosts in as administrators for some time.
+// Invite creates a join token for administrators that is valid for life, and returns it with its expiry time.
 func (d *JoinServer) Invite(life time.Duration) (ca.Token, time.Time, error) {
 	return d.invite(life, false)
 }
@@ -99,14 +100,15 @@ func (d *JoinServer) invite(life time.Duration, worker bool) (token ca.Token, ex
 	return token, expires, d.client.saveInvitations(append(all, made))
 }
 
-// Revoke makes all tokens worthless. Hosts that are in the cluster stay.
+// Revoke invalidates all join tokens. Hosts that have already joined are not affected.
 func (d *JoinServer) Revoke() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.client.saveInvitations([]invitation{})
 }
 
-// admits reports whether a secret is that of a valid token, and of one for workers. How long it takes tells nothing of the others.
+// admits reports whether text is the secret of a valid token, and whether that token is for workers. It compares in
+// constant time.
 func (d *JoinServer) admits(text string) (valid, worker bool, err error) {
 	secret, ok := ca.ParseSecret(text)
 	d.mu.Lock()
