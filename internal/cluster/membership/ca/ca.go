@@ -21,14 +21,14 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// HostLife is how long a host's certificate lasts after it was issued. Certificates begin in 1970, and the CA's never ends, so that
-// no clock can be too far behind for them or leave them not yet valid.
+// HostLife is how long a host certificate is valid after it is issued. All certificates are valid from 1970 and the
+// CA's never expires, so a wrong clock cannot make them "not yet valid" or expire the CA.
 const HostLife = 365 * 24 * time.Hour
 
 // ClockSkew is how far the clocks of two hosts may differ before one counts as wrong.
 const ClockSkew = 24 * time.Hour
 
-// noEnd is the end of a certificate without one (RFC 5280 section 4.1.2.5).
+// noEnd returns the NotAfter time of a certificate that never expires (RFC 5280 section 4.1.2.5).
 func noEnd() time.Time { return time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC) }
 
 // Authority signs the certificates of one cluster's hosts.
@@ -37,9 +37,9 @@ type Authority struct {
 	key         ed25519.PrivateKey
 }
 
-// Host is what a certificate says of its owner.
+// Host is the identity in a host certificate.
 type Host struct {
-	// ID is that of the daemon's controller.
+	// ID is the daemon's engine ID.
 	ID string
 	// Address is where other hosts reach it.
 	Address netip.Addr
@@ -50,13 +50,13 @@ type Host struct {
 // workerUnit is the organizational unit of a worker's certificate.
 const workerUnit = "worker"
 
-// New makes the authority of a new cluster.
+// New creates the CA of a new cluster.
 func New() (*Authority, error) {
 	public, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return nil, cnm.E("create cluster CA", cnm.Internal, err)
 	}
-	// It signs connections, too: a host that joins talks to the owner of the authority's key, and to nobody else.
+	// The CA key also signs TLS handshakes, so that a joining host can verify that the join server holds it.
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "dnet cluster"}, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
@@ -68,7 +68,7 @@ func New() (*Authority, error) {
 	return &Authority{certificate: certificate, key: key}, nil
 }
 
-// Load reads an authority from the form that PEM returns.
+// Load parses a CA from the certificate and key that Authority.PEM returned.
 func Load(certificate, key []byte) (*Authority, error) {
 	parsed, err := ParseCertificate(certificate)
 	if err != nil {
@@ -90,18 +90,19 @@ func (a *Authority) PEM() (certificate, key []byte, err error) {
 	return certificatePEM(a.certificate), key, err
 }
 
-// Fingerprint names the authority in tokens.
+// Fingerprint returns the CA's fingerprint, which join tokens contain.
 func (a *Authority) Fingerprint() Fingerprint { return FingerprintOf(a.certificate) }
 
-// FingerprintOf returns that of an authority's certificate.
+// FingerprintOf returns the fingerprint of a CA certificate.
 func FingerprintOf(c *x509.Certificate) (out Fingerprint) {
 	sum := sha256.Sum256(c.Raw)
 	copy(out[:], sum[:])
 	return out
 }
 
-// ServerTLS is for a server that clients know by the authority's fingerprint. A client need not have a certificate;
-// one that it has must be of this authority. Its dates are left to the server, so that a host can renew one that a wrong clock has dated.
+// ServerTLS returns the TLS configuration for a server that clients identify by the CA's fingerprint. A client
+// certificate is optional, but must be signed by this CA. The server must check its dates itself, so that a host can
+// renew a certificate that a wrong clock has dated.
 func (a *Authority) ServerTLS() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, ClientAuth: tls.RequestClientCert, ClientCAs: a.pool(),
@@ -121,8 +122,8 @@ func (a *Authority) pool() *x509.CertPool {
 	return pool
 }
 
-// ClientTLS is for a client that talks to the owner of the authority's key and to nobody else. Names, addresses and
-// times of the server's certificate do not matter.
+// ClientTLS returns a TLS configuration that accepts only a server presenting the CA certificate with the given
+// fingerprint. It ignores the certificate's names, addresses and dates.
 func ClientTLS(authority Fingerprint) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
@@ -137,11 +138,10 @@ func ClientTLS(authority Fingerprint) *tls.Config {
 	}
 }
 
-// ErrStranger is what a connection with ClientTLS ends with if the server has another authority.
-// It is not to be changed.
+// ErrStranger is the handshake error of ClientTLS when the server has a different CA. Do not modify it.
 var ErrStranger = errors.New("the server does not match the join token")
 
-// Request makes a key for a host, and what Issue makes a certificate of.
+// Request generates a host key, and a certificate signing request to pass to Issue. Both are PEM.
 func Request() (request, key []byte, err error) {
 	_, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
@@ -154,7 +154,7 @@ func Request() (request, key []byte, err error) {
 	return request, key, err
 }
 
-// RequestAgain is Request for a key that the host has.
+// RequestAgain returns a certificate signing request for an existing key.
 func RequestAgain(key []byte) (request []byte, err error) {
 	private, err := parseKey(key)
 	if err != nil {
@@ -167,8 +167,9 @@ func RequestAgain(key []byte) (request []byte, err error) {
 	return pem.EncodeToMemory(&pem.Block{Type: requestType, Bytes: der}), nil
 }
 
-// Due reports whether it is time for another certificate: a third of its life is left for hosts that are off, and for
-// authorities that are. Earlier releases dated the start, which a clock that was ahead has put into the future.
+// Due reports whether a certificate should be renewed at the given time. Renewal starts with a third of the lifetime
+// left, to allow for the host or the CA being offline. A certificate that is not yet valid is due too: earlier releases
+// set NotBefore from a clock that may have been ahead.
 func Due(certificate *x509.Certificate, at time.Time) bool {
 	return certificate.NotAfter.Sub(at) < HostLife/3 || at.Before(certificate.NotBefore)
 }
@@ -178,7 +179,7 @@ func Current(certificate *x509.Certificate, at time.Time) bool {
 	return !at.Before(certificate.NotBefore) && !at.After(certificate.NotAfter)
 }
 
-// Owner returns whom a certificate is of.
+// Owner returns the host identity in a certificate.
 func Owner(certificate *x509.Certificate) (Host, error) {
 	if len(certificate.IPAddresses) == 1 {
 		if address, ok := netip.AddrFromSlice(certificate.IPAddresses[0]); ok {
@@ -189,8 +190,8 @@ func Owner(certificate *x509.Certificate) (Host, error) {
 	return Host{}, cnm.E("certificate", cnm.Invalid, errors.New("is not a host certificate"))
 }
 
-// Issue signs a host's certificate, for its servers and its clients. The request proves that the host has the key;
-// what else it says is not looked at.
+// Issue signs a host certificate for h. The request only supplies the public key and proves possession of the private
+// key; its other fields are ignored.
 func (a *Authority) Issue(request []byte, h Host) (certificate []byte, err error) {
 	const op = "sign host certificate"
 	der, err := decode(request, requestType)
@@ -222,7 +223,7 @@ func (a *Authority) Issue(request []byte, h Host) (certificate []byte, err error
 	return certificatePEM(signed), nil
 }
 
-// sign completes a template: its number and its time.
+// sign sets a template's serial number and validity period, and signs it.
 func sign(template, parent *x509.Certificate, public crypto.PublicKey, key ed25519.PrivateKey, end time.Time) (*x509.Certificate, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err == nil {

@@ -10,26 +10,27 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// partSize is the size in bytes of each part of a token: nobody guesses 160 bits, and in base 32 they have no
-// spare ones, so that a token is written in one way.
+// partSize is the size in bytes of each part of a token. 160 bits cannot be guessed, and fill whole base32 characters,
+// so each token has exactly one spelling.
 const partSize = 20
 
 // Fingerprint is the beginning of the SHA-256 sum of an authority's certificate.
 type Fingerprint [partSize]byte
 
-// Secret is what proves that a host was invited.
+// Secret is the random part of a join token.
 type Secret [partSize]byte
 
-// Sum is what is kept of a secret.
+// Sum is the SHA-256 hash of a Secret. Only the hash is stored.
 type Sum [sha256.Size]byte
 
-// Token is what a host needs to join a cluster: by whom to be let in, and why.
+// Token is a join token. Authority lets the joining host verify the cluster, and Secret lets the cluster verify the
+// host.
 type Token struct {
 	Authority Fingerprint
 	Secret    Secret
 }
 
-// tokenStart tells people what a token is, and programs in which form it is.
+// tokenStart is the prefix of every token. It includes the format version.
 const tokenStart = "dnet-1-"
 
 // Invite makes a token with a new secret.
@@ -39,10 +40,10 @@ func (a *Authority) Invite() Token {
 	return t
 }
 
-// Sum returns what is kept of the secret. It is random enough that one pass of a hash hides it.
+// Sum returns the secret's hash. The secret is random, so a single round of SHA-256 is enough.
 func (s Secret) Sum() Sum { return sha256.Sum256(s[:]) }
 
-// letters are digits and small letters that are not taken for each other.
+// letters returns a base32 encoding of digits and lower-case letters, without those that are easily confused.
 func letters() *base32.Encoding {
 	return base32.NewEncoding("abcdefghijkmnpqrstuvwxyz23456789").WithPadding(base32.NoPadding)
 }
@@ -56,7 +57,7 @@ func (t Token) String() string {
 // String returns the form that ParseSecret reads.
 func (s Secret) String() string { return letters().EncodeToString(s[:]) }
 
-// ParseToken reads a token. Errors do not repeat it: they may be logged.
+// ParseToken parses a join token. Errors never include the token, since they may be logged.
 func ParseToken(text string) (t Token, err error) {
 	const op = "token"
 	rest, ok := strings.CutPrefix(text, tokenStart)
@@ -70,14 +71,14 @@ func ParseToken(text string) (t Token, err error) {
 	return t, nil
 }
 
-// ParseSecret reads a secret, and reports whether it is one.
+// ParseSecret parses a token's secret, and reports whether it is well formed.
 func ParseSecret(text string) (s Secret, ok bool) {
 	ok = parsePart(text, s[:])
 	return s, ok
 }
 
 func parsePart(text string, into []byte) bool {
-	// The decoder skips line ends.
+	// Reject newlines here, because the decoder ignores them.
 	if len(text) != letters().EncodedLen(len(into)) || strings.ContainsAny(text, "\r\n") {
 		return false
 	}
