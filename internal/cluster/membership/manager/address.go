@@ -24,7 +24,8 @@ func (m *Manager) chosenAddress(ctx context.Context, asked netip.Addr, name stri
 	return m.Address, nil
 }
 
-// sourceAddress returns the address from which this host now reaches the others; the zero Addr if it is not known.
+// sourceAddress returns the local address from which this host currently reaches the others, or the zero Addr if
+// unknown.
 func (m *Manager) sourceAddress(ctx context.Context) netip.Addr {
 	host, _ := m.state()
 	switch e := m.Daemon.Engine(); {
@@ -55,8 +56,9 @@ func (r *reconciler) reconnect(ctx context.Context) error {
 	return nil
 }
 
-// followAddress moves this host to its new address in the cluster. All is the member list; nil if etcd does not answer. A member
-// can move only if there are others: they remove it, and add it again at the new address.
+// followAddress updates the cluster when this host's address has changed. all is the etcd member list, or nil if etcd
+// is unreachable. An etcd member can move only if there are other members, which remove it and add it again at the new
+// address.
 func (r *reconciler) followAddress(ctx context.Context, all []members.Member) error {
 	was, server := r.state()
 	address := r.sourceAddress(ctx)

@@ -18,34 +18,38 @@ import (
 )
 
 const (
-	// bootFile exists in ExecRoot once this host has taken part in its cluster since it booted.
+	// bootFile is created in ExecRoot when this host first joins its cluster after a boot.
 	bootFile = "cluster-boot"
 	// tunnelTimeout is how long a live WireGuard peer may take to answer a packet: it sends a keepalive after 10 s (KEEPALIVE_TIMEOUT).
 	tunnelTimeout = 15 * time.Second
-	// originalGrace is how long an original that was seen alive must be silent before its clone takes over. It outlasts a reboot.
+	// originalGrace is how long a host that was seen alive must be silent before its clone may take over. It is longer
+	// than a reboot.
 	originalGrace = 5 * time.Minute
 	// bootReadTimeout is how long a boot waits to read this host's address from the store.
 	bootReadTimeout = time.Second
-	// addressCheck is how often a held host checks whether its address has appeared, as it does late in a boot.
+	// addressCheck is how often a held host checks whether its cluster address has been configured, which may happen
+	// late in a boot.
 	addressCheck = 250 * time.Millisecond
 )
 
-// recordBoot keeps a restart of the daemon from being taken for a boot.
+// recordBoot creates bootFile, so that a later daemon restart is not mistaken for a boot.
 func (m *Manager) recordBoot() {
 	if err := os.WriteFile(filepath.Join(m.ExecRoot, bootFile), nil, 0o600); err != nil {
 		m.Log.Warn("cannot record this boot; after a change of address, the next daemon first checks that it is not a clone", "error", err)
 	}
 }
 
-// displaced reports whether this host has booted without its cluster address: it has another one, or a copy at successor has
-// replaced it. The second is noticed only if the store answers at once, since a boot must not wait for it.
+// displaced reports whether this host may be a clone: it has just booted, and either lacks its cluster address or was
+// replaced by a copy at the address successor. A replacement is noticed only if the store answers quickly, since a boot
+// must not wait for it.
 func (m *Manager) displaced(host *membership.Host) (displaced bool, successor netip.Addr) {
 	if _, err := os.Stat(filepath.Join(m.ExecRoot, bootFile)); err == nil {
 		return false, successor
 	}
 	others := otherStores(host)
 	if !membership.IsLocal(m.Network, host.LinkAddress()) {
-		// The only member has no peer to ask, and NAT decides which copy the others reach.
+		// Do not hold a sole member behind 1:1 NAT: it has no peer to ask, and the NAT decides which copy the others
+		// reach.
 		return !host.Translated() || len(others) > 0, successor
 	}
 	access, err := m.dir.Access(host)
@@ -114,7 +118,7 @@ func (m *Manager) whyHeld() error {
 	return errChanging
 }
 
-// seekOriginal closes cleared once a peer has found no other instance of this host.
+// seekOriginal asks peers for another instance of this host until none is found, and then closes cleared.
 func (m *Manager) seekOriginal(ctx context.Context, host *membership.Host, cleared chan<- struct{}) {
 	var seen time.Time
 	for {
@@ -140,7 +144,7 @@ func (m *Manager) seekOriginal(ctx context.Context, host *membership.Host, clear
 	}
 }
 
-// release lets a held host take part in the cluster. It returns false if another change is under way.
+// release ends the hold and joins the cluster. It returns false if another membership change is in progress.
 func (m *Manager) release(ctx context.Context, stopSeeking func()) bool {
 	if !m.changing.TryLock() {
 		return false
@@ -161,7 +165,8 @@ func (m *Manager) release(ctx context.Context, stopSeeking func()) bool {
 	return true
 }
 
-// tunnelAnswers reports whether another host's WireGuard link answers, which it does without that host's daemon.
+// tunnelAnswers reports whether another host's WireGuard link answers. It does so even while that host's daemon is
+// stopped.
 func (m *Manager) tunnelAnswers(ctx context.Context, id string) bool {
 	table, err := m.table()
 	if err != nil {

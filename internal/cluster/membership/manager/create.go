@@ -59,7 +59,7 @@ func (m *Manager) Create(ctx context.Context, asked httpapi.ClusterCreate) (out 
 	return out, err
 }
 
-// checkOutside returns an error if this host has a cluster store already.
+// checkOutside returns an error if this host is already in a cluster or uses an external store.
 func (m *Manager) checkOutside() error {
 	if m.ExternalStore != "" {
 		return cnm.E("", cnm.Forbidden, fmt.Errorf("this host shares the store %s, which the daemon's configuration or --cluster-store names; remove it there, and restart the daemon", m.ExternalStore))

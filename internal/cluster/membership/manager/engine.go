@@ -21,7 +21,8 @@ func (m *Manager) Configure(c *engine.Config) (err error) {
 	case host == nil:
 		return nil
 	case held:
-		// A held host must start no tunnel. The engine starts those of its last view only at the address where it saved that view.
+		// A held host must not start tunnels. The engine restores its cached tunnels only if it has the address at
+		// which it cached them.
 		c.Address, c.Toward = successor, m.toward
 	case host.Local.IsValid(): // behind NAT, a configured address is on no link
 		c.Address, c.Toward = netip.Addr{}, m.toward
@@ -73,8 +74,8 @@ func (m *Manager) openStore() (cnm.Store, error) {
 	return m.Etcd.Open(host.ID, access, func() []string { return *m.stores.Load() })
 }
 
-// borrowStore returns the engine's client, which is connected already; a new one while no engine has one. On a busy host, a TLS
-// handshake with etcd can take longer than a joining host waits.
+// borrowStore returns the engine's already connected store client, or a new client if there is none. Reuse matters
+// because on a busy host, a TLS handshake with etcd can take longer than a joining host waits.
 func (m *Manager) borrowStore() (cnm.Store, error) {
 	if e := m.Daemon.Engine(); e != nil && e.Context().Err() == nil && e.Inside().Config.Shared != nil {
 		return borrowed{e.Inside().Config.Shared}, nil
@@ -82,7 +83,7 @@ func (m *Manager) borrowStore() (cnm.Store, error) {
 	return m.openStore()
 }
 
-// borrowed is a store that its owner closes.
+// borrowed wraps a store owned by someone else, so that Close does nothing.
 type borrowed struct{ cnm.Store }
 
 func (borrowed) Close() error { return nil }
@@ -106,7 +107,8 @@ func (m *Manager) table() (*store.Table, error) {
 	return e.Inside().Shared, nil
 }
 
-// awaitNetworks reports whether the cluster's networks have reached this host in time. The user's next command may need one.
+// awaitNetworks waits for the cluster's networks to reach this host, since the user's next command may need one. It
+// returns false on timeout.
 func (m *Manager) awaitNetworks(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, networksTimeout)
 	defer cancel()

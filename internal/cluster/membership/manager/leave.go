@@ -42,8 +42,8 @@ func (m *Manager) Leave(ctx context.Context, force bool) (out httpapi.ClusterLef
 	return out, cnm.Wrap(op, err)
 }
 
-// retire removes this host's etcd member, if it has one. Last reports that there is no other, so that the cluster ends. Without force
-// it changes nothing while the cluster needs this host.
+// retire removes this host's etcd member, if it has one. It returns last = true if that is the only member, so that
+// leaving ends the cluster. Without force, it changes nothing while the cluster needs this host.
 func (m *Manager) retire(ctx context.Context, force bool) (last bool, err error) {
 	e := m.engine().Cluster()
 	if !force {
@@ -51,7 +51,7 @@ func (m *Manager) retire(ctx context.Context, force bool) (last bool, err error)
 			return false, err
 		}
 	}
-	if m.held.Load() != nil { // the member in the list may be the original's
+	if m.held.Load() != nil { // the listed member may belong to the host that this one is a clone of
 		return false, m.whyHeld()
 	}
 	host, access := m.credentials()
@@ -102,8 +102,8 @@ func (m *Manager) deleteRecords(ctx context.Context, host *membership.Host) (war
 	return "the cluster store does not answer, and keeps this host's names and addresses; to free them, run on another host: " + remove
 }
 
-// Expel implements httpserver.Membership. The leader would remove the host's etcd member too, but some seconds later, and until then
-// that member would receive every write.
+// Expel implements httpserver.Membership. It removes the host's etcd member at once. The leader would do so a few
+// seconds later, but until then that member would receive every write.
 func (m *Manager) Expel(ctx context.Context, address netip.Addr, remove func(context.Context) error) error {
 	op := "remove host at " + address.String()
 	host, access := m.credentials()

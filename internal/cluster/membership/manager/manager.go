@@ -58,25 +58,27 @@ type Options struct {
 	HostName string
 	Network  membership.Network
 	Etcd     Etcd
-	// NoNATTraversal turns off the search for paths, which needs real UDP sockets.
+	// NoNATTraversal disables NAT traversal, which needs real UDP sockets.
 	NoNATTraversal bool
 }
 
-// Manager implements httpserver.Membership.
+// Manager manages this host's cluster membership. It implements httpserver.Membership.
 type Manager struct {
 	Options
 	dir membership.Client
-	// changing is held during a change of the membership. Only Start waits for it, because a change waits for all other requests.
+	// changing is held during a membership change. Only Start blocks on it; others use TryLock, because a change waits
+	// for all other requests to finish.
 	changing sync.Mutex
 	// joining is true while Join starts the host's services. It is guarded by changing.
 	joining bool
 	// stores are the current client endpoints of etcd, as host:port.
 	stores atomic.Pointer[[]string]
-	// held is why this host stays out of the cluster as a possible clone; nil if it takes part.
+	// held is the reason why this host is kept out of the cluster as a possible clone, or nil.
 	held atomic.Pointer[error]
 
 	mu sync.Mutex // guards what follows
-	// host is nil outside a cluster, server on a host without the CA key, and member on a host without an etcd member.
+	// host is nil outside a cluster. server is nil on a host without the CA key, and member is nil on a host that is no
+	// etcd member.
 	host   *membership.Host
 	server *membership.JoinServer
 	member *localMember
@@ -135,7 +137,8 @@ func (m *Manager) resume() error {
 	return err
 }
 
-// startServices starts the join server, the reconciler and, on a member, etcd with the flags. It returns nil on other hosts.
+// startServices starts the join server, the reconciler and, on an etcd member, etcd with the given flags. It returns
+// the local member, or nil on other hosts.
 func (m *Manager) startServices(flags ...string) (*localMember, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -180,7 +183,7 @@ func (m *Manager) Stop() {
 	m.stops = nil
 	m.mu.Unlock()
 	for _, stop := range stops {
-		stop() // the goroutine may be waiting for mu
+		stop() // without mu, which the goroutine may be waiting for
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -189,7 +192,7 @@ func (m *Manager) Stop() {
 	m.held.Store(nil)
 }
 
-// background runs a function in a goroutine. Stop cancels its context, and waits for it.
+// background calls run in a goroutine. The returned stop function cancels its context and waits for it to return.
 func background(ctx context.Context, run func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup

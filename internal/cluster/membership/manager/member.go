@@ -38,7 +38,7 @@ func storeEndpoint(host netip.Addr) netip.AddrPort {
 // localMember is the etcd member that this host keeps running.
 type localMember struct {
 	stop func()
-	// started gets nil when the member first answers, or the error with which it exited before.
+	// started receives nil when the member first answers, or the error if it exits before that.
 	started chan error
 }
 

@@ -22,7 +22,8 @@ func (m *Manager) relayDirectory() relay.Directory {
 // StopRelay stops dnet-relay, which otherwise outlives the daemon.
 func (m *Manager) StopRelay() error { return m.relayDirectory().Stop() }
 
-// newFinder returns the host's path finder; nil without NAT traversal. During a join it also tests whether UDP reaches other hosts.
+// newFinder returns the host's NAT path finder, or nil if NAT traversal is off. During a join, the finder also tests
+// whether UDP reaches other hosts.
 func (m *Manager) newFinder(host *membership.Host) (*paths.Finder, error) {
 	if m.NoNATTraversal {
 		return nil, nil
@@ -43,7 +44,7 @@ func (m *Manager) newFinder(host *membership.Host) (*paths.Finder, error) {
 	}), nil
 }
 
-// testPath returns a warning about the data path of a host that has just joined; empty if that is direct.
+// testPath tests the data path of a host that has just joined. It returns a warning, or "" if the path is direct.
 func (m *Manager) testPath(ctx context.Context) (warning string) {
 	m.mu.Lock()
 	finder := m.finder

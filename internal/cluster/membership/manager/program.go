@@ -25,7 +25,7 @@ const (
 	programName = "dnet-store"
 	// killTimeout is how long the program may take to exit before it is killed.
 	killTimeout = 10 * time.Second
-	// maxLine bounds a line of its log, in bytes.
+	// maxLine is the maximum length of a line of the program's log, in bytes.
 	maxLine = 64 << 10
 )
 

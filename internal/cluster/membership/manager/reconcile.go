@@ -36,7 +36,7 @@ type reconciler struct {
 	certificateChecked time.Time
 	// address is the source address of the client's connections.
 	address netip.Addr
-	// refused is a new address that this host cannot take in the cluster. It has been logged.
+	// refused is the last new address that this host could not move to. It is kept to log the error only once.
 	refused netip.Addr
 	// wait is the pause before the next round.
 	wait time.Duration
@@ -116,7 +116,8 @@ func (r *reconciler) settled(all []members.Member, own netip.Addr) bool {
 	return err == nil && table.Live() && members.Settled(all, append(table.Administrators(), own))
 }
 
-// followRestore reopens the engine after the store was restored from a backup. Its watches wait for revisions that may never come.
+// followRestore reopens the engine after the store was restored from a backup. Otherwise the engine's watches would
+// wait for revisions that may never come.
 func (r *reconciler) followRestore(ctx context.Context) error {
 	is := r.client.Store
 	if r.clusterID == 0 || r.clusterID == is {
@@ -242,7 +243,8 @@ func (r *reconciler) candidates(ctx context.Context) (out []members.Host, err er
 			continue
 		}
 		alive := !silent[h.ID]
-		// A host that proves its identity is alive without heartbeats. One of an older release cannot, and would give workers all rights.
+		// A host that proves its identity counts as alive even without heartbeats. Hosts of older releases cannot prove
+		// it, and must not become members if there are workers, since they would give workers all rights.
 		if choosing && (!alive || workers > 0) && !slices.Contains(voters, h.Address) {
 			alive = r.dir.Answers(ctx, ca.Host{ID: h.ID, Address: h.Address})
 		}
@@ -251,7 +253,8 @@ func (r *reconciler) candidates(ctx context.Context) (out []members.Host, err er
 	return out, nil
 }
 
-// canBeMember reports whether a host can be an etcd member beside the one at own. Members must connect to each other directly.
+// canBeMember reports whether host h can be an etcd member alongside the member at address own. Members must reach each
+// other directly.
 func canBeMember(h engine.ClusterHost, own netip.Addr) bool {
 	return h.Address.IsValid() && h.Address.Is4() == own.Is4() && (h.Reach == nil || !h.Reach.Detour)
 }

@@ -17,10 +17,10 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// quorumTimeout is how long no member may have quorum before it counts as lost. It outlasts several elections.
+// quorumTimeout is how long all members must lack quorum before it counts as lost. It is longer than several elections.
 const quorumTimeout = 10 * time.Second
 
-// Recover implements httpserver.Membership. The engine stays open: to it, the store is down for a while longer.
+// Recover implements httpserver.Membership. The engine stays open, and just sees a longer store outage.
 func (m *Manager) Recover(ctx context.Context) (out httpapi.ClusterRecovered, err error) {
 	const op = "recover the cluster"
 	if !m.changing.TryLock() {
@@ -117,7 +117,7 @@ func (m *Manager) restoreHere(ctx context.Context, host *membership.Host, asked 
 	if err := m.mayTakeOver(ctx, host); err != nil {
 		return err
 	}
-	// The engine is closed meanwhile: it would take the empty store for one whose networks were deleted.
+	// Close the engine during the restore, or it would see the empty store and delete its networks.
 	return m.Daemon.Reopen(ctx, func(ctx context.Context) error {
 		m.Stop()
 		err := m.startRestored(ctx, host, backup)

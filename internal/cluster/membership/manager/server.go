@@ -136,8 +136,8 @@ func (m *Manager) checkFormat(format int) error {
 	return t.AdmitsFormat(format)
 }
 
-// listen opens the join port again, for the server or, if that is nil, only to prove the host's identity. Unless the user has chosen
-// the host's address, the server also listens in the other IP family, for hosts that have only that.
+// listen (re)opens the join port. It serves join requests, or only proves the host's identity if server is nil. Unless
+// the user chose the host's address, it also listens on the other IP family, for hosts that have only that one.
 func (r *reconciler) listen(ctx context.Context, server *membership.JoinServer, host *membership.Host) {
 	r.stopListening()
 	if host.NAT {
@@ -174,7 +174,7 @@ func (m *Manager) serveOtherFamily(ctx context.Context, server *membership.JoinS
 		network = "tcp4"
 	}
 	if listener, err := m.Network.Listen(network, fmt.Sprint(":", membership.JoinPort)); err == nil {
-		_ = server.Serve(ctx, listener) // only the host's own address must work
+		_ = server.Serve(ctx, listener) // best effort: only the host's own address is required
 	}
 }
 
