@@ -20,24 +20,24 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// Times of connections, and of a question.
+// Timeouts for connecting and for a request, and the pause between retries.
 const (
 	connectTime = 2 * time.Second
 	askTime     = 5 * time.Second
 	pause       = 200 * time.Millisecond
 )
 
-// Client asks the members of a store about themselves.
+// Client reads and changes the etcd member list.
 type Client struct {
 	client *clientv3.Client
 	worker bool
 	// own is the connection to this host's member; nil until it is needed, and after an error.
 	own *grpc.ClientConn
-	// Store is the number of the one that was asked last: a store that was begun anew has another one.
+	// Store is the etcd cluster ID from the last List. It changes when the store is recreated.
 	Store uint64
 }
 
-// Open returns a client of the members that a host knows. It does not connect yet.
+// Open returns a client for the etcd members that host knows. It does not connect yet.
 func Open(host *membership.Host, access membership.Access) (*Client, error) {
 	c, err := clientv3.New(clientv3.Config{
 		Endpoints: endpoints(host.Stores), TLS: access.TLS.Clone(), DialTimeout: connectTime,
@@ -57,10 +57,10 @@ func endpoints(stores []netip.AddrPort) (out []string) {
 	return out
 }
 
-// Use asks other stores from now on.
+// Use replaces the client's etcd endpoints.
 func (c *Client) Use(stores []netip.AddrPort) { c.client.SetEndpoints(endpoints(stores)...) }
 
-// Close ends the client.
+// Close closes the client's connections.
 func (c *Client) Close() {
 	c.closeOwn()
 	_ = c.client.Close() // nothing is lost
@@ -73,7 +73,8 @@ func (c *Client) closeOwn() {
 	}
 }
 
-// leads reports whether this host's member leads. It is asked every few seconds, so it saves the TLS handshake of status.
+// leads reports whether this host's member is the etcd leader. It runs every few seconds, so unlike status it reuses a
+// connection to avoid a TLS handshake.
 func (c *Client) leads(ctx context.Context, own netip.Addr) bool {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	defer cancel()
@@ -101,7 +102,7 @@ func wrap(op string, err error) error {
 	return cnm.E(op, cnm.Unavailable, err)
 }
 
-// List returns all members, as the majority has them.
+// List returns all etcd members. It needs quorum.
 func (c *Client) List(ctx context.Context) ([]Member, error) {
 	const op = "list the etcd members"
 	ctx, cancel := context.WithTimeout(ctx, askTime)
@@ -140,8 +141,8 @@ func (c *Client) status(ctx context.Context, of netip.Addr) (*clientv3.StatusRes
 	return c.client.Status(ctx, endpoints([]netip.AddrPort{netip.AddrPortFrom(of, membership.StorePort)})[0])
 }
 
-// Lead changes the list of members as the hosts of the cluster need it, if this host's member leads. It reports whether
-// there was something to change.
+// Lead adds, promotes or removes etcd members to match the cluster's hosts. It does nothing unless this host's member
+// is the leader, and reports whether a change was needed.
 func (c *Client) Lead(ctx context.Context, own netip.Addr, hosts func(context.Context) ([]Host, error)) (changed bool, err error) {
 	if !c.leads(ctx, own) {
 		return false, nil
@@ -179,7 +180,7 @@ func (c *Client) do(ctx context.Context, todo change) error {
 		}
 	}
 	for _, id := range todo.promote {
-		// One that has not caught up yet is asked again.
+		// A learner that has not caught up yet is retried in the next round.
 		if _, err := c.client.MemberPromote(ctx, id); err != nil && !errors.Is(err, rpctypes.ErrMemberLearnerNotReady) {
 			return wrap("promote an etcd member", err)
 		}
@@ -194,13 +195,13 @@ func (c *Client) remove(ctx context.Context, id uint64) error {
 	return nil
 }
 
-// Alone reports whether a host's member is the only one that votes.
+// Alone reports whether the member at own is the only voting member.
 func (c *Client) Alone(ctx context.Context, own netip.Addr) (bool, error) {
 	members, err := c.List(ctx)
 	return err == nil && len(voters(members, own)) == 0, err
 }
 
-// voters are where the members of other hosts answer.
+// voters returns the client endpoints of the voting members other than own.
 func voters(members []Member, own netip.Addr) (out []netip.AddrPort) {
 	for _, m := range members {
 		if m.Address != own && m.Started && !m.Learner {
@@ -210,8 +211,9 @@ func voters(members []Member, own netip.Addr) (out []netip.AddrPort) {
 	return out
 }
 
-// Retire removes a host's member, and waits until the others can do without it: before they know that it is gone, they
-// count its vote. Members refuse that while they would be too few, also for some seconds after one of them has started.
+// Retire removes a host's etcd member, and waits until the remaining members have applied the removal; until then they
+// still count its vote. It retries, because etcd refuses a removal that would lose quorum, and also for a few seconds
+// after a member starts.
 func (c *Client) Retire(ctx context.Context, own netip.Addr) error {
 	const op = "retire this host's etcd member"
 	for {

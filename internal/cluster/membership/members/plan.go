@@ -1,7 +1,7 @@
-// Package members decides which hosts of a cluster keep its store, and has the store's members agree.
+// Package members decides which hosts of a cluster run an etcd member, and updates etcd's member list to match.
 //
-// One member is as good as two: of two, each is needed. So a cluster has one, and from three hosts on it has three, of
-// which any may fail. The host whose member leads decides; the others see in the list of members what they are to do.
+// Two members tolerate no more failures than one. So a cluster has one member until it has three hosts, and then three
+// members, any one of which may fail. The leader's host decides; the other hosts follow the member list.
 package members
 
 import (
@@ -10,28 +10,28 @@ import (
 	"slices"
 )
 
-// Enough is how many hosts keep the store of a cluster that has as many.
+// Enough is the number of etcd members in a cluster with at least that many hosts.
 const Enough = 3
 
-// Host is one of the cluster's.
+// Host is a host that is or could become an etcd member.
 type Host struct {
 	Address netip.Addr
-	// Alive says that it has reported lately.
+	// Alive is true if the host has sent a heartbeat recently.
 	Alive bool
 }
 
-// Member is a member of the store.
+// Member is an entry in etcd's member list.
 type Member struct {
 	ID uint64
-	// Address is that of its host.
+	// Address is the address of the member's host.
 	Address netip.Addr
-	// Learner says that it gets all data, and has no vote yet.
+	// Learner is true for a member that replicates data but does not vote yet.
 	Learner bool
-	// Started says that its host has run it, and Ready that it has caught up.
+	// Started is true once the member's host has started it, and Ready once it has caught up.
 	Started, Ready bool
 }
 
-// change is what is to be done to the list of members, one after the other.
+// change lists the members to remove, add as learners and promote, in that order.
 type change struct {
 	remove  []uint64
 	learn   []netip.Addr
@@ -47,10 +47,10 @@ func Settled(members []Member, administrators []netip.Addr) bool {
 	return len(members) == want && !slices.ContainsFunc(members, func(m Member) bool { return m.Learner || !slices.Contains(administrators, m.Address) })
 }
 
-// plan says what the host that leads is to do next; own is its address. Its member always stays.
+// plan returns the next change to the member list. own is the address of the leader, whose member is never removed.
 func plan(members []Member, hosts []Host, own netip.Addr) (c change) {
 	alive := make(map[netip.Addr]bool)
-	for _, h := range hosts { // a host that was installed anew may be there twice
+	for _, h := range hosts { // a reinstalled host may be listed twice
 		alive[h.Address] = alive[h.Address] || h.Alive
 	}
 	var voters, learners, others []Member
@@ -58,7 +58,7 @@ func plan(members []Member, hosts []Host, own netip.Addr) (c change) {
 		_, known := alive[m.Address]
 		switch {
 		case m.Address != own && (!known || m.Learner && !alive[m.Address]):
-			c.remove = append(c.remove, m.ID) // its host has left, or does not come
+			c.remove = append(c.remove, m.ID) // its host has left, or is a learner that is down
 		case m.Learner:
 			learners = append(learners, m)
 		default:
@@ -82,7 +82,7 @@ func plan(members []Member, hosts []Host, own netip.Addr) (c change) {
 		c.learn = c.learn[:min(lacking, len(c.learn))]
 		return c
 	}
-	// All at once: a single one more would make two.
+	// Promote all learners together, to avoid a cluster of two voters.
 	if !slices.ContainsFunc(learners, func(m Member) bool { return !m.Ready }) {
 		for _, m := range learners {
 			c.promote = append(c.promote, m.ID)
@@ -91,7 +91,7 @@ func plan(members []Member, hosts []Host, own netip.Addr) (c change) {
 	return c
 }
 
-// candidates are the hosts that could keep the store, too.
+// candidates returns the addresses of the live hosts that are not members yet, sorted.
 func candidates(members []Member, hosts []Host) (out []netip.Addr) {
 	for _, h := range hosts {
 		if h.Alive && !slices.ContainsFunc(members, func(m Member) bool { return m.Address == h.Address }) {

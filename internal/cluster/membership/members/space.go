@@ -15,19 +15,19 @@ import (
 // Space keeps a member's database below its quota. etcd itself compacts by age only, never shrinks its file while it runs, and
 // never clears the alarm NOSPACE.
 type Space struct {
-	// Client and Endpoint reach the member. Quota is its own, in bytes.
+	// Client and Endpoint connect to the member. Quota is its database size limit, in bytes.
 	Client   *clientv3.Client
 	Endpoint string
 	Quota    int64
 
 	// floor is the size of the file after space was last reclaimed, and reclaimed the revision at that time.
 	floor, reclaimed int64
-	// earlier is the revision at the previous check. Compacting up to it spares the transactions under way.
+	// earlier is the revision at the previous check. Compacting only up to it does not break running transactions.
 	earlier int64
 }
 
-// Check reclaims space once half of the room is used up that the last time left, or the alarm is raised. It reports whether it has
-// cleared the alarm. With nothing to do, it writes nothing.
+// Check compacts and defragments the database if half of the space left free by the last run is used up, or if the
+// NOSPACE alarm is raised. It reports whether it cleared the alarm. It writes nothing if there is nothing to do.
 func (s *Space) Check(ctx context.Context) (cleared bool, err error) {
 	now, err := s.Client.Status(ctx, s.Endpoint)
 	if err != nil {
@@ -69,7 +69,8 @@ func (s *Space) reclaim(ctx context.Context, upTo int64) (int64, error) {
 	return now.DbSize, nil
 }
 
-// disarm clears NOSPACE for all members: one that is down would block all writes, and one that is still full raises it again.
+// disarm clears the NOSPACE alarm of all members, since an alarm left by a member that is down would block all writes.
+// A member that is still full raises it again.
 func (s *Space) disarm(ctx context.Context) error {
 	raised, err := s.Client.AlarmList(ctx)
 	if err != nil {

@@ -23,14 +23,14 @@ import (
 // it. Releases that do not enforce roles do not have it.
 const ListMethod = "/dnet.Store/Members"
 
-// answer is that of one member.
+// answer is one etcd member's result in askEach.
 type answer[T any] struct {
 	at    netip.AddrPort
 	value T
 	err   error
 }
 
-// askEach asks members at the same time, each over a connection of its own. A refused connection is not tried again.
+// askEach calls ask for each member concurrently, each on a new connection. It does not retry a refused connection.
 func askEach[T any](ctx context.Context, stores []netip.AddrPort, access membership.Access, ask func(context.Context, *grpc.ClientConn) (T, error)) []answer[T] {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
@@ -49,7 +49,8 @@ func askEach[T any](ctx context.Context, stores []netip.AddrPort, access members
 	return out
 }
 
-// listAsWorker and listAsAdministrator are answered only by a member that has quorum.
+// listAsWorker lists the members with ListMethod. Like listAsAdministrator, it succeeds only on a member that has
+// quorum.
 func listAsWorker(ctx context.Context, conn *grpc.ClientConn) (*pb.MemberListResponse, error) {
 	out := new(pb.MemberListResponse)
 	return out, conn.Invoke(ctx, ListMethod, &pb.MemberListRequest{}, out)
@@ -69,8 +70,9 @@ func Quorum(ctx context.Context, stores []netip.AddrPort, access membership.Acce
 	return false, nil
 }
 
-// Dismissed reports whether another member has quorum without this host's member: the cluster was recovered or restored, or the
-// member was removed. Its data is then out of date, even if it finds a quorum among others like it.
+// Dismissed reports whether another member has a quorum that excludes this host's member, because the cluster was
+// recovered or restored, or the member was removed. The local data is then stale, even if it could form a quorum with
+// other stale members.
 func Dismissed(ctx context.Context, host *membership.Host, access membership.Access) bool {
 	ctx, cancel := context.WithTimeout(ctx, connectTime)
 	defer cancel()
@@ -81,7 +83,7 @@ func Dismissed(ctx context.Context, host *membership.Host, access membership.Acc
 	})
 }
 
-// Enforced returns an error unless all members are known to hold workers to their rights.
+// Enforced returns an error unless all members are known to enforce the worker role.
 func Enforced(ctx context.Context, stores []netip.AddrPort, access membership.Access) error {
 	var old []string
 	var silent error
@@ -99,7 +101,8 @@ func Enforced(ctx context.Context, stores []netip.AddrPort, access membership.Ac
 	return silent
 }
 
-// Survey returns the state of each member that the host knows. It needs no quorum. A worker learns only which members have it.
+// Survey returns the health of each etcd member that the host knows. It needs no quorum. A worker only learns which
+// members have quorum.
 func Survey(ctx context.Context, host *membership.Host, access membership.Access) (out []membership.MemberHealth) {
 	ask := func(ctx context.Context, conn *grpc.ClientConn) (*pb.StatusResponse, error) {
 		if host.Worker {
