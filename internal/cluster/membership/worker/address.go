@@ -25,10 +25,11 @@ type (
 	}
 )
 
-// claimVersion is the only one that all hosts read.
+// claimVersion is the only version of claim records that all hosts can read.
 const claimVersion = 1
 
-// address lets a worker claim a free address, and release its own claims and those of a pool that is gone.
+// address checks a write to an address claim. A worker may claim a free address, release its own claims, and release
+// claims in a deleted pool.
 func (c *commit) address(rest string, w remotestore.Write) error {
 	instance, text, _ := strings.Cut(rest, "/")
 	var subnet netip.Prefix

@@ -31,15 +31,15 @@ const (
 	addresses = "ipam/addresses/"           // INSTANCE/ADDRESS
 )
 
-// Worker is the host that writes.
+// Worker identifies the worker whose writes are checked.
 type Worker struct {
 	ID string
-	// Address is that of its certificate.
+	// Address is the address in the worker's certificate.
 	Address netip.Addr
 }
 
-// May returns a Forbidden error unless the worker may make all writes of one commit. The verdict holds as long as what Get of the
-// state returned is unchanged.
+// May returns a Forbidden error unless the worker is allowed all the writes of one commit. The result stays valid as
+// long as the values read through state.Get are unchanged.
 func (w Worker) May(state remotestore.Reader, writes []remotestore.Write) error {
 	c := &commit{Worker: w, state: state, writes: writes}
 	c.after.Read = c.readAfter
@@ -55,14 +55,14 @@ func (w Worker) May(state remotestore.Reader, writes []remotestore.Write) error 
 	return nil
 }
 
-// commit is one that is being checked.
+// commit holds the state of one call of May.
 type commit struct {
 	Worker
 	state  remotestore.Reader
 	writes []remotestore.Write
-	// after is the state with the writes applied. Each of these is checked by itself.
+	// after is the store's state with the writes applied. Each write is checked separately.
 	after record.Snapshot
-	// failure is the first error of the state, which voids the verdict.
+	// failure is set if reading the store failed, which makes the result invalid.
 	failure error
 }
 
@@ -106,7 +106,8 @@ func (c *commit) readAfter(key string) []byte {
 	return value
 }
 
-// stored decodes a record, and reports whether there is one. What cannot be decoded is left zero, and so is not the worker's.
+// stored decodes the record at key, and reports whether it exists. An undecodable record is returned as the zero value,
+// so it never counts as the worker's own.
 func stored[R any](c *commit, key string) (out R, found bool) {
 	value, found, err := c.state.Get(key)
 	c.failure = errors.Join(c.failure, err)
@@ -153,11 +154,12 @@ func (c *commit) host(id string, w remotestore.Write) error {
 	return c.amongHosts(is)
 }
 
-// rotationLead is how far a worker's count of key rotations may be ahead of all others, as after a restore. All hosts adopt the
-// highest count for good, so one at the end of the range would prevent any later rotation.
+// rotationLead is how far a worker's key rotation number may exceed that of all other hosts, as it can after a restore.
+// It is limited because all hosts permanently adopt the highest number, so a huge one would prevent further rotations.
 const rotationLead = 1 << 16
 
-// amongHosts compares the worker's record with those of the other hosts.
+// amongHosts checks that the worker's host record copies no other host's address or key, and has a plausible rotation
+// number.
 func (c *commit) amongHosts(is *cluster.Host) error {
 	rotation := 0
 	for id, other := range listed[cluster.Host](c, hosts) {
@@ -175,7 +177,8 @@ func (c *commit) amongHosts(is *cluster.Host) error {
 	return nil
 }
 
-// commands reports whether a question is more than a request to measure or to trace a packet.
+// commands reports whether a question may ask for a change, that is, anything other than a measurement or a packet
+// trace.
 func commands(q cluster.Question) bool {
 	var harmless struct {
 		Packet json.RawMessage `json:"packet"`
@@ -185,7 +188,8 @@ func commands(q cluster.Question) bool {
 	return decoder.Decode(&harmless) != nil
 }
 
-// admission lets a worker leave, and note the address of its certificate.
+// admission checks a write to an admission record. A worker may delete its own, or update it to its certificate's
+// address.
 func (c *commit) admission(id string, w remotestore.Write) error {
 	if id != c.ID {
 		return errForeign
@@ -219,7 +223,8 @@ func (c *commit) endpoint(_ string, w remotestore.Write) error {
 	if is.Node != c.ID {
 		return errForeign
 	}
-	// An administrator that leaves may have handed a service to this host. Nothing claims its aliases, so it gets no new ones.
+	// A worker may own a service that a leaving administrator transferred to it. Aliases have no claims, so it may not
+	// add any.
 	if is.Service && !is.Implied {
 		aliases := is.Names[min(1, len(is.Names)):]
 		if !was.Service || was.Implied || slices.ContainsFunc(aliases, func(alias string) bool { return !slices.Contains(was.Names, alias) }) {
@@ -232,7 +237,7 @@ func (c *commit) endpoint(_ string, w remotestore.Write) error {
 	return record.CheckEndpoint(&c.after, w.Key, is, &was)
 }
 
-// name lets a worker claim a free name for an endpoint of its own, and release one.
+// name checks a write to a name claim. A worker may claim a free name for its own endpoint, and release its own names.
 func (c *commit) name(rest string, w remotestore.Write) error {
 	network, _, _ := strings.Cut(rest, "/")
 	prefix := endpoints + network + "/"
@@ -249,14 +254,14 @@ func (c *commit) name(rest string, w remotestore.Write) error {
 		return err
 	}
 	ep, _ := stored[cluster.Place](c, prefix+id)
-	// The write of the endpoint is checked by itself.
+	// The write of the endpoint itself is checked separately.
 	if ep.Node != c.ID && !slices.ContainsFunc(c.writes, func(w remotestore.Write) bool { return w.Key == prefix+id && !w.Delete }) {
 		return errors.New("the name is not for an endpoint of this host")
 	}
 	return nil
 }
 
-// perNetwork is for what each host says of itself in a network.
+// perNetwork checks a write to a NETWORK/HOST key. A worker may write only its own.
 func (c *commit) perNetwork(rest string, _ remotestore.Write) error {
 	if _, host, _ := strings.Cut(rest, "/"); host != c.ID {
 		return errForeign
