@@ -1,8 +1,10 @@
-// Package paths finds the path to each host that is behind NAT or a firewall, and makes it the endpoint of the host's WireGuard peer.
+// Package paths does NAT traversal. It finds a path to each host that is behind NAT or a firewall, and sets it as the
+// endpoint of that host's WireGuard peer.
 //
-// A host pings a peer's candidate endpoints from its WireGuard ports: LAN addresses, public endpoints that other hosts have observed,
-// and loopback addresses that lead through a relay. Both hosts do so, which opens their NAT mappings. The best candidate that answers
-// is used. Hosts that reach each other at their recorded addresses send nothing, and open no socket.
+// A host pings a peer's candidate endpoints from its WireGuard ports: LAN addresses, public endpoints that other hosts
+// have observed, and loopback addresses that lead through a relay. Both hosts do so, which opens their NAT mappings.
+// The best candidate that answers is used. Hosts that reach each other at their recorded addresses send nothing, and
+// open no socket.
 package paths
 
 import (
@@ -21,27 +23,28 @@ import (
 // relayRoom is what a relay may add to a packet, in bytes. It is rounded up to WireGuard's padding of 16, so that a full packet needs none.
 const relayRoom = (relay.Overhead + cluster.IPv6Room + 15) / 16 * 16
 
-// Options say what is known of this host from when it joined.
+// Options configure a Finder, mostly with what the host learned when it joined.
 type Options struct {
-	// Node is its id, and Key the private half of Reach.Key.
+	// Node is the host's ID, and Key the private half of Reach.Key.
 	Node string
 	Key  cluster.PrivateKey
-	// Address is its own in the cluster, if it is Translated. The flags are those of cluster.Reach.
+	// Address is the host's public cluster address, used if Translated is set. The flags are as in cluster.Reach.
 	Address                                          netip.Addr
 	NAT, Translated, Detour, Relay, Testing, Blocked bool
-	// Entry is the address at which it reached the cluster. That may be the public one of a member that does not know it.
+	// Entry is the address at which the host joined the cluster. It may be a member's public address that the member
+	// itself does not know.
 	Entry netip.Addr
 	// Members returns the addresses of the etcd members.
 	Members func() []netip.Addr
 	// SetBlocked stores a change of Blocked.
 	SetBlocked func(bool) error
-	// Membership is the directory with its certificate, and Directory that of dnet-relay.
+	// Membership is the directory with the host's certificate. Directory is dnet-relay's run-time directory.
 	Membership string
 	Directory  relay.Directory
 	Log        *slog.Logger
 }
 
-// Finder implements cluster.Site. New makes one.
+// Finder finds paths to other hosts through NAT. It implements cluster.Site. Create one with New.
 type Finder struct {
 	Options
 	wake chan struct{}
@@ -63,7 +66,8 @@ func New(o Options) *Finder {
 	}}
 }
 
-// Advertise implements cluster.Site. A host that may be relayed over UDP leaves room for that in its MTU, and so in that of all networks.
+// Advertise implements cluster.Site. A host that may be relayed over UDP lowers its MTU by the relay's overhead, which
+// also lowers the MTU of all cluster networks.
 func (f *Finder) Advertise(h *cluster.Host) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -86,7 +90,7 @@ func (f *Finder) Advertise(h *cluster.Host) {
 func (f *Finder) Look() {
 	select {
 	case f.wake <- struct{}{}:
-	default: // it is due already
+	default: // a wake-up is already pending
 	}
 }
 
@@ -104,7 +108,7 @@ func (f *Finder) Trouble() error {
 	return f.trouble
 }
 
-// Verdict is the result of a new host's test.
+// Verdict is the result of a new host's connectivity test.
 type Verdict int
 
 // Verdicts, the worst first.
@@ -114,7 +118,8 @@ const (
 	Direct
 )
 
-// Await returns the best path from this host to any other, once it has one and its test has ended, or when ctx is done.
+// Await waits for the connectivity test to find a path to another host, or for ctx to be done. It returns the best kind
+// of path found.
 func (f *Finder) Await(ctx context.Context) Verdict {
 	var since time.Time
 	for {

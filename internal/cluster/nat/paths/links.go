@@ -9,19 +9,20 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// mostAddresses bounds the addresses and the mappings that a host publishes, and those of another host that are tried.
+// mostAddresses limits how many addresses and NAT mappings a host publishes, and how many of another host's are tried.
 const mostAddresses = 8
 
 // links are this host's addresses, with the lengths of their subnets.
 type links []netip.Prefix
 
-// readLinks leaves out the links of container networks: every host has the same addresses there.
+// readLinks returns this host's global unicast addresses. It skips the links of container networks, whose addresses are
+// the same on every host.
 func readLinks() (out links) {
 	prefixes := []string{
 		netstate.BridgePrefix, netstate.TunnelPrefix, netstate.WireGuardPrefix, netstate.VethPrefix, netstate.DummyPrefix, netstate.ShimPrefix,
 		"docker", "dnet", "podman", "cni", "virbr",
 	}
-	all, _ := net.Interfaces() // without them, the recorded and observed endpoints remain
+	all, _ := net.Interfaces() // on error, only the recorded and observed endpoints are used
 	for _, link := range all {
 		if link.Flags&net.FlagUp == 0 || slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(link.Name, p) }) {
 			continue
@@ -36,7 +37,7 @@ func readLinks() (out links) {
 	return out
 }
 
-// addresses returns those to publish: up to half of each family, sorted.
+// addresses returns the addresses to publish, sorted: at most mostAddresses/2 of each IP family.
 func (l links) addresses() (out []netip.Addr) {
 	count := make(map[bool]int)
 	for _, p := range l {
@@ -53,7 +54,8 @@ func (l links) has(address netip.Addr) bool {
 	return slices.ContainsFunc(l, func(p netip.Prefix) bool { return p.Addr() == address })
 }
 
-// usable reports whether a peer may be at an address. Another site may use this host's own private address.
+// usable reports whether a peer could be reached at address. It excludes this host's own addresses, which a host at
+// another site may also have.
 func (l links) usable(address netip.Addr) bool {
 	return address.IsGlobalUnicast() && !address.Is4In6() && address.Zone() == "" && !l.has(address)
 }

@@ -9,17 +9,20 @@ import (
 	"github.com/docker/libnetwork/internal/netstate"
 )
 
-// Times in ticks. Counting them, and not the clock, keeps a stall of this process from failing a path.
+// Durations in ticks. Counting ticks instead of clock time keeps a stall of this process from failing a path.
 const (
-	// idleTicks is the pause after an answer. A path is suspect, and then dead, after so many without one.
+	// idleTicks is the pause between a reply and the next ping. A path is suspect after suspectTicks without a reply,
+	// and dead after deadTicks.
 	idleTicks, suspectTicks, deadTicks = 8, 12, 20
-	// burst is how many pings in a row a candidate gets before it gets one each seekTicks, or betterTicks while another path works.
+	// burst is how many pings in a row a new candidate gets. After that it gets one every seekTicks, or every
+	// betterTicks while another path works.
 	burst, seekTicks, betterTicks = 12, 4, 12
-	// A handshake is restarted up to mostRestarts times, restartTicks apart. The two hosts take turns: handshakes that cross both fail.
+	// A WireGuard handshake is restarted up to mostRestarts times, restartTicks apart. The two hosts alternate, because
+	// simultaneous handshakes both fail.
 	mostRestarts, restartTicks = 3, 4
 )
 
-// mostLearned bounds the candidates that come from the source addresses of pings.
+// mostLearned limits how many candidates are learned from the source addresses of pings.
 const mostLearned = 4
 
 // rank orders candidates, the best first.
@@ -35,11 +38,12 @@ const (
 type candidate struct {
 	at   netip.AddrPort
 	rank rank
-	// server is the id of the relay, if it is relayed.
+	// server is the relay's host ID, or empty for a direct candidate.
 	server string
-	// learned says that it is not in the peer's record.
+	// learned is true if the endpoint is not in the peer's record.
 	learned bool
-	// added, pinged and answered are ticks; zero is never. misses counts the pings since the last answer.
+	// added, pinged and answered are the ticks of these events, or zero for never. misses counts the pings since the
+	// last reply.
 	added, pinged, answered int64
 	misses                  int
 	// seen is where the peer saw this host's last ping come from.
@@ -52,14 +56,15 @@ func (c *candidate) within(now, ticks int64) bool {
 
 func (c *candidate) alive(now int64) bool { return c.within(now, deadTicks) }
 
-// pair is a WireGuard link of this host and one of a peer. Each host has two links while it rotates its key.
+// pair holds the candidate paths between one of this host's WireGuard links and one of a peer's. A host has two links
+// while it rotates its key.
 type pair struct {
 	candidates []*candidate
 	// current is the candidate in use; nil if none is known to work.
 	current *candidate
-	// recorded is the endpoint in the peer's record, if the peer can be called.
+	// recorded is the endpoint in the peer's record, or zero if the peer accepts no inbound connections.
 	recorded netip.AddrPort
-	// restarts counts those of the handshake, and restart is the tick from which the next is due; zero if none is planned.
+	// restarts counts handshake restarts. restart is the tick at which the next one is due, or zero if none is planned.
 	restarts int
 	restart  int64
 }
@@ -71,7 +76,8 @@ func (p *pair) find(at netip.AddrPort) *candidate {
 	return nil
 }
 
-// offer replaces the candidates from the peer's record. One that works stays as a learned one, unless its relay has gone.
+// offer replaces the candidates that come from the peer's record. A direct candidate that still works is kept as a
+// learned one.
 func (p *pair) offer(now int64, offered []candidate) {
 	for _, c := range p.candidates {
 		c.learned = c.learned || c.rank != relayed && c.alive(now)
@@ -92,7 +98,8 @@ func (p *pair) offer(now int64, offered []candidate) {
 	}
 }
 
-// learn returns the candidate at an endpoint that the peer has sent from, and adds one if there is room; nil if there is not.
+// learn returns the candidate for an endpoint that the peer has sent from, adding it if needed. It returns nil if there
+// is no room for another.
 func (p *pair) learn(now int64, at netip.AddrPort, r rank) *candidate {
 	if c := p.find(at); c != nil || !at.IsValid() || at.Addr().IsLoopback() {
 		return c
@@ -115,8 +122,8 @@ func (p *pair) learn(now int64, at netip.AddrPort, r rank) *candidate {
 	return c
 }
 
-// due returns the candidates to ping at this tick, and counts the pings. While the current path answers, only better ones are
-// tried, and the recorded one if that is asked for.
+// due returns the candidates to ping at this tick, and counts those pings. While the current path answers, only it and
+// better candidates are pinged, plus the recorded endpoint if recorded is true.
 func (p *pair) due(now int64, recorded bool) (out []*candidate) {
 	healthy := p.current.within(now, suspectTicks)
 	for _, c := range p.candidates {
@@ -141,7 +148,8 @@ func (p *pair) due(now int64, recorded bool) (out []*candidate) {
 	return out
 }
 
-// choose makes the best candidate that works the current one. It keeps a current one that is as good, and reports a change.
+// choose makes the best working candidate current, and reports whether that is a change. It keeps a current candidate
+// of equal rank.
 func (p *pair) choose(now int64) (changed bool) {
 	before := p.current
 	if !p.current.alive(now) {
@@ -155,8 +163,8 @@ func (p *pair) choose(now int64) (changed bool) {
 	return p.current != before
 }
 
-// steer decides about the WireGuard peer, which has roamed to wherever the other host last sent from. leads says that this host
-// restarts the handshake first.
+// steer decides whether to change a WireGuard peer's endpoint or restart its handshake. WireGuard may have roamed the
+// peer to wherever the other host last sent from. leads is true if this host is the first to restart a handshake.
 func (p *pair) steer(now int64, s netstate.Session, r rank, leads bool) (course netstate.Course) {
 	if s.Met {
 		p.restarts, p.restart = 0, 0
@@ -164,9 +172,9 @@ func (p *pair) steer(now int64, s netstate.Session, r rank, leads bool) (course 
 		case used == nil || p.current == nil:
 		case used.rank > p.current.rank:
 		case used.within(now, suspectTicks):
-			p.current = used // both hosts are to keep to one of equal paths
+			p.current = used // among equal paths, both hosts should use the same one
 		case used.answered == 0 && now-used.added <= suspectTicks:
-			return course // the path of an earlier daemon has yet to answer
+			return course // give the path of a previous daemon time to answer
 		}
 	}
 	if p.current == nil {
@@ -190,7 +198,7 @@ func (p *pair) steer(now int64, s netstate.Session, r rank, leads bool) (course 
 	return course
 }
 
-// restarting reports whether steer has something planned.
+// restarting reports whether steer has scheduled a handshake restart.
 func (p *pair) restarting() bool {
 	return p.current != nil && p.restart != 0 && p.restarts < mostRestarts
 }
@@ -205,7 +213,7 @@ func (p *pair) path() cluster.Path {
 	return cluster.Path{Endpoint: p.current.at}
 }
 
-// ports name a pair: this host's WireGuard port, and the peer's.
+// ports identifies a pair by this host's WireGuard port and the peer's.
 type ports struct{ own, other uint16 }
 
 func (a ports) compare(b ports) int {

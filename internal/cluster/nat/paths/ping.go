@@ -19,14 +19,16 @@ const magic = 'd'<<24 | 'n'<<16 | 'p'<<8 | 1
 // tagBytes is the length of the HMAC that ends a ping.
 const tagBytes = 16
 
-// ping is a request or its answer, as on the wire. Both have one length, so that a replayed request is not amplified.
+// ping is the wire format of a ping request or reply. Both have the same length, so a replayed request cannot amplify
+// traffic.
 type ping struct {
 	Magic  uint32
 	Answer bool
 	// From is the sender, and Port the WireGuard port that it sends from, before any NAT.
 	From relay.HostID
 	Port uint16
-	// Run, Tick and Target are repeated in the answer: which process asked when, and where it sent the request.
+	// Run, Tick and Target are echoed in the reply. They identify the sending process, the time of the request and its
+	// destination.
 	Run    uint64
 	Tick   int64
 	Target endpoint
@@ -45,15 +47,15 @@ func (e endpoint) unpack() netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom16(e.Address).Unmap(), e.Port)
 }
 
-// secret is what two hosts derive from their keys.
+// secret holds the shared secrets that two hosts derive from their keys by X25519.
 type secret struct {
 	ping []byte
-	// password is that of either host at the other's relay.
+	// password authenticates either host at the other's relay.
 	password string
 }
 
 func agree(own cluster.PrivateKey, other cluster.PublicKey) (s secret, err error) {
-	// Every text of this length is a key.
+	// Any 32 bytes are a valid X25519 key.
 	private, _ := ecdh.X25519().NewPrivateKey(own[:])
 	public, _ := ecdh.X25519().NewPublicKey(other[:])
 	shared, err := private.ECDH(public)
@@ -69,7 +71,7 @@ func agree(own cluster.PrivateKey, other cluster.PublicKey) (s secret, err error
 
 func (s secret) tag(body []byte) []byte {
 	mac := hmac.New(sha256.New, s.ping)
-	_, _ = mac.Write(body) // a hash takes whatever is written
+	_, _ = mac.Write(body) // writing to a hash never fails
 	return mac.Sum(nil)[:tagBytes]
 }
 
@@ -79,7 +81,7 @@ func (s secret) seal(p ping) []byte {
 	return append(body, s.tag(body)...)
 }
 
-// parse does not authenticate: the ping says whose secret does.
+// parse decodes a ping without authenticating it. The caller needs the From field to select the secret for sealed.
 func parse(packet []byte) (p ping, ok bool) {
 	n, err := binary.Decode(packet, binary.BigEndian, &p)
 	return p, err == nil && len(packet) == n+tagBytes && p.Magic == magic

@@ -11,7 +11,7 @@ import (
 // testTicks is how long a new host waits for an answer at the recorded endpoints before it counts as blocked.
 const testTicks = 12
 
-// publish updates what this host says of itself, and the paths that it shows.
+// publish recomputes this host's Reach record and its current paths, and notifies the mesh of changes.
 func (s *search) publish() {
 	if s.self.Reach == nil {
 		return
@@ -42,7 +42,7 @@ func (s *search) publish() {
 	}
 }
 
-// currentPaths returns the path between the links that both hosts send by, for each steered peer, and logs changes.
+// currentPaths returns the path to each steered peer, between the links that the two hosts send with. It logs changes.
 func (s *search) currentPaths(before map[string]cluster.Path) map[string]cluster.Path {
 	out := make(map[string]cluster.Path)
 	for _, p := range s.peers {
@@ -57,8 +57,9 @@ func (s *search) currentPaths(before map[string]cluster.Path) map[string]cluster
 	return out
 }
 
-// mappings returns one for each WireGuard port and IP family: as a host outside this one's NAT has seen it. NAT with random ports shows
-// each host another, so a published one stays as long as any host sees it, or none sees any.
+// mappings returns the NAT mappings to publish, one per WireGuard port and IP family, as observed by hosts outside the
+// NAT. A NAT with random ports shows each host a different mapping, so a published one is kept while any host still
+// sees it, or no host sees any.
 func (s *search) mappings(published []cluster.Mapping) (out []cluster.Mapping) {
 	if !s.self.BehindNAT() {
 		return nil
@@ -90,8 +91,9 @@ func (s *search) mappings(published []cluster.Mapping) (out []cluster.Mapping) {
 	return slices.SortedFunc(maps.Values(chosen), func(a, b cluster.Mapping) int { return cmp.Or(cmp.Compare(a.Port, b.Port), a.Public.Compare(b.Public)) })
 }
 
-// judge returns whether this host still tests itself, and whether it is blocked. It is not once a host answers at its recorded
-// endpoint and none needs another path for this host's sake. A host that does not answer at all may be down.
+// judge reports whether this host's connectivity test is still running, and whether its direct UDP is blocked. It is
+// not blocked once some host answers at its recorded endpoint and none needs another path because of this host. A host
+// that does not answer at all proves nothing, since it may be down.
 func (s *search) judge(was cluster.Reach) (testing, blocked bool) {
 	if !was.Testing && !was.Blocked {
 		return false, false

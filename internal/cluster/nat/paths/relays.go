@@ -31,7 +31,7 @@ func relaysOf(hosts []cluster.Host, members []netip.Addr) []cluster.Host {
 	return out[:min(len(out), mostRelays)]
 }
 
-// relayConfig returns what dnet-relay is to do; nil if this host steers no peer.
+// relayConfig returns the configuration for dnet-relay, or nil if no peer needs NAT traversal.
 func (s *search) relayConfig() *relay.Config {
 	var steered []string
 	for _, p := range s.peers {
@@ -75,7 +75,8 @@ func (s *search) serve(c *relay.Config) {
 	c.Servers[s.self.ID] = relay.Server{Name: s.self.Address, Addresses: []netip.Addr{loopback}, Password: own.password}
 }
 
-// addRoute gives a route its loopback address. That follows from the route, so that it is the same for the next daemon.
+// addRoute assigns a loopback address to a route. The address is a hash of the route, so it stays the same across
+// daemon restarts.
 func addRoute(routes map[netip.Addr]relay.Route, r relay.Route) {
 	for sum := sha256.Sum256(fmt.Append(nil, r)); ; sum = sha256.Sum256(sum[:]) {
 		address := netip.AddrFrom4([4]byte{127, 128 | sum[0]&0x3f, sum[1], sum[2]})

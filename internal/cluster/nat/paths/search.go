@@ -19,7 +19,8 @@ import (
 
 const (
 	tickTime = 250 * time.Millisecond
-	// steerTicks is how often WireGuard's endpoints are compared, and linkTicks how often this host's addresses are read.
+	// steerTicks is the interval for checking WireGuard's peer endpoints, and linkTicks the interval for rereading this
+	// host's addresses.
 	steerTicks, linkTicks = 4, 20
 )
 
@@ -27,7 +28,8 @@ const (
 type peer struct {
 	cluster.Host
 	secret secret
-	// steered says that this host chooses its endpoint. Otherwise it is pinged only by a host that tests itself.
+	// steered is true if this host chooses the peer's WireGuard endpoint. Other peers are pinged only during this
+	// host's connectivity test.
 	steered bool
 	pairs   map[ports]*pair
 }
@@ -36,7 +38,8 @@ type peer struct {
 type search struct {
 	*Finder
 	mesh cluster.Mesh
-	// run tells answers to this process from those to an earlier one, and now counts ticks.
+	// run is a random ID that distinguishes replies to this process from replies to an earlier one. now is the current
+	// tick.
 	run uint64
 	now int64
 	// socket is nil while no host needs pings.
@@ -47,7 +50,7 @@ type search struct {
 	members []netip.Addr
 	links   links
 	peers   map[relay.HostID]*peer
-	// relaying says that dnet-relay is to run.
+	// relaying is true if dnet-relay should be running.
 	relaying bool
 	// tested is the tick at which this host's test began.
 	tested int64
@@ -101,7 +104,8 @@ func (s *search) tick(ctx context.Context) {
 	}
 }
 
-// refresh follows the records of the hosts. While these are not known, WireGuard and dnet-relay keep what they have.
+// refresh updates the peers, relay and socket from the hosts' records. Until those are known, it leaves WireGuard and
+// dnet-relay unchanged.
 func (s *search) refresh() {
 	if s.others = s.mesh.Others(); s.others == nil {
 		return
@@ -131,7 +135,7 @@ func (s *search) refresh() {
 	s.publish()
 }
 
-// matchPeers reports whether any peer is pinged, or pings this host.
+// matchPeers rebuilds s.peers from the hosts' records. It reports whether this host pings any peer or is pinged by one.
 func (s *search) matchPeers() (active bool) {
 	before := s.peers
 	s.peers = make(map[relay.HostID]*peer)
@@ -207,7 +211,7 @@ func (s *search) direct(p *peer, recorded netip.AddrPort) (out []candidate) {
 	return out
 }
 
-// addressesOf returns those at which a host's own ports may be open.
+// addressesOf returns the addresses at which a host may be directly reachable.
 func (s *search) addressesOf(h cluster.Host) []netip.Addr {
 	out := append([]netip.Addr{h.Address}, bounded(h.Reach.Addresses)...)
 	for _, m := range bounded(h.Reach.Mappings) {
@@ -220,7 +224,8 @@ func (s *search) addressesOf(h cluster.Host) []netip.Addr {
 	return slices.DeleteFunc(slices.Compact(out), func(a netip.Addr) bool { return !s.links.usable(a) })
 }
 
-// listen opens or closes the socket. While it is open, the kernel shows it every UDP packet for this host.
+// listen opens or closes the raw socket. It is open only when needed, because the kernel passes every UDP packet for
+// this host to its filter.
 func (s *search) listen(wanted bool) (err error) {
 	if wanted && s.socket == nil {
 		if s.socket, err = rawudp.Open(rawudp.Filter{First: cluster.OtherPort, Last: cluster.EncryptedPort, Magic: magic}); err != nil {
@@ -258,7 +263,7 @@ func (s *search) send(to *peer, at netip.AddrPort, p ping) {
 	}
 }
 
-// receive answers a request, or notes an answer. It reports whether a pair has another path now.
+// receive answers a ping request or records a reply. It reports whether a pair's current path has changed.
 func (s *search) receive(d rawudp.Datagram) (changed bool) {
 	m, ok := parse(d.Payload)
 	p := s.peers[m.From]
@@ -271,7 +276,8 @@ func (s *search) receive(d rawudp.Datagram) (changed bool) {
 		if pair == nil || !p.steered {
 			return false
 		}
-		// The request has opened the way back. Only an answer shows that it came from the peer, and was not replayed.
+		// The request has opened a NAT mapping for the way back. Ping that endpoint, since only a reply proves that the
+		// request was not replayed.
 		if c := pair.learn(s.now, d.From, s.links.rank(d.From.Addr())); c != nil && !c.within(s.now, suspectTicks) && c.pinged != s.now {
 			c.pinged, c.misses = s.now, 1
 			s.send(p, c.at, ping{Port: d.Port, Run: s.run, Tick: s.now, Target: pack(c.at)})
@@ -289,7 +295,7 @@ func (s *search) receive(d rawudp.Datagram) (changed bool) {
 	return pair.choose(s.now)
 }
 
-// steer gives WireGuard the current paths, and publishes what follows from them.
+// steer sets WireGuard's peer endpoints to the current paths, and publishes the result.
 func (s *search) steer(ctx context.Context) {
 	defer s.publish()
 	type link struct {
