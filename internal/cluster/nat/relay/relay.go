@@ -1,7 +1,9 @@
-// Package relay is what the daemon and dnet-relay have in common: the configuration file, and how the program is started.
+// Package relay has the code shared by the daemon and dnet-relay: the configuration file, and starting and stopping the
+// program.
 //
-// On each host, dnet-relay gives every relayed path a loopback address, which WireGuard uses as the peer's endpoint. It passes
-// those packets, still encrypted, to a TURN server (RFC 8656), which is the dnet-relay of a host that others can reach.
+// On each host, dnet-relay gives every relayed path a loopback address, which WireGuard uses as the peer's endpoint. It
+// passes those packets, still encrypted, to a TURN server (RFC 8656), which is the dnet-relay of a host that others can
+// reach.
 package relay
 
 import (
@@ -23,7 +25,7 @@ import (
 )
 
 const (
-	// Port is that of a relay server, for UDP and for TLS.
+	// Port is the port on which a relay server listens, for both UDP and TLS.
 	Port = 2389
 	// LocalPort is the UDP port of all loopback endpoints.
 	LocalPort = 2391
@@ -37,19 +39,20 @@ const (
 // HostID is a host's id in packets.
 type HostID [8]byte
 
-// IDOf returns that of a host, by the id of its engine.
+// IDOf returns the HostID for an engine ID.
 func IDOf(node string) HostID {
 	sum := sha256.Sum256([]byte(node))
 	return HostID(sum[:8])
 }
 
-// Config is what dnet-relay is to do.
+// Config is the configuration file of dnet-relay.
 type Config struct {
 	Version int `json:"version"`
 	// Node is this host's id, and Membership the directory with its certificate.
 	Node       string `json:"node"`
 	Membership string `json:"membership"`
-	// Listen are the addresses at which this host serves, and Passwords those of the hosts that it serves, by id.
+	// Listen has the addresses at which this host runs a relay server. Passwords has the passwords of its clients, by
+	// host ID.
 	Listen    []netip.Addr      `json:"listen,omitempty"`
 	Passwords map[string]string `json:"passwords,omitempty"`
 	// Servers are the relays that this host uses, by id, and Routes the paths through them, by loopback address.
@@ -59,7 +62,7 @@ type Config struct {
 
 // Server is a host that relays.
 type Server struct {
-	// Name is the address in its certificate, and Addresses are where to try it.
+	// Name is the address in the server's certificate. Addresses are the addresses at which to try to reach it.
 	Name      netip.Addr   `json:"name"`
 	Addresses []netip.Addr `json:"addresses"`
 	Password  string       `json:"password"`
@@ -110,7 +113,7 @@ func (d Directory) Write(c Config) error {
 	return atomicfile.Write(d.File(), text, 0o600)
 }
 
-// Start starts dnet-relay, unless it runs. The error has what the program last complained of.
+// Start starts dnet-relay unless it is running. If the program logged an error before this call, Start returns that.
 func (d Directory) Start() error {
 	complaint, _ := os.ReadFile(d.log())
 	err := singleton.Start(d.log(), func() (*exec.Cmd, error) {
