@@ -22,12 +22,12 @@ type State interface {
 	Get(key string) []byte
 	// Worker reports whether a host is held to the rights of a worker.
 	Worker(node string) bool
-	// Contested reports whether an endpoint of a host other than node has an address.
+	// Contested reports whether an endpoint on a host other than node has the address.
 	Contested(networkID string, address netip.Addr, node string) bool
 }
 
-// UnconfirmedError says that another record, such as a claim, does not confirm an endpoint. A host reads the two by separate watches,
-// so it can see this for a moment with honest records.
+// UnconfirmedError means that an endpoint record lacks a supporting record, such as an address claim. Hosts read the
+// two through separate watches, so valid records can cause this error briefly.
 type UnconfirmedError struct{ reason string }
 
 // Error implements error.
@@ -37,8 +37,8 @@ func unconfirmed(format string, args ...any) error {
 	return &UnconfirmedError{fmt.Sprintf(format, args...)}
 }
 
-// CheckEndpoint returns why the endpoint record at a key must not take effect; nil if it may. Was is the version that passed before,
-// or nil. What it had stays valid without its claims, as after a restore, until another endpoint has it too.
+// CheckEndpoint validates the endpoint record p at key. was is the last version that passed, or nil. Names and
+// addresses that was had stay valid without their claims, as after a restore, until another endpoint has them too.
 //
 // An administrator can write any claim, so only a worker's records are compared with the claims.
 func CheckEndpoint(state State, key string, p, was *cluster.Place) error {
@@ -73,7 +73,7 @@ func CheckEndpoint(state State, key string, p, was *cluster.Place) error {
 	return checkName(state, id, p, was)
 }
 
-// checkForwarding refuses what the kernel would refuse in a forwarding or neighbour entry.
+// checkForwarding rejects addresses that the kernel would refuse in a forwarding or neighbour entry.
 func checkForwarding(p *cluster.Place) error {
 	const group = 1 // bit of the first byte (IEEE 802 section 8.2)
 	if p.MAC[0]&group != 0 {
@@ -90,8 +90,8 @@ func checkForwarding(p *cluster.Place) error {
 	return nil
 }
 
-// checkSubnets refuses addresses outside the network, if that is known. Where IPAM allocates none of a family, a network plugin may
-// choose one, which gets no forwarding entry and no place in a policy.
+// checkSubnets rejects addresses outside the network's subnets, if the network is known. If IPAM allocates no addresses
+// of a family, a network plugin may choose any; such an address gets no forwarding entry and appears in no policy.
 func checkSubnets(n *cnm.Network, p *cluster.Place) error {
 	if n == nil {
 		return nil
@@ -109,7 +109,8 @@ func checkSubnets(n *cnm.Network, p *cluster.Place) error {
 	return nil
 }
 
-// checkOptions refuses what a worker's daemon never publishes. A service that is not implied was handed to it by an administrator.
+// checkOptions rejects fields that a worker's daemon never publishes. A worker may own a declared service, because an
+// administrator can transfer one to it.
 func checkOptions(p *cluster.Place) error {
 	switch {
 	case strings.HasPrefix(p.HealthCheck, cnm.CheckByProgram):
@@ -151,7 +152,8 @@ func hasTunnelAddress(state State, node string, address netip.Addr) bool {
 	return err == nil && (h.Address == address || slices.ContainsFunc(h.Keys, func(p cluster.Peer) bool { return p.Key.Address() == address }))
 }
 
-// checkName refuses a name that the endpoint has not claimed. A container that has lost its name is listed under one that needs no claim.
+// checkName rejects a name that the endpoint has not claimed. A container that lost its name has a generated one, which
+// needs no claim.
 func checkName(state State, id string, p, was *cluster.Place) error {
 	kept := was.Node != "" && was.Name == p.Name
 	if !p.Service && (kept || strings.HasSuffix(p.Name, cnm.YieldedName("", id))) {

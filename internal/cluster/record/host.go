@@ -12,13 +12,14 @@ import (
 )
 
 const (
-	// mostKeys bounds the WireGuard peers that one host adds to all others. A host has two keys during a rotation.
+	// mostKeys limits the keys in a host record, each of which becomes a WireGuard peer on all other hosts. A host has
+	// two keys during a rotation.
 	mostKeys = 4
-	// rolesVersion is what the first release with workers reads.
+	// rolesVersion is the Host.Reads value of the first release that supports workers.
 	rolesVersion = 4
 )
 
-// CheckHost returns why the host record at a key must not take effect; nil if it may.
+// CheckHost validates the host record at key. It applies stricter rules to a worker.
 func CheckHost(key string, h *cluster.Host, worker bool) error {
 	switch {
 	case h.ID != strings.TrimPrefix(key, Hosts):

@@ -53,7 +53,7 @@ func Outline(key string, value []byte) *cluster.Place {
 		HostAccess bool   `json:"hostAccess"`
 		HandedOver bool   `json:"handedOver"`
 	}
-	_ = json.Unmarshal(value, &head) // a field of another type does not keep the others from being read
+	_ = json.Unmarshal(value, &head) // a field with the wrong type does not stop the others from decoding
 	networkID, _, _ := strings.Cut(strings.TrimPrefix(key, Endpoints), "/")
 	return &cluster.Place{Node: head.Node, NetworkID: networkID, Name: head.Name, HostAccess: head.HostAccess, HandedOver: head.HandedOver}
 }
@@ -72,7 +72,7 @@ func DecodeAdmission(value []byte) (a Admission, err error) {
 	return a, errors.Join(cnm.CheckVersion(a.Schema, cluster.Reads), err)
 }
 
-// isUnicast reports whether the kernel takes an address as that of one interface.
+// isUnicast reports whether the kernel accepts a as an interface's unicast address.
 func isUnicast(a netip.Addr) bool {
 	return a.Zone() == "" && !a.Is4In6() && (a.IsGlobalUnicast() || a.IsLinkLocalUnicast() || a.IsLoopback())
 }

@@ -13,7 +13,7 @@ type Snapshot struct {
 	networks map[string]*cnm.Network
 }
 
-// Network implements State. It takes a record of any version, of which a check needs only the subnets.
+// Network implements State. It accepts a record of any version, since checks need only the subnets.
 func (s *Snapshot) Network(id string) *cnm.Network {
 	n, known := s.networks[id]
 	if known {
