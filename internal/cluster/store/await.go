@@ -12,19 +12,19 @@ import (
 )
 
 const (
-	// awaitTime is how long a container waits at most until other hosts know it: after a second TCP sends a
-	// segment again that was lost at first (RFC 6298 section 2.1).
+	// awaitTime is the longest that a new container waits for other hosts to acknowledge it. Waiting longer gains
+	// nothing: TCP retransmits a lost first segment after one second (RFC 6298 section 2.1).
 	awaitTime = time.Second
-	// firstPause is the time between the first two looks at what other hosts say. Each one is longer by half, up to
-	// lastPause: many hosts take longer, and need the store themselves.
+	// firstPause is the initial interval for polling acknowledgements. It grows by half each time, up to lastPause,
+	// because large clusters take longer and their hosts need the store too.
 	firstPause = 3 * time.Millisecond
 	lastPause  = 25 * time.Millisecond
-	// sampleSize is how many of the missing receipts must have come before all are read again.
+	// sampleSize is how many missing receipts are polled. All receipts are reread only once those have arrived.
 	sampleSize = 4
 )
 
-// Await waits until the hosts that have containers in a network lead frames to an endpoint of this host. A host that
-// has not answered in time is not waited for again until it says something new.
+// Await waits until every host with containers in a network forwards traffic to a local endpoint. A host that times out
+// is not waited for again until it acknowledges something new.
 func (a *Acks) Await(ctx context.Context, networkID, id string) {
 	var left known
 	var sample []string
@@ -78,8 +78,8 @@ func (a *Acks) publishedAs(networkID, id string) int64 {
 	return 0
 }
 
-// stillUnaware returns the hosts from the first one on that has containers in the network and does not know the endpoint; none after
-// an error.
+// stillUnaware drops hosts from the front of nodes until one has containers in the network and has not acknowledged the
+// endpoint. It returns the rest, or nil on error.
 func (a *Acks) stillUnaware(ctx context.Context, networkID, id string, nodes []string) []string {
 	if len(nodes) == 0 {
 		return nil
@@ -106,7 +106,8 @@ func (a *Acks) stillUnaware(ctx context.Context, networkID, id string, nodes []s
 	return nodes
 }
 
-// unaware returns the hosts that do not know the endpoint yet, and what they know of this host.
+// unaware returns the hosts that have not acknowledged the endpoint yet, each with the latest Published value that it
+// has acknowledged.
 func (a *Acks) unaware(ctx context.Context, networkID, id string) (known, error) {
 	published, nodes := a.publishedAs(networkID, id), a.withContainers(networkID, a.table.Node)
 	if len(nodes) == 0 {
@@ -131,8 +132,8 @@ func (a *Acks) unaware(ctx context.Context, networkID, id string) (known, error)
 	return left, err
 }
 
-// Behind returns the hosts, by the ids of their engines, that may lead frames for this one to an address where it takes
-// none any more. This host is among them until it has published others.
+// Behind returns the IDs of the hosts that may still send this host's tunnel traffic to its former address. It includes
+// this host until it has republished its endpoints with another address.
 func (a *Acks) Behind(ctx context.Context, address netip.Addr) (map[string]bool, error) {
 	out, newest := make(map[string]bool), make(map[string]int64)
 	a.table.mu.Lock()

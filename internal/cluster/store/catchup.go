@@ -65,8 +65,8 @@ func (t *Table) hasOwn(networkID string, match func(id string, p *cluster.Place)
 	return false
 }
 
-// MarkStarting marks an existing endpoint as starting, as ClaimEndpoint does for a new one. Release is called when the join is
-// committed or has failed, also after an error.
+// MarkStarting marks an existing endpoint as starting, as ClaimEndpoint does for a new one. The caller must call
+// release once the join is committed or has failed, even if MarkStarting returns an error.
 func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (release func(), err error) {
 	key := placeKey(ep.NetworkID, ep.ID)
 	if release = t.hold(key); t.Offline() {
@@ -90,8 +90,9 @@ func (t *Table) MarkStarting(ctx context.Context, ep *cnm.Endpoint) (release fun
 	return release, err
 }
 
-// CatchUp waits until the table has the releases in a network that no host has waited for this one to acknowledge. It fails with
-// cnm.Unavailable without quorum, and with cnm.Timeout if the store answers but its changes do not arrive.
+// CatchUp waits until the table has all releases in a network that happened before other hosts began waiting for this
+// one. It fails with cnm.Unavailable without quorum, and with cnm.Timeout if the store answers but its changes do not
+// arrive.
 func (t *Table) CatchUp(ctx context.Context, networkID string) error {
 	starting := func(id string, p *cluster.Place) bool {
 		return p.MAC == startingMAC() && t.claimed[placeKey(networkID, id)] > 0
@@ -131,7 +132,8 @@ func (t *Table) CountRelease(ctx context.Context, networkID string) (Release, er
 	})
 }
 
-// Counted reports whether the store still has the count that a release is acknowledged by. It is deleted with its host.
+// Counted reports whether the store still has the release count that r refers to. A host's counts are deleted when it
+// is removed.
 func (t *Table) Counted(ctx context.Context, r Release) (counted bool, err error) {
 	err = t.store.View(ctx, func(tx cnm.Tx) error {
 		value, err := get(tx, releasedKey(r.NetworkID, r.Node))

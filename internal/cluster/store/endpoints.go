@@ -25,7 +25,7 @@ func networkOf(key string) string {
 	return id
 }
 
-// hold keeps Compare away from a key until the returned function is called.
+// hold makes Compare skip a key until the returned function is called.
 func (t *Table) hold(key string) (release func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -41,14 +41,14 @@ func (t *Table) hold(key string) (release func()) {
 	})
 }
 
-// storedPlace is an endpoint's record with its text, which may have fields of a later release.
+// storedPlace is a decoded endpoint record together with its raw JSON, which may have fields of a later release.
 type storedPlace struct {
 	cluster.Place
 	key   string
 	value []byte
 }
 
-// getPlace returns nil if there is no such endpoint.
+// getPlace reads the endpoint record at key. It returns nil if there is none.
 func getPlace(tx cnm.Tx, key string) (*storedPlace, error) {
 	value, err := get(tx, key)
 	if value == nil {
@@ -61,7 +61,7 @@ func getPlace(tx cnm.Tx, key string) (*storedPlace, error) {
 	return &storedPlace{*p, key, value}, nil
 }
 
-// edit writes the record with the changes of a function.
+// edit applies change to the record and writes it back, preserving unknown fields.
 func (s *storedPlace) edit(tx cnm.Tx, change func(*cluster.Place)) error {
 	is := s.Place
 	change(&is)
@@ -81,8 +81,8 @@ func nameOwner(tx cnm.Tx, networkID, name string) (id string, err error) {
 	return id, err
 }
 
-// rival returns the endpoint that owns a name; nil if the claim is a leftover. This host's own endpoints count as leftovers,
-// since its records keep their names apart.
+// rival returns the endpoint that holds a name claim, or nil if the claim is stale. Claims by this host's endpoints
+// count as stale, since the local records already keep their names unique.
 func (t *Table) rival(tx cnm.Tx, networkID, name, owner string) (*storedPlace, error) {
 	if owner == "" {
 		return nil, nil
@@ -118,7 +118,7 @@ func (t *Table) claimName(tx cnm.Tx, networkID, name, id string) error {
 	return put(tx, record.NameKey(networkID, name), id)
 }
 
-// yield changes a place as its host does when it learns that it has lost the name.
+// yield renames an endpoint record to its YieldedName, as its own host will once it learns that the name was taken.
 func yield(p *cluster.Place, id string) {
 	name := p.Name
 	p.Name = cnm.YieldedName(name, id)
@@ -131,8 +131,9 @@ func errNameTaken() error {
 	return cnm.E("", cnm.Exists, errors.New("an endpoint with that name already exists in the network, on this or another host; choose another name or delete it"))
 }
 
-// ClaimEndpoint makes the endpoint's name its own on all hosts, on a network that is still there. Without quorum a container gets a
-// name that is free in the last view, and Compare claims it later. Release is called when the endpoint has a record, or will have none.
+// ClaimEndpoint reserves an endpoint's name across the cluster, and checks that its network still exists. Without
+// quorum, a container may take any name that is free in the cached view, and Compare claims it later. The caller must
+// call release once the endpoint is stored locally or its creation has failed.
 func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network, ep *cnm.Endpoint) (release func(), err error) {
 	key := placeKey(n.ID, ep.ID)
 	release = t.hold(key)
@@ -178,7 +179,8 @@ func (t *Table) ClaimEndpoint(ctx context.Context, u *undo.Stack, n *cnm.Network
 	return release, nil
 }
 
-// nameFree is claimName by the last view.
+// nameFree returns an error if the cached view has a remote endpoint with the name. It replaces claimName during an
+// outage.
 func (t *Table) nameFree(networkID, name string) error {
 	for _, p := range t.Places(networkID) {
 		if p.Name == name {
@@ -188,7 +190,8 @@ func (t *Table) nameFree(networkID, name string) error {
 	return nil
 }
 
-// Rename makes another name that of an endpoint on all hosts, and gives back the one it had. Its result is as for ClaimEndpoint.
+// Rename claims a new name for an endpoint across the cluster, and releases the old one. It returns a release function
+// like ClaimEndpoint.
 func (t *Table) Rename(ctx context.Context, u *undo.Stack, networkID, id, from, to string) (func(), error) {
 	key := placeKey(networkID, id)
 	release := t.hold(key)
@@ -212,15 +215,16 @@ func (t *Table) Rename(ctx context.Context, u *undo.Stack, networkID, id, from, 
 	return release, nil
 }
 
-// rename changes the name of a place. A service answers to it at once, since other hosts check that.
+// rename sets the name in an endpoint record. For a service it also sets the first DNS name, since other hosts check
+// that the two match.
 func rename(p *cluster.Place, name string) {
 	if p.Name = name; p.Service && len(p.Names) > 0 {
 		p.Names = append([]string{name}, p.Names[1:]...)
 	}
 }
 
-// ReleaseEndpoints takes endpoints that were deleted from other hosts, if the store answers; else
-// Run does so when it does.
+// ReleaseEndpoints removes deleted endpoints from the cluster store. If the store is unreachable, Run removes them
+// later.
 func (t *Table) ReleaseEndpoints(ctx context.Context, gone []*cnm.Endpoint) {
 	places := make(map[string]*cluster.Place)
 	for _, ep := range gone {
@@ -237,8 +241,8 @@ func (t *Table) ReleaseEndpoints(ctx context.Context, gone []*cnm.Endpoint) {
 	}
 }
 
-// remove takes endpoints from other hosts, unless another host has taken them over meanwhile. The same commit counts the release,
-// for others to acknowledge.
+// remove deletes endpoints from the store, except those that another host has taken over. The same commit increments
+// this host's release count, which other hosts acknowledge.
 func (t *Table) remove(ctx context.Context, gone map[string]*cluster.Place) error {
 	byNetwork := make(map[string][]string)
 	for _, key := range slices.Sorted(maps.Keys(gone)) {
@@ -268,7 +272,8 @@ func (t *Table) remove(ctx context.Context, gone map[string]*cluster.Place) erro
 	return nil
 }
 
-// removePlace deletes an endpoint with its name, unless it is now another host's than the one that had the place.
+// removePlace deletes an endpoint record and its name claim, unless the record now belongs to a different host than
+// had.Node.
 func removePlace(tx cnm.Tx, key string, had *cluster.Place) (removed bool, err error) {
 	value, err := get(tx, key)
 	if err != nil {
@@ -287,12 +292,12 @@ func removePlace(tx cnm.Tx, key string, had *cluster.Place) (removed bool, err e
 	return true, tx.Delete(key)
 }
 
-// dropName gives an endpoint's name back, unless another endpoint has it meanwhile.
+// dropName deletes an endpoint's name claim, unless another endpoint holds it now.
 func dropName(tx cnm.Tx, key string, p *cluster.Place) error {
 	value, err := get(tx, record.NameKey(p.NetworkID, p.Name))
 	var owner string
 	if value == nil || json.Unmarshal(value, &owner) != nil || placeKey(p.NetworkID, owner) != key {
-		return err // what cannot be read is not ours
+		return err // an unreadable claim is not ours to delete
 	}
 	return tx.Delete(record.NameKey(p.NetworkID, p.Name))
 }

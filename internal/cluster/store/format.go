@@ -8,7 +8,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// formats returns cnm.Cluster.Formats. Of two hosts with one name, the older counts.
+// formats builds cnm.Cluster.Formats. If two hosts have the same name, the older format wins.
 func formats(hosts []cluster.Host) map[string]int {
 	out := make(map[string]int, len(hosts))
 	for _, h := range hosts {

@@ -22,15 +22,14 @@ import (
 
 const (
 	keyHost = record.Hosts
-	// quietAfter is how long a host is taken for alive that does not report any more: it does so each
-	// compareEach.
+	// quietAfter is how long a host counts as alive after its last heartbeat. Hosts send one every compareEach.
 	quietAfter = 3 * compareEach
 	// offAfter is how long a host must neither answer probes nor report to count as switched off. It outlasts the first heartbeat of a
 	// host whose tunnel has failed.
 	offAfter = 30 * time.Second
 )
 
-// reported is what this host wrote as its record last.
+// reported is the host record that this host wrote last.
 type reported struct {
 	value []byte
 	// final says that no heartbeat needs to follow.
@@ -39,7 +38,7 @@ type reported struct {
 	unreached []string
 }
 
-// report tells other hosts that this one is there.
+// report writes this host's record to the store, which also serves as a heartbeat.
 func (t *Table) report(ctx context.Context) error {
 	name, err := os.Hostname()
 	if err != nil {
@@ -111,7 +110,7 @@ func (t *Table) needsHeartbeat() bool {
 	return last == nil || !last.final || !quiet || !slices.Equal(unreached, last.unreached)
 }
 
-// Heard notes that the daemon of another host runs, and reaches the store.
+// Heard records that another host's daemon is running and reaches the store.
 func (t *Table) Heard(node string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -142,8 +141,8 @@ func (t *Table) NameOf(node string) string {
 	return cmp.Or(t.others[keyHost+node].Name, cluster.ShortNode(node))
 }
 
-// Others returns the other hosts, with the time when this host read their latest reports; nil as long as
-// they are not known.
+// Others returns the other hosts, or nil until they are known. Their Seen is the local time at which this host last
+// heard from them.
 func (t *Table) Others() []cluster.Host {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -177,7 +176,7 @@ func (t *Table) Peers() map[netip.Addr]cluster.Peer {
 	return out
 }
 
-// Cluster returns the record of the other hosts.
+// Cluster builds the core's record of the other hosts.
 func (t *Table) Cluster() *cnm.Cluster {
 	own := t.local.Record()
 	t.mu.Lock()
@@ -205,8 +204,8 @@ func (t *Table) Cluster() *cnm.Cluster {
 	return out
 }
 
-// noteHosts updates the other hosts, and returns the records that it has read. Reports that say nothing new are the most. Others are
-// on disk before they take effect: a restart must not bring back a key that has been replaced.
+// noteHosts applies changes to host records, and returns the records that it read. Most changes are mere heartbeats.
+// Real changes are saved to disk before they take effect, so that a restart cannot bring back a replaced key.
 func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreChange) []cluster.Host {
 	t.mu.Lock()
 	address, dirty := t.recorded, make(map[string][]byte)
@@ -220,7 +219,7 @@ func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreCh
 	t.hostsRead.pass()
 	if changed {
 		if t.Save(ctx) != nil {
-			notify(t.unsaved) // which logs it
+			notify(t.unsaved) // keepSaved retries and logs the error
 		}
 		t.local.HostsChanged()
 		t.local.Core.Queue.Add(local.KindClaims, "")
@@ -234,15 +233,15 @@ func (t *Table) noteHosts(ctx context.Context, first bool, changes []cnm.StoreCh
 	return read
 }
 
-// sameHost reports whether a report says nothing new that features depend on.
+// sameHost reports whether two host records agree in all fields that features depend on.
 func sameHost(a, b cluster.Host) bool {
 	return a.Address == b.Address && a.MTU == b.MTU && a.Rotation == b.Rotation && a.Reads == b.Reads && a.Name == b.Name &&
 		a.Receipts == b.Receipts && slices.Equal(a.Keys, b.Keys) && a.Reach.Equal(b.Reach) &&
 		slices.Equal(a.Segments, b.Segments) && slices.Equal(a.Candidacies, b.Candidacies)
 }
 
-// setHosts applies changes, and adds those that it could read to dirty. A mere heartbeat is not a change, and costs the same among any
-// number of hosts. The caller holds mu.
+// setHosts applies changes to t.others, and adds the readable ones to dirty. A mere heartbeat does not count as a
+// change, and takes constant time. The caller holds mu.
 func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string][]byte) (read []cluster.Host, changed bool) {
 	before, now := t.others, time.Now()
 	if changed = first; first {
@@ -271,7 +270,7 @@ func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string
 			continue
 		}
 		read, dirty[change.Key] = append(read, *h), change.Value
-		// A copy of this host's machine has its keys, too.
+		// Drop invalid keys, and this host's own, which a clone of this machine would publish too.
 		h.Keys = slices.DeleteFunc(slices.Clone(h.Keys), func(p cluster.Peer) bool {
 			return !p.Endpoint.IsValid() || p.Key == cluster.PublicKey{} || slices.ContainsFunc(own, func(o cluster.Peer) bool { return o.Key == p.Key })
 		})
@@ -287,8 +286,8 @@ func (t *Table) setHosts(first bool, changes []cnm.StoreChange, dirty map[string
 	return read, changed
 }
 
-// vetHost returns a host record that passes its check. Bad is false for one that cannot be decoded, which leaves the previous version
-// in effect. The caller holds mu.
+// vetHost decodes and checks a host record. It returns nil on failure, with bad = true if the check failed. A record
+// that cannot be decoded leaves the previous version in effect. The caller holds mu.
 func (t *Table) vetHost(change cnm.StoreChange) (_ *cluster.Host, bad bool) {
 	id := strings.TrimPrefix(change.Key, keyHost)
 	h, err := record.Decode[cluster.Host](change.Value)
@@ -303,9 +302,9 @@ func (t *Table) vetHost(change cnm.StoreChange) (_ *cluster.Host, bad bool) {
 	return h, false
 }
 
-// Hosts returns the hosts that share the store, sorted by name, with the number of their endpoints. Those that have only an admission,
-// endpoints or a bad record are there too, so that they can be removed. Their clocks may be wrong: heartbeats are timed by
-// this host's clock, since it began to watch them.
+// Hosts returns all hosts in the store, sorted by name, with their endpoint counts. It includes hosts that have only an
+// admission, endpoints or an invalid record, so that they can be removed. Heartbeats seen since this host began
+// watching are timed by the local clock, since other clocks may be wrong.
 func (t *Table) Hosts(ctx context.Context) ([]cluster.Host, error) {
 	var hosts, places, admitted []cnm.KeyValue
 	err := t.store.View(ctx, func(tx cnm.Tx) (err error) {
@@ -350,7 +349,8 @@ func (t *Table) Hosts(ctx context.Context) ([]cluster.Host, error) {
 	return out, nil
 }
 
-// LastHosts is Hosts by the last view, for when the store does not answer; nil if there is none.
+// LastHosts is like Hosts, but uses the cached view, for when the store is unreachable. It returns nil if there is no
+// cached view.
 func (t *Table) LastHosts() []cluster.Host {
 	out := t.Others()
 	if out == nil {
@@ -358,7 +358,7 @@ func (t *Table) LastHosts() []cluster.Host {
 	}
 	own := t.local.Record()
 	own.ID, own.Reads = t.Node, cluster.Reads
-	own.Name, _ = os.Hostname() // it stays without one
+	own.Name, _ = os.Hostname() // empty on error
 	var all []*cluster.Place
 	t.mu.Lock()
 	for _, places := range t.places {
@@ -368,7 +368,7 @@ func (t *Table) LastHosts() []cluster.Host {
 	return t.complete(append(out, own), all)
 }
 
-// complete sorts hosts, and gives them their endpoints and the time when they were seen.
+// complete fills in each host's endpoint count, networks and Seen time, and sorts the hosts.
 func (t *Table) complete(out []cluster.Host, places []*cluster.Place) []cluster.Host {
 	t.mu.Lock()
 	for i := range out {

@@ -13,18 +13,18 @@ import (
 )
 
 const (
-	// keyKnown is where a host says which policies it enforces, and unless all hosts use receipts which endpoints it knows. The ids of
-	// the network and of its engine follow.
+	// keyKnown is the key prefix of the record in which a host acknowledges a network's policies. Unless all hosts use
+	// receipts, it acknowledges endpoints there too. The network ID and host ID follow.
 	keyKnown = "global/known/"
-	// knownVersion is the entry of such a record that has its format. The first format, 0, omits it.
+	// knownVersion is the entry that holds the format version of a keyKnown record. The first format, 0, omits it.
 	knownVersion = "version"
 )
 
-// known says for each host which of its endpoints are known: those that were published until then, as in
-// cluster.Place.
+// known maps a host ID to the highest cluster.Place.Published value acknowledged for that host's endpoints.
 type known map[string]int64
 
-// advances reports whether there is something in k that is not in before. Revisions also go back, with a restored store.
+// advances reports whether k acknowledges anything that before does not. Release counts and policy revisions also count
+// if they decreased, as happens after a restore.
 func (k known) advances(before known) bool {
 	for key, value := range k {
 		if value > before[key] || value != before[key] && strings.Contains(key, "/") {
@@ -34,15 +34,17 @@ func (k known) advances(before known) bool {
 	return false
 }
 
-// Acks writes and reads acknowledgements, by which hosts tell each other which endpoints, releases and policies their kernels have.
+// Acks writes and reads acknowledgements, with which hosts tell each other which endpoints, releases and policies they
+// have applied to their kernels.
 type Acks struct {
 	table *Table
-	// applied has what this host's kernel has of other hosts, by network ID. silent has the last acknowledgements of the hosts that
-	// have not answered in time. The table's lock guards both.
+	// applied has what this host has applied to its kernel, by network ID. silent has the last acknowledgement of each
+	// host that timed out. The table's lock guards both.
 	applied map[string]known
 	silent  known
-	// acknowledged is the part of applied that the store has; nil before it was read, and when reread is set. receipts are the ones
-	// that this host has written, by key; zero if that is in doubt. Only the table's Run uses these two.
+	// acknowledged is the part of applied that is in the store. It is nil until it is read, and is reread if reread is
+	// set. receipts has the receipts that this host wrote, by key; a zero receipt means the write is in doubt. Only
+	// Table.Run uses these two maps.
 	acknowledged map[string]known
 	receipts     map[string]receipt
 	reread       atomic.Bool
@@ -73,7 +75,8 @@ func (a *Acks) Cursor(networkID string) map[string]int64 {
 	return newest
 }
 
-// Applied acknowledges that the kernel has a network's endpoints up to a cursor, and its policies of a revision.
+// Applied records that this host's kernel has a network's remote endpoints up to cursor, and its policies at
+// policyRevision. Table.Run then writes the acknowledgement.
 func (a *Acks) Applied(networkID string, cursor map[string]int64, policyRevision int) {
 	if cursor == nil {
 		return
@@ -88,7 +91,8 @@ func (a *Acks) Applied(networkID string, cursor map[string]int64, policyRevision
 	notify(a.table.wake)
 }
 
-// toAcknowledge returns what this host knows of the networks that it has containers in; nil before the store has answered.
+// toAcknowledge returns the acknowledgements to write for the networks in which this host has containers. It returns
+// nil until the store has been read.
 func (a *Acks) toAcknowledge() map[string]known {
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
@@ -109,7 +113,8 @@ func (a *Acks) toAcknowledge() map[string]known {
 	return wanted
 }
 
-// acknowledge writes what this host knows of networks that it has containers in. Only such hosts are waited for.
+// acknowledge writes this host's acknowledgements for the networks in which it has containers. Other hosts wait only
+// for those.
 func (a *Acks) acknowledge(ctx context.Context) error {
 	wanted := a.toAcknowledge()
 	if wanted == nil {
@@ -142,7 +147,8 @@ func (a *Acks) acknowledge(ctx context.Context) error {
 		}
 	}
 	for id, newest := range wanted {
-		// A list that is no longer kept up is removed: its counts would be wrong after a host has left and joined again.
+		// With receipts, remove the per-host entries that are no longer updated. Their counts would be wrong after a
+		// host leaves and rejoins.
 		outdated := receipts && newest != nil && len(a.acknowledged[id]) > len(newest)
 		if outdated || newest.advances(a.acknowledged[id]) {
 			changes[id] = newest
@@ -159,7 +165,7 @@ func (a *Acks) acknowledge(ctx context.Context) error {
 	return nil
 }
 
-// writeKnown replaces what a host knows, by network; nil deletes it.
+// writeKnown replaces a host's keyKnown records, by network ID. A nil value deletes the record.
 func (a *Acks) writeKnown(ctx context.Context, node string, changes map[string]known) error {
 	for ids := range slices.Chunk(slices.Sorted(maps.Keys(changes)), together) {
 		err := a.table.store.Update(ctx, func(tx cnm.Tx) (err error) {
@@ -181,7 +187,7 @@ func (a *Acks) writeKnown(ctx context.Context, node string, changes map[string]k
 
 func knownKey(networkID, node string) string { return keyKnown + networkID + "/" + node }
 
-// acknowledgedBy returns what a host has written that it knows, by network.
+// acknowledgedBy returns a host's keyKnown records, by network ID.
 func (a *Acks) acknowledgedBy(ctx context.Context, node string) (map[string]known, error) {
 	all, err := a.readKnown(ctx, keyKnown)
 	out := make(map[string]known)
@@ -201,7 +207,8 @@ func (a *Acks) readKnown(ctx context.Context, prefix string) (out map[string]kno
 	return out, err
 }
 
-// listKnown returns what is below a prefix, by the rest of the keys. What cannot be read counts as nothing.
+// listKnown returns the keyKnown records under a prefix, keyed by the rest of their keys. An unreadable record counts
+// as empty.
 func listKnown(tx cnm.Tx, prefix string) (map[string]known, error) {
 	entries, err := tx.List(prefix)
 	out := make(map[string]known)

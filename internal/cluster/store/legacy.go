@@ -11,8 +11,8 @@ import (
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
-// This file has what is needed only while hosts of releases bd2ecaa and 5e3af66 are members. They answer no probes, acknowledge no
-// releases or policies, and need heartbeats. Hosts of 5e3af66 have no record of their own.
+// This file supports clusters that still have hosts of releases bd2ecaa and 5e3af66. Those hosts answer no probes,
+// acknowledge no releases or policies, and need heartbeats. Hosts of 5e3af66 have no host record.
 
 // Legacy returns the names of the hosts that run a release before 52b1347, sorted.
 func (t *Table) Legacy() (names []string) {
@@ -32,8 +32,9 @@ func (t *Table) Legacy() (names []string) {
 	return slices.Compact(names)
 }
 
-// AdmitsLegacy returns an error if a legacy host that joined now would not reach a host, would drop a network's host access or egress
-// policies, or would open a port that is meant for one address on all of its own.
+// AdmitsLegacy returns an error if the cluster uses something that a joining legacy host would mishandle: a host behind
+// NAT, a network with host access or egress policies, or a service published on one address, which it would open on all
+// addresses.
 func (t *Table) AdmitsLegacy() error {
 	refuse := func(format, name string) error {
 		return cnm.E("", cnm.Forbidden, fmt.Errorf(format+", which this host's release does not support; upgrade it before it joins", name))
@@ -69,7 +70,7 @@ func (t *Table) isLegacy(node string) bool {
 	return node != t.Node && !t.others[keyHost+node].Current()
 }
 
-// needsCurrent refuses what a legacy host cannot do.
+// needsCurrent returns an Unsupported error if node is a legacy host. what names the action that such a host cannot do.
 func (t *Table) needsCurrent(node, what string) error {
 	if !t.isLegacy(node) {
 		return nil
@@ -77,8 +78,8 @@ func (t *Table) needsCurrent(node, what string) error {
 	return cnm.E("", cnm.Unsupported, fmt.Errorf("host %q runs an earlier release, which cannot %s; upgrade or remove it", t.NameOf(node), what))
 }
 
-// legacyKnows guesses whether a legacy host has learned of a change: it has sent a heartbeat since. If that is too long to wait, a
-// second is enough for a host whose heartbeat is not overdue.
+// legacyKnows guesses whether a legacy host has seen a change: true if it has sent a heartbeat since. If urgent is set,
+// it is also true one second after the change, unless the host's heartbeat is overdue.
 func (t *Table) legacyKnows(node string, changed time.Time, urgent bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -88,7 +89,8 @@ func (t *Table) legacyKnows(node string, changed time.Time, urgent bool) bool {
 	return !changed.IsZero() && t.heard[keyHost+node].After(changed)
 }
 
-// placeVersion returns the lowest version that expresses an endpoint. Hosts of 5e3af66 know names and addresses.
+// placeVersion returns the lowest record version that can express an endpoint. Hosts of release 5e3af66 know only names
+// and addresses.
 func placeVersion(p *cluster.Place) int {
 	if p.Service || !p.MAC.IsZero() || len(p.IngressPorts) > 0 {
 		return cluster.RecordVersion

@@ -16,7 +16,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// ClaimNetwork makes a network one of all hosts, if no other has its name or id.
+// ClaimNetwork writes a new network to the cluster store. It fails if another network has its name or ID.
 func (t *Table) ClaimNetwork(ctx context.Context, n *cnm.Network) error {
 	common := *n
 	common.Schema = networkVersion(n)
@@ -40,8 +40,8 @@ func (t *Table) ClaimNetwork(ctx context.Context, n *cnm.Network) error {
 	})
 }
 
-// ReleaseNetwork takes a network from all hosts, with this host's endpoints in it. One with endpoints of others is refused. If it fails
-// halfway, Compare publishes the endpoints again.
+// ReleaseNetwork deletes a network and this host's endpoints in it from the cluster store. It fails if other hosts have
+// endpoints there. If it fails halfway, Compare republishes the endpoints.
 func (t *Table) ReleaseNetwork(ctx context.Context, n *cnm.Network) error {
 	unlock, err := t.lockPublishing(ctx)
 	if err != nil {
@@ -49,7 +49,7 @@ func (t *Table) ReleaseNetwork(ctx context.Context, n *cnm.Network) error {
 	}
 	defer t.Look()
 	defer unlock()
-	for { // the last commit deletes the network; those before it make room
+	for { // delete endpoints in batches until the rest fit in one commit with the network
 		var own map[string]*cluster.Place
 		err := t.store.Update(ctx, func(tx cnm.Tx) (err error) {
 			if own, err = t.onlyOwn(tx, n); err != nil || len(own) > together {
@@ -81,7 +81,8 @@ func (t *Table) ReleaseNetwork(ctx context.Context, n *cnm.Network) error {
 	}
 }
 
-// onlyOwn returns this host's endpoints in a network and those for host access, by key, or an error that names the hosts that have others.
+// onlyOwn returns a network's local and host access endpoints, by key. If it has any others, onlyOwn returns an error
+// that names their hosts.
 func (t *Table) onlyOwn(tx cnm.Tx, n *cnm.Network) (map[string]*cluster.Place, error) {
 	entries, err := tx.List(keyPlace + n.ID + "/")
 	if err != nil {
@@ -106,8 +107,8 @@ func (t *Table) onlyOwn(tx cnm.Tx, n *cnm.Network) (map[string]*cluster.Place, e
 	return nil, cnm.E("", cnm.Forbidden, fmt.Errorf("network %q: has endpoints%s; remove these first", n.Name, text))
 }
 
-// ChangePolicies gives a network in the store the policies of another record, if its revision is from. Otherwise another host has
-// changed them meanwhile, which is a Conflict.
+// ChangePolicies writes the policies of to into the stored network. It returns a Conflict error if the stored policy
+// revision is no longer from, because another host has changed them.
 func (t *Table) ChangePolicies(ctx context.Context, from int, to *cnm.Network) error {
 	return t.store.Update(ctx, func(tx cnm.Tx) error {
 		value, err := tx.Get(keyNetwork + to.ID)
@@ -137,7 +138,7 @@ func (t *Table) ChangePolicies(ctx context.Context, from int, to *cnm.Network) e
 	})
 }
 
-// ReadNetwork returns a network as the store has it now; nil if it has none.
+// ReadNetwork reads a network from the store, bypassing the cache. It returns nil if there is none.
 func (t *Table) ReadNetwork(ctx context.Context, id string) (n *cnm.Network, err error) {
 	err = t.store.View(ctx, func(tx cnm.Tx) error {
 		value, err := get(tx, keyNetwork+id)

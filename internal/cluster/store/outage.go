@@ -10,16 +10,16 @@ import (
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
-// Outage says why, and since when, the store does not answer this host.
+// Outage describes why, and since when, this host cannot reach the store.
 type Outage struct {
 	Err   error
 	Since time.Time
 }
 
-// Outage returns nil while the store answers.
+// Outage returns the current outage, or nil while the store is reachable.
 func (t *Table) Outage() *Outage { return t.outage.Load() }
 
-// Away reports whether the store did not answer when it was asked last.
+// Away reports whether the last request to the store failed with an outage.
 func (t *Table) Away() bool { return t.Outage() != nil }
 
 // Offline reports whether the store is unreachable or has no quorum, so that this host works from its last view. A host that the
@@ -29,7 +29,7 @@ func (t *Table) Offline() bool {
 	return o != nil && (errors.Is(o.Err, cnm.Unavailable) || errors.Is(o.Err, cnm.Timeout))
 }
 
-// Trouble returns why this host's records could not be published; nil if they are.
+// Trouble returns the error that keeps this host's records from being published, or nil.
 func (t *Table) Trouble() error {
 	if err := t.trouble.Load(); err != nil {
 		return *err
@@ -37,7 +37,7 @@ func (t *Table) Trouble() error {
 	return nil
 }
 
-// Store returns the shared store, whose failures the table takes note of.
+// Store returns the cluster store, wrapped so that the table notices its outages.
 func (t *Table) Store() cnm.Store { return t.store }
 
 // watched is a store that tells the table when it is unavailable.
@@ -66,7 +66,7 @@ func (w watched) note(ctx context.Context, err error) error {
 	return err
 }
 
-// noteOutage reports whether the outage is new.
+// noteOutage records an outage, and reports whether it has just begun.
 func (t *Table) noteOutage(err error) bool {
 	now := &Outage{err, time.Now()}
 	if before := t.outage.Load(); before != nil {
@@ -93,7 +93,8 @@ func (t *Table) connected() {
 // recheckTime is the pause between two reads during an outage.
 const recheckTime = 500 * time.Millisecond
 
-// followQuorum reads this host's record now and then. A watch alone stays silent when its connection breaks.
+// followQuorum periodically reads this host's record to detect outages, since a watch stays silent when its connection
+// breaks.
 func (t *Table) followQuorum(ctx context.Context) {
 	for {
 		pause := intervals.Get().Quorum

@@ -13,7 +13,8 @@ import (
 // pollTime is the longest pause between two reads of a store without watches.
 const pollTime = 2 * time.Second
 
-// polled adds watches to a store that has none, such as a file. They read it again after each commit of this process, and now and then.
+// polled adds watches to a store that has none, such as a file. A watch rereads the store after each commit by this
+// process, and at least every pollTime.
 type polled struct {
 	cnm.Store
 	mu sync.Mutex
@@ -65,7 +66,7 @@ func (p *polled) Watch(ctx context.Context, prefix string) iter.Seq2[[]cnm.Store
 	}
 }
 
-// read returns what is below a prefix, and how that differs from last.
+// read returns the entries under a prefix, and their differences from last.
 func (p *polled) read(ctx context.Context, prefix string, last map[string][]byte) (now map[string][]byte, changes []cnm.StoreChange, err error) {
 	var entries []cnm.KeyValue
 	err = p.View(ctx, func(tx cnm.Tx) (err error) {

@@ -13,24 +13,25 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// findings are what a comparison has found that this host's records must follow.
+// findings are the conflicts found by a comparison, which this host must resolve in its own records.
 type findings struct {
-	// outnamed are this host's endpoints whose names another host has, and handed the services that were handed to it, by key.
+	// outnamed has this host's endpoints whose names another host holds. handed has the services transferred to this
+	// host. Both are by key.
 	outnamed, handed map[string]*cluster.Place
-	// taken says that another host has taken one of its services over.
+	// taken is true if another host has taken over one of this host's services.
 	taken bool
-	// lacking says that the store had lost a claim, or never got it.
+	// lacking is true if a name claim was missing from the store.
 	lacking bool
 }
 
-// Compare publishes the differences between this host's endpoints and what the store has of them, once. It also settles conflicts:
-// a name belongs to the endpoint that has it in the store.
+// Compare syncs this host's endpoints to the store once, writing any differences. It also resolves name conflicts in
+// favour of the endpoint that holds the name in the store.
 func (t *Table) Compare(ctx context.Context) error {
 	t.allStale.Store(true)
 	return t.compareStale(ctx)
 }
 
-// compareStale is Compare for the endpoints that may differ.
+// compareStale is Compare for only the endpoints marked as stale.
 func (t *Table) compareStale(ctx context.Context) error {
 	found, err := t.compare(ctx)
 	if found.lacking {
@@ -63,7 +64,7 @@ func (t *Table) yield(ctx context.Context, id string) error {
 	return err
 }
 
-// Flush is Compare without changes to this host's records.
+// Flush is like Compare, but only writes to the store and changes no local records.
 func (t *Table) Flush(ctx context.Context) error {
 	if !t.Live() {
 		return cnm.E("", cnm.Unavailable, errors.New("the cluster store has not answered yet; try again"))
@@ -73,7 +74,8 @@ func (t *Table) Flush(ctx context.Context) error {
 	return err
 }
 
-// compare writes the stale endpoints that differ. These stay stale until they are found equal.
+// compare writes the stale endpoints that differ from the store. They stay marked as stale until a later pass finds
+// them equal.
 func (t *Table) compare(ctx context.Context) (found findings, err error) {
 	unlock, err := t.lockPublishing(ctx)
 	if err != nil {
@@ -85,17 +87,16 @@ func (t *Table) compare(ctx context.Context) (found findings, err error) {
 		return found, nil // the store was not read yet
 	}
 	found.outnamed, found.handed = make(map[string]*cluster.Place), make(map[string]*cluster.Place)
-	// Our own records are read last: an endpoint without a pending operation has its record by now,
-	// or none any more.
+	// Read the local records last, so that every endpoint without a pending operation is in its final state.
 	changed, again := make(map[string]*cluster.Place), []string(nil)
 	for key, p := range t.own(stale) {
 		stored := there[key]
 		if delete(there, key); !held[key] && (stored == nil || !stored.Equal(p)) {
-			// A clock that was set back makes others seem to know what they do not, and nothing is waited for.
+			// If the clock was set back, other hosts appear to have acknowledged this already, and Await does not wait.
 			t.published = max(t.published+1, time.Now().UnixNano())
 			p.Schema, p.Published, changed[key] = placeVersion(p), t.published, p
 		}
-		if changed[key] != nil || len(p.Withheld) > 0 { // the reasons change without notice
+		if changed[key] != nil || len(p.Withheld) > 0 { // the reasons for withholding change without notification
 			again = append(again, key)
 		}
 	}
@@ -144,8 +145,8 @@ func (t *Table) writeAll(ctx context.Context, changed map[string]*cluster.Place,
 	return nil
 }
 
-// snapshot takes the stale keys, of which nil stands for all. It returns what the store has there of this host, and the keys that
-// operations hold.
+// snapshot takes and resets the set of stale keys; a nil set means all keys. It also returns the store's records of
+// this host for those keys, and the keys held by running operations.
 func (t *Table) snapshot() (there map[string]*cluster.Place, held, stale map[string]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -175,7 +176,7 @@ func (t *Table) snapshot() (there map[string]*cluster.Place, held, stale map[str
 	return there, held, stale
 }
 
-// own returns this host's endpoints with some keys, or for nil all, by their records.
+// own builds the shared records of this host's endpoints for the given keys, or for all endpoints if keys is nil.
 func (t *Table) own(keys map[string]bool) map[string]*cluster.Place {
 	out := make(map[string]*cluster.Place)
 	if keys == nil {

@@ -11,23 +11,24 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// keyReceipt is where a host acknowledges another one's endpoints. The ids of the network, of that other host and of the writer follow.
-// With a record for each pair, a container costs each host the same traffic in a cluster of any size.
+// keyReceipt is the key prefix of the records in which one host acknowledges another's endpoints. The IDs of the
+// network, the acknowledged host and the writer follow. With one record per pair, a new container causes each host the
+// same traffic in a cluster of any size.
 const keyReceipt = "global/receipt/"
 
-// receipt says what a host knows of another one's endpoints in a network.
+// receipt is one host's acknowledgement of another's endpoints in a network.
 type receipt struct {
 	Schema int `json:"schema"`
-	// Published is the highest cluster.Place.Published that it leads frames to.
+	// Published is the highest cluster.Place.Published value that the writer has applied.
 	Published int64 `json:"published,omitempty"`
-	// Released is the count of keyReleased that it has applied and saved.
+	// Released is the keyReleased count that the writer has applied and saved.
 	Released int64 `json:"released,omitempty"`
 }
 
-// receiptsOf starts the keys of the receipts for a host's endpoints.
+// receiptsOf returns the key prefix of the receipts for a host's endpoints in a network.
 func receiptsOf(networkID, node string) string { return keyReceipt + networkID + "/" + node + "/" }
 
-// decodeReceipt returns the zero receipt for what cannot be read.
+// decodeReceipt decodes a receipt. It returns the zero receipt for an invalid value or an unknown version.
 func decodeReceipt(value []byte) (r receipt) {
 	if json.Unmarshal(value, &r) != nil || r.Schema < cluster.FirstVersion || r.Schema > cluster.Reads {
 		return receipt{}
@@ -35,7 +36,7 @@ func decodeReceipt(value []byte) (r receipt) {
 	return r
 }
 
-// toReceipts returns the receipts that say what this host knows of some networks, by key.
+// toReceipts converts this host's acknowledgements, by network ID, to receipts, by store key.
 func (a *Acks) toReceipts(networks map[string]known) map[string]receipt {
 	out := make(map[string]receipt)
 	for networkID, k := range networks {
@@ -48,11 +49,11 @@ func (a *Acks) toReceipts(networks map[string]known) map[string]receipt {
 	return out
 }
 
-// writeReceipts writes the receipts that say something new, and deletes those that are not wanted any more.
+// writeReceipts writes the receipts in wanted that have changed, and deletes all others of this host.
 func (a *Acks) writeReceipts(ctx context.Context, wanted map[string]receipt) error {
 	var due []string
 	for key, r := range wanted {
-		// Counts also go back, with a restored store.
+		// A release count can also decrease, after a restore.
 		if was := a.receipts[key]; r.Schema != was.Schema || r.Published > was.Published || r.Released != was.Released {
 			due = append(due, key)
 		}
@@ -64,7 +65,7 @@ func (a *Acks) writeReceipts(ctx context.Context, wanted map[string]receipt) err
 	}
 	for keys := range slices.Chunk(due, 2*together) {
 		for _, key := range keys {
-			a.receipts[key] = receipt{} // a commit that fails may have been made
+			a.receipts[key] = receipt{} // in doubt: a commit that returns an error may still have been applied
 		}
 		err := a.table.store.Update(ctx, func(tx cnm.Tx) (err error) {
 			for _, key := range keys {
@@ -88,8 +89,9 @@ func (a *Acks) writeReceipts(ctx context.Context, wanted map[string]receipt) err
 	return nil
 }
 
-// usesReceipts reports whether all hosts can. Until then each host lists all others in its record of keyKnown, and writes no receipt:
-// an administrator host without them would refuse those of a worker. While hosts disagree on the form, acknowledgements are only late.
+// usesReceipts reports whether all hosts support receipts. Until then, each host acknowledges all others in its
+// keyKnown record and writes no receipts, because an administrator host without support would reject a worker's. While
+// hosts disagree on the form, acknowledgements are only delayed.
 func (a *Acks) usesReceipts() bool {
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
@@ -101,12 +103,12 @@ func (a *Acks) usesReceipts() bool {
 	return true
 }
 
-// receiptFor returns what a list says of a host's endpoints.
+// receiptFor returns the entries of k for one host as a receipt.
 func (k known) receiptFor(node string) receipt {
 	return receipt{Schema: cluster.FirstVersion, Published: k[node], Released: k[knownReleased+node]}
 }
 
-// readReceipts returns what the other hosts know of a host's endpoints in a network, by their ids.
+// readReceipts returns the other hosts' acknowledgements of node's endpoints in a network, by host ID.
 func (a *Acks) readReceipts(tx cnm.Tx, networkID, node string) (map[string]receipt, error) {
 	out := make(map[string]receipt)
 	if !a.usesReceipts() {
@@ -123,7 +125,8 @@ func (a *Acks) readReceipts(tx cnm.Tx, networkID, node string) (map[string]recei
 	return out, err
 }
 
-// knowsUntil returns up to which cluster.Place.Published a host knows this one's endpoints in a network.
+// knowsUntil returns the highest cluster.Place.Published value of this host's endpoints in a network that node has
+// acknowledged.
 func (a *Acks) knowsUntil(tx cnm.Tx, networkID, node string) (int64, error) {
 	if !a.usesReceipts() {
 		value, err := get(tx, knownKey(networkID, node))
@@ -151,12 +154,12 @@ func (a *Acks) knowUntil(ctx context.Context, networkID string, nodes []string) 
 func (a *Acks) forgetReceipts(ctx context.Context, node string) error {
 	err := a.table.deleteSome(ctx, keyReceipt, func(key string) bool { return slices.Contains(strings.Split(key[len(keyReceipt):], "/")[1:], node) })
 	if errors.Is(err, cnm.Forbidden) && !a.usesReceipts() {
-		return nil // a worker can still leave by an administrator host that knows no receipts
+		return nil // let a worker leave through an administrator host that does not support receipts
 	}
 	return err
 }
 
-// doubtReceipts has all receipts written again, since the store may have lost some.
+// doubtReceipts marks all receipts for rewriting, since the store may have lost some.
 func (a *Acks) doubtReceipts() {
 	for key := range a.receipts {
 		a.receipts[key] = receipt{}

@@ -9,8 +9,9 @@ import (
 	"github.com/docker/libnetwork/internal/util/intervals"
 )
 
-// AwaitRoom waits until the store has this host's record or fewer than most others, or ctx is done. It is called before Run. Meanwhile
-// the refusal is the table's outage, and the error of all writes. Hosts that start at the same moment can exceed the limit together.
+// AwaitRoom waits until the store has this host's record or fewer than most hosts, or until ctx is done. Call it before
+// Run. While the cluster is full, the table reports that as an outage, and all writes fail. Hosts that start at the
+// same moment can exceed the limit together.
 func (t *Table) AwaitRoom(ctx context.Context, most int) {
 	defer t.refusal.Store(nil)
 	for {

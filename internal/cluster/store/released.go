@@ -12,9 +12,10 @@ import (
 	"github.com/docker/libnetwork/internal/util/backoff"
 )
 
-// Besides the ids of hosts, the keys of what a host knows are these.
+// Keys of a known map, besides host IDs.
 const (
-	// knownReleased, with the id of a host, is that host's count of keyReleased. It is acknowledged only when it is on disk, too.
+	// knownReleased, followed by a host ID, holds that host's keyReleased count. A count is acknowledged only once it
+	// is saved to disk.
 	knownReleased = "released/"
 	// knownPolicies is the revision of the network's policies.
 	knownPolicies = "policies/"
@@ -22,18 +23,18 @@ const (
 
 func releasedKey(networkID, node string) string { return keyReleased + networkID + "/" + node }
 
-// Release is the deletion of an endpoint, as other hosts acknowledge it.
+// Release identifies the deletion of an endpoint, which other hosts acknowledge before its address is reused.
 type Release struct {
 	NetworkID string `json:"networkID"`
-	// Node had the endpoint, and Count is its count of deletions in the network after that.
+	// Node is the host that had the endpoint. Count is that host's release count in the network after the deletion.
 	Node  string `json:"node"`
 	Count int64  `json:"count"`
 	// At is when this host learned of it.
 	At time.Time `json:"at"`
 }
 
-// Released returns the release of an address of this host; false while the store still has an endpoint with it. The id is that of
-// its last endpoint, if that is known.
+// Released returns the Release for one of this host's addresses. done is false while the store still has an endpoint
+// with the address. id is the ID of the address's last endpoint, or empty if unknown.
 func (a *Acks) Released(ctx context.Context, networkID, id string, address netip.Addr) (r Release, done bool, err error) {
 	if p := a.table.Holder(networkID, address); !a.table.Live() || p != nil && p.Node == a.table.Node {
 		return r, false, nil
@@ -56,15 +57,15 @@ func (a *Acks) Released(ctx context.Context, networkID, id string, address netip
 	return r, done && err == nil, err
 }
 
-// withContainers returns the hosts that have containers in an overlay network, but for one.
+// withContainers returns the IDs of the hosts that have containers in an overlay network, leaving out except.
 func (a *Acks) withContainers(networkID, except string) []string {
 	a.table.mu.Lock()
 	defer a.table.mu.Unlock()
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.table.containers[networkID])), func(node string) bool { return node == except })
 }
 
-// Unaware returns the hosts that may still give a released address the rights of its last endpoint. Urgent is for an address that
-// somebody waits for.
+// Unaware returns the hosts that have not acknowledged a release, and so may still grant the address the rights of its
+// last endpoint. Set urgent if a request is waiting for the address.
 func (a *Acks) Unaware(ctx context.Context, r Release, urgent bool) ([]string, error) {
 	nodes := a.withContainers(r.NetworkID, r.Node)
 	if len(nodes) == 0 {

@@ -14,7 +14,7 @@ import (
 	"github.com/docker/libnetwork/internal/core"
 )
 
-// MayRemove returns an error for this host, and without force for one that has reported lately.
+// MayRemove returns an error if h is this host or, unless force is set, if h was seen recently.
 func (t *Table) MayRemove(h cluster.Host, force bool) error {
 	if quiet := time.Since(h.Seen); h.ID == t.Node {
 		return cnm.E("", cnm.Forbidden, errors.New("it is this host; delete its endpoints instead"))
@@ -25,15 +25,16 @@ func (t *Table) MayRemove(h cluster.Host, force bool) error {
 	return nil
 }
 
-// Revoke shuts a host out of the store and of the encrypted tunnels, if MayRemove allows that. It reads nothing that the host has
-// written. The host stays in the list until ForgetHost has freed all that it had, so that a removal that has failed can be repeated.
+// Revoke cuts a host off from the store and the encrypted tunnels, if MayRemove allows it. It reads nothing that the
+// host has written. The host stays listed until ForgetHost has freed all its resources, so a failed removal can be
+// retried.
 func (t *Table) Revoke(ctx context.Context, h cluster.Host, force bool) error {
 	if err := t.MayRemove(h, force); err != nil {
 		return err
 	}
 	// Without its public keys, the other hosts remove it as a WireGuard peer.
 	h.Schema, h.Keys, h.Questions = cluster.RecordVersion, nil, nil
-	if h.Restricted { // it would seem to be of an earlier release if it had no record
+	if h.Restricted { // keep its record from looking like that of an earlier release
 		h.Reads, h.Receipts = max(h.Reads, cluster.Reads), true
 	}
 	return t.store.Update(ctx, func(tx cnm.Tx) error {
@@ -41,8 +42,8 @@ func (t *Table) Revoke(ctx context.Context, h cluster.Host, force bool) error {
 	})
 }
 
-// ForgetHost frees the names of a host that leaves or was revoked, and takes its endpoints from the others. Free frees what else the
-// host has claimed.
+// ForgetHost deletes the endpoints, names and other records of a host that leaves or was revoked. It calls free to
+// release the host's remaining claims.
 func (t *Table) ForgetHost(ctx context.Context, id string, free func(ctx context.Context, id string) error) error {
 	places, err := t.list(ctx, keyPlace)
 	if err != nil {

@@ -23,14 +23,14 @@ const (
 	answersAtOnce = 64
 	// longestAnswer bounds an answer, in bytes.
 	longestAnswer = 256 << 10
-	// firstLook and lastLook bound the pause between two reads of the answers.
+	// firstLook and lastLook are the initial and maximum intervals for polling answers.
 	firstLook = 10 * time.Millisecond
 	lastLook  = 250 * time.Millisecond
 )
 
 // reply is a host's answer in the store.
 type reply struct {
-	// Version is that of the record; the first, 0, omits it.
+	// Version is the record's format version. The first, 0, is omitted.
 	Version int             `json:"version,omitempty"`
 	Serial  int64           `json:"serial"`
 	Text    json.RawMessage `json:"text,omitempty"`
@@ -44,20 +44,22 @@ type Requests struct {
 	mu     sync.Mutex // guards what follows
 	own    []cluster.Question
 	serial int64
-	// silent has the request that each host has left unanswered. The host is not waited for until it answers that or a later one.
+	// silent has the serial of the request that each unresponsive host failed to answer. Such a host is not waited for
+	// until it answers that request or a later one.
 	silent map[string]int64
-	// handlers are by the top-level JSON field that selects them.
+	// handlers is keyed by the top-level JSON field that selects the handler.
 	handlers map[string]handler
 
 	// answered has the serial of each host's last request, by host ID. Only the watcher of hosts uses it.
 	answered map[string]int64
-	// busy has one value for each request that is being answered.
+	// busy is a semaphore that limits how many requests are answered at a time.
 	busy chan struct{}
-	// swept is the last serial before this host's answers were deleted; -1 before the first time. Only the table's Run uses it.
+	// swept is the value of serial when the answers to this host were last deleted, or -1 before that. Only Table.Run
+	// uses it.
 	swept int64
 }
 
-// handler returns the JSON of an answer to the JSON of a request.
+// handler takes a JSON request and returns its JSON answer.
 type handler func(ctx context.Context, from string, request json.RawMessage) (json.RawMessage, error)
 
 func newRequests(t *Table) *Requests {
@@ -67,8 +69,9 @@ func newRequests(t *Table) *Requests {
 	}
 }
 
-// Handle registers the handler for requests with a top-level JSON field, whose value it gets. The handler for the empty field gets the
-// requests that no other one matches. From is the ID of the sending host, which is untrusted. Handlers run concurrently.
+// Handle registers a handler for requests that have the given top-level JSON field, and passes it that field's value.
+// The handler for the empty field gets all requests that no other matches. from is the ID of the sending host, which is
+// untrusted. Handlers run concurrently.
 func Handle[Request, Answer any](q *Requests, field string, handle func(ctx context.Context, from string, request Request) Answer) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -84,7 +87,7 @@ func Handle[Request, Answer any](q *Requests, field string, handle func(ctx cont
 // handlerFor returns the handler for a request, or nil, and the part of the request that it gets.
 func (q *Requests) handlerFor(request json.RawMessage) (handler, json.RawMessage) {
 	var fields map[string]json.RawMessage
-	_ = json.Unmarshal(request, &fields) // what is no object has no fields
+	_ = json.Unmarshal(request, &fields) // a request that is not an object has no fields
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, field := range slices.Sorted(maps.Keys(q.handlers)) {
@@ -105,13 +108,14 @@ func (q *Requests) pending() []cluster.Question {
 // readTime bounds one read of the answers. It outlasts an election in the store.
 const readTime = 5 * time.Second
 
-// Ask returns the answers of hosts to a question, by their ids, when all that are expected have answered, or ctx is done.
-// With to empty it asks all hosts. A host that has left a question unanswered is not waited for until it answers one.
+// Ask sends a request to the hosts in to, or to all hosts if to is empty. It returns the answers by host ID once all
+// expected hosts have answered or ctx is done. A host that failed to answer an earlier request is not waited for until
+// it answers one.
 func (q *Requests) Ask(ctx context.Context, to []string, text any, expected []string) (map[string]json.RawMessage, error) {
 	return q.ask(ctx, &cluster.Question{To: to}, text, expected)
 }
 
-// ask completes the question, and asks it.
+// ask sets the question's serial and text, publishes it, and polls for answers.
 func (q *Requests) ask(ctx context.Context, own *cluster.Question, text any, expected []string) (map[string]json.RawMessage, error) {
 	if q.table.Away() {
 		return nil, cnm.E("", cnm.Unavailable, errors.New("the cluster store, which carries requests between hosts, does not answer; try again when it does"))
@@ -135,7 +139,7 @@ func (q *Requests) ask(ctx context.Context, own *cluster.Question, text any, exp
 	}
 	for pause := (backoff.Backoff{First: firstLook, Max: lastLook, Factor: 1.5}); ; {
 		if pause.Wait(ctx) != nil && errors.Is(ctx.Err(), context.Canceled) {
-			return nil, ctx.Err() // the hosts had no time
+			return nil, ctx.Err() // cancelled, so do not mark the hosts as silent
 		}
 		// Read once more after the deadline, to collect the answers that arrived just before it.
 		look, cancel := context.WithTimeout(context.WithoutCancel(ctx), readTime)
@@ -150,8 +154,9 @@ func (q *Requests) ask(ctx context.Context, own *cluster.Question, text any, exp
 	}
 }
 
-// AskOne asks a host for a change, and waits for it also if the host was silent before. It returns nil if there is no answer when ctx
-// is done: the question is withdrawn then, and the host never acts on it. An error says if that is not certain.
+// AskOne asks one host to make a change, and waits for it even if it was unresponsive before. If no answer arrives
+// before ctx is done, AskOne withdraws the request and returns nil; the host will then never act on it. If that cannot
+// be guaranteed, it returns an error.
 func (q *Requests) AskOne(ctx context.Context, host string, text any) (json.RawMessage, error) {
 	q.mu.Lock()
 	delete(q.silent, host)
@@ -177,13 +182,13 @@ func (q *Requests) AskOne(ctx context.Context, host string, text any) (json.RawM
 	return nil, err
 }
 
-// acceptedKey is written by a host before it acts on a question that may be withdrawn.
+// acceptedKey returns the key that a host writes before it acts on a request that can be withdrawn.
 func acceptedKey(asker, host string, serial int64) string {
 	return fmt.Sprintf("%s%s/%s/%d", keyAnswer, asker, host, serial)
 }
 
-// accept reports whether a question is still asked, and tells the asker so in the same commit. A watch also delivers records that
-// have long been replaced.
+// accept reports whether a request is still pending, and if so marks it as accepted in the same commit. The check is
+// needed because a watch can deliver records that are long out of date.
 func (q *Requests) accept(ctx context.Context, asker string, serial int64) (asked bool, err error) {
 	err = q.table.store.Update(ctx, func(tx cnm.Tx) error {
 		value, err := get(tx, keyHost+asker)
@@ -197,7 +202,8 @@ func (q *Requests) accept(ctx context.Context, asker string, serial int64) (aske
 	return asked && err == nil, err
 }
 
-// awaits reports whether answers are missing that are worth waiting for. In the end, those that are missing are noted.
+// awaits reports whether an expected host that is not marked as silent has yet to answer. If end is true, it marks such
+// hosts as silent.
 func (q *Requests) awaits(serial int64, answers map[string]json.RawMessage, expected []string, end bool) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -213,7 +219,7 @@ func (q *Requests) awaits(serial int64, answers map[string]json.RawMessage, expe
 	return missing
 }
 
-// answers returns what hosts have answered to a question of this one, by their ids.
+// answers reads the answers to this host's request with the given serial, by host ID.
 func (q *Requests) answers(ctx context.Context, serial int64) (map[string]json.RawMessage, error) {
 	prefix, out := keyAnswer+q.table.Node+"/", make(map[string]json.RawMessage)
 	var there []cnm.KeyValue
@@ -226,7 +232,7 @@ func (q *Requests) answers(ctx context.Context, serial int64) (map[string]json.R
 	for _, entry := range there {
 		var r reply
 		if len(entry.Value) > longestAnswer || json.Unmarshal(entry.Value, &r) != nil || r.Version != 0 {
-			continue // a host that writes that has not answered
+			continue // an invalid answer counts as none
 		}
 		id := strings.TrimPrefix(entry.Key, prefix)
 		if unanswered, silent := q.silent[id]; silent && r.Serial >= unanswered {
@@ -257,7 +263,7 @@ func (q *Requests) answer(ctx context.Context, first bool, h cluster.Host, run f
 		select {
 		case q.busy <- struct{}{}:
 		default:
-			continue // a host that asks so much can ask again
+			continue // too many requests at once; the sender can retry
 		}
 		run(func() {
 			defer func() { <-q.busy }()
@@ -279,7 +285,7 @@ func (q *Requests) answer(ctx context.Context, first bool, h cluster.Host, run f
 	}
 }
 
-// sweepAnswers deletes the answers that this host got when it has not asked for a while.
+// sweepAnswers deletes the answers sent to this host, once it has made no request for a while.
 func (q *Requests) sweepAnswers(ctx context.Context) error {
 	q.mu.Lock()
 	serial, asking := q.serial, len(q.own) > 0

@@ -85,7 +85,8 @@ func (t *Table) drop(ctx context.Context, dirty map[string][]byte, full error) e
 	return nil
 }
 
-// saveView writes entries. The version is written once the view is whole: without it, nothing is loaded.
+// saveView writes the dirty entries. It writes the version key only once the view is complete; without that key, Load
+// loads nothing.
 func saveView(tx cnm.Tx, dirty map[string][]byte, whole bool) error {
 	for _, key := range slices.Sorted(maps.Keys(dirty)) {
 		before, err := get(tx, keyView+"/"+key)

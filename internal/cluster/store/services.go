@@ -10,13 +10,15 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// A service belongs to its network. One host keeps its record and publishes it, and any host can take that over in one commit,
-// whether or not the other one runs.
+// A service belongs to its network, not to a host. One host owns and publishes its record, and any host can take it
+// over in one commit, even if the owner is down.
 
-// keyServices never exists. Workers may not delete it, so doing that refuses them a service before anything changes.
+// keyServices is a key that never exists and that workers may not delete. Deleting it in a transaction therefore
+// rejects a worker before anything changes.
 const keyServices = "global/services"
 
-// MayDeclare returns an error if this host may have only the services that its containers imply.
+// MayDeclare returns an error if this host is not allowed to declare services. A worker may only have services that its
+// containers imply.
 func (t *Table) MayDeclare(ctx context.Context) error {
 	return t.store.Update(ctx, func(tx cnm.Tx) error { return tx.Delete(keyServices) })
 }
@@ -31,8 +33,8 @@ func dropExecCheck(p *cluster.Place) {
 	}
 }
 
-// HandOver gives a service to a host, which adopts it when it sees that. Move transfers the VIPs in the same commit. The host that
-// had it must be able to give it up, unless it is being removed.
+// HandOver transfers a service to the host to, which adopts it on seeing the change. It calls move to transfer the VIPs
+// in the same commit. The previous owner's release must support handovers, unless that host is being removed.
 func (t *Table) HandOver(ctx context.Context, networkID, id, to string, removed bool, move func(cnm.Tx, *cluster.Place) error) error {
 	return t.store.Update(ctx, func(tx cnm.Tx) error {
 		p, err := getPlace(tx, placeKey(networkID, id))
@@ -57,7 +59,7 @@ func (t *Table) HandOver(ctx context.Context, networkID, id, to string, removed 
 		return errors.Join(err, move(tx, &p.Place), put(tx, takenKey(p.Node, id), count{Schema: cluster.FirstVersion}),
 			p.edit(tx, func(p *cluster.Place) {
 				p.Node, p.HandedOver = to, true
-				dropExecCheck(p) // the new owner may run a release that does not
+				dropExecCheck(p) // the new owner may run a release that does not drop it
 			}))
 	})
 }
@@ -75,7 +77,8 @@ func (t *Table) HandedOver(ctx context.Context, networkID, id string) (out *clus
 	return out, err
 }
 
-// KeepsService returns an error if this host's record of a service may be outdated.
+// KeepsService returns a Conflict error if another host has taken the service over, so that the local record may be out
+// of date.
 func (t *Table) KeepsService(ctx context.Context, id string) error {
 	return t.store.View(ctx, func(tx cnm.Tx) error {
 		return absent(tx, takenKey(t.Node, id), cnm.E("", cnm.Conflict, errors.New("another host has just changed the service; try again")))
@@ -89,7 +92,7 @@ func (t *Table) ForgetTaken(ctx context.Context) error {
 		if err := t.forgetService(ctx, idOf(entry.Key)); err != nil {
 			return fmt.Errorf("service %q, which another host has taken over: %w", idOf(entry.Key), err)
 		}
-		// A comparison that still has the record must find the key.
+		// Wait for a running comparison, which may still hold the record and must find the key.
 		unlock, err := t.lockPublishing(ctx)
 		if err != nil {
 			return err
@@ -103,7 +106,8 @@ func (t *Table) ForgetTaken(ctx context.Context) error {
 	return err
 }
 
-// forgetService deletes this host's record of a service. The view must have its successor first, or clients would lose the VIP for a moment.
+// forgetService deletes this host's record of a service. It first waits until the view has the new owner's record, or
+// clients would briefly lose the VIP.
 func (t *Table) forgetService(ctx context.Context, id string) error {
 	if ep := t.local.Core.View().Endpoint(id); ep != nil {
 		if err := t.local.AwaitLearned(ctx, ep.NetworkID); err != nil {

@@ -23,26 +23,28 @@ import (
 	"github.com/docker/libnetwork/internal/util/keylock"
 )
 
-// Keys of the store. The manager of shared addresses has its own beside them.
+// Keys in the cluster store. The shared IPAM driver has its own keys next to these.
 const (
 	keyNetwork = record.Networks
 	keyName    = "global/name/" // and the network's name, escaped
 	keyPlace   = record.Endpoints
-	// keyReleased, with the ids of a network and a host, counts the commits that deleted that host's endpoints there.
+	// keyReleased, followed by a network ID and a host ID, counts the commits that deleted that host's endpoints in the
+	// network.
 	keyReleased = "global/endpoint-released/"
 	// keyEndpoints covers keyPlace and keyReleased, so that one watch has both in order.
 	keyEndpoints = "global/endpoint"
-	// keyTaken, with the ids of a host and a service, tells the host that another has taken the service over.
+	// keyTaken, followed by a host ID and a service ID, tells the host that another has taken the service over.
 	keyTaken = "global/taken/"
 )
 
-// together is how many endpoints one commit concerns: each is two keys, and all stores can do 50.
+// together is the maximum number of endpoints per commit. Each takes two keys, and every store supports 50 keys per
+// commit.
 const together = 20
 
 // Spares has this host's spare addresses, which it lists on disk for use without quorum.
 type Spares interface {
-	// Withdraw takes the addresses of endpoints off that list before they are published, one call at a time. Its error keeps the
-	// endpoints back. Outage is nil while the store answers.
+	// Withdraw removes the endpoints' addresses from that list before they are published. Calls are never concurrent.
+	// If it fails, the endpoints are not published. outage is nil while the store is reachable.
 	Withdraw(ctx context.Context, endpoints map[string]*cnm.Remote, outage *Outage) error
 }
 
@@ -52,14 +54,14 @@ type Options struct {
 	Store    cnm.Store
 	Local    *local.Host
 	Liveness *liveness.Monitor
-	// Disk keeps the last view. It and Spares may be nil.
+	// Disk stores the cached view. Disk and Spares may be nil.
 	Disk   cnm.Store
 	Spares Spares
 	Log    *slog.Logger
 }
 
-// Table has the hosts, networks and endpoints of the cluster store, and publishes this host's. It implements cluster.Table. Its three
-// lists share one lock, because a record of one is checked against the others.
+// Table caches the hosts, networks and endpoints in the cluster store, and publishes this host's own. It implements
+// cluster.Table. The three caches share one lock, because records in each are checked against the others.
 type Table struct {
 	// Node is this host's ID.
 	Node     string
@@ -78,21 +80,23 @@ type Table struct {
 	trouble atomic.Pointer[error]
 	// refusal is set while the cluster has no room for this host.
 	refusal atomic.Pointer[error]
-	// These have room for one. due says that this host is to report at once, and outdated at the next heartbeat.
+	// The channels have a buffer of one. due requests that the host record be written at once, and outdated at the next
+	// heartbeat.
 	wake, recheck, unsaved chan struct{}
 	due, outdated          atomic.Bool
 	allStale               atomic.Bool // the next comparison is of all endpoints
-	// reporting is held while this host's record is written. reported is nil while it is unknown what the store has of that.
+	// reporting is held while the host record is written. reported is nil while it is unknown which version the store
+	// has.
 	reporting keylock.Mutex
 	reported  atomic.Pointer[reported]
-	// publishing is held, by a value in it, from when this host's endpoints are read until they are in the store.
+	// publishing is a lock, held from reading this host's endpoints until they are written to the store.
 	publishing chan struct{}
 	saving     sync.Mutex
 
 	mu sync.Mutex // guards what follows
 	view
 	vetting
-	// claimed counts operations that have claimed a key and have no record yet.
+	// claimed counts, by key, the running operations that have claimed an endpoint but not yet stored it locally.
 	claimed map[string]int
 	// stale has the keys of this host's endpoints that may differ from the store.
 	stale map[string]bool
@@ -102,13 +106,14 @@ type Table struct {
 	probed map[string]bool
 	// recorded is this host's address in its record.
 	recorded netip.Addr
-	// heard is when other hosts have reported since this one listens, by key.
+	// heard has the time of each host's last heartbeat, by key, since this host began watching at listening.
 	heard     map[string]time.Time
 	listening time.Time
-	// networks are those in the store, by id; nil until they were read. One whose record cannot be read is nil.
+	// networks has the networks in the store, by ID, or is nil until they are read. A network whose record cannot be
+	// decoded is nil.
 	networks map[string]*cnm.Network
 
-	// published is what the last place was published with; publishing guards it.
+	// published is the last Published value assigned to an endpoint. publishing guards it.
 	published int64
 }
 
@@ -127,11 +132,11 @@ func New(o Options) *Table {
 func notify(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
-	default: // it is due already
+	default: // a wake-up is already pending
 	}
 }
 
-// lockPublishing waits until no comparison is under way.
+// lockPublishing acquires the publishing lock, waiting for a running comparison to finish.
 func (t *Table) lockPublishing(ctx context.Context) (unlock func(), err error) {
 	select {
 	case t.publishing <- struct{}{}:
@@ -165,7 +170,7 @@ func get(tx cnm.Tx, key string) ([]byte, error) {
 	return value, err
 }
 
-// absent is nil if there is no such key.
+// absent returns the error taken if key exists, and nil if it does not.
 func absent(tx cnm.Tx, key string, taken error) error {
 	value, err := get(tx, key)
 	if value != nil {
@@ -174,7 +179,7 @@ func absent(tx cnm.Tx, key string, taken error) error {
 	return err
 }
 
-// list returns what the store has below a prefix.
+// list returns the store's entries under a prefix.
 func (t *Table) list(ctx context.Context, prefix string) (out []cnm.KeyValue, err error) {
 	err = t.store.View(ctx, func(tx cnm.Tx) (err error) {
 		out, err = tx.List(prefix)

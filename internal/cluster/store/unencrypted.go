@@ -7,7 +7,7 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// obstacle returns why no unencrypted tunnel leads from this host to another; empty if one does.
+// obstacle returns the reason why two hosts cannot share an unencrypted tunnel, or "" if they can.
 func obstacle(own, other cluster.Host) string {
 	switch {
 	case own.BehindNAT():
@@ -20,8 +20,9 @@ func obstacle(own, other cluster.Host) string {
 	return ""
 }
 
-// CheckUnencrypted returns an error if this host cannot share an unencrypted overlay network with those that have containers in it, or
-// for an empty id with all hosts. A worker's containers do not count, or its record could keep all others out of the network.
+// CheckUnencrypted returns an error if this host cannot reach, by an unencrypted tunnel, the hosts that have containers
+// in a network. An empty networkID checks all hosts. Workers' containers are ignored, or a worker's record could keep
+// all other hosts out of the network.
 func (t *Table) CheckUnencrypted(networkID string) error {
 	own, concerned := t.local.Record(), make(map[string]bool)
 	t.mu.Lock()

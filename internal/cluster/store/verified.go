@@ -10,8 +10,9 @@ import (
 	"github.com/docker/libnetwork/internal/cnm"
 )
 
-// VerifiedAddress returns the address that a host has proved to the CA, which a worker cannot choose freely as it can the one in its
-// own record. An external store has no admissions and no workers, so there the record counts. The address is zero if there is none.
+// VerifiedAddress returns the address that a host proved to the CA, or the zero Addr if there is none. Unlike the
+// address in its host record, a worker cannot choose it freely. An external store has no admissions and no workers, so
+// there the host record is used.
 func (t *Table) VerifiedAddress(ctx context.Context, id string) (address netip.Addr, err error) {
 	err = t.store.View(ctx, func(tx cnm.Tx) error {
 		admissions, err := tx.List(cluster.Admissions)

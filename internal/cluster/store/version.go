@@ -21,8 +21,8 @@ func fieldsOf[R cnm.Network | cluster.Place](record *R) (out fields, err error) 
 	return out, err
 }
 
-// rewrite returns a stored network with what differs between was, which was decoded from it, and is. Fields and policies that did not
-// change are kept as they are stored, with whatever a newer host added to them.
+// rewrite applies the differences between was and is to the stored JSON of a network, from which was was decoded.
+// Unchanged fields and policies keep their stored form, including anything that a newer release added.
 func rewrite(stored []byte, was, is *cnm.Network) (out fields, err error) {
 	const policiesField = "policies"
 	before, beforeErr := fieldsOf(was)
@@ -64,7 +64,7 @@ func rewriteFields(stored []byte, was, is *cluster.Place) (out fields, err error
 	return out, nil
 }
 
-// change applies what differs between two other objects.
+// change applies the differences between before and after to f.
 func (f fields) change(before, after fields) {
 	maps.DeleteFunc(f, func(key string, _ json.RawMessage) bool { return before[key] != nil && after[key] == nil })
 	for key, value := range after {

@@ -19,20 +19,21 @@ import (
 
 // vetting keeps other hosts' records out of the view until they pass the checks of package record.
 type vetting struct {
-	// admissions are those of the built-in etcd, by host ID. An external store has none, and so no workers.
+	// admissions has the built-in etcd's admission records, by host ID. An external store has none, and so no workers.
 	admissions map[string]record.Admission
 	// administrators are the hosts whose latest admission was an administrator's, even if it has been revoked since.
 	administrators map[string]bool
-	// evidence has the host records by key and, once the cluster has a worker, the pools and the claims of addresses and names.
+	// evidence has the raw records that endpoints are checked against, by key: host records and, once the cluster has a
+	// worker, pools and address and name claims.
 	evidence map[string][]byte
-	// refused has the latest version of each record that has not passed, by key.
+	// refused has the latest version of each record that failed its check, by key.
 	refused map[string]*refusal
-	// reads has the keys that the verdict on an endpoint depends on, and readers is the reverse. A change of a key has only its
-	// readers checked again.
+	// reads maps an endpoint's key to the keys that its check read, and readers is the reverse. When a key changes,
+	// only its readers are rechecked.
 	reads   map[string][]string
 	readers map[string]map[string]bool
-	// admissionsRead, hostsRead, networksRead and claimsRead are passed when the store has answered for these. claimsNeeded is
-	// passed when a check needs the claims.
+	// admissionsRead, hostsRead, networksRead and claimsRead fire when those records have first been read from the
+	// store. claimsNeeded fires when a check first needs the claims.
 	admissionsRead, hostsRead, networksRead, claimsRead, claimsNeeded milestone
 }
 
@@ -47,7 +48,7 @@ func newMilestone() milestone {
 	return milestone{done, sync.OnceFunc(func() { close(done) })}
 }
 
-// await reports whether the event has happened before ctx is done.
+// await waits for the event. It returns false if ctx is done first.
 func (m milestone) await(ctx context.Context) bool {
 	select {
 	case <-m.done:
@@ -65,18 +66,19 @@ func newVetting() vetting {
 	}
 }
 
-// refusal is a record that has not passed.
+// refusal is a record that failed its check, and the reason.
 type refusal struct {
 	node, name string
 	err        error
-	// place and value are those of an endpoint that could be decoded, and may pass later.
+	// place and value are the decoded and raw record of an endpoint that may pass a later check. They are nil if it
+	// could not be decoded.
 	place *cluster.Place
 	value []byte
 }
 
-// Ignored is a record of another host that has no effect on this one.
+// Ignored describes another host's record that this host ignores because it is unreadable or invalid.
 type Ignored struct {
-	// Node is the ID of the host that it is of. NetworkID and Name are those of an endpoint, and empty for a host record.
+	// Node is the ID of the record's host. NetworkID and Name are set only for an endpoint record.
 	Key, Node, NetworkID, Name string
 	Err                        error
 }
@@ -96,7 +98,7 @@ func (t *Table) Ignored() (out []Ignored) {
 	return out
 }
 
-// refuse notes a record that has not passed, and logs a new reason. The caller holds mu.
+// refuse records that a record failed its check, and logs the reason if it is new. The caller holds mu.
 func (t *Table) refuse(key string, r *refusal) {
 	if was := t.refused[key]; !isUnconfirmed(r.err) && (was == nil || was.err.Error() != r.err.Error()) {
 		t.log.Warn("ignoring a record of another host", "key", key, "host", r.node, "error", r.err)
@@ -116,8 +118,8 @@ func restricted(admissions map[string]record.Admission, node string) bool {
 	return a.Worker || !admitted && len(admissions) > 0
 }
 
-// vettedHosts returns the other hosts. A worker loses the WireGuard keys that an administrator has, or it could choose where that
-// host's packets are sent. The caller holds mu.
+// vettedHosts returns the other hosts. It drops any WireGuard key from a worker that an administrator also has, or the
+// worker could redirect that host's packets. The caller holds mu.
 func (t *Table) vettedHosts() []cluster.Host {
 	out := slices.AppendSeq(make([]cluster.Host, 0, len(t.others)), maps.Values(t.others))
 	isWorker := func(h cluster.Host) bool { return restricted(t.admissions, h.ID) }
@@ -143,7 +145,7 @@ func (t *Table) vettedHosts() []cluster.Host {
 type inquiry struct {
 	t    *Table
 	keys []string
-	// claims says that the check has read a claim. If the record passes, only such a key can change the verdict.
+	// claims is true if the check read a claim. The result for a record that passed can only change if it did.
 	claims bool
 }
 
@@ -174,7 +176,8 @@ func (q *inquiry) Contested(networkID string, address netip.Addr, node string) b
 	return slices.ContainsFunc(q.t.holders[located{networkID, address}], func(p *cluster.Place) bool { return p.Node != node })
 }
 
-// offer takes a new version of an endpoint's record. One that cannot be decoded leaves the previous one in effect. The caller holds mu.
+// offer checks a new version of an endpoint record, and applies it if it passes. A version that cannot be decoded
+// leaves the previous one in effect. The caller holds mu.
 func (t *Table) offer(key string, value []byte, u *update) {
 	p, err := record.Decode[cluster.Place](value)
 	was := t.placeAt(key)
@@ -189,8 +192,8 @@ func (t *Table) offer(key string, value []byte, u *update) {
 	}
 }
 
-// judge checks the version of an endpoint's record that waits, if there is one, and otherwise the version that is in effect. That one
-// stays while the waiting one only lacks a claim. The caller holds mu.
+// judge checks an endpoint's waiting version, if there is one, and otherwise rechecks the version in effect. The
+// version in effect is kept while the waiting one only lacks a claim. The caller holds mu.
 func (t *Table) judge(key string, waiting *refusal, u *update) {
 	q, was := &inquiry{t: t}, t.placeAt(key)
 	check := func(p *cluster.Place) error {
@@ -227,8 +230,8 @@ func (t *Table) judge(key string, waiting *refusal, u *update) {
 	t.dependOn(key, q.keys)
 }
 
-// judgeHolders checks an endpoint that has just taken effect, and the workers' endpoints that have one of its addresses, against each
-// other. The claim decides, as it does for the name of a service. The caller holds mu.
+// judgeHolders rechecks an endpoint that has just taken effect, together with other hosts' endpoints that share one of
+// its addresses. The address claim decides between them, as the name claim does for a service. The caller holds mu.
 func (t *Table) judgeHolders(p *cluster.Place, u *update) {
 	keys := []string{t.keys[p]}
 	for _, address := range p.Addresses {
@@ -246,7 +249,7 @@ func (t *Table) judgeHolders(p *cluster.Place, u *update) {
 	}
 }
 
-// dependOn replaces the keys whose change has an endpoint checked again.
+// dependOn sets the keys whose change triggers a recheck of the endpoint at key.
 func (v *vetting) dependOn(key string, reads []string) {
 	for _, read := range v.reads[key] {
 		if delete(v.readers[read], key); len(v.readers[read]) == 0 {
@@ -264,7 +267,8 @@ func (v *vetting) dependOn(key string, reads []string) {
 	}
 }
 
-// reconsider checks the endpoints again whose verdicts depend on some changes, which the table has taken.
+// reconsider rechecks the endpoints whose checks read one of the changed keys. The table must already have applied the
+// changes.
 func (t *Table) reconsider(changes []cnm.StoreChange) {
 	t.mu.Lock()
 	var keys []string
@@ -333,7 +337,8 @@ func (t *Table) followClaims(ctx context.Context) {
 	t.claimsRead.pass()
 }
 
-// followEndpoints watches the endpoints, once all that they are checked against is in sync. Until then the last view stays in effect.
+// followEndpoints watches the endpoints, starting once all records that they are checked against have been read. Until
+// then the cached view stays in effect.
 func (t *Table) followEndpoints(ctx context.Context) {
 	if !t.admissionsRead.await(ctx) {
 		return
@@ -348,7 +353,8 @@ func (t *Table) followEndpoints(ctx context.Context) {
 	t.watch(ctx, keyEndpoints, t.note)
 }
 
-// checkHandOver refuses to give a worker's bad service to another host, whose records are trusted. The table may be behind the store.
+// checkHandOver refuses to transfer a worker's invalid service to another host, whose records would be trusted. It
+// reads from tx, since the table may lag behind the store.
 func (t *Table) checkHandOver(tx cnm.Tx, p *storedPlace) (err error) {
 	t.mu.Lock()
 	worker := p.Node != t.Node && !t.administrators[p.Node] && restricted(t.admissions, p.Node)

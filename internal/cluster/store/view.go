@@ -17,39 +17,40 @@ import (
 )
 
 const (
-	// keyView, in this host's own records, has the version of the last view. The view's entries are below it, by their keys in the
-	// shared store, with the same values.
+	// keyView is the local store's key for the version of the cached cluster view. The view's entries are stored under
+	// it, with the same keys and values as in the cluster store.
 	keyView     = "view"
 	viewVersion = 1
 	// saveTime is how long changes are gathered for one commit to disk.
 	saveTime = 250 * time.Millisecond
 )
 
-// view is what this host knows of all hosts' endpoints.
+// view is this host's cache of all hosts' endpoints.
 type view struct {
-	// places are by the ids of their networks and their own; nil until they were read, from the store or from disk.
+	// places has the endpoints by network ID, then endpoint ID. It is nil until they are read from the store or from
+	// disk.
 	places map[string]map[string]*cluster.Place
-	// sides are the same, with this host's apart. A copy of one is cheaper than a filter.
+	// sides has the same endpoints, split into this host's and the others'. Copying one side is cheaper than filtering.
 	sides map[side]map[string]*cluster.Place
-	// holders are the same by address. Two have one address while it moves.
+	// holders has the same endpoints by address. Two can share an address while it moves between them.
 	holders map[located][]*cluster.Place
-	// keys has their keys in the store.
+	// keys maps each endpoint to its store key.
 	keys map[*cluster.Place]string
-	// containers counts those with a MAC address, by the ids of their networks and hosts.
+	// containers counts the endpoints that have a MAC address, by network ID, then host ID.
 	containers map[string]map[string]int
-	// backends and ofFirstVersion count the places that are such, by the ids of their hosts.
+	// backends counts each host's backend endpoints, and ofFirstVersion its records of cluster.FirstVersion.
 	backends, ofFirstVersion map[string]int
-	// released has the counts of keyReleased by the rest of their keys, and savedReleased those that are on disk.
+	// released has the keyReleased counts, by "NETWORK/HOST". savedReleased has the counts that are saved on disk.
 	released, savedReleased map[string]int64
-	// placesLive and hostsLive say that the store has answered.
+	// placesLive and hostsLive are true once the endpoints and hosts have been read from the store.
 	placesLive, hostsLive bool
-	// savedWhole says that the view on disk has its version. Table.saving guards it.
+	// savedWhole is true once the view on disk is complete and has its version key. Table.saving guards it.
 	savedWhole bool
 	// dropped is when the view last did not fit, while the disk has none and dirty has all entries; otherwise zero. Table.saving guards it.
 	dropped time.Time
 	// dirty has the entries that are not on disk yet; nil stands for a deletion.
 	dirty map[string][]byte
-	// onDisk has the keys that were loaded, until the store has answered for them.
+	// onDisk has the keys that were loaded from disk and not yet compared with the store.
 	onDisk map[string]bool
 }
 
@@ -111,7 +112,7 @@ func (t *Table) placesOf(networkID string, own bool) map[string]*cluster.Place {
 	return make(map[string]*cluster.Place)
 }
 
-// side is this host's part of a network, or that of all others.
+// side identifies a subset of a network's endpoints: this host's, or all other hosts'.
 type side struct {
 	networkID string
 	own       bool
@@ -148,8 +149,7 @@ func (t *Table) Known() (total int) {
 	return total
 }
 
-// remember completes the first changes from the store with the deletion of what only the disk has.
-// The caller holds mu.
+// remember extends the first batch of a watch with deletions for the keys that are only on disk. The caller holds mu.
 func (t *Table) remember(prefix string, first bool, changes []cnm.StoreChange) []cnm.StoreChange {
 	if first {
 		for _, c := range changes {
@@ -167,7 +167,7 @@ func (t *Table) remember(prefix string, first bool, changes []cnm.StoreChange) [
 
 // update collects what a batch of changes does to the endpoints in the view.
 type update struct {
-	// dirty gets the entries for the disk, and touched the networks in which features are concerned.
+	// dirty collects the entries to save to disk, and touched the IDs of the networks that features must review.
 	dirty   map[string][]byte
 	touched map[string]bool
 	changed bool
@@ -177,7 +177,7 @@ func newUpdate(dirty map[string][]byte) *update {
 	return &update{dirty: dirty, touched: make(map[string]bool)}
 }
 
-// note updates the endpoints of all hosts.
+// note applies a batch of endpoint changes from the store's watch.
 func (t *Table) note(first bool, changes []cnm.StoreChange) {
 	t.mu.Lock()
 	changes = t.remember(keyEndpoints, first, changes)
@@ -192,7 +192,7 @@ func (t *Table) note(first bool, changes []cnm.StoreChange) {
 	}
 }
 
-// announce tells the rest of this host of an update.
+// announce notifies the agent and the table's own loops of an update.
 func (t *Table) announce(u *update) {
 	for id := range u.touched {
 		t.local.EndpointsChanged(id)
@@ -218,7 +218,7 @@ func (t *Table) notePlaces(changes []cnm.StoreChange, dirty map[string][]byte) *
 			if networkID, node, _ := strings.Cut(rest, "/"); node != t.Node {
 				u.touched[networkID] = true
 			}
-		case !strings.HasPrefix(change.Key, keyPlace): // of a later release
+		case !strings.HasPrefix(change.Key, keyPlace): // a key of a later release
 		case change.Deleted:
 			delete(t.refused, change.Key)
 			t.dependOn(change.Key, nil)
@@ -241,7 +241,7 @@ func (t *Table) placeAt(key string) *cluster.Place {
 	return t.places[networkID][id]
 }
 
-// admit puts an endpoint into the view, or with nil removes it. Value is its record. The caller holds mu.
+// admit puts an endpoint into the view, or removes it if is is nil. value is its raw record. The caller holds mu.
 func (t *Table) admit(key string, is *cluster.Place, value []byte, u *update) {
 	networkID, id := splitPlaceKey(key)
 	was := t.places[networkID][id]
@@ -261,8 +261,8 @@ func (t *Table) admit(key string, is *cluster.Place, value []byte, u *update) {
 	}
 }
 
-// concernsFeatures is false for a mere claim of a name, and for this host's containers that are no backends: features have these
-// from the records.
+// concernsFeatures reports whether features must be told of a change to p. It is false for a bare name claim, and for
+// local containers that are not backends, which features know from the local records.
 func (t *Table) concernsFeatures(p *cluster.Place) bool {
 	if p.Service || p.HandedOver || p.Backend || len(p.IngressPorts) > 0 {
 		return true
@@ -277,7 +277,7 @@ func add(counts map[string]int, key string, delta int) {
 	}
 }
 
-// tally adds a number to the counts that a place is in. The place may be nil.
+// tally adds delta to each of the view's counters that includes p. It does nothing if p is nil.
 func (v *view) tally(networkID string, p *cluster.Place, delta int) {
 	if p == nil {
 		return

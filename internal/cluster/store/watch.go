@@ -15,8 +15,8 @@ const (
 	// releaseTime is how long an operation waits at most until its claims are released in the
 	// store.
 	releaseTime = time.Second
-	// compareEach is how often this host's endpoints are compared with what others know of them,
-	// in any case.
+	// compareEach is the interval at which all of this host's endpoints are compared with the store, even without a
+	// change.
 	compareEach = 30 * time.Second
 )
 
@@ -36,7 +36,7 @@ func (t *Table) LookAt(endpoints []*cnm.Endpoint) {
 	notify(t.wake)
 }
 
-// Report tells other hosts at once what has changed about this one.
+// Report schedules an immediate write of this host's record.
 func (t *Table) Report() {
 	t.due.Store(true)
 	t.Look()
@@ -90,7 +90,8 @@ func (t *Table) Run(ctx context.Context) {
 	}
 }
 
-// publish writes what the store lacks of this host. The report is first: others need this host's key before its endpoints.
+// publish writes this host's pending changes to the store. The host record goes first, because other hosts need its key
+// before its endpoints.
 func (t *Table) publish(ctx context.Context) error {
 	if t.due.Swap(false) {
 		if err := t.report(ctx); err != nil {
@@ -98,7 +99,8 @@ func (t *Table) publish(ctx context.Context) error {
 			return err
 		}
 	}
-	// An endpoint that cannot be published must not hold back what other hosts wait for.
+	// Continue after an error: an endpoint that cannot be published must not delay the acknowledgements that other
+	// hosts wait for.
 	err := t.compareStale(ctx)
 	for _, step := range []func(context.Context) error{t.Acks.acknowledge, t.Requests.sweepAnswers, t.Acks.sweepReleased} {
 		if !t.Away() {
@@ -108,8 +110,8 @@ func (t *Table) publish(ctx context.Context) error {
 	return err
 }
 
-// watch calls do with the changes below a prefix: first with all that there is. The store need not
-// answer: then all stays as it is.
+// watch calls do with each batch of changes under a prefix. The first batch has all existing keys. During an outage, do
+// is not called.
 func (t *Table) watch(ctx context.Context, prefix string, do func(first bool, changes []cnm.StoreChange)) {
 	first := true
 	for changes, err := range t.store.(watched).Store.(cnm.Watcher).Watch(ctx, prefix) {
