@@ -34,7 +34,7 @@ func loadMTU(ctx context.Context, disk cnm.Store) (stored storedMTU, err error) 
 	return stored, err
 }
 
-// Follow commits this host's new address, or the cluster's new MTU, until ctx is done.
+// Follow watches this host's address and the cluster's MTU, and commits changes to the core, until ctx is done.
 func (u *Underlay) Follow(ctx context.Context) {
 	u.Core.ResizeInterfaces()
 	for failed := false; ; {

@@ -18,19 +18,20 @@ const (
 	remeasure = 10 * time.Minute
 	// retryTime is the first pause after a measurement without a result. It doubles up to remeasure.
 	retryTime = 10 * time.Second
-	// measurePause is the pause between two looks for paths that are due, and measuredAtOnce bounds their number.
+	// measurePause is the interval for checking which paths are due for measurement. measuredAtOnce limits how many are
+	// measured together.
 	measurePause, measuredAtOnce = time.Second, 64
 )
 
 // destination is where tunnel packets for a host are sent. Its path is measured again when this changes.
 type destination struct {
-	// address is zero for a relayed host: the path to its relay counts.
+	// address is zero for a relayed host, for which the path to the relay is measured instead.
 	address netip.Addr
-	// published is the host's own MTU, which bounds what its link accepts.
+	// published is the MTU that the host has published, an upper bound for the path.
 	published int
 }
 
-// measured is what is known of the path to a host.
+// measured is the result of path MTU discovery for one host.
 type measured struct {
 	// mtu is zero until a measurement has had a result. It stays while the host is down, so that an outage changes no network.
 	mtu int
@@ -45,14 +46,16 @@ type measured struct {
 type paths struct {
 	mu sync.Mutex // guards what follows
 	to map[string]measured
-	// from is this host's position when the paths were last due.
+	// from is the result of position for this host when all paths were last invalidated.
 	from []netip.AddrPort
-	// complete says that each path has had a result since this process started, or that patience has run out.
+	// complete is true once every path has been measured since this process started, or the deadline patience has
+	// passed.
 	complete bool
 	patience time.Time
 }
 
-// narrowest returns the least path MTU that is below this host's own; zero if there is none. Until all paths are measured, before counts too.
+// narrowest returns the smallest path MTU that is below this host's link MTU, or zero if there is none. Until all paths
+// are measured, it also considers the previous value, before.
 func (p *paths) narrowest(before int) (mtu int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -82,7 +85,8 @@ func position(h cluster.Host) []netip.AddrPort {
 	return slices.Compact(out)
 }
 
-// startAt makes all paths due if this host has moved. The other hosts cannot measure for it, since a NAT may answer no pings.
+// startAt marks all paths for measurement if this host has moved. The other hosts cannot measure on its behalf, since a
+// NAT may not answer pings.
 func (p *paths) startAt(self cluster.Host) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -97,7 +101,8 @@ func (p *paths) startAt(self cluster.Host) {
 	}
 }
 
-// due forgets the paths to all other hosts, and returns the searches for some that are to be measured.
+// due drops the paths to hosts that are not in destinations, and returns probes for up to measuredAtOnce paths that
+// need measuring.
 func (p *paths) due(destinations map[string]destination, ceiling int) (out []*probe) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -138,7 +143,7 @@ func (p *paths) note(ended *probe, ceiling int) {
 	p.to[ended.host] = m
 }
 
-// destinations returns those of hosts, by their ids.
+// destinations returns where tunnel packets for each host are sent, by host ID.
 func (u *Underlay) destinations(hosts []cluster.Host) map[string]destination {
 	var steered map[string]cluster.Path
 	if u.Local.Site != nil {
@@ -154,7 +159,7 @@ func (u *Underlay) destinations(hosts []cluster.Host) map[string]destination {
 	return out
 }
 
-// PathMTUs returns the measured ones by host id.
+// PathMTUs returns the measured path MTUs by host ID.
 func (u *Underlay) PathMTUs() map[string]int {
 	u.paths.mu.Lock()
 	defer u.paths.mu.Unlock()
@@ -165,7 +170,7 @@ func (u *Underlay) PathMTUs() map[string]int {
 	return out
 }
 
-// Measure follows the path MTU to each other host until ctx is done.
+// Measure runs path MTU discovery to each other host until ctx is done.
 func (u *Underlay) Measure(ctx context.Context) {
 	for {
 		select {
@@ -184,11 +189,12 @@ func (u *Underlay) Measure(ctx context.Context) {
 	}
 }
 
-// round takes one step of each search, and returns those that go on.
+// round sends one pair of pings for each probe, and returns the probes that are not finished.
 func (u *Underlay) round(ctx context.Context, probes []*probe, ceiling int) (left []*probe) {
 	var requests []echo.Request
 	for _, p := range probes {
-		// The short ping comes second: once it is answered, the long one is not merely late.
+		// Send the short ping second. If it is answered and the long one is not, the long one was lost rather than
+		// late.
 		requests = append(requests, echo.Request{To: p.address, Size: p.size}, echo.Request{To: p.address})
 	}
 	took, err := echo.AskWhole(ctx, u.Host.Namespaces().HostPath(), requests)

@@ -3,7 +3,8 @@ package underlay
 import "github.com/docker/libnetwork/internal/netstate"
 
 const (
-	// leastPathMTU bounds results, because ICMP errors can be forged, and some firewalls drop long pings only.
+	// leastPathMTU is the lowest result accepted, because ICMP errors can be forged, and some firewalls drop only long
+	// pings.
 	leastPathMTU = netstate.LeastIPv6MTU
 	// mostProbes is how often a size is tried before it counts as too long (MAX_PROBES in RFC 8899 section 5.1.2).
 	mostProbes = 3
@@ -12,11 +13,11 @@ const (
 // search finds a path MTU by pings that must not be fragmented. It follows ICMP errors (RFC 1191), and bisects where long pings
 // vanish without one.
 type search struct {
-	// size is that of the next long ping, in bytes.
+	// size is the size of the next long ping, in bytes.
 	size int
-	// passes is the longest size that was answered, and limit the longest that may be.
+	// passes is the largest size that got a reply, and limit the largest that still might.
 	passes, limit int
-	// ceiling is the limit without lost pings: this host's own MTU, or a reported one.
+	// ceiling is the upper bound that does not rely on lost pings: this host's own MTU, or one reported by ICMP.
 	ceiling int
 	// unconfirmed says that shorter pings were answered since lost ones set the limit. The path may have widened meanwhile.
 	unconfirmed bool
@@ -24,13 +25,14 @@ type search struct {
 	reported int
 	// lost counts the rounds in which only the short ping was answered, and silent those in which none was.
 	lost, silent int
-	// result is zero if nothing could be found out.
+	// result is the path MTU found, or zero if the search was inconclusive.
 	result int
 }
 
 func newSearch(ceiling int) *search { return &search{size: ceiling, limit: ceiling, ceiling: ceiling} }
 
-// advance takes which pings of a round were answered and the kernel's path MTU, and reports whether the search has ended.
+// advance updates the search after a round. long and short tell which pings were answered, and reported is the kernel's
+// path MTU. It reports whether the search has ended.
 func (s *search) advance(long, short bool, reported int) (ended bool) {
 	switch {
 	case long && s.size > s.limit && s.size < s.ceiling: // the limit no longer holds

@@ -1,5 +1,5 @@
-// Package underlay follows how this host reaches the others of a cluster: its address, the MTU that all have in common, and the subnets
-// that it has routes to.
+// Package underlay tracks how this host reaches the other hosts of a cluster: its address, the MTU common to all hosts,
+// and the subnets that it has routes to.
 package underlay
 
 import (
@@ -30,32 +30,32 @@ type Underlay struct {
 	Core  *core.Core
 	Local *local.Host
 	Host  kernel.Host
-	// Address and Toward are those of engine.Config.
+	// Address and Toward are copied from engine.Config.
 	Address netip.Addr
 	Toward  func() netip.Addr
 	Log     *slog.Logger
 
 	shared *store.Table
 	paths  paths
-	// link is the index of the one that linkMTU has found last.
+	// link is the index of the interface that linkMTU found last.
 	link int
-	// wake has room for one.
+	// wake has a buffer of one.
 	wake chan struct{}
 }
 
-// Look has the other hosts looked at again. It does not wait.
+// Look signals that the other hosts have changed. It does not block.
 func (u *Underlay) Look() {
 	if u.Local.Site != nil {
 		u.Local.Site.Look()
 	}
 	select {
 	case u.wake <- struct{}{}:
-	default: // it looks already
+	default: // a wake-up is already pending
 	}
 }
 
-// dialOutside returns a connection that shows by which address and link packets to the outside leave. It is one to
-// addresses that no host has (RFC 7600 and RFC 6666), and nothing is sent.
+// dialOutside returns a connected UDP socket that reveals the source address and MTU of the default route. It dials
+// addresses that no host has (RFC 7600 and RFC 6666), and sends nothing.
 func (u *Underlay) dialOutside(ctx context.Context) (net.Conn, error) {
 	conn, err := u.Host.Ports().Dial(ctx, "udp", "192.0.0.8:9")
 	if err != nil {
@@ -64,7 +64,7 @@ func (u *Underlay) dialOutside(ctx context.Context) (net.Conn, error) {
 	return conn, err
 }
 
-// ownAddress returns the host's address for those outside; the zero Addr if there is none.
+// ownAddress returns a connection's local address, or the zero Addr if that is a loopback address.
 func ownAddress(outside net.Conn) netip.Addr {
 	if own, err := netip.ParseAddrPort(outside.LocalAddr().String()); err == nil && !own.Addr().IsLoopback() {
 		return own.Addr().Unmap()
@@ -72,8 +72,8 @@ func ownAddress(outside net.Conn) netip.Addr {
 	return netip.Addr{}
 }
 
-// Outside returns the address of this host's packets to the outside, or what it would be without a VPN's exit node; the zero Addr
-// without a default route.
+// Outside returns the source address of this host's default route, ignoring a VPN's exit node. It returns the zero Addr
+// if there is no default route.
 func (u *Underlay) Outside(ctx context.Context) netip.Addr {
 	if gateway, err := survey.BypassedGateway(ctx, u.Host.Namespaces().HostPath()); err == nil && gateway.IsValid() {
 		if own := u.Source(ctx, gateway); own.IsValid() {
@@ -98,8 +98,8 @@ func (u *Underlay) Source(ctx context.Context, to netip.Addr) netip.Addr {
 	return ownAddress(conn)
 }
 
-// leave returns by which address and with which MTU packets leave to the others. The way to the outside is asked first: what
-// the kernel knows of the way to a host changes with the messages that it gets from there.
+// leave returns the source address and MTU of packets to the other hosts. It prefers the default route's MTU, because
+// the kernel's path MTU to a particular host changes with ICMP errors.
 func (u *Underlay) leave(ctx context.Context) (own netip.Addr, mtu int) {
 	conn, err := u.dialOutside(ctx)
 	if err == nil {
@@ -117,15 +117,15 @@ func (u *Underlay) leave(ctx context.Context) (own netip.Addr, mtu int) {
 	switch address := ownAddress(conn); {
 	case !address.IsValid() || address == own:
 		return own, mtu
-	case address == other: // the route is that of the loopback
+	case address == other: // the route to our own address uses the loopback link
 		return address, cmp.Or(u.linkMTU(address), mtu)
 	default:
 		return address, datagram.PathMTU(conn)
 	}
 }
 
-// toward returns an address whose route shows how this host reaches the others, whatever a VPN does to the default route; the zero
-// Addr if none is known. It may be this host's own.
+// toward returns a destination whose route shows how this host reaches the others, even if a VPN has replaced the
+// default route. It may return this host's own address, or the zero Addr if none is known.
 func (u *Underlay) toward(outside netip.Addr) (lowest netip.Addr) {
 	if u.Address.IsValid() {
 		return u.Address
@@ -141,9 +141,9 @@ func (u *Underlay) toward(outside netip.Addr) (lowest netip.Addr) {
 	return lowest
 }
 
-// linkMTU returns that of the link with an address; zero if there is none, or it is the loopback.
+// linkMTU returns the MTU of the link that has address, or zero if there is none or it is the loopback link.
 func (u *Underlay) linkMTU(address netip.Addr) (mtu int) {
-	_ = u.Host.Ports().Do(func() error { // without an answer the MTU is that of the default route
+	_ = u.Host.Ports().Do(func() error { // on error, the caller uses the default route's MTU
 		link, err := net.InterfaceByIndex(u.link)
 		if err != nil || !hasAddress(*link, address) {
 			links, _ := net.Interfaces()
@@ -169,7 +169,7 @@ func hasAddress(link net.Interface, address netip.Addr) bool {
 	})
 }
 
-// find returns how this host reaches the others now. What cannot be found out stays as it was.
+// find returns this host's current underlay address and MTUs. Values that cannot be determined are kept from was.
 func (u *Underlay) find(ctx context.Context, was cnm.Underlay) cnm.Underlay {
 	out := was
 	if u.Address.IsValid() {
@@ -193,7 +193,7 @@ func (u *Underlay) find(ctx context.Context, was cnm.Underlay) cnm.Underlay {
 			}
 		}
 		if out.Address.Is4() && slices.ContainsFunc(hosts, cluster.Host.UsesIPv6) {
-			out.MTU -= cluster.IPv6Room // which the driver of those hosts takes off
+			out.MTU -= cluster.IPv6Room // as the overlay driver does on those hosts
 		}
 	}
 	return out
